@@ -45,6 +45,8 @@ if (scenario === undefined) {
     megabytes: Number(values.megabytes ?? scenario.megabytes ?? 0),
     perSecond: Number(values['per-second']),
     adoptAfterS: Number(values['adopt-after']),
+    outageMs: 30_000,
+    graceMs: 0,
   }
   note(`${name}, seed ${seed}, ${JSON.stringify(size)}`)
   let result: Result

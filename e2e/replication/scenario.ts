@@ -8,6 +8,10 @@ export interface Size {
   readonly megabytes: number
   /** `--adopt-after` of each nsqd. */
   readonly adoptAfterS: number
+  /** The least time for which NATS has no quorum, in the scenario that takes it away. */
+  readonly outageMs: number
+  /** Added to each time limit, for a machine that has other work. */
+  readonly graceMs: number
 }
 
 export interface ScenarioOptions extends Size {

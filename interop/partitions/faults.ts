@@ -31,6 +31,18 @@ export type FaultName = keyof typeof FAULTS
 /** In these, no two handlers of a key may overlap. */
 export const PLANNED: readonly FaultName[] = ['restart', 'scale']
 
+/**
+ * The longest that a fault may keep a message from being acknowledged. docs/benchmarks.md has up to 20 s for a lost
+ * machine, and a NATS election takes up to 10 s. The other 10 s are for the clients' retries and a busy machine.
+ */
+export const PAUSE_LIMIT_MS: Readonly<Record<FaultName, number>> = {
+  machine: 30_000,
+  network: 30_000,
+  pause: 30_000,
+  restart: 20_000,
+  scale: 20_000,
+}
+
 /** The machine is disconnected first, so that its peers get no TCP reset, as after a power failure. */
 async function loseMachine(scenario: Scenario, options: FaultOptions): Promise<void> {
   const { cluster, load } = scenario

@@ -55,6 +55,10 @@ export class Load implements AsyncDisposable {
   readonly history: (ClientEvent & { readonly timeMs: number })[] = []
   /** Set while operators, and no fault, change the cluster. */
   isPlanned = false
+  /** The longest time from a message's first attempt to its `OK`. The caller may reset it. */
+  longestPublishMs = 0
+  /** The longest that `untilFlowing` has taken. The caller may reset it. */
+  longestFlowMs = 0
   readonly #options: LoadOptions
   readonly #clients: readonly ClientProcess[]
   readonly #keys: readonly Key[]
@@ -97,8 +101,10 @@ export class Load implements AsyncDisposable {
 
   /** Waits until a message of every key that is first sent from now on has been finished on every channel. */
   async untilFlowing(): Promise<void> {
+    const startMs = performance.now()
     const ids = this.#keys.map((key) => idOf(key, key.sentMs.length + 1))
     await this.#untilNone('new messages are finished', () => this.#unfinished(ids))
+    this.longestFlowMs = Math.max(this.longestFlowMs, performance.now() - startMs)
   }
 
   /** Waits until every client has had a new `OK` from every member, and messages flow. */
@@ -179,6 +185,7 @@ export class Load implements AsyncDisposable {
   async #publish(key: Key, number: number): Promise<void> {
     const id = idOf(key, number)
     const body = JSON.stringify({ id, customer: key.name })
+    const startMs = performance.now()
     while (!this.#isDisposed) {
       const addresses = this.#addresses
       const node = addresses[key.attempts++ % addresses.length]!
@@ -187,6 +194,7 @@ export class Load implements AsyncDisposable {
       const reason = await Promise.race([key.client.publish(node, body), timeout])
       if (reason === undefined) {
         this.#record({ type: 'acknowledged', id, node })
+        this.longestPublishMs = Math.max(this.longestPublishMs, performance.now() - startMs)
         return
       }
       this.#record({ type: 'failed', id, node, reason })

@@ -1,4 +1,4 @@
-// The long form of faults.test.ts. Each scenario has its own cluster, and they run one after another.
+// The long form of the tests in short-forms/. Each scenario has its own cluster, and they run one after another.
 
 import { parseArgs } from 'node:util'
 import { SEED } from '@tsq/testing'

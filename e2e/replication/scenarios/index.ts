@@ -14,7 +14,7 @@ import { streamLoss } from './stream-loss.ts'
 
 export type { Size } from '../scenario.ts'
 
-/** By command-line name, with the slowest short forms first. */
+/** By command-line name. */
 export const scenarios = {
   'quorum-loss': quorumLoss,
   'adopter-loss': adopterLoss,

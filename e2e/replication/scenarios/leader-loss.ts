@@ -44,7 +44,7 @@ async function run(options: ScenarioOptions): Promise<Result> {
       await Promise.all([begin(server), resumed])
       const resumedMs = await resumed
       slowestMs = Math.max(slowestMs, resumedMs)
-      if (resumedMs > RESUMED_MS) late++
+      if (resumedMs > RESUMED_MS + options.graceMs) late++
       await sleep(random.between(0, 2_000))
       end(server)
       await nats.healthy()

@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Consumer, Producer } from '@tsq/client'
+import { type ReplicaTopic, replicaTopics } from '@tsq/nsqd/testing'
 import { until } from '@tsq/testing'
 import type { ReplicatedCluster, ReplicatedNode } from '@tsq/testing/cluster'
 
 import { timeUntil } from '../../cluster/time-until.ts'
-import { onCluster } from '../cluster.ts'
+import { connectToNats, onCluster } from '../cluster.ts'
 import { LONG_TIMEOUTS } from '../load.ts'
 import type { Result, Scenario, ScenarioOptions } from '../scenario.ts'
 
 /** Deferred messages are due this long after the failover timeout, when another node has adopted them. */
 const LATER_MS = 12_000
-/** Checkpoints are written every second, and must reach NATS before the node is lost. */
-const CHECKPOINT_MS = 6_000
+/** Checkpoints are written every second, and must have reached NATS after this time. */
+const CHECKPOINT_MS = 2_500
 /** The allowed difference between the wall clock and the monotonic clock. */
 const EARLY_MS = 50
 const TIMEOUT_MS = 60_000
@@ -27,10 +27,15 @@ interface Received {
 }
 
 /** The adopter restores every kind of pending message, as a restart would. */
-async function run({ adoptAfterS }: ScenarioOptions): Promise<Result> {
+async function run({ adoptAfterS, graceMs }: ScenarioOptions): Promise<Result> {
   return onCluster(adoptAfterS, async (cluster) => {
     const [node, ...others] = cluster.nodes
+    await using link = await connectToNats(cluster)
+    const streamName = (await node!.stats()).replication.home!
     const dueMs = await createStates(cluster, node!, adoptAfterS * 1_000 + LATER_MS)
+    const replicatedMs = await timeUntil('the replica has every state', TIMEOUT_MS, async () => {
+      return hasStates(replicaTopics(await link.replicaStreams.read(streamName, 1)))
+    })
     await node!.lose()
     let adopter: ReplicatedNode | undefined
     const adoptedMs = await timeUntil('another node serves the stream', TIMEOUT_MS, async () => {
@@ -40,7 +45,8 @@ async function run({ adoptAfterS }: ScenarioOptions): Promise<Result> {
       return adopter !== undefined
     })
     await check(adopter!, dueMs)
-    return { taken_over_ms: adoptedMs }
+    const late = Number(replicatedMs > CHECKPOINT_MS + graceMs)
+    return { replicated_ms: replicatedMs, taken_over_ms: adoptedMs, late }
   })
 }
 
@@ -83,8 +89,27 @@ async function createStates(
   const dueMs = Date.now() + delayMs
   await tryTwice(node, delayMs)
   await node.postOk(`/pub?topic=later&defer=${delayMs}`, '1')
-  await sleep(CHECKPOINT_MS)
   return dueMs
+}
+
+/** Whether the replica has what `createStates` changed without a publish. A publish is replicated before its `OK`. */
+function hasStates(topics: ReadonlyMap<string, ReplicaTopic>): boolean {
+  const channels = (topic: string): ReplicaTopic['channels'] =>
+    topics.get(topic)?.channels ?? new Map()
+  let isRequeued = false
+  channels('tried')
+    .get('c')
+    ?.forEach((_, dueMs, attempts) => (isRequeued = attempts === 2 && dueMs > 0))
+  return (
+    isRequeued &&
+    topics.get('held')?.isPaused === true &&
+    channels('slow').get('c')?.isPaused === true &&
+    channels('emptied').get('c')?.cursor === 3 &&
+    !channels('emptied').has('deleted') &&
+    !topics.has('deleted') &&
+    topics.get('set')?.hasSettings === true &&
+    channels('set').size === 2
+  )
 }
 
 /** The message is attempted twice, and requeued until the deferred one is due. */

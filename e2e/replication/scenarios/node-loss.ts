@@ -12,7 +12,7 @@ const TIMEOUT_MS = 60_000
 
 /** nsqd is killed under load, its folder is deleted, and it comes back empty. */
 async function run(options: ScenarioOptions): Promise<Result> {
-  const { rounds, random, adoptAfterS } = options
+  const { rounds, random, adoptAfterS, graceMs } = options
   return underLoad(options, async (load) => {
     const ids = new Ids(load)
     let slowestMs = 0
@@ -21,7 +21,7 @@ async function run(options: ScenarioOptions): Promise<Result> {
       const victim = random.below(load.cluster.nodes.length)
       const adoptedMs = await lose(load, victim, random)
       slowestMs = Math.max(slowestMs, adoptedMs)
-      if (adoptedMs > (adoptAfterS + TAKEOVER_S) * 1_000) late++
+      if (adoptedMs > (adoptAfterS + TAKEOVER_S) * 1_000 + graceMs) late++
       await load.endRound(round, `node ${victim + 1} taken over after ${adoptedMs} ms`)
       ids.check()
     }

@@ -6,6 +6,7 @@ import type { Result, Scenario, ScenarioOptions } from '../scenario.ts'
 import { underLoad, type LoadedCluster } from '../loaded-cluster.ts'
 
 const TIMEOUT_MS = 60_000
+const RESUMED_MS = 10_000
 /** How much longer than `--adopt-after` a pause lasts, from the first round to the last. */
 const MIN_EXTRA_MS = 7_000
 const MAX_EXTRA_MS = 55_000
@@ -15,6 +16,7 @@ async function run(options: ScenarioOptions): Promise<Result> {
   const { rounds, random } = options
   return underLoad(options, async (load) => {
     let slowestMs = 0
+    let late = 0
     for (let round = 1; round <= rounds; round++) {
       const index = random.below(load.cluster.nodes.length)
       const share = (round - 1) / Math.max(rounds - 1, 1)
@@ -22,10 +24,11 @@ async function run(options: ScenarioOptions): Promise<Result> {
       const pausedMs = options.adoptAfterS * 1_000 + moreMs
       const backMs = await pause(load, index, pausedMs, random)
       slowestMs = Math.max(slowestMs, backMs)
+      if (backMs > RESUMED_MS + options.graceMs) late++
       const text = `node ${index + 1} paused for ${pausedMs} ms, publishes again after ${backMs} ms`
       await load.endRound(round, text)
     }
-    return { rounds, ...(await load.finish()), slowest_return_ms: slowestMs }
+    return { rounds, ...(await load.finish()), slowest_return_ms: slowestMs, late }
   })
 }
 
@@ -43,7 +46,7 @@ async function pause(
   const before = await node.replication()
   node.pause()
   load.consuming.release()
-  const takenOver = load.untilTakeoverDelivers(index, count, pausedMs + TIMEOUT_MS)
+  const takenOver = load.untilTakeoverDelivers(index, count, pausedMs)
   await Promise.all([takenOver, sleep(pausedMs)])
   node.resume()
   const resumedMs = performance.now()

@@ -4,7 +4,8 @@ import { timeUntil } from '../../cluster/time-until.ts'
 import type { Result, Scenario, ScenarioOptions } from '../scenario.ts'
 import { CHANNELS, underLoad, type LoadedCluster } from '../loaded-cluster.ts'
 
-const LOST_MS = 30_000
+/** In this time, a held channel must deliver a second's worth of its backlog. */
+const DELIVERY_MS = 3_000
 /** `--quorum-timeout`, plus the poll that detects its expiry. */
 const REFUSED_MS = [14_000, 18_000] as const
 const RECOVERY_MS = 15_000
@@ -12,7 +13,7 @@ const TIMEOUT_MS = 60_000
 const MAX_DELIVERIES = 2
 
 async function run(options: ScenarioOptions): Promise<Result> {
-  const { rounds, random, perSecond } = options
+  const { rounds, random, perSecond, outageMs, graceMs } = options
   const injectFaults = async (load: LoadedCluster): Promise<Result> => {
     const { nats, nodes } = load.cluster
     let slowestMs = 0
@@ -25,19 +26,20 @@ async function run(options: ScenarioOptions): Promise<Result> {
       const lost = nats.servers.filter((server) => server !== left)
       const refusals = firstRefusals(load)
       await Promise.all(lost.map((server) => server.kill()))
+      const endMs = performance.now() + outageMs
       await sleep(1_000)
       await checkDeliveries(load, perSecond)
-      await sleep(LOST_MS)
-      for (const [index, ms] of refusals().entries()) {
-        if (!(ms >= REFUSED_MS[0])) throw new Error(`node ${index + 1} refuses after ${ms} ms`)
-        if (ms > REFUSED_MS[1]) late++
+      for (const [index, ms] of (await refusals()).entries()) {
+        if (ms < REFUSED_MS[0]) throw new Error(`node ${index + 1} refuses after ${ms} ms`)
+        if (ms > REFUSED_MS[1] + graceMs) late++
       }
+      await sleep(Math.max(0, endMs - performance.now()))
       const started = nats.start()
       const recoveryMs = Math.max(
         ...(await Promise.all(nodes.map((_, index) => load.acknowledges(index, TIMEOUT_MS)))),
       )
       await started
-      if (recoveryMs > RECOVERY_MS) late++
+      if (recoveryMs > RECOVERY_MS + graceMs) late++
       slowestMs = Math.max(slowestMs, recoveryMs)
       for (const channel of CHANNELS) {
         for (const number of load.checker.repeated(channel, count)) {
@@ -52,15 +54,16 @@ async function run(options: ScenarioOptions): Promise<Result> {
   return underLoad(options, injectFaults, { repeats: true })
 }
 
-/** Returns how long each node took to refuse a publish for the first time. */
-function firstRefusals(load: LoadedCluster): () => number[] {
+/** The returned function waits until every node has refused a publish, and gives the time that each took to. */
+function firstRefusals(load: LoadedCluster): () => Promise<number[]> {
   const startMs = performance.now()
   const refusals = load.cluster.nodes.map(() => NaN)
   const listener = (_: number, node: number): void => {
     if (Number.isNaN(refusals[node])) refusals[node] = Math.round(performance.now() - startMs)
   }
   load.on('refused', listener)
-  return () => {
+  return async () => {
+    await timeUntil('every node refuses a publish', TIMEOUT_MS, () => !refusals.includes(NaN))
     load.off('refused', listener)
     return refusals
   }
@@ -75,12 +78,12 @@ async function checkDeliveries(load: LoadedCluster, min: number): Promise<void> 
   load.on('delivered', listener)
   load.consuming.release()
   const what = `${min} messages are delivered without a quorum`
-  await timeUntil(what, LOST_MS, () => delivered >= min)
+  await timeUntil(what, DELIVERY_MS, () => delivered >= min)
   load.off('delivered', listener)
 }
 
 export const quorumLoss: Scenario = {
-  about: 'two of three NATS servers are down for 30 s: publishes are refused, deliveries continue',
+  about: 'two of three NATS servers are down: publishes are refused, deliveries continue',
   rounds: 10,
   run,
 }

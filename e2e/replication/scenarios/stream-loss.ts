@@ -14,6 +14,7 @@ async function run({
   rounds,
   megabytes,
   adoptAfterS,
+  graceMs,
   random,
   note,
 }: ScenarioOptions): Promise<Result> {
@@ -38,7 +39,7 @@ async function run({
         return now?.state === 'open' && now.home !== streamName && now.without_copy_bytes === 0
       })
       slowestMs = Math.max(slowestMs, resyncMs)
-      if (resyncMs > RESYNC_MS) late++
+      if (resyncMs > RESYNC_MS + graceMs) late++
       note(
         `round ${round}: stream ${isDeleted ? 'deleted' : 'purged'}, resynced after ${resyncMs} ms`,
       )

@@ -2,6 +2,8 @@
 
 export { batchesIn } from './batches-in.ts'
 export type { RecordBatch } from './batches-in.ts'
+export { replicaTopics } from './replica-topics.ts'
+export type { ReplicaTopic } from './replica-topics.ts'
 export { seizeStream } from './seize-stream.ts'
 export { checkStreamContract } from './stream-contract.ts'
 export type { StreamDamage } from './stream-contract.ts'

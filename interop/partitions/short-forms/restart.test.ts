@@ -1,0 +1,5 @@
+import { test } from 'node:test'
+import { runShortForm } from './short-form.ts'
+
+test('the guarantees of a partitioned topic hold through a rolling restart', (t) =>
+  runShortForm(t, 'restart'))

@@ -1,0 +1,4 @@
+import { test } from 'node:test'
+import { runShortForm } from './short-form.ts'
+
+test('the guarantees of a partitioned topic hold through scaling', (t) => runShortForm(t, 'scale'))

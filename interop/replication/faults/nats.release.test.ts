@@ -1,0 +1,3 @@
+import { testScenarios } from './short-forms.ts'
+
+testScenarios('nats')
