@@ -137,14 +137,14 @@ const CASES = [
   ],
 ] as const
 
-test('deployments', { concurrency: true }, async (t) => {
+test('deployments', async (t) => {
   const natsServer = await prepareOrSkip(t, buildNatsServer)
   if (natsServer === undefined) return
   const made = Network.create()
   if (typeof made === 'string') return t.skip(made)
   using network = made
-  const runs = CASES.map(([name, missing, containers, scenario], i) =>
-    t.test(name, { skip: missing() }, async () => {
+  for (const [i, [name, missing, containers, scenario]] of CASES.entries()) {
+    await t.test(name, { skip: missing() }, async () => {
       await using engine = new Engine(network, `d${i}`, containers(), natsServer)
       try {
         await engine.start()
@@ -154,7 +154,6 @@ test('deployments', { concurrency: true }, async (t) => {
       } catch (error) {
         throw new Error(`${(error as Error).message}\n${engine.logs}`, { cause: error })
       }
-    }),
-  )
-  await Promise.all(runs)
+    })
+  }
 })

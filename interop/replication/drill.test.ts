@@ -23,16 +23,11 @@ async function startCluster(t: TestContext): Promise<UpClusters.UpCluster | unde
   return UpCluster.start(() => ['--nsqd=3', '--replicated'])
 }
 
-// They wait most of the time.
-test('tsq drill', { concurrency: true }, async (t) => {
-  await Promise.all([
-    t.test(
-      'finds no message missing, and shows that an unpartitioned topic has no order',
-      unpartitioned,
-    ),
-    t.test('finds nothing missing, stored twice or out of order with --partitions', partitioned),
-  ])
-})
+test(
+  'tsq drill finds no message missing, and shows that an unpartitioned topic has no order',
+  unpartitioned,
+)
+test('tsq drill finds nothing missing, stored twice or out of order with --partitions', partitioned)
 
 async function unpartitioned(t: TestContext): Promise<void> {
   await using cluster = await startCluster(t)

@@ -12,6 +12,8 @@ import { makeOperation } from './credentials.ts'
 const OWNER = 1
 const BATCH = 4
 const MIB = 1024 * 1024
+/** After a read that takes longer, the client asks for smaller pieces. */
+const SLOW_READ_MS = 750
 
 /** NATS treats a record as opaque, and our client reads only the kind of its first entry. */
 function record(kind: number, bytes = 100): Buffer {
@@ -40,17 +42,24 @@ function createSmall(connection: NatsLink, streamName: string): Promise<Buffer> 
   return connection.request(`$JS.API.STREAM.CREATE.TSQ_${streamName}`, JSON.stringify(config))
 }
 
-/** Returns the results of consecutive reads. A read may reach a replica that does not have the newest records yet. */
+/**
+ * Returns the results of consecutive reads, and how many came before the first slow one. A read may reach a replica that
+ * does not have the newest records yet.
+ */
 async function readUpTo({ replicaStreams }: NatsLink, streamName: string, last: number) {
   const pieces: Awaited<ReturnType<typeof replicaStreams.read>>[] = []
+  let fastPieces = Infinity
   for (let from = 1; from <= last; from = pieces.at(-1)!.at(-1)!.number + 1) {
     await until(`a replica has record ${from}`, async () => {
+      const startMs = performance.now()
       const piece = await replicaStreams.read(streamName, from)
+      if (performance.now() - startMs > SLOW_READ_MS)
+        fastPieces = Math.min(fastPieces, pieces.length)
       if (piece.length > 0) pieces.push(piece)
       return piece.length > 0
     })
   }
-  return pieces
+  return { pieces, fastPieces }
 }
 
 test('replica streams on a NATS cluster', async (t) => {
@@ -91,8 +100,20 @@ test('replica streams on a NATS cluster', async (t) => {
       for (let last = 0; last < 40; last++)
         await onceRouted(() => stream.append(record(last, bytes), last))
       assert.deepEqual(await stream.firstFrom(7), { number: 7, record: record(6, bytes) })
-      const pieces = await readUpTo(connection, '1_large', 40)
-      // The size of a piece follows the speed of the link, which read-budget.test.ts simulates.
+      for (const server of nats.servers) {
+        await until(
+          `${server.name} has all`,
+          async () => (await server.recordsOf('TSQ_1_large')) === 40,
+        )
+      }
+      const { pieces, fastPieces } = await readUpTo(connection, '1_large', 40)
+      // Four records a piece make ten pieces at most. read-budget.test.ts simulates a link that is too slow for that.
+      for (const piece of pieces.slice(0, -1).slice(0, fastPieces)) {
+        assert.ok(
+          piece.length >= 4,
+          `pieces of ${pieces.map(({ length }) => length).join(', ')} records`,
+        )
+      }
       const largest = Math.max(...pieces.map((piece) => piece.length))
       assert.ok(largest > 1 && largest < 20, `${largest} records`)
       const read = pieces.flat()
@@ -130,7 +151,7 @@ test('replica streams on a NATS cluster', async (t) => {
     }
     await until('the record is taken', isWritten, { everyMs: 100 })
     await nats.start()
-    assert.equal((await readUpTo(connection, '1_killed', 2)).flat().length, 2)
+    assert.equal((await readUpTo(connection, '1_killed', 2)).pieces.flat().length, 2)
   })
 
   await t.test('the client leaves a paused server, even if that reads nothing', async () => {
@@ -229,7 +250,7 @@ test('with TLS, and credentials that allow no more than tsq needs', async (t) =>
     await onceRouted(() => replicaStreams.stream('1_secret').append(record(OWNER), 0)),
     1,
   )
-  assert.equal((await readUpTo(connection, '1_secret', 1)).flat().length, 1)
+  assert.equal((await readUpTo(connection, '1_secret', 1)).pieces.flat().length, 1)
   assert.equal((await replicaStreams.lastOwner('1_secret'))?.number, 1)
   await replicaStreams.purge('1_secret', 1)
   assert.equal((await replicaStreams.list()).length, 1)

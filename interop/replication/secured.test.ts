@@ -97,7 +97,7 @@ async function tryToConnect(
   }
 }
 
-suite('secured NATS', { concurrency: true }, () => {
+suite('secured NATS', () => {
   test("tokens and mutual TLS work, and a failure has NATS's reason", async (t) => {
     const program = await prepareOrSkip(t, buildNatsServer)
     if (program === undefined) return

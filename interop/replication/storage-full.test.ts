@@ -40,74 +40,66 @@ const CASES = [
   },
 ]
 
-suite(
-  'a full NATS refuses publishes, says why, and recovers once they are consumed',
-  { concurrency: true },
-  () => {
-    for (const { name, limits, isPinned = false, burst = 1, hasReserve = true } of CASES) {
-      test(name, async (t) => {
-        const program = await prepareOrSkip(t, buildNatsServer)
-        if (program === undefined) return
-        await using nats = await NatsCluster.start(program, limits)
-        using folder = new TempFolder('nats-full')
-        await using nsqd = new DaemonProcess([
-          process.execPath,
-          join(repositoryFolder, 'packages/tsq/bin/nsqd.js'),
-          `--data-path=${folder.path}`,
-          '--tcp-address=127.0.0.1:0',
-          '--http-address=127.0.0.1:0',
-          `--replicate-to=${nats.urls.join(',')}`,
-          '--quorum-timeout=10s',
-        ])
-        await nsqd.listening()
-        const replication = async () => JSON.parse(await nsqd.get('/stats?format=json')).replication
-        await until('the stream is open', async () => (await replication()).state === 'open', WAIT)
-        await until(
-          'the reserve is settled',
-          () =>
-            nsqd.output.includes(hasReserve ? 'reserved' : 'failed to update the storage reserve'),
-          WAIT,
-        )
-        const { home: streamName } = await replication()
-        if (isPinned) assert.equal((await nsqd.post('/pub?topic=unread', 'pending')).status, 200)
+suite('a full NATS refuses publishes, says why, and recovers once they are consumed', () => {
+  for (const { name, limits, isPinned = false, burst = 1, hasReserve = true } of CASES) {
+    test(name, async (t) => {
+      const program = await prepareOrSkip(t, buildNatsServer)
+      if (program === undefined) return
+      await using nats = await NatsCluster.start(program, limits)
+      using folder = new TempFolder('nats-full')
+      await using nsqd = new DaemonProcess([
+        process.execPath,
+        join(repositoryFolder, 'packages/tsq/bin/nsqd.js'),
+        `--data-path=${folder.path}`,
+        '--tcp-address=127.0.0.1:0',
+        '--http-address=127.0.0.1:0',
+        `--replicate-to=${nats.urls.join(',')}`,
+        '--quorum-timeout=10s',
+      ])
+      await nsqd.listening()
+      const replication = async () => JSON.parse(await nsqd.get('/stats?format=json')).replication
+      await until('the stream is open', async () => (await replication()).state === 'open', WAIT)
+      await until(
+        'the reserve is settled',
+        () =>
+          nsqd.output.includes(hasReserve ? 'reserved' : 'failed to update the storage reserve'),
+        WAIT,
+      )
+      const { home: streamName } = await replication()
+      if (isPinned) assert.equal((await nsqd.post('/pub?topic=unread', 'pending')).status, 200)
 
-        const pending = new Set<number>()
-        for (let sent = 0; (await replication()).state !== 'full'; sent += burst) {
-          assert.ok(sent < 200, 'NATS has no limit')
-          const ids = Array.from({ length: burst }, (_, i) => sent + i)
-          await Promise.all(
-            ids.map(async (id) => {
-              if ((await nsqd.post('/pub?topic=orders', `${id} ${PADDING}`)).status === 200)
-                pending.add(id)
-            }),
-          )
-        }
-        await using producer = new Producer({ nsqd: nsqd.tcpAddress })
-        if (hasReserve) {
-          assert.match((await replication()).error, /storage is full/)
-          assert.match((await nsqd.post('/pub?topic=orders', 'x')).text, /storage is full/)
-          await assert.rejects(producer.publish('orders', 'x'), /storage is full/)
-        }
-
-        await using consumer = new Consumer({
-          topic: 'orders',
-          channel: 'c',
-          nsqd: nsqd.tcpAddress,
-        })
-        consumer.run((message) => void pending.delete(Number.parseInt(message.text(), 10)))
-        await until('all acknowledged messages are consumed', () => pending.size === 0, WAIT)
-        await until(
-          'publishes resume',
-          async () => (await nsqd.post('/pub?topic=orders', PADDING)).status === 200,
-          WAIT,
+      const pending = new Set<number>()
+      for (let sent = 0; (await replication()).state !== 'full'; sent += burst) {
+        assert.ok(sent < 200, 'NATS has no limit')
+        const ids = Array.from({ length: burst }, (_, i) => sent + i)
+        await Promise.all(
+          ids.map(async (id) => {
+            if ((await nsqd.post('/pub?topic=orders', `${id} ${PADDING}`)).status === 200)
+              pending.add(id)
+          }),
         )
-        if (isPinned)
-          assert.equal(
-            (await replication()).home,
-            streamName,
-            'the pending message kept its replica',
-          )
+      }
+      await using producer = new Producer({ nsqd: nsqd.tcpAddress })
+      if (hasReserve) {
+        assert.match((await replication()).error, /storage is full/)
+        assert.match((await nsqd.post('/pub?topic=orders', 'x')).text, /storage is full/)
+        await assert.rejects(producer.publish('orders', 'x'), /storage is full/)
+      }
+
+      await using consumer = new Consumer({
+        topic: 'orders',
+        channel: 'c',
+        nsqd: nsqd.tcpAddress,
       })
-    }
-  },
-)
+      consumer.run((message) => void pending.delete(Number.parseInt(message.text(), 10)))
+      await until('all acknowledged messages are consumed', () => pending.size === 0, WAIT)
+      await until(
+        'publishes resume',
+        async () => (await nsqd.post('/pub?topic=orders', PADDING)).status === 200,
+        WAIT,
+      )
+      if (isPinned)
+        assert.equal((await replication()).home, streamName, 'the pending message kept its replica')
+    })
+  }
+})
