@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
+import { CHANNEL_MUTANTS } from './channel.ts'
 import { CHECKPOINT_MUTANTS } from './checkpoints.ts'
 import { CLIENT_MUTANTS } from './client.ts'
 import { HTTP_MUTANTS } from './http.ts'
@@ -21,6 +22,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SCHEDULE_MUTANTS,
   ...OPERATION_MUTANTS,
   ...CHECKPOINT_MUTANTS,
+  ...CHANNEL_MUTANTS,
   {
     name: 'does not check the CRC of a batch',
     file: 'broker/dist/src/log/batch.js',
@@ -137,7 +139,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'acknowledges a cancellation before it is persisted',
     file: 'broker/dist/src/channel/cancelling.js',
-    text: 'channel.onceSaved(resolve)',
+    text: 'channel.onceDurable(resolve)',
     replacement: 'resolve()',
     caughtBy: SIMULATION,
   },

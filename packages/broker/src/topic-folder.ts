@@ -17,7 +17,7 @@ import { isValidName, type TopicName, parseTopicName } from '@tsq/protocol'
 import { decodeChecked, encodeChecked } from './checked-json.ts'
 import type { TopicReplica } from './replicator.ts'
 import type { LastRetention } from './history/last-retention.ts'
-import type { LogFiles } from './log/files.ts'
+import { isMissing, type LogFiles } from './log/files.ts'
 import { refuseNewer } from './newer-format.ts'
 import { isMark, type Mark } from './publishing/marks.ts'
 import { SETTINGS_FILE } from './settings/topic-settings.ts'
@@ -195,6 +195,31 @@ export class TopicFolder {
     } finally {
       files.close(descriptor)
     }
+  }
+
+  /** Syncs a channel's checkpoint and its name without blocking. A checkpoint that has been removed is no error. */
+  syncChannelLater(name: string, done: (error: Error | null) => void): void {
+    const files = this.#files
+    const end = (error: Error | null): void =>
+      done(error !== null && isMissing(error) ? null : error)
+    let descriptor: number
+    try {
+      descriptor = files.open(this.#channelFile(name), 'read')
+    } catch (error) {
+      end(error as Error)
+      return
+    }
+    files.syncLater(descriptor, (syncError) => {
+      try {
+        files.close(descriptor)
+        if (syncError !== null) throw syncError
+        if (files.syncFolderLater !== undefined) return files.syncFolderLater(this.path, end)
+        files.syncFolder(this.path)
+      } catch (error) {
+        return end(error as Error)
+      }
+      return end(null)
+    })
   }
 
   /** An unchanged file is not necessarily synced. */

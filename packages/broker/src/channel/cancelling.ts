@@ -51,7 +51,7 @@ async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Pr
   const late = channels.filter((channel) => !cancelled.includes(channel))
   const changed = isDryRun ? [] : cancelled
   await Promise.all(
-    changed.map((channel) => new Promise<void>((resolve) => channel.onceSaved(resolve))),
+    changed.map((channel) => new Promise<void>((resolve) => channel.onceDurable(resolve))),
   )
   return { cancelled: cancelled.map(({ name }) => name), late: late.map(({ name }) => name) }
 }

@@ -455,6 +455,12 @@ export class Channel implements ConsumerChannel, Dispatchable {
     this.markChanged()
   }
 
+  /** Like {@link onceSaved}, for an operation that is confirmed to a client. With `--ack-after=fsync` it survives a power cut. */
+  onceDurable(saved: () => void): void {
+    this.saves.confirmedEnd = this.#host.log.endSequence
+    this.onceSaved(saved)
+  }
+
   setPaused(isPaused: boolean): void {
     this.isPaused = isPaused
     this.markChanged()

@@ -20,6 +20,8 @@ export interface WriteOptions {
   readonly isRoutine: boolean
   readonly isClosing: boolean
   onFailure(error: Error): void
+  /** Called when a large checkpoint, or a frame of changes, is in the file. */
+  onLargeWrite(): void
 }
 
 /** `unreplicated` means that only the file was written, and the save must be repeated before it is confirmed. */
@@ -69,6 +71,7 @@ export function* writeChannel(
   const isAppended =
     hasRoom && file.canContinue(channel) && (yield* file.writeChanges(channel, append))
   if (!isAppended && !(yield* file.writeWhole(channel, 'compact', replace))) return 'failed'
+  options.onLargeWrite()
   if (folder.replica === undefined) return 'written'
   // The checkpoint that is being encoded is older, and would replace these changes in the replica.
   if (isRoutine && saves.replicaEncodings > 0) return 'unreplicated'

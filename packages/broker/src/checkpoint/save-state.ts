@@ -18,6 +18,13 @@ export class SaveState {
   listedEnd = Infinity
   /** How many callers have handed a checkpoint to the background. It must then be durable, and is not routine. */
   awaitedCount = 0
+  /**
+   * The end of the log at the last operation that was confirmed as durable. Checkpoints are synced as long as the log has
+   * older messages: a power cut can destroy one that is not, which would bring back what the operation removed.
+   */
+  confirmedEnd = 0
+  /** Whether a background sync of the file is waiting to start. */
+  isSyncQueued = false
   /** The paused flag in the last checkpoint. */
   isPaused = false
   /** The checkpoint that is being written. */

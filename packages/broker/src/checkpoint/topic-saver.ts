@@ -14,6 +14,7 @@ import { PLAIN_FORMAT, type TopicFolder, type TopicState } from '../topic-folder
 interface SavedPart extends PartState {
   readonly kind: PartKind
   readonly isReplicated: boolean
+  readonly isExiting: boolean
   readonly lastRetention: LastRetention | undefined
   hasDurableChannel(): boolean
   channelUnsaved(channel: Channel): void
@@ -32,7 +33,7 @@ export class TopicSaver {
   isPersisted = true
   readonly #topic: SavedPart
   readonly #folder: TopicFolder | undefined
-  readonly #context: Pick<LogContext, 'disk' | 'retryQueue'>
+  readonly #context: Pick<LogContext, 'disk' | 'retryQueue' | 'openFiles'>
   /** Whether channels were created that `topic.json` does not list yet. */
   #hasUnlistedChannel = false
   /** Waiters of deleted channels whose checkpoint files have not been removed yet. */
@@ -43,7 +44,7 @@ export class TopicSaver {
   constructor(
     topic: SavedPart,
     folder: TopicFolder | undefined,
-    context: Pick<LogContext, 'disk' | 'retryQueue'>,
+    context: Pick<LogContext, 'disk' | 'retryQueue' | 'openFiles'>,
   ) {
     this.#topic = topic
     this.#folder = folder
@@ -157,12 +158,14 @@ export class TopicSaver {
     const { unsettled, held } = channel.view().window
     const listedEnd = unsettled + held.count === 0 ? 0 : Math.max(cursor, absorbedSequence)
     saves.listedEnd = Math.max(saves.listedEnd, listedEnd)
+    const isConfirmed = saves.awaitedCount > 0 || this.#topic.log.firstSequence < saves.confirmedEnd
     const outcome = yield* writeChannel(channel, this.#folder, {
       // Whether a channel is paused must survive a power cut.
-      isDurable: mustBeDurable || saves.awaitedCount > 0 || isPaused || saves.isPaused,
+      isDurable: mustBeDurable || isConfirmed || isPaused || saves.isPaused,
       isRoutine: isRoutine && saves.awaitedCount === 0 && isPaused === saves.isPaused,
       isClosing: this.#folder.skipsUnchanged,
       onFailure: (error) => this.#failed(`checkpoint of channel(${channel.name})`, error),
+      onLargeWrite: () => this.#syncInBackground(channel),
     })
     if (outcome === 'written') {
       saves.count += 1
@@ -176,6 +179,29 @@ export class TopicSaver {
     }
     if (this.#hasUnlistedChannel && !mustBeDurable) this.saveState()
     channel.trim()
+  }
+
+  /**
+   * File systems write a file that replaces another within seconds, but may keep appended data in memory for half a minute.
+   * Without a sync, a power cut would undo far more in a large channel than in a small one.
+   */
+  #syncInBackground(channel: Channel): void {
+    const { saves, name } = channel
+    const folder = this.#folder!
+    if (saves.isSyncQueued) return
+    saves.isSyncQueued = true
+    const { checkpointSyncs } = this.#context.openFiles
+    checkpointSyncs.run(() => {
+      saves.isSyncQueued = false
+      folder.syncChannelLater(name, (error) => {
+        checkpointSyncs.release()
+        if (error === null || channel.isExiting || this.#topic.isExiting) return
+        // The kernel may have dropped the pages, so only a new file can be trusted.
+        saves.file.end()
+        channel.markChanged()
+        this.#failed(`checkpoint of channel(${name})`, error)
+      })
+    })
   }
 
   /** Removes the checkpoint of a deleted channel, retrying until it succeeds. Then releases the channel's waiters. */

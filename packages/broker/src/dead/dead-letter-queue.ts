@@ -286,7 +286,7 @@ async function allSaved(letters: readonly Claimed[]): Promise<void> {
   const channels = new Map(letters.map(({ kept, dead }) => [kept, dead]))
   const save = (kept: Channel, dead: TopicPart): Promise<void> =>
     new Promise((resolve) => {
-      kept.onceSaved(resolve)
+      kept.onceDurable(resolve)
       // A million letters take hundreds of requests, which must not each wait for the next round.
       if (letters.length >= STEP && !kept.isExiting) dead.channelAwaitsSave(kept)
     })

@@ -8,6 +8,10 @@ export type Range = readonly [from: number, to: number]
 export class Holes {
   readonly #from: number[] = []
   readonly #to: number[] = []
+  /** For the first few holes, the size of all holes before each. Changes shorten it, and counting extends it. */
+  readonly #sizesBefore: number[] = []
+  /** Changes whenever numbers are added. */
+  version = 0
 
   /** Adds the range, end exclusive. */
   add(from: number, to: number): void {
@@ -21,6 +25,7 @@ export class Holes {
       end = Math.max(end, this.#to[at + merged]!)
       merged += 1
     }
+    this.#changedFrom(at)
     this.#from.splice(at, merged, start)
     this.#to.splice(at, merged, end)
   }
@@ -29,6 +34,7 @@ export class Holes {
   addSorted(ranges: readonly Range[]): void {
     if (ranges.length === 0) return
     const at = this.#firstTo(ranges[0]![0])
+    this.#changedFrom(at)
     const laterFrom = this.#from.splice(at)
     const laterTo = this.#to.splice(at)
     let i = 0
@@ -38,6 +44,11 @@ export class Holes {
       this.#append(from, to)
     }
     for (; i < laterFrom.length; i++) this.#append(laterFrom[i]!, laterTo[i]!)
+  }
+
+  #changedFrom(index: number): void {
+    this.version += 1
+    if (this.#sizesBefore.length > index) this.#sizesBefore.length = index
   }
 
   #append(from: number, to: number): void {
@@ -54,6 +65,7 @@ export class Holes {
   /** Removes the numbers that are in `others`. */
   subtract(others: Holes): void {
     // Allocates nothing per range: dropping dead letters leaves hundreds of thousands of them.
+    this.#sizesBefore.length = 0
     const starts = this.#from.splice(0)
     const ends = this.#to.splice(0)
     for (let i = 0; i < starts.length; i++) {
@@ -81,6 +93,7 @@ export class Holes {
   clear(): void {
     this.#from.length = 0
     this.#to.length = 0
+    this.#sizesBefore.length = 0
   }
 
   addAll(others: Holes): void {
@@ -116,28 +129,37 @@ export class Holes {
     }
   }
 
-  /** How many sequence numbers of the range are in holes. */
+  /** How many sequence numbers of the range are in holes. Takes logarithmic time: a compacted log has very many. */
   countIn(from: number, to: number): number {
     if (to <= from) return 0
-    let count = 0
-    for (let i = this.#firstTo(from + 1); i < this.#from.length && this.#from[i]! < to; i++) {
-      count += Math.min(to, this.#to[i]!) - Math.max(from, this.#from[i]!)
+    const first = this.#firstTo(from + 1)
+    if (first === this.#from.length || this.#from[first]! >= to) return 0
+    const last = Math.min(this.#firstTo(to), this.#from.length - 1)
+    return this.#sizeBelow(last, to) - this.#sizeBelow(first, from)
+  }
+
+  /** The size of the holes before the one at `index`, plus the part of that one below `sequence`. */
+  #sizeBelow(index: number, sequence: number): number {
+    const sizes = this.#sizesBefore
+    for (let i = sizes.length; i <= index; i++) {
+      sizes.push(i === 0 ? 0 : sizes[i - 1]! + this.#to[i - 1]! - this.#from[i - 1]!)
     }
-    return count
+    return sizes[index]! + Math.max(Math.min(sequence, this.#to[index]!) - this.#from[index]!, 0)
   }
 
   /** Counts back `count` numbers from `end` (exclusive), skipping holes, and returns the last one counted. */
   countBack(end: number, count: number): number {
-    let at = end
-    let left = count
-    for (let i = this.#from.length - 1; i >= 0; i--) {
-      if (this.#from[i]! >= at) continue
-      const between = at - Math.min(this.#to[i]!, at)
-      if (between >= left) break
-      left -= between
-      at = this.#from[i]!
+    // Finds the first hole that is followed by fewer than `count` numbers. The result is below that hole.
+    let low = 0
+    let high = this.#from.length
+    while (low < high) {
+      const middle = (low + high) >> 1
+      const from = Math.min(this.#from[middle]!, end)
+      if (end - from - this.countIn(from, end) >= count) low = middle + 1
+      else high = middle
     }
-    return at - left
+    const from = Math.min(this.#from[low] ?? end, end)
+    return end - count - this.countIn(from, end)
   }
 
   /** Forgets holes that end at or below `sequence`. */
@@ -147,6 +169,8 @@ export class Holes {
     if (count === 0) return
     this.#from.splice(0, count)
     this.#to.splice(0, count)
+    // Only differences between the sizes are used.
+    this.#sizesBefore.splice(0, count)
   }
 
   ranges(): [number, number][] {

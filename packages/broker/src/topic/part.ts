@@ -402,7 +402,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   emptyChannel(channel: Channel): void {
     channel.empty()
-    this.saver.saveChannel(channel)
+    channel.saves.confirmedEnd = this.log.endSequence
+    this.saver.saveChannel(channel, true)
     this.deleteUnneeded()
   }
 

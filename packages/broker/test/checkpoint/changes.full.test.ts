@@ -3,8 +3,9 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
+import { cancelMessage } from '../../src/channel/cancelling.ts'
 import { decodeCheckpoint } from '../../src/checkpoint/checkpoint.ts'
-import { isCheckpoint } from '../../src/checkpoint/format/reading.ts'
+import { isCheckpoint, readCheckpoint } from '../../src/checkpoint/format/reading.ts'
 import { resolvePosition } from '../../src/history/positions.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'
@@ -172,3 +173,64 @@ test('a large copy is saved in the background, and then survives a power cut', a
   broker.advance(1)
   assert.equal(decodeCheckpoint((await saved).readWhole(file)!)!.unsettled.length, DEFERRED)
 })
+
+test('damage to any byte of any frame is reported, and a frame that is cut short is not', () => {
+  const [broker, consumer] = largeChannel()
+  const start = fileOf(broker).length
+  work(broker, consumer, 1)
+  work(broker, consumer, 4)
+  const file = fileOf(broker)
+  for (let at = start; at < file.length; at++) {
+    const damaged = Buffer.from(file)
+    damaged[at]! ^= 0x10
+    assert.equal(readCheckpoint(damaged)!.hasDamagedChanges, true, `byte ${at - start}`)
+    assert.equal(readCheckpoint(file.subarray(0, at))!.hasDamagedChanges, false)
+  }
+})
+
+for (const ackAfter of ['write', 'fsync'] as const) {
+  test(`periodic changes reach the device with --ack-after=${ackAfter}`, () => {
+    const [broker, consumer] = largeChannel({ ackAfter })
+    broker.files.writeBack(() => true)
+    work(broker, consumer, 1)
+    assert.deepEqual(broker.files.afterPowerCut(HARSHEST_CUT).readWhole(FILE), fileOf(broker))
+    assert.ok(broker.files.openCount <= 1)
+  })
+}
+
+test('a checkpoint is rewritten after a failed sync', () => {
+  const { files, faulty, broker } = faultyBroker()
+  for (let i = 0; i < DEFERRED; i++) broker.publish(TOPIC, 'm', HOUR_MS)
+  save(broker)
+  faulty.fail('syncLater', () => new Error('EIO'), /\.channel$/)
+  broker.publish(TOPIC, 'm', HOUR_MS)
+  save(broker)
+  faulty.heal()
+  save(broker)
+  assert.match(broker.notes.join(), /checkpoint of channel.* failed - EIO/)
+  assert.equal(files.readWhole(`${TOPIC_FOLDER}/${CHANNEL}.channel`)!.lastIndexOf('TSQC0002'), 0)
+})
+
+for (const deferred of [1, DEFERRED]) {
+  test(`a confirmed cancel or empty survives a power cut, with ${deferred} deferred messages`, async () => {
+    const broker = new MemoryBroker({ ackAfter: 'fsync' }, freshFiles())
+    const { c } = broker
+    const afterCut = (): number => {
+      // New names survive without their content, as they may on XFS.
+      const files = broker.files.afterPowerCut({ ...HARSHEST_CUT, isEntryKept: () => true })
+      return new MemoryBroker({}, files, new ManualClock(broker.clock.wallMs())).c.pendingCount
+    }
+    for (let i = 0; i < deferred; i++) broker.publish('t', 'd', HOUR_MS)
+    save(broker)
+    const cancelled = cancelMessage(broker.t, broker.t.intake.idOf(1))
+    const pending: number[] = []
+    c.onceSaved(() => pending.push(afterCut()))
+    save(broker)
+    await cancelled
+    broker.dpub('d', HOUR_MS)
+    save(broker)
+    pending.push(afterCut())
+    broker.t.emptyChannel(c)
+    assert.deepEqual([...pending, afterCut()], [deferred - 1, deferred, 0])
+  })
+}

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { Random, SEED } from '@tsq/testing'
 import * as fc from '@tsq/testing/fast-check'
 
 import { Holes } from '../../src/log/holes.ts'
@@ -102,4 +103,31 @@ test('subtracting leaves the numbers that the other set lacks', () => {
       assert.deepEqual(holes.ranges(), rangesOf(new Set(own.filter((n) => !other.includes(n)))))
     }),
   )
+})
+
+test('counting agrees with a plain set while the holes change', () => {
+  const random = new Random(SEED)
+  const holes = new Holes()
+  for (let i = 0; i < 3_000; i++) {
+    const at = random.below(300)
+    if (i % 60 === 0) holes.clear()
+    else if (i % 13 === 0) holes.dropBelow(at / 4)
+    else if (i % 2 === 0) holes.add(at, at + random.below(9))
+    else holes.addSorted([[at, at + 1]])
+    const [from, end] = [random.below(300), random.below(300)]
+    const present = Array.from({ length: end }, (_, n) => n).filter((n) => holes.skip(n) === n)
+    const inRange = present.filter((n) => n >= from).length
+    assert.equal(holes.countIn(from, end), Math.max(end - from, 0) - inRange)
+    if (inRange > 0) assert.equal(holes.countBack(end, inRange), present.at(-inRange))
+  }
+})
+
+test('counting does not visit every hole', () => {
+  const holes = new Holes()
+  const count = 200_000
+  holes.addSorted(Array.from({ length: count }, (_, i) => [2 * i, 2 * i + 1]))
+  // A linear count would make 4 × 10¹⁰ steps here.
+  for (let i = 1; i < count; i++) assert.equal(holes.countIn(0, 2 * i), i)
+  for (let i = 1; i < count; i += 10)
+    assert.equal(holes.countBack(2 * count, i), 2 * (count - i) + 1)
 })

@@ -39,6 +39,8 @@ const SECTIONS = ['changed', 'dropped', 'held', 'messages'] as const
 const HAS_DUE = 1
 const DELIVERED = 2
 const ATTEMPT = 4
+/** More than the changes of twenty million messages take. A frame that claims to lack more has a damaged header. */
+const MAX_MISSING_BYTES = 2 ** 28
 /** How many ranges are encoded per step. */
 const STEP = 8_192
 
@@ -120,7 +122,7 @@ export class Frame {
 
   /** The frame with which the bytes begin; undefined if it is incomplete or damaged. */
   static at(content: Buffer): Frame | undefined {
-    if (content.toString('latin1', 0, MAGIC.length) !== MAGIC || Frame.isCutShort(content)) {
+    if (content.toString('latin1', 0, MAGIC.length) !== MAGIC || isIncomplete(content)) {
       return undefined
     }
     const bytes = content.subarray(0, startOf(content, SECTIONS.length))
@@ -128,10 +130,24 @@ export class Frame {
     return isIntact ? new Frame(bytes) : undefined
   }
 
-  /** Whether the bytes are the start of a frame, as after an interrupted write. */
+  /**
+   * Whether the bytes are the start of a frame, as after an interrupted write. A damaged length also makes a frame look
+   * incomplete. That shows in another frame after it, or in a CRC that matches once the length is corrected.
+   */
   static isCutShort(content: Buffer): boolean {
     if (!MAGIC.startsWith(content.toString('latin1', 0, MAGIC.length))) return false
-    return content.length < HEADER_BYTES || content.length < startOf(content, SECTIONS.length)
+    if (content.length < HEADER_BYTES) return true
+    if (!isIncomplete(content) || content.includes(MAGIC, HEADER_BYTES, 'latin1')) return false
+    const missing = startOf(content, SECTIONS.length) - content.length
+    if (missing > MAX_MISSING_BYTES) return false
+    return SECTIONS.every((_, index) => {
+      const at = LENGTHS_OFFSET + index * 4
+      const length = content.readUInt32BE(at) - missing
+      if (length < 0) return true
+      const corrected = Buffer.from(content)
+      corrected.writeUInt32BE(length, at)
+      return Frame.at(corrected) === undefined
+    })
   }
 
   /** The CRC of what it follows; undefined for a whole checkpoint. */
@@ -180,6 +196,10 @@ export class Frame {
     const index = SECTIONS.indexOf(section)
     return new VarintReader(bytes.subarray(startOf(bytes, index), startOf(bytes, index + 1)))
   }
+}
+
+function isIncomplete(frame: Buffer): boolean {
+  return frame.length < HEADER_BYTES || frame.length < startOf(frame, SECTIONS.length)
 }
 
 /** Where the section with this index begins. */

@@ -1,5 +1,9 @@
 import { guarded, type OnDefect, rethrow } from '../../assert.ts'
 import type { LogFiles } from '../files.ts'
+import { Limiter } from './limiter.ts'
+
+/** Each read holds a descriptor and a chunk until it is done. After a restart, every topic may want one at once. */
+const MAX_BLOCK_READS = 16
 
 /** An open file. `descriptor` is valid while `isOpen`. Pin the file to use it beyond the current call. */
 export interface OpenFile {
@@ -18,6 +22,9 @@ export interface OpenFile {
  */
 export class OpenFiles {
   readonly files: LogFiles
+  blockReads = new Limiter(MAX_BLOCK_READS)
+  /** One at a time, so that they leave threads for the syncs that publishers wait for. */
+  checkpointSyncs = new Limiter(1)
   readonly #limit: number
   readonly #onDefect: OnDefect
   #open = new Map<string, OpenFile>()
@@ -34,6 +41,8 @@ export class OpenFiles {
     const view = new OpenFiles(files, this.#limit, this.#onDefect)
     view.#open = this.#open
     view.#uses = this.#uses
+    view.blockReads = this.blockReads
+    view.checkpointSyncs = this.checkpointSyncs
     return view
   }
 

@@ -141,33 +141,49 @@ export class Blocks implements ChunkOwner {
   }
 
   #read(segment: Segment, sequence: number, offset: number, bytes: number): void {
+    const { blockReads } = this.#open
+    blockReads.run(() => {
+      let hasStarted = false
+      try {
+        hasStarted =
+          !this.#cancelIfObsolete(segment, sequence) &&
+          this.#start(segment, sequence, offset, bytes)
+      } finally {
+        if (!hasStarted) blockReads.release()
+      }
+    })
+  }
+
+  /** Ends a read whose log was closed, or whose segment was compacted, since it was requested. Returns whether it did. */
+  #cancelIfObsolete(segment: Segment, sequence: number): boolean {
+    if (this.#isClosed) return true
+    if (!segment.isRemoved) return false
+    // The offsets are invalid in the file that replaced it. The readers will request the message again.
+    this.#loading.delete(sequence)
+    this.#events.onLoaded()
+    return true
+  }
+
+  /** Returns whether a read is in progress. */
+  #start(segment: Segment, sequence: number, offset: number, bytes: number): boolean {
     const wanted = Math.min(bytes, segment.readableEnd(offset) - offset)
     if (wanted < BATCH_HEADER_BYTES) {
       this.#skipDamage(segment, sequence)
-      return
+      return false
     }
     let file: OpenFile
     try {
       file = this.#open.use(segment.file, 'read')
     } catch (error) {
       this.#fail(segment, sequence, error as Error)
-      return
+      return false
     }
     const chunk = this.#pool.acquire(wanted, sequence, this)
     const done = this.#open.pinUntil(file, (error: Error | null, got: number) => {
-      if (this.#isClosed) {
-        this.#pool.free(chunk)
-        return
-      }
-      if (segment.isRemoved) {
-        // The offsets are invalid in the compacted file that replaced it. The readers will request the message again.
-        this.#pool.free(chunk)
-        this.#loading.delete(sequence)
-        this.#events.onLoaded()
-        return
-      }
       try {
-        this.#decode(segment, sequence, offset, chunk, { bytes: got, isCut: got < wanted, error })
+        if (this.#cancelIfObsolete(segment, sequence)) this.#pool.free(chunk)
+        else
+          this.#decode(segment, sequence, offset, chunk, { bytes: got, isCut: got < wanted, error })
       } catch (defect) {
         // Retried like a read error. Otherwise its readers would wait forever.
         if (this.#loading.has(sequence)) {
@@ -175,9 +191,12 @@ export class Blocks implements ChunkOwner {
           this.#fail(segment, sequence, defect as Error)
         }
         throw defect
+      } finally {
+        this.#open.blockReads.release()
       }
     })
     readFully(this.#open.files, file.descriptor, chunk.bytes, wanted, offset, done)
+    return true
   }
 
   #fail(segment: Segment, sequence: number, error: Error): void {
