@@ -11,7 +11,7 @@ interface Server {
 
 export interface ConnectionEvents {
   onOk?(): void
-  onMessage?(id: string, body: string): void
+  onMessage?(id: string, body: string, attempts: number): void
   /** After an error frame, or when either side has closed. */
   onClosed(): void
 }
@@ -30,7 +30,7 @@ export class Connection extends PlainTransport<TransportEvents> implements Trans
     this.#client = client
   }
 
-  send(line: string, body?: string): void {
+  send(line: string, body?: string | Buffer): void {
     const size = Buffer.alloc(body === undefined ? 0 : 4)
     if (body !== undefined) size.writeUInt32BE(body.length)
     const bytes = Buffer.concat([Buffer.from(line), size, Buffer.from(body ?? '')])
@@ -47,8 +47,8 @@ export class Connection extends PlainTransport<TransportEvents> implements Trans
       const { type } = frame
       const data = bytes.subarray(frame.start, (at = frame.end))
       if (type === FRAME_TYPE_MESSAGE) {
-        const { id, body } = decodeMessage(data)
-        this.#client.onMessage?.(id, body.toString())
+        const { id, body, attempts } = decodeMessage(data)
+        this.#client.onMessage?.(id, body.toString(), attempts)
       } else if (type === FRAME_TYPE_ERROR) {
         if (!/^E_(FIN|REQ)_FAILED/.test(data.toString())) this.destroy()
       } else if (data.toString() === 'OK') this.#client.onOk?.()

@@ -16,6 +16,8 @@ import type { SimulatedNetwork } from './network.ts'
 /** Small, so that records and forwarded batches are split. */
 export const PAYLOAD_BYTES = 4_096
 const REQUEST_MS = 6_000
+/** How long NATS takes to list streams while one of them has no leader. */
+const SLOW_LIST_MS = 4_000
 
 export class MemoryCatalog {
   readonly values = new Map<string, StoredValue>()
@@ -59,6 +61,15 @@ export class SimulatedNats {
     this.clientPaths = new Network(random, { loss: () => this.trouble, delayMs: delayUpTo(25) })
     this.directPaths = new Network(random, { delayMs: delayUpTo(10) })
   }
+
+  /** The server that leads these streams fails, and the others take `ms` to elect new leaders. */
+  elect(streamNames: readonly string[], ms: number): void {
+    for (const name of streamNames) {
+      const { leaderless } = this.shards.byName.has(name) ? this.shards : this.nodes
+      leaderless.add(name)
+      this.timeline.after(ms, () => leaderless.delete(name))
+    }
+  }
 }
 
 /** One process's connection. */
@@ -101,9 +112,13 @@ export class Link implements Bus {
   }
 
   #streams(replicaStreams: MemoryStreams): ReplicaStreams {
+    // A stream without a leader does not respond to its writer.
+    const callLeader = <T>(streamName: string, run: () => Promise<T>) =>
+      this.#call(run, () => (replicaStreams.leaderless.has(streamName) ? Infinity : 0))
+    const listMs = () => (replicaStreams.leaderless.size > 0 ? SLOW_LIST_MS : 0)
     return {
       presence: { id: 'any', mayBeConnected: async () => false },
-      list: () => this.#call(() => replicaStreams.list()),
+      list: () => this.#call(() => replicaStreams.list(), listMs),
       create: (...args) => this.#call(() => replicaStreams.create(...args)),
       delete: (streamName) => this.#call(() => replicaStreams.delete(streamName)),
       purge: (...args) => this.#call(() => replicaStreams.purge(...args)),
@@ -113,10 +128,10 @@ export class Link implements Bus {
       stream: (streamName) => ({
         append: (record, last) => {
           const copy = Buffer.from(record)
-          return this.#call(() => replicaStreams.stream(streamName).append(copy, last))
+          return callLeader(streamName, () => replicaStreams.stream(streamName).append(copy, last))
         },
         firstFrom: (number) =>
-          this.#call(() => replicaStreams.stream(streamName).firstFrom(number)),
+          callLeader(streamName, () => replicaStreams.stream(streamName).firstFrom(number)),
         reconnect: () => undefined,
       }),
     }
@@ -150,9 +165,15 @@ export class Link implements Bus {
     })
   }
 
-  #call<T>(run: () => Promise<T>): Promise<T> {
+  /** @param busyMs how long NATS takes to respond. */
+  #call<T>(run: () => Promise<T>, busyMs = () => 0): Promise<T> {
     return this.#exchange(REQUEST_MS, (respond) => {
-      if (this.#nats.timeline.now >= this.#nats.noQuorumUntilMs) respond(run())
+      const { timeline, noQuorumUntilMs } = this.#nats
+      const ms = timeline.now < noQuorumUntilMs ? Infinity : busyMs()
+      if (ms === Infinity) return
+      const result = run()
+      if (ms === 0) respond(result)
+      else timeline.after(ms, () => respond(result))
     })
   }
 

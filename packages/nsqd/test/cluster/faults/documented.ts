@@ -1,0 +1,75 @@
+// The times that the manual states for the default flags. They are written out here, and not imported from nsqd, so that a
+// change which makes a failover slower fails a test until the manual is changed too. See docs/dev/replication.md#times.
+
+import assert from 'node:assert/strict'
+
+/** The earliest and the latest time, in ms. */
+export type Range = readonly [min: number, max: number]
+
+/** The longest request to the simulated NATS. The manual's times leave out round trips, so each limit allows for some. */
+export const ROUND_TRIP_MS = 50
+
+export const ELECTION_MS = 8_000
+export const HEARTBEAT_MS = 3_000
+export const LEASE_MS = 4_000
+const ADOPT_AFTER_MS = 15_000
+const ADOPT_STOPPED_AFTER_MS = 300_000
+const QUORUM_TIMEOUT_MS = 15_000
+const POLL_MS = 3_000
+const SHARD_POLL_MS = 1_000
+/** The random wait before a claim, and the further wait for each stream that the node has adopted. */
+export const CLAIM_WAIT_MS = 500
+/** What listing streams takes during an election. */
+const SLOW_POLL_MS = 4_000
+/** How often a writer retries a record, and checks for the quorum timeout. */
+export const RETRY_MS = 1_000
+
+const range = (minMs: number, maxMs: number, roundTrips: number): Range => [
+  minMs - ROUND_TRIP_MS,
+  maxMs + roundTrips * ROUND_TRIP_MS,
+]
+
+export const shifted = ([min, max]: Range, minMs: number, maxMs = minMs): Range => [
+  min + minMs,
+  max + maxMs,
+]
+
+/** From a node's last record until others report it as silent. */
+export const SILENT = range(2 * POLL_MS, 3 * POLL_MS, 3)
+/** From a node's last record until another node delivers its backlog. */
+export const TAKEOVER = range(ADOPT_AFTER_MS, ADOPT_AFTER_MS + POLL_MS + CLAIM_WAIT_MS, 6)
+/** The same if the stream's NATS leader fails too. The count starts after the election and the slow poll that it overlaps. */
+export const TAKEOVER_WITH_ELECTION = shifted(
+  TAKEOVER,
+  ELECTION_MS,
+  ELECTION_MS + SLOW_POLL_MS + RETRY_MS - POLL_MS,
+)
+/** From a graceful shutdown until another node delivers the backlog. The wait starts when the node is reported as silent. */
+export const TAKEOVER_OF_STOPPED = range(
+  ADOPT_STOPPED_AFTER_MS + 2 * POLL_MS,
+  ADOPT_STOPPED_AFTER_MS + 4 * POLL_MS + CLAIM_WAIT_MS,
+  6,
+)
+/** From the start of a NATS election until publishes are acknowledged. */
+export const AFTER_ELECTION = range(ELECTION_MS, ELECTION_MS + RETRY_MS, 3)
+/** From sending a publish without a quorum until it fails. */
+export const REFUSAL = range(QUORUM_TIMEOUT_MS, QUORUM_TIMEOUT_MS + RETRY_MS, 1)
+/** From the claim of a running node's stream until that node acknowledges publishes in a new one. */
+export const NEW_STREAM = range(0, RETRY_MS, 10)
+/** From the deletion or purge of a stream, or from the return of a node whose stream is gone, until it has a new one. */
+export const RESYNC = range(0, 2 * POLL_MS, 20)
+
+/** From a shard's last record until a new leader acknowledges publishes: six polls, of which the first may come at once. */
+export const FAILOVER = range(5 * SHARD_POLL_MS, 6 * SHARD_POLL_MS, 10)
+/** The same if the shard's NATS leader fails too. */
+export const FAILOVER_WITH_ELECTION = shifted(FAILOVER, ELECTION_MS, ELECTION_MS + SLOW_POLL_MS)
+/** From sending a publish until it fails, on a node that cannot reach the partition's leader. */
+export const FORWARDED_REFUSAL = range(QUORUM_TIMEOUT_MS, QUORUM_TIMEOUT_MS + 3_000, 1)
+/** The longest wait of a publish during a planned handover of a small shard, which needs no poll and at most one retransmission. */
+export const HANDOVER = range(0, 500, 10)
+/** From a new node's start until it leads a shard. Its age is announced, and moves are chosen, once a second. */
+export const BALANCING = range(60_000, 60_000 + 2 * SHARD_POLL_MS, 10)
+
+export function assertWithin(what: string, ms: number, [min, max]: Range): void {
+  assert.ok(ms >= min && ms <= max, `${what} took ${ms} ms, but ${min} to ${max} ms is documented`)
+}
