@@ -37,4 +37,18 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
     replacement: 'false',
     caughtBy: 'packages/broker/test/log/holes.test.ts',
   },
+  {
+    name: 'channel: counts removed messages towards max_depth',
+    file: 'broker/dist/src/channel/sizes/unread-bytes.js',
+    text: '&& skipped >= end',
+    replacement: '',
+    caughtBy: 'packages/broker/test/publishing/max-depth.test.ts',
+  },
+  {
+    name: 'channel: keeps counting held messages that were delivered',
+    file: 'broker/dist/src/channel/messages.js',
+    text: 'this.sizes?.released(sequence);',
+    replacement: '',
+    caughtBy: 'packages/broker/test/publishing/max-depth.test.ts',
+  },
 ]

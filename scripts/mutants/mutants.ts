@@ -132,7 +132,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'enables ordering while messages are in flight',
     file: 'broker/dist/src/channel/order/indexer.js',
-    text: 'counts.inFlight > 0 ||',
+    text: 'messages.inFlightCount > 0 ||',
     replacement: '',
     caughtBy: SIMULATION,
   },

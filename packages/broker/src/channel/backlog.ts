@@ -2,11 +2,12 @@ import type { TopicLog } from '../log/topic-log.ts'
 import type { ChannelValues, MaxDepth } from '../settings/table.ts'
 import type { Deferral } from './deferral.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
-import type { ChannelCounts } from './stats/stats.ts'
+import type { Messages } from './messages.ts'
 import type { HeldMessages } from './order/held-messages.ts'
 import type { ChannelParts } from './parts.ts'
-import { WaitingBytes } from './window/waiting-bytes.ts'
-import type { Window } from './window/window.ts'
+import { UnreadBytes } from './sizes/unread-bytes.ts'
+import { WaitingBytes } from './sizes/waiting-bytes.ts'
+import type { WindowView } from './window/window.ts'
 
 /** The maximum number of delivered or held messages dropped per call. */
 const MAX_AT_ONCE = 10_000
@@ -16,11 +17,16 @@ export class Backlog {
   readonly #host: { readonly log: TopicLog; readonly releasedSequence: number }
   /** The backlog limit of an ephemeral channel; undefined for a durable one. */
   readonly #memQueueSize: number | undefined
-  readonly #window: Window
+  readonly #window: WindowView
   readonly #deferral: Deferral
   readonly #redelivery: Redelivery
   readonly #held: HeldMessages
-  readonly #counts: ChannelCounts
+  readonly #messages: Messages
+  readonly #parts: ChannelParts
+  #unreadBytes: UnreadBytes | undefined
+  /** Undefined unless `max_depth` is a size. */
+  #waitingBytes: WaitingBytes | undefined
+  #maxBytes = Infinity
   /** Undefined if nothing is ever dropped. */
   #limit: MaxDepth | undefined
 
@@ -35,13 +41,15 @@ export class Backlog {
     this.#deferral = channel.deferral
     this.#redelivery = channel.redelivery
     this.#held = channel.held
-    this.#counts = channel.counts
+    this.#messages = channel.messages
+    this.#parts = channel
     if (memQueueSize !== undefined) this.#limit = { messages: memQueueSize, bytes: Infinity }
   }
 
   /** Returns whether there may be something to drop. */
   apply({ maxDepth, whenFull }: ChannelValues): boolean {
     const { messages, bytes } = maxDepth
+    this.#countBytes(bytes)
     if (this.#memQueueSize !== undefined) {
       this.#limit = { messages: Math.min(messages, this.#memQueueSize), bytes }
     } else {
@@ -51,15 +59,46 @@ export class Backlog {
     return this.#limit !== undefined
   }
 
-  /** Starts or stops counting the bytes waiting behind the cursor. @param schedule requests another dispatch of the channel. */
-  countBytes({ maxDepth }: ChannelValues, schedule: () => void): void {
-    const window = this.#window
-    if (maxDepth.bytes === Infinity || this.#memQueueSize !== undefined) {
-      window.waitingBytes = undefined
-    } else if (window.waitingBytes === undefined) {
-      window.waitingBytes = new WaitingBytes(this.#host.log, schedule)
-      window.countWaitingIn(0, window.cursor)
+  /** Starts or stops counting the size of the messages that are not unread. */
+  #countBytes(maxBytes: number): void {
+    this.#maxBytes = maxBytes
+    if (maxBytes === Infinity || this.#memQueueSize !== undefined) {
+      this.#waitingBytes = undefined
+      this.#messages.sizes = undefined
+    } else if (this.#waitingBytes === undefined) {
+      this.#waitingBytes = new WaitingBytes(this.#parts)
+      this.#messages.observeSizes(this.#waitingBytes)
     }
+  }
+
+  get #unread(): UnreadBytes {
+    return (this.#unreadBytes ??= new UnreadBytes(this.#host.log, this.#parts))
+  }
+
+  /** The end of the unread messages among which the deferred ones are known. */
+  get #scannedEnd(): number {
+    return this.#deferral.scannedBelow(this.#host.releasedSequence)
+  }
+
+  /**
+   * The size of the waiting messages, including deferred ones. It is never too high. It is too low while sizes are being read,
+   * and may be if the true size is less than `needed`.
+   */
+  bytes(needed: number): number {
+    const known = this.#waitingBytes?.total ?? 0
+    const { cursor } = this.#window
+    if (known + this.#unread.upperBound(cursor) < needed) return known
+    return known + this.#unread.count(cursor, this.#scannedEnd)
+  }
+
+  /** Does a turn's share of reading sizes. It begins at half the limit, so that they are known when it is reached. */
+  measure(): void {
+    if (this.#maxBytes === Infinity) return
+    this.#waitingBytes?.measure()
+    const { cursor } = this.#window
+    const unread = this.#unread
+    if (unread.upperBound(cursor) < this.#maxBytes / 2) return
+    if (!unread.measure(cursor, this.#scannedEnd)) this.#parts.wakeups.requestTurn()
   }
 
   /** Waiting messages that were never delivered, without deferred ones. */
@@ -84,21 +123,16 @@ export class Backlog {
 
   /** Drops held and requeued messages, which are older than new ones, while the backlog exceeds `max` bytes. */
   #dropWaitingBytes(max: number): boolean {
-    const { waitingBytes: bytes, order, cursor } = this.#window
-    // An estimate is no reason to drop a message.
-    if (bytes === undefined || bytes.hasEstimates || order?.isIndexing === true) return false
-    const room = max - this.#host.log.diskBytesBetween(cursor, this.#host.releasedSequence)
+    const bytes = this.#waitingBytes
+    if (bytes === undefined || this.#held.count + this.#redelivery.length === 0) return false
+    const room = max - (this.bytes(max) - bytes.total)
     let dropped = 0
-    for (
-      ;
-      dropped < MAX_AT_ONCE && bytes.total - bytes.deferred + this.#held.bytes > room;
-      dropped++
-    ) {
-      if (this.#dropOldestHeld()) continue
-      if (this.#redelivery.next(this.#window) === 0) break
-      this.#window.settle(this.#redelivery.shift())
+    for (; dropped < MAX_AT_ONCE && bytes.total - bytes.deferred > room; dropped++) {
+      const oldest = this.#oldestHeld()
+      if (oldest < Infinity && !bytes.prepareRemoval(oldest)) break
+      if (oldest === Infinity && this.#redelivery.next(this.#window) === 0) break
+      this.#messages.settle(oldest < Infinity ? oldest : this.#redelivery.shift(), 'dropped')
     }
-    this.#counts.dropped += dropped
     return dropped > 0
   }
 
@@ -108,18 +142,16 @@ export class Backlog {
     if (held.count === 0) return false
     const excess = held.count + this.#redelivery.length + this.freshCount - max
     let dropped = 0
-    while (dropped < Math.min(excess, MAX_AT_ONCE) && this.#dropOldestHeld()) dropped += 1
-    this.#counts.dropped += dropped
+    for (; dropped < Math.min(excess, MAX_AT_ONCE) && this.#oldestHeld() < Infinity; dropped++) {
+      this.#messages.settle(this.#oldestHeld(), 'dropped')
+    }
     return dropped > 0
   }
 
-  /** Messages that were delivered before go last, and never in an ephemeral channel. */
-  #dropOldestHeld(): boolean {
-    const held = this.#held
-    let oldest = held.oldestUndelivered
-    if (oldest === Infinity && this.#memQueueSize === undefined) oldest = held.oldest
-    if (oldest < Infinity) held.drop(oldest)
-    return oldest < Infinity
+  /** The held message to drop next, or Infinity. Messages that were delivered before go last, and never in an ephemeral channel. */
+  #oldestHeld(): number {
+    const oldest = this.#held.oldestUndelivered
+    return oldest === Infinity && this.#memQueueSize === undefined ? this.#held.oldest : oldest
   }
 
   /** Drops messages awaiting redelivery, which are older than undelivered ones. */
@@ -131,10 +163,9 @@ export class Backlog {
       MAX_AT_ONCE,
     )
     for (let i = 0; i < excess; i++) {
-      this.#window.settle(redelivery.next(this.#window))
+      this.#messages.settle(redelivery.next(this.#window), 'dropped')
       redelivery.shift()
     }
-    this.#counts.dropped += Math.max(excess, 0)
     return excess > 0
   }
 
@@ -145,12 +176,16 @@ export class Backlog {
   #dropFresh(limit: MaxDepth): boolean {
     const { log, releasedSequence } = this.#host
     const { cursor, droppedAhead } = this.#window
-    if (releasedSequence - cursor <= limit.messages && limit.bytes === Infinity) return false
+    if (
+      limit.bytes < Infinity &&
+      this.dropBelow(this.#unread.firstWithin(cursor, releasedSequence, limit.bytes))
+    )
+      return true
+    if (releasedSequence - cursor <= limit.messages) return false
     // Deferred messages do not count: a large number of them would otherwise cause every new message to be dropped.
     const deferred = this.#deferral.aheadCount
     const gone = droppedAhead.countIn(cursor, releasedSequence)
-    const messages = limit.messages + deferred + gone
-    return this.dropBelow(log.oldestOf(releasedSequence, { ...limit, messages }))
+    return this.dropBelow(log.countBack(releasedSequence, limit.messages + deferred + gone))
   }
 
   /** Drops the new messages below `sequence`, but not deferred ones. Returns whether it moved the cursor. */
@@ -161,7 +196,10 @@ export class Backlog {
     const gone = droppedAhead.countIn(cursor, sequence)
     this.#deferral.jumpTo(sequence)
     const passed = deferred - this.#deferral.aheadCount
-    this.#counts.dropped += this.#host.log.countBetween(cursor, sequence) - passed - gone
+    this.#messages.countSettled(
+      this.#host.log.countBetween(cursor, sequence) - passed - gone,
+      'dropped',
+    )
     return true
   }
 }

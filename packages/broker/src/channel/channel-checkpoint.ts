@@ -5,7 +5,7 @@ import { Snapshot } from '../checkpoint/snapshot.ts'
 import type { Clock } from '../clock.ts'
 import { Holes, type Range } from '../log/holes.ts'
 import type { TopicLog } from '../log/topic-log.ts'
-import { WAITING } from './window/cells.ts'
+import { DEFERRED, WAITING } from './window/cells.ts'
 import { SequenceSet } from './window/sequence-set.ts'
 import type { ChannelParts } from './parts.ts'
 
@@ -23,11 +23,11 @@ export function snapshotOf(
 
 /** Resumes from a checkpoint. Messages that were in flight are queued for redelivery. */
 export function restoreParts(
-  { log, window, deferral, dueTimes, redelivery }: ChannelParts,
+  { log, window, messages, deferral, dueTimes, redelivery }: ChannelParts,
   saved: SavedChannel,
   clock: Clock,
 ): void {
-  window.reset(saved.cursor)
+  messages.reset(saved.cursor)
   deferral.absorbedSequence = saved.absorbed
   // Skip messages that no longer exist, which count as holes. A crash may have truncated the log.
   for (const [from, to] of saved.dropped.ranges()) {
@@ -36,14 +36,14 @@ export function restoreParts(
   // A message whose segment has been deleted was settled after the checkpoint.
   const { firstSequence } = log
   for (const [from, to] of saved.held.slice(firstSequence).ranges()) {
-    for (const range of log.holes.outside(from, to)) window.held.addRange(...range)
+    for (const range of log.holes.outside(from, to)) messages.addHeld(...range)
   }
   const offsetMs = dueTimes.offsetFor(writtenMsOf(saved, log))
   const nowMs = clock.now() + offsetMs
   const waiting = new SequenceSet()
   saved.forEach((sequence, dueMs, attempts, wasDelivered) => {
     if (sequence < firstSequence || !log.isThere(sequence)) return
-    window.addStraggler(sequence, WAITING, attempts, wasDelivered)
+    messages.add(sequence, dueMs > nowMs ? DEFERRED : WAITING, attempts, wasDelivered)
     if (dueMs > nowMs) dueTimes.defer(sequence, dueMs, offsetMs)
     else waiting.add(sequence)
   })

@@ -2,8 +2,9 @@
 
 import { type Alarms, RETRY_MS, type AlarmTarget } from '../alarms.ts'
 import { DEFERRED, IN_FLIGHT } from './window/cells.ts'
+import type { Wakeups } from './wakeups.ts'
 import { DeadlineQueue, LargeTimeHeap, TimeHeap } from './queues.ts'
-import type { Window } from './window/window.ts'
+import type { WindowView } from './window/window.ts'
 
 /** The maximum number of timeouts and due messages handled per wake. A million may come due at the same moment. */
 const MAX_AT_ONCE = 1_024
@@ -19,8 +20,8 @@ export interface TimeEvents {
 export class ChannelTimes implements AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
-  deferredCount = 0
-  readonly #window: Window
+  readonly #wakeups: Wakeups
+  readonly #window: WindowView
   readonly #alarms: Alarms
   readonly #events: TimeEvents
   /** The deadlines of deliveries, by the length of the timeout. */
@@ -31,7 +32,8 @@ export class ChannelTimes implements AlarmTarget {
   /** An exception from one message's event, rethrown after the others are handled. That message is retried. */
   #defect: Error | undefined
 
-  constructor(window: Window, alarms: Alarms, events: TimeEvents) {
+  constructor(window: WindowView, alarms: Alarms, wakeups: Wakeups, events: TimeEvents) {
+    this.#wakeups = wakeups
     this.#window = window
     this.#alarms = alarms
     this.#events = events
@@ -51,12 +53,14 @@ export class ChannelTimes implements AlarmTarget {
     this.#alarms.set(this, queue.peekTime())
   }
 
-  /** @param due on the broker's clock. */
-  defer(sequence: number, due: number): void {
-    this.#window.setState(sequence, DEFERRED)
-    this.#window.setDeadline(sequence, due)
+  /** The earliest due time, or Infinity. Its message may have been removed. */
+  get nextDue(): number {
+    return this.#deferred.peekTime()
+  }
+
+  /** Registers a deferred message. @param due on the broker's clock. */
+  expectDue(sequence: number, due: number): void {
     this.#deferred.push(due, sequence)
-    this.deferredCount += 1
     this.#alarms.set(this, due)
   }
 
@@ -75,10 +79,9 @@ export class ChannelTimes implements AlarmTarget {
   }
 
   /** For a window that was copied. @param dueTimes may include messages that it lacks. */
-  resumeFrom(dueTimes: LargeTimeHeap, deferredCount: number): void {
+  resumeFrom(dueTimes: LargeTimeHeap): void {
     this.#deferred = dueTimes
-    this.deferredCount = deferredCount
-    if (deferredCount > 0) this.#alarms.set(this, dueTimes.peekTime())
+    if (this.nextDue < Infinity) this.#alarms.set(this, dueTimes.peekTime())
   }
 
   /** Forgets all deadlines and due times. */
@@ -86,7 +89,6 @@ export class ChannelTimes implements AlarmTarget {
     this.#deferred.clear()
     this.#touched.clear()
     this.#deadlines.clear()
-    this.deferredCount = 0
   }
 
   stop(): void {
@@ -109,6 +111,7 @@ export class ChannelTimes implements AlarmTarget {
       const sequence = this.#deferred.pop()
       if (this.#isDue(sequence, now)) this.#comeDue(sequence, now)
     }
+    this.#wakeups.onTimer()
     const defect = this.#defect
     this.#defect = undefined
     if (defect !== undefined) throw defect
@@ -158,12 +161,11 @@ export class ChannelTimes implements AlarmTarget {
   }
 
   #comeDue(sequence: number, now: number): void {
-    this.deferredCount -= 1
     try {
       this.#events.cameDue(sequence)
     } catch (error) {
       this.#defect = error as Error
-      if (this.#window.stateOf(sequence) === DEFERRED) this.defer(sequence, now + RETRY_MS)
+      if (this.#window.stateOf(sequence) === DEFERRED) this.expectDue(sequence, now + RETRY_MS)
     }
   }
 

@@ -15,7 +15,8 @@ import { Delivery } from './delivery/delivery.ts'
 import { dropMessages } from './dropping.ts'
 import { Expiry } from './delivery/expiry.ts'
 import { CLIENT_MAX_ATTEMPTS } from './failures.ts'
-import type { FreshFrames } from './delivery/fresh-frames.ts'
+import type { Messages, Outcome } from './messages.ts'
+import type { Wakeups } from './wakeups.ts'
 import { Dispatcher } from './delivery/dispatcher.ts'
 import type { ConsumerChannel } from './consumer-channel.ts'
 import type { ChannelContext, ChannelHost, ChannelLimits } from './host.ts'
@@ -38,7 +39,7 @@ import type { ChannelParts } from './parts.ts'
 import type { ChannelCounts, ChannelStats } from './stats/stats.ts'
 import type { Dispatchable } from '../turn.ts'
 import { ChannelWarnings } from './stats/warnings.ts'
-import type { Window } from './window/window.ts'
+import type { WindowView } from './window/window.ts'
 
 /** The exclusive upper bound of channel epochs. A checkpoint stores the epoch in 24 bits. */
 const EPOCHS = 2 ** 24
@@ -66,9 +67,10 @@ export class Channel implements ConsumerChannel, Dispatchable {
   readonly #host: ChannelHost<Channel>
   readonly #clock: Clock
   readonly #limits: ChannelLimits
-  readonly #window: Window
+  readonly #window: WindowView
   readonly #deferral: Deferral
-  readonly #fresh: FreshFrames
+  readonly #messages: Messages
+  readonly #wakeups: Wakeups
   readonly #counts: ChannelCounts
   readonly #backlog: Backlog
   readonly #depth: ChannelDepth
@@ -98,12 +100,14 @@ export class Channel implements ConsumerChannel, Dispatchable {
     const parts = makeParts(name, host, shared, from, {
       timedOut: (sequence) => this.#responses.timedOut(sequence),
       cameDue: (sequence) => this.#cameDue(sequence),
+      schedule: () => host.channelChanged(this),
       onChanged,
       warn,
     })
     this.#window = parts.window
     this.#deferral = parts.deferral
-    this.#fresh = parts.fresh
+    this.#messages = parts.messages
+    this.#wakeups = parts.wakeups
     this.#counts = parts.counts
     this.#warnings = new ChannelWarnings(parts.counts, warn)
     const isMemoryBound = this.isEphemeral || host.log.isEphemeral
@@ -111,13 +115,12 @@ export class Channel implements ConsumerChannel, Dispatchable {
     this.#backlog = new Backlog(host, isMemoryBound ? shared.limits.memQueueSize : undefined, parts)
     this.#retries = new Retries<Channel>(this, host, shared, parts)
     this.#responses = new Responses(this, host, shared, parts, this.#retries)
-    this.#depth = new ChannelDepth(host, parts, this.#backlog, this.#retries)
+    this.#depth = new ChannelDepth(host, parts, this.#backlog)
     this.#expiry = new Expiry(shared.clock, parts, onChanged)
     this.#scheduling = new Scheduling(shared, parts, {
       limits: shared.limits,
       expiry: this.#expiry,
       cancelDeadLetters: () => this.#retries.cancelDeadLetters(),
-      wake: () => host.channelChanged(this),
       onChanged,
     })
     this.settler = new Settler(parts, this.#expiry, onChanged)
@@ -149,6 +152,7 @@ export class Channel implements ConsumerChannel, Dispatchable {
     this.#dispatcher.forget(subscriber)
     this.#scheduling.isolation.forget(subscriber)
     if (subscriber.inFlight > 0) this.#requeueFrom(subscriber, inFlight === 1)
+    this.#messages.forgetOwner(subscriber)
     this.#joined?.unsubscribe(subscriber, inFlight)
     if (this.subscribers.length === 0 && this.isEphemeral && !this.isExiting) {
       this.#host.channelAbandoned(this)
@@ -156,19 +160,16 @@ export class Channel implements ConsumerChannel, Dispatchable {
   }
 
   #requeueFrom(subscriber: Subscriber, wasAlone: boolean): void {
-    const held = this.#window.heldBy(subscriber.id, subscriber.inFlight)
-    for (const sequence of held) {
+    for (const sequence of this.#window.inFlightOf(subscriber.id, subscriber.inFlight)) {
       if (this.#host.isStopping) this.#retries.deliverSoon(sequence)
       else this.#retries.connectionLost(sequence, subscriber, wasAlone)
     }
-    this.#counts.inFlight -= held.length
-    subscriber.inFlight = 0
     this.markChanged()
   }
 
   ready(subscriber: Subscriber): void {
     this.#dispatcher.list(subscriber)
-    if (!this.isDirty && this.#dispatcher.hasReady) this.#host.channelChanged(this)
+    if (!this.isDirty && this.#dispatcher.hasReady) this.#wakeups.requestTurn()
   }
 
   /** Picks up subscribers whose capacity was freed in a joined channel. */
@@ -179,14 +180,8 @@ export class Channel implements ConsumerChannel, Dispatchable {
   // ---- Delivery -------------------------------------------------------------------------------------------------
 
   /** Called when the log has finished reading messages from disk. */
-  readBack(): void {
-    this.#fresh.isAwaited = false
-    this.#parts.redelivery.isAwaited = false
-    this.#retries.readBack()
-    if (this.#window.waitingBytes !== undefined) this.#window.waitingBytes.isAwaited = false
-    this.scheduler?.readBack()
-    this.#deferral.readBack()
-    this.#host.channelChanged(this)
+  onDiskRead(): void {
+    this.#wakeups.onDiskRead()
   }
 
   /** Dispatches messages to the ready subscribers. Runs once per turn, after the commit. */
@@ -202,9 +197,9 @@ export class Channel implements ConsumerChannel, Dispatchable {
   }
 
   #dispatch(): void {
+    this.#wakeups.onTurn()
     if (!this.#deferral.isComplete) this.#scanStep()
-    this.#window.waitingBytes?.measure()
-    if (this.#expiry.passHeld()) this.#fresh.needsAnotherTurn = true
+    if (this.#expiry.passHeld()) this.#wakeups.requestTurn()
     if (this.#host.mayDeliver(this)) {
       const released = this.#deferral.limit(this.#host.releasedSequence)
       const { keys, rate, isolation } = this.#scheduling
@@ -212,10 +207,7 @@ export class Channel implements ConsumerChannel, Dispatchable {
       if (keys?.isFull === true) this.#warnings.indexIsFull()
       if (!this.isPaused) this.#dispatcher.run(released, keys, rate, isolation)
     }
-    if (this.#fresh.needsAnotherTurn) {
-      this.#fresh.needsAnotherTurn = false
-      this.#host.channelChanged(this)
-    }
+    this.#backlog.measure()
     this.#warnings.checkMissingKeys(this.settings)
     this.#retries.sendDeadLetters()
     // Replayed messages are read from disk, so an ephemeral channel's memory limit does not apply to them.
@@ -223,7 +215,7 @@ export class Channel implements ConsumerChannel, Dispatchable {
     if (!isReplaying && this.#deferral.isComplete && this.#backlog.dropOldest()) {
       if (this.#host.log.isEphemeral && !this.isEphemeral) this.#warnings.checkOverflow()
       this.markChanged()
-      this.#host.channelChanged(this)
+      this.#wakeups.requestTurn()
     }
   }
 
@@ -322,7 +314,7 @@ export class Channel implements ConsumerChannel, Dispatchable {
   }
 
   #scanStep(): void {
-    if (this.#deferral.scanStep(this.#host.releasedSequence)) this.#host.channelChanged(this)
+    if (this.#deferral.scanStep(this.#host.releasedSequence)) this.#wakeups.requestTurn()
   }
 
   /** Counts newly committed messages, for `message_count`. */
@@ -339,19 +331,12 @@ export class Channel implements ConsumerChannel, Dispatchable {
   /** Drops all messages: waiting, in flight and deferred. */
   empty(): void {
     const released = this.#host.releasedSequence
-    this.#counts.dropped += this.pendingCount
-    this.#window.reset(Math.max(released, this.#window.cursor))
+    this.#messages.countSettled(this.pendingCount, 'dropped')
+    this.#messages.reset(Math.max(released, this.#window.cursor))
     this.#parts.redelivery.clear()
     this.#retries.clear()
-    this.#parts.held.clear()
-    this.scheduler?.restart()
-    this.#parts.times.clear()
     this.#deferral.clear(released)
-    this.#counts.inFlight = 0
-    for (const subscriber of this.subscribers) {
-      subscriber.inFlight = 0
-      this.ready(subscriber)
-    }
+    for (const subscriber of this.subscribers) this.ready(subscriber)
     this.markChanged()
   }
 
@@ -363,21 +348,19 @@ export class Channel implements ConsumerChannel, Dispatchable {
    * @returns the messages that were removed.
    */
   take(sequences: readonly number[], isDone: boolean): readonly number[] {
-    const taken = this.#drop(sequences)
-    if (isDone) this.#counts.finished += taken.length
-    else this.#counts.dropped += taken.length
+    const taken = this.#drop(sequences, isDone ? 'finished' : 'dropped')
     this.markChanged()
     return taken
   }
 
   /** Settles messages whose dead letters were stored before a crash. Returns whether there were any. */
   settleDeadLettered(sequences: readonly number[]): boolean {
-    return this.#drop(sequences).length > 0
+    return this.#drop(sequences, 'recovered').length > 0
   }
 
-  #drop(sequences: readonly number[]): number[] {
+  #drop(sequences: readonly number[], outcome: Outcome): number[] {
     this.absorbBelow((sequences.at(-1) ?? 0) + 1)
-    return dropMessages(this.#parts, sequences)
+    return dropMessages(this.#parts, sequences, outcome)
   }
 
   /** Drops the new messages below `sequence`, but not deferred ones. */
@@ -390,10 +373,10 @@ export class Channel implements ConsumerChannel, Dispatchable {
   seek(sequence: number): void {
     const { releasedSequence } = this.#host
     this.#resetForSeek()
-    this.#window.reset(sequence)
+    this.#messages.reset(sequence)
     this.#deferral.absorbedSequence = sequence
     this.receivedBetween(sequence, releasedSequence)
-    this.#host.channelChanged(this)
+    this.#wakeups.requestTurn()
   }
 
   /** Empties the channel and increments its epoch, so that a replayed message can be dead-lettered again. */
@@ -417,7 +400,7 @@ export class Channel implements ConsumerChannel, Dispatchable {
     paste(this.#parts)
     this.#scanStep()
     this.#counts.received += this.pendingCount
-    this.#host.channelChanged(this)
+    this.#wakeups.requestTurn()
   }
 
   /** Applies new effective settings. They are cached here so that the hot path never resolves them. */
@@ -427,9 +410,8 @@ export class Channel implements ConsumerChannel, Dispatchable {
     const highest = settings.isDamaged ? CLIENT_MAX_ATTEMPTS : MAX_ATTEMPTS
     this.#window.maxAttempts = settings.maxAttempts || highest
     this.#expiry.apply(settings)
-    this.#backlog.countBytes(settings, () => this.#host.channelChanged(this))
     // The backlog may exceed the new limit.
-    if (this.#backlog.apply(settings)) this.#host.channelChanged(this)
+    if (this.#backlog.apply(settings)) this.#wakeups.requestTurn()
     this.#scheduling.apply(settings, own === undefined ? undefined : own.#scheduling)
     this.#joined?.applySettings()
   }
@@ -442,7 +424,7 @@ export class Channel implements ConsumerChannel, Dispatchable {
   /** Skips expired segments, even if the channel has no consumers. */
   passExpired(): void {
     if (this.#deferral.isComplete) this.#expiry.passSegments(this.#host.releasedSequence)
-    if (this.#expiry.passHeld()) this.#host.channelChanged(this)
+    if (this.#expiry.passHeld()) this.#wakeups.requestTurn()
   }
 
   /** Calls back once a checkpoint started after this call is written, or immediately if the channel has no checkpoints. */
@@ -464,7 +446,7 @@ export class Channel implements ConsumerChannel, Dispatchable {
   setPaused(isPaused: boolean): void {
     this.isPaused = isPaused
     this.markChanged()
-    this.#host.channelChanged(this)
+    this.#wakeups.requestTurn()
   }
 
   /** The channel is deleted: closes its subscribers. */
@@ -559,7 +541,9 @@ export class Channel implements ConsumerChannel, Dispatchable {
   /** About how many entries its checkpoint has. Messages in flight do not count, since they are mostly consecutive. */
   get listedCount(): number {
     const { unsettled, held, droppedAhead, cursor } = this.#window
-    return unsettled - this.#counts.inFlight + held.count + droppedAhead.countIn(cursor, Infinity)
+    return (
+      unsettled - this.#messages.inFlightCount + held.count + droppedAhead.countIn(cursor, Infinity)
+    )
   }
 
   /** Resumes from a checkpoint. Messages that were in flight are redelivered. */
@@ -567,8 +551,6 @@ export class Channel implements ConsumerChannel, Dispatchable {
     this.isPaused = checkpoint.isPaused
     this.saves.isPaused = checkpoint.isPaused
     this.epoch = checkpoint.epoch
-    this.#parts.held.clear()
-    this.scheduler?.restart()
     restoreParts(this.#parts, checkpoint, this.#clock)
   }
 
@@ -580,7 +562,7 @@ export class Channel implements ConsumerChannel, Dispatchable {
   }
 
   get inFlightCount(): number {
-    return this.#counts.inFlight
+    return this.#messages.inFlightCount
   }
 
   /** How many checkpoints have been written. */
@@ -598,10 +580,9 @@ export class Channel implements ConsumerChannel, Dispatchable {
     return this.#depth.waiting
   }
 
-  /** The size of deferred, requeued and held messages behind the cursor; 0 unless `max_depth` is a size. */
-  get bytesBehindCursor(): number {
-    const { waitingBytes } = this.#window
-    return waitingBytes === undefined ? 0 : waitingBytes.total + this.#parts.held.bytes
+  /** The size of the same messages. It is never too high, and may be too low if it is less than `needed`. */
+  waitingBytes(needed = 0): number {
+    return this.#backlog.bytes(needed)
   }
 
   /** Includes the adopted channels joined to it. */

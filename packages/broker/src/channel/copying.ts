@@ -22,20 +22,19 @@ export function copyBelow(source: ChannelParts, end: number): (target: ChannelPa
   const dueTimes = source.times.copyDueTimes()
   const known = source.deferral.knownBelow(end)
   return (target) => {
-    const { window, redelivery } = target
+    const { window, messages, redelivery } = target
     const waiting = new SequenceSet()
     stragglers.forEach((sequence, slot, { state }) => {
       if (state[slot] === DEFERRED) return
       state[slot] = WAITING
       waiting.add(sequence)
     })
-    window.reset(cursor)
-    window.stragglers.takeOver(stragglers)
-    for (const [first, last] of held.ranges()) window.held.addRange(first, last)
+    messages.reset(cursor)
+    messages.takeOver(stragglers, waiting)
+    for (const [first, last] of held.ranges()) messages.addHeld(first, last)
     window.droppedAhead.addSorted(dropped)
-    window.countWaitingIn(0, cursor)
     redelivery.pushAllFirst(waiting)
-    target.times.resumeFrom(dueTimes, stragglers.count - waiting.count)
+    target.times.resumeFrom(dueTimes)
     target.dueTimes.correctLike(source.dueTimes)
     target.deferral.resumeFrom(known)
   }

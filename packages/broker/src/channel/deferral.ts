@@ -5,12 +5,22 @@ import { Holes } from '../log/holes.ts'
 import { isForAnother } from '../log/single-channel.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { DueTimes } from './due-times.ts'
-import { DEFERRED, DUE, WAITING } from './window/cells.ts'
+import type { Messages } from './messages.ts'
+import { FOR_DEFERRED_SCAN, type Wakeups } from './wakeups.ts'
+import { DEFERRED, DUE } from './window/cells.ts'
 import { SequenceSet } from './window/sequence-set.ts'
-import type { Window } from './window/window.ts'
+import type { WindowView } from './window/window.ts'
 
-/** The cursor passes more deferred messages than this by copying the rest. */
+/** When a jump skips more deferred messages than this, the rest of the set is copied instead of deleting them one by one. */
 const MAX_REMOVED = 16_384
+
+interface DeferralParts {
+  readonly log: TopicLog
+  readonly window: WindowView
+  readonly messages: Messages
+  readonly wakeups: Wakeups
+  readonly dueTimes: DueTimes
+}
 
 interface Known {
   readonly ahead: SequenceSet
@@ -35,20 +45,18 @@ interface DeferralContext {
  * After a seek, a restart or a pause of the topic they are found by scanning the log, one step per turn.
  */
 export class Deferral {
-  /** Deferred messages below are in the window, or settled. */
+  /** Every deferred message with a lower sequence number is in the window, or settled. */
   absorbedSequence: number
   /** The deferred and single-channel messages ahead of the cursor, settled or not, as far as the scan has come. */
   ahead = new SequenceSet()
-  /** How many of those are already due, and are delivered when the cursor reaches them. */
-  dueCount = 0
   /** Where the scan continues; Infinity if there is nothing to scan. */
   #scanSequence = Infinity
-  /** Set while the scan waits for a segment that could not be read. */
-  #isAwaited = false
   /** Released messages that the scan has yet to add to `message_count`. */
   readonly #uncounted = new Holes()
   readonly #log: TopicLog
-  readonly #window: Window
+  readonly #window: WindowView
+  readonly #messages: Messages
+  readonly #wakeups: Wakeups
   readonly #dueTimes: DueTimes
   readonly #context: DeferralContext
   /** After a seek, messages below are delivered in log order if they came due before `#inPlaceMs` or are for this channel only. */
@@ -56,7 +64,12 @@ export class Deferral {
   /** Unix ms. */
   #inPlaceMs = 0
 
-  constructor(log: TopicLog, window: Window, dueTimes: DueTimes, context: DeferralContext) {
+  constructor(
+    { log, window, messages, wakeups, dueTimes }: DeferralParts,
+    context: DeferralContext,
+  ) {
+    this.#messages = messages
+    this.#wakeups = wakeups
     this.#log = log
     this.#window = window
     this.#dueTimes = dueTimes
@@ -78,11 +91,16 @@ export class Deferral {
     return this.isComplete ? released : Math.min(released, this.absorbedSequence)
   }
 
+  /** The exclusive end of the messages for which {@link ahead} is complete; at most `released`. */
+  scannedBelow(released: number): number {
+    return Math.min(this.#scanSequence, released)
+  }
+
   /** Adds a message that has just been committed and counted as received. */
   absorb(sequence: number, dueMs: number): void {
     if (isForAnother(dueMs, this.#context.singleChannelMarker)) this.#context.counts.received -= 1
     // Earlier messages must be absorbed first.
-    if (this.isComplete) this.#takeOn(sequence, dueMs, 0)
+    if (this.isComplete) this.#track(sequence, dueMs, 0)
   }
 
   // ---- Scanning -------------------------------------------------------------------------------------------------
@@ -103,7 +121,7 @@ export class Deferral {
 
   /** Scans the log for a few milliseconds. Returns whether another step can follow now. */
   scanStep(released: number): boolean {
-    if (this.isComplete || this.#isAwaited) return false
+    if (this.isComplete || this.#wakeups.isWaitingForDisk(FOR_DEFERRED_SCAN)) return false
     const log = this.#log
     const from = Math.max(this.#scanSequence, this.#window.cursor)
     const to = Math.min(log.endOfDeferredStep(from), released)
@@ -113,10 +131,12 @@ export class Deferral {
       if (!log.isThere(sequence)) return
       const isOthers = isForAnother(dueMs, this.#context.singleChannelMarker)
       if (isOthers && uncounted.skip(sequence) > sequence) received -= 1
-      this.#takeOn(sequence, dueMs, publishedMs)
+      this.#track(sequence, dueMs, publishedMs)
     }
-    this.#isAwaited = !log.forEachDeferred(from, visit, to)
-    if (this.#isAwaited) return false
+    if (!log.forEachDeferred(from, visit, to)) {
+      this.#wakeups.waitForDisk(FOR_DEFERRED_SCAN)
+      return false
+    }
     this.#context.counts.received += received + this.#takeUncounted(to)
     this.absorbedSequence = Math.max(this.absorbedSequence, to)
     this.#scanSequence = to < released ? to : Infinity
@@ -126,11 +146,6 @@ export class Deferral {
   /** Scans up to `end` without a pause, as far as the log can be read now. */
   scanBelow(end: number, released: number): void {
     while (this.#scanSequence < end && this.scanStep(released));
-  }
-
-  /** Lets the scan retry after a failed read. */
-  readBack(): void {
-    this.#isAwaited = false
   }
 
   #takeUncounted(end: number): number {
@@ -145,20 +160,19 @@ export class Deferral {
   }
 
   /** @param publishedMs 0 for just now. */
-  #takeOn(sequence: number, dueMs: number, publishedMs: number): void {
+  #track(sequence: number, dueMs: number, publishedMs: number): void {
     if (sequence >= this.#window.cursor) this.ahead.add(sequence)
     if (sequence < this.absorbedSequence) return
     this.absorbedSequence = sequence + 1
     // The cursor skips it, like a deferred message that has been finished.
     if (isForAnother(dueMs, this.#context.singleChannelMarker)) return
     if (sequence < this.#inPlaceEnd && dueMs <= this.#inPlaceMs) {
-      this.#window.addStraggler(sequence, DUE, 0)
-      this.dueCount += 1
+      this.#messages.add(sequence, DUE)
     } else if (dueMs < 0) {
-      this.#window.addStraggler(sequence, WAITING, 0)
+      this.#messages.add(sequence, DEFERRED)
       this.#context.onDue(sequence)
     } else {
-      this.#window.addStraggler(sequence, DEFERRED, 0)
+      this.#messages.add(sequence, DEFERRED)
       this.#dueTimes.defer(sequence, dueMs, this.#dueTimes.offsetFor(publishedMs))
     }
     this.#context.onAbsorbed()
@@ -175,14 +189,13 @@ export class Deferral {
   /** Moves the cursor past a deferred message. Returns whether that made the message deliverable. */
   pass(): boolean {
     const { cursor } = this.#window
-    this.#window.pass(1)
+    this.#messages.pass(1)
     this.ahead.delete(cursor)
     return this.#release(cursor)
   }
 
   #release(sequence: number): boolean {
-    if (this.dueCount === 0 || this.#window.stateOf(sequence) !== DUE) return false
-    this.dueCount -= 1
+    if (this.#messages.countOf(DUE) === 0 || this.#window.stateOf(sequence) !== DUE) return false
     this.#context.onDue(sequence)
     return true
   }
@@ -190,8 +203,12 @@ export class Deferral {
   /** Moves the cursor far ahead. The scan must have covered the messages that it passes. */
   jumpTo(sequence: number): void {
     const { ahead } = this
-    this.#window.jumpTo(sequence)
-    for (let at = ahead.next(); at < sequence && this.dueCount > 0; at = ahead.next(at + 1)) {
+    this.#messages.jumpTo(sequence)
+    for (
+      let at = ahead.next();
+      at < sequence && this.#messages.countOf(DUE) > 0;
+      at = ahead.next(at + 1)
+    ) {
       this.#release(at)
     }
     if (ahead.countIn(0, sequence) > MAX_REMOVED) this.ahead = ahead.slice(sequence)
@@ -227,9 +244,7 @@ export class Deferral {
   clear(released: number): void {
     this.#context.counts.received += this.#takeUncounted(Infinity)
     this.ahead.clear()
-    this.dueCount = 0
     this.#scanSequence = Infinity
-    this.#isAwaited = false
     this.absorbedSequence = Math.max(this.absorbedSequence, released)
   }
 }

@@ -1,6 +1,7 @@
-import { DEFERRED, DUE, HELD, SETTLED, WAITING } from './window/cells.ts'
+import type { Outcome } from './messages.ts'
+import { DEAD_LETTERING, DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from './window/cells.ts'
 import type { ChannelParts } from './parts.ts'
-import type { Window } from './window/window.ts'
+import type { WindowView } from './window/window.ts'
 
 /**
  * Removes waiting messages from a channel. Messages that are in flight or being dead-lettered are not affected.
@@ -8,26 +9,24 @@ import type { Window } from './window/window.ts'
  * @param sequences of existing messages, ascending. The scan for deferred messages must have covered them.
  * @returns the messages that were removed.
  */
-export function dropMessages(parts: ChannelParts, sequences: readonly number[]): number[] {
-  const { window, times, deferral, redelivery } = parts
+export function dropMessages(
+  parts: ChannelParts,
+  sequences: readonly number[],
+  outcome: Outcome,
+): number[] {
+  const { window, messages, deferral, redelivery } = parts
   const taken = sequences.filter((sequence) => {
     const state = window.stateOf(sequence)
     if (state === SETTLED) {
       // A deferred message may be finished before the cursor reaches it.
       if (sequence < window.cursor || deferral.ahead.has(sequence)) return false
       if (window.droppedAhead.skip(sequence) !== sequence) return false
-      window.dropAhead(sequence)
+      messages.discardAhead(sequence, outcome)
       return true
     }
-    if (state === HELD) {
-      parts.held.drop(sequence)
-      return true
-    }
-    if (state !== WAITING && state !== DEFERRED && state !== DUE) return false
-    window.settle(sequence)
+    if (state === IN_FLIGHT || state === DEAD_LETTERING) return false
+    messages.settle(sequence, outcome)
     if (state === WAITING) redelivery.drop()
-    else if (state === DUE) deferral.dueCount -= 1
-    else times.deferredCount -= 1
     return true
   })
   passDropped(parts)
@@ -46,7 +45,7 @@ function passDropped({ log, window, deferral }: ChannelParts): void {
 }
 
 /** Whether a message is waiting in a channel and can be dropped. */
-export function isWaiting(window: Window, sequence: number, isDeferred: boolean): boolean {
+export function isWaiting(window: WindowView, sequence: number, isDeferred: boolean): boolean {
   const state = window.stateOf(sequence)
   if (state !== SETTLED) return [WAITING, HELD, DEFERRED, DUE].includes(state)
   if (sequence < window.cursor || isDeferred) return false

@@ -7,6 +7,7 @@
 import type { Alarms, AlarmTarget } from '../alarms.ts'
 import type { Clock } from '../clock.ts'
 import type { ChannelTimes } from './channel-times.ts'
+import type { Messages } from './messages.ts'
 
 /** The wall clock is trusted if it is behind by no more than this. */
 const TOLERANCE_MS = 1_000
@@ -33,18 +34,20 @@ export class DueTimes implements AlarmTarget {
   readonly #clock: Clock
   readonly #alarms: Alarms
   readonly #times: ChannelTimes
+  readonly #messages: Messages
   readonly #events: DueTimeEvents
   #wallOffsetMs = 0
   #correction: Correction | undefined
 
   constructor(
     shared: { readonly clock: Clock; readonly alarms: Alarms },
-    times: ChannelTimes,
+    { times, messages }: { readonly times: ChannelTimes; readonly messages: Messages },
     events: DueTimeEvents,
   ) {
     this.#clock = shared.clock
     this.#alarms = shared.alarms
     this.#times = times
+    this.#messages = messages
     this.#events = events
   }
 
@@ -79,7 +82,7 @@ export class DueTimes implements AlarmTarget {
   /** Defers a message until its stored due time. */
   defer(sequence: number, dueMs: number, offsetMs: number): void {
     const deadline = Math.max(dueMs - offsetMs, this.#clock.now())
-    this.#times.defer(sequence, deadline)
+    this.#messages.defer(sequence, deadline)
     if (offsetMs === this.#wallOffsetMs) return
     const correction = (this.#correction ??= this.#beginCorrection(offsetMs))
     correction.offsetMs = Math.max(correction.offsetMs, offsetMs)

@@ -7,6 +7,8 @@ import { FreshFrames } from './delivery/fresh-frames.ts'
 import { Redelivery } from './delivery/redelivery.ts'
 import { DueTimes, type DueTimeEvents } from './due-times.ts'
 import type { ChannelContext, ChannelHost } from './host.ts'
+import { Messages } from './messages.ts'
+import { Wakeups } from './wakeups.ts'
 import { HeldMessages } from './order/held-messages.ts'
 import type { ChannelParts } from './parts.ts'
 import { ChannelCounts } from './stats/stats.ts'
@@ -18,21 +20,38 @@ export function makeParts(
   { log }: Pick<ChannelHost<unknown>, 'log'>,
   shared: ChannelContext,
   from: number,
-  events: TimeEvents & DueTimeEvents,
+  events: TimeEvents & DueTimeEvents & { readonly schedule: () => void },
 ): ChannelParts {
   const counts = new ChannelCounts()
   const window = new Window(from, shared.limits.latencyWindowMs !== undefined)
-  const times = new ChannelTimes(window, shared.alarms, events)
-  const dueTimes = new DueTimes(shared, times, events)
-  const deferral = new Deferral(log, window, dueTimes, {
-    clock: shared.clock,
-    singleChannelMarker: singleChannelMarkerOf(name),
+  const wakeups = new Wakeups(events.schedule)
+  const times = new ChannelTimes(window, shared.alarms, wakeups, events)
+  const held = new HeldMessages(window)
+  const messages = new Messages(window, times, held, counts)
+  const dueTimes = new DueTimes(shared, { times, messages }, events)
+  const deferral = new Deferral(
+    { log, window, messages, wakeups, dueTimes },
+    {
+      clock: shared.clock,
+      singleChannelMarker: singleChannelMarkerOf(name),
+      counts,
+      onAbsorbed: () => events.onChanged(),
+      onDue: (sequence) => events.cameDue(sequence),
+    },
+  )
+  const fresh = new FreshFrames({ log, window, messages, wakeups, deferral })
+  const redelivery = new Redelivery(wakeups)
+  return {
+    log,
+    window,
+    messages,
+    wakeups,
+    times,
+    dueTimes,
+    deferral,
+    fresh,
+    redelivery,
+    held,
     counts,
-    onAbsorbed: () => events.onChanged(),
-    onDue: (sequence) => events.cameDue(sequence),
-  })
-  const fresh = new FreshFrames(log, window, deferral)
-  const redelivery = new Redelivery()
-  const held = new HeldMessages(window, log)
-  return { log, window, times, dueTimes, deferral, fresh, redelivery, held, counts }
+  }
 }

@@ -4,14 +4,18 @@ import type { Deferral } from './deferral.ts'
 import type { FreshFrames } from './delivery/fresh-frames.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
 import type { DueTimes } from './due-times.ts'
+import type { Messages } from './messages.ts'
+import type { Wakeups } from './wakeups.ts'
 import type { HeldMessages } from './order/held-messages.ts'
 import type { ChannelCounts } from './stats/stats.ts'
-import type { Window } from './window/window.ts'
+import type { WindowView } from './window/window.ts'
 
-/** A channel's message state and counters, shared by all its components. */
+/** What the components of a channel share. They change a message's state only through `messages`. */
 export interface ChannelParts {
   readonly log: TopicLog
-  readonly window: Window
+  readonly window: WindowView
+  readonly messages: Messages
+  readonly wakeups: Wakeups
   readonly times: ChannelTimes
   readonly dueTimes: DueTimes
   readonly deferral: Deferral

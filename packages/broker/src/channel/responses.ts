@@ -2,22 +2,21 @@
 
 import { readSequence } from '@tsq/protocol'
 
-import { assert } from '../assert.ts'
 import type { Clock } from '../clock.ts'
 import type { ChannelValues } from '../settings/table.ts'
 import type { Subscriber } from '../subscriber.ts'
 import type { ChannelLimits } from './host.ts'
+import type { Messages } from './messages.ts'
 import type { ChannelParts } from './parts.ts'
 import type { LatencyWindow } from './stats/latency-window.ts'
 import type { ChannelCounts } from './stats/stats.ts'
 import type { ReportedFailure, ResponseOutcome, RequeueKind } from './window/outcomes.ts'
 import { IN_FLIGHT } from './window/cells.ts'
-import type { Window } from './window/window.ts'
+import type { WindowView } from './window/window.ts'
 
 interface RespondingChannel {
   readonly settings: ChannelValues
   readonly latency: LatencyWindow | undefined
-  readonly subscribers: readonly Subscriber[]
   markChanged(): void
   ready(subscriber: Subscriber): void
 }
@@ -40,7 +39,8 @@ export class Responses {
   readonly #host: { readonly idPrefixes: readonly number[] }
   readonly #clock: Clock
   readonly #limits: ChannelLimits
-  readonly #window: Window
+  readonly #window: WindowView
+  readonly #messages: Messages
   readonly #counts: ChannelCounts
   readonly #retries: Failures
 
@@ -56,6 +56,7 @@ export class Responses {
     this.#clock = shared.clock
     this.#limits = shared.limits
     this.#window = parts.window
+    this.#messages = parts.messages
     this.#counts = parts.counts
     this.#retries = retries
   }
@@ -64,9 +65,8 @@ export class Responses {
     const { latency } = this.#channel
     const sequence = this.#sequenceAt(source, offset)
     const publishedAt = latency === undefined ? 0 : this.#window.publishedAtOf(sequence)
-    const outcome = this.#window.finish(sequence, subscriber.id)
+    const outcome = this.#messages.finish(sequence, subscriber)
     if (outcome !== 'done') return outcome
-    this.#counts.finished += 1
     latency?.record(publishedAt)
     this.#responded(subscriber)
     return 'done'
@@ -107,21 +107,13 @@ export class Responses {
   }
 
   timedOut(sequence: number): void {
-    const owner = this.#window.ownerOf(sequence)
-    const subscriber = this.#channel.subscribers.find((candidate) => candidate.id === owner)
+    const subscriber = this.#messages.ownerOf(sequence)
     this.#retries.failed(sequence, 'timed out', subscriber)
-    this.#counts.inFlight -= 1
     this.#counts.timedOut += 1
-    this.#channel.markChanged()
-    if (subscriber === undefined) return
-    subscriber.inFlight -= 1
-    this.#channel.ready(subscriber)
+    this.#responded(subscriber)
   }
 
   #responded(subscriber: Subscriber): void {
-    assert(subscriber.inFlight > 0, 'a subscriber responds only to its messages in flight')
-    this.#counts.inFlight -= 1
-    subscriber.inFlight -= 1
     this.#channel.markChanged()
     this.#channel.ready(subscriber)
   }

@@ -6,19 +6,19 @@ import { DeadLetters, type DeadLetterSource, type DeadLetterHost } from '../dead
 import type { ChannelValues } from '../settings/table.ts'
 import type { Subscriber } from '../subscriber.ts'
 import { DEAD_LETTERING, WAITING } from './window/cells.ts'
-import type { ChannelTimes } from './channel-times.ts'
+import type { Messages } from './messages.ts'
+import type { Wakeups } from './wakeups.ts'
 import { CLIENT_MAX_ATTEMPTS, type Failure, waitAfter } from './failures.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
 import type { ChannelParts } from './parts.ts'
 import type { ReportedFailure } from './window/outcomes.ts'
-import type { Window } from './window/window.ts'
+import type { WindowView } from './window/window.ts'
 
 /** The longest random delay for a suspect, as a fraction of the message timeout. */
 const SUSPECT_JITTER = 0.25
 
 interface RetryingChannel extends DeadLetterSource {
   readonly isEphemeral: boolean
-  readonly isDirty: boolean
   readonly settings: ChannelValues
 }
 
@@ -33,8 +33,9 @@ export class Retries<C extends RetryingChannel> {
   readonly #clock: Clock
   readonly #alarms: Alarms
   readonly #random: () => number
-  readonly #window: Window
-  readonly #times: ChannelTimes
+  readonly #window: WindowView
+  readonly #messages: Messages
+  readonly #wakeups: Wakeups
   readonly #redelivery: Redelivery
   /** Created for the first dead letter. */
   #dead: DeadLetters<C> | undefined
@@ -51,7 +52,8 @@ export class Retries<C extends RetryingChannel> {
     this.#alarms = shared.alarms
     this.#random = shared.random
     this.#window = parts.window
-    this.#times = parts.times
+    this.#messages = parts.messages
+    this.#wakeups = parts.wakeups
     this.#redelivery = parts.redelivery
   }
 
@@ -70,7 +72,6 @@ export class Retries<C extends RetryingChannel> {
     counts = true,
     report?: ReportedFailure,
   ): void {
-    this.#window.order?.returned(sequence)
     const attempts = this.#window.attemptsOf(sequence)
     const { settings } = this.#channel
     const { maxAttempts } = settings
@@ -81,7 +82,7 @@ export class Retries<C extends RetryingChannel> {
     }
     if (!counts) this.#window.uncount(sequence)
     const waitMs = delayMs > 0 ? delayMs : waitAfter(attempts, settings)
-    if (waitMs > 0) this.#times.defer(sequence, this.#clock.now() + waitMs)
+    if (waitMs > 0) this.#messages.defer(sequence, this.#clock.now() + waitMs)
     else this.#deliverLater(sequence)
   }
 
@@ -92,7 +93,6 @@ export class Retries<C extends RetryingChannel> {
    * @param wasAlone whether the connection had no other message in flight. Otherwise any of them may have caused a crash.
    */
   connectionLost(sequence: number, consumer: Subscriber, wasAlone: boolean): void {
-    this.#window.order?.returned(sequence)
     const attempts = this.#window.attemptsOf(sequence)
     const { settings } = this.#channel
     const isExhausted = settings.maxAttempts > 0 && attempts >= settings.maxAttempts
@@ -100,14 +100,17 @@ export class Retries<C extends RetryingChannel> {
       this.#deadLetter(sequence, 'connection lost', consumer)
       return
     }
+    let isSuspect = false
     let due = this.#clock.now() + waitAfter(attempts, settings)
     if (attempts > 1 || isExhausted) {
       const extraMs = consumer.msgTimeoutMs * this.#extraTimeouts(attempts, wasAlone)
       due = Math.max(due, this.#window.deadlineOf(sequence) + extraMs)
-      if (settings.maxAttempts > 0) this.#window.markSuspect(sequence)
+      isSuspect = settings.maxAttempts > 0
     }
     if (due <= this.#clock.now()) this.deliverSoon(sequence)
-    else this.#times.defer(sequence, due)
+    else this.#messages.defer(sequence, due)
+    // Last, because the mark replaces the owner.
+    if (isSuspect) this.#window.markSuspect(sequence)
   }
 
   /** How long a lost message waits beyond its timeout, in message timeouts. */
@@ -133,14 +136,14 @@ export class Retries<C extends RetryingChannel> {
   deliverSoon(sequence: number): void {
     // Queue first, so that a message in state WAITING is in the queue even if something throws.
     this.#redelivery.pushFirst(sequence)
-    this.#window.setState(sequence, WAITING)
-    if (!this.#channel.isDirty) this.#host.channelChanged(this.#channel)
+    this.#messages.move(sequence, WAITING)
+    this.#wakeups.requestTurn()
   }
 
   #deliverLater(sequence: number): void {
     this.#redelivery.pushBehind(sequence, this.#window.cursor, this.#host.releasedSequence)
-    this.#window.setState(sequence, WAITING)
-    if (!this.#channel.isDirty) this.#host.channelChanged(this.#channel)
+    this.#messages.move(sequence, WAITING)
+    this.#wakeups.requestTurn()
   }
 
   // ---- Dead letters ---------------------------------------------------------------------------------------------
@@ -155,10 +158,15 @@ export class Retries<C extends RetryingChannel> {
       this.#channel.settler.settleDead(sequence, false)
       return
     }
-    const parts = { window: this.#window, clock: this.#clock, alarms: this.#alarms }
+    const parts = {
+      window: this.#window,
+      wakeups: this.#wakeups,
+      clock: this.#clock,
+      alarms: this.#alarms,
+    }
     this.#dead ??= new DeadLetters(this.#channel, this.#host, parts)
     this.#dead.add(sequence, why, consumer, report)
-    this.#window.setState(sequence, DEAD_LETTERING)
+    this.#messages.move(sequence, DEAD_LETTERING)
   }
 
   /** Failed messages whose dead letters are not acknowledged yet. */
@@ -175,11 +183,6 @@ export class Retries<C extends RetryingChannel> {
   cancelDeadLetters(): boolean {
     for (const sequence of this.#dead?.takeBack() ?? []) this.deliverSoon(sequence)
     return this.deadLetteringCount === 0
-  }
-
-  /** Called when the log has finished reading messages from disk. */
-  readBack(): void {
-    if (this.#dead !== undefined) this.#dead.isAwaited = false
   }
 
   /** Forgets the pending dead letters. */

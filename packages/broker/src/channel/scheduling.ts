@@ -35,13 +35,13 @@ export class Scheduling {
       this.#setKeys(settings, seed)
     } else if (policyOf(settings) !== policyOf(before)) {
       this.keys?.setPolicy(settings)
-      this.#channel.wake()
+      this.#parts.wakeups.requestTurn()
     }
   }
 
   #setRate(perSecond: number): void {
     const { clock, alarms } = this.#context
-    const { wake } = this.#channel
+    const wake = (): void => this.#parts.wakeups.requestTurn()
     this.rate?.stop()
     this.rate = perSecond > 0 ? new Rate(perSecond, clock, alarms, wake) : undefined
     wake()
@@ -54,8 +54,8 @@ export class Scheduling {
       const seed = knownSeed ?? Math.floor(this.#context.random() * 2 ** 32)
       this.keys = new KeyScheduler(settings, this.#parts, this.#channel, seed)
     }
-    this.#parts.window.order = this.keys
-    this.#channel.wake()
+    this.#parts.messages.order = this.keys
+    this.#parts.wakeups.requestTurn()
   }
 
   stop(): void {

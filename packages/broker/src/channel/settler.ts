@@ -17,18 +17,14 @@ export class Settler {
 
   /** Called when a message's dead letter is stored, or the message turns out to be lost. */
   settleDead(sequence: number, isLost: boolean): void {
-    const { window, counts } = this.#parts
-    window.settle(sequence)
-    if (isLost) counts.dropped += 1
-    else counts.dead += 1
+    this.#parts.messages.settle(sequence, isLost ? 'dropped' : 'dead')
     this.#onChanged()
   }
 
   /** Settles the message without a dead letter if it has expired. Returns whether it did. */
   settleExpired(chunk: Chunk, sequence: number, offset: number): boolean {
     if (!this.#expiry.hasExpired(chunk, sequence, offset)) return false
-    this.#parts.window.settle(sequence)
-    this.#parts.counts.expired += 1
+    this.#parts.messages.settle(sequence, 'expired')
     this.#onChanged()
     return true
   }

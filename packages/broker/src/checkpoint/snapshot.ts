@@ -2,7 +2,7 @@ import { type Cells, DEFERRED } from '../channel/window/cells.ts'
 import type { WindowChanges } from '../channel/window/changes.ts'
 import type { SequenceSet } from '../channel/window/sequence-set.ts'
 import { PAGE_SPAN } from '../channel/window/straggler-page.ts'
-import type { Window } from '../channel/window/window.ts'
+import type { WindowView } from '../channel/window/window.ts'
 import type { Range } from '../log/holes.ts'
 import type { Steps } from '../steps.ts'
 import type { ChannelPosition, CheckpointEncoder } from './format/contents.ts'
@@ -33,9 +33,9 @@ export class Snapshot {
   readonly changes: WindowChanges
   /** How many messages have been encoded. */
   messageCount = 0
-  readonly #window: Window
+  readonly #window: WindowView
 
-  constructor(window: Window, position: ChannelPosition, wallOffsetMs: number) {
+  constructor(window: WindowView, position: ChannelPosition, wallOffsetMs: number) {
     this.position = position
     this.wallOffsetMs = wallOffsetMs
     this.changes = window.watch()

@@ -1,7 +1,7 @@
 import type { Channel } from '../channel/channel.ts'
 import { SequenceSet } from '../channel/window/sequence-set.ts'
 import { PAGE_SPAN } from '../channel/window/straggler-page.ts'
-import type { Window } from '../channel/window/window.ts'
+import type { WindowView } from '../channel/window/window.ts'
 import { Holes } from '../log/holes.ts'
 import type { Steps } from '../steps.ts'
 import type { CompactedPart } from './compacted-part.ts'
@@ -56,7 +56,7 @@ export class LiveMessages {
   }
 
   /** The window keeps changing, but whatever enters it meanwhile was held or unread at the start. */
-  *#addUnsettled(window: Window, held: SequenceSet): Steps<void> {
+  *#addUnsettled(window: WindowView, held: SequenceSet): Steps<void> {
     const end = Math.max(window.cursor, window.stragglers.end)
     for (
       let from = window.skipSettled(0);

@@ -3,7 +3,8 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 import { RETRY_MS, type Alarms, type AlarmTarget } from '../alarms.ts'
 import { type Failure, FAILURES } from '../channel/failures.ts'
 import { NumberQueue } from '../channel/queues.ts'
-import type { Window } from '../channel/window/window.ts'
+import { FOR_DEAD_LETTER, type Wakeups } from '../channel/wakeups.ts'
+import type { WindowView } from '../channel/window/window.ts'
 import type { Clock } from '../clock.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from '../publishing/outcomes.ts'
@@ -53,8 +54,6 @@ export interface DeadLetterHost<C> {
   readonly log: TopicLog
   /** The channel's dead-letter topic. @throws {PublishFailure} */
   deadTopic(channel: C): DeadLetterTopic
-  /** Schedules a call of {@link DeadLetters.send}. */
-  channelChanged(channel: C): void
   /** Requests a checkpoint soon. No more dead letters are written until then. */
   channelAwaitsSave(channel: C): void
 }
@@ -66,11 +65,10 @@ export interface DeadLetterHost<C> {
 export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
-  /** Set while a message is being read from disk. */
-  isAwaited = false
+  readonly #wakeups: Wakeups
   readonly #channel: C
   readonly #host: DeadLetterHost<C>
-  readonly #window: Window
+  readonly #window: WindowView
   readonly #clock: Clock
   readonly #alarms: Alarms
   /** For each message without a dead letter yet: sequence number, failure reason, failure time and consumer id. */
@@ -89,11 +87,17 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   constructor(
     channel: C,
     host: DeadLetterHost<C>,
-    { window, clock, alarms }: { window: Window; clock: Clock; alarms: Alarms },
+    {
+      window,
+      wakeups,
+      clock,
+      alarms,
+    }: { window: WindowView; wakeups: Wakeups; clock: Clock; alarms: Alarms },
   ) {
     this.#channel = channel
     this.#host = host
     this.#window = window
+    this.#wakeups = wakeups
     this.#clock = clock
     this.#alarms = alarms
   }
@@ -114,12 +118,12 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     this.#waiting.push(FAILURES.indexOf(why))
     this.#waiting.push(this.#clock.wallMs())
     this.#waiting.push(consumer?.id ?? 0)
-    this.#host.channelChanged(this.#channel)
+    this.#wakeups.requestTurn()
   }
 
   /** Publishes pending dead letters. */
   send(): void {
-    if (this.#waiting.length === 0 || this.isAwaited) return
+    if (this.#waiting.length === 0 || this.#wakeups.isWaitingForDisk(FOR_DEAD_LETTER)) return
     if (this.#clock.now() < this.#retryAt) return
     try {
       this.#moveTo(this.#host.deadTopic(this.#channel))
@@ -147,7 +151,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
       const sequence = waiting.peek()
       const chunk = this.#host.log.chunkAt(sequence)
       if (chunk === undefined) {
-        if (this.#isComing(sequence)) break
+        if (this.#loadOrDrop(sequence)) break
         continue
       }
       const start = chunk.offsetOf(sequence)
@@ -174,15 +178,14 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
       for (let i = 0; i < FIELDS; i++) this.#sent.push(waiting.shift())
     }
     if (this.#sent.length > 0) topic.intake.awaitAck(this)
-    if (waiting.length > 0 && left === 0 && this.#unsaved < MAX_UNSAVED)
-      this.#host.channelChanged(this.#channel)
+    if (waiting.length > 0 && left === 0 && this.#unsaved < MAX_UNSAVED) this.#wakeups.requestTurn()
   }
 
   /** Starts to read a message from disk. If the message is lost, settles it and returns false. */
-  #isComing(sequence: number): boolean {
+  #loadOrDrop(sequence: number): boolean {
     const { log } = this.#host
     if (log.isThere(sequence)) {
-      this.isAwaited = true
+      this.#wakeups.waitForDisk(FOR_DEAD_LETTER)
       log.request(sequence)
       return true
     }
@@ -223,7 +226,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     this.#channel.onceSaved(() => {
       this.#unsaved -= count
       hold.from = this.#unsaved === 0 ? Infinity : last + 1
-      if (this.#waiting.length > 0) this.#host.channelChanged(this.#channel)
+      if (this.#waiting.length > 0) this.#wakeups.requestTurn()
     })
     if (this.#unsaved >= MAX_UNSAVED) this.#host.channelAwaitsSave(this.#channel)
   }
@@ -234,7 +237,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   }
 
   wake(): number {
-    this.#host.channelChanged(this.#channel)
+    this.#wakeups.requestTurn()
     return Infinity
   }
 

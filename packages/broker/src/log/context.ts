@@ -36,6 +36,6 @@ export interface LogEvents {
   /** The publishes of the messages `from`…`to` (exclusive) have failed. */
   onFailed(from: number, to: number): void
   /** Requested messages have been read from disk, or turned out to be lost. */
-  onReadBack(): void
+  onDiskRead(): void
   readonly logger: Logger
 }

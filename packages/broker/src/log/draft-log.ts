@@ -24,7 +24,7 @@ export function openDraftLog(
   const events = {
     onAcked: (): void => undefined,
     onFailed: (): void => undefined,
-    onReadBack: (): void => undefined,
+    onDiskRead: (): void => undefined,
     logger: SILENT_LOGGER,
   }
   return new TopicLog(folder, draftContext(shared), events)

@@ -11,7 +11,7 @@ import { readPublishedMs } from './reading/publish-time.ts'
 import { ReadFailures } from './reading/read-failures.ts'
 import { describeNote, recoverSegments } from './disk/recovery.ts'
 import type { BatchScanner } from './reading/scan.ts'
-import type { Segment } from './disk/segment.ts'
+import type { IndexBlock, Segment } from './disk/segment.ts'
 import { SegmentReader } from './reading/segment-reader.ts'
 import { Segments } from './disk/segments.ts'
 import type { Steps } from '../steps.ts'
@@ -71,11 +71,11 @@ export abstract class ReadableLog {
       next = Math.max(next, this.segments.endSequence)
       const failures = new ReadFailures(context, {
         logger: events.logger,
-        onRetry: () => events.onReadBack(),
+        onRetry: () => events.onDiskRead(),
       })
       this.#reader = new SegmentReader(this.segments, openFiles, failures)
       this.blocks = new Blocks(this.segments, context, this.holes, this.#reader, failures, {
-        onLoaded: () => events.onReadBack(),
+        onLoaded: () => events.onDiskRead(),
         onDamage: (segment, fromByte, toByte, from, to) => {
           context.metrics.lostMessages += to - from
           events.logger.error(describeDamage(segment, fromByte, toByte, from, to))
@@ -158,11 +158,11 @@ export abstract class ReadableLog {
     return this.context.pool.frameCache
   }
 
-  /** Starts to read a message back. When `onReadBack` is called it may be there, or it may be in a hole. */
+  /** Starts to read a message back. When `onDiskRead` is called it may be there, or it may be in a hole. */
   request(sequence: number): void {
     if (this.blocks === undefined) {
       this.holes.add(sequence, Math.max(sequence + 1, this.tail.firstSequence))
-      this.#events.onReadBack()
+      this.#events.onDiskRead()
     } else {
       this.blocks.request(sequence)
     }
@@ -194,16 +194,15 @@ export abstract class ReadableLog {
     return this.holes.countBack(end, count)
   }
 
-  /** The first of the newest messages below `end` that fit within both limits. The size on disk is approximate. */
-  oldestOf(end: number, max: { readonly messages: number; readonly bytes: number }): number {
-    const byCount = max.messages === Infinity ? 0 : this.countBack(end, max.messages)
-    if (max.bytes === Infinity) return byCount
-    return Math.max(byCount, this.segments?.firstOfNewest(end, max.bytes) ?? 0)
+  /** The index block with the first message from `sequence` on; undefined if that is not on disk. */
+  indexBlockOf(sequence: number): IndexBlock | undefined {
+    const first = this.holes.skip(Math.max(sequence, this.firstSequence))
+    return this.segments?.find(first)?.blockOf(first)
   }
 
   /**
    * Visits the deferred messages from `from` to `to`, exclusive, in order. Returns false if some are missing because a
-   * segment cannot be read now. `onReadBack` signals when to retry.
+   * segment cannot be read now. `onDiskRead` signals when to retry.
    */
   forEachDeferred(
     from: number,
@@ -229,9 +228,9 @@ export abstract class ReadableLog {
    *
    * @throws file system errors.
    */
-  scanFrom(sequence: number): BatchScanner | undefined {
+  scanFrom(sequence: number, end = Infinity): BatchScanner | undefined {
     // After closing, its files may belong to another topic.
-    return this.isClosed ? undefined : this.#reader?.scanFrom(sequence)
+    return this.isClosed ? undefined : this.#reader?.scanFrom(sequence, end)
   }
 
   /** The end of the segment that contains a message, for skipping a partly unreadable segment. */

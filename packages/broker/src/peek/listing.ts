@@ -9,14 +9,14 @@ import type { TopicLog } from '../log/topic-log.ts'
 import { TimeHeap } from '../channel/queues.ts'
 import type { Redelivery } from '../channel/delivery/redelivery.ts'
 import type { HeldMessages } from '../channel/order/held-messages.ts'
-import type { Window } from '../channel/window/window.ts'
+import type { WindowView } from '../channel/window/window.ts'
 
 export const PEEK_STATES = ['waiting', 'in_flight', 'deferred'] as const
 export type PeekState = (typeof PEEK_STATES)[number]
 
 /** A read-only view of a channel. */
 export interface ChannelView {
-  readonly window: Window
+  readonly window: WindowView
   /** Messages that wait for another delivery. */
   readonly redelivery: Redelivery
   readonly deferral: Pick<Deferral, 'ahead'>

@@ -17,12 +17,11 @@ import type { Steps } from '../steps.ts'
 import { HEADERS_FORMAT } from '../topic-folder.ts'
 import type { TopicSaver } from '../checkpoint/topic-saver.ts'
 import type { TopicReplica } from '../replicator.ts'
-import type { PartState } from '../topic/part-state.ts'
 import type { PartHost } from '../topic/part-host.ts'
-import { refuseWhenFull } from './max-depth.ts'
+import { type LimitedPart, refuseWhenFull } from './max-depth.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from './outcomes.ts'
 
-interface IntakePart extends PartState {
+interface IntakePart extends LimitedPart {
   readonly saver: TopicSaver
   readonly replica: TopicReplica | undefined
   readonly isExiting: boolean

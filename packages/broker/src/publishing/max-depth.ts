@@ -2,7 +2,9 @@ import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
 import { type ResolvedPosition, previewSeek } from '../history/positions.ts'
+import type { TopicLog } from '../log/topic-log.ts'
 import { type ChannelValues, channelTable } from '../settings/table.ts'
+import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
 import type { PartSet, PartState } from '../topic/part-state.ts'
 import { PublishFailure } from './outcomes.ts'
 
@@ -24,9 +26,7 @@ export function checkRoomFrom(all: PartSet, channel: ChannelName, start: Resolve
     if (messages >= maxDepth.messages) throw full(messages, 'messages')
   } else if (maxDepth.bytes < Infinity) {
     const like = start.sourceChannel && topic.channels.get(start.sourceChannel)
-    const from = like?.cursor ?? start.sequenceIn(topic)
-    const bytes =
-      topic.log.diskBytesBetween(from, topic.log.endSequence) + (like?.bytesBehindCursor ?? 0)
+    const bytes = like?.waitingBytes() ?? bytesFrom(topic.log, start.sequenceIn(topic))
     if (bytes >= maxDepth.bytes) throw full(bytes, 'bytes')
   }
 
@@ -37,8 +37,18 @@ export function checkRoomFrom(all: PartSet, channel: ChannelName, start: Resolve
   }
 }
 
+function bytesFrom(log: TopicLog, from: number): number {
+  const bytes = new UnreadBytes(log)
+  while (!bytes.measure(from, log.endSequence));
+  return bytes.count(from, log.endSequence)
+}
+
+export interface LimitedPart extends PartState {
+  readonly fanout: { readonly unreleasedBytes: UnreadBytes }
+}
+
 /** For a durable topic. Ephemeral channels are exempt, because they drop messages instead. @throws {TopicFull} */
-export function refuseWhenFull(topic: PartState): void {
+export function refuseWhenFull(topic: LimitedPart): void {
   const { log, channels, releasedSequence, settings } = topic
   // Unreleased messages count towards every channel's depth. Adopted messages do not.
   const held = log.countBetween(releasedSequence, log.committedSequence)
@@ -52,9 +62,14 @@ export function refuseWhenFull(topic: PartState): void {
   function refuse(where: string, limits: ChannelValues, messages: number, channel?: Channel): void {
     const { maxDepth, whenFull } = limits
     if (whenFull !== 'refuse') return
-    const from = channel?.cursor ?? releasedSequence
-    const ahead = maxDepth.bytes < Infinity ? log.diskBytesBetween(from, log.endSequence) : 0
-    const bytes = ahead + (channel?.bytesBehindCursor ?? 0)
+    let bytes = 0
+    if (maxDepth.bytes < Infinity) {
+      const { unreleasedBytes } = topic.fanout
+      // Counting exactly may take a disk read, so it is done only if the limit is in reach.
+      const needed = maxDepth.bytes - unreleasedBytes.upperBound(releasedSequence)
+      bytes = channel?.waitingBytes(needed) ?? 0
+      if (bytes >= needed) bytes += unreleasedBytes.count(releasedSequence, log.endSequence)
+    }
     if (messages < maxDepth.messages && bytes < maxDepth.bytes) return
     const waiting = bytes > 0 ? `${bytes} bytes` : String(messages)
     const max = channelTable.maxDepth.write(maxDepth)

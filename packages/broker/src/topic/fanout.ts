@@ -2,6 +2,7 @@
 
 import type { Channel } from '../channel/channel.ts'
 import { endOfExpired } from '../channel/delivery/expiry.ts'
+import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
 import type { PartState } from './part-state.ts'
 
 interface FanoutPart extends PartState {
@@ -24,11 +25,16 @@ export class Fanout {
   /** In a shard: the deferred messages that wait for the stream, and the first message that failed to reach it. */
   #unreplicated: Deferred[] = []
   #failedSequence = Infinity
+  #unreleasedBytes: UnreadBytes | undefined
 
   constructor(part: FanoutPart, limits: { readonly memQueueSize: number }) {
     this.#part = part
     this.#limits = limits
     this.releasedSequence = part.log.committedSequence
+  }
+
+  get unreleasedBytes(): UnreadBytes {
+    return (this.#unreleasedBytes ??= new UnreadBytes(this.#part.log))
   }
 
   get #isBlocked(): boolean {
@@ -131,7 +137,11 @@ export class Fanout {
     const durable = [...channels.values()].filter(({ isEphemeral }) => !isEphemeral)
     const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
     if (all.length === 0 || all.some(({ whenFull }) => whenFull !== 'drop_oldest')) return
-    const oldest = all.map(({ maxDepth }) => log.oldestOf(this.endSequence, maxDepth))
+    const { releasedSequence: from, endSequence: end } = this
+    const oldest = all.map(({ maxDepth: { messages, bytes } }) => {
+      if (messages < Infinity) return log.countBack(end, messages)
+      return bytes < Infinity ? this.unreleasedBytes.firstWithin(from, end, bytes) : 0
+    })
     this.#dropBelow(Math.min(...oldest))
   }
 

@@ -131,7 +131,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     }
     const events = {
       ...outcomes,
-      onReadBack: (): void => this.#readBack(),
+      onDiskRead: (): void => this.#onDiskRead(),
       logger: this.logger,
     }
     this.log = new TopicLog(folder?.path, host.logContext, events, this.replica)
@@ -199,8 +199,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.leadership?.onStorageFailure()
   }
 
-  #readBack(): void {
-    for (const channel of this.channels.values()) channel.readBack()
+  #onDiskRead(): void {
+    for (const channel of this.channels.values()) channel.onDiskRead()
   }
 
   // ---- Channels -------------------------------------------------------------------------------------------------
@@ -294,7 +294,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   mayDeliver(channel: Channel): boolean {
     if (this.leadership?.mayDeliver === false) return false
-    return !this.#isHandingOver || !this.#isAwaited(channel)
+    return !this.#isHandingOver || !this.#delaysHandover(channel)
   }
 
   /** While set, the channels that a handover waits for deliver nothing. */
@@ -308,13 +308,13 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   get awaitedCount(): number {
     let count = 0
     for (const channel of this.channels.values()) {
-      if (this.#isAwaited(channel)) count += channel.inFlightCount
+      if (this.#delaysHandover(channel)) count += channel.inFlightCount
     }
     return count
   }
 
   /** Nothing ephemeral is redelivered, and a plain channel stops at once, as in NSQ. */
-  #isAwaited(channel: Channel): boolean {
+  #delaysHandover(channel: Channel): boolean {
     if (this.isEphemeral || channel.isEphemeral) return false
     return this.isReplicated || channel.order !== undefined
   }

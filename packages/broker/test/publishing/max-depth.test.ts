@@ -198,17 +198,17 @@ for (const kind of ['deferred', 'requeued', 'held']) {
       }
     }, /is full/)
     assert.equal(accepted, 11)
-    const bytes = broker.c.bytesBehindCursor
+    const bytes = broker.c.waitingBytes()
     broker = await broker.reopen()
     broker.run()
-    assert.equal(broker.c.bytesBehindCursor, bytes)
+    assert.equal(broker.c.waitingBytes(), bytes)
     for (const limit of [0, '100KB']) broker.t.changeSettings({ max_depth: limit })
     broker.run()
     assert.throws(() => broker.pub('m'), /is full/)
     const next = broker.consume()
     do broker.advance(30_000)
     while (next.finishAll().length > 0)
-    assert.equal(broker.c.bytesBehindCursor, 0)
+    assert.equal(broker.c.waitingBytes(), 0)
     broker.pub('m')
   })
 }
@@ -223,4 +223,67 @@ test('drop_oldest in bytes drops requeued messages', () => {
   const next = broker.consume()
   broker.run()
   assert.match(next.takeBodies()[0]!, /^20 /)
+})
+
+const SMALL = JSON.stringify({ k: 'slow' })
+
+/** Ways to leave small waiting messages among large ones that do not wait. Each adds one small message. */
+const AMONG_LARGE: Record<string, (broker: MemoryBroker) => void> = {
+  'finished by key': (broker) => {
+    broker.t.changeSettings({ fair_by: 'json:/k', max_per_key: 1 })
+    const consumer = broker.consume()
+    broker.mpub([SMALL, JSON.stringify({ k: 'busy', LARGE })])
+    for (const one of consumer.take()) if (one.body !== SMALL) consumer.finish(one)
+    consumer.leave()
+  },
+  cancelled: (broker) => {
+    broker.mpub([SMALL, LARGE])
+    broker.c.take([broker.t.endSequence - 1], false)
+  },
+  'for another channel': (broker) => {
+    broker.pub(SMALL)
+    broker.t.intake.publishFor(broker.channel('t', 'other').name, Buffer.from(LARGE), false)
+  },
+  'emptied from the paused topic': (broker) => {
+    broker.pub(SMALL)
+    broker.t.setPaused(true)
+    broker.pub(LARGE)
+    broker.t.empty()
+    broker.t.setPaused(false)
+  },
+}
+
+for (const [kind, add] of Object.entries(AMONG_LARGE)) {
+  for (const whenFull of ['refuse', 'drop_oldest']) {
+    test(`${whenFull} does not count large messages that are ${kind}`, async () => {
+      let broker = withSettings({ when_full: whenFull })
+      broker.t.changeSettings({ max_depth: '50KB' }, broker.c.name)
+      for (let i = 0; i < 30; i++) add(broker)
+      broker.t.changeSettings({ fair_by: 'off', max_per_key: 0 })
+      for (const depth of [31, 32]) {
+        assert.equal(publishError(broker), '')
+        assert.equal(broker.c.pendingCount, depth)
+        assert.ok(broker.c.waitingBytes() > depth * 40)
+        broker = await broker.reopen()
+      }
+    })
+  }
+}
+
+test('a finished message does not count as part of the small ones in its batch', () => {
+  const broker = withSettings({ max_depth: '5KB', when_full: 'drop_oldest' })
+  broker.consume('c', { readyCount: 1 })
+  broker.mpub([LARGE.repeat(10), ...bodies(1, 50)])
+  assert.equal(broker.c.stats().depth, 50)
+})
+
+test('held messages are dropped down to the limit when their keys are no longer indexed', async () => {
+  const before = withSettings({ when_full: 'drop_oldest' })
+  before.t.changeSettings({ fair_by: 'key' }, before.c.name)
+  for (let i = 0; i < 100; i++) before.pub(LARGE)
+  before.t.changeSettings({ fair_by: 'off' }, c)
+  const broker = await before.reopen()
+  broker.t.changeSettings({ max_depth: '100KB' })
+  broker.run()
+  assert.equal(broker.c.stats().depth, 10)
 })

@@ -19,6 +19,8 @@ const STEPS = 150
 /** Longer than any delay or timeout in a scenario. */
 const DRAIN_MS = 40_000
 const ORDER_BY_VALUES = ['off', 'json:/k', 'json:/k', 'json:/j'] as const
+/** The most that a message takes on disk, with its frame and its batch header. */
+const MAX_STORED_BYTES = 100
 const KEYS = ['x', 'x', 'y', 'z', undefined] as const
 
 type Step = () => void | Promise<void>
@@ -387,12 +389,19 @@ class Scenario {
       const pending = stats.depth + stats.inFlightCount + stats.deferredCount
       const settled = stats.finishCount + stats.droppedCount + stats.expiredCount + stats.deadCount
       const received = stats.messageCount + (this.#pendingAtStart.get(name) ?? 0)
-      const { window } = this.#channel(name).view()
-      if (window.unsettled + window.held.count === stats.inFlightCount)
-        assert.equal(this.#channel(name).bytesBehindCursor, 0)
+      this.#assertBytes(name, stats.depth + stats.deferredCount)
       if (pending + settled !== received)
         assert.fail(`counts of ${name} do not add up: ${JSON.stringify(stats)}`)
     }
+  }
+
+  /** The size that `max_depth` limits never includes a message that does not wait. */
+  #assertBytes(name: Name, waiting: number): void {
+    const bytes = this.#channel(name).waitingBytes()
+    assert.ok(
+      bytes <= waiting * MAX_STORED_BYTES,
+      `${name} counts ${bytes} bytes for ${waiting} messages`,
+    )
   }
 
   /** Checks that consumers that always finish get every pending message. */

@@ -8,7 +8,8 @@ import { millisecondsOf, publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { Subscriber } from '../../subscriber.ts'
 import { WAITING } from '../window/cells.ts'
-import type { ChannelTimes } from '../channel-times.ts'
+import type { Messages } from '../messages.ts'
+import { FOR_REDELIVERY, type Wakeups } from '../wakeups.ts'
 import { CopiedRun } from './copied-run.ts'
 import type { Expiry } from './expiry.ts'
 import type { FreshFrames } from './fresh-frames.ts'
@@ -16,10 +17,9 @@ import type { Redelivery } from './redelivery.ts'
 import { reframeRun } from './reframing.ts'
 import type { ChannelCounts } from '../stats/stats.ts'
 import { FRESH } from '../order/index/entries.ts'
-import type { HeldMessages } from '../order/held-messages.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
 import type { ChannelParts } from '../parts.ts'
-import type { Window } from '../window/window.ts'
+import type { WindowView } from '../window/window.ts'
 import type { Logger } from '../../logger.ts'
 
 /** How many of the scheduler's choices may come to nothing before delivery yields to the next turn. */
@@ -36,14 +36,14 @@ export class Delivery {
   readonly #host: DeliveryHost
   readonly #clock: Clock
   readonly #random: () => number
-  readonly #window: Window
-  readonly #times: ChannelTimes
+  readonly #window: WindowView
+  readonly #messages: Messages
   readonly #fresh: FreshFrames
   readonly #redelivery: Redelivery
   readonly #counts: ChannelCounts
   readonly #expiry: Expiry
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
-  readonly #held: HeldMessages
+  readonly #wakeups: Wakeups
   readonly #run = new CopiedRun()
   /** Lost messages that have not been logged yet. */
   #lost: { count: number; from: number; to: number } | undefined
@@ -58,12 +58,12 @@ export class Delivery {
     this.#clock = shared.clock
     this.#random = shared.random
     this.#window = channel.window
-    this.#times = channel.times
+    this.#messages = channel.messages
     this.#fresh = channel.fresh
     this.#redelivery = channel.redelivery
     this.#counts = channel.counts
     this.#expiry = expiry
-    this.#held = channel.held
+    this.#wakeups = channel.wakeups
   }
 
   /** Delivers the next run of new messages. Returns false if none is available now. */
@@ -94,13 +94,9 @@ export class Delivery {
 
   #send(subscriber: Subscriber, chunk: Chunk, start: number, end: number, count: number): void {
     const now = this.#clock.now()
-    const deadline = now + subscriber.msgTimeoutMs
     const sequence = this.#window.cursor
-    this.#window.deliverFresh(count, subscriber.id, now, deadline)
-    // Counted first, so that the messages are requeued if anything below throws.
-    this.#counts.inFlight += count
-    subscriber.inFlight += count
-    this.#times.expect(subscriber.msgTimeoutMs, deadline, sequence, sequence + count)
+    // Recorded first, so that the messages are requeued if anything below throws.
+    this.#messages.deliverNext(count, subscriber, now)
     if (this.#window.tracksPublishTime) {
       this.#recordPublishTimes(chunk.bytes, start, sequence, count, now)
     }
@@ -144,8 +140,7 @@ export class Delivery {
         if (runCount > 0) this.#send(subscriber, chunk, runStart, at, runCount)
         runStart = next
         runCount = 0
-        this.#window.pass(1)
-        this.#counts.dropped += 1
+        this.#messages.discardNext(1, 'dropped')
       }
       at = next
     }
@@ -176,16 +171,14 @@ export class Delivery {
       if (chunk === undefined) continue
       const start = chunk.offsetOf(sequence)
       if (this.#expiry.hasExpired(chunk, sequence, start)) {
-        this.#window.settle(redelivery.shift())
-        this.#counts.expired += 1
+        this.#messages.settle(redelivery.shift(), 'expired')
         continue
       }
       if (!run.reserve(chunk.bytes, start, Math.min(wanted, redelivery.length))) break
       redelivery.shift()
       this.#counts.handedOut.add(subscriber, 1)
       if (!this.#isSampled(subscriber)) {
-        this.#window.settle(sequence)
-        this.#counts.dropped += 1
+        this.#messages.settle(sequence, 'dropped')
         continue
       }
       run.copy(subscriber, chunk.bytes, start, chunk.hasHeaders(sequence))
@@ -211,7 +204,7 @@ export class Delivery {
     run.send(subscriber)
     scheduler.frames.prefetch()
     if (skipped < MAX_SKIPPED) return true
-    this.#fresh.needsAnotherTurn = true
+    this.#wakeups.requestTurn()
     return false
   }
 
@@ -223,36 +216,32 @@ export class Delivery {
     { index, frames }: KeyScheduler,
     now: number,
   ): boolean {
-    const held = this.#held
+    const messages = this.#messages
     const isFresh = index.entries.has(sequence, FRESH)
     if (!isFresh && this.#window.isSuspect(sequence)) {
       index.take(sequence)
       this.#redelivery.pushSuspect(sequence)
-      held.take(sequence, WAITING)
+      messages.move(sequence, WAITING)
       return true
     }
     if (!frames.find(sequence)) {
       if (this.#host.log.isThere(sequence)) return false
-      held.drop(sequence)
-      this.#countLost(sequence)
+      this.#dropLost(sequence)
       return true
     }
     const { bytes, offset, hasHeaders } = frames
     if (this.#expiry.isExpired(bytes, offset, hasHeaders, frames.dueMs)) {
-      held.drop(sequence)
-      this.#counts.expired += 1
+      messages.settle(sequence, 'expired')
       return true
     }
     if (!this.#run.reserve(bytes, offset, wanted)) return false
     this.#counts.handedOut.add(subscriber, 1)
     if (!this.#isSampled(subscriber)) {
-      held.drop(sequence)
-      this.#counts.dropped += 1
+      messages.settle(sequence, 'dropped')
       return true
     }
     this.#run.copy(subscriber, bytes, offset, hasHeaders)
     index.take(sequence)
-    if (!isFresh) held.take(sequence, WAITING)
     this.#keep(sequence, subscriber, now)
     return true
   }
@@ -260,15 +249,9 @@ export class Delivery {
   /** Counts the message that was copied last as delivered. */
   #keep(sequence: number, subscriber: Subscriber, now: number): void {
     const run = this.#run
-    const deadline = now + subscriber.msgTimeoutMs
-    const attempts = this.#markRedelivered(sequence, subscriber, now, deadline)
-    // Counted one by one, so that this message is requeued if the next one throws.
-    this.#counts.inFlight += 1
-    subscriber.inFlight += 1
-    run.keep(attempts)
+    run.keep(this.#markRedelivered(sequence, subscriber, now))
     if (this.#window.tracksPublishTime)
       this.#recordPublishTimes(run.bytes, run.last, sequence, 1, now)
-    this.#times.expect(subscriber.msgTimeoutMs, deadline, sequence, sequence + 1)
   }
 
   /** Delivers the next suspect, unless it must be read from disk first. */
@@ -291,14 +274,9 @@ export class Delivery {
   }
 
   /** Marks a message as redelivered. If that throws, it is queued behind the others, so that it cannot block them. */
-  #markRedelivered(
-    sequence: number,
-    subscriber: Subscriber,
-    now: number,
-    deadline: number,
-  ): number {
+  #markRedelivered(sequence: number, subscriber: Subscriber, now: number): number {
     try {
-      return this.#window.redeliver(sequence, subscriber.id, now, deadline)
+      return this.#messages.deliver(sequence, subscriber, now)
     } catch (error) {
       if (this.#window.stateOf(sequence) === WAITING) {
         this.#redelivery.pushBehind(sequence, this.#window.cursor, this.#host.releasedSequence)
@@ -313,18 +291,17 @@ export class Delivery {
     const chunk = log.chunkAt(sequence)
     if (chunk !== undefined) return chunk
     if (log.isThere(sequence)) {
-      this.#redelivery.isAwaited = true
+      this.#wakeups.waitForDisk(FOR_REDELIVERY)
       log.request(sequence)
       return undefined
     }
     this.#redelivery.shift()
-    this.#window.settle(sequence)
-    this.#countLost(sequence)
+    this.#dropLost(sequence)
     return undefined
   }
 
-  #countLost(sequence: number): void {
-    this.#counts.dropped += 1
+  #dropLost(sequence: number): void {
+    this.#messages.settle(sequence, 'dropped')
     this.#lost ??= { count: 0, from: sequence, to: sequence }
     this.#lost.count += 1
     this.#lost.from = Math.min(this.#lost.from, sequence)

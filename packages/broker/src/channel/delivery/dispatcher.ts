@@ -6,7 +6,11 @@ import type { Isolation } from './isolation.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
 import { bringNearestForward } from './locality.ts'
 import type { ChannelParts } from '../parts.ts'
+import { WAITING } from '../window/cells.ts'
 import type { Rate } from './rate.ts'
+
+/** How many held messages are queued for delivery at a time once there is no scheduler. */
+const MAX_RELEASED = 1_024
 
 /** Distributes a channel's messages among its ready subscribers. */
 export class Dispatcher {
@@ -65,8 +69,8 @@ export class Dispatcher {
     rate: Rate | undefined,
     isolation: Isolation,
   ): void {
-    const { redelivery, fresh, held } = this.#parts
-    if (keys === undefined && held.count > 0 && this.hasReady) held.release(redelivery)
+    const { redelivery, wakeups, held } = this.#parts
+    if (keys === undefined && held.count > 0 && this.hasReady) this.#releaseHeld()
     const suspects = redelivery.suspectCount
     if (suspects === 0 && !isolation.isActive) {
       this.#distribute(released, keys, rate)
@@ -82,12 +86,22 @@ export class Dispatcher {
       } finally {
         for (const subscriber of reserved) this.#ready.push(subscriber)
       }
-      if (hasChanged) fresh.needsAnotherTurn = true
+      if (hasChanged) wakeups.requestTurn()
     }
     // Asks for another run: new suspects need a subscriber, or a reserved subscriber may be free again.
-    if (redelivery.suspectCount !== suspects) fresh.needsAnotherTurn = true
+    if (redelivery.suspectCount !== suspects) wakeups.requestTurn()
     if (keys?.canResume ?? (held.count > 0 && !redelivery.hasRegular && this.hasReady)) {
-      fresh.needsAnotherTurn = true
+      wakeups.requestTurn()
+    }
+  }
+
+  /** For a channel without a scheduler: tops up its redelivery queue with the oldest held messages. */
+  #releaseHeld(): void {
+    const { redelivery, messages, held } = this.#parts
+    while (held.count > 0 && redelivery.length - redelivery.suspectCount < MAX_RELEASED) {
+      const sequence = held.oldest
+      redelivery.pushFirst(sequence)
+      messages.move(sequence, WAITING)
     }
   }
 
@@ -115,11 +129,11 @@ export class Dispatcher {
   }
 
   #distribute(released: number, keys: KeyScheduler | undefined, rate: Rate | undefined): void {
-    const { window, fresh, redelivery, counts } = this.#parts
+    const { window, wakeups, redelivery, messages } = this.#parts
     const prefersNear = this.#prefersNear && !this.#hasBacklog
     while (this.#ready.length > 0) {
       const canRedeliver = keys === undefined && redelivery.isDue(window.cursor)
-      const isHeldUp = fresh.isAwaited || fresh.needsAnotherTurn || keys !== undefined
+      const isHeldUp = !wakeups.mayMoveCursor || keys !== undefined
       const canDeliverFresh = window.cursor < released && !isHeldUp
       const chosen = keys?.readyCount ?? 0
       if (!canRedeliver && !canDeliverFresh && chosen === 0) break
@@ -134,7 +148,7 @@ export class Dispatcher {
       }
       const waiting = chosen || Math.max(released - window.cursor, 0) + redelivery.length
       const share = Math.min(room, Math.ceil(waiting / near), allowed)
-      const before = counts.inFlight
+      const before = messages.inFlightCount
       const isOverdue = redelivery.nextTurn() <= window.cursor
       let mayContinue = true
       if (keys !== undefined) {
@@ -148,7 +162,7 @@ export class Dispatcher {
         this.#redeliversNext = true
         if (this.#delivery.deliverFresh(subscriber, share, released)) this.#onChanged()
       }
-      rate?.take(counts.inFlight - before)
+      rate?.take(messages.inFlightCount - before)
       if (subscriber.room() > 0) this.#ready.push(subscriber)
       else subscriber.isListed = false
       if (!mayContinue) break

@@ -11,10 +11,11 @@ import type { ChannelValues } from '../../settings/table.ts'
 import type { Deferral } from '../deferral.ts'
 import type { FreshFrames } from './fresh-frames.ts'
 import type { Redelivery } from './redelivery.ts'
-import type { ChannelCounts } from '../stats/stats.ts'
+import type { Messages } from '../messages.ts'
+import type { Wakeups } from '../wakeups.ts'
 import type { HeldMessages } from '../order/held-messages.ts'
 import type { ChannelParts } from '../parts.ts'
-import type { Window } from '../window/window.ts'
+import type { WindowView } from '../window/window.ts'
 
 const OWN_TTL = '##ttl'
 /** The maximum number of expired messages skipped per turn. */
@@ -46,12 +47,13 @@ export function endOfExpired(
 export class Expiry {
   readonly #log: TopicLog
   readonly #clock: Clock
-  readonly #window: Window
+  readonly #window: WindowView
   readonly #deferral: Deferral
   readonly #fresh: FreshFrames
   readonly #redelivery: Redelivery
   readonly #held: HeldMessages
-  readonly #counts: ChannelCounts
+  readonly #messages: Messages
+  readonly #wakeups: Wakeups
   readonly #onExpired: () => void
   readonly #ownTtl = new HeaderFinder(OWN_TTL)
   /** Infinity if only per-message TTLs apply. */
@@ -68,7 +70,8 @@ export class Expiry {
     this.#fresh = channel.fresh
     this.#redelivery = channel.redelivery
     this.#held = channel.held
-    this.#counts = channel.counts
+    this.#messages = channel.messages
+    this.#wakeups = channel.wakeups
     this.#onExpired = onExpired
   }
 
@@ -96,11 +99,11 @@ export class Expiry {
       const count = this.#expiredIn(runEnd, left)
       if (count === 0) return runEnd
       const passed = this.#fresh.take(count)
-      this.#window.pass(passed)
-      this.#count(passed)
+      this.#messages.discardNext(passed, 'expired')
+      this.#onExpired()
       left -= passed
       if (left <= 0) {
-        this.#fresh.needsAnotherTurn = true
+        this.#wakeups.yieldCursor()
         return 0
       }
       runEnd = this.#fresh.seek(released)
@@ -170,7 +173,11 @@ export class Expiry {
     if (end <= cursor) return
     const ahead = this.#deferral.aheadCount + droppedAhead.countIn(cursor, end)
     this.#deferral.jumpTo(end)
-    this.#count(this.#log.countBetween(cursor, end) - ahead + this.#deferral.aheadCount)
+    this.#messages.countSettled(
+      this.#log.countBetween(cursor, end) - ahead + this.#deferral.aheadCount,
+      'expired',
+    )
+    this.#onExpired()
   }
 
   /** Expires some of the held messages in the segments that {@link passSegments} found. Returns whether more are left. */
@@ -178,8 +185,7 @@ export class Expiry {
     if (this.#heldEnd === 0) return false
     const { held } = this.#window
     let count = 0
-    for (; count < MAX_PASSES && held.next() < this.#heldEnd; count++) this.#held.drop(held.next())
-    if (count > 0) this.#count(count)
+    for (; count < MAX_PASSES && held.next() < this.#heldEnd; count++) this.#expire(held.next())
     if (count < MAX_PASSES) this.#heldEnd = 0
     return this.#heldEnd !== 0
   }
@@ -190,8 +196,7 @@ export class Expiry {
       let sequence = waiting.next()
       for (let i = 0; i < MAX_DROPPED / 4 && sequence < end; i++) {
         if (this.#clock.now() - this.#waitsSince(sequence) > this.#ttlMs) {
-          this.#held.drop(sequence)
-          this.#count(1)
+          this.#expire(sequence)
         }
         sequence = waiting.next(sequence + 1)
       }
@@ -205,8 +210,7 @@ export class Expiry {
       if (sequence === 0 || sequence >= end) return
       if (this.#clock.now() - this.#waitsSince(sequence) <= this.#ttlMs) return
       this.#redelivery.shift()
-      this.#window.settle(sequence)
-      this.#count(1)
+      this.#expire(sequence)
     }
   }
 
@@ -220,8 +224,8 @@ export class Expiry {
     return now
   }
 
-  #count(expired: number): void {
-    this.#counts.expired += expired
+  #expire(sequence: number): void {
+    this.#messages.settle(sequence, 'expired')
     this.#onExpired()
   }
 }

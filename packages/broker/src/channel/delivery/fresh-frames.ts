@@ -5,7 +5,9 @@ import { frameBytesAt } from '@tsq/protocol'
 import type { Chunk } from '../../log/memory/chunk.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { Deferral } from '../deferral.ts'
-import type { Window } from '../window/window.ts'
+import type { Messages } from '../messages.ts'
+import { FOR_CURSOR, type Wakeups } from '../wakeups.ts'
+import type { WindowView } from '../window/window.ts'
 
 /** The most bytes in one slice. A larger one would only delay the other subscribers. */
 const MAX_SLICE_BYTES = 128 * 1024
@@ -13,24 +15,32 @@ const MAX_SLICE_BYTES = 128 * 1024
 /** How many deferred messages are skipped in one turn. Skipping a million takes as long as a hundred thousand deliveries. */
 const MAX_PASSES = 8_192
 
+interface FreshParts {
+  readonly log: TopicLog
+  readonly window: WindowView
+  readonly messages: Messages
+  readonly wakeups: Wakeups
+  readonly deferral: Deferral
+}
+
 /** Finds the next new messages of a channel, and where their frames are in the log. */
 export class FreshFrames {
   /** The chunk with the next frame, after {@link seek} has found one. */
   chunk: Chunk | undefined
   /** Where that frame begins in the chunk. */
   offset = 0
-  /** Set while the next message is being read from disk. */
-  isAwaited = false
-  /** Set when work was cut short and must continue in the next turn. */
-  needsAnotherTurn = false
+  readonly #messages: Messages
+  readonly #wakeups: Wakeups
   readonly #log: TopicLog
-  readonly #window: Window
+  readonly #window: WindowView
   readonly #deferral: Deferral
   /** `offset` is valid while the chunk has this generation and the cursor is at this message. */
   #generation = -1
   #offsetSequence = -1
 
-  constructor(log: TopicLog, window: Window, deferral: Deferral) {
+  constructor({ log, window, messages, wakeups, deferral }: FreshParts) {
+    this.#messages = messages
+    this.#wakeups = wakeups
     this.#log = log
     this.#window = window
     this.#deferral = deferral
@@ -56,7 +66,9 @@ export class FreshFrames {
       }
       const undropped = window.droppedAhead.skip(window.cursor)
       if (undropped !== window.cursor) {
-        window.pass(Math.min(undropped, released, window.cursor + MAX_PASSES) - window.cursor)
+        this.#messages.pass(
+          Math.min(undropped, released, window.cursor + MAX_PASSES) - window.cursor,
+        )
         window.droppedAhead.dropBelow(window.cursor)
         continue
       }
@@ -65,15 +77,15 @@ export class FreshFrames {
         if (this.#deferral.pass()) hasDue = true
         passes += 1
         if (passes < MAX_PASSES) continue
-        this.needsAnotherTurn = true
+        this.#wakeups.yieldCursor()
         return 0
       }
       if (hasDue) return 0
       const chunk = this.#chunkAtCursor()
       if (chunk === undefined) {
-        this.isAwaited = true
+        this.#wakeups.waitForDisk(FOR_CURSOR)
         log.request(window.cursor)
-        if (this.isAwaited) return 0
+        if (this.#wakeups.isWaitingForDisk(FOR_CURSOR)) return 0
         continue
       }
       const deferred = chunk.nextDeferred(window.cursor)

@@ -1,7 +1,8 @@
 import { WAITING } from '../window/cells.ts'
+import { FOR_REDELIVERY, type Wakeups } from '../wakeups.ts'
 import { NumberQueue } from '../queues.ts'
 import type { SequenceSet } from '../window/sequence-set.ts'
-import type { Window } from '../window/window.ts'
+import type { WindowView } from '../window/window.ts'
 
 /** The maximum number of new messages that go before a requeued one: as many as nsqd 1.3.0 keeps in memory. */
 export const MAX_AHEAD = 10_000
@@ -12,8 +13,7 @@ export const MAX_AHEAD = 10_000
  * That distance is capped, or the message would be stuck for hours in a deep backlog.
  */
 export class Redelivery {
-  /** Set while the next message is being read from disk. Nothing can be taken then. */
-  isAwaited = false
+  readonly #wakeups: Wakeups
   readonly #first = new NumberQueue()
   readonly #behind = new NumberQueue()
   /** For each message in `behind`, ascending: where the cursor must be before it is delivered. */
@@ -24,6 +24,10 @@ export class Redelivery {
   takesSuspects = false
   /** How many queued messages have been dropped. They stay in the queues, and the caller must {@link skip} them. */
   droppedCount = 0
+
+  constructor(wakeups: Wakeups) {
+    this.#wakeups = wakeups
+  }
 
   /** Excludes dropped messages. */
   get length(): number {
@@ -79,14 +83,16 @@ export class Redelivery {
 
   /** Whether there is a message to deliver before the new one at `cursor`. */
   isDue(cursor: number): boolean {
-    if (this.isAwaited) return false
+    if (this.#wakeups.isWaitingForDisk(FOR_REDELIVERY)) return false
     if (this.takesSuspects) return this.#suspects.length > 0
     return this.#first.length > 0 || this.nextTurn() <= cursor
   }
 
   /** Where the cursor must be for the next requeued message, or Infinity. */
   nextTurn(): number {
-    return this.isAwaited || this.#turns.length === 0 ? Infinity : this.#turns.peek()
+    return this.#wakeups.isWaitingForDisk(FOR_REDELIVERY) || this.#turns.length === 0
+      ? Infinity
+      : this.#turns.peek()
   }
 
   /** The message that comes next. */
@@ -124,7 +130,7 @@ export class Redelivery {
   }
 
   /** The next message to deliver; 0 if there is none. Discards dropped messages before it. */
-  next(window: Window): number {
+  next(window: WindowView): number {
     while (this.length > 0) {
       const sequence = this.peek()
       if (this.droppedCount === 0 || window.stateOf(sequence) === WAITING) return sequence

@@ -4,16 +4,17 @@ import { frameBytesAt } from '@tsq/protocol'
 
 import type { Chunk } from '../../log/memory/chunk.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
+import type { Wakeups } from '../wakeups.ts'
 
 /** Finds frames in a log's memory, and requests the others from disk. Consecutive messages are the cheapest. */
 export class FrameFinder {
   /** Where the frame that was found last begins in its chunk. */
   offset = 0
-  /** Set while a message is being read from disk. */
-  isAwaited = false
   /** Whether the last chunk continues the one before it, and most of that one was used. */
   isSequential = false
   readonly #log: TopicLog
+  readonly #wakeups: Wakeups
+  readonly #reader: number
   #chunk: Chunk | undefined
   #generation = -1
   #sequence = -1
@@ -23,11 +24,21 @@ export class FrameFinder {
   #findsToHalf = 0
   #mayPrefetch = false
 
-  constructor(log: TopicLog) {
+  /** @param reader who waits for the disk, as `Wakeups` names it. */
+  constructor(
+    { log, wakeups }: { readonly log: TopicLog; readonly wakeups: Wakeups },
+    reader: number,
+  ) {
     this.#log = log
+    this.#wakeups = wakeups
+    this.#reader = reader
   }
 
-  /** The chunk with a message. Undefined if it is being read from disk, which sets {@link isAwaited}, or if it is lost. */
+  get isWaitingForDisk(): boolean {
+    return this.#wakeups.isWaitingForDisk(this.#reader)
+  }
+
+  /** The chunk with a message. Undefined if it is being read from disk, or if it is lost. */
   find(sequence: number): Chunk | undefined {
     const chunk = this.isInLastChunk(sequence) ? this.#chunk : this.#switchTo(sequence)
     if (chunk === undefined) return undefined
@@ -55,7 +66,7 @@ export class FrameFinder {
     const chunk = log.chunkAt(sequence)
     if (chunk === undefined) {
       if (!log.isThere(sequence)) return undefined
-      this.isAwaited = true
+      this.#wakeups.waitForDisk(this.#reader)
       log.request(sequence)
       return undefined
     }

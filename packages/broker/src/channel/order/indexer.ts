@@ -8,6 +8,7 @@ import type { ChannelLimits } from '../host.ts'
 import type { ChannelParts } from '../parts.ts'
 import { NumberQueue } from '../queues.ts'
 import { DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from '../window/cells.ts'
+import { FOR_INDEX } from '../wakeups.ts'
 import { ABSENT } from './index/entries.ts'
 import { FrameFinder } from './frame-finder.ts'
 import type { KeyIndex } from './index/key-index.ts'
@@ -69,7 +70,7 @@ export class Indexer {
     this.#index = index
     this.#parts = parts
     this.#context = context
-    this.frames = new FrameFinder(parts.log)
+    this.frames = new FrameFinder(parts, FOR_INDEX)
   }
 
   /** False while a delivery could break the order or exceed `max_per_key`. */
@@ -122,27 +123,28 @@ export class Indexer {
 
   /** Indexes messages below `released`, and asks for another turn if it runs out of time. */
   run(released: number): void {
-    const { fresh, redelivery } = this.#parts
+    const { wakeups, redelivery } = this.#parts
     this.#budget = BUDGET
     this.#countMemory()
     if (!this.#hasCollected && !this.#collect()) return
     while (this.#budget > 0) {
       if (redelivery.hasRegular) this.#takeRedelivery()
-      else if (this.frames.isAwaited || !this.#addNext(released)) break
+      else if (this.frames.isWaitingForDisk || !this.#addNext(released)) break
     }
     this.#countMemory()
-    if (this.#budget <= 0) fresh.needsAnotherTurn = true
+    if (this.#budget <= 0) wakeups.requestTurn()
   }
 
   /** Lists the messages with cells, one step per call. Returns whether it is done. */
   #collect(): boolean {
-    const { counts, fresh } = this.#parts
+    const { messages, wakeups } = this.#parts
     const isOrdered = this.#index.orderKey !== undefined
-    if (isOrdered && (counts.inFlight > 0 || !this.#context.cancelDeadLetters())) return false
+    if (isOrdered && (messages.inFlightCount > 0 || !this.#context.cancelDeadLetters()))
+      return false
     this.#collecting ??= this.#collectInSteps(isOrdered)
     this.#hasCollected = this.#collecting.next().done === true
     if (this.#hasCollected) this.#collecting = undefined
-    else fresh.needsAnotherTurn = true
+    else wakeups.requestTurn()
     return this.#hasCollected
   }
 
@@ -172,7 +174,7 @@ export class Indexer {
 
   /** Moves a requeued or due message from the redelivery queue to its key's. */
   #takeRedelivery(): void {
-    const { window, redelivery, held } = this.#parts
+    const { window, redelivery, messages } = this.#parts
     this.#budget -= OVERHEAD
     const position = redelivery.hasFirst ? 'first' : 'retry'
     const sequence = redelivery.peek()
@@ -180,7 +182,7 @@ export class Indexer {
       redelivery.skip()
       return
     }
-    held.add(sequence)
+    messages.move(sequence, HELD)
     redelivery.shift()
     if (!this.#index.requeue(sequence, position)) this.#due.push(sequence)
   }
@@ -212,7 +214,7 @@ export class Indexer {
 
   /** Indexes the first message of a queue of messages with cells. */
   #addFrom(queue: NumberQueue): boolean {
-    const { window, log, held, deferral, counts } = this.#parts
+    const { window, log, messages, counts } = this.#parts
     const { frames } = this
     const index = this.#index
     const sequence = queue.peek()
@@ -237,8 +239,7 @@ export class Indexer {
       index.orderKey?.read(chunk.bytes, frames.offset, chunk.hasHeaders(sequence)) === true
     ) {
       // It must not overtake the messages that the cursor has yet to reach.
-      held.take(sequence, DUE)
-      deferral.dueCount += 1
+      messages.move(sequence, DUE)
     } else {
       const isNew = window.attemptsOf(sequence) === 0
       const position = !isDue ? 'last' : isNew ? 'first' : 'retry'
@@ -250,14 +251,14 @@ export class Indexer {
 
   /** Holds the next run of new messages. */
   #moveCursor(released: number): boolean {
-    const { window, fresh, redelivery } = this.#parts
-    if (window.cursor >= released || fresh.isAwaited || fresh.needsAnotherTurn) return false
+    const { window, messages, wakeups, fresh, redelivery } = this.#parts
+    if (window.cursor >= released || !wakeups.mayMoveCursor) return false
     const found = fresh.seek(released)
     const end = found === 0 ? 0 : this.#context.expiry.passFresh(found, released)
     // Due messages that the cursor has passed go first.
     if (redelivery.hasRegular) return true
     if (end === 0) return false
-    window.holdUpTo(end)
+    messages.holdNext(end - window.cursor)
     return true
   }
 }

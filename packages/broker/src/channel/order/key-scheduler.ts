@@ -13,8 +13,6 @@ import { KeyedFrames } from './keyed-frames.ts'
 const MAX_AT_ONCE = 4_096
 
 export interface SchedulerContext extends IndexerContext {
-  /** More messages may be deliverable, or the channel has changed outside a dispatch. */
-  readonly wake: () => void
   /** The cursor has moved. */
   readonly onChanged: () => void
 }
@@ -58,12 +56,8 @@ export class KeyScheduler implements Order {
     return this.index.orderKey !== undefined
   }
 
-  get freshCount(): number {
-    return this.index.freshCount
-  }
-
-  get freshBytes(): number {
-    return this.index.freshBytes
+  sizeOf(sequence: number): number | undefined {
+    return this.index.entries.sizeOf(sequence)
   }
 
   get heldCount(): number {
@@ -122,7 +116,7 @@ export class KeyScheduler implements Order {
 
   /** How many messages may be deliverable now. */
   get readyCount(): number {
-    return this.allowsDelivery && !this.frames.isAwaited ? this.index.lanes.readyCount : 0
+    return this.allowsDelivery && !this.frames.isWaitingForDisk ? this.index.lanes.readyCount : 0
   }
 
   /** The message whose turn it is; 0 if that one had to be set aside. Requires a {@link readyCount}. */
@@ -141,25 +135,19 @@ export class KeyScheduler implements Order {
     const end = Math.min(this.#reweighFrom + MAX_AT_ONCE, lanes.records.end)
     lanes.reweigh(this.#reweighFrom, end)
     this.#reweighFrom = end < lanes.records.end ? end : Infinity
-    if (end < lanes.records.end) this.#parts.fresh.needsAnotherTurn = true
+    if (end < lanes.records.end) this.#parts.wakeups.requestTurn()
   }
 
   // ---- Events ---------------------------------------------------------------------------------------------------
 
   returned(sequence: number): void {
     this.index.returned(sequence)
-    this.#context.wake()
+    this.#parts.wakeups.requestTurn()
   }
 
-  leave(sequence: number): void {
+  settled(sequence: number): void {
     this.index.remove(sequence)
-    this.#context.wake()
-  }
-
-  /** Called when the log has finished reading messages from disk. */
-  readBack(): void {
-    this.#indexer.frames.isAwaited = false
-    this.frames.readBack()
+    this.#parts.wakeups.requestTurn()
   }
 
   /** Forgets the index and builds it again. With `order_by`, that waits until nothing is in flight. */
@@ -174,7 +162,7 @@ export class KeyScheduler implements Order {
   trim(): void {
     const { entries, lanes } = this.index
     if (entries.count === 0) this.index.clear()
-    if (lanes.queuedCount === 0 && this.#parts.counts.inFlight === 0) this.frames.release()
+    if (lanes.queuedCount === 0 && this.#parts.messages.inFlightCount === 0) this.frames.release()
   }
 
   /** Must be called when the scheduler is no longer used. */
@@ -203,13 +191,13 @@ export class KeyScheduler implements Order {
     const id = keys.records.find(key)
     if (id === 0) return
     this.index.unblock(keys.firstOf(id))
-    this.#context.wake()
+    this.#parts.wakeups.requestTurn()
   }
 
   unblockAll(): void {
     if (this.index.blocked.count === 0) return
     this.#unblockFrom = 0
-    this.#context.wake()
+    this.#parts.wakeups.requestTurn()
   }
 
   #unblockSome(): void {
@@ -218,6 +206,6 @@ export class KeyScheduler implements Order {
       if (this.#unblockFrom === Infinity) return
       this.index.unblock(this.#unblockFrom++)
     }
-    this.#parts.fresh.needsAnotherTurn = true
+    this.#parts.wakeups.requestTurn()
   }
 }

@@ -5,6 +5,7 @@ import { frameBytesAt } from '@tsq/protocol'
 import type { Chunk } from '../../log/memory/chunk.ts'
 import type { FrameCache } from '../../log/memory/frame-cache.ts'
 import type { ChannelParts } from '../parts.ts'
+import { FOR_KEYED_DELIVERY } from '../wakeups.ts'
 import { BEHIND, FRESH, HAS_HEADERS, QUEUED } from './index/entries.ts'
 import { FrameFinder } from './frame-finder.ts'
 import type { KeyIndex } from './index/key-index.ts'
@@ -36,12 +37,12 @@ export class KeyedFrames {
   constructor(index: KeyIndex, parts: ChannelParts) {
     this.#index = index
     this.#parts = parts
-    this.#finder = new FrameFinder(parts.log)
+    this.#finder = new FrameFinder(parts, FOR_KEYED_DELIVERY)
     this.#cache = parts.log.frameCache
   }
 
-  get isAwaited(): boolean {
-    return this.#finder.isAwaited
+  get isWaitingForDisk(): boolean {
+    return this.#finder.isWaitingForDisk
   }
 
   /** Returns false if the message is being read from disk, or is lost. */
@@ -74,10 +75,6 @@ export class KeyedFrames {
     this.#finder.prefetch()
   }
 
-  readBack(): void {
-    this.#finder.isAwaited = false
-  }
-
   /** Gives up this channel's share of the cache. */
   release(): void {
     this.#cache.leave(this)
@@ -85,14 +82,14 @@ export class KeyedFrames {
   }
 
   #cacheMissedBlock(): void {
-    const { log, counts } = this.#parts
+    const { log, messages } = this.#parts
     const { lanes, keys, orderKey, fairKey } = this.#index
     const missed = this.#missed
     this.#missed = 0
     if (log.chunkAt(missed) === undefined) return
     const chunk = this.#finder.find(missed)!
-    const laneCount = Math.min(lanes.readyLanes + counts.inFlight, lanes.records.count)
-    const keyCount = Math.min(lanes.queuedCount + counts.inFlight, keys.records.count)
+    const laneCount = Math.min(lanes.readyLanes + messages.inFlightCount, lanes.records.count)
+    const keyCount = Math.min(lanes.queuedCount + messages.inFlightCount, keys.records.count)
     if (this.#finder.isSequential || laneCount + keyCount <= FEW_KEYS) return
     const stages = orderKey !== undefined && fairKey !== undefined ? 2 : 1
     const frames = (CACHE_LOAD * this.#cache.join(this) * chunk.count) / chunk.length / stages

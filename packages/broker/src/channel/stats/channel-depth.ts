@@ -1,6 +1,7 @@
 import type { Backlog } from '../backlog.ts'
 import type { ChannelHost } from '../host.ts'
 import type { ChannelParts } from '../parts.ts'
+import { DEAD_LETTERING, DEFERRED, DUE, WAITING } from '../window/cells.ts'
 import type { ChannelStats } from './stats.ts'
 
 type DepthHost = Pick<ChannelHost<unknown>, 'log' | 'releasedSequence'>
@@ -10,18 +11,11 @@ export class ChannelDepth {
   readonly #host: DepthHost
   readonly #parts: ChannelParts
   readonly #backlog: Backlog
-  readonly #retries: { readonly deadLetteringCount: number }
 
-  constructor(
-    host: DepthHost,
-    parts: ChannelParts,
-    backlog: Backlog,
-    retries: { readonly deadLetteringCount: number },
-  ) {
+  constructor(host: DepthHost, parts: ChannelParts, backlog: Backlog) {
     this.#host = host
     this.#parts = parts
     this.#backlog = backlog
-    this.#retries = retries
   }
 
   /** Unsettled and undelivered messages. */
@@ -30,20 +24,34 @@ export class ChannelDepth {
     return this.#backlog.freshCount + window.unsettled + window.held.count
   }
 
-  /** Waiting messages, including deferred ones. */
+  /**
+   * Waiting messages, including deferred ones. It leaves out what the scan for deferred messages has yet to reach, since some of
+   * that may be finished or addressed to other channels.
+   */
   get waiting(): number {
-    return this.#depth + this.#parts.times.deferredCount
+    const { log, releasedSequence } = this.#host
+    const { deferral, window } = this.#parts
+    const unscanned = log.countBetween(
+      Math.max(deferral.scannedBelow(releasedSequence), window.cursor),
+      releasedSequence,
+    )
+    return (
+      this.#depth -
+      Math.min(unscanned, this.#backlog.freshCount) +
+      this.#parts.messages.countOf(DEFERRED)
+    )
   }
 
   get #depth(): number {
-    const { held, redelivery, deferral } = this.#parts
-    const redeliverable = redelivery.length + deferral.dueCount + this.#retries.deadLetteringCount
+    const { held, messages } = this.#parts
+    const redeliverable =
+      messages.countOf(WAITING) + messages.countOf(DUE) + messages.countOf(DEAD_LETTERING)
     return this.#backlog.freshCount + redeliverable + held.count
   }
 
   stats(): ChannelStats {
     const { log, releasedSequence } = this.#host
-    const { window, times, counts } = this.#parts
+    const { window, messages, counts } = this.#parts
     const depth = this.#depth
     const onDisk = Math.min(log.tailSequence, releasedSequence)
     const fromDisk = log.isEphemeral
@@ -52,8 +60,8 @@ export class ChannelDepth {
     return {
       depth,
       backendDepth: Math.min(depth, fromDisk),
-      inFlightCount: counts.inFlight,
-      deferredCount: times.deferredCount,
+      inFlightCount: messages.inFlightCount,
+      deferredCount: messages.countOf(DEFERRED),
       messageCount: counts.received,
       zoneLocalCount: counts.handedOut.zone,
       regionLocalCount: counts.handedOut.region,
@@ -65,7 +73,7 @@ export class ChannelDepth {
       deadCount: counts.dead,
       missingKeyCount: counts.missingKey,
       expiredCount: counts.expired,
-      heldCount: window.order?.heldCount ?? 0,
+      heldCount: messages.order?.heldCount ?? 0,
     }
   }
 }

@@ -2,7 +2,6 @@ import { LocalityCounts } from '../delivery/locality.ts'
 
 /** A channel's message counters since startup. */
 export class ChannelCounts {
-  inFlight = 0
   received = 0
   finished = 0
   requeued = 0

@@ -83,15 +83,15 @@ export class Stragglers {
     return at
   }
 
-  /** Adds messages in flight with `owner` to `held`, in no order, until it has `count`. */
-  addHeldBy(owner: number, count: number, held: number[]): void {
+  /** Adds messages in flight with `owner` to `found`, in no order, until it has `count`. */
+  addInFlightOf(owner: number, count: number, found: number[]): void {
     for (const page of this.#pages) {
       const { state, owner: owners } = page.cells
       let slot = state.indexOf(IN_FLIGHT)
-      for (; slot !== -1 && held.length < count; slot = state.indexOf(IN_FLIGHT, slot + 1)) {
-        if (owners[slot] === owner) held.push(page.sequenceAt(slot))
+      for (; slot !== -1 && found.length < count; slot = state.indexOf(IN_FLIGHT, slot + 1)) {
+        if (owners[slot] === owner) found.push(page.sequenceAt(slot))
       }
-      if (held.length >= count) return
+      if (found.length >= count) return
     }
   }
 

@@ -7,10 +7,8 @@ import type { ResponseOutcome } from './outcomes.ts'
 import { Holes } from '../../log/holes.ts'
 import { type Cells, HELD, IN_FLIGHT, makeCells, NO_CELLS, SETTLED, WAITING } from './cells.ts'
 import { WindowChanges } from './changes.ts'
-import type { Order } from './order.ts'
 import { SequenceSet } from './sequence-set.ts'
 import { Stragglers } from './stragglers.ts'
-import type { WaitingBytes } from './waiting-bytes.ts'
 
 const MIN_RING = 64
 /** The largest ring. Beyond that its oldest unsettled messages are moved to the stragglers. */
@@ -20,8 +18,28 @@ const MAX_IDLE_RING = 1 << 10
 /** Stored in the owner cell, which is unused until the next delivery overwrites it. */
 const SUSPECT = -1
 
+/** A window without the methods that change a message's state or move the cursor. Only `Messages` calls those. */
+export type WindowView = Omit<
+  Window,
+  | 'deliverFresh'
+  | 'holdNext'
+  | 'unhold'
+  | 'pass'
+  | 'jumpTo'
+  | 'dropAhead'
+  | 'setState'
+  | 'redeliver'
+  | 'settle'
+  | 'addStraggler'
+  | 'finish'
+  | 'reset'
+  | 'cursor'
+  | 'floor'
+> &
+  Readonly<Pick<Window, 'cursor' | 'floor'>>
+
 /**
- * The state of a channel's unsettled messages.
+ * Stores the state of a channel's unsettled messages.
  *
  * Those from `floor` to `cursor` are in a ring of typed arrays, indexed by sequence number. The stragglers are in a
  * paged table: the few that stay unsettled while the ring moves on, and deferred messages ahead of the cursor.
@@ -29,7 +47,7 @@ const SUSPECT = -1
  * Only `stateOf`, `publishedAtOf` and `finish` may be called for a message that is settled.
  */
 export class Window {
-  /** Messages below are settled, except for the stragglers. */
+  /** Every message with a lower sequence number is settled or held, except for the stragglers. */
   floor: number
   /** The next message to be delivered for the first time. */
   cursor: number
@@ -42,10 +60,6 @@ export class Window {
   cells: Cells = NO_CELLS
   /** The cap on a message's attempt count. */
   maxAttempts = MAX_ATTEMPTS
-  /** Notified before a message is settled. Undefined without `order_by` and `fair_by`. */
-  order: Order | undefined
-  /** Undefined unless `max_depth` is a size. */
-  waitingBytes: WaitingBytes | undefined
   #ring: Cells = NO_CELLS
   #capacity = 0
   #mask = 0
@@ -91,11 +105,12 @@ export class Window {
     this.#unsettled += count
   }
 
-  /** Holds the messages from the cursor up to `end`, and moves the cursor there. */
-  holdUpTo(end: number): void {
+  /** Holds the next `count` messages, and moves the cursor past them. */
+  holdNext(count: number): void {
     const { cursor } = this
-    this.jumpTo(end)
-    this.held.addRange(cursor, end)
+    if (count > MIN_RING) this.jumpTo(cursor + count)
+    else this.pass(count)
+    this.held.addRange(cursor, cursor + count)
   }
 
   /** Gives a message in {@link held} cells and another state. */
@@ -106,7 +121,6 @@ export class Window {
 
   /** Moves the cursor past messages that are not delivered: dropped by sampling, or deferred. */
   pass(count: number): void {
-    this.countWaitingIn(this.cursor, this.cursor + count)
     if (this.floor === this.cursor) {
       this.floor += count
       this.cursor += count
@@ -120,19 +134,10 @@ export class Window {
   /** Moves the cursor far ahead. Unsettled messages behind it become stragglers. */
   jumpTo(sequence: number): void {
     if (sequence <= this.cursor) return
-    this.countWaitingIn(this.cursor, sequence)
     this.#evictBelow(this.cursor)
     this.floor = sequence
     this.cursor = sequence
     this.droppedAhead.dropBelow(sequence)
-  }
-
-  /** Adds the unsettled messages of a range, end exclusive, to `waitingBytes`, in log order. */
-  countWaitingIn(from: number, to: number): void {
-    const bytes = this.waitingBytes
-    if (bytes === undefined || this.unsettled === 0) return
-    if (to - from === 1) bytes.update(from, this.stateOf(from))
-    else for (const at of this.unsettledSequences(from, to)) bytes.update(at, this.stateOf(at))
   }
 
   /** Skips a message ahead of the cursor. */
@@ -198,7 +203,6 @@ export class Window {
   setState(sequence: number, state: number): void {
     this.#willChange(sequence)
     this.#cellsOf(sequence).state[this.#slotOf(sequence)] = state
-    if (sequence < this.cursor) this.waitingBytes?.update(sequence, state)
   }
 
   setDeadline(sequence: number, deadline: number): void {
@@ -206,15 +210,14 @@ export class Window {
     this.#cellsOf(sequence).deadline[this.#slotOf(sequence)] = deadline
   }
 
-  /** Marks a waiting message, or one in {@link held}, as delivered. Returns its attempts, including this one. */
+  /** Marks a waiting or held message as delivered. Returns its attempts, including this one. */
   redeliver(sequence: number, owner: number, now: number, deadline: number): number {
     this.#willChange(sequence)
     const isHeld = this.held.delete(sequence)
     const slot = isHeld ? this.stragglers.add(sequence, WAITING, 0) : this.#slotOf(sequence)
     const cells = isHeld ? this.stragglers.cells : this.#cellsOf(sequence)
-    assert(cells.state[slot] === WAITING, 'a message is delivered to one subscriber at a time')
+    assert(cells.state[slot] !== IN_FLIGHT, 'a message is delivered to one subscriber at a time')
     const attempts = Math.min(cells.attempts[slot]! + 1, this.maxAttempts)
-    this.waitingBytes?.update(sequence, IN_FLIGHT)
     cells.state[slot] = IN_FLIGHT
     cells.owner[slot] = owner
     cells.attempts[slot] = attempts
@@ -241,8 +244,6 @@ export class Window {
   /** Marks a message as settled, whatever it was before. */
   settle(sequence: number): void {
     this.#willChange(sequence)
-    this.order?.leave(sequence)
-    this.waitingBytes?.update(sequence, SETTLED)
     if (this.#isKeptInRing(sequence)) {
       this.#ring.state[sequence & this.#mask] = SETTLED
       this.#unsettled -= 1
@@ -257,7 +258,6 @@ export class Window {
     this.#willChange(sequence)
     const slot = this.stragglers.add(sequence, state, attempts)
     if (wasDelivered) this.stragglers.cells.deliveredAt[slot] = -1
-    if (sequence < this.cursor) this.waitingBytes?.update(sequence, state)
   }
 
   /** Settles a message if it is in flight with `owner`. The hottest path, so it avoids the generic accessors. */
@@ -267,7 +267,6 @@ export class Window {
       if (this.#ring.state[slot] !== IN_FLIGHT) return 'not in flight'
       if (this.#ring.owner[slot] !== owner) return 'not owned'
       this.#willChange(sequence)
-      if (this.order !== undefined) this.order.leave(sequence)
       this.#ring.state[slot] = SETTLED
       this.#unsettled -= 1
       if (sequence === this.floor) this.#raiseFloor()
@@ -277,7 +276,6 @@ export class Window {
     if (slot === -1 || this.stragglers.cells.state[slot] !== IN_FLIGHT) return 'not in flight'
     if (this.stragglers.cells.owner[slot] !== owner) return 'not owned'
     this.#willChange(sequence)
-    if (this.order !== undefined) this.order.leave(sequence)
     this.stragglers.remove(sequence)
     return 'done'
   }
@@ -332,17 +330,17 @@ export class Window {
   }
 
   /** The `count` messages in flight with `owner`, ascending. */
-  heldBy(owner: number, count: number): number[] {
-    const held: number[] = []
+  inFlightOf(owner: number, count: number): number[] {
+    const found: number[] = []
     const { state, owner: owners } = this.#ring
     if (this.#unsettled > 0) {
-      for (let at = this.floor; at < this.cursor && held.length < count; at++) {
+      for (let at = this.floor; at < this.cursor && found.length < count; at++) {
         const slot = at & this.#mask
-        if (state[slot] === IN_FLIGHT && owners[slot] === owner) held.push(at)
+        if (state[slot] === IN_FLIGHT && owners[slot] === owner) found.push(at)
       }
     }
-    this.stragglers.addHeldBy(owner, count, held)
-    return held.toSorted((a, b) => a - b)
+    this.stragglers.addInFlightOf(owner, count, found)
+    return found.toSorted((a, b) => a - b)
   }
 
   /** Whether a message of the range, end exclusive, is unsettled. */
@@ -362,7 +360,6 @@ export class Window {
     this.#watchers = undefined
     this.held.clear()
     this.stragglers.clear()
-    this.waitingBytes?.clear()
     this.droppedAhead.clear()
     this.#dropRing()
     this.floor = sequence

@@ -150,11 +150,15 @@ export class Segment {
     }
   }
 
+  blockOf(sequence: number): IndexBlock {
+    return this.blockAt(Math.max(countUpTo(this.#sequences, sequence) - 1, 0))
+  }
+
   /** About how many bytes the messages below `sequence` take, interpolated between index entries. */
   bytesBelow(sequence: number): number {
     if (sequence <= this.firstSequence) return 0
     if (sequence >= this.endSequence) return this.bytes
-    const block = this.blockAt(Math.max(countUpTo(this.#sequences, sequence) - 1, 0))
+    const block = this.blockOf(sequence)
     const { firstSequence, endSequence, fromByte, toByte } = block
     return (
       fromByte + ((toByte - fromByte) * (sequence - firstSequence)) / (endSequence - firstSequence)

@@ -68,17 +68,6 @@ export class Segments {
     return bytes
   }
 
-  /** The sequence number at which the newest `bytes` below `end` begin, interpolated from the index. */
-  firstOfNewest(end: number, bytes: number): number {
-    let left = bytes
-    for (const segment of this.list.toReversed()) {
-      const below = segment.bytesBelow(end)
-      if (below > left) return segment.sequenceAtByte(below - left)
-      left -= below
-    }
-    return 0
-  }
-
   limitTo(bytes: number): void {
     this.#maxBytes = Math.min(bytes, this.#maxBytesPerFile)
   }

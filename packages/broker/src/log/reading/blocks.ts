@@ -1,5 +1,6 @@
 import { frameBytesAt } from '@tsq/protocol'
 
+import type { Clock } from '../../clock.ts'
 import {
   BATCH_HEADER_BYTES,
   type BatchHeader,
@@ -43,6 +44,7 @@ export class Blocks implements ChunkOwner {
   readonly #segments: Segments
   readonly #open: OpenFiles
   readonly #pool: ChunkPool
+  readonly #clock: Clock
   readonly #holes: Holes
   readonly #reader: SegmentReader
   readonly #failures: ReadFailures
@@ -60,7 +62,7 @@ export class Blocks implements ChunkOwner {
 
   constructor(
     segments: Segments,
-    shared: { openFiles: OpenFiles; pool: ChunkPool },
+    shared: { openFiles: OpenFiles; pool: ChunkPool; clock: Clock },
     holes: Holes,
     reader: SegmentReader,
     failures: ReadFailures,
@@ -69,6 +71,7 @@ export class Blocks implements ChunkOwner {
     this.#segments = segments
     this.#open = shared.openFiles
     this.#pool = shared.pool
+    this.#clock = shared.clock
     this.#holes = holes
     this.#reader = reader
     this.#failures = failures
@@ -192,7 +195,8 @@ export class Blocks implements ChunkOwner {
         }
         throw defect
       } finally {
-        this.#open.blockReads.release()
+        // The next read may evict this block, so it must wait for the turn that uses it.
+        this.#clock.soon(() => this.#open.blockReads.release())
       }
     })
     readFully(this.#open.files, file.descriptor, chunk.bytes, wanted, offset, done)

@@ -91,11 +91,11 @@ export class SegmentReader {
    *
    * @throws file system errors, as does the scanner.
    */
-  scanFrom(sequence: number): BatchScanner | undefined {
+  scanFrom(sequence: number, end = Infinity): BatchScanner | undefined {
     const segment = this.#segments.find(sequence)
     if (segment === undefined || segment.isLost) return undefined
     const { descriptor } = this.#open.use(segment.file, 'read')
-    const range = segment.rangeFrom(sequence)
+    const range = segment.rangeFrom(sequence, end)
     return new BatchScanner(this.#open.files, descriptor, { checkFrames: true, ...range })
   }
 

@@ -30,7 +30,7 @@ test('keys whose hashes agree in some words have different records', () => {
 test('entries keep their fields, in whatever order they are added and deleted', () => {
   const random = new Random(SEED)
   const entries = new Entries(true)
-  const model = new Map<number, number[]>()
+  const model = new Map<number, (number | undefined)[]>()
   const any = (): number => random.pick([1, 3_900, 2 ** 36]) + random.below(600)
   for (let i = 0; i < 30_000; i++) {
     const sequence = any()

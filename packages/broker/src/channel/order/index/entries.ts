@@ -141,9 +141,10 @@ export class Entries {
     return this.#read(sequence, SECOND_KEY)
   }
 
-  /** At most 16 MiB. */
-  sizeOf(sequence: number): number {
-    return this.#read(sequence, SIZE) >>> 8
+  /** The size of its frame. Undefined if there is no entry, or the size did not fit in it. */
+  sizeOf(sequence: number): number | undefined {
+    const size = this.stateOf(sequence) === ABSENT ? MAX_SIZE : this.#read(sequence, SIZE) >>> 8
+    return size === MAX_SIZE ? undefined : size
   }
 
   /** The next message in its queue; 0 for none. */

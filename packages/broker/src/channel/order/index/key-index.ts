@@ -6,7 +6,7 @@ import type { Chunk } from '../../../log/memory/chunk.ts'
 import type { ChannelValues } from '../../../settings/table.ts'
 import { HELD, IN_FLIGHT } from '../../window/cells.ts'
 import { SequenceSet } from '../../window/sequence-set.ts'
-import type { Window } from '../../window/window.ts'
+import type { WindowView } from '../../window/window.ts'
 import {
   ABSENT,
   ACTIVE,
@@ -43,19 +43,18 @@ export class KeyIndex {
   readonly fairKey: KeyReader | undefined
   /** The messages in the state `BLOCKED`. */
   readonly blocked = new SequenceSet()
-  /** The indexed messages of `Window.held`, and their size. */
+  /** The indexed messages of `Window.held`. */
   freshCount = 0
-  freshBytes = 0
   /** Called when the last message of an ordering key is settled. */
   onKeyDone: ((key: KeyHash) => void) | undefined
-  readonly #window: Window
+  readonly #window: WindowView
   readonly #hash = new Int32Array(3)
   readonly #isSameKey: boolean
   #unorderedLane = 0
   #orderedLane = 0
 
   /** @param seed for the hashes of keys. */
-  constructor(window: Window, settings: ChannelValues, seed: number) {
+  constructor(window: WindowView, settings: ChannelValues, seed: number) {
     const { orderBy, fairBy } = settings
     this.#window = window
     this.#isSameKey = fairBy === orderBy
@@ -123,10 +122,7 @@ export class KeyIndex {
     const size = chunk === undefined ? 0 : frameBytesAt(chunk.bytes, offset)
     const flags = (isFresh ? FRESH : 0) | (hasHeaders ? HAS_HEADERS : 0)
     this.entries.add(sequence, orderKey === undefined ? lane : key, lane, flags, size)
-    if (isFresh) {
-      this.freshCount += 1
-      this.freshBytes += size
-    }
+    if (isFresh) this.freshCount += 1
     if (key === 0) this.#admit(sequence, position)
     else if (this.keys.push(key, sequence)) this.#admit(sequence, 'last')
     return isComplete
@@ -177,7 +173,7 @@ export class KeyIndex {
     return state !== ABSENT
   }
 
-  /** Forgets a message that is being settled, and admits the next one with its ordering key. */
+  /** Forgets a message that is settled, and admits the next one with its ordering key. */
   remove(sequence: number): void {
     const { entries, lanes, keys } = this
     const state = entries.stateOf(sequence)
@@ -207,7 +203,6 @@ export class KeyIndex {
     if (!this.entries.has(sequence, FRESH)) return
     this.entries.unset(sequence, FRESH)
     this.freshCount -= 1
-    this.freshBytes -= this.entries.sizeOf(sequence)
   }
 
   clear(): void {
@@ -216,7 +211,6 @@ export class KeyIndex {
     this.lanes.clear()
     this.blocked.clear()
     this.freshCount = 0
-    this.freshBytes = 0
     if (this.fairKey !== undefined) return
     this.#unorderedLane = this.lanes.acquire(UNORDERED_LANE, 0)
     this.#orderedLane = this.lanes.acquire(ORDERED_LANE, 0)

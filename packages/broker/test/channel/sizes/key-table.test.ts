@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { Random } from '@tsq/testing'
 
-import { KeyTable } from '../../../src/channel/window/key-table.ts'
+import { KeyTable } from '../../../src/channel/sizes/key-table.ts'
 
 test('KeyTable behaves like a Map', () => {
   const random = new Random(1)

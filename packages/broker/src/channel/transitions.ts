@@ -1,0 +1,27 @@
+// The states that a message may move between. docs/dev/delivery.md has the diagram.
+
+import { DEAD_LETTERING, DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from './window/cells.ts'
+
+/** Ahead of the cursor, and without cells. The window does not store this state. */
+export const UNREAD = 5
+
+const TRANSITIONS: readonly (readonly [from: number, to: readonly number[]])[] = [
+  [UNREAD, [IN_FLIGHT, HELD, DEFERRED, DUE, WAITING, SETTLED]],
+  [IN_FLIGHT, [SETTLED, WAITING, DEFERRED, DEAD_LETTERING]],
+  [WAITING, [IN_FLIGHT, HELD, SETTLED]],
+  [DEFERRED, [WAITING, SETTLED]],
+  [HELD, [IN_FLIGHT, WAITING, DUE, SETTLED]],
+  [DUE, [WAITING, SETTLED]],
+  [DEAD_LETTERING, [SETTLED, WAITING]],
+  [SETTLED, []],
+]
+
+export const STATE_COUNT = TRANSITIONS.length
+
+/** For each state, a bit for each state that may follow. */
+const ALLOWED = new Uint8Array(STATE_COUNT)
+for (const [from, targets] of TRANSITIONS) for (const to of targets) ALLOWED[from]! |= 1 << to
+
+export function isTransition(from: number, to: number): boolean {
+  return (ALLOWED[from]! & (1 << to)) !== 0
+}
