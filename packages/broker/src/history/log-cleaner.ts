@@ -123,6 +123,13 @@ export class LogCleaner {
     this.deleteUnneeded()
   }
 
+  /** Every message from this one on is ahead of a durable channel, unreleased, or history that a shard replicates. */
+  get pendingFrom(): number {
+    const { retention, traits } = this.#topic
+    const hasHistory = traits.replicatesHistory && retention.isOn
+    return hasHistory ? Math.min(this.#retainedSequence, this.#end) : this.#end
+  }
+
   /** Whether a message of the range, end exclusive, is kept for replay or deduplication. */
   retains(from: number, to: number): boolean {
     const { log, retention } = this.#topic

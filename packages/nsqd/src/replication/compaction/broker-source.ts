@@ -43,6 +43,10 @@ function sourceTopic(topic: TopicPart): SourceTopic {
       return topic.log.unsyncedSinceMs((from, to) => topic.hasPending(from, to))
     },
     hasPending: (from, to) => topic.hasPending(from, to),
+    get pendingFrom() {
+      return topic.cleaner.pendingFrom
+    },
+    count: (from, to) => topic.log.countBetween(from, to),
     state: () => topic.saver.encodedState(),
     settings: () => (topic.settings.hasOverrides ? topic.settings.encode() : undefined),
     checkpoint: (name) => checkpointOf(topic, name as ChannelName),

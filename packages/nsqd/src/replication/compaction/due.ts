@@ -1,5 +1,6 @@
 import type { Steps } from '@tsq/broker'
 
+import { pendingBytes } from './pending-bytes.ts'
 import type { ReplicationSource, SourceTopic } from './source.ts'
 import { type StreamIndex, type Messages, PurgeRange } from './stream-index.ts'
 
@@ -14,7 +15,7 @@ export interface Limits {
   readonly purgeRangeBytes: number
   /** The limit on unacknowledged copies. New messages of the same topic queue behind them. */
   readonly copiedBytes: number
-  /** Finished messages between pending ones are copied too, up to this size, because skipping them would be slower. */
+  /** Finished messages between pending ones are read too, up to this size, because skipping them would be slower. */
   readonly gapBytes: number
   /** A purge range with more pending bytes is not copied forward. Unlimited by default. */
   readonly maxCopyBytes?: number
@@ -40,8 +41,8 @@ export const LIMITS_WHEN_FULL: Limits = {
   maxCopyBytes: MIB,
 }
 
-/** Samples per message range when estimating its pending share. */
-const SAMPLES = 16
+/** How many message ranges are examined in one step. */
+const RANGES_PER_STEP = 256
 
 export type CompactionStep =
   /** The records up to `last` hold nothing live except metadata, which can be rewritten. */
@@ -71,10 +72,12 @@ export function* findNextStep(
   // Keep incomplete entries, and the last record, which marks the end of the stream.
   const end = Math.min(last, streamIndex.endPurgeRange(), streamIndex.last - 1)
   streamIndex.purgeRanges = joinSmall(streamIndex.purgeRanges, end, limits.purgeRangeBytes)
+  // A smaller stream is never copied forward, so it only matters where its pending messages begin.
+  const measures = streamIndex.bytes > limits.unneededBytes
   const usages: RangeUsage[] = []
   for (const purgeRange of streamIndex.purgeRanges) {
     if (purgeRange.last > end) break
-    const needed = yield* neededBytes(purgeRange, source)
+    const needed = yield* neededBytes(purgeRange, source, measures)
     // Neither this range nor any later one can be purged.
     if (purgeRange.isOnlyCopy && needed > 0) break
     usages.push({ purgeRange, needed, metadataBytes: 0 })
@@ -123,29 +126,45 @@ function freeBytes({ purgeRange, needed, metadataBytes }: RangeUsage): number {
   return purgeRange.bytes - needed - metadataBytes
 }
 
-function* neededBytes(purgeRange: PurgeRange, source: ReplicationSource): Steps<number> {
+/** @param measures whether to count the pending bytes. Otherwise a message range counts in full while any of it is pending. */
+function* neededBytes(
+  purgeRange: PurgeRange,
+  source: ReplicationSource,
+  measures: boolean,
+): Steps<number> {
   let needed = 0
   for (const [epoch, ranges] of purgeRange.messages) {
     const topic = source.find(epoch)
-    for (const [end, range] of ranges) {
-      const bytes = topic === undefined ? 0 : pendingBytes(range, topic)
-      if (bytes === 0) ranges.delete(end)
-      needed += bytes
+    const pending = topic === undefined ? [] : yield* pendingRanges(ranges.values(), topic)
+    // Replaced instead of modified, because it may be in the middle of being saved to `.home`.
+    if (pending.length < ranges.size && purgeRange.messages.has(epoch)) {
+      purgeRange.messages.set(epoch, new Map(pending.map((range) => [range.to, range])))
+    }
+    for (const [i, range] of pending.entries()) {
+      needed += measures ? yield* pendingBytes(range, topic!) : range.bytes
+      if ((i + 1) % RANGES_PER_STEP === 0) yield
     }
     yield
   }
   return needed
 }
 
-/** An estimate; 0 only if nothing is pending. */
-function pendingBytes({ from, to, bytes }: Messages, topic: SourceTopic): number {
-  const step = Math.ceil((to - from) / SAMPLES)
-  let pending = 0
-  for (let at = from; at < to; at += step) {
-    const end = Math.min(at + step, to)
-    if (topic.hasPending(at, end)) pending += end - at
+/**
+ * Drops the finished ranges, and joins those between which the local log has no messages any more. Scattered messages that were copied
+ * forward would otherwise keep a range each.
+ */
+function* pendingRanges(ranges: Iterable<Messages>, topic: SourceTopic): Steps<Messages[]> {
+  const pending: Messages[] = []
+  let count = 0
+  for (const range of ranges) {
+    if (++count % RANGES_PER_STEP === 0) yield
+    const { from, to, bytes } = range
+    if (!topic.hasPending(from, to)) continue
+    const last = pending.at(-1)
+    if (last === undefined || last.to > from || topic.count(last.to, from) > 0) pending.push(range)
+    else pending[pending.length - 1] = { from: last.from, to, bytes: last.bytes + bytes }
   }
-  return (bytes * pending) / (to - from)
+  return pending
 }
 
 function addMetadataBytes(usages: readonly RangeUsage[], streamIndex: StreamIndex): void {

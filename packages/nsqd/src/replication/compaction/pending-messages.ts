@@ -1,6 +1,14 @@
-import { emptyBatchHeader, Holes, readBatchHeader, type TimeSlicer } from '@tsq/broker'
+import {
+  BATCH_HEADER_BYTES,
+  emptyBatchHeader,
+  Holes,
+  readBatchHeader,
+  type TimeSlicer,
+  writeBatchHeader,
+} from '@tsq/broker'
 
 import { LIMITS } from './due.ts'
+import { firstPending, type PendingRun, pendingRuns } from './pending-runs.ts'
 import type { ReplicationSource, SourceTopic, EntrySink } from './source.ts'
 import type { Messages } from './stream-index.ts'
 import { ENTRY } from '../record/record.ts'
@@ -51,15 +59,30 @@ export class PendingMessages {
         readBatchHeader(batch, 0, this.#header)
         const { firstSequence, count } = this.#header
         read.add(firstSequence, firstSequence + count)
-        this.#outgoing.add(ENTRY.batch, epoch, [batch])
-        this.#waitingBytes += batch.length
-        this.sentBytes += batch.length
+        if (firstSequence >= topic.pendingFrom) this.#add(epoch, [batch])
+        else for (const run of pendingRuns(topic, batch)) this.#addRun(epoch, batch, run)
       }
       for (const [first, end] of unreadIn(topic, read, start, at)) {
         unread.push({ from: first, to: end, bytes: each * (end - first) })
       }
       if (this.#waitingBytes >= copiedBytes) await this.settled()
       else await this.#slicer.pauseIfDue()
+    }
+  }
+
+  #addRun(epoch: number, batch: Buffer, { from, to, start, end }: PendingRun): void {
+    const header = Buffer.allocUnsafe(BATCH_HEADER_BYTES)
+    const frames = batch.subarray(start, end)
+    const batched = { ...this.#header, firstSequence: from, count: to - from }
+    writeBatchHeader(header, 0, frames, batched, 0)
+    this.#add(epoch, [header, frames])
+  }
+
+  #add(epoch: number, parts: readonly Buffer[]): void {
+    this.#outgoing.add(ENTRY.batch, epoch, parts)
+    for (const { length } of parts) {
+      this.#waitingBytes += length
+      this.sentBytes += length
     }
   }
 
@@ -82,19 +105,6 @@ function* unreadIn(
   for (const [start, end] of topic.holes) read.add(start, end)
   for (const [start, end] of read.outside(from, to))
     if (topic.hasPending(start, end)) yield [start, end]
-}
-
-/** The first message from `from` on that is pending, or `to`. */
-function firstPending(topic: SourceTopic, from: number, to: number): number {
-  if (from === to || !topic.hasPending(from, to)) return to
-  let first = from
-  let end = to
-  while (end - first > 1) {
-    const middle = Math.floor((first + end) / 2)
-    if (topic.hasPending(first, middle)) end = middle
-    else first = middle
-  }
-  return first
 }
 
 /** The end of the run of pending messages that starts at `from`. The run may skip up to `gap` finished messages at a time. */

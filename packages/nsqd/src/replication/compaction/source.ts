@@ -21,6 +21,10 @@ export interface SourceTopic {
   readonly unsyncedSinceMs: number
   /** Whether a channel, or the first channel to be created, still needs a message in the range (end exclusive). */
   hasPending(from: number, to: number): boolean
+  /** Every message from this one on is pending, as far as the channels' cursors tell. */
+  readonly pendingFrom: number
+  /** How many messages of the range the local log has, pending or not. */
+  count(from: number, to: number): number
   /** The current content of `topic.json`. */
   state(): Uint8Array
   /** The current content of `settings.json`; undefined if the topic has never had overrides. */

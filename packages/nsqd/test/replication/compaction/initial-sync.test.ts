@@ -21,6 +21,8 @@ const TOPIC: SourceTopic = {
   holes: [[4, 4_000_000]],
   unsyncedSinceMs: Infinity,
   hasPending: () => true,
+  pendingFrom: 1,
+  count: (from, to) => to - from,
   state: () => Buffer.alloc(0),
   settings: () => undefined,
   *checkpoint() {

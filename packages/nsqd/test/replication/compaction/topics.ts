@@ -263,6 +263,16 @@ export class ModelTopic implements SourceTopic {
     return isOutdated ? undefined : [content]
   }
 
+  get pendingFrom(): number {
+    return this.end
+  }
+
+  count(from: number, to: number): number {
+    let count = 0
+    for (let sequence = from; sequence < to; sequence++) if (this.log.has(sequence)) count += 1
+    return count
+  }
+
   bytes(from: number, to: number): number {
     let bytes = 0
     for (let sequence = from; sequence < to; sequence++) {
