@@ -205,5 +205,5 @@ interface JetStreamStatus {
 interface StreamDetail {
   readonly name: string
   readonly cluster?: { readonly leader?: string }
-  readonly state: { readonly messages: number }
+  readonly state: { readonly messages: number; readonly bytes: number }
 }

@@ -22,6 +22,8 @@ export class SimulatedCluster implements ClientContext {
   nodes: SimulatedNode[] = []
   /** Whether new nodes run schedules. Without, they are like a version that has none. */
   hasSchedules = false
+  /** What actions leave to be done once the cluster has recovered. */
+  readonly finalChecks: (() => Promise<void>)[] = []
   readonly #volumes = new Map<number, Volume>()
   #lastNodeId = 0
 

@@ -101,6 +101,12 @@ export class History {
     this.#channel(channel).settled.add(message)
   }
 
+  /** Those of the messages that are pending to a channel, and that no consumer has settled. */
+  unsettled(name: string, messages: readonly Message[]): Message[] {
+    const { createdAt, settled } = this.#channel(name)
+    return messages.filter((one) => one.sentAt > createdAt && !settled.has(one))
+  }
+
   deadLetter(id: string, body: string): void {
     const message = this.#messageOf(body)
     const letters = this.#letters.get(message) ?? new Set()

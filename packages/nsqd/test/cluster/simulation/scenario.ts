@@ -65,6 +65,7 @@ export async function runScenario(seed: number, actions = Object.keys(ACTIONS)):
       : 'publishes do not resume'
     history.violations.push(stuck)
   }
+  for (const check of cluster.finalChecks) if (history.violations.length === 0) await check()
   const acked = history.messages.filter(({ ackedAt }) => ackedAt < Infinity).length
   return { violations: history.violations, acked }
 }

@@ -1,4 +1,5 @@
 import type { Action } from './action.ts'
+import { backUp, restoreNeighbour } from './backups.ts'
 import { damageReplica } from './damaged-replica.ts'
 import { FAULTS } from './faults.ts'
 import { fillAllDisks, fillDisk } from './full-disks.ts'
@@ -17,4 +18,6 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
   fillDisk,
   fillAllDisks,
   damageReplica,
+  backUp,
+  restoreNeighbour,
 }
