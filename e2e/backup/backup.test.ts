@@ -34,6 +34,12 @@ void test('the commands overwrite nothing and refuse a damaged backup', async ()
     tsq('restore - new', readFileSync(folder.at('b')).subarray(0, -1)),
     /^1 .*the backup is damaged: it is truncated/,
   )
+  assert.match(tsq('backup live'), /^2 .*missing <file>/)
+  // None of these gets as far as a connection.
+  const nats = '--replicate-to=nats://127.0.0.1:1'
+  assert.match(tsq(`backup ${nats} live c`), /^2 .*give either <data-path>/)
+  assert.match(tsq(`restore ${nats} b`), /^1 .*this is the backup of one node/)
+  assert.match(tsq('restore --topic=orders b new'), /^2 .*are for a cluster's backup/)
   assert.equal(existsSync(folder.at('new/topics')), false)
   assert.deepEqual(readdirSync(folder.path).toSorted(), ['b', 'live', 'new'])
 })

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
+import { BACKUP_MUTANTS } from './backups.ts'
 import { CHANNEL_MUTANTS } from './channel.ts'
 import { CHECKPOINT_MUTANTS } from './checkpoints.ts'
 import { CLIENT_MUTANTS } from './client.ts'
@@ -20,6 +21,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...HTTP_MUTANTS,
   ...PARTITION_MUTANTS,
   ...SCHEDULE_MUTANTS,
+  ...BACKUP_MUTANTS,
   ...OPERATION_MUTANTS,
   ...CHECKPOINT_MUTANTS,
   ...CHANNEL_MUTANTS,

@@ -5,6 +5,8 @@
 // 3. The catalog, so that it is at least as new as every log.
 // 4. The shards again, if a partition count has changed. A key's messages could otherwise be pending in two partitions.
 
+import { decodeChecked } from '@tsq/broker'
+
 import { TOPICS } from '../cluster/catalog/catalog.ts'
 import { allPartitions, type TopicEntry } from '../cluster/catalog/entry.ts'
 import { BackupError } from '../offline/backup/format.ts'
@@ -68,6 +70,7 @@ class ClusterBackup {
       )
       if (changed === undefined) {
         this.#checkPartitions(before, topics)
+        this.#checkEntries(topics)
         break
       }
       if (attempt < MAX_ATTEMPTS) continue
@@ -136,6 +139,19 @@ class ClusterBackup {
           const text = `NATS lacked partition ${number} of topic ${name}, in shard ${shard}`
           this.#losses.push({ shard, text })
         }
+      }
+    }
+  }
+
+  /** Without its entry, a partition would be restored as a log that nothing is routed to. */
+  #checkEntries(topics: Entries): void {
+    for (const [shard, { logs }] of this.#shards) {
+      for (const [name, { settings }] of logs) {
+        if (topics.has(name) || settings === undefined) continue
+        const overrides = decodeChecked(settings) as { topic?: { partitions?: number } }
+        if (!overrides.topic?.partitions) continue
+        const text = `the catalog lacked topic ${name}: after a restore, set its partitions again`
+        this.#losses.push({ shard, text })
       }
     }
   }

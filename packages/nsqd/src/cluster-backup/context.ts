@@ -25,10 +25,20 @@ export async function persistently<T>(
   attempt: () => Promise<T>,
 ): Promise<T> {
   const deadline = new Deadline(clock, STALL_MS, NEVER_ABORTED)
+  /** It says more than the timeout that cuts the last attempt short. */
+  let failure: unknown
+  const remember = (error: unknown): never => {
+    failure = error
+    throw error
+  }
   try {
-    return await deadline.retry(attempt, (error) => error instanceof BackupError)
-  } catch (cause) {
-    if (cause instanceof BackupError) throw cause
+    return await deadline.retry(
+      () => attempt().catch(remember),
+      (error) => error instanceof BackupError,
+    )
+  } catch (error) {
+    if (error instanceof BackupError) throw error
+    const cause = failure ?? error
     throw new BackupError(`cannot ${what}: ${(cause as Error).message}`, { cause })
   }
 }

@@ -98,6 +98,8 @@ test('what NATS has lost is reported by the backup, and again by its restore', a
     `NATS lacked partition 1 of topic ${TOPIC}, in shard 1`,
   ])
   assert.deepEqual((await restore(emptyCluster(), file)).problems, report.problems)
+  cluster.nats.catalog.values.clear()
+  assert.match((await backUp(cluster)).report.problems[1]!, /the catalog lacked topic/)
 })
 
 test('a backup fails rather than omit a shard that it cannot read, or find no cluster', async () => {

@@ -7,6 +7,7 @@ import { doAll } from '@tsq/broker'
 import { Random, SEED } from '@tsq/testing'
 
 import { pendingBytes } from '../../../src/replication/compaction/pending-bytes.ts'
+import { pendingRuns } from '../../../src/replication/compaction/pending-runs.ts'
 import { LIMITS, Setting } from './owner.ts'
 import { Adoption, startNew } from './starting.ts'
 
@@ -82,4 +83,20 @@ test('a range is measured exactly, and read again only once half of its bytes ar
   finishAllBut((at) => at % 2 === 0)
   // Each has an entry header, a batch header and a frame header.
   assert.equal(measure(), 200 * (12 + 40 + 34 + 10))
+})
+
+test('only the pending messages of a batch are copied', () => {
+  const { owner, topic, finishAllBut } = published(0, { bytes: () => 0 })
+  owner.publish(topic, 6, 10, 0)
+  const channel = topic.channelsByName.get('c')!
+  while (channel.cursor < topic.released) topic.take(channel)
+  finishAllBut((at) => [2, 3, 6].includes(at))
+  const runs = [...topic.batches(1, 7)].flatMap((batch) => [...pendingRuns(topic, batch)])
+  assert.deepEqual(
+    runs.map(({ from, to, start, end }) => [from, to, end - start]),
+    [
+      [2, 4, 88],
+      [6, 7, 44],
+    ],
+  )
 })

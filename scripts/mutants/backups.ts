@@ -1,0 +1,127 @@
+import type { Mutant } from './mutant.ts'
+
+const BACKUP = 'nsqd/dist/src/cluster-backup'
+const COMPACTION = 'nsqd/dist/src/replication/compaction'
+
+const caughtBy =
+  (test: string) =>
+  (name: string, file: string, text: string, replacement: string): Mutant => ({
+    name: `backups: ${name}`,
+    file,
+    text,
+    replacement,
+    caughtBy: `packages/nsqd/test/${test}.test.ts`,
+  })
+const backup = caughtBy('cluster-backup/backup')
+const restore = caughtBy('cluster-backup/restore')
+const otherTopics = caughtBy('cluster-backup/other-topics')
+const node = caughtBy('cluster/restored-node')
+const space = caughtBy('replication/compaction/distributions')
+
+/** One for each safety rule of backups and restores, and for the size of a stream. */
+export const BACKUP_MUTANTS: readonly Mutant[] = [
+  backup(
+    'keeps its first end after a purge',
+    `${BACKUP}/shard-follower.js`,
+    'isCurrent = false;\n',
+    ';\n',
+  ),
+  backup(
+    'ignores a change of the partition count',
+    `${BACKUP}/backup.js`,
+    'changed === undefined',
+    'true',
+  ),
+  backup('hides lost records', `${BACKUP}/shard-follower.js`, 'this.lost.push(', 'Boolean('),
+  backup('skips the checksum', `${BACKUP}/format.js`, 'await reader.end();', ';'),
+  restore(
+    'reuses message ids',
+    `${BACKUP}/restored-entries.js`,
+    '[shard, newIdPrefix()]',
+    '[shard, logs.get(shard).state.idPrefixes[0]]',
+  ),
+  restore(
+    'forgets the ids to deduplicate',
+    'broker/dist/src/publishing/intake.js',
+    "this.#host.kind === 'partition'",
+    'false',
+  ),
+  restore(
+    'lets an earlier deletion win',
+    `${BACKUP}/restored-logs.js`,
+    'catalogVersion: restore.version,',
+    '',
+  ),
+  restore(
+    'takes publishes during a restore',
+    'nsqd/dist/src/cluster/forwarding/router.js',
+    '??= unfinishedRestore(entry)',
+    '',
+  ),
+  restore(
+    'writes a restored partition again',
+    `${BACKUP}/restore.js`,
+    "return 'restored';",
+    "return 'free';",
+  ),
+  restore(
+    'replaces a topic unasked',
+    `${BACKUP}/restore.js`,
+    "this.#options.replaces || step === 'skip'",
+    'true',
+  ),
+  restore(
+    'runs beside nodes of an earlier release',
+    `${BACKUP}/running-nodes.js`,
+    'old.length === 0',
+    'true',
+  ),
+  otherTopics(
+    "ignores a fenced leader's lease",
+    `${BACKUP}/shard-writer.js`,
+    'clock.now() < leaseEndMs',
+    'false',
+  ),
+  otherTopics(
+    'fences a leader that would release its shard',
+    `${BACKUP}/shard-writer.js`,
+    'former !== undefined',
+    'false',
+  ),
+  otherTopics(
+    'overwrites newer dead letters',
+    `${BACKUP}/restore.js`,
+    "return 'newer';",
+    "return 'free';",
+  ),
+  node(
+    'deletes a restored topic again',
+    'nsqd/dist/src/cluster/catalog/restored-node.js',
+    '!this.#outranks(part, version)',
+    'true',
+  ),
+  node(
+    'lets a restore win over later deletions',
+    'nsqd/dist/src/cluster/catalog/restored-node.js',
+    'version ?? catalog.get(name)',
+    'catalog.get(name)',
+  ),
+  space(
+    'takes a partly consumed range for pending',
+    `${COMPACTION}/pending-bytes.js`,
+    'from >= topic.pendingFrom',
+    'true',
+  ),
+  space(
+    'never measures a range again',
+    `${COMPACTION}/pending-bytes.js`,
+    'share <= 1 / 2',
+    'measurement === undefined',
+  ),
+  space(
+    'copies finished messages forward',
+    `${COMPACTION}/pending-runs.js`,
+    '&& topic.hasPending(sequence, sequence + 1)',
+    '',
+  ),
+]
