@@ -15,7 +15,7 @@ import type { NsqdProcess } from '@tsq/testing'
 import { Connection } from './connection.ts'
 
 const READY_COUNT = 1_000
-const DRAIN_LIMIT_MS = 120_000
+export const DRAIN_LIMIT_MS = 120_000
 
 export interface Names {
   readonly topic: TopicName

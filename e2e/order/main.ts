@@ -1,6 +1,7 @@
 // The long form: node e2e/dist/order/main.js --rounds 1000
 
+import { runKillLoop } from '../crash/kill-loop.ts'
 import { runLongForm } from '../crash/long-form.ts'
-import { runRounds } from './rounds.ts'
+import { OrderWorkload } from './workload.ts'
 
-await runLongForm(runRounds, 'messages, each in its order')
+await runLongForm((kills) => runKillLoop(OrderWorkload, kills), 'messages, each in its order')

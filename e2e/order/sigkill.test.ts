@@ -2,12 +2,16 @@ import { test } from 'node:test'
 
 import { SEED } from '@tsq/testing'
 
-import { runRounds } from './rounds.ts'
+import { runKillLoop } from '../crash/kill-loop.ts'
+import { CombinedWorkload } from './combined-workload.ts'
 
-const seed = SEED
 const KILLS = 6
 
-test(`${KILLS} kills: all messages of a key are delivered, one at a time and in order`, async (t) => {
-  const count = await runRounds({ seed, rounds: KILLS, ackAfter: 'write' })
-  t.diagnostic(`seed ${seed}: ${count} messages`)
+test(`${KILLS} kills: each message is stored once, and is finished or dead-lettered once in the order of its key`, async (t) => {
+  const count = await runKillLoop(CombinedWorkload, {
+    seed: SEED,
+    rounds: KILLS,
+    ackAfter: 'write',
+  })
+  t.diagnostic(`seed ${SEED}: ${count} messages`)
 })

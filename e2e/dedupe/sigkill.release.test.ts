@@ -2,7 +2,8 @@ import { test } from 'node:test'
 
 import { SEED } from '@tsq/testing'
 
-import { runRounds } from './rounds.ts'
+import { runKillLoop } from '../crash/kill-loop.ts'
+import { DedupeWorkload } from './workload.ts'
 
 const seed = SEED
 
@@ -11,7 +12,7 @@ for (const [ackAfter, rounds] of [
   ['fsync', 4],
 ] as const) {
   test(`${rounds} kills with --ack-after=${ackAfter}: a repeated publish is stored once`, async (t) => {
-    const count = await runRounds({ seed, rounds, ackAfter })
+    const count = await runKillLoop(DedupeWorkload, { seed, rounds, ackAfter })
     t.diagnostic(`seed ${seed}: ${count} ids`)
   })
 }
