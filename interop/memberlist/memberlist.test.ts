@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { suite, test, type TestContext } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 
 import { lan, local, Memberlist, type MemberlistOptions } from '@tsq/memberlist'
 import { until } from '@tsq/testing'
@@ -218,8 +217,20 @@ async function exchangeMessages(
   await untilReceived(received.messages, `packet ${other.name}: their broadcast`)
 }
 
+/** Blocks this process for three seconds. The others probe in random order, so it may take another stall to be suspected. */
+async function stallUntilRefuting(list: Memberlist): Promise<void> {
+  const { incarnation } = list.self
+  const hasRefuted = (): boolean => list.self.incarnation > incarnation
+  for (let stalls = 0; !hasRefuted(); stalls++) {
+    assert.ok(stalls < 5, 'our member refutes no suspicion')
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3_000)
+    const nextStallMs = performance.now() + 2_000
+    await until('it refutes', () => hasRefuted() || performance.now() > nextStallMs)
+  }
+}
+
 void test(
-  'standing still for three seconds kills nobody, here or there',
+  'a member that stalls until it is suspected refutes that and stays, here or there',
   { timeout: 120_000 },
   async (t) => {
     const others: MemberProcess[] = []
@@ -235,14 +246,21 @@ void test(
       const seen = await Promise.all(others.map((other) => other.members()))
       return seen.every(({ length }) => length === 4)
     })
-    const until3s = performance.now() + 3_000
-    while (performance.now() < until3s);
-    // A member that is still suspected after this is declared dead.
-    await sleep(8_000)
-    others[0]!.signal('SIGSTOP')
-    await sleep(3_000)
-    others[0]!.signal('SIGCONT')
-    await sleep(8_000)
+    // A member that stays suspected is declared dead. So each stall must end in a refutation.
+    await stallUntilRefuting(list)
+    await until('the refutation has been gossiped', () => list.stats().waitingBroadcasts === 0)
+    const stalled = others[0]!
+    const { incarnation } = list.member(stalled.name)!
+    stalled.signal('SIGSTOP')
+    await until('it is suspected', () => list.member(stalled.name)?.state === 'suspect', {
+      timeoutMs: 30_000,
+    })
+    stalled.signal('SIGCONT')
+    await until('it has refuted that', () => {
+      const now = list.member(stalled.name)
+      return now?.state === 'alive' && now.incarnation > incarnation
+    })
+    for (const other of others) assert.equal((await other.members()).length, 4)
     assert.deepEqual(
       received.events.filter((event) => !event.startsWith('join')),
       [],

@@ -2,13 +2,17 @@
 // differences.ts. TSQ_LOOKUPD_SEEDS=1000-1099 runs other scripts than the usual ones.
 import assert from 'node:assert/strict'
 import { suite, test, type TestContext } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { differences } from './differences.ts'
 import { LookupdPeer } from './peer.ts'
+import { until } from '@tsq/testing'
 import { RunningLookupd } from '../daemons/nsqlookupd.ts'
 import { type Outcome, ScriptRunner } from './runner.ts'
 import { makeScript, type Step } from './script.ts'
 import { prepareOrSkip } from '../skip.ts'
+
+const TOMBSTONE_MS = 3_000
+const INACTIVE_MS = 6_000
+const CLOCK_TOLERANCE_MS = 10
 
 const STEPS = 120
 /** All queries are compared at this interval, in steps. */
@@ -54,7 +58,10 @@ void suite('our nsqlookupd compared with nsqlookupd 1.3.0', () => {
   })
 
   void test('nodes that do not ping, and tombstones, come back', { timeout: 60_000 }, async (t) => {
-    const pair = await startPair(t, ['--inactive-producer-timeout=6s', '--tombstone-lifetime=3s'])
+    const pair = await startPair(t, [
+      `--inactive-producer-timeout=${INACTIVE_MS}ms`,
+      `--tombstone-lifetime=${TOMBSTONE_MS}ms`,
+    ])
     if (pair === undefined) return
     const [ours, reference] = await Promise.all(pair.map(lifetimes))
     assert.deepEqual(ours, reference)
@@ -80,16 +87,27 @@ void suite('our nsqlookupd compared with nsqlookupd 1.3.0', () => {
 /** How many nodes `/lookup` and `/nodes` show as time goes by. */
 async function lifetimes(lookupd: RunningLookupd): Promise<[string, number, number][]> {
   const seen: [string, number, number][] = []
+  const count = async (target: string): Promise<number> => {
+    const { producers }: { producers: unknown[] } = JSON.parse(
+      (await lookupd.http('GET', target)).body,
+    )
+    return producers.length
+  }
   const look = async (when: string): Promise<void> => {
-    const counts: number[] = []
-    for (const target of ['/lookup?topic=t', '/nodes']) {
-      const { producers }: { producers: unknown[] } = JSON.parse(
-        (await lookupd.http('GET', target)).body,
-      )
-      counts.push(producers.length)
-    }
-    const [lookup = -1, nodes = -1] = counts
-    seen.push([when, lookup, nodes])
+    seen.push([when, await count('/lookup?topic=t'), await count('/nodes')])
+  }
+  /** The change must come when the lifetime is over, and not before. */
+  const untilListed = async (nodes: number, sinceMs: number, lifetimeMs: number): Promise<void> => {
+    const isListed = async (): Promise<boolean> => (await count('/lookup?topic=t')) === nodes
+    await until(`/lookup lists ${nodes} nodes`, isListed, {
+      timeoutMs: lifetimeMs + 2_000,
+      everyMs: 50,
+    })
+    const elapsedMs = performance.now() - sinceMs
+    assert.ok(
+      elapsedMs > lifetimeMs - CLOCK_TOLERANCE_MS,
+      `/lookup listed ${nodes} nodes after ${elapsedMs} ms`,
+    )
   }
   const peer = await LookupdPeer.connect(lookupd.tcpPort)
   const body = '{"broadcast_address":"n1","tcp_port":1,"http_port":2,"version":"1"}'
@@ -97,13 +115,15 @@ async function lifetimes(lookupd: RunningLookupd): Promise<[string, number, numb
   peer.send(Buffer.from('REGISTER t\n'))
   await peer.responses(2)
   await look('registered')
+  const tombstonedAt = performance.now()
   await lookupd.http('POST', '/topic/tombstone?topic=t&node=n1:2')
   await look('tombstoned')
-  await sleep(3_100)
+  await untilListed(1, tombstonedAt, TOMBSTONE_MS)
+  const pingedAt = performance.now()
   peer.send(Buffer.from('PING\n'))
   await peer.responses(1)
   await look('tombstone over')
-  await sleep(6_100)
+  await untilListed(0, pingedAt, INACTIVE_MS)
   await look('silent')
   peer.send(Buffer.from('PING\n'))
   await peer.responses(1)
