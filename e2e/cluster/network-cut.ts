@@ -34,8 +34,6 @@ const KEEP_ALIVE_MS = 40_000
 export interface CutOptions {
   readonly network: Network
   readonly cutMs: number
-  /** The margin on the time in which a cut must be noticed. The default needs an idle machine. */
-  readonly marginMs?: number
   readonly perSecond: number
   /** Also wait until both nsqlookupd have noticed a half-open connection; that takes half a minute. */
   readonly waitsForKeepAlive: boolean
@@ -69,7 +67,7 @@ class CutRun {
   constructor(options: CutOptions) {
     this.#options = options
     this.#heartbeatMs = Math.max(MIN_HEARTBEAT_MS, options.cutMs / HEARTBEATS_A_CUT)
-    this.#noticeLimitMs = HEARTBEATS_TO_NOTICE * this.#heartbeatMs + (options.marginMs ?? BUSY_MS)
+    this.#noticeLimitMs = HEARTBEATS_TO_NOTICE * this.#heartbeatMs + BUSY_MS
   }
 
   async run(): Promise<void> {

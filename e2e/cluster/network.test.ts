@@ -16,7 +16,6 @@ void test('a cluster keeps working during a network partition, and recovers by i
   await cutTheNetwork({
     network,
     cutMs: 7_000,
-    marginMs: 16_000,
     perSecond: 40,
     waitsForKeepAlive: false,
     note,

@@ -257,10 +257,14 @@ describe('signals to tsq up', () => {
         }
         // A suspended process does not handle SIGTERM.
         process.kill(state.daemons.at(-1)!.pid!, 'SIGSTOP')
-        // npm forwards the signal that the terminal has already sent. Two of one kind could merge into one.
+        // npm forwards the signal that the terminal has already sent. Two signals that are pending together merge, so the
+        // second follows as soon as the first has been handled.
+        let isForwarded = false
+        up.stdout!.on('data', () => {
+          if (!isForwarded && output().includes('again to kill')) isForwarded = up.kill('SIGINT')
+        })
         up.kill('SIGINT')
-        up.kill('SIGTERM')
-        await eventually('it is stopping', () => output().includes('again to kill'))
+        await eventually('it is stopping', () => isForwarded)
         await pause(600)
         assert.equal(up.exitCode, null)
         up.kill('SIGINT')

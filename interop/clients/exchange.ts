@@ -13,8 +13,7 @@ import { prepareOrSkip } from '../skip.ts'
 
 const MESSAGES = 1_000
 const LARGE_BYTES = 100_000
-/** Above the 120 s after which an exchange program gives up, with time for it to start. */
-const TIMEOUT_MS = 150_000
+const TIMEOUT_MS = 40_000
 const SAMPLE_RATE = 40
 /** With 1,000 messages sampled at 40 %, a count outside this range occurs once in many billions of runs. */
 const SAMPLED = { least: 300, most: 500 }

@@ -14,7 +14,7 @@ import { nsqdBinaries, startNsqd } from '../daemons/nsqd.ts'
 import { countActions, countBodyBytes, countPublished, makePlan, type Plan } from './plan.ts'
 import { prepareOrSkip } from '../skip.ts'
 
-const DEADLINE_S = 180
+const DEADLINE_S = 60
 const SETTLE_TIMEOUT_MS = 20_000
 
 /**

@@ -22,7 +22,7 @@ const { values: options } = parseArgs({
 const count = Number(options.messages)
 const { topic } = options
 
-setTimeout(() => fail('not done after 120 s'), 120_000)
+setTimeout(() => fail('not done after 30 s'), 30_000)
 process.on('uncaughtException', (error) => fail(error.stack))
 process.on('unhandledRejection', (error) => fail(error.message))
 

@@ -97,9 +97,9 @@ async def main():
     logging.getLogger('nsq').setLevel(logging.WARNING)
     logging.basicConfig()
     try:
-        report = await asyncio.wait_for(run(options), 120)
+        report = await asyncio.wait_for(run(options), 30)
     except asyncio.TimeoutError:
-        sys.exit('pynsq exchange: not done after 120 s')
+        sys.exit('pynsq exchange: not done after 30 s')
     print(json.dumps(report))
 
 

@@ -16,8 +16,7 @@ import { prepareOrSkip } from '../skip.ts'
 
 const TSQ = join(repositoryFolder, 'packages/tsq/bin/tsq.js')
 const MESSAGES = 1_000
-/** Above the 120 s after which an exchange program gives up, with time for it to start. */
-const TIMEOUT_MS = 150_000
+const TIMEOUT_MS = 60_000
 
 const CASES = [
   { client: goNsq, wanted: { isSnappy: true }, flags: ['--snappy'] },

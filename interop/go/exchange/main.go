@@ -50,7 +50,7 @@ func main() {
 	secret := flag.String("auth-secret", "", "send this secret with AUTH")
 	flag.Parse()
 
-	time.AfterFunc(120*time.Second, func() { fail("not done after 120 s") })
+	time.AfterFunc(30*time.Second, func() { fail("not done after 30 s") })
 	config := nsq.NewConfig()
 	config.MaxInFlight = 200
 	config.Snappy = *snappy

@@ -12,7 +12,7 @@ import {
 
 import { bytesOf, sized } from './bytes.ts'
 
-const WAIT_MS = 20_000
+const WAIT_MS = 10_000
 const MAX_FRAME_BYTES = 64 * 1024 * 1024
 
 /** A decoded frame. */
