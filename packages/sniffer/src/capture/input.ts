@@ -4,6 +4,8 @@ import { createReadStream, fstatSync } from 'node:fs'
 import { type FileHandle, open, stat } from 'node:fs/promises'
 import type { Readable } from 'node:stream'
 
+import { currentIo } from '@tsq/daemon/command'
+
 import type { CaptureReader } from './capture-reader.ts'
 import { decompressorFor, SIGNATURE_BYTES } from './decompress.ts'
 
@@ -44,7 +46,10 @@ export class Input {
   }
 
   static async #open(path: string): Promise<Input> {
-    if (path === '-') return new Input(path, !fstatSync(0).isFile(), process.stdin)
+    if (path === '-') {
+      const io = currentIo()
+      return new Input(path, io !== process || !fstatSync(0).isFile(), io.stdin)
+    }
     const stats = await stat(path).catch((cause: NodeJS.ErrnoException) => {
       const reason = cause.code === 'ENOENT' ? 'no such file' : cause.message
       throw new Error(`${path}: ${reason}`, { cause })

@@ -1,6 +1,7 @@
 // `tsq sniff`: traffic, live or from a capture.
 
 import type { Metrics } from '@tsq/daemon'
+import { currentIo } from '@tsq/daemon/command'
 
 import { Input } from '../capture/input.ts'
 import type { Narrowing } from '../filter/kernel-filter.ts'
@@ -29,7 +30,7 @@ export async function runSniff<F extends Narrowing>(
   warn: (text: string) => void,
 ): Promise<boolean> {
   const { values, files, filter } = request
-  const printer = new Printer(process.stdout)
+  const printer = new Printer(currentIo().stdout)
   const sniffing = sniffingFor(request, printer)
   const { view, keptBytes, listener } = sniffing
   const pipeline: Pipeline = new Pipeline({

@@ -1,4 +1,4 @@
-import { painterFor } from '@tsq/daemon/command'
+import { currentIo, painterFor } from '@tsq/daemon/command'
 
 import { EventLines } from '../show/event-line.ts'
 import { FilteredView, LinesView } from '../show/lines-view.ts'
@@ -32,7 +32,7 @@ export function viewFor({ verb, subject, values }: Request, printer: Printer): V
 }
 
 export function terminalOf(printer: Printer): Terminal {
-  const { stdout } = process
-  const rows = stdout.isTTY && process.env['TERM'] !== 'dumb' ? stdout.rows : undefined
+  const { stdout, env } = currentIo()
+  const rows = stdout.isTTY && env['TERM'] !== 'dumb' ? stdout.rows : undefined
   return { rows, paint: painterFor(), write: printer.write }
 }

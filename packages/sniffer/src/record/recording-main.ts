@@ -3,12 +3,13 @@
 import { defineOptions, duration as durationOption, text as textOption } from '@tsq/daemon'
 import {
   argument,
+  currentIo,
   defineVerb,
   type Invocation,
   print,
   repeated,
-  UsageError,
   tableLines,
+  UsageError,
 } from '@tsq/daemon/command'
 
 import { httpOptions, sniffOptions } from '../command/options.ts'
@@ -167,7 +168,7 @@ async function* chosen<T>(
 }
 
 async function cat(publishes: Publishes): Promise<void> {
-  const printer = new Printer(process.stdout)
+  const printer = new Printer(currentIo().stdout)
   for await (const run of publishes) {
     for (const [index, outcome] of run.entries()) {
       printer.line(publishLine(outcome))

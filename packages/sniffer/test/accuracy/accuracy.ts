@@ -11,34 +11,37 @@ import { parseArgs } from 'node:util'
 import { batch, Client, type Frame, Random, until } from '@tsq/testing'
 
 import { TestNsqd } from '../nsq/support/nsqd.ts'
-import type { SnifferCounts } from './listener.ts'
+import type { Awaited, SnifferCounts } from './listener.ts'
 
 const LISTENER = path.resolve(import.meta.dirname, 'listener.js')
 const BATCH = 20
 const READY = 50
 const TOPICS = 5
 const TIMEOUT_MS = 60_000
-/** nsqd accepts a slightly late FIN, so the sniffer reports a timeout with a delay. */
-const REPORT_DELAY_MS = 500
+/** No stall lasts this long, so only the messages that are meant to time out do. */
+const PATIENT_MS = 900_000
+const FORGETFUL_MS = 1_000
+const FORGOTTEN = 10
+const PROBES = 5
+const HOLD_MS = 10
+/** The sniffer's clock is not the client's. */
+const CLOCK_ERROR_US = 1_000
 const NO_ID = '0'.repeat(16)
 
 /** What happens to a message at its first delivery, with probabilities. A redelivery is finished. */
-const ACTIONS = { finish: 0.95, requeue: 0.02, touch: 0.01, hold: 0.018, forget: 0.002 } as const
+const ACTIONS = { finish: 0.95, requeue: 0.02, touch: 0.01, hold: 0.02 } as const
 type Action = keyof typeof ACTIONS
 
 export interface Plan {
   readonly messages: number
   readonly connections: number
   readonly perSecond: number
-  readonly msgTimeoutMs: number
   readonly seed: number
 }
 
 export interface Report {
   readonly deliveries: number
   readonly timeouts: number
-  /** Unreported timeouts: the first delivery was seen so late that the redelivery seemed too early for one. */
-  readonly missed: number
   /** The sniffer's latencies minus the client's, in microseconds. */
   readonly difference: { readonly min: number; readonly median: number; readonly p99: number }
 }
@@ -48,7 +51,6 @@ class ClientLog {
   readonly counts: Record<string, number> = {}
   /** From delivery to FIN in microseconds, by id. */
   readonly latencies = new Map<string, number>()
-  readonly forgotten: string[] = []
 
   add(kind: string, count = 1): void {
     this.counts[kind] = (this.counts[kind] ?? 0) + count
@@ -62,8 +64,7 @@ function consume(client: Client, message: Frame, log: ClientLog): void {
     client.finish(message)
     log.add('fin')
   }
-  if (action === 'forget') log.forgotten.push(message.id)
-  else if (action === 'requeue') {
+  if (action === 'requeue') {
     client.command(`REQ ${message.id} 10`)
     log.add('req')
   } else if (action === 'hold') {
@@ -71,7 +72,7 @@ function consume(client: Client, message: Frame, log: ClientLog): void {
     setTimeout(() => {
       finish()
       log.latencies.set(message.id, (performance.now() - begin) * 1_000)
-    }, 10)
+    }, HOLD_MS)
   } else {
     if (action === 'touch') {
       client.command(`TOUCH ${message.id}`)
@@ -102,6 +103,62 @@ async function publish(
   log.add('pub', Math.max(2, count))
 }
 
+async function connect(address: string, msgTimeoutMs: number): Promise<Client> {
+  const client = await Client.open(address)
+  const settings = { feature_negotiation: true, msg_timeout: msgTimeoutMs }
+  await client.request('IDENTIFY', JSON.stringify(settings))
+  return client
+}
+
+/** A round trip: when it returns, nsqd has read all that the consumer sent before. */
+async function failFin(client: Client, log: ClientLog): Promise<void> {
+  client.command(`FIN ${NO_ID}`)
+  assert.match(await client.response(), /^E_FIN_FAILED/)
+  log.add('error')
+}
+
+/** Takes messages and never responds. Returns the id of each delivery, all of which time out. */
+async function forget(client: Client, log: ClientLog): Promise<string[]> {
+  const ids: string[] = []
+  client.onMessage = ({ id }) => void ids.push(id)
+  const bodies = Array.from({ length: FORGOTTEN }, () => 'x')
+  assert.equal(await client.request('MPUB forgotten', batch(bodies)), 'OK')
+  await client.subscribe('forgotten', 'ch', FORGOTTEN)
+  await until('all are delivered', () => new Set(ids).size === FORGOTTEN)
+  client.command('RDY 0')
+  await failFin(client, log)
+  log.add('pub', FORGOTTEN)
+  log.add('deliver', ids.length)
+  return ids
+}
+
+/**
+ * Finishes messages one at a time. Returns, by id, the bounds of the latency on the wire in microseconds: at least the
+ * time that the client held the message, at most the time from its publish to a round trip after its FIN.
+ */
+async function probe(client: Client, log: ClientLog): Promise<Map<string, [number, number]>> {
+  const bounds = new Map<string, [number, number]>()
+  await client.subscribe('probed', 'ch', 1)
+  for (let n = 0; n < PROBES; n++) {
+    const publishedMs = performance.now()
+    assert.equal(await client.publish('probed', 'x'), 'OK')
+    const [message] = await client.take(1)
+    const takenMs = performance.now()
+    await sleep(HOLD_MS)
+    const heldMs = performance.now() - takenMs
+    client.finish(message!)
+    await failFin(client, log)
+    bounds.set(message!.id, [heldMs * 1_000, (performance.now() - publishedMs) * 1_000])
+    for (const kind of ['pub', 'deliver', 'fin']) log.add(kind)
+  }
+  return bounds
+}
+
+async function countsOf(listener: ChildProcess, awaited: Awaited): Promise<SnifferCounts> {
+  listener.send(awaited)
+  return ((await once(listener, 'message')) as [SnifferCounts])[0]
+}
+
 /** Throws if the sniffer's events differ from what happened. */
 export async function compare(plan: Plan): Promise<Report> {
   await using nsqd = await TestNsqd.start()
@@ -114,15 +171,13 @@ export async function compare(plan: Plan): Promise<Report> {
 }
 
 async function run(plan: Plan, nsqd: TestNsqd, listener: ChildProcess): Promise<Report> {
-  const { messages, connections, perSecond, msgTimeoutMs, seed } = plan
+  const { messages, connections, perSecond, seed } = plan
   const [address] = (await once(listener, 'message')) as [string]
   const random = new Random(seed)
   const log = new ClientLog()
   const clients = await Promise.all(
     Array.from({ length: connections }, async (_, index) => {
-      const client = await Client.open(address)
-      const settings = { feature_negotiation: true, msg_timeout: msgTimeoutMs }
-      await client.request('IDENTIFY', JSON.stringify(settings))
+      const client = await connect(address, PATIENT_MS)
       client.onMessage = (message) => consume(client, message, log)
       // The first ones publish.
       if (index >= TOPICS) await client.subscribe(`truth-${index % TOPICS}`, 'ch', READY)
@@ -141,33 +196,46 @@ async function run(plan: Plan, nsqd: TestNsqd, listener: ChildProcess): Promise<
     timeoutMs: TIMEOUT_MS,
     everyMs: 50,
   })
-  const consumers = clients.slice(TOPICS)
-  for (const client of consumers) {
-    client.command(`FIN ${NO_ID}`)
-    assert.match(await client.response(), /^E_FIN_FAILED/)
-    log.add('error')
-  }
-  const stats = await statsOf(nsqd.process.httpAddress)
-  await sleep(REPORT_DELAY_MS)
-  for (const client of clients) client.close()
-  await sleep(100)
-  listener.send('end')
-  const [collected] = (await once(listener, 'message')) as [SnifferCounts]
+  for (const client of clients.slice(TOPICS)) await failFin(client, log)
+  const [forgetful, probing] = [
+    await connect(address, FORGETFUL_MS),
+    await connect(address, PATIENT_MS),
+  ]
+  const forgotten = await forget(forgetful, log)
+  const bounds = await probe(probing, log)
+  const { httpAddress } = nsqd.process
+  await until(
+    'nsqd has timed them out',
+    async () => (await statsOf(httpAddress)).timeout_count >= forgotten.length,
+    { everyMs: 50 },
+  )
+  const stats = await statsOf(httpAddress)
+  // The sniffer infers no timeout on a closed connection.
+  await countsOf(listener, { closes: 0, timeouts: FORGOTTEN })
+  for (const client of [...clients, forgetful, probing]) client.close()
+  const closes = connections + 2
+  const collected = await countsOf(listener, { closes, timeouts: FORGOTTEN })
 
   const { counts } = log
   for (const kind of ['pub', 'deliver', 'req', 'touch', 'error']) {
     assert.equal(collected.counts[kind], counts[kind], kind)
   }
   // The FINs for an unknown id are reported too.
-  assert.equal(collected.counts['fin'], counts['fin']! + consumers.length, 'fin')
-  assert.equal(collected.counts['close'], connections)
-  const real = new Set(log.forgotten)
-  const invented = collected.timedOut.filter((id) => !real.delete(id))
-  assert.deepEqual(invented, [])
+  assert.equal(collected.counts['fin'], counts['fin']! + counts['error']!, 'fin')
+  assert.equal(collected.counts['close'], closes)
+  assert.deepEqual(new Set(collected.timedOut), new Set(forgotten))
+  assert.ok(collected.timedOut.length <= forgotten.length, 'a timeout is reported twice')
+  for (const [id, [least, most]] of bounds) {
+    const us = collected.latencies[id]!
+    assert.ok(
+      us > least - CLOCK_ERROR_US && us < most + CLOCK_ERROR_US,
+      `${us} µs, not ${least} to ${most}`,
+    )
+  }
   assert.deepEqual(stats, {
     message_count: counts['pub'],
     requeue_count: counts['req'],
-    timeout_count: log.forgotten.length,
+    timeout_count: forgotten.length,
   })
   const differences = [...log.latencies].map(([id, own]) => collected.latencies[id]! - own)
   assert.ok(
@@ -178,8 +246,7 @@ async function run(plan: Plan, nsqd: TestNsqd, listener: ChildProcess): Promise<
   const at = (share: number): number =>
     Math.round(differences[Math.floor(share * differences.length)]!)
   const difference = { min: at(0), median: at(0.5), p99: at(0.99) }
-  const timeouts = log.forgotten.length
-  return { deliveries: counts['deliver']!, timeouts, missed: real.size, difference }
+  return { deliveries: counts['deliver']!, timeouts: forgotten.length, difference }
 }
 
 type Counters = Record<'message_count' | 'requeue_count' | 'timeout_count', number>
@@ -211,7 +278,6 @@ if (process.argv[1] === import.meta.filename) {
     messages: Number(values.messages),
     connections: 50,
     perSecond: Number(values.rate),
-    msgTimeoutMs: 30_000,
     seed: Number(values.seed),
   }
   process.stdout.write(`${JSON.stringify({ ...plan, ...(await compare(plan)) })}\n`)

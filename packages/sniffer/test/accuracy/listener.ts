@@ -1,9 +1,7 @@
 // A child process that counts the sniffer's events for an nsqd. It captures if that is permitted, and otherwise runs
 // the proxy.
 
-import { setTimeout as sleep } from 'node:timers/promises'
-
-import { whyNoCapture } from '@tsq/testing'
+import { until, whyNoCapture } from '@tsq/testing'
 
 import { LiveCapture } from '../../src/capture/live.ts'
 import { Proxy } from '../../src/capture/proxy.ts'
@@ -18,10 +16,14 @@ export interface SnifferCounts {
   readonly timedOut: readonly string[]
 }
 
+/** Asks for the counts, as soon as there are this many closed connections and distinct timed-out messages. */
+export interface Awaited {
+  readonly closes: number
+  readonly timeouts: number
+}
+
 const LONG_US = 5_000
 const TICK_MS = 100
-/** How long tcpdump may take to pass on the last packets. */
-const LAST_PACKETS_MS = 1_000
 
 const counts: Record<string, number> = {}
 const latencies: Record<string, number> = {}
@@ -45,7 +47,6 @@ async function startCapture(nsqd: string): Promise<Listening> {
   const reader = sniffer.newReader()
   live.output.on('data', (piece: Buffer) => reader.write(piece))
   const stop = async (): Promise<void> => {
-    await sleep(LAST_PACKETS_MS)
     live.stop()
     await live.ended
     sniffer.end()
@@ -70,10 +71,16 @@ const nsqd = process.argv[2]!
 const { address, stop } = await (whyNoCapture() === false ? startCapture(nsqd) : startProxy(nsqd))
 const timer = setInterval(() => sniffer.tick(Date.now() * 1_000), TICK_MS)
 process.send!(address)
-process.once('message', () => void report())
+process.on('message', (awaited: Awaited) => void report(awaited))
 
-async function report(): Promise<void> {
-  await stop()
-  clearInterval(timer)
-  process.send!({ counts, latencies, timedOut } satisfies SnifferCounts, () => process.exit())
+async function report({ closes, timeouts }: Awaited): Promise<void> {
+  const hasSeen = (): boolean =>
+    (counts['close'] ?? 0) >= closes && new Set(timedOut).size >= timeouts
+  // If they never come, the caller's comparison shows what is missing.
+  await until('the sniffer has caught up', hasSeen).catch(() => {})
+  if (closes > 0) {
+    await stop()
+    clearInterval(timer)
+  }
+  process.send!({ counts, latencies, timedOut } satisfies SnifferCounts)
 }

@@ -1,9 +1,7 @@
 // Searches every kind of output for secrets.
 
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
-import path from 'node:path'
 import { test } from 'node:test'
 
 import { batch, sized, TempFolder } from '@tsq/testing'
@@ -12,8 +10,8 @@ import { Conversation, START } from '../support/conversation.ts'
 import { pcap } from '../support/files.ts'
 import { onEthernet, type Packet } from '../support/packets.ts'
 import { frame, IDS, message } from '../support/sample-capture.ts'
+import { runVerb } from '../support/verbs.ts'
 
-const SUPPORT = path.resolve(import.meta.dirname, '../support')
 const PASSWORD = 'correct-horse-battery'
 const CARD = '4111222233334444'
 const BODY = JSON.stringify({ name: 'ann', card: { number: CARD } })
@@ -40,22 +38,18 @@ function forms(secret: string): readonly string[] {
   return [secret, bytes.toString('hex'), bytes.toString('base64').replace(/=*$/, '').slice(0, -1)]
 }
 
-function written(program: string, words: readonly string[]): string {
-  const { stdout, stderr, status } = spawnSync(
-    process.execPath,
-    [path.join(SUPPORT, program), ...words],
-    { encoding: 'latin1' },
-  )
+async function written(...words: readonly string[]): Promise<string> {
+  const { stdout, stderr, status } = await runVerb(words)
   assert.equal(status, 0, stderr)
   return stdout + stderr
 }
 
-test('AUTH secrets and redacted fields appear in no output', () => {
+test('AUTH secrets and redacted fields appear in no output', async () => {
   using folder = new TempFolder('masking')
   const file = folder.at('talk.pcap')
   writeFileSync(file, pcap(conversation()))
   const hide = '--redact=card.number'
-  const outputs = [
+  const lines = [
     [hide, file],
     [hide, '--json', file],
     [hide, '--json', '--body=100000', file],
@@ -66,20 +60,21 @@ test('AUTH secrets and redacted fields appear in no output', () => {
     ['conn', hide, '1', file],
     ['trace', hide, IDS[0], file],
     ['trace', hide, '--json', IDS[0], file],
-  ].map((words) => written('sniff.js', words))
-  for (const output of outputs) {
+  ]
+  for (const words of lines) {
+    const output = await written('sniff', ...words)
     assert.ok(output.includes('orders'))
     for (const secret of [...forms(PASSWORD), ...forms(CARD)]) assert.ok(!output.includes(secret))
   }
   // Control: without --redact the search finds it.
-  assert.ok(written('sniff.js', [file]).includes(CARD))
+  assert.ok((await written('sniff', file)).includes(CARD))
 })
 
-test('a recording omits AUTH secrets and is readable only by its owner', () => {
+test('a recording omits AUTH secrets and is readable only by its owner', async () => {
   using folder = new TempFolder('masking')
   const [file, recording] = [folder.at('talk.pcap'), folder.at('talk.tsqrec')]
   writeFileSync(file, pcap(conversation()))
-  const output = written('run.js', ['record', `--output=${recording}`, file])
+  const output = await written('record', `--output=${recording}`, file)
   const bytes = readFileSync(recording, 'latin1')
   assert.ok(bytes.includes(CARD))
   for (const secret of forms(PASSWORD)) assert.ok(!(bytes + output).includes(secret))

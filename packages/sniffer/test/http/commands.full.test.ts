@@ -6,7 +6,6 @@ import { once } from 'node:events'
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { createServer, request } from 'node:https'
 import type { AddressInfo } from 'node:net'
-import path from 'node:path'
 import { test } from 'node:test'
 
 import { findFreePort, makeCertificates, TempFolder, until } from '@tsq/testing'
@@ -14,6 +13,7 @@ import * as fc from '@tsq/testing/fast-check'
 
 import { Command } from '../support/command.ts'
 import { tsharkMissing } from '../support/tshark.ts'
+import { runVerb } from '../support/verbs.ts'
 import {
   captureOf,
   get,
@@ -26,7 +26,6 @@ import {
   conversationOf,
 } from './support.ts'
 
-const RUN = path.resolve(import.meta.dirname, '../support/run.js')
 const HTTP = '--protocol=http'
 const SHOP = captureOf(
   conversationOf([
@@ -39,39 +38,40 @@ const SHOP = captureOf(
   ]).close().segments,
 )
 
-function tsq(words: readonly string[], input?: Buffer | string) {
-  const env = { ...process.env, TZ: 'UTC' }
-  return spawnSync(process.execPath, [RUN, ...words], { encoding: 'utf8', input, env })
-}
+process.env['TZ'] = 'UTC'
 
-test('sniff shows a line for each exchange, without control characters or credentials', () => {
-  assert.deepEqual(tsq(['sniff', HTTP, '-'], SHOP).stdout.split('\n'), [
+test('sniff shows a line for each exchange, without control characters or credentials', async () => {
+  assert.deepEqual((await runVerb(['sniff', HTTP, '-'], SHOP)).stdout.split('\n'), [
     '08:48:20.000  #1 10.0.0.7:40001  GET shop/orders/1  200  100 µs  8 B  < {"id":1}',
     '08:48:20.000  #1 10.0.0.7:40001  GET shop/orders/2  503  100 µs  0 B',
     '08:48:20.000  #1 10.0.0.7:40001  POST shop/<script>\\u001b[2J  404  100 µs  0 B  > \\u001b]0;x',
     '',
   ])
-  const { stdout } = tsq(['sniff', HTTP, '--json', '-', 'header.authorization != ""'], SHOP)
+  const { stdout } = await runVerb(
+    ['sniff', HTTP, '--json', '-', 'header.authorization != ""'],
+    SHOP,
+  )
   const { route, status, request_headers: headers } = JSON.parse(stdout)
   assert.deepEqual([route, status, headers[1]], ['GET /orders/:id', 200, ['Authorization', '***']])
 })
 
-const summary = (...words: string[]) => tsq(['sniff', 'summary', HTTP, '-', ...words], SHOP).stdout
+const summary = async (...words: string[]) =>
+  (await runVerb(['sniff', 'summary', HTTP, '-', ...words], SHOP)).stdout
 
-test('the summary groups by route, and captured text stays text in HTML', () => {
-  assert.match(summary(), /^GET \/orders\/:id +2 +1 +0 +0 +1 +0 +100 µs/m)
-  const { total, routes, account } = JSON.parse(summary('--json'))
+test('the summary groups by route, and captured text stays text in HTML', async () => {
+  assert.match(await summary(), /^GET \/orders\/:id +2 +1 +0 +0 +1 +0 +100 µs/m)
+  const { total, routes, account } = JSON.parse(await summary('--json'))
   assert.deepEqual(
     [total.requests, routes[0].statuses, account.complete],
     [3, { 200: 1, 503: 1 }, true],
   )
-  const html = summary('--html')
+  const html = await summary('--html')
   assert.ok(html.includes('POST /&#60;script&#62;') && !html.includes('<script'))
 })
 
-test('without the flag, the requests are counted and the flag is named', () => {
+test('without the flag, the requests are counted and the flag is named', async () => {
   using folder = new TempFolder('http')
-  const { stderr, status } = tsq(
+  const { stderr, status } = await runVerb(
     ['record', '--port=8080', '--strict', `--output=${folder.at('a')}`, '-'],
     SHOP,
   )
@@ -79,34 +79,41 @@ test('without the flag, the requests are counted and the flag is named', () => {
   assert.deepEqual([status, stderr.includes('--port')], [0, false])
 })
 
-test('a recording is masked unless asked, and converts through every format', () => {
+test('a recording is masked unless asked, and converts through every format', async () => {
   using folder = new TempFolder('http')
   const [masked, kept, gor, back] = ['m.tsqrec', 'k.tsqrec', 'k.gor.gz', 'b.tsqrec'].map((name) =>
     folder.at(name),
   )
-  const { stderr } = tsq(['record', HTTP, '--strict', `--output=${masked}`, '-'], SHOP)
+  const { stderr } = await runVerb(['record', HTTP, '--strict', `--output=${masked}`, '-'], SHOP)
   assert.match(stderr, /3 exchanges.*\n.*masked Authorization.*: 2\n.*capture complete/)
   assert.ok(!readFileSync(masked!).includes('secret'))
   const KEEP = '--keep-credentials'
-  tsq(['record', HTTP, KEEP, `--output=${kept}`, '-'], SHOP)
-  tsq(['recording', 'convert', KEEP, kept!, `--output=${gor}`])
-  const lines = tsq(['recording', 'cat', KEEP, gor!]).stdout
+  await runVerb(['record', HTTP, KEEP, `--output=${kept}`, '-'], SHOP)
+  await runVerb(['recording', 'convert', KEEP, kept!, `--output=${gor}`])
+  const lines = (await runVerb(['recording', 'cat', KEEP, gor!])).stdout
   assert.match(lines, /Bearer secret/)
-  tsq(['recording', 'cut', HTTP, '--filter=status < 500', `--output=${back}`, '-'], lines)
-  assert.match(tsq(['recording', 'info', back!]).stdout, /\n2 exchanges on 1 connection: 2026/)
-  tsq(['recording', 'convert', kept!, `--output=${folder.at('a.har')}`])
+  await runVerb(['recording', 'cut', HTTP, '--filter=status < 500', `--output=${back}`, '-'], lines)
+  assert.match(
+    (await runVerb(['recording', 'info', back!])).stdout,
+    /\n2 exchanges on 1 connection: 2026/,
+  )
+  await runVerb(['recording', 'convert', kept!, `--output=${folder.at('a.har')}`])
   const har = readFileSync(folder.at('a.har'), 'utf8')
   assert.deepEqual([JSON.parse(har).log.entries.length, har.includes('secret')], [3, false])
 })
 
-test('a truncated body is a loss, which the recording keeps', () => {
+test('a truncated body is a loss, which the recording keeps', async () => {
   using folder = new TempFolder('http')
   const file = folder.at('a.tsqrec')
   assert.equal(
-    tsq(['record', HTTP, '--strict', '--max-body=6', `--output=${file}`, '-'], SHOP).status,
+    (await runVerb(['record', HTTP, '--strict', '--max-body=6', `--output=${file}`, '-'], SHOP))
+      .status,
     1,
   )
-  assert.match(tsq(['recording', 'info', file]).stdout, /note: .*truncated at --max-body: 1/)
+  assert.match(
+    (await runVerb(['recording', 'info', file])).stdout,
+    /note: .*truncated at --max-body: 1/,
+  )
 })
 
 for (const ending of ['tsqrec', 'gor']) {
@@ -121,7 +128,7 @@ for (const ending of ['tsqrec', 'gor']) {
       '--max-total-size=3MB',
       `--output=${folder.at(`a.${ending}`)}`,
     ]
-    const { stderr } = tsq(
+    const { stderr } = await runVerb(
       ['record', HTTP, ...flags, '-'],
       captureOf(conversationOf(turns.flat()).segments),
     )
@@ -142,14 +149,14 @@ for (const ending of ['tsqrec', 'gor']) {
   })
 }
 
-test('flags that cannot work are refused with the reason', () => {
+test('flags that cannot work are refused with the reason', async () => {
   const refusals = [
     [['record', '--output=a.har', '-'], /tsq recording convert/],
     [['sniff', '--proxy=127.0.0.1:1'], /--proxy-to/],
     [['sniff', '-', 'topic == "a"'], /unknown name topic/],
   ] as const
   for (const [words, message] of refusals) {
-    const { stderr, status } = tsq([...words, HTTP], '')
+    const { stderr, status } = await runVerb([...words, HTTP], '')
     assert.match(stderr, message)
     assert.equal(status, 2)
   }

@@ -4,8 +4,10 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 
 import { Consumer, Producer } from '@tsq/client'
-import { batch, Client, type Frame, Random } from '@tsq/testing'
+import { batch, Client, type Frame, Random, sized } from '@tsq/testing'
 
+import { START } from '../support/conversation.ts'
+import { frame, message as delivery } from '../support/sample-capture.ts'
 import { eventsOf, type EventCopy, type Step } from './support/conversation.ts'
 import { TestNsqd } from './support/nsqd.ts'
 import { Relay } from './support/relay.ts'
@@ -21,9 +23,10 @@ async function runAllCommands(): Promise<{ steps: readonly Step[]; ids: readonly
   await client.request('IDENTIFY', JSON.stringify({ ...identity, feature_negotiation: true }))
   assert.equal(await client.publish('demo', 'hello'), 'OK')
   assert.equal(await client.request('MPUB demo', batch(['a', 'bb', 'ccc'])), 'OK')
-  assert.equal(await client.request('DPUB demo 20', 'later'), 'OK')
   await client.subscribe('demo', 'ch', 2)
   const [one, two] = await client.take(2)
+  // Published any earlier, it could come due in time to be one of the two.
+  assert.equal(await client.request('DPUB demo 20', 'later'), 'OK')
   client.command(`TOUCH ${one!.id}`)
   client.finish(one!)
   client.command(`REQ ${two!.id} 10`)
@@ -188,31 +191,40 @@ function assertAll(reported: readonly EventCopy[], bodies: readonly string[]): v
   assert.ok(of('fin').every(({ latency }) => (latency as number) >= 0))
 }
 
-test('timeouts are inferred for exactly the messages that nsqd redelivers', async () => {
-  await using relay = await Relay.open(nsqd.process.tcpPort)
-  const waited: string[] = []
-  {
-    using client = await Client.open(relay.address)
-    const settings = { feature_negotiation: true, msg_timeout: 1_000 }
-    await client.request('IDENTIFY', JSON.stringify(settings))
-    await client.request('MPUB slow', batch(['finished', 'touched', 'late', 'later']))
-    await client.subscribe('slow', 'c', 10)
-    const byText = new Map((await client.take(4)).map((message) => [message.text, message]))
-    client.finish(byText.get('finished')!)
-    setTimeout(() => client.command(`TOUCH ${byText.get('touched')!.id}`), 600).unref()
-    for (const message of await client.take(2)) {
-      assert.equal(message.attempts, 2)
-      waited.push(message.id)
-      client.finish(message)
-    }
-    client.finish(byText.get('touched')!)
-    await client.request('CLS')
-  }
-  await relay[Symbol.asyncDispose]()
-  const reported = eventsOf(relay.steps)
-  const timeouts = reported.filter(({ kind }) => kind === 'timeout')
-  assert.deepEqual(new Set(timeouts.map(({ id }) => id)), new Set(waited))
-  assert.ok(timeouts.every(({ latency }) => Math.abs((latency as number) - 1_000_000) < 50_000))
+// The accuracy test compares timeouts with those of a real nsqd.
+test('a timeout is inferred at its deadline, which a TOUCH moves and a FIN removes', () => {
+  const [finished, touched, redelivered, lost] = ['a', 'b', 'c', 'd'].map((id) => id.repeat(16))
+  const settings = JSON.stringify({ feature_negotiation: true, msg_timeout: 1_000 })
+  const script: readonly (readonly [ms: number, side: Step['side'], what: string | Buffer])[] = [
+    [0, 'client', Buffer.concat([Buffer.from('  V2IDENTIFY\n'), sized(settings)])],
+    [1, 'nsqd', frame(0, '{"max_rdy_count":2500,"msg_timeout":1000}')],
+    [2, 'client', 'SUB slow c\nRDY 10\n'],
+    [3, 'nsqd', frame(0, 'OK')],
+    ...[finished, touched, redelivered, lost].map(
+      (id) => [100, 'nsqd', delivery(id!, 'x', 1, START)] as const,
+    ),
+    [200, 'client', `FIN ${finished}\n`],
+    [700, 'client', `TOUCH ${touched}\n`],
+    [1_150, 'nsqd', delivery(redelivered!, 'x', 2, START)],
+    [1_200, 'client', `FIN ${redelivered}\n`],
+    [1_650, 'client', `FIN ${touched}\n`],
+    [5_000, 'client', 'NOP\n'],
+  ]
+  const reported = eventsOf(
+    script.map(([ms, side, what]) => ({
+      connection: 1,
+      side,
+      at: START + ms * 1_000,
+      what: Buffer.from(what),
+    })),
+  )
+  assert.deepEqual(
+    reported.filter(({ kind }) => kind === 'timeout').map(({ id, latency }) => [id, latency]),
+    [
+      [redelivered, 1_000_000],
+      [lost, 1_000_000],
+    ],
+  )
   assert.equal(reported.filter(({ kind }) => kind === 'error').length, 0)
 })
 

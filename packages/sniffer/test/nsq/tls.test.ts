@@ -1,9 +1,7 @@
 // Decrypts TLS connections to a real nsqd with its key log.
 
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import path from 'node:path'
 import { after, suite, test } from 'node:test'
 
 import { Consumer, Producer } from '@tsq/client'
@@ -14,13 +12,12 @@ import { RECORD_HEADER_BYTES } from '../../src/nsq/tls/decryptor.ts'
 import { pcap, pcapng } from '../support/files.ts'
 import { onEthernet } from '../support/packets.ts'
 import { segmentsOf } from '../support/traffic-segments.ts'
+import { runVerb } from '../support/verbs.ts'
 import { eventsOf, type EventCopy, type Step } from './support/conversation.ts'
 import { TestNsqd } from './support/nsqd.ts'
 import { Relay } from './support/relay.ts'
 import { assertNoFalseEvents, truthIn } from './support/truth.ts'
 
-const RUN = path.resolve(import.meta.dirname, '../support/run.js')
-const SNIFF = path.resolve(import.meta.dirname, '../support/sniff.js')
 /** This many bodies are published as one batch, and the rest singly. */
 const BATCHED_BODIES = 200
 const CIPHERS = {
@@ -139,24 +136,20 @@ void suite('TLS', async () => {
     const { steps } = await recordTraffic('TLS 1.3 with AES 256')
     const sent = steps.filter(({ connection, what }) => connection === 1 && Buffer.isBuffer(what))
     const packets = onEthernet(segmentsOf(sent.flatMap((step) => split(step, () => 1_448))))
-    const lines = sniff([`--tls-keylog=${file}`], pcap(packets))
+    const lines = await sniff([`--tls-keylog=${file}`], pcap(packets))
     assert.equal(lines.length, 1 + 300 - BATCHED_BODIES)
     const secrets = readFileSync(file, 'latin1')
-    assert.deepEqual(sniff([], pcapng(packets, { secrets })), lines)
-    assert.deepEqual(sniff([], pcap(packets)), [])
+    assert.deepEqual(await sniff([], pcapng(packets, { secrets })), lines)
+    assert.deepEqual(await sniff([], pcap(packets)), [])
 
     const capture = folder.at('secret.pcap')
     writeFileSync(capture, pcap(packets))
-    const record = (keyLog: string, output: string): string =>
-      spawnSync(
-        process.execPath,
-        [RUN, 'record', `--tls-keylog=${keyLog}`, `--output=${output}`, capture],
-        { encoding: 'utf8' },
-      ).stderr
+    const record = async (keyLog: string, output: string): Promise<string> =>
+      (await runVerb(['record', `--tls-keylog=${keyLog}`, `--output=${output}`, capture])).stderr
     const output = folder.at('secret.tsqrec')
-    assert.match(record(folder.at('missing'), output), /missing: no such file/)
+    assert.match(await record(folder.at('missing'), output), /missing: no such file/)
     assert.ok(!existsSync(output))
-    assert.match(record(file, output), /^tsq record: 300 messages/)
+    assert.match(await record(file, output), /^tsq record: 300 messages/)
   })
 
   await test('random corruption causes no exception', async () => {
@@ -248,11 +241,8 @@ function assertAll(events: readonly EventCopy[], { bodies }: Exchange): void {
   )
 }
 
-function sniff(words: readonly string[], capture: Buffer): string[] {
-  const { stdout, stderr } = spawnSync(process.execPath, [SNIFF, ...words, '-', 'event == "pub"'], {
-    encoding: 'utf8',
-    input: capture,
-  })
+async function sniff(words: readonly string[], capture: Buffer): Promise<string[]> {
+  const { stdout, stderr } = await runVerb(['sniff', ...words, '-', 'event == "pub"'], capture)
   assert.match(stderr, /capture complete|encrypted with TLS/)
   return stdout.split('\n').slice(0, -1)
 }

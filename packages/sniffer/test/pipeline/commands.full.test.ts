@@ -14,12 +14,13 @@ import { decode, OK, orders, producer, pub } from '../support/decoded.ts'
 import { pcap } from '../support/files.ts'
 import { onEthernet } from '../support/packets.ts'
 import { sampleCapture } from '../support/sample-capture.ts'
+import { runVerb } from '../support/verbs.ts'
 
 const PACKETS = onEthernet(producer(orders(5)).segments)
 
-async function run(...words: readonly string[]): Promise<{ code: number | null; all: string }> {
-  using command = new Command(...words)
-  return { code: await command.end(), all: command.stdout + command.stderr }
+async function run(...words: readonly string[]): Promise<{ code: number; all: string }> {
+  const { status, stdout, stderr } = await runVerb(words)
+  return { code: status, all: stdout + stderr }
 }
 
 describe('commands', { concurrency: 2 }, () => {

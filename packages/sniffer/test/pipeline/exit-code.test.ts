@@ -8,10 +8,10 @@ import { constants, gzipSync } from 'node:zlib'
 import { TempFolder } from '@tsq/testing'
 
 import { publish } from '../replay/support/recorded.ts'
-import { Command } from '../support/command.ts'
 import { decode, orders, producer } from '../support/decoded.ts'
 import { pcap, pcapng } from '../support/files.ts'
 import { onEthernet } from '../support/packets.ts'
+import { runVerb } from '../support/verbs.ts'
 import { writeRecording } from '../support/write-recording.ts'
 
 const PACKETS = onEthernet(producer(orders(5)).segments)
@@ -30,10 +30,10 @@ test('a damaged capture fails every command, which keeps what it read', async ()
   using folder = new TempFolder('damaged')
   const [capture, output] = [folder.at('a.pcap'), folder.at('a.tsqrec')]
   writeFileSync(capture, DAMAGED)
-  using record = new Command('record', `--output=${output}`, capture)
-  using sniff = new Command('sniff', capture)
-  using replay = new Command('replay', '--dry-run', capture)
-  assert.deepEqual([await record.end(), await sniff.end(), await replay.end()], [1, 1, 1])
+  const record = await runVerb(['record', `--output=${output}`, capture])
+  const sniff = await runVerb(['sniff', capture])
+  const replay = await runVerb(['replay', '--dry-run', capture])
+  assert.deepEqual([record.status, sniff.status, replay.status], [1, 1, 1])
   assert.deepEqual((await decode([readFileSync(output)])).bodies, orders(5))
   assert.match(sniff.stdout, /order 4/)
   assert.match(replay.stdout, /orders +5 /)

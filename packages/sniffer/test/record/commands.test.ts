@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
-import path from 'node:path'
 import { test } from 'node:test'
 
 import { Client, TempFolder } from '@tsq/testing'
@@ -9,21 +7,18 @@ import { Client, TempFolder } from '@tsq/testing'
 import { TestNsqd } from '../nsq/support/nsqd.ts'
 import { pcap } from '../support/files.ts'
 import { sampleCapture } from '../support/sample-capture.ts'
+import { runVerb } from '../support/verbs.ts'
 
-const RUN = path.resolve(import.meta.dirname, '../support/run.js')
-
-function run(...words: readonly string[]) {
-  const { stdout, stderr, status } = spawnSync(process.execPath, [RUN, ...words], {
-    encoding: 'utf8',
-  })
+async function run(...words: readonly string[]) {
+  const { stdout, stderr, status } = await runVerb(words)
   return { lines: stdout.split('\n').slice(0, -1), stderr, status }
 }
 
 /** Records the sample capture: one message, and then a batch of two. */
-function recorded(folder: TempFolder): string {
+async function recorded(folder: TempFolder): Promise<string> {
   writeFileSync(folder.at('sample.pcap'), pcap(sampleCapture()))
   const output = folder.at('sample.tsqrec')
-  const { status, stderr } = run('record', `--output=${output}`, folder.at('sample.pcap'))
+  const { status, stderr } = await run('record', `--output=${output}`, folder.at('sample.pcap'))
   assert.deepEqual(stderr.split('\n'), [
     `tsq record: 3 messages, 29 B, in ${output}`,
     'tsq record: capture complete: 29 packets, 498 of 498 payload bytes decoded',
@@ -33,15 +28,17 @@ function recorded(folder: TempFolder): string {
   return output
 }
 
-test('a capture is recorded, and info and cat show its contents', () => {
+test('a capture is recorded, and info and cat show its contents', async () => {
   using folder = new TempFolder('record')
-  const file = recorded(folder)
-  const info = run('recording', 'info', file)
+  const file = await recorded(folder)
+  const info = await run('recording', 'info', file)
   assert.match(
     info.lines.join('\n'),
     /^topic +messages +size +refused\norders +3 +29 B +0\n3 messages on 1 connection: 20/,
   )
-  const lines = run('recording', 'cat', file).lines.map((line) => JSON.parse(line) as object)
+  const lines = (await run('recording', 'cat', file)).lines.map(
+    (line) => JSON.parse(line) as object,
+  )
   assert.deepEqual(
     lines.map((line) => Object.fromEntries(Object.entries(line).slice(4))),
     [
@@ -63,24 +60,29 @@ test('a capture is recorded, and info and cat show its contents', () => {
   )
 })
 
-test('publishes that the filter rejects are not recorded', () => {
+test('publishes that the filter rejects are not recorded', async () => {
   using folder = new TempFolder('record')
   writeFileSync(folder.at('sample.pcap'), pcap(sampleCapture()))
   const output = `--output=${folder.at('part.tsqrec')}`
-  const { stderr } = run('record', output, folder.at('sample.pcap'), 'body.json.name == "ann"')
+  const { stderr } = await run(
+    'record',
+    output,
+    folder.at('sample.pcap'),
+    'body.json.name == "ann"',
+  )
   assert.match(stderr, /1 message, 14 B/)
   assert.ok(!readFileSync(folder.at('part.tsqrec')).includes('cc'))
 })
 
-test('cut keeps part of a recording, and verify detects truncation', () => {
+test('cut keeps part of a recording, and verify detects truncation', async () => {
   using folder = new TempFolder('record')
-  const file = recorded(folder)
-  assert.equal(run('recording', 'verify', file).status, 0)
+  const file = await recorded(folder)
+  assert.equal((await run('recording', 'verify', file)).status, 0)
   const part = folder.at('part.tsqrec')
-  assert.equal(run('recording', 'cut', `--output=${part}`, '--skip=100us', file).status, 0)
-  assert.equal(run('recording', 'cat', part).lines.length, 1)
+  assert.equal((await run('recording', 'cut', `--output=${part}`, '--skip=100us', file)).status, 0)
+  assert.equal((await run('recording', 'cat', part)).lines.length, 1)
   truncateSync(file, readFileSync(file).length - 1)
-  const { status, stderr } = run('recording', 'verify', file)
+  const { status, stderr } = await run('recording', 'verify', file)
   assert.equal(status, 1)
   assert.match(stderr, /the end is cut off/)
 })
@@ -89,11 +91,17 @@ test('a recording and a capture are replayed to an nsqd', async () => {
   await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('record')
   const to = `--to=${nsqd.process.tcpAddress}`
-  const played = run('replay', to, '--speed=max', '--map=orders=copies', recorded(folder))
+  const played = await run(
+    'replay',
+    to,
+    '--speed=max',
+    '--map=orders=copies',
+    await recorded(folder),
+  )
   assert.equal(played.status, 0, played.stderr)
   assert.match(played.lines.join('\n'), /copies +3 +29 B +2 +2 +0 +0 +0\n\n2 recorded, 0 left out/)
   assert.equal(
-    run('replay', to, '--topics=ord.*', '--map=*=copies', folder.at('sample.pcap')).status,
+    (await run('replay', to, '--topics=ord.*', '--map=*=copies', folder.at('sample.pcap'))).status,
     0,
   )
   using client = await Client.open(nsqd.process.tcpAddress)
@@ -112,16 +120,16 @@ test('a --transform module changes or skips publishes', async () => {
       bodies.length > 1 ? null : { ...rest, topic: 'hidden', bodies: bodies.map((body) => body.toString().replace('ann', '***')) }`,
   )
   const to = `--to=${nsqd.process.tcpAddress}`
-  const played = run('replay', to, `--transform=${module}`, recorded(folder))
+  const played = await run('replay', to, `--transform=${module}`, await recorded(folder))
   assert.match(played.lines.join('\n'), /2 recorded, 1 left out/)
   using client = await Client.open(nsqd.process.tcpAddress)
   await client.subscribe('hidden', 'c', 10)
   assert.equal((await client.take(1))[0]!.text, '{"name":"***"}')
 })
 
-test('--dry-run prints what would be published and how long it would take', () => {
+test('--dry-run prints what would be published and how long it would take', async () => {
   using folder = new TempFolder('record')
-  const { lines, status } = run('replay', '--dry-run', '--speed=0.5', recorded(folder))
+  const { lines, status } = await run('replay', '--dry-run', '--speed=0.5', await recorded(folder))
   assert.equal(status, 0)
   assert.match(lines.join('\n'), /^topic +messages +size\norders +3 +29 B\n\n3 messages, 800 µs$/)
 })
@@ -140,67 +148,70 @@ const INVALID_COMMANDS: readonly (readonly [
   [['record', '--output=/nowhere/a', '-'], 1, /ENOENT/],
 ]
 for (const [words, expected, text] of INVALID_COMMANDS) {
-  test(`tsq ${words.join(' ')}`, () => {
-    const { status, stderr } = run(...words)
+  test(`tsq ${words.join(' ')}`, async () => {
+    const { status, stderr } = await run(...words)
     assert.match(stderr, text)
     assert.equal(status, expected)
   })
 }
 
-test('redacted fields appear nowhere in a recording', () => {
+test('redacted fields appear nowhere in a recording', async () => {
   using folder = new TempFolder('record')
   writeFileSync(folder.at('sample.pcap'), pcap(sampleCapture()))
   const output = folder.at('redacted.tsqrec')
-  const made = run('record', '--redact=name', `--output=${output}`, folder.at('sample.pcap'))
+  const made = await run('record', '--redact=name', `--output=${output}`, folder.at('sample.pcap'))
   assert.equal(made.status, 0, made.stderr)
   const bytes = readFileSync(output)
   assert.ok(!bytes.includes('ann') && !bytes.includes('cc'))
-  const bodies = run('recording', 'cat', output).lines.flatMap((line) =>
+  const bodies = (await run('recording', 'cat', output)).lines.flatMap((line) =>
     (JSON.parse(line) as { messages: { body: string }[] }).messages.map(({ body }) => body),
   )
   assert.deepEqual(bodies, ['{"name":"***"}', '***', '***'])
 })
 
-test('the output of cat is accepted as input, also after editing', () => {
+test('the output of cat is accepted as input, also after editing', async () => {
   using folder = new TempFolder('record')
-  const file = recorded(folder)
-  const { lines } = run('recording', 'cat', file)
+  const file = await recorded(folder)
+  const { lines } = await run('recording', 'cat', file)
   const changed = folder.at('changed.json')
   writeFileSync(changed, lines.join('\n').replace('ann', 'bob'))
   const back = folder.at('back.tsqrec')
-  const cut = run('recording', 'cut', `--output=${back}`, changed)
+  const cut = await run('recording', 'cut', `--output=${back}`, changed)
   assert.equal(cut.status, 0, cut.stderr)
   assert.deepEqual(
-    run('recording', 'cat', back).lines,
+    (await run('recording', 'cat', back)).lines,
     lines.map((line) => line.replace('ann', 'bob')),
   )
   writeFileSync(changed, `${lines[0]}\n{"topic":"orders","t":"1","cmd":"PUB"}`)
-  assert.match(run('recording', 'info', changed).stderr, /changed.json: line 2: "t" must be/)
+  assert.match(
+    (await run('recording', 'info', changed)).stderr,
+    /changed.json: line 2: "t" must be/,
+  )
 })
 
-test('verify rejects an empty file', () => {
+test('verify rejects an empty file', async () => {
   using folder = new TempFolder('record')
   const empty = folder.at('empty.tsqrec')
   writeFileSync(empty, '')
-  const { status, stderr } = run('recording', 'verify', empty)
+  const { status, stderr } = await run('recording', 'verify', empty)
   assert.deepEqual([status, stderr], [1, `tsq recording verify: ${empty}: is empty\n`])
 })
 
-test('a truncated gzip recording is read up to the cut', () => {
+test('a truncated gzip recording is read up to the cut', async () => {
   using folder = new TempFolder('record')
   const packed = folder.at('packed.tsqrec.gz')
-  const { lines } = run('recording', 'cat', recorded(folder))
-  run('recording', 'cut', `--output=${packed}`, folder.at('sample.tsqrec'))
+  const { lines } = await run('recording', 'cat', await recorded(folder))
+  await run('recording', 'cut', `--output=${packed}`, folder.at('sample.tsqrec'))
   truncateSync(packed, statSync(packed).size - 4)
-  assert.deepEqual(run('recording', 'cat', packed).lines, lines)
+  assert.deepEqual((await run('recording', 'cat', packed)).lines, lines)
 })
 
-test('merge combines recordings and applies --filter', () => {
+test('merge combines recordings and applies --filter', async () => {
   using folder = new TempFolder('record')
-  const file = recorded(folder)
+  const file = await recorded(folder)
   const both = folder.at('both.tsqrec')
   const flags = [`--output=${both}`, '--filter=cmd == "PUB"']
-  const merged = run('recording', 'merge', ...flags, file, folder.at('sample.pcap'))
+  const merged = await run('recording', 'merge', ...flags, file, folder.at('sample.pcap'))
   assert.match(merged.stderr, /wrote 2 publishes to/)
-  assert.equal(run('recording', 'cat', both).lines.length, 2)
+  assert.equal((await run('recording', 'cat', both)).lines.length, 2)
 })

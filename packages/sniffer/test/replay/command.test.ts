@@ -10,6 +10,7 @@ import { Client, DaemonProcess, TempFolder, until, whyNoCapture } from '@tsq/tes
 
 import { TestNsqd } from '../nsq/support/nsqd.ts'
 import { Command } from '../support/command.ts'
+import { runVerb } from '../support/verbs.ts'
 import { writeRecording } from '../support/write-recording.ts'
 import { publish } from './support/recorded.ts'
 
@@ -38,12 +39,12 @@ test('Ctrl-C waits for responses, and --state resumes from there', async () => {
   assert.equal(await first.end(), 0, first.stderr)
   const before = await countOf(nsqd)
   assert.ok(before < 3_000, `${before}`)
-  using second = new Command('replay', '--speed=max', ...words)
-  assert.equal(await second.end(), 0, second.stderr)
+  const second = await runVerb(['replay', '--speed=max', ...words])
+  assert.equal(second.status, 0, second.stderr)
   assert.match(second.stdout, new RegExp(`3,000 recorded, ${before.toLocaleString('en')} left out`))
   assert.equal(await countOf(nsqd), 3_000)
-  using other = new Command('replay', '--map=orders=copies', ...words)
-  assert.equal(await other.end(), 1)
+  const other = await runVerb(['replay', '--map=orders=copies', ...words])
+  assert.equal(other.status, 1)
   assert.match(other.stderr, /belongs to another replay/)
 })
 
@@ -53,8 +54,8 @@ test('a replay keeps the digits of a 64-bit id in a header', async () => {
   const message = '{"headers":{"order":9007199254740993},"body":"x"}'
   const line = `{"t":"1000","cmd":"PUB_EXT","topic":"orders","answer":"OK","messages":[${message}]}`
   writeFileSync(folder.at('lines'), line)
-  using replay = new Command('replay', `--to=${nsqd.process.tcpAddress}`, folder.at('lines'))
-  assert.equal(await replay.end(), 0, replay.stderr)
+  const replay = await runVerb(['replay', `--to=${nsqd.process.tcpAddress}`, folder.at('lines')])
+  assert.equal(replay.status, 0, replay.stderr)
   assert.match(await nsqd.process.get('/peek?topic=orders'), /"order":9007199254740993/)
 })
 
@@ -89,16 +90,16 @@ test('a publish to one channel reaches only that channel, in order, also from a 
   })
   writeFileSync(folder.at('lines'), lines.join('\n'))
   const file = folder.at('cut.tsqrec')
-  using cut = new Command('recording', 'cut', folder.at('lines'), `--output=${file}`)
-  assert.equal(await cut.end(), 0, cut.stderr)
+  const cut = await runVerb(['recording', 'cut', folder.at('lines'), `--output=${file}`])
+  assert.equal(cut.status, 0, cut.stderr)
   const flags = [
     `--to=${tcpAddress}`,
     `--to-http=${httpAddress}`,
     '--speed=max',
     '--middleware=cat',
   ]
-  using replay = new Command('replay', ...flags, file)
-  assert.equal(await replay.end(), 0, replay.stdout + replay.stderr)
+  const replay = await runVerb(['replay', ...flags, file])
+  assert.equal(replay.status, 0, replay.stdout + replay.stderr)
   assert.deepEqual(await peek(nsqd, 'billing'), headers)
   assert.deepEqual(await peek(nsqd, 'mail'), [headers[0], headers[2]])
 })
@@ -125,8 +126,8 @@ test('a publish to one channel goes to the topic, and is reported, if there is n
   const port = await forwardTcpOnly(t, nsqd.process.tcpAddress)
   const line = { t: '1000', http: true, topic: 'orders', channel: 'billing', cmd: 'PUB' }
   writeFileSync(folder.at('lines'), JSON.stringify({ ...line, messages: [{ body: 'x' }] }))
-  using replay = new Command('replay', `--to=127.0.0.1:${port}`, folder.at('lines'))
-  assert.equal(await replay.end(), 0, replay.stdout + replay.stderr)
+  const replay = await runVerb(['replay', `--to=127.0.0.1:${port}`, folder.at('lines')])
+  assert.equal(replay.status, 0, replay.stdout + replay.stderr)
   assert.match(replay.stdout, /reached every channel.*--to-http\): 1\n/)
   assert.equal(await countOf(nsqd), 1)
 })
@@ -135,8 +136,8 @@ test('a dry run reports a --transform that fails, and still succeeds', async () 
   using folder = new TempFolder('replay')
   writeFileSync(folder.at('bad.mjs'), `export default () => { throw new Error('no database') }`)
   const flags = ['--dry-run', `--transform=${folder.at('bad.mjs')}`]
-  using replay = new Command('replay', ...flags, recordingOf(folder, 3))
-  assert.equal(await replay.end(), 0, replay.stderr)
+  const replay = await runVerb(['replay', ...flags, recordingOf(folder, 3)])
+  assert.equal(replay.status, 0, replay.stderr)
   assert.equal(replay.stderr.match(/would fail: --transform: Error: no database/g)?.length, 1)
   assert.match(replay.stdout, /^3 messages/m)
 })
@@ -158,8 +159,8 @@ test('a dry run counts what the real run publishes, and leaves --state as it is'
   ]
   const words = [...flags, `--state=${folder.at('state')}`, recordingOf(folder, 10)]
   const output = async (...more: string[]) => {
-    using replay = new Command('replay', ...words, ...more)
-    assert.equal(await replay.end(), 0, replay.stderr)
+    const replay = await runVerb(['replay', ...words, ...more])
+    assert.equal(replay.status, 0, replay.stderr)
     return replay.stdout + replay.stderr
   }
   assert.match(await output('--dry-run'), /^odd +10 .*\n\n10 messages, at least 8 ms\n/m)
@@ -211,8 +212,8 @@ test('a killed replay misses nothing when it resumes', async () => {
   )
   first.signal('SIGKILL')
   await first.end()
-  using second = new Command('replay', '--speed=max', ...words)
-  assert.equal(await second.end(), 0, second.stderr)
+  const second = await runVerb(['replay', '--speed=max', ...words])
+  assert.equal(second.status, 0, second.stderr)
   using client = await Client.open(nsqd.process.tcpAddress)
   await client.subscribe('orders', 'all', 2_500)
   const bodies = new Set<string>()
@@ -241,8 +242,8 @@ test('publishes are split among the nsqds that nsqlookupd lists', async () => {
       return producers.length === 2
     })
     const words = [`--lookupd-http-address=${lookupd.httpAddress}`, '--speed=max']
-    using replay = new Command('replay', ...words, recordingOf(folder, 300))
-    assert.equal(await replay.end(), 0, replay.stderr)
+    const replay = await runVerb(['replay', ...words, recordingOf(folder, 300)])
+    assert.equal(replay.status, 0, replay.stderr)
     const counts = [await countOf(one), await countOf(other)]
     assert.deepEqual(
       counts.toSorted((a, b) => a - b),

@@ -7,10 +7,10 @@ import { test } from 'node:test'
 import { TempFolder } from '@tsq/testing'
 
 import { TestNsqd } from '../nsq/support/nsqd.ts'
-import { Command } from '../support/command.ts'
 import { producer } from '../support/decoded.ts'
 import { pcap } from '../support/files.ts'
 import { onEthernet, V4 } from '../support/packets.ts'
+import { runVerb } from '../support/verbs.ts'
 
 test("an earlier version's state file for captures resumes where it stopped", async () => {
   await using nsqd = await TestNsqd.start()
@@ -29,8 +29,8 @@ test("an earlier version's state file for captures resumes where it stopped", as
 
   // The second run has nothing left to publish.
   for (let run = 0; run < 2; run++) {
-    using command = new Command('replay', `--to=${address}`, `--state=${state}`, ...files)
-    assert.equal(await command.end(), 0, command.stderr)
+    const command = await runVerb(['replay', `--to=${address}`, `--state=${state}`, ...files])
+    assert.equal(command.status, 0, command.stderr)
     const { messages } = JSON.parse(await nsqd.process.get('/peek?topic=orders')) as {
       messages: readonly { body_base64: string }[]
     }

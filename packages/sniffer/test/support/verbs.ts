@@ -1,5 +1,6 @@
 import { textList } from '@tsq/daemon'
-import type { CommandEntry } from '@tsq/daemon/command'
+import { type CommandEntry, runCommand } from '@tsq/daemon/command'
+import { CapturedIo } from '@tsq/testing'
 
 import * as sniffer from '../../src/index.ts'
 
@@ -14,3 +15,20 @@ const groups = ['tsq', 'tsq recording'].map((name) => ({ name, summary: '' }))
 
 /** The sniffer's commands: the export `sniffTop` is `tsq sniff top`. */
 export const commands: readonly CommandEntry[] = [...groups, ...verbs]
+
+export interface Result {
+  readonly status: number
+  readonly stdout: string
+  readonly stderr: string
+}
+
+/** Runs a command to its end, inside this process. Signals and pipes need `Command`. */
+export async function runVerb(
+  words: readonly string[],
+  input: string | Uint8Array = '',
+): Promise<Result> {
+  const io = new CapturedIo({ input })
+  await runCommand(commands, words, io)
+  const { code, out, err } = io.outcome
+  return { status: code, stdout: out, stderr: err }
+}

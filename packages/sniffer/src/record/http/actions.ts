@@ -1,6 +1,6 @@
 // `tsq recording` for HTTP traffic.
 
-import { print, tableLines } from '@tsq/daemon/command'
+import { currentIo, print, tableLines } from '@tsq/daemon/command'
 
 import type { HttpValues } from '../../command/options.ts'
 import { Printer } from '../../command/printer.ts'
@@ -34,7 +34,7 @@ export interface ExchangeInput {
 }
 
 export async function catExchanges({ exchanges, values, warn }: ExchangeInput): Promise<void> {
-  const printer = new Printer(process.stdout)
+  const printer = new Printer(currentIo().stdout)
   const masking = new Masking(values)
   for await (const batch of exchanges) {
     for (const exchange of batch) printer.line(safeJson(exchangeLine(masking.apply(exchange))))

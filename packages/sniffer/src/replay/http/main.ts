@@ -3,7 +3,7 @@
 import { open, stat } from 'node:fs/promises'
 
 import { loadClientTls } from '@tsq/daemon'
-import { painterFor, UsageError } from '@tsq/daemon/command'
+import { currentIo, painterFor, UsageError } from '@tsq/daemon/command'
 
 import { onSignals } from '../../pipeline/signals.ts'
 import { Comparer } from '../compare/comparer.ts'
@@ -69,7 +69,7 @@ async function dryRun({ values, targets, planner, input }: Replay): Promise<bool
     totalMs += endMs
     if (isInterrupted) break
   }
-  process.stdout.write(httpForecast(planner, results, plannedTime(values.speed, totalMs)))
+  currentIo().stdout.write(httpForecast(planner, results, plannedTime(values.speed, totalMs)))
   return (await input.report(planner.counts)) && !(values.isStrict && planner.counts.unsendable > 0)
 }
 
@@ -138,7 +138,7 @@ async function play(replay: Replay): Promise<boolean> {
     clearInterval(timer)
     await sleeper.close()
     // Also after an error: the user must know what the targets have already.
-    if (planner.counts.recorded > 0) process.stdout.write(httpReport(outcome, painterFor()))
+    if (planner.counts.recorded > 0) currentIo().stdout.write(httpReport(outcome, painterFor()))
     await html?.writeFile(httpReportHtml(outcome))
   }
   if (fatal !== undefined) throw new Error(fatal)

@@ -2,6 +2,8 @@
 
 import path from 'node:path'
 
+import { currentIo } from '@tsq/daemon/command'
+
 import { onSignals } from '../../pipeline/signals.ts'
 import { ReplayInput } from './input.ts'
 import { dropAfterMsOf, LIVE_DELAY_MS, type ReplayValues, scheduleOptionsOf } from '../options.ts'
@@ -97,13 +99,13 @@ export async function replayPublishes(
     await replayer.run(() => input.open(guard))
   } catch (error) {
     // The user must know what the targets have already.
-    if (account.total.due > 0) process.stdout.write(text())
+    if (account.total.due > 0) currentIo().stdout.write(text())
     throw error
   } finally {
     clearInterval(timer)
     await sleeper.close()
   }
-  process.stdout.write(text())
+  currentIo().stdout.write(text())
   if (fatal !== undefined) throw new Error(fatal)
   const { due, acked, dropped, messages } = account.total
   const isInputGood = await input.report(account.recorded, messages + dropped)

@@ -9,8 +9,8 @@ import { buffer } from 'node:stream/consumers'
 import { TempFolder } from '@tsq/testing'
 
 import { exchangeFromLine } from '../../../src/record/http/exchange-json.ts'
-import { Command } from '../../support/command.ts'
 import { START } from '../support/recorded.ts'
+import { runVerb } from '../../support/verbs.ts'
 
 export const JSON_TYPE = [['Content-Type', 'application/json']]
 
@@ -42,9 +42,7 @@ export const exchange = (...given: Parameters<typeof line>) => exchangeFromLine(
 export async function replay(lines: readonly object[], ...flags: string[]) {
   using folder = new TempFolder('replay')
   writeFileSync(folder.at('lines'), lines.map((one) => JSON.stringify(one)).join('\n'))
-  using command = new Command('replay', folder.at('lines'), ...flags)
-  const code = await command.end()
-  const { stdout, stderr } = command
+  const { status: code, stdout, stderr } = await runVerb(['replay', folder.at('lines'), ...flags])
   return { code, stdout, stderr, all: stdout + stderr }
 }
 
