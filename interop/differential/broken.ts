@@ -27,7 +27,9 @@ export function generateBroken(seed: number, number: number): Script {
   const bytes = commands.flatMap(({ parts }) =>
     parts.flatMap((part) => (Buffer.isBuffer(part) ? [part] : [])),
   )
-  const broken = damage(random, Buffer.concat(bytes))
+  // A heartbeat interval of a second could end the connection between two pieces.
+  const patient = Buffer.concat(bytes).toString('latin1').replaceAll(':1000', ':9000')
+  const broken = damage(random, Buffer.from(patient, 'latin1'))
   steps.push({ kind: 'open', on: 0, magic: MAGIC })
   for (let at = 0; at < broken.length;) {
     const end = random.chance(0.5) ? broken.length : at + random.between(1, broken.length)
@@ -36,7 +38,7 @@ export function generateBroken(seed: number, number: number): Script {
     at = end
   }
   steps.push({ kind: 'shut', on: 0 })
-  return { name, steps, topics, via: 'http' }
+  return { name, steps, topics, via: 'http', isDamaged: true }
 }
 
 function damage(random: Random, bytes: Buffer): Buffer {

@@ -1,16 +1,17 @@
 // Runs a script on both nsqds in lockstep and compares the observations.
+//
+// Each script is played once. A step is over when both nsqds have run it, ours has nothing under way in the topics that it
+// affects, and the reference shows the same. Without that, its late effects would race with the next step.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { GIVE_UP_MS } from './connection.ts'
 import { type Difference, differences, type Pair } from './differences.ts'
 import * as http from './http.ts'
 import type { Play, Player } from './player.ts'
-import { describeStep, MAGIC, type Script, type Step } from './script.ts'
+import { describeStep, type Script, type Step } from './script.ts'
 
-/** How long to wait after a step for asynchronous effects: a message, or a closed connection. */
-const QUIET_MS = 15
-/** The same when a script is played again, in case the machine was too busy before. */
-const RETRY_QUIET_MS = [150, 600]
-/** While the two differ, they get increasingly more time, in case the machine is busy. */
-const RETRY_DELAYS_MS = [20, 40, 80, 160, 320, 640]
+/** The pause after bytes that get no response, so that the next ones are likely to arrive separately. */
+const PIECE_GAP_MS = 5
+const MAX_POLL_MS = 200
 
 /** The first step at which the two nsqds differ. */
 export interface Mismatch extends Pair {
@@ -31,38 +32,27 @@ interface Compared {
 
 type Plays = { readonly [who in keyof Players]: Play }
 
-/**
- * Plays a script on both, and again before it calls them different. `used` counts the deliberate differences that were
- * met.
- */
+/** Plays a script on both. `used` counts the deliberate differences that were met. */
 export async function compare(
   script: Script,
   players: Players,
   used: Map<Difference, number>,
 ): Promise<Mismatch | undefined> {
-  let mismatch = await playBoth(script, players, used, QUIET_MS)
-  for (const quietMs of RETRY_QUIET_MS) {
-    if (mismatch === undefined) return undefined
-    mismatch = await playBoth(script, players, used, quietMs)
-  }
-  return mismatch
-}
-
-async function playBoth(
-  script: Script,
-  players: Players,
-  used: Map<Difference, number>,
-  quietMs: number,
-): Promise<Mismatch | undefined> {
   const plays = { theirs: players.theirs.begin(), ours: players.ours.begin() }
   try {
     const holders = new Set<number>()
     for (const [at, step] of script.steps.entries()) {
-      const { pair, met } = await takeBoth(step, plays, quietMs)
+      await Promise.all([plays.theirs.take(step), plays.ours.take(step)]).catch(
+        (cause: unknown) => {
+          throw new Error(`script ${script.name}, step ${at}: ${describeStep(step)}`, { cause })
+        },
+      )
+      if (step.kind === 'send' && !step.hasResponse && step.isSubscribed !== true)
+        await sleep(PIECE_GAP_MS)
+      const { pair, met, isLast } = await settle(script, at, plays, holders)
       for (const difference of met) used.set(difference, (used.get(difference) ?? 0) + 1)
       if (!isSame(pair)) return { script, at, ...pair }
-      const isEnd = met.some(({ endsScript }) => endsScript === true)
-      if (isEnd || isOver(step, pair, holders)) return undefined
+      if (isLast) return undefined
     }
     return undefined
   } finally {
@@ -72,24 +62,56 @@ async function playBoth(
   }
 }
 
-async function takeBoth(step: Step, plays: Plays, quietMs: number): Promise<Compared> {
-  await Promise.all([plays.theirs.take(step), plays.ours.take(step)])
-  if (!isSilent(step)) await sleep(quietMs)
-  let compared = reconcile(plays)
-  for (const ms of RETRY_DELAYS_MS) {
-    if (isSame(compared.pair)) break
-    await sleep(ms)
-    if (step.kind === 'http' && step.method === 'GET') {
-      await Promise.all([plays.theirs.call(step), plays.ours.call(step)])
+/** Observes both until the step is over, or until it is clear that they will not agree. */
+async function settle(
+  script: Script,
+  at: number,
+  plays: Plays,
+  holders: Set<number>,
+): Promise<Compared & { readonly isLast: boolean }> {
+  const step = script.steps[at]!
+  const both = [plays.theirs, plays.ours]
+  const topics = topicsAffected(script, at)
+  const giveUpMs = performance.now() + GIVE_UP_MS
+  for (let pollMs = 2; ; pollMs = Math.min(2 * pollMs, MAX_POLL_MS)) {
+    await Promise.all(both.map((play) => play.readQueues(topics, script.via)))
+    const seen = reconcile(plays)
+    const isLast =
+      seen.met.some(({ endsScript }) => endsScript === true) || isOver(step, seen.pair, holders)
+    const pair = isLast
+      ? { ...seen.pair, theirs: { ...seen.pair.theirs, queues: seen.pair.ours.queues } }
+      : seen.pair
+    const result = { pair, met: seen.met, isLast }
+    if (isSame(pair) && (isLast || plays.ours.isAtRest)) return result
+    if (performance.now() > giveUpMs) {
+      if (!isSame(pair)) return result
+      throw new Error(
+        `script ${script.name}, step ${at}: our nsqd does not come to rest: ${pair.ours.queues.join('; ')}`,
+      )
     }
-    compared = reconcile(plays)
+    await sleep(pollMs)
+    // The statistics also list producers, whose connections nsqd forgets a moment after they have closed.
+    if (step.kind === 'http' && step.method === 'GET' && step.target.startsWith('/stats')) {
+      await Promise.all(both.map((play) => play.call(step)))
+    }
   }
-  return compared
 }
 
-/** Whether the step can have no visible effect: nsqd does not respond to a valid magic. */
-function isSilent(step: Step): boolean {
-  return step.kind === 'open' && step.magic === MAGIC
+/** The topics that a step may change: those that its request, or its connection so far, has named. */
+function topicsAffected({ steps, topics, isDamaged }: Script, at: number): readonly string[] {
+  const step = steps[at]!
+  if (step.kind === 'http') {
+    return step.method === 'POST'
+      ? topics.filter((name) => step.target.includes(http.topicQuery(name)))
+      : []
+  }
+  if (isDamaged === true || !('on' in step)) return []
+  const sent = steps
+    .slice(0, at + 1)
+    .flatMap((one) => (one.kind === 'send' && one.on === step.on ? one.parts : []))
+  return topics.filter((name) =>
+    sent.some((part) => Buffer.isBuffer(part) && part.includes(` ${name}`)),
+  )
 }
 
 /**

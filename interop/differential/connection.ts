@@ -10,7 +10,8 @@ const ATTEMPTS_OFFSET = 8
 const ID_OFFSET = 10
 const BODY_OFFSET = 26
 const RESPONSE_TYPE = 0
-const UPGRADE_TIMEOUT_MS = 10_000
+/** How long anything may take that must happen. Reaching it is a failure. */
+export const GIVE_UP_MS = 20_000
 const POLL_MS = 2
 
 /** A frame as it came. */
@@ -55,6 +56,7 @@ export class Connection {
   /** The outermost: TLS where that is spoken. */
   #socket: Socket
   #layer: Layer | undefined
+  #isStopped = false
   #pieceBytes = Infinity
   #frames: Frame[] = []
   /** Bytes that are not read as frames yet. They may belong to the next layer. */
@@ -80,11 +82,6 @@ export class Connection {
     return new Connection(socket)
   }
 
-  /** Whether all frames are taken and the connection is open. */
-  get isQuiet(): boolean {
-    return this.state === 'open' && this.#frames.length === 0
-  }
-
   /** The frames since the last call. */
   takeFrames(): Frame[] {
     const frames = this.#frames
@@ -92,21 +89,21 @@ export class Connection {
     return frames
   }
 
-  send(bytes: Buffer): void {
+  async send(bytes: Buffer): Promise<void> {
     if (this.#layer === undefined) this.sendRaw(bytes)
-    else this.#layer.compress(bytes)
+    else await this.#layer.compress(bytes)
   }
 
   /** Bypasses compression, if there is any. */
   sendRaw(bytes: Buffer): void {
-    if (this.state === 'open' && this.#socket.writable) this.#socket.write(bytes)
+    if (this.#socket.writable) this.#socket.write(bytes)
   }
 
   /** Sends IDENTIFY and starts the granted upgrades, as far as nsqd allows. */
   async identify(bytes: Buffer, options: UpgradeOptions): Promise<void> {
     const before = this.#frames.length
     this.#limit = before + 1
-    this.send(bytes)
+    await this.send(bytes)
     await this.#readUpTo(this.#limit)
     const granted = readGrants(this.#frames[before])
     if (granted.tls && options.insteadOfTls !== undefined) this.sendRaw(options.insteadOfTls)
@@ -144,10 +141,10 @@ export class Connection {
     const secure = connectTls({ rejectUnauthorized: false, ...options, socket: this.#raw })
     this.#socket = secure
     this.#watch(secure)
-    await Promise.race([
-      once(secure, 'secureConnect').catch(() => undefined),
-      sleep(UPGRADE_TIMEOUT_MS, undefined, { ref: false }),
-    ])
+    await new Promise((resolve) => {
+      secure.once('secureConnect', resolve).once('close', resolve)
+      setTimeout(resolve, GIVE_UP_MS).unref()
+    })
   }
 
   #compress(name: 'deflate' | 'snappy', level: number): void {
@@ -158,7 +155,10 @@ export class Connection {
         }
       },
       onRestored: (bytes) => this.#read(bytes),
-      onBroken: () => this.#stopped('reset'),
+      onBroken: () => {
+        this.#stopped('reset')
+        if (this.state === 'open') this.state = 'reset'
+      },
     }
     const layer = name === 'deflate' ? new DeflateLayer(level, events) : new SnappyLayer(events)
     const held = this.#unread
@@ -171,17 +171,20 @@ export class Connection {
   async #readUpTo(count: number): Promise<void> {
     this.#limit = count
     this.#read(Buffer.alloc(0))
-    const giveUpMs = performance.now() + UPGRADE_TIMEOUT_MS
+    const giveUpMs = performance.now() + GIVE_UP_MS
     while (this.state === 'open' && this.#frames.length < count && performance.now() < giveUpMs) {
       await sleep(POLL_MS)
     }
   }
 
   #stopped(how: 'ended' | 'reset'): void {
-    if (this.state !== 'open') return
-    this.state = how
+    if (this.#isStopped) return
+    this.#isStopped = true
     this.#socket.destroy()
     this.#raw.destroy()
+    // The last frames may still be in the layer.
+    if (this.#layer === undefined) this.state = how
+    else this.#layer.afterRestoring(() => (this.state = how))
   }
 
   #read(bytes: Buffer): void {

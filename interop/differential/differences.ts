@@ -106,7 +106,7 @@ export const differences: readonly Difference[] = [
     reconcile: ({ theirs, ours }) => ({
       theirs,
       ours: {
-        connections: mapResponses(ours, withoutTopologyText).connections,
+        ...mapResponses(ours, withoutTopologyText),
         http: ours.http && { ...ours.http, body: withoutKeys(ours.http.body, TOPOLOGY_KEYS) },
       },
     }),

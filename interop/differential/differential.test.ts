@@ -3,22 +3,12 @@ import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { SEED } from '@tsq/testing'
-import { describeMismatch } from './compare.ts'
+import { assertAgreement, FIRST_SCRIPTS } from './agreement.ts'
 import { differences } from './differences.ts'
-import { runDifferential } from './main.ts'
 import { repositoryFolder } from '../folders.ts'
-import { prepareOrSkip } from '../skip.ts'
 
-const SCRIPTS = 5_000
-
-void test(`${SCRIPTS} generated scripts show no difference that is not on the list`, async (t) => {
-  const result = await prepareOrSkip(t, () => runDifferential({ seed: SEED, scripts: SCRIPTS }))
-  if (result === undefined) return
-  const { mismatches, used } = result
-  for (const [{ name }, count] of used) t.diagnostic(`${count} times: ${name}`)
-  assert.deepEqual(mismatches.map(describeMismatch), [])
-})
+void test(`${FIRST_SCRIPTS} generated scripts show no difference that is not on the list`, (t) =>
+  assertAgreement(t, 0, FIRST_SCRIPTS))
 
 void test('every deliberate difference is documented', async () => {
   const page = await readFile(join(repositoryFolder, 'docs', 'differences.md'), 'utf8')

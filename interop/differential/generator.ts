@@ -139,7 +139,7 @@ class Generator {
     const random = this.#random
     return [
       [on.isUpgraded ? 0 : 4, () => this.#identify(on)],
-      [on.isUpgraded ? 0 : 2, () => this.#sendFatal(on, badIdentify(random))],
+      [on.isUpgraded ? 0 : 2, () => this.#badIdentify(on)],
       [on.isUpgraded || on.isIdentified ? 0 : 3, () => this.#upgrade(on)],
       [on.isUpgraded || on.isIdentified ? 0 : 0.4, () => this.#badUpgrade(on)],
       [on.isUpgraded ? 1 : 0, () => this.#sendFatal(on, garbage(random))],
@@ -150,8 +150,8 @@ class Generator {
       [8, () => this.#subscribe(on)],
       [5, () => this.#publish(on)],
       [2, () => this.#badPublish(on)],
-      [1, () => this.#sendFatal(on, rdy(random, this.#isFull))],
-      [1, () => this.#sendFatal(on, respond(random, undefined, true))],
+      [1, () => this.#sendFatal(on, { ...rdy(random, this.#isFull), hasResponse: true })],
+      [1, () => this.#sendFatal(on, { ...respond(random, undefined, true), hasResponse: true })],
       [1, () => this.#sendFatal(on, { parts: [line('CLS')], hasResponse: true })],
       [1, () => this.#send(on, { parts: [line('NOP')], hasResponse: false })],
       [1, () => this.#sendFatal(on, oddLine(random, on.topic))],
@@ -204,6 +204,12 @@ class Generator {
     on.isIdentified = true
   }
 
+  /** A few of these are valid, such as the shortest heartbeat interval, which would end the connection at some later step. */
+  #badIdentify(on: Line): void {
+    this.#sendFatal(on, badIdentify(this.#random))
+    this.#steps.push({ kind: 'close', on: on.on })
+  }
+
   #upgrade(on: Line): void {
     this.#send(on, upgrade(this.#random, on.clientId, this.#demand === 'tls'))
     on.isUpgraded = true
@@ -219,8 +225,8 @@ class Generator {
 
   #authorizeBriefly(on: Line): void {
     const { command, waitMs } = briefAuth(this.#random, on.clientId)
+    // A publish before the wait could fall on either side of the expiry.
     this.#send(on, command)
-    this.#publish(on)
     this.#steps.push({ kind: 'wait', ms: waitMs })
     this.#publish(on)
     this.#subscribe(on)
@@ -328,7 +334,7 @@ class Generator {
   }
 
   #send(on: Line, command: Command): void {
-    this.#steps.push({ kind: 'send', on: on.on, ...command })
+    this.#steps.push({ kind: 'send', on: on.on, isSubscribed: on.isSubscribed, ...command })
   }
 
   /** Sends what most likely ends the connection. */

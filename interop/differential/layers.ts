@@ -11,8 +11,11 @@ import { compressSync, uncompressSync } from 'snappy'
 
 /** Between the commands and the bytes of a connection. */
 export interface Layer {
-  compress(bytes: Buffer): void
+  /** Resolves once the bytes have been passed on. */
+  compress(bytes: Buffer): Promise<void>
   restore(bytes: Buffer): void
+  /** Calls back once all that was given to `restore` has been passed on. */
+  afterRestoring(done: () => void): void
   close(): void
 }
 
@@ -38,12 +41,16 @@ export class DeflateLayer implements Layer {
     this.#inflate.on('error', () => events.onBroken())
   }
 
-  compress(bytes: Buffer): void {
-    this.#deflate.write(bytes)
+  compress(bytes: Buffer): Promise<void> {
+    return new Promise((resolve) => this.#deflate.write(bytes, () => resolve()))
   }
 
   restore(bytes: Buffer): void {
     this.#inflate.write(bytes)
+  }
+
+  afterRestoring(done: () => void): void {
+    this.#inflate.write(Buffer.alloc(0), done)
   }
 
   close(): void {
@@ -68,7 +75,7 @@ export class SnappyLayer implements Layer {
     this.#events = events
   }
 
-  compress(bytes: Buffer): void {
+  async compress(bytes: Buffer): Promise<void> {
     const start = this.#isStarted ? [] : [STREAM_START]
     this.#isStarted = true
     const block = compressSync(bytes)
@@ -87,6 +94,10 @@ export class SnappyLayer implements Layer {
       left = left.subarray(end)
     }
     this.#held = left
+  }
+
+  afterRestoring(done: () => void): void {
+    done()
   }
 
   #restoreChunk(type: number, data: Buffer): void {

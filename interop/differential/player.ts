@@ -4,22 +4,37 @@ import { Agent as SecureAgent, request as requestSecurely } from 'node:https'
 import { connect } from 'node:net'
 import { text as readText } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Connection, readDelivery, type UpgradeOptions } from './connection.ts'
+import { Connection, GIVE_UP_MS, readDelivery, type UpgradeOptions } from './connection.ts'
+import { http as httpStep, topicQuery } from './http.ts'
 import { maskBody } from './masks.ts'
-import type { ClientCertificate, HttpStep, Part, Step, Upgrade } from './script.ts'
+import { describeQueues, isAtRest, type TopicStats } from './queues.ts'
+import {
+  type ClientCertificate,
+  type HttpStep,
+  MAGIC,
+  type Part,
+  type Step,
+  type Upgrade,
+  type Via,
+} from './script.ts'
 
-const RESPONSE_TIMEOUT_MS = 2_000
 const POLL_MS = 3
 const UNKNOWN_ID = '0000000000000000'
 const RESPONSE = 0
 const MESSAGE = 2
 const HEARTBEAT = '_heartbeat_'
+/** A command that fails and has no effect. Its error shows that the commands before it have run. */
+const MARKER = 'TOUCH ffffffffffffffff'
+/** The errors after which a connection stays open. */
+const SURVIVABLE = /^1 E_(FIN|REQ|TOUCH)_FAILED /
 
 /** What one step made visible. */
 export interface Observation {
   /** Per changed connection: its responses in order, its messages (`attempts body`) sorted, and its state. */
   readonly connections: Readonly<Record<number, Seen>>
   readonly http: HttpSeen | undefined
+  /** Where the messages of the affected topics are. */
+  readonly queues: readonly string[]
 }
 
 export interface Seen {
@@ -117,7 +132,7 @@ async function readResponse(response: IncomingMessage): Promise<HttpSeen> {
 function sendBytes(address: string, bytes: Buffer): Promise<HttpSeen> {
   const [host = '', port] = address.split(':')
   const socket = connect({ host, port: Number(port), allowHalfOpen: true })
-  socket.setTimeout(RESPONSE_TIMEOUT_MS, () => socket.destroy())
+  socket.setTimeout(GIVE_UP_MS, () => socket.destroy())
   socket.on('error', () => undefined)
   let response = ''
   socket.on('data', (part: Buffer) => (response += part.toString('latin1')))
@@ -135,6 +150,7 @@ function sendBytes(address: string, bytes: Buffer): Promise<HttpSeen> {
 interface Arrived {
   readonly responses: string[]
   readonly messages: string[]
+  hasMarker: boolean
 }
 
 /** One script in progress on one nsqd. */
@@ -149,7 +165,10 @@ export class Play {
   readonly #bodies = new Map<string, string>()
   readonly #arrived = new Map<number, Arrived>()
   #before: ReadonlyMap<number, Connection['state']> = new Map()
+  /** How many messages each connection has received. */
+  readonly #received = new Map<number, number>()
   #httpSeen: HttpSeen | undefined
+  #topics: readonly TopicStats[] = []
 
   constructor(
     address: string,
@@ -163,26 +182,29 @@ export class Play {
     this.#http = http
   }
 
-  /** Performs a step, and waits for its response if it has one. */
+  /** Performs a step, and waits until nsqd has run it, where that can be told. */
   async take(step: Step): Promise<void> {
     this.#arrived.clear()
     this.#httpSeen = undefined
+    this.#topics = []
     this.#before = new Map([...this.#connections].map(([on, { state }]) => [on, state]))
     switch (step.kind) {
       case 'open': {
         const connection = await Connection.open(this.#address)
         this.#connections.set(step.on, connection)
         this.#before = new Map([...this.#before, [step.on, 'open']])
-        connection.send(step.magic)
+        await connection.send(step.magic)
+        if (!step.magic.equals(MAGIC)) await this.#awaitResponse(step.on)
         return
       }
       case 'send':
         await this.#send(step)
-        if (step.hasResponse) await this.#awaitResponse(step.on)
+        if (isMarked(step)) await this.#await(step.on, ({ hasMarker }) => hasMarker)
+        else if (step.hasResponse) await this.#awaitResponse(step.on)
         return
       case 'shut':
         this.#connections.get(step.on)?.shut()
-        await this.#awaitResponse(step.on)
+        await this.#await(step.on, () => false)
         return
       case 'close':
         this.#connections.get(step.on)?.close()
@@ -199,12 +221,13 @@ export class Play {
     }
   }
 
-  async #send({ on, parts, upgrade, isRaw }: Step & { readonly kind: 'send' }): Promise<void> {
+  async #send(step: Step & { readonly kind: 'send' }): Promise<void> {
+    const { on, parts, upgrade, isRaw } = step
     const connection = this.#connections.get(on)
-    const bytes = this.#bytesOf(on, parts)
+    const bytes = this.#bytesOf(on, isMarked(step) ? [...parts, Buffer.from(`${MARKER}\n`)] : parts)
     if (upgrade !== undefined) await connection?.identify(bytes, this.#upgradeOptionsOf(upgrade))
     else if (isRaw === true) connection?.sendRaw(bytes)
-    else connection?.send(bytes)
+    else await connection?.send(bytes)
   }
 
   #upgradeOptionsOf({ tlsVersion, cipher, certificate, ...rest }: Upgrade): UpgradeOptions {
@@ -219,38 +242,62 @@ export class Play {
     this.#httpSeen = { ...seen, body: maskBody(step.target, seen.body, ports) }
   }
 
+  /** Reads the state of the topics, for `observe` and `isAtRest`. */
+  async readQueues(topics: readonly string[], via: Via): Promise<void> {
+    const read = async (topic: string): Promise<TopicStats[]> => {
+      const target = `/stats?format=json&include_mem=false&${topicQuery(topic)}`
+      const { status, body } = await this.#http({ ...httpStep('GET', target), via })
+      if (status !== 200) throw new Error(`${target}: ${status} ${body}`)
+      return (JSON.parse(body) as { topics: TopicStats[] | null }).topics ?? []
+    }
+    this.#topics = (await Promise.all(topics.map(read))).flat()
+  }
+
+  /** Whether the topics that were read last have nothing under way, as of the last `observe`. */
+  get isAtRest(): boolean {
+    const open = [...this.#connections].filter(([, { state }]) => state === 'open')
+    const received = open.map(
+      ([on, { localPort }]) => [localPort, this.#received.get(on) ?? 0] as const,
+    )
+    return isAtRest(this.#topics, new Map(received))
+  }
+
   /** What the step has made visible so far. */
   observe(): Observation {
     const connections: Record<number, Seen> = {}
     for (const [on, connection] of this.#connections) {
-      const arrived = this.#arrived.get(on) ?? { responses: [], messages: [] }
-      this.#arrived.set(on, arrived)
-      this.#sort(on, connection, arrived)
-      const { responses, messages } = arrived
+      const { responses, messages } = this.#sort(on, connection)
       const { state } = connection
       if (responses.length === 0 && messages.length === 0 && state === this.#before.get(on))
         continue
       connections[on] = { responses, messages: messages.toSorted(), state }
     }
-    return { connections, http: this.#httpSeen }
+    return { connections, http: this.#httpSeen, queues: describeQueues(this.#topics) }
   }
 
   close(): void {
     for (const connection of this.#connections.values()) connection.close()
   }
 
-  #sort(on: number, connection: Connection, { responses, messages }: Arrived): void {
+  #sort(on: number, connection: Connection): Arrived {
+    const arrived = this.#arrived.get(on) ?? { responses: [], messages: [], hasMarker: false }
+    this.#arrived.set(on, arrived)
+    const { responses, messages } = arrived
     for (const { type, data } of connection.takeFrames()) {
       if (type === MESSAGE) {
         const { id, attempts, body } = readDelivery(data)
         this.#ids.set(`${on} ${body}`, id)
         this.#bodies.set(id, body)
         messages.push(`${attempts} ${body}`)
+        this.#received.set(on, (this.#received.get(on) ?? 0) + 1)
       } else {
         const text = data.toString('latin1')
-        if (type !== RESPONSE || text !== HEARTBEAT) responses.push(`${type} ${this.#mask(text)}`)
+        if (text.includes(MARKER)) arrived.hasMarker = true
+        else if (type !== RESPONSE || text !== HEARTBEAT)
+          responses.push(`${type} ${this.#mask(text)}`)
       }
     }
+    return arrived
   }
 
   #mask(text: string): string {
@@ -270,10 +317,26 @@ export class Play {
     )
   }
 
-  async #awaitResponse(on: number): Promise<void> {
-    const connection = this.#connections.get(on)
-    const giveUpMs = performance.now() + RESPONSE_TIMEOUT_MS
-    if (connection === undefined) return
-    while (connection.isQuiet && performance.now() < giveUpMs) await sleep(POLL_MS)
+  /** Waits for a response, and after a fatal error also for the end of the connection. */
+  #awaitResponse(on: number): Promise<void> {
+    return this.#await(on, ({ responses }) => {
+      const last = responses.at(-1)
+      return last !== undefined && (last.startsWith('0 ') || SURVIVABLE.test(last))
+    })
   }
+
+  /** Waits until the condition holds or the connection has ended. */
+  async #await(on: number, holds: (arrived: Arrived) => boolean): Promise<void> {
+    const connection = this.#connections.get(on)
+    const giveUpMs = performance.now() + GIVE_UP_MS
+    while (connection?.state === 'open' && !holds(this.#sort(on, connection))) {
+      if (performance.now() > giveUpMs) throw new Error(`${this.#address} does not respond`)
+      await sleep(POLL_MS)
+    }
+  }
+}
+
+/** Whether the step's command is followed by the marker. */
+function isMarked(step: Step & { readonly kind: 'send' }): boolean {
+  return step.isSubscribed === true && !step.hasResponse && step.isTruncated !== true
 }

@@ -30,6 +30,10 @@ export type Step =
       readonly parts: readonly Part[]
       /** Something should come back: a frame, or the end of the connection. */
       readonly hasResponse: boolean
+      /** The connection has subscribed, so it can be asked whether it has run a command that has no response. */
+      readonly isSubscribed?: boolean
+      /** The command is incomplete: whatever followed would become part of it. */
+      readonly isTruncated?: boolean
       /** It is an IDENTIFY whose granted upgrades the client performs. */
       readonly upgrade?: Upgrade
       /** Sent raw, without compression. */
@@ -59,6 +63,8 @@ export interface Script {
   readonly topics: readonly string[]
   /** How that can be done. */
   readonly via: Via
+  /** Its commands are damaged at random, so its topics may hold anything. Only the responses are compared. */
+  readonly isDamaged?: boolean
 }
 
 export const MAGIC = Buffer.from('  V2')
