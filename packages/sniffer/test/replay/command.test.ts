@@ -4,7 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import path from 'node:path'
 import { pipeline } from 'node:stream'
-import { test, type TestContext } from 'node:test'
+import { after, afterEach, test, type TestContext } from 'node:test'
 
 import { Client, DaemonProcess, TempFolder, until, whyNoCapture } from '@tsq/testing'
 
@@ -16,20 +16,25 @@ import { publish } from './support/recorded.ts'
 
 const LOOKUPD = path.resolve(import.meta.dirname, '../../../../tsq/bin/nsqlookupd.js')
 
+const nsqd = await TestNsqd.start()
+after(() => nsqd[Symbol.asyncDispose]())
+afterEach(() =>
+  fetch(`http://${nsqd.process.httpAddress}/topic/delete?topic=orders`, { method: 'POST' }),
+)
+
 /** A recording of `count` publishes, a millisecond apart. */
 function recordingOf(folder: TempFolder, count: number): string {
   const publishes = Array.from({ length: count }, (_, index) => publish(index + 1, index))
   return writeRecording(folder.at('orders.tsqrec'), publishes)
 }
 
-async function countOf(nsqd: TestNsqd, topic = 'orders'): Promise<number> {
-  const text = await nsqd.process.get(`/stats?format=json&topic=${topic}`)
+async function countOf(node: TestNsqd, topic = 'orders'): Promise<number> {
+  const text = await node.process.get(`/stats?format=json&topic=${topic}`)
   const { topics } = JSON.parse(text) as { topics: { message_count: number }[] | null }
   return topics?.[0]?.message_count ?? 0
 }
 
 test('Ctrl-C waits for responses, and --state resumes from there', async () => {
-  await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('replay')
   const file = recordingOf(folder, 3_000)
   const words = [`--to=${nsqd.process.tcpAddress}`, `--state=${folder.at('state')}`, file]
@@ -49,7 +54,6 @@ test('Ctrl-C waits for responses, and --state resumes from there', async () => {
 })
 
 test('a replay keeps the digits of a 64-bit id in a header', async () => {
-  await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('replay')
   const message = '{"headers":{"order":9007199254740993},"body":"x"}'
   const line = `{"t":"1000","cmd":"PUB_EXT","topic":"orders","answer":"OK","messages":[${message}]}`
@@ -60,14 +64,13 @@ test('a replay keeps the digits of a 64-bit id in a header', async () => {
 })
 
 /** The headers of a channel's messages, in the order of their ids. */
-async function peek(nsqd: TestNsqd, channel: string): Promise<unknown[]> {
+async function peek(channel: string): Promise<unknown[]> {
   const text = await nsqd.process.get(`/peek?topic=orders&channel=${channel}`)
   const { messages } = JSON.parse(text) as { messages: { id: string; headers: object }[] }
   return messages.toSorted((one, other) => (one.id < other.id ? -1 : 1)).map((one) => one.headers)
 }
 
 test('a publish to one channel reaches only that channel, in order, also from a cut recording', async () => {
-  await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('replay')
   const { tcpAddress, httpAddress } = nsqd.process
   for (const route of [
@@ -100,8 +103,8 @@ test('a publish to one channel reaches only that channel, in order, also from a 
   ]
   const replay = await runVerb(['replay', ...flags, file])
   assert.equal(replay.status, 0, replay.stdout + replay.stderr)
-  assert.deepEqual(await peek(nsqd, 'billing'), headers)
-  assert.deepEqual(await peek(nsqd, 'mail'), [headers[0], headers[2]])
+  assert.deepEqual(await peek('billing'), headers)
+  assert.deepEqual(await peek('mail'), [headers[0], headers[2]])
 })
 
 /** Returns a port that leads to nsqd, and occupies the next one with a server that is not an HTTP API. */
@@ -121,7 +124,6 @@ async function forwardTcpOnly(t: TestContext, tcpAddress: string): Promise<numbe
 }
 
 test('a publish to one channel goes to the topic, and is reported, if there is no HTTP API', async (t) => {
-  await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('replay')
   const port = await forwardTcpOnly(t, nsqd.process.tcpAddress)
   const line = { t: '1000', http: true, topic: 'orders', channel: 'billing', cmd: 'PUB' }
@@ -143,7 +145,6 @@ test('a dry run reports a --transform that fails, and still succeeds', async () 
 })
 
 test('a dry run counts what the real run publishes, and leaves --state as it is', async () => {
-  await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('replay')
   const module = folder.at('odd.mjs')
   writeFileSync(
@@ -200,7 +201,6 @@ test('a second Ctrl-C abandons outstanding responses', async () => {
 })
 
 test('a killed replay misses nothing when it resumes', async () => {
-  await using nsqd = await TestNsqd.start()
   using folder = new TempFolder('replay')
   const file = recordingOf(folder, 4_000)
   const state = folder.at('state')

@@ -3,7 +3,7 @@ import { suite, test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { encodeAuth, encodeIdentify, encodeMpub, encodePub, type TopicName } from '@tsq/protocol'
-import { Client, int32, sized, until } from '@tsq/testing'
+import { Client, int32, ManualTimers, sized, until } from '@tsq/testing'
 
 import type { Nsqd } from '../../../src/nsqd.ts'
 import type { NsqdOptions } from '../../../src/options/options.ts'
@@ -22,6 +22,15 @@ async function withAuth(
   await using server = await FakeAuthServer.start()
   const nsqd = await runNsqd(t, { authHttpAddresses: [server.address], ...options })
   await run(server, nsqd)
+}
+
+/** Stops the broker's clock until the result is disposed. */
+function stopClock(t: TestContext, { broker: { clock } }: Nsqd): ManualTimers & Disposable {
+  const timers = new ManualTimers()
+  const startMs = Math.ceil(clock.now())
+  t.mock.method(clock, 'now', () => startMs + timers.now())
+  t.mock.method(clock, 'after', (ms: number, run: () => void) => timers.after(ms, run))
+  return Object.assign(timers, { [Symbol.dispose]: () => t.mock.restoreAll() })
 }
 
 /** Sends `parts` on a new connection and returns the responses. The last part must cause a fatal error. */
@@ -273,6 +282,7 @@ void suite('with an auth server', () => {
 
   void test('a command waits for a new query once the grant has expired', (t) =>
     withAuth(t, async (server, nsqd) => {
+      using timers = stopClock(t, nsqd)
       server.onQuery = (response) => response.end(allowAll({ ttl: 1 }))
       const clients: Client[] = []
       for (const _ of commands) {
@@ -281,7 +291,11 @@ void suite('with an auth server', () => {
         assert.equal(await client.response(), AUTH_RESPONSE)
         clients.push(client)
       }
-      await sleep(1_010)
+      timers.advance(999)
+      clients[0]!.send(pub)
+      assert.equal(await clients[0]!.response(), 'OK')
+      assert.equal(server.queries.length, commands.length)
+      timers.advance(1)
       for (const [i, [name, bytes]] of commands.entries()) {
         clients[i]!.send(bytes, pub)
         assert.equal(await clients[i]!.response(), 'OK', name)
@@ -354,11 +368,20 @@ void suite('with an auth server', () => {
 
   void test('a client does not miss heartbeats while it waits', (t) =>
     withAuth(t, async (server, nsqd) => {
-      server.onQuery = (response) => setTimeout(() => response.end(allowAll()), 2_600)
+      let respond: (() => void) | undefined
+      server.onQuery = (response) => (respond = () => response.end(allowAll()))
       using client = await Client.open(nsqd.tcpAddress)
       client.send(encodeIdentify({ heartbeat_interval: 1_000 }), encodeAuth('x'), pub)
+      // A client that could have responded is dropped before the third.
+      await until('three heartbeats', () => client.frames.length >= 4)
+      respond!()
       await until('the answer to AUTH', () => textsOf(client).includes(AUTH_RESPONSE))
-      assert.deepEqual(textsOf(client).slice(0, 3), ['OK', '_heartbeat_', '_heartbeat_'])
+      assert.deepEqual(textsOf(client).slice(0, 4), [
+        'OK',
+        '_heartbeat_',
+        '_heartbeat_',
+        '_heartbeat_',
+      ])
       await until('OK', () => textsOf(client).at(-1) === 'OK')
     }))
 })
