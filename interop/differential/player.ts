@@ -329,7 +329,8 @@ export class Play {
   async #await(on: number, holds: (arrived: Arrived) => boolean): Promise<void> {
     const connection = this.#connections.get(on)
     const giveUpMs = performance.now() + GIVE_UP_MS
-    while (connection?.state === 'open' && !holds(this.#sort(on, connection))) {
+    if (connection === undefined) return
+    while (connection.state === 'open' && !holds(this.#sort(on, connection))) {
       if (performance.now() > giveUpMs) throw new Error(`${this.#address} does not respond`)
       await sleep(POLL_MS)
     }

@@ -17,6 +17,10 @@ async function sniff(words: readonly string[], input?: Buffer) {
   return { lines: stdout.split('\n').slice(0, -1), stderr, status }
 }
 
+function latencies({ lines }: { lines: string[] }): unknown[] {
+  return lines.map((line) => (JSON.parse(line) as { latency_ns?: number }).latency_ns)
+}
+
 test('a capture is read from a file, a gzip file, several files and standard input', async () => {
   using folder = new TempFolder('sniff')
   const file = folder.at('sample.pcap')
@@ -65,8 +69,6 @@ test('packets captured on several machines are reported once', async () => {
     )
     const clock = `--clock-ahead=${other}=${late / 1_000}ms`
     assert.deepEqual((await sniff([clock, other, one])).lines, expected.lines)
-    const latencies = ({ lines }: { lines: string[] }): unknown[] =>
-      lines.map((line) => (JSON.parse(line) as { latency_ns?: number }).latency_ns)
     assert.deepEqual(
       latencies(await sniff(['--json', other, one])),
       latencies(await sniff(['--json', one])),
