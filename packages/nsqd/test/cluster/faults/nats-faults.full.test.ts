@@ -40,10 +40,12 @@ function assertNoTakeover(cluster: LoadedCluster, streamNames: readonly string[]
 test('leader-loss: publishes wait for the election, and none fails or is stored twice', async () => {
   const cluster = await LoadedCluster.with()
   const streamNames = streamNamesOf(cluster)
-  for (const phaseMs of [1_000, 1_070, 1_140]) {
-    await cluster.timeline.pass(phaseMs)
-    cluster.nats.elect(streamNames, ELECTION_MS)
-    assertWithin('resuming', await untilAllResume(cluster, cluster.now), AFTER_ELECTION)
+  // Of different lengths, so that they do not all end just before a retry.
+  for (const electionMs of [5_500, 6_750, ELECTION_MS]) {
+    await cluster.timeline.pass(1_000)
+    cluster.nats.elect(streamNames, electionMs)
+    const range = shifted(AFTER_ELECTION, electionMs - ELECTION_MS)
+    assertWithin('resuming', await untilAllResume(cluster, cluster.now), range)
   }
   await cluster.finish()
   assert.deepEqual([cluster.load.failed, cluster.load.checker.redelivered], [[], 0])
