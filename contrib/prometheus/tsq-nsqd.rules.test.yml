@@ -276,3 +276,90 @@ tests:
               summary: >-
                 nsqd c sees only 1 of the nodes that gossip: are --gossip-join, key and label right, and is the port of
                 --gossip-address open for UDP and TCP?
+
+  - name: losses, stalls and pauses on node a, while node b is healthy
+    interval: 1m
+    input_series:
+      - series: nsqd_log_lost_messages_total{instance="a"}
+        values: 3x80
+      - series: nsqd_log_lost_messages_total{instance="b"}
+        values: 0x80
+      - series: nsqd_replication_lost_records_total{instance="a"}
+        values: 1x80
+      - series: nsqd_replication_stranded_copies{instance="a"}
+        values: 1x20
+      - series: nsqd_time_seconds{instance="a"}
+        values: 30+60x20
+      - series: nsqd_time_seconds{instance="b"}
+        values: 0+60x5 369 420+60x13
+      - series: nsqd_schedule_failing{instance="a",schedule="s",topic="t"}
+        values: 1x20
+      - series: nsqd_schedule_overdue_seconds{instance="b",schedule="r",topic="t"}
+        values: 0x20
+      - series: nsqd_partition_has_leader{instance="a",topic="t",partition="0"}
+        values: 0x20
+      - series: nsqd_partition_has_leader{instance="b",topic="t",partition="0"}
+        values: 1x20
+      - series: nsqd_partition_stalled_seconds{instance="b",topic="t",partition="0"}
+        values: 0x20
+      - series: nsqd_partition_stalled_seconds{instance="a",topic="t",partition="1"}
+        values: 5+60x20
+      - series: nsqd_partition_resize_paused_seconds{instance="a",topic="t"}
+        values: 0+60x20
+      - series: nsqd_partitions_missing{instance="a",topic="u"}
+        values: 1x20
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: NsqdMessagesLost
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: 'nsqd a has skipped messages that it could not read from its disk'
+      - eval_time: 1m
+        alertname: NsqdCopiesLost
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: 'NATS has lost copies of nsqd a that it had acknowledged'
+      - { eval_time: 70m, alertname: NsqdMessagesLost }
+      - { eval_time: 70m, alertname: NsqdCopiesLost }
+      - eval_time: 1m
+        alertname: NsqdStrandedCopy
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: 'nsqd a has the last copy of a shard that NATS has lost: see `tsq status`'
+      - eval_time: 11m
+        alertname: NsqdClockOff
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: 'the clock of nsqd a differs from that of Prometheus by 30s'
+      - eval_time: 5m
+        alertname: NsqdScheduleFailing
+        exp_alerts:
+          - exp_labels: { severity: critical, schedule: s, topic: t }
+            exp_annotations:
+              summary: 'schedule s does not publish to t: see `tsq status`'
+      - eval_time: 5m
+        alertname: NsqdPartitionStalled
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, topic: t, partition: '0' }
+            exp_annotations:
+              summary: 'partition 0 of t has a leader, but makes no progress for nsqd a: see `tsq status`'
+          - exp_labels: { severity: critical, instance: a, topic: t, partition: '1' }
+            exp_annotations:
+              summary: 'partition 1 of t has a leader, but makes no progress for nsqd a: see `tsq status`'
+      - { eval_time: 1m, alertname: NsqdPublishesPaused }
+      - eval_time: 2m
+        alertname: NsqdPublishesPaused
+        exp_alerts:
+          - exp_labels: { severity: critical, topic: t }
+            exp_annotations:
+              summary: 't has refused publishes for 2m 0s while its partition count changes: setting the old count ends that'
+      - eval_time: 5m
+        alertname: NsqdPartitionsMissing
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, topic: u }
+            exp_annotations:
+              summary: 'nsqd a lacks the partitions of u: see `tsq status`'

@@ -15,6 +15,8 @@ const tombstoned = mutantsCaughtBy('packages/nsqd/test/cluster/departure.test.ts
 const ambiguous = mutantsCaughtBy('packages/nsqd/test/cluster/ambiguous-deletion.test.ts')
 const skewed = mutantsCaughtBy('packages/nsqd/test/cluster/clock-differences.test.ts')
 const paused = mutantsCaughtBy('packages/nsqd/test/cluster/resize-pause.test.ts')
+const seen = mutantsCaughtBy('packages/nsqd/test/cluster/findings.test.ts')
+const missed = mutantsCaughtBy('packages/clusterinfo/test/missed-nodes.test.ts')
 
 /** One for each rule that keeps a partitioned topic safe from routine operation. */
 export const OPERATION_MUTANTS: readonly Mutant[] = [
@@ -137,5 +139,17 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
     `${CLUSTER}/resizer.js`,
     'if (entry.requests.includes(requestId))\n                return false;\n            if (!beginChange(entry, clock.wallMs(), `${requestId}/cancel`))',
     'if (!beginChange(entry, clock.wallMs()))',
+  ),
+  seen(
+    'replaces a lost shard silently',
+    `${CLUSTER}/shards/shard-leader.js`,
+    'if (hasHadLogs(entry))',
+    'if (false)',
+  ),
+  missed(
+    'reports success for an empty that missed a node',
+    'clusterinfo/dist/src/admin/operations/lifecycle.js',
+    'operation.requireAllNodes();',
+    ';',
   ),
 ]

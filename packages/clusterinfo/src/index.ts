@@ -11,8 +11,29 @@ export { featuresOf } from './features.ts'
 export type { Feature, NodeFeatures } from './features.ts'
 export { gather, warningMessage } from './http/gather.ts'
 export type { PartialResult } from './http/gather.ts'
-export { gossipIn } from './stats/parse-gossip.ts'
-export type { AbsentNode, GossipView } from './stats/parse-gossip.ts'
+export type { Finding } from './findings/finding.ts'
+export { gossipFindings, suspicionsOf } from './findings/gossip.ts'
+export { clusterFindings } from './findings/index.ts'
+export { queueFindings } from './findings/queues.ts'
+export { replicationFindings } from './findings/replication.ts'
+export { reportOf } from './findings/report.ts'
+export type { NodeReport, RequestTimes } from './findings/report.ts'
+export { partitionsOf } from './findings/topics.ts'
+export { missedNodes } from './admin/missed-nodes.ts'
+export { clusterStatus } from './status.ts'
+export type { ClusterStatus } from './status.ts'
+export { statsIn } from './stats/shape/index.ts'
+export type {
+  AbsentNode,
+  AdoptedStream,
+  ChannelSnapshot,
+  GossipView,
+  LatencySnapshot,
+  ReplicationSnapshot as Replication,
+  SilentStream,
+  StatsSnapshot,
+  TopicSnapshot,
+} from './stats/shape/index.ts'
 export type { Latency, Percentile } from './stats/latency.ts'
 export { mergeChannel, mergeChannels, mergeTopic } from './stats/merge-stats.ts'
 export { compareText, httpAddressOf, tcpAddressOf } from './node-info.ts'
@@ -20,9 +41,6 @@ export type { NodeInfo } from './node-info.ts'
 export { findLocalLookupd } from './local-cluster.ts'
 export { nsqdSecretOption, readNsqdSecret } from '@tsq/daemon'
 export type { PartitionSummary } from './admin/types.ts'
-export { mergePartitions, partitionsIn, partitionWarnings } from './stats/partitions.ts'
-export { replicationIn } from './stats/parse-replication.ts'
-export type { AdoptedStream, Replication, SilentStream } from './stats/parse-replication.ts'
 export {
   listIn,
   nameIn,

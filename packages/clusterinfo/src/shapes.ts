@@ -50,7 +50,7 @@ export function nameIn(object: Json, name: string): string {
 /** Text, empty where it is absent. @throws {ShapeError} */
 export function textIn(object: Json, name: string): string {
   const value = object[name]
-  if (typeof value === 'string') return cut(value)
+  if (typeof value === 'string') return displayText(value)
   if (value === null || value === undefined) return ''
   throw new ShapeError(`${name} is not text`)
 }
@@ -77,6 +77,7 @@ export function flagIn(object: Json, name: string): boolean {
   throw new ShapeError(`${name} is neither true nor false`)
 }
 
-function cut(text: string): string {
+/** Truncates another server's text, and removes what is invisible. */
+export function displayText(text: string): string {
   return text.slice(0, MAX_TEXT_LENGTH).replace(INVISIBLE, '')
 }

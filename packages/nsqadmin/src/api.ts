@@ -154,6 +154,8 @@ export interface Warning {
   /** `done`: a problem has been resolved. */
   readonly level: 'warning' | 'error' | 'done'
   readonly text: string
+  /** What to do about it. */
+  readonly next?: string
   /** A path in the web UI with details. */
   readonly link?: string
 }

@@ -88,6 +88,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   readonly access: Access
   readonly schedules: ScheduleService
   readonly startedAt = new Date()
+  readonly #startMs = performance.now()
   readonly versionText = VERSION_TEXT
   readonly #lock: DataPathLock
   readonly #lookupClient: HttpClient
@@ -460,7 +461,10 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       version: NSQ_VERSION,
       health: this.health,
       startTime: this.startTime,
+      broker: this.broker,
       topics: this.broker.list(),
+      upMs: performance.now() - this.#startMs,
+      schedules: this.schedules,
       percentiles: this.options.e2eLatencyPercentiles,
       sessions: this.#sessions,
       lags: this.lags,

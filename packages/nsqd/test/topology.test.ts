@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
 import { ANYWHERE } from '@tsq/broker'
+import type { ChannelSnapshot, StatsSnapshot } from '@tsq/clusterinfo/stats'
 import { Client, until } from '@tsq/testing'
 
 import type { Nsqd, NsqdOptions } from '../src/index.ts'
-import type { ChannelSnapshot, StatsSnapshot } from '../src/stats/snapshot.ts'
 import { localityOf } from '../src/topology.ts'
 import { get, post } from './support/http.ts'
 import { runNsqd } from './support/nsqd.ts'

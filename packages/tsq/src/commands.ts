@@ -5,6 +5,7 @@ import type { Command, CommandEntry } from '@tsq/daemon/command'
 import * as daemons from './drop-ins/daemons.ts'
 
 const local = from(() => import('./up/commands.ts'))
+const status = from(() => import('./status/status.ts'))
 const drill = from(() => import('./drill/drill.ts'))
 const pub = from(() => import('./pub.ts'))
 const topic = from(() => import('./cluster/topic.ts'))
@@ -29,7 +30,7 @@ const nsqadmin = from(() => import('@tsq/nsqadmin'))
 export const commands: readonly CommandEntry[] = [
   row('tsq', 'a message platform compatible with NSQ'),
   row('tsq up', 'run a supervised cluster on this machine', local('up')),
-  row('tsq status', 'show the health of the cluster of "tsq up"', local('status')),
+  row('tsq status', 'show the nodes and the problems of a cluster', status('status')),
   row('tsq down', 'stop the cluster of "tsq up"', local('down')),
   row('tsq drill', 'destroy one replicated node and check every message', drill('drill')),
   row('tsq pub', 'publish messages to a topic', pub('pub')),

@@ -95,6 +95,29 @@ groups:
             messages of {{ $labels.topic }} have failed too often in channel {{ $labels.channel }} on {{ $labels.instance }}:
             see `tsq dead list {{ $labels.topic }} {{ $labels.channel }}`
 
+      - alert: NsqdMessagesLost
+        expr: >-
+          increase(nsqd_log_lost_messages_total[1h]) > 0
+          or (nsqd_log_lost_messages_total > 0 unless nsqd_log_lost_messages_total offset 1h)
+        labels: { severity: critical }
+        annotations:
+          summary: nsqd {{ $labels.instance }} has skipped messages that it could not read from its disk
+
+      - alert: NsqdClockOff
+        # A slow scrape looks like a clock that is ahead, so the smallest difference counts.
+        expr: min_over_time(abs(nsqd_time_seconds - timestamp(nsqd_time_seconds))[5m:1m]) > 2
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: the clock of nsqd {{ $labels.instance }} differs from that of Prometheus by {{ $value | humanizeDuration }}
+
+      - alert: NsqdScheduleFailing
+        expr: max by (job, schedule, topic) (nsqd_schedule_failing == 1 or nsqd_schedule_overdue_seconds > 300)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'schedule {{ $labels.schedule }} does not publish to {{ $labels.topic }}: see `tsq status`'
+
       # The others are about nsqds with --replicate-to.
       - alert: NsqdNoQuorum
         expr: nsqd_replication_up == 0
@@ -123,6 +146,39 @@ groups:
             partition {{ $labels.partition }} of {{ $labels.topic }} has no leader: it takes no publishes and delivers
             nothing
 
+      - alert: NsqdPartitionStalled
+        # The second part is for a node that does not hear from a leader that others know.
+        expr: >-
+          nsqd_partition_stalled_seconds > 0
+          or (nsqd_partition_has_leader == 0 and on (job, topic, partition) nsqd_partition_has_leader == 1)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            partition {{ $labels.partition }} of {{ $labels.topic }} has a leader, but makes no progress for nsqd
+            {{ $labels.instance }}: see `tsq status`
+
+      - alert: NsqdPublishesPaused
+        expr: max by (job, topic) (nsqd_partition_resize_paused_seconds) > 60
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            {{ $labels.topic }} has refused publishes for {{ $value | humanizeDuration }} while its partition count changes:
+            setting the old count ends that
+
+      - alert: NsqdPartitionsMissing
+        expr: nsqd_partitions_missing == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'nsqd {{ $labels.instance }} lacks the partitions of {{ $labels.topic }}: see `tsq status`'
+
+      - alert: NsqdStrandedCopy
+        expr: nsqd_replication_stranded_copies > 0
+        labels: { severity: critical }
+        annotations:
+          summary: 'nsqd {{ $labels.instance }} has the last copy of a shard that NATS has lost: see `tsq status`'
+
       - alert: NsqdWithoutCopy
         expr: nsqd_replication_without_copy_bytes > 0 and delta(nsqd_replication_without_copy_bytes[10m]) >= 0
         for: 5m
@@ -140,7 +196,10 @@ groups:
           summary: 'the messages of a dead nsqd wait, and no other nsqd takes them over: nsqadmin and their logs say why'
 
       - alert: NsqdCopiesLost
-        expr: increase(nsqd_replication_lost_records_total[1h]) > 0
+        # The second part is for a loss that a new node has found before its first scrape.
+        expr: >-
+          increase(nsqd_replication_lost_records_total[1h]) > 0
+          or (nsqd_replication_lost_records_total > 0 unless nsqd_replication_lost_records_total offset 1h)
         labels: { severity: critical }
         annotations:
           summary: NATS has lost copies of nsqd {{ $labels.instance }} that it had acknowledged

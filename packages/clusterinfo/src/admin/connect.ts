@@ -5,7 +5,7 @@ import { parseJson } from '@tsq/daemon/json'
 import { Api } from '../http/api.ts'
 import { codeIn, reasonIn } from '../http/codes.ts'
 import { gather } from '../http/gather.ts'
-import { gossipIn } from '../stats/parse-gossip.ts'
+import { statsIn } from '../stats/shape/index.ts'
 import { localCluster } from '../local-cluster.ts'
 import { httpAddressOf, registeredNodesIn } from '../node-info.ts'
 import { type Json, objectIn } from '../shapes.ts'
@@ -13,6 +13,7 @@ import { topicNamesIn } from '../stats/parse-stats.ts'
 import { SourceError } from '../http/upstream-error.ts'
 import type { Servers } from './arguments.ts'
 import { AdminError } from './error.ts'
+import { missedNodes } from './missed-nodes.ts'
 import {
   type AdminRequest,
   describeFailures,
@@ -87,23 +88,32 @@ function httpTransport(api: Api, { lookupds, nsqds }: Servers): Transport {
           : { addresses: nsqds, failed: [], warnings: [], unrelated: new Set<string>() }
       // Each node is asked, because nsqlookupd hides tombstoned nodes and learns of new topics late.
       const { responses, errors } = await gather(all.addresses, (address) =>
-        api.get(address, '/stats', statsParams(topic ?? NO_TOPIC), (stats) => ({
-          isWanted: topic === undefined || topicNamesIn(stats).includes(topic),
-          isReplicated: stats['replication'] !== undefined,
-          down: lookupds.length > 0 ? (gossipIn(stats)?.absent ?? []) : [],
-        })),
+        api.get(address, '/stats', statsParams(topic ?? NO_TOPIC), (json) => {
+          const { topics, replication, gossip } = statsIn(json)
+          return {
+            isWanted:
+              topic === undefined || topics?.some((one) => one.topic_name === topic) === true,
+            replication,
+            down: lookupds.length > 0 ? (gossip?.absent ?? []) : [],
+          }
+        }),
       )
-      const missed = errors.filter(
+      const unanswered = errors.filter(
         ({ address }) => topic === undefined || !all.unrelated.has(address),
       )
-      const failed = [...all.failed, ...missed.map((error) => failureOf(error))]
+      const failed = [...all.failed, ...unanswered.map((error) => failureOf(error))]
       const warnings = [...all.warnings]
+      const missed = missedNodes(responses.map(({ value }) => value.replication)).filter(
+        ({ node }) => !failed.some((one) => one.node === node),
+      )
       for (const { value } of responses) {
         for (const { node } of value.down) {
           if (all.addresses.includes(node)) continue
           // With replication another node takes over its messages, and it may never return.
-          if (value.isReplicated) warnings.push(`${node} is down and was not contacted`)
-          else
+          if (value.replication !== undefined) {
+            if (!missed.some((one) => one.node === node))
+              warnings.push(`${node} is down and was not contacted`)
+          } else
             failed.push({
               node,
               kind: 'nsqd',
@@ -113,7 +123,7 @@ function httpTransport(api: Api, { lookupds, nsqds }: Servers): Transport {
         }
       }
       const addresses = responses.filter(({ value }) => value.isWanted).map(({ source }) => source)
-      return { addresses, failed, warnings }
+      return { addresses, failed, warnings, missed }
     },
     request: (address, request) => api.request(address, request),
     readAll: gather,
@@ -122,7 +132,7 @@ function httpTransport(api: Api, { lookupds, nsqds }: Servers): Transport {
 }
 
 /** `unrelated` are the nodes that have not registered the topic. */
-async function registeredNodes(
+export async function registeredNodes(
   api: Api,
   lookupds: readonly string[],
   topic: string | undefined,

@@ -20,6 +20,7 @@ export class Operation {
 
   readonly #isWholeCluster: boolean
   readonly #id = randomUUID()
+  #missed: readonly NodeFailure[] = []
 
   /** @param isWholeCluster whether changes are meant for every node, even those that are not addressed. */
   constructor(transport: Transport, isWholeCluster: boolean) {
@@ -38,9 +39,10 @@ export class Operation {
 
   /** The nodes that have the topic, or all nodes. There may be none. */
   async discover(topic?: string): Promise<string[]> {
-    const { addresses, failed, warnings } = await this.transport.discover(topic)
+    const { addresses, failed, warnings, missed = [] } = await this.transport.discover(topic)
     this.failed.push(...failed)
     this.warnings.push(...warnings)
+    if (this.#isWholeCluster) this.#missed = missed
     const hasFailed = (address: string): boolean =>
       this.failed.some(({ node, kind }) => node === address && kind === 'nsqd')
     return addresses.filter((address) => !hasFailed(address)).toSorted()
@@ -133,6 +135,17 @@ export class Operation {
     return this.each(nodes, (node) => this.transport.request(node, request).then(() => ({})), kind)
   }
 
+  /** For a change that the catalog does not bring to absent nodes: they count as failed, and not only as a warning. */
+  requireAllNodes(): void {
+    for (const one of this.#missed) {
+      this.failed.push({
+        ...one,
+        message: `${one.message}; repeat the command when they are served again`,
+      })
+    }
+    this.#missed = []
+  }
+
   /** Forgets the failures with this code, and returns their nodes. */
   takeFailed(code: string): string[] {
     const all = this.failed.splice(0)
@@ -153,12 +166,13 @@ export class Operation {
   }
 
   result<T>(nodes: readonly OnNode<T>[]): AdminResult<T> {
+    const missed = this.#missed.map(({ node, message }) => `${node}: ${message}`)
     return {
       ok: this.failed.length === 0,
       nodes,
       failed: distinct(this.failed),
       absent: distinct(this.absent),
-      warnings: [...new Set(this.warnings)],
+      warnings: [...new Set([...this.warnings, ...missed])],
     }
   }
 

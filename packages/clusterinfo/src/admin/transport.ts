@@ -22,6 +22,8 @@ export interface Discovered {
   readonly addresses: readonly string[]
   readonly failed: readonly NodeFailure[]
   readonly warnings: readonly string[]
+  /** Nodes of a replicated cluster that are not among the others, and may have messages. */
+  readonly missed?: readonly NodeFailure[]
 }
 
 /** How Admin finds and reaches servers. */

@@ -1,7 +1,7 @@
 import { hostPort } from '@tsq/daemon'
 import type { Member } from '@tsq/memberlist'
 
-import type { AbsentNode } from '../stats/parse-gossip.ts'
+import type { AbsentNode } from '../stats/shape/index.ts'
 import { decodeMeta, type NodeMeta } from './node-meta.ts'
 import type { KnownNode } from './directory.ts'
 

@@ -4,7 +4,7 @@ import { isIP } from 'node:net'
 import { hostPort, type Logger, StartupError } from '@tsq/daemon'
 import { type Member, Memberlist, type MemberlistStats } from '@tsq/memberlist'
 
-import type { GossipView } from '../stats/parse-gossip.ts'
+import type { GossipView } from '../stats/shape/index.ts'
 import { decodeMeta, encodeMeta, isSameNode, LAYOUT, type NodeMeta } from './node-meta.ts'
 import { absentNodes } from './absent.ts'
 import type { Change, Directory, Topics } from './directory.ts'

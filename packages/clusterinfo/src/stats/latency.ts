@@ -1,6 +1,6 @@
 // End-to-end latency, which nsqd measures when it is configured to.
 
-import { type Json, listIn, numberIn, objectIn } from '../shapes.ts'
+import type { LatencySnapshot } from './shape/index.ts'
 
 /** One quantile; every time in nanoseconds. */
 export interface Percentile {
@@ -23,24 +23,17 @@ export interface Latency {
   readonly host: string
 }
 
-/** Parses one node's latency. @throws {ShapeError} */
-export function latencyIn(object: Json): Latency {
-  const given = object['e2e_processing_latency']
-  const json = given === undefined || given === null ? {} : objectIn(given, 'latency')
-  const count = numberIn(json, 'count')
-  const percentiles = listIn(json, 'percentiles').map((one) => {
-    const percentile = objectIn(one, 'a percentile')
-    const value = numberIn(percentile, 'value')
-    const quantile = numberIn(percentile, 'quantile')
-    return { quantile, min: value, max: value, average: value, count, value }
-  })
-  return {
+/** One node's latency. */
+export function latencyOf({ count, percentiles }: LatencySnapshot): Latency {
+  const all = (percentiles ?? []).map(({ quantile, value }) => ({
+    quantile,
+    min: value,
+    max: value,
+    average: value,
     count,
-    percentiles: percentiles.length === 0 ? null : percentiles,
-    topic: '',
-    channel: '',
-    host: '',
-  }
+    value,
+  }))
+  return { count, percentiles: all.length === 0 ? null : all, topic: '', channel: '', host: '' }
 }
 
 /** Merges the latencies of several nodes. Nodes that do not measure add nothing. */

@@ -1,8 +1,14 @@
-// Parses nsqd's `/stats?format=json`.
+// Converts nsqd's `/stats?format=json` to the form in which nsqadmin's API has it.
 
-import { latencyIn } from './latency.ts'
+import { latencyOf } from './latency.ts'
 import { httpAddressOf, type NodeInfo } from '../node-info.ts'
-import { flagIn, type Json, listIn, nameIn, numberIn, objectIn, textIn } from '../shapes.ts'
+import type { Json } from '../shapes.ts'
+import {
+  type ChannelSnapshot,
+  type ClientSnapshot,
+  statsIn,
+  type TopicSnapshot,
+} from './shape/index.ts'
 import type { ChannelStats, ClientStats, DeliveryCounts, TopicStats } from './stats.ts'
 
 const NANOS_PER_SECOND = 1e9
@@ -23,18 +29,18 @@ interface From {
  */
 export function topicStatsIn(json: Json, node: NodeInfo, now: number): TopicStats[] {
   const from = { node, address: httpAddressOf(node), now: Math.floor(now / 1_000) }
-  return listIn(json, 'topics').map((value) => oneTopic(objectIn(value, 'a topic'), from))
+  return (statsIn(json).topics ?? []).map((topic) => oneTopic(topic, from))
 }
 
 /** The names of the topics of an nsqd. @throws {ShapeError} */
 export function topicNamesIn(json: Json): string[] {
-  return listIn(json, 'topics').map((value) => nameIn(objectIn(value, 'a topic'), 'topic_name'))
+  return (statsIn(json).topics ?? []).map((topic) => topic.topic_name)
 }
 
-function oneTopic(json: Json, from: From): TopicStats {
-  const name = nameIn(json, 'topic_name')
-  const depth = numberIn(json, 'depth')
-  const backendDepth = numberIn(json, 'backend_depth')
+function oneTopic(json: TopicSnapshot, from: From): TopicStats {
+  const name = json.topic_name
+  const depth = json.depth
+  const backendDepth = json.backend_depth
   return {
     node: from.address,
     hostname: from.node.hostname,
@@ -42,46 +48,41 @@ function oneTopic(json: Json, from: From): TopicStats {
     depth,
     memory_depth: depth - backendDepth,
     backend_depth: backendDepth,
-    message_count: numberIn(json, 'message_count'),
+    message_count: json.message_count,
     nodes: null,
-    channels: listIn(json, 'channels').map((value) =>
-      oneChannel(objectIn(value, 'a channel'), name, from),
-    ),
-    ...(json['replicated'] === undefined ? {} : { replicated: flagIn(json, 'replicated') }),
-    paused: flagIn(json, 'paused'),
-    e2e_processing_latency: latencyIn(json),
+    channels: json.channels.map((channel) => oneChannel(channel, name, from)),
+    ...(json.replicated === undefined ? {} : { replicated: json.replicated }),
+    paused: json.paused,
+    e2e_processing_latency: latencyOf(json.e2e_processing_latency),
   }
 }
 
-function oneChannel(json: Json, topic: string, from: From): ChannelStats {
-  const depth = numberIn(json, 'depth')
-  const backendDepth = numberIn(json, 'backend_depth')
-  const hasClients = Array.isArray(json['clients'])
+function oneChannel(json: ChannelSnapshot, topic: string, from: From): ChannelStats {
+  const depth = json.depth
+  const backendDepth = json.backend_depth
   return {
     node: from.address,
     hostname: from.node.hostname,
     topic_name: topic,
-    channel_name: nameIn(json, 'channel_name'),
+    channel_name: json.channel_name,
     depth,
     memory_depth: depth - backendDepth,
     backend_depth: backendDepth,
-    in_flight_count: numberIn(json, 'in_flight_count'),
-    deferred_count: numberIn(json, 'deferred_count'),
-    requeue_count: numberIn(json, 'requeue_count'),
-    timeout_count: numberIn(json, 'timeout_count'),
-    message_count: numberIn(json, 'message_count'),
+    in_flight_count: json.in_flight_count,
+    deferred_count: json.deferred_count,
+    requeue_count: json.requeue_count,
+    timeout_count: json.timeout_count,
+    message_count: json.message_count,
     ...deliveryCounts(
-      numberIn(json, 'zone_local_msg_count'),
-      numberIn(json, 'region_local_msg_count'),
-      numberIn(json, 'global_msg_count'),
+      json.zone_local_msg_count ?? 0,
+      json.region_local_msg_count ?? 0,
+      json.global_msg_count ?? 0,
     ),
-    client_count: numberIn(json, 'client_count'),
+    client_count: json.client_count,
     nodes: null,
-    clients: hasClients
-      ? listIn(json, 'clients').map((value) => oneClient(objectIn(value, 'a client'), from))
-      : null,
-    paused: flagIn(json, 'paused'),
-    e2e_processing_latency: latencyIn(json),
+    clients: json.clients?.map((client) => oneClient(client, from)) ?? null,
+    paused: json.paused,
+    e2e_processing_latency: latencyOf(json.e2e_processing_latency),
   }
 }
 
@@ -96,37 +97,37 @@ export function deliveryCounts(zone: number, region: number, global: number): De
   }
 }
 
-function oneClient(json: Json, { node, address, now }: From): ClientStats {
-  const connectedAt = numberIn(json, 'connect_ts')
+function oneClient(json: ClientSnapshot, { node, address, now }: From): ClientStats {
+  const connectedAt = json.connect_ts
   return {
     node: address,
-    remote_address: textIn(json, 'remote_address'),
-    version: textIn(json, 'version'),
-    client_id: textIn(json, 'client_id'),
-    hostname: textIn(json, 'hostname'),
-    user_agent: textIn(json, 'user_agent'),
+    remote_address: json.remote_address,
+    version: json.version,
+    client_id: json.client_id,
+    hostname: json.hostname,
+    user_agent: json.user_agent,
     connect_ts: connectedAt,
     connected: (now - connectedAt) * NANOS_PER_SECOND,
-    in_flight_count: numberIn(json, 'in_flight_count'),
-    ready_count: numberIn(json, 'ready_count'),
-    finish_count: numberIn(json, 'finish_count'),
-    requeue_count: numberIn(json, 'requeue_count'),
-    message_count: numberIn(json, 'message_count'),
-    sample_rate: numberIn(json, 'sample_rate'),
-    deflate: flagIn(json, 'deflate'),
-    snappy: flagIn(json, 'snappy'),
-    authed: flagIn(json, 'authed'),
-    auth_identity: textIn(json, 'auth_identity'),
-    auth_identity_url: textIn(json, 'auth_identity_url'),
+    in_flight_count: json.in_flight_count,
+    ready_count: json.ready_count,
+    finish_count: json.finish_count,
+    requeue_count: json.requeue_count,
+    message_count: json.message_count,
+    sample_rate: json.sample_rate,
+    deflate: json.deflate,
+    snappy: json.snappy,
+    authed: json.authed ?? false,
+    auth_identity: json.auth_identity ?? '',
+    auth_identity_url: json.auth_identity_url ?? '',
     ...named('node_topology_region', node.topology_region),
     ...named('node_topology_zone', node.topology_zone),
-    ...named('topology_region', textIn(json, 'topology_region')),
-    ...named('topology_zone', textIn(json, 'topology_zone')),
-    tls: flagIn(json, 'tls'),
-    tls_cipher_suite: textIn(json, 'tls_cipher_suite'),
-    tls_version: textIn(json, 'tls_version'),
-    tls_negotiated_protocol: textIn(json, 'tls_negotiated_protocol'),
-    tls_negotiated_protocol_is_mutual: flagIn(json, 'tls_negotiated_protocol_is_mutual'),
+    ...named('topology_region', json.topology_region),
+    ...named('topology_zone', json.topology_zone),
+    tls: json.tls,
+    tls_cipher_suite: json.tls_cipher_suite,
+    tls_version: json.tls_version,
+    tls_negotiated_protocol: json.tls_negotiated_protocol,
+    tls_negotiated_protocol_is_mutual: json.tls_negotiated_protocol_is_mutual,
   }
 }
 

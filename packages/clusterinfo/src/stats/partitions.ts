@@ -1,31 +1,25 @@
 // The partitions of a topic, put together from what each nsqd reports in `/stats`.
 
 import type { PartitionSummary } from '../admin/types.ts'
-import { type Json, listIn, nameIn, numberIn, objectIn, textLike } from '../shapes.ts'
+import type { TopicSnapshot } from './shape/index.ts'
 
-const ADDRESS = /^[\w.:[\]%-]{1,300}$/
-
-/** Parses a topic of `/stats`. Empty unless it is partitioned. @throws {ShapeError} */
-export function partitionsIn(topic: Json): PartitionSummary[] {
-  return listIn(topic, 'partitions').map((value) => {
-    const json = objectIn(value, 'a partition')
-    const numberOrNull = (field: string): number | null =>
-      typeof json[field] === 'number' ? numberIn(json, field) : null
-    const depth = numberOrNull('last_known_depth')
+/** Empty unless the topic is partitioned. */
+export function partitionSummaries({
+  partitions = [],
+}: Pick<TopicSnapshot, 'partitions'>): PartitionSummary[] {
+  return partitions.map((one) => {
+    const { last_known_depth: depth, last_known_age_ms: ageMs = 0, channels = [] } = one
     return {
-      ...(depth !== null && { lastKnown: { depth, ageMs: numberIn(json, 'last_known_age_ms') } }),
-      partition: numberIn(json, 'partition'),
-      leader: textLike(json, 'leader', ADDRESS) || null,
-      depth: numberOrNull('depth'),
-      oldestMs: numberOrNull('oldest_ms'),
-      channels: listIn(json, 'channels').map((one) => {
-        const channel = objectIn(one, 'a channel')
-        return {
-          name: nameIn(channel, 'channel_name'),
-          depth: numberIn(channel, 'depth'),
-          consumers: numberIn(channel, 'client_count'),
-        }
-      }),
+      ...(depth !== undefined && { lastKnown: { depth, ageMs } }),
+      partition: one.partition,
+      leader: one.leader || null,
+      depth: one.depth ?? null,
+      oldestMs: one.oldest_ms ?? null,
+      channels: channels.map((channel) => ({
+        name: channel.channel_name,
+        depth: channel.depth,
+        consumers: channel.client_count,
+      })),
     }
   })
 }
@@ -53,35 +47,4 @@ export function countWarnings(reports: readonly PartitionSummary[]): string[] {
   return [
     `the counts cover only ${counted} of ${all.length} partitions, whose leaders were asked; a change applies to all of them`,
   ]
-}
-
-/** Names the partitions without a leader, and those whose backlog no consumer can reach while others have consumers. */
-export function partitionWarnings(topic: string, all: readonly PartitionSummary[]): string[] {
-  const consumed = new Set(
-    all.flatMap(({ channels }) =>
-      channels.filter((one) => one.consumers > 0).map((one) => one.name),
-    ),
-  )
-  if (all.length > 1 && all.every(({ leader }) => leader === null)) {
-    return [`no partition of ${topic} has a leader: ${withoutLeader(all)}`]
-  }
-  return all.flatMap((summary) => {
-    const { partition, leader, channels } = summary
-    const name = `partition ${partition} of ${topic}`
-    if (leader === null) return [`${name} has no leader: ${withoutLeader([summary])}`]
-    return channels
-      .filter((one) => one.depth > 0 && one.consumers === 0 && consumed.has(one.name))
-      .map(
-        (one) =>
-          `${name} has a backlog for channel ${one.name}, but its leader ${leader} has no consumer: connect consumers to every nsqd`,
-      )
-  })
-}
-
-function withoutLeader(partitions: readonly PartitionSummary[]): string {
-  const effect = 'it takes no publishes and delivers nothing'
-  const known = partitions.flatMap(({ lastKnown }) => lastKnown?.depth ?? [])
-  if (known.length === 0) return effect
-  const total = known.reduce((sum, depth) => sum + depth)
-  return `${effect}; depths include its last known backlog of ${total}, which is stale`
 }

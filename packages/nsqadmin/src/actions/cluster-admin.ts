@@ -4,6 +4,7 @@ import {
   type PartialResult,
   type ClusterInfo,
   httpAddressOf,
+  missedNodes,
   type NodeResult,
   TRANSPORT,
   type Transport,
@@ -12,8 +13,11 @@ import {
 import { Admin, AdminError, type AdminResult, type NodeFailure } from '@tsq/clusterinfo/admin'
 import { HttpError } from '@tsq/daemon'
 
+import type { Sampler } from '../sampler/sampler.ts'
+import { nodeReports } from '../sampler/warnings.ts'
+
 /** An Admin that finds and names nodes as the rest of nsqadmin does, and shares its connections. */
-export function clusterAdmin(cluster: ClusterInfo): Admin {
+export function clusterAdmin(cluster: ClusterInfo, sampler: Sampler): Admin {
   const transport: Transport = {
     get lookupds() {
       return cluster.lookupds
@@ -25,7 +29,8 @@ export function clusterAdmin(cluster: ClusterInfo): Admin {
         : cluster.topicNodes(topic))
       // Without nsqlookupd, a topic that no nsqd has does not exist.
       if (value.length === 0 && !cluster.hasLookupds) throw new HttpError(404, 'TOPIC_NOT_FOUND')
-      return { addresses: value.map(httpAddressOf), failed: [], warnings }
+      const missed = missedNodes(nodeReports(sampler).map(({ replication }) => replication))
+      return { addresses: value.map(httpAddressOf), failed: [], warnings, missed }
     },
     request: (address, request) =>
       (request.kind === 'nsqlookupd' ? cluster.lookupApi : cluster.api).request(address, request),

@@ -27,7 +27,7 @@ import { writeRoutes } from './manage/write-routes.ts'
 export function nsqadminRoutes(admin: Services): Route[] {
   const { options, settings, cluster, gatekeeper, actions, sampler, history, logger } = admin
   const { basePath, configFrom } = settings
-  const writes = { cluster, admin: clusterAdmin(cluster), gatekeeper, actions }
+  const writes = { cluster, admin: clusterAdmin(cluster, sampler), gatekeeper, actions }
   const routes: Route[] = [
     { method: 'GET', path: '/ping', plain: true, quiet: true, handle: () => 'OK' },
     ...probeRoutes(),

@@ -1,8 +1,9 @@
 // Totals over all nodes, updated by each sample.
 
+import type { LatencySnapshot } from '@tsq/clusterinfo'
 import { DepthTrend } from '@tsq/daemon'
 
-import { QueueStats, type LatencyJson, LatencySum, NO_LATENCY } from './queue-stats.ts'
+import { QueueStats, LatencySum, NO_LATENCY } from './queue-stats.ts'
 import { Spark } from './spark.ts'
 
 /** One pass over all nodes. */
@@ -40,18 +41,10 @@ class Aggregate {
     this.#latency = undefined
   }
 
-  addLatency(latency: LatencyJson | null | undefined): void {
-    const percentiles = latency?.percentiles
-    if (!Array.isArray(percentiles)) return
-    const count = typeof latency?.count === 'number' ? latency.count : 0
+  addLatency({ count, percentiles }: LatencySnapshot): void {
+    if (percentiles === null) return
     this.#latency ??= new LatencySum()
-    for (const one of percentiles as readonly unknown[]) {
-      if (typeof one !== 'object' || one === null) continue
-      const { quantile, value } = one as { readonly quantile?: unknown; readonly value?: unknown }
-      if (typeof quantile === 'number' && typeof value === 'number') {
-        this.#latency.add(quantile, value, count)
-      }
-    }
+    for (const { quantile, value } of percentiles) this.#latency.add(quantile, value, count)
   }
 
   protected watchDepth({ endedAt }: Round, depth: number): void {

@@ -1,21 +1,20 @@
-// Hot: goes over every topic and channel of every node for each sample. Reads fields in place, and creates objects
-// only for new topics and channels.
+// Hot: goes over every topic and channel of every node for each sample, and keeps counters from one to the next.
 
 import {
-  gossipIn,
-  type GossipView,
+  type ChannelSnapshot,
   type Json,
-  partitionsIn,
-  type PartitionSummary,
-  type Replication,
-  replicationIn,
+  listIn,
+  type NodeReport,
+  objectIn,
+  reportOf,
+  type RequestTimes,
   ShapeError,
+  statsIn,
+  type TopicSnapshot,
 } from '@tsq/clusterinfo'
-import { isValidName } from '@tsq/protocol'
 
-import { type Vitals, vitalsIn } from './vitals.ts'
 import { type ChannelCounts, channelGrowth, growth } from './counters.ts'
-import { QueueStats, type LatencyJson } from './queue-stats.ts'
+import { QueueStats } from './queue-stats.ts'
 import type { ChannelState, ClusterState, TopicState } from './cluster-state.ts'
 
 /** A node's last reported counters for a channel. */
@@ -51,6 +50,7 @@ class NodeTopic {
 /** The topics of one node, from sample to sample. */
 export class NodeTopics {
   readonly #cluster: ClusterState
+  readonly #address: string
   #topics = new Map<string, NodeTopic>()
   #startTime: number | undefined
   /** When counters were last read, by the clock of `take`. */
@@ -59,18 +59,14 @@ export class NodeTopics {
   #isCounting = false
   /** This node's totals in its last sample. */
   totals = new QueueStats()
-  vitals: Vitals = {}
-  /** Undefined where nothing is replicated. */
-  replication: Replication | undefined
-  /** Undefined where it does not gossip. */
-  gossip: GossipView | undefined
-  /** For each topic that has settings. */
-  readonly fingerprints = new Map<string, string>()
-  /** For each partitioned topic. */
-  partitions: ReadonlyMap<string, readonly PartitionSummary[]> = new Map()
+  /** Undefined until the node has responded. */
+  report: NodeReport | undefined
+  /** The resident size, or with NSQ's nsqd the heap. */
+  memoryBytes: number | undefined
 
-  constructor(cluster: ClusterState) {
+  constructor(cluster: ClusterState, address = '') {
     this.#cluster = cluster
+    this.#address = address
   }
 
   has(topic: string): boolean {
@@ -83,17 +79,16 @@ export class NodeTopics {
    * @param now monotonic milliseconds.
    * @throws {ShapeError} before anything was added.
    */
-  take(json: Json, now: number): void {
-    const topics = listOf(json['topics'])
-    for (const topic of topics) checkTopic(topic)
-    this.partitions = new Map(
-      (topics as readonly Json[])
-        .filter((topic) => topic['partitions'] !== undefined)
-        .map((topic) => [topic['topic_name'] as string, partitionsIn(topic)]),
-    )
-    this.replication = replicationIn(json)
-    this.gossip = gossipIn(json)
-    const startTime = typeof json['start_time'] === 'number' ? json['start_time'] : undefined
+  take(json: Json, now: number, times: RequestTimes = { sentMs: 0, receivedMs: 0 }): void {
+    // A counter that is read as 0 would turn into a burst in the next sample's rates.
+    for (const topic of listIn(json, 'topics')) {
+      if (objectIn(topic, 'a topic')['message_count'] === undefined)
+        throw new ShapeError('message_count is not a number')
+    }
+    const stats = statsIn(json)
+    const { topics, start_time: startTime } = stats
+    this.report = reportOf(this.#address, stats, times)
+    this.memoryBytes = stats.node?.memory_bytes ?? stats.memory?.heap_in_use_bytes
     const isFirst = this.#startTime !== startTime || this.#respondedAt === undefined
     if (isFirst) this.#topics = new Map()
     this.#isCounting = isFirst || !this.#cluster.isEarly
@@ -102,15 +97,13 @@ export class NodeTopics {
     this.#startTime = startTime
     if (this.#isCounting) this.#respondedAt = now
     const totals = new QueueStats()
-    this.fingerprints.clear()
-    for (const topic of topics) this.#takeTopic(topic as TopicJson, perMessage, totals)
+    for (const topic of topics ?? []) this.#takeTopic(topic, perMessage, totals)
     this.#forgetGone()
     if (!this.#isCounting) totals.keepRates(this.totals)
     this.totals = totals
-    this.vitals = vitalsIn(json)
   }
 
-  #takeTopic(json: TopicJson, perMessage: number, node: QueueStats): void {
+  #takeTopic(json: TopicSnapshot, perMessage: number, node: QueueStats): void {
     const { round } = this.#cluster
     const name = json.topic_name
     let topic = this.#topics.get(name)
@@ -121,8 +114,6 @@ export class NodeTopics {
       topic.state = this.#cluster.topic(name)
     }
     topic.round = round
-    const fingerprint = json.settings_fingerprint
-    if (typeof fingerprint === 'string') this.fingerprints.set(name, fingerprint)
     const publish = growth(json.message_count, topic.messages) * perMessage
     if (this.#isCounting) topic.messages = json.message_count
     const { state } = topic
@@ -135,12 +126,12 @@ export class NodeTopics {
     sums.publish += publish
     if (json.paused) sums.isPaused = true
     if (json.replicated === true) sums.replicatedNodes += 1
-    sums.oldestMs = Math.max(sums.oldestMs, oldestIn(json.lag))
+    sums.oldestMs = Math.max(sums.oldestMs, json.lag.oldest_ms ?? -1)
     state.addLatency(json.e2e_processing_latency)
 
     let fullest = json.depth
     let fullestOnDisk = json.backend_depth
-    for (const channel of json.channels ?? []) {
+    for (const channel of json.channels) {
       this.#takeChannel(topic, channel, perMessage, node)
       if (channel.depth > fullest) {
         fullest = channel.depth
@@ -154,7 +145,12 @@ export class NodeTopics {
     node.nodes = 1
   }
 
-  #takeChannel(topic: NodeTopic, json: ChannelJson, perMessage: number, node: QueueStats): void {
+  #takeChannel(
+    topic: NodeTopic,
+    json: ChannelSnapshot,
+    perMessage: number,
+    node: QueueStats,
+  ): void {
     const { round } = this.#cluster
     const name = json.channel_name
     let channel = topic.channels.get(name)
@@ -191,7 +187,7 @@ export class NodeTopics {
     sums.requeue += grown.requeue * perMessage
     sums.timeout += grown.timeout * perMessage
     if (json.paused) sums.isPaused = true
-    sums.oldestMs = Math.max(sums.oldestMs, oldestIn(json.lag))
+    sums.oldestMs = Math.max(sums.oldestMs, json.lag.oldest_ms ?? -1)
     state.addLatency(json.e2e_processing_latency)
 
     node.channels += 1
@@ -223,88 +219,4 @@ export class NodeTopics {
       }
     }
   }
-}
-
-/** A validated topic in `/stats`. */
-interface TopicJson {
-  readonly topic_name: string
-  readonly depth: number
-  readonly backend_depth: number
-  readonly message_count: number
-  readonly paused: boolean
-  readonly replicated?: unknown
-  readonly settings_fingerprint?: unknown
-  readonly channels?: readonly ChannelJson[] | null
-  readonly e2e_processing_latency?: LatencyJson | null
-  readonly lag?: LagJson | null
-}
-
-interface ChannelJson {
-  readonly channel_name: string
-  readonly depth: number
-  readonly backend_depth: number
-  readonly message_count: number
-  readonly in_flight_count: number
-  readonly deferred_count: number
-  readonly requeue_count: number
-  readonly timeout_count: number
-  readonly client_count: number
-  readonly paused: boolean
-  readonly e2e_processing_latency?: LatencyJson | null
-  readonly lag?: LagJson | null
-}
-
-/** Only tsq's nsqd reports this. */
-interface LagJson {
-  readonly oldest_ms?: unknown
-}
-
-function oldestIn(lag: LagJson | null | undefined): number {
-  const oldest = lag?.oldest_ms
-  return typeof oldest === 'number' ? oldest : -1
-}
-
-const TOPIC_NUMBERS = ['depth', 'backend_depth', 'message_count'] as const
-const CHANNEL_NUMBERS = [
-  'depth',
-  'backend_depth',
-  'message_count',
-  'in_flight_count',
-  'deferred_count',
-  'requeue_count',
-  'timeout_count',
-  'client_count',
-] as const
-
-function checkTopic(value: unknown): void {
-  if (typeof value !== 'object' || value === null) throw new ShapeError('a topic is not an object')
-  const topic = value as Json
-  checkName(topic['topic_name'], 'topic_name')
-  for (const name of TOPIC_NUMBERS) checkNumber(topic[name], name)
-  for (const channel of listOf(topic['channels'])) checkChannel(channel)
-}
-
-function checkChannel(value: unknown): void {
-  if (typeof value !== 'object' || value === null) {
-    throw new ShapeError('a channel is not an object')
-  }
-  const channel = value as Json
-  checkName(channel['channel_name'], 'channel_name')
-  for (const name of CHANNEL_NUMBERS) checkNumber(channel[name], name)
-}
-
-function checkName(value: unknown, name: string): void {
-  if (typeof value !== 'string' || !isValidName(value)) {
-    throw new ShapeError(`${name} is not a name`)
-  }
-}
-
-function checkNumber(value: unknown, name: string): void {
-  if (!Number.isFinite(value)) throw new ShapeError(`${name} is not a number`)
-}
-
-function listOf(value: unknown): readonly unknown[] {
-  if (Array.isArray(value)) return value as readonly unknown[]
-  if (value === null || value === undefined) return []
-  throw new ShapeError('topics or channels are not a list')
 }

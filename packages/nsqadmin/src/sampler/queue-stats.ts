@@ -70,9 +70,3 @@ export class LatencySum {
     return means
   }
 }
-
-/** nsqd's `e2e_processing_latency`. It is rarely present, so it is validated on use. */
-export interface LatencyJson {
-  readonly count?: unknown
-  readonly percentiles?: unknown
-}

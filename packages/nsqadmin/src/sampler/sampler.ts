@@ -214,7 +214,7 @@ export class Sampler extends EventEmitter<SamplerEvents> {
       .filter(({ http_port: port }) => port > 0)
       .map((info) => {
         const address = httpAddressOf(info)
-        const topics = known.get(address)?.topics ?? new NodeTopics(this.state)
+        const topics = known.get(address)?.topics ?? new NodeTopics(this.state, address)
         known.delete(address)
         return { info, address, topics, foundAt }
       })
@@ -269,9 +269,10 @@ export class Sampler extends EventEmitter<SamplerEvents> {
   }
 
   async #sampleNode(cluster: ClusterInfo, { address, topics }: SampledNode): Promise<void> {
+    const sentMs = Date.now()
     try {
       await cluster.api.get(address, '/stats', STATS_PARAMS, (json) =>
-        topics.take(json, performance.now()),
+        topics.take(json, performance.now(), { sentMs, receivedMs: Date.now() }),
       )
       this.#failing.delete(address)
     } catch (error) {

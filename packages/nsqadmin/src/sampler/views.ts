@@ -1,5 +1,6 @@
 // Converts the last sample to API responses.
 
+import { gossipFindings, partitionsOf, replicationFindings, suspicionsOf } from '@tsq/clusterinfo'
 import { type DepthTrend, drainMs } from '@tsq/daemon'
 
 import type {
@@ -15,14 +16,7 @@ import type {
 import type { QueueStats } from './queue-stats.ts'
 import type { Sampler } from './sampler.ts'
 import { TopicState } from './cluster-state.ts'
-import { gossipWarnings, nodeGossip } from './gossip-views.ts'
-import { partitionsOf } from './topic-agreement.ts'
-import {
-  respondingNodes,
-  clusterReplicationWarnings,
-  gossipingNodes,
-  warnings,
-} from './warnings.ts'
+import { nodeReports, warnings, warningsOf } from './warnings.ts'
 
 const TOP_TOPICS = 10
 
@@ -113,7 +107,7 @@ export function topicDetail(
       channel: channel.name,
       ...queueSummary(channel.shown, channel.trend),
     })),
-    partitions: partitionsOf(respondingNodes(sampler), name).map(
+    partitions: partitionsOf(nodeReports(sampler), name).map(
       ({ partition, leader, depth, oldestMs, lastKnown }) => ({
         partition,
         leader,
@@ -131,29 +125,34 @@ export function nodeSummaries(sampler: Sampler): NodeSummaries {
   const silent = new Map(
     problems.filter(({ kind }) => kind === 'nsqd').map((problem) => [problem.node, problem]),
   )
-  const gossiping = gossipingNodes(sampler)
+  const reports = nodeReports(sampler)
   // Nodes that never responded are known only from their error.
   const addresses = new Set([...nodes.map(({ address }) => address), ...silent.keys()])
   return {
     nodes: [...addresses].map((node) => {
       const topics = nodes.find(({ address }) => address === node)?.topics
-      const vitals = topics?.vitals ?? {}
-      const gossip = gossiping.find(({ address }) => address === node)
-      const { startTime } = vitals
+      const { node: vitals, start_time: startTime } = topics?.report ?? {}
+      const { replication, gossip } = reports.find(({ address }) => address === node) ?? {}
       return {
         node,
         silent_since: silent.get(node)?.since ?? null,
         error: silent.get(node)?.error ?? '',
-        up_ms: startTime === undefined ? null : Math.max(0, sampledAt - startTime * 1_000),
-        memory_bytes: vitals.memoryBytes ?? null,
-        disk_bytes: vitals.diskBytes ?? null,
-        disk_free_bytes: vitals.diskFreeBytes ?? null,
-        disk_size_bytes: vitals.diskSizeBytes ?? null,
-        replication: silent.has(node) ? null : (topics?.replication ?? null),
-        gossip: gossip === undefined ? null : nodeGossip(gossiping, gossip),
+        up_ms: vitals?.up_ms ?? (startTime ? Math.max(0, sampledAt - startTime * 1_000) : null),
+        memory_bytes: topics?.memoryBytes ?? null,
+        disk_bytes: vitals?.disk_bytes ?? null,
+        disk_free_bytes: vitals?.disk_free_bytes ?? null,
+        disk_size_bytes: vitals?.disk_size_bytes ?? null,
+        replication: replication ? { ...replication, home: replication.home ?? '' } : null,
+        gossip: gossip
+          ? {
+              incarnation: gossip.incarnation,
+              member_count: gossip.member_count,
+              doubted_by: suspicionsOf(reports, node),
+            }
+          : null,
       }
     }),
-    warnings: [...clusterReplicationWarnings(sampler), ...gossipWarnings(gossiping)],
+    warnings: warningsOf([...replicationFindings(reports), ...gossipFindings(reports)]),
     sampled_at: sampledAt,
   }
 }

@@ -104,6 +104,7 @@ void suite('the overview warns', () => {
       {
         level: 'warning',
         text: 'channel billing of orders has 1,200 dead letters',
+        next: 'To see why: tsq dead list orders billing',
         link: '/topics/orders/billing?view=dead',
       },
     ])

@@ -20,7 +20,7 @@ import { type Node, PrimaryStream } from '../replication/primary/primary-stream.
 import type { StreamContext } from '../replication/term/stream-term.ts'
 import { LIMITS, type Limits } from '../replication/compaction/due.ts'
 import type { ReplicationOptions } from '../replication/options.ts'
-import type { StreamState, ReplicationView } from '../replication/stats.ts'
+import type { ClusterView, StreamState, ReplicationView } from '../replication/stats.ts'
 
 export interface ReplicationContext {
   readonly node: Node
@@ -44,7 +44,7 @@ export class Replication implements ReplicationView {
   readonly #context: ReplicationContext
   readonly #stopping = new AbortController()
   readonly #own: PrimaryStream
-  readonly totals = new ReplicationMetrics()
+  readonly totals = new ReplicationMetrics(() => this.#broker?.clock.now() ?? 0)
   /** Undefined until the replicated topics have been opened. */
   coordinator: Coordinator | undefined
   #cluster: Cluster | undefined
@@ -263,6 +263,23 @@ export class Replication implements ReplicationView {
 
   get silent(): ReplicationView['silent'] {
     return this.#adoptions?.silent ?? []
+  }
+
+  get cluster(): ClusterView {
+    const { files, node } = this.#context
+    const { losses, strandedFolders } = this.totals
+    // An operator deals with such a folder by moving it.
+    for (const folder of strandedFolders) {
+      if (files.list(folder).length === 0) strandedFolders.delete(folder)
+    }
+    return {
+      address: node.identity().http,
+      peers: this.#adoptions?.owners.all ?? [],
+      isStandingDown: this.coordinator?.departure.isStandingDown === true,
+      shardError: this.coordinator?.shards.failure,
+      losses,
+      strandedFolders: [...strandedFolders],
+    }
   }
 
   isReplicated(topic: string): boolean {

@@ -21,6 +21,7 @@ export function embeddedRoutes(
   startedAt: Date,
 ): Route[] {
   const slicer = new TimeSlicer(broker.clock)
+  const startMs = broker.clock.now()
   const lags = new Lags(broker.clock)
   const disk = new DiskSpace(dataPath)
   const statsSource = (): StatsSource => {
@@ -29,7 +30,10 @@ export function embeddedRoutes(
       version: NSQ_VERSION,
       health: failure === undefined ? 'OK' : `NOK - ${failure.message}`,
       startTime: Math.floor(startedAt.getTime() / 1000),
+      broker,
       topics: broker.list(),
+      upMs: broker.clock.now() - startMs,
+      schedules,
       percentiles: [],
       sessions,
       lags,

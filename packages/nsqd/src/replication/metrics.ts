@@ -1,6 +1,8 @@
 import { Histogram } from '@tsq/broker'
 import type { Durations } from '@tsq/daemon'
 
+const MAX_LOSSES = 20
+
 /** Counters since the start of the process. */
 export interface ReplicationTotals {
   readonly records: number
@@ -14,6 +16,16 @@ export interface ReplicationTotals {
   readonly lostRecords: number
 }
 
+/** Data that NATS was found to have lost. */
+export interface Loss {
+  /** A sentence without its full stop. */
+  readonly what: string
+  /** Whether all messages were still on this node's disk. */
+  readonly isRecovered?: boolean
+  /** How many records, if that is known. */
+  readonly records?: number
+}
+
 export class ReplicationMetrics implements ReplicationTotals {
   records = 0
   bytes = 0
@@ -22,4 +34,25 @@ export class ReplicationMetrics implements ReplicationTotals {
   copiedForwardBytes = 0
   adoptions = 0
   lostRecords = 0
+  /** The local copies of shards whose streams are gone. */
+  readonly strandedFolders = new Set<string>()
+  readonly #now: () => number
+  #losses: (Loss & { readonly atMs: number })[] = []
+
+  /** @param now a monotonic clock. */
+  constructor(now: () => number = () => 0) {
+    this.#now = now
+  }
+
+  /** The latest ones, oldest first. */
+  get losses(): (Loss & { readonly ageMs: number })[] {
+    return this.#losses.map(({ atMs, ...loss }) => ({ ...loss, ageMs: this.#now() - atMs }))
+  }
+
+  /** Every loss must be reported here, since an alert watches {@link lostRecords}. */
+  addLoss(loss: Loss): void {
+    this.lostRecords += loss.records ?? 1
+    const others = this.#losses.filter(({ what }) => what !== loss.what)
+    this.#losses = [...others, { ...loss, atMs: this.#now() }].slice(-MAX_LOSSES)
+  }
 }

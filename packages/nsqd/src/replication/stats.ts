@@ -1,8 +1,10 @@
 // The replication state behind `/stats` and `/metrics`.
 
 import type { Topic } from '@tsq/broker'
+import type { ReplicationSnapshot } from '@tsq/clusterinfo/stats'
 
-import type { ReplicationTotals } from './metrics.ts'
+import type { KnownOwner } from './adoption/known-owners.ts'
+import type { ReplicationMetrics, ReplicationTotals } from './metrics.ts'
 import { REPLICAS, type Replicas } from './stream/replica-streams.ts'
 
 /**
@@ -40,7 +42,19 @@ export interface ReplicationView {
   /** Streams without heartbeats that no node has adopted yet, as this node sees them. */
   readonly silent: readonly SilentStream[]
   readonly totals: ReplicationTotals
+  readonly cluster?: ClusterView
   isReplicated(topic: string): boolean
+}
+
+/** This node's place in the cluster, and what it has seen NATS lose. */
+export interface ClusterView {
+  readonly address: string
+  readonly peers: readonly KnownOwner[]
+  readonly isStandingDown: boolean
+  /** Why it could not restore a shard that has no leader. */
+  readonly shardError: string | undefined
+  readonly losses: ReplicationMetrics['losses']
+  readonly strandedFolders: readonly string[]
 }
 
 /** A stream that this node adopted from a dead one. */
@@ -105,7 +119,7 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
     available_replicas: view.replicas?.available ?? null,
     unavailable_servers: view.replicas?.unavailable ?? [],
     adopted: view.adopted.map(
-      ({ streamName, from, state, messageCount, depth, bytes, readBytes }): AdoptedSnapshot => ({
+      ({ streamName, from, state, messageCount, depth, bytes, readBytes }) => ({
         home: streamName,
         from,
         state,
@@ -122,38 +136,26 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
       why,
       due_ms: dueMs ?? null,
     })),
+    ...(view.cluster && clusterSnapshot(view.cluster)),
   }
 }
 
-export interface ReplicationSnapshot {
-  readonly home: string | null
-  readonly state: StreamState
-  readonly error: string
-  readonly term: number
-  readonly synced: boolean | null
-  readonly bytes: number
-  readonly waiting_bytes: number
-  readonly without_copy_bytes: number
-  readonly last_ok_ms: number | null
-  readonly available_replicas: number | null
-  readonly unavailable_servers: readonly string[]
-  readonly adopted: readonly AdoptedSnapshot[]
-  readonly silent: readonly SilentSnapshot[]
-}
-
-interface SilentSnapshot extends Pick<SilentStream, 'from' | 'bytes' | 'why'> {
-  readonly home: string
-  readonly due_ms: number | null
-}
-
-interface AdoptedSnapshot {
-  readonly home: string
-  readonly from: string
-  readonly state: AdoptedStream['state']
-  readonly message_count: number | null
-  readonly depth: number | null
-  readonly bytes: number
-  readonly read_bytes: number
+function clusterSnapshot(view: ClusterView): Partial<ReplicationSnapshot> {
+  const { address, peers, isStandingDown, shardError, losses, strandedFolders } = view
+  return {
+    address,
+    peers: peers.map((peer) => ({ address: peer.address, home: peer.streamName })),
+    ...(isStandingDown && { standing_down: true }),
+    ...(shardError !== undefined && { shard_error: shardError }),
+    ...(losses.length > 0 && {
+      losses: losses.map(({ what, ageMs, isRecovered = false }) => ({
+        what,
+        age_ms: Math.round(ageMs),
+        recovered: isRecovered,
+      })),
+    }),
+    ...(strandedFolders.length > 0 && { stranded_copies: strandedFolders }),
+  }
 }
 
 /** The same in the text form of `/stats`. */

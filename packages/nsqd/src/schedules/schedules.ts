@@ -91,6 +91,20 @@ export class Schedules {
     }
   }
 
+  /** Those that cannot publish now, as far as this node knows. */
+  get failing(): { name: string; topic: string; error: string }[] {
+    const { logs } = this.#context
+    return this.#entries.flatMap((entry) => {
+      if (entry.isPaused) return []
+      const { name, definition, afterMs } = entry
+      const shard = shardOf(logs, entry, afterMs)
+      const { address, problem } = logs.ownerOf(shard)
+      const noOwner = address === undefined ? `shard ${shard} has no leader` : undefined
+      const error = problem ?? noOwner ?? this.#runner.failureOf(name) ?? entry.error
+      return error === undefined ? [] : [{ name, topic: definition!.topic, error }]
+    })
+  }
+
   /** Creates or replaces a schedule. @param selector its `topic` restricts what may be replaced. */
   async set(
     selector: Selector,

@@ -1,38 +1,12 @@
 // What `/stats` and the metrics show of partitioned topics.
 
 import type { Topic, TopicPart } from '@tsq/broker'
+import type { PartitionSnapshot, TopicSnapshot } from '@tsq/clusterinfo/stats'
 
 import type { Lags } from './lag.ts'
 import { allPartitions } from '../cluster/catalog/entry.ts'
 import type { Coordinator } from '../cluster/coordinator.ts'
 import type { KnownBacklog } from '../cluster/peers/backlogs.ts'
-
-export interface PartitionSnapshot {
-  readonly partition: number
-  readonly shard: number
-  /** The HTTP address of the node that serves it; null while none does. */
-  readonly leader: string | null
-  /** It takes no more publishes, since the partition count was lowered. */
-  readonly retired?: boolean
-  /** Set while it has no leader. */
-  readonly stale?: boolean
-  /** While stale: the backlog that its last leader reported, and the report's age. Absent if this node received no report. */
-  readonly last_known_depth?: number
-  readonly last_known_age_ms?: number
-  /** Only the leader reports the following. Messages that wait, counted once for each channel. */
-  readonly depth?: number
-  /** The age of the oldest of them; null until it is known. */
-  readonly oldest_ms?: number | null
-  readonly channels?: readonly PartitionChannel[]
-}
-
-export interface PartitionChannel {
-  readonly channel_name: string
-  readonly depth: number
-  readonly in_flight_count: number
-  /** The consumers connected to the leader. */
-  readonly client_count: number
-}
 
 /** What this node adds to a topic's depths for the partitions without a leader. */
 export interface StaleDepths {
@@ -56,13 +30,34 @@ export function partitionSnapshots(
     if (isRetired && !total) return []
     const leader = peers.leaderOf(shard)
     const address = leader?.isServing === true ? leader.node.address : null
-    const snapshot = { partition, shard, leader: address, ...(isRetired && { retired: true }) }
-    const part = shards.led.get(shard)?.find(topic.name)
-    if (part !== undefined) return [{ ...snapshot, ...backlogOf(part, lags) }]
+    const led = shards.led.get(shard)
+    const stall =
+      address === null ? undefined : (led?.stall ?? coordinator.forwarderOf(shard).stall)
+    const snapshot = {
+      partition,
+      shard,
+      leader: address,
+      ...(isRetired && { retired: true }),
+      ...(stall && { stalled_ms: Math.round(stall.ms), stalled_because: stall.reason }),
+    }
+    const part = led?.find(topic.name)
+    const handover = led?.state === 'finishing' && { handing_over: true }
+    if (part !== undefined) return [{ ...snapshot, ...backlogOf(part, lags), ...handover }]
     if (address !== null) return [snapshot]
     const last = known && { last_known_depth: total!, last_known_age_ms: backlogs.ageOf(known) }
     return [{ ...snapshot, stale: true, ...last }]
   })
+}
+
+/** Undefined unless the topic's partition count is changing. */
+export function resizeSnapshot(
+  coordinator: Coordinator | undefined,
+  { name }: Topic,
+): TopicSnapshot['resize'] {
+  const progress = coordinator?.operations.resizer.progressOf(name)
+  if (progress === undefined) return undefined
+  const { from, to, pausedMs, leftMs } = progress
+  return { from, to, paused_ms: Math.round(pausedMs), left_ms: Math.max(Math.round(leftMs), 0) }
 }
 
 /** Undefined unless this node counts a partition without a leader. */

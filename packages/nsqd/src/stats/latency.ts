@@ -1,11 +1,5 @@
 import { type Channel, Histogram } from '@tsq/broker'
-
-/** `e2e_processing_latency` in nsqd's form. */
-export interface LatencySnapshot {
-  readonly count: number
-  /** Values in ns; null where no percentiles are configured. */
-  readonly percentiles: readonly { readonly quantile: number; readonly value: number }[] | null
-}
+import type { LatencySnapshot } from '@tsq/clusterinfo/stats'
 
 const NO_LATENCY: LatencySnapshot = { count: 0, percentiles: null }
 

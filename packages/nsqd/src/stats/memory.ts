@@ -1,6 +1,8 @@
 import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 
+import type { MemorySnapshot } from '@tsq/clusterinfo/stats'
+
 /** How many pauses the percentiles are computed from. */
 const KEPT_PAUSES = 256
 
@@ -21,17 +23,7 @@ export function observeCollections(): void {
 }
 
 /** nsqd's `memory` object, with V8's heap in place of Go's. */
-export function memoryStats(): {
-  heap_objects: number
-  heap_idle_bytes: number
-  heap_in_use_bytes: number
-  heap_released_bytes: number
-  gc_pause_usec_100: number
-  gc_pause_usec_99: number
-  gc_pause_usec_95: number
-  next_gc_bytes: number
-  gc_total_runs: number
-} {
+export function memoryStats(): MemorySnapshot {
   const heap = getHeapStatistics()
   const sorted = pauses.toSorted((a, b) => a - b)
   return {

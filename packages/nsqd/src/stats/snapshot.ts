@@ -1,18 +1,23 @@
-import type { ConsumerChannel, Topic } from '@tsq/broker'
-import type { GossipView } from '@tsq/clusterinfo/gossip'
+import type { Broker, ConsumerChannel, Topic } from '@tsq/broker'
+import type {
+  ClientSnapshot,
+  FailingSchedule,
+  GossipView,
+  LagSnapshot,
+  NodeSnapshot,
+  StatsSnapshot,
+  TopicSnapshot,
+} from '@tsq/clusterinfo/stats'
 import { processStats } from '@tsq/daemon'
 
-import { type PartitionSnapshot, partitionSnapshots, staleDepths } from './cluster-view.ts'
+import { partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
 import type { Lag, Lags } from './lag.ts'
-import {
-  type ReplicationSnapshot,
-  replicationSnapshot,
-  type ReplicationView,
-} from '../replication/stats.ts'
+import { replicationSnapshot, type ReplicationView } from '../replication/stats.ts'
 import type { Coordinator } from '../cluster/coordinator.ts'
+import { missingPartitions } from '../cluster/missing-partitions.ts'
 import type { Session } from '../session/session.ts'
 import type { DiskSpace } from './disk-space.ts'
-import { latencySnapshot, type LatencySnapshot } from './latency.ts'
+import { latencySnapshot } from './latency.ts'
 import { memoryStats } from './memory.ts'
 
 /** What `/stats` should leave out. */
@@ -31,7 +36,12 @@ export interface StatsSource {
   readonly health: string
   /** Unix seconds. */
   readonly startTime: number
+  readonly broker: Broker
   readonly topics: readonly Topic[]
+  readonly upMs: number
+  readonly schedules: {
+    readonly current: { readonly failing: readonly FailingSchedule[] } | undefined
+  }
   /** Which percentiles of end-to-end latency are reported. */
   readonly percentiles: readonly number[]
   readonly sessions: Iterable<Session>
@@ -44,6 +54,7 @@ export interface StatsSource {
   readonly gossip: { readonly view: GossipView } | undefined
 }
 
+const MAX_FAILING = 100
 const SUBSCRIBED_STATES = { init: 0, subscribed: 3, closing: 4 } as const
 
 /**
@@ -56,6 +67,7 @@ export function statsSnapshot(source: StatsSource, filter: StatsFilter): StatsIn
     filter.topic === undefined
       ? source.topics
       : source.topics.filter((topic) => topic.name === filter.topic)
+  const failing = filter.topic === undefined ? (source.schedules.current?.failing ?? []) : []
   const isUnknown = filter.topic !== undefined && chosen.length === 0
   return {
     version,
@@ -67,6 +79,7 @@ export function statsSnapshot(source: StatsSource, filter: StatsFilter): StatsIn
     ...(filter.includeMemory ? { node: nodeSnapshot(source) } : {}),
     ...(replication === undefined ? {} : { replication: replicationSnapshot(replication) }),
     ...(gossip === undefined ? {} : { gossip: gossip.view }),
+    ...(failing.length > 0 && { failing_schedules: failing.slice(0, MAX_FAILING) }),
   }
 }
 
@@ -94,7 +107,7 @@ function sessionsByChannel(sessions: Iterable<Session>): Map<ConsumerChannel, Se
 function topicSnapshot(
   topic: Topic,
   sessions: ReadonlyMap<ConsumerChannel, readonly Session[]> | undefined,
-  { percentiles, lags, replication }: StatsSource,
+  { broker, percentiles, lags, replication }: StatsSource,
   filter: StatsFilter,
 ): TopicSnapshot | undefined {
   const named = [...topic.channels.values()]
@@ -104,6 +117,8 @@ function topicSnapshot(
   const stats = topic.stats()
   const partitions = topic.router && partitionSnapshots(replication?.coordinator, topic, lags)
   const stale = staleDepths(replication?.coordinator, topic)
+  const resize = topic.router && resizeSnapshot(replication?.coordinator, topic)
+  const missing = missingPartitions(broker, topic)
   const { fingerprint } = topic.settings
   const missingIds = topic.parts.reduce((sum, { intake }) => sum + intake.missingIdCount, 0)
   return {
@@ -152,6 +167,8 @@ function topicSnapshot(
     ...(fingerprint === undefined ? {} : { settings_fingerprint: fingerprint }),
     ...(stale && { stale_depth: stale.topic }),
     ...(partitions === undefined ? {} : { partitions }),
+    ...(resize && { resize }),
+    ...(missing !== undefined && { missing_partitions: missing }),
   }
 }
 
@@ -163,7 +180,8 @@ function lagSnapshot({ oldestMs, perSecond, drainMs }: Lag): LagSnapshot {
   }
 }
 
-function nodeSnapshot({ topics, disk }: StatsSource): NodeSnapshot {
+function nodeSnapshot({ broker, topics, disk, upMs }: StatsSource): NodeSnapshot {
+  const { lostMessages } = broker.logContext.metrics
   return {
     memory_bytes: processStats().residentBytes,
     disk_bytes: topics
@@ -171,6 +189,10 @@ function nodeSnapshot({ topics, disk }: StatsSource): NodeSnapshot {
       .reduce((sum, { log }) => sum + log.diskBytes, 0),
     disk_free_bytes: disk.free ?? null,
     disk_size_bytes: disk.size ?? null,
+    time_ms: Math.round(broker.clock.wallMs()),
+    up_ms: Math.round(upMs),
+    ...(lostMessages > 0 && { lost_message_count: lostMessages }),
+    ...(broker.isDraining && { draining: true }),
   }
 }
 
@@ -224,7 +246,7 @@ function clientSnapshot(session: Session, topic: string | undefined): ClientSnap
 }
 
 /** Leaves out what is empty. */
-function authSnapshot({ auth }: Session): Partial<AuthSnapshot> {
+function authSnapshot({ auth }: Session): Partial<ClientSnapshot> {
   const grant = auth?.grant
   if (grant === undefined) return {}
   const { identity, identityUrl } = grant
@@ -235,119 +257,8 @@ function authSnapshot({ auth }: Session): Partial<AuthSnapshot> {
   }
 }
 
-interface AuthSnapshot {
-  readonly authed: true
-  readonly auth_identity: string
-  readonly auth_identity_url: string
-}
-
-export interface StatsSnapshot {
-  readonly version: string
-  readonly health: string
-  readonly start_time: number
-  readonly topics: readonly TopicSnapshot[] | null
-  readonly memory?: ReturnType<typeof memoryStats>
-  readonly producers: readonly ClientSnapshot[] | null
-  readonly node?: NodeSnapshot
-  /** Only with `--replicate-to`, like a topic's `replicated`. */
-  readonly replication?: ReplicationSnapshot
-  /** Only with `--gossip-address`. */
-  readonly gossip?: GossipView
-}
-
-/** Memory and disk use. An extension to NSQ. */
-interface NodeSnapshot {
-  readonly memory_bytes: number
-  /** The size of all logs. */
-  readonly disk_bytes: number
-  /** Free space on the data path's file system; null if the system doesn't say. */
-  readonly disk_free_bytes: number | null
-  readonly disk_size_bytes: number | null
-}
-
-/** The lag in time. An extension to NSQ. */
-interface LagSnapshot {
-  /** Age of the oldest waiting message; null until it is known. */
-  readonly oldest_ms: number | null
-  /** The rate of change of the depth; null at the first sample. */
-  readonly depth_per_second: number | null
-  /** Null while it doesn't shrink. */
-  readonly drains_in_ms: number | null
-}
-
 /** A snapshot whose lists are produced lazily. Topics that the filter excludes are undefined. */
 export interface StatsInSteps extends Omit<StatsSnapshot, 'topics' | 'producers'> {
   readonly topics: Iterable<TopicSnapshot | undefined> | null
   readonly producers: Iterable<ClientSnapshot> | null
-}
-
-export interface TopicSnapshot {
-  readonly topic_name: string
-  readonly channels: readonly ChannelSnapshot[]
-  readonly depth: number
-  readonly backend_depth: number
-  readonly message_count: number
-  readonly message_bytes: number
-  readonly refused_count?: number
-  readonly paused: boolean
-  readonly duplicate_count?: number
-  readonly missing_id_count?: number
-  readonly e2e_processing_latency: LatencySnapshot
-  readonly lag: LagSnapshot
-  readonly replicated?: boolean
-  readonly settings_fingerprint?: string
-  /** The part of `depth` that is the last known backlog of partitions without a leader. */
-  readonly stale_depth?: number
-  readonly partitions?: readonly PartitionSnapshot[]
-}
-
-export interface ChannelSnapshot {
-  readonly channel_name: string
-  readonly depth: number
-  readonly backend_depth: number
-  readonly in_flight_count: number
-  readonly deferred_count: number
-  readonly message_count: number
-  readonly zone_local_msg_count?: number
-  readonly region_local_msg_count?: number
-  readonly global_msg_count?: number
-  readonly requeue_count: number
-  readonly timeout_count: number
-  readonly held_count?: number
-  readonly missing_key_count?: number
-  readonly expired_count?: number
-  readonly dead_count?: number
-  readonly stale_depth?: number
-  readonly client_count: number
-  readonly clients: readonly ClientSnapshot[] | null
-  readonly paused: boolean
-  readonly e2e_processing_latency: LatencySnapshot
-  readonly lag: LagSnapshot
-}
-
-export interface ClientSnapshot extends Partial<AuthSnapshot> {
-  readonly client_id: string
-  readonly hostname: string
-  readonly version: string
-  readonly remote_address: string
-  readonly state: number
-  readonly ready_count: number
-  readonly in_flight_count: number
-  readonly message_count: number
-  readonly finish_count: number
-  readonly requeue_count: number
-  /** Unix seconds. */
-  readonly connect_ts: number
-  readonly sample_rate: number
-  readonly deflate: boolean
-  readonly snappy: boolean
-  readonly user_agent: string
-  readonly topology_zone: string
-  readonly topology_region: string
-  readonly pub_counts?: readonly { readonly topic: string; readonly count: number }[]
-  readonly tls: boolean
-  readonly tls_cipher_suite: string
-  readonly tls_version: string
-  readonly tls_negotiated_protocol: string
-  readonly tls_negotiated_protocol_is_mutual: boolean
 }

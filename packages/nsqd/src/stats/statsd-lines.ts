@@ -1,11 +1,11 @@
 // The statsd lines of nsqd: <prefix><metric>:<value>|c or |g, in nsqd's order.
 
 import type { Steps } from '@tsq/broker'
+import type { ChannelSnapshot, LatencySnapshot, TopicSnapshot } from '@tsq/clusterinfo/stats'
 import { isEphemeralName } from '@tsq/protocol'
 
-import type { LatencySnapshot } from './latency.ts'
 import type { memoryStats } from './memory.ts'
-import type { ChannelSnapshot, StatsInSteps, TopicSnapshot } from './snapshot.ts'
+import type { StatsInSteps } from './snapshot.ts'
 
 /** Counter values by name, at the time of a push. */
 export type CounterValues = ReadonlyMap<string, number>

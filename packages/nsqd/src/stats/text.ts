@@ -1,11 +1,12 @@
 import type { Steps } from '@tsq/broker'
+import type { ChannelSnapshot, ClientSnapshot, TopicSnapshot } from '@tsq/clusterinfo/stats'
 import type { GossipView } from '@tsq/clusterinfo/gossip'
 import { formatGoDuration } from '@tsq/daemon'
 
 import { replicationLines } from '../replication/stats.ts'
 import { latencyText } from './latency.ts'
 import { LongText } from './long-text.ts'
-import type { ChannelSnapshot, ClientSnapshot, StatsInSteps, TopicSnapshot } from './snapshot.ts'
+import type { StatsInSteps } from './snapshot.ts'
 
 /** The text form of `/stats`, laid out as nsqd does. */
 export function* statsText(

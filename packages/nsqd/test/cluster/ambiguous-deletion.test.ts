@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import type { Registration } from '../../src/lookup/queries.ts'
-import { type RequestOptions, send, shiftClock } from './operator.ts'
+import { type RequestOptions, send } from './operator.ts'
 import { TOPIC } from './simulation/clients.ts'
 import type { SimulatedCluster } from './simulation/cluster.ts'
 import { clusterWith } from './support.ts'
@@ -75,7 +75,7 @@ test("NSQ's nsqadmin deletes nothing by tombstoning the last node", async () => 
 
 test('tombstones of one node after the other are no deletion, whatever the clocks show', async () => {
   const { cluster, timeline, ask } = await operator()
-  shiftClock(cluster.listening[0]!, 3_600_000)
+  cluster.listening[0]!.clock.shiftWall(3_600_000)
   for (const node of cluster.listening) {
     assert.equal(await ask(DELETE, { isFromNsqadmin: true }, node), 'OK')
     await timeline.pass(6_000)

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { MemoryBroker } from '@tsq/broker/testing'
 import { SEED } from '@tsq/testing'
 
-import { send, shiftClock } from './operator.ts'
+import { send } from './operator.ts'
 import { TOPIC } from './simulation/clients.ts'
 import { SimulatedCluster } from './simulation/cluster.ts'
 import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from './support.ts'
@@ -17,7 +17,7 @@ const HOUR_MS = 3_600_000
 async function deletedWhileAway(aheadMs: number, leave: 'stop' | 'kill') {
   const cluster = await SimulatedCluster.start(SEED, 2)
   const away = cluster.listening[1]!
-  shiftClock(away, aheadMs)
+  away.clock.shiftWall(aheadMs)
   await cluster.change({ kind: 'create', channel: CHANNEL })
   await cluster.timeline.pass(1_000)
   assert.ok(await publishTo(cluster, away, { id: 1, key: 1 }))
@@ -63,7 +63,7 @@ for (const aheadMs of [HOUR_MS, -HOUR_MS]) {
     const leader = leaderOf(cluster)!
     const node = cluster.listening.find((one) => one !== leader)!
     assert.ok(await publishTo(cluster, node, { id: 0, key: 0 }))
-    shiftClock(node, aheadMs)
+    node.clock.shiftWall(aheadMs)
     void send(node, '/topic/settings?max_pause=10s', { settings: { partitions: 2 } })
     await cluster.timeline.pass(8_000)
     node.kill()
@@ -80,7 +80,7 @@ test('a node with a fast clock looks for duplicates in former partitions, until 
   const ids = [0, 1, 2, 3]
   for (const id of ids) assert.ok(await publishTo(cluster, node, { id, key: id }))
   await cluster.change({ kind: 'set', values: { partitions: 1 } }, TOPIC, leaderOf(cluster))
-  shiftClock(node, HOUR_MS)
+  node.clock.shiftWall(HOUR_MS)
   await cluster.timeline.pass(2_000)
   for (const id of ids) assert.ok(await publishTo(cluster, node, { id, key: id }))
   await cluster.timeline.pass(70_000)

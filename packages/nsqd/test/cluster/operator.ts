@@ -52,9 +52,3 @@ export async function send(node: SimulatedNode, target: string, options: Request
     return `${error.status} ${error.message}`
   }
 }
-
-/** Sets a node's wall clock forward, or back. */
-export function shiftClock({ clock }: SimulatedNode, ms: number): void {
-  const wallMs = clock.wallMs.bind(clock)
-  clock.wallMs = () => wallMs() + ms
-}

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import type { StatsSnapshot } from '@tsq/clusterinfo/stats'
 import { Client } from '@tsq/testing'
 
 import type { Nsqd } from '../../src/nsqd.ts'
-import type { StatsSnapshot } from '../../src/stats/snapshot.ts'
 import { call, JSON_TYPE, NSQ, TEXT } from '../support/http.ts'
 import { runNsqd } from '../support/nsqd.ts'
 

@@ -6,10 +6,12 @@ import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { describe, it } from 'node:test'
 
+import { doAll } from '@tsq/broker'
 import { Metrics } from '@tsq/daemon'
 import { commandMissing } from '@tsq/testing'
 
 import { partitionMetrics } from '../../src/stats/metrics/partition-metrics.ts'
+import { scheduleMetrics } from '../../src/stats/metrics/schedule-metrics.ts'
 import { get, post } from '../support/http.ts'
 import { replicationMetricsText } from '../support/replication.ts'
 import { runNsqd } from '../support/nsqd.ts'
@@ -26,17 +28,23 @@ function promtool(...args: string[]): string {
   return execFileSync('promtool', args, { cwd: FOLDER, encoding: 'utf8' })
 }
 
-/** The metrics of a topic with one partition, which has no leader. */
+/** The metrics of a topic with one partition, which has no leader, and of a schedule that is overdue and failing. */
 function partitionMetricsText(): string {
   const coordinator = {
     catalog: { get: () => ({ layout: { partitions: [{ shard: 0 }] } }) },
     peers: { leaderOf: () => undefined, all: [], self: { id: 'a' } },
     backlogs: { get: () => undefined },
     shards: { led: new Map() },
+    operations: { resizer: { progressOf: () => undefined } },
   }
-  const broker = { list: () => [{ name: 'orders', router: {} }] }
+  const broker = { list: () => [{ name: 'orders', router: {} }], clock: { wallMs: () => 1 } }
   const metrics = new Metrics()
   partitionMetrics(metrics, { broker, replication: { coordinator } } as never)
+  const current = {
+    failing: [{ name: 'nightly', topic: 'orders' }],
+    owned: () => [{ entry: { name: 'nightly', definition: { topic: 'orders' } }, nextMs: 0 }],
+  }
+  doAll(scheduleMetrics(metrics, { broker, schedules: { current } } as never)())
   return [...metrics.lines()].join('')
 }
 

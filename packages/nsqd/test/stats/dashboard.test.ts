@@ -14,7 +14,9 @@ const FILE = path.resolve(import.meta.dirname, '../../../../../contrib/grafana/t
 /** Labels that Prometheus itself adds. */
 const TARGET_LABELS = ['job', 'instance']
 const METRIC = /\b((?:nsqd|process|nodejs)_[a-z0-9_]+)(?:\{([^}]*)\})?/g
-const FUNCTIONS = 'sum min max count rate time by histogram_quantile label_values'.split(' ')
+const FUNCTIONS = 'sum min max count rate time timestamp by histogram_quantile label_values'.split(
+  ' ',
+)
 
 interface Dashboard {
   readonly panels: readonly {

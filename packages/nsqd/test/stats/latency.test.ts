@@ -2,11 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import type { StatsSnapshot } from '@tsq/clusterinfo/stats'
 import { resolveOptions } from '@tsq/daemon'
 import { Client, until } from '@tsq/testing'
 
 import { nsqdOptions, nsqdRules } from '../../src/index.ts'
-import type { StatsSnapshot } from '../../src/stats/snapshot.ts'
 import { get } from '../support/http.ts'
 import { runNsqd } from '../support/nsqd.ts'
 

@@ -4,9 +4,9 @@ import { once } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
 
 import { doAll } from '@tsq/broker'
+import type { StatsSnapshot } from '@tsq/clusterinfo/stats'
 import { Client, until } from '@tsq/testing'
 
-import type { StatsSnapshot } from '../../src/stats/snapshot.ts'
 import { expandPrefix, packLines, StatsdLines } from '../../src/stats/statsd-lines.ts'
 import { runNsqd } from '../support/nsqd.ts'
 

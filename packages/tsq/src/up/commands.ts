@@ -1,21 +1,20 @@
-// `tsq up`, `tsq down` and `tsq status`.
+// `tsq up` and `tsq down`.
 
 import { once } from 'node:events'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { hostPort } from '@tsq/daemon'
-import { alignColumns, defineVerb, print, printJson, UsageError } from '@tsq/daemon/command'
+import { alignColumns, defineVerb, print, UsageError } from '@tsq/daemon/command'
 
-import { json } from '../output.ts'
 import { packageFolder } from '../package-folder.ts'
-import { Cluster, type ClusterState } from './cluster.ts'
+import { addressesOf } from './addresses.ts'
+import { Cluster } from './cluster.ts'
 import { readNsqdConfig } from './nsqd-config.ts'
-import { type Ports, type UpOptions, upOptions } from './options.ts'
+import { type UpOptions, upOptions } from './options.ts'
 import { Screen } from './screen.ts'
 import { readState } from './state.ts'
 
-const PING_LIMIT_MS = 2_000
 /**
  * Routine lines that would flood the log: successful polls by nsqadmin and consumers, the archiver's lines about each
  * topic and nsqd, and NATS's own status lines.
@@ -136,14 +135,6 @@ function instructionsFor({ processes, host, dataFolder, lookupAddresses }: Clust
   ]
 }
 
-/** The formatted addresses of a process; empty if it doesn't listen. */
-function addressesOf(host: string, { tcp, http }: Ports | Daemon): string {
-  const addresses: string[] = []
-  if (tcp !== undefined) addresses.push(`tcp ${hostPort(host, tcp)}`)
-  if (http !== undefined) addresses.push(`http://${hostPort(host, http)}`)
-  return addresses.join('  ')
-}
-
 export const down = defineVerb({
   options: { data: upOptions.data },
   examples: ['--data=tsq-data'],
@@ -164,52 +155,6 @@ export const down = defineVerb({
     print('the cluster is down')
   },
 })
-
-export const status = defineVerb({
-  options: { json, data: upOptions.data },
-  examples: ['--json'],
-  notes: ['The exit code is 1 unless every process is healthy.'],
-  async run({ options }) {
-    const state = await readState(options.data)
-    const daemons = await Promise.all(
-      (state?.daemons ?? []).map(async (one) => ({ ...one, health: await healthOf(one) })),
-    )
-    const ok = state !== undefined && daemons.every(({ health }) => health === 'OK')
-    if (options.json) printJson({ ok, daemons })
-    else if (state === undefined) print(`no cluster runs on ${path.resolve(options.data)}`)
-    else print(...alignColumns(daemons.map(statusRow)))
-    return ok
-  },
-})
-
-type Daemon = ClusterState['daemons'][number]
-
-function statusRow(daemon: Daemon & { readonly health: string }): string[] {
-  const { name, health, host, pid = '-', restarts } = daemon
-  return [
-    name,
-    health,
-    addressesOf(host, daemon),
-    `pid ${pid}`,
-    restarts ? `restarts ${restarts}` : '',
-  ]
-}
-
-/** `OK`, or what is wrong with a daemon. */
-async function healthOf({ name, state, host, http }: Daemon): Promise<string> {
-  if (state !== 'up') return state
-  if (http === undefined) return 'OK'
-  const address = hostPort(host, http)
-  const signal = AbortSignal.timeout(PING_LIMIT_MS)
-  const isNats = name.startsWith('nats-')
-  try {
-    const response = await fetch(`http://${address}/${isNats ? 'healthz' : 'ping'}`, { signal })
-    if (!isNats) return await response.text()
-    return response.ok ? 'OK' : 'unhealthy'
-  } catch {
-    return 'no response'
-  }
-}
 
 function isAlive(pid: number): boolean {
   try {

@@ -59,6 +59,7 @@ export async function discard(
     operation.expectTarget(addresses, topic)
     operation.expectTarget(nodes, topic, channel)
   }
+  if (verb === 'empty' && partitions.length === 0) operation.requireAllNodes()
   operation.warnings.push(...countWarnings(partitions))
   if (!dryRun) {
     const path = pathOf(verb, channel)

@@ -1,8 +1,9 @@
 // Sends a change of a channel's position to the nodes, so that each message is replayed and counted once.
 
 import { type Params, statsParams } from '../transport.ts'
-import { countWarnings, partitionsIn } from '../../stats/partitions.ts'
-import { flagIn, type Json, listIn, objectIn, textLike } from '../../shapes.ts'
+import { countWarnings, partitionSummaries } from '../../stats/partitions.ts'
+import { statsIn } from '../../stats/shape/index.ts'
+import { type Json, listIn, textLike } from '../../shapes.ts'
 import type { OnNode, Operation } from '../operation.ts'
 import type { ChannelStart, PartitionSummary } from '../types.ts'
 
@@ -27,12 +28,13 @@ export function readStates(
   return operation.each(addresses, async (node) => {
     const request = { method: 'GET', path: '/stats', params: statsParams(topic) } as const
     const stats = await operation.transport.request(node, request)
-    const found = objectIn(listIn(stats, 'topics')[0] ?? {}, 'a topic')
+    const { topics, replication } = statsIn(stats)
+    const found = topics?.[0]
     return {
       stats,
-      partitions: partitionsIn(found),
-      isReplicated: flagIn(found, 'replicated'),
-      isAdopter: listIn(objectIn(stats['replication'] ?? {}, 'replication'), 'adopted').length > 0,
+      partitions: partitionSummaries(found ?? {}),
+      isReplicated: found?.replicated === true,
+      isAdopter: (replication?.adopted.length ?? 0) > 0,
     }
   })
 }
@@ -54,6 +56,7 @@ export async function moveOnNodes(
     operation.warnings.push(...countWarnings(partitions))
     return movePartitions(operation, addressesOf(states), dryRun, post, parse)
   }
+  operation.requireAllNodes()
   // Adopters go last, so that they can skip the ranges that the restarted owners are already replaying.
   const replayed: string[] = []
   const results: OnNode<ChannelStart>[] = []

@@ -1,5 +1,8 @@
-import { mergePartitions, partitionsIn, partitionWarnings } from '../../stats/partitions.ts'
-import { flagIn, type Json, listIn, nameIn, numberIn, objectIn } from '../../shapes.ts'
+import { sentenceOf } from '../../findings/finding.ts'
+import { partitionFindings, resizeFindings } from '../../findings/topics.ts'
+import { mergePartitions, partitionSummaries } from '../../stats/partitions.ts'
+import { type ChannelSnapshot, statsIn, type TopicSnapshot } from '../../stats/shape/index.ts'
+import type { Json } from '../../shapes.ts'
 import { type Operation, sum } from '../operation.ts'
 import { statsParams } from '../transport.ts'
 import type { ChannelSummary, TopicSummary, TotalResult } from '../types.ts'
@@ -11,31 +14,41 @@ export async function stats(
 ): Promise<TotalResult<{ topics: TopicSummary[] }>> {
   const addresses = await (topic === undefined ? operation.discover() : operation.topicNodes(topic))
   const params = { ...statsParams(topic), ...(channel === undefined ? {} : { channel }) }
-  const nodes = await operation.read(addresses, '/stats', params, (json) => ({
-    topics: topicsIn(json),
+  const read = await operation.read(addresses, '/stats', params, (json) => ({
+    snapshots: statsIn(json).topics ?? [],
   }))
-  const topics = groupByName(nodes.flatMap((node) => node.topics)).map(mergeTopics)
+  const nodes = read.map(({ node, snapshots }) => ({ node, topics: snapshots.map(summaryOf) }))
+  const topics = totalsOf(nodes.flatMap((node) => node.topics))
   if (topic !== undefined) operation.expectTarget(topics, topic, channel)
-  for (const one of topics)
-    operation.warnings.push(...partitionWarnings(one.name, one.partitions ?? []))
+  const findings = [
+    ...topics.flatMap(({ name, partitions = [] }) => partitionFindings(name, partitions)),
+    ...resizeFindings(read.flatMap(({ snapshots }) => snapshots)),
+  ]
+  operation.warnings.push(...findings.map(sentenceOf))
   return { ...operation.result(nodes), topics }
 }
 
 /** Parses `/stats`. @throws {ShapeError} */
 export function topicsIn(json: Json): TopicSummary[] {
-  return listIn(json, 'topics').map((value) => {
-    const topic = objectIn(value, 'a topic')
-    const partitions = partitionsIn(topic)
-    return {
-      name: nameIn(topic, 'topic_name'),
-      depth: numberIn(topic, 'depth'),
-      messageCount: numberIn(topic, 'message_count'),
-      messageBytes: numberIn(topic, 'message_bytes'),
-      paused: flagIn(topic, 'paused'),
-      channels: listIn(topic, 'channels').map((one) => channelIn(objectIn(one, 'a channel'))),
-      ...(partitions.length > 0 ? { partitions } : {}),
-    }
-  })
+  return (statsIn(json).topics ?? []).map(summaryOf)
+}
+
+/** One summary for each name, sorted. */
+export function totalsOf(reports: readonly TopicSummary[]): TopicSummary[] {
+  return groupByName(reports).map(mergeTopics)
+}
+
+export function summaryOf(topic: TopicSnapshot): TopicSummary {
+  const partitions = partitionSummaries(topic)
+  return {
+    name: topic.topic_name,
+    depth: topic.depth,
+    messageCount: topic.message_count,
+    messageBytes: topic.message_bytes,
+    paused: topic.paused,
+    channels: topic.channels.map(channelOf),
+    ...(partitions.length > 0 ? { partitions } : {}),
+  }
 }
 
 /** The channels of `/stats` for one topic. */
@@ -47,19 +60,19 @@ export function unfinished(channels: readonly ChannelSummary[]): number {
   return sum(channels, 'depth') + sum(channels, 'inFlight') + sum(channels, 'deferred')
 }
 
-function channelIn(json: Json): ChannelSummary {
+function channelOf(json: ChannelSnapshot): ChannelSummary {
   return {
-    name: nameIn(json, 'channel_name'),
-    depth: numberIn(json, 'depth'),
-    inFlight: numberIn(json, 'in_flight_count'),
-    deferred: numberIn(json, 'deferred_count'),
-    consumers: numberIn(json, 'client_count'),
-    messageCount: numberIn(json, 'message_count'),
-    requeueCount: numberIn(json, 'requeue_count'),
-    timeoutCount: numberIn(json, 'timeout_count'),
-    expiredCount: numberIn(json, 'expired_count'),
-    deadCount: numberIn(json, 'dead_count'),
-    paused: flagIn(json, 'paused'),
+    name: json.channel_name,
+    depth: json.depth,
+    inFlight: json.in_flight_count,
+    deferred: json.deferred_count,
+    consumers: json.client_count,
+    messageCount: json.message_count,
+    requeueCount: json.requeue_count,
+    timeoutCount: json.timeout_count,
+    expiredCount: json.expired_count ?? 0,
+    deadCount: json.dead_count ?? 0,
+    paused: json.paused,
   }
 }
 

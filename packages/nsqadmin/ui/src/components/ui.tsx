@@ -48,9 +48,10 @@ const TONES = { error: 'bad', warning: 'warn', done: 'good' } as const
 
 /** Shows each warning as a notice. */
 export function Notices({ warnings }: { readonly warnings: readonly Warning[] }) {
-  return warnings.map(({ level, text, link }) => (
+  return warnings.map(({ level, text, next, link }) => (
     <Notice key={text} tone={TONES[level]}>
-      {text} {link === undefined ? undefined : <Link to={link}>View</Link>}
+      {next === undefined ? text : `${text.replace(/\.$/, '')}. ${next}`}{' '}
+      {link === undefined ? undefined : <Link to={link}>View</Link>}
     </Notice>
   ))
 }

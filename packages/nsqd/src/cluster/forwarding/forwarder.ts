@@ -24,6 +24,25 @@ const MAX_BATCH_BYTES = 256 * 1024
 const RESEND_MS = 100
 /** How much longer than the quorum timeout the leader gets for its response. */
 const RESPONSE_MARGIN_MS = 3_000
+/** Publishes count as stalled once they have waited this long. A failover may take longer, and then shows briefly. */
+const STALLED_MS = 5_000
+/** Without further publishes, a failure stops counting as a stall after this long. */
+const FAILURE_KEPT_MS = 30_000
+
+/** A shard has a leader, and yet makes no progress. */
+export interface Stall {
+  readonly ms: number
+  readonly reason: string
+}
+
+/** Batches that have failed in a row. */
+interface Failures {
+  readonly sinceMs: number
+  readonly lastMs: number
+  readonly reason: string
+  /** Of the leader at that time. */
+  readonly term: number | undefined
+}
 
 class Batch {
   readonly writer = new BatchWriter()
@@ -61,6 +80,7 @@ export class Forwarder implements ShardQueue {
   readonly #waiting: Batch[] = []
   #waitingBytes = 0
   #current: Batch | undefined
+  #failures: Failures | undefined
   #isSending = false
   #onLeaderChange: (() => void) | undefined
 
@@ -68,6 +88,28 @@ export class Forwarder implements ShardQueue {
     this.#shard = shard
     this.#context = context
     this.#batchBytes = Math.min(MAX_BATCH_BYTES, context.requests.fragmentBytes)
+  }
+
+  /** Undefined while the leader confirms this node's publishes, or there are none. */
+  get stall(): Stall | undefined {
+    const failures = this.#recentFailures
+    const ms = this.#context.clock.now() - ((failures ?? this.#current)?.sinceMs ?? Infinity)
+    if (ms < STALLED_MS) return undefined
+    return { ms, reason: failures?.reason ?? 'its leader does not confirm publishes' }
+  }
+
+  get #recentFailures(): Failures | undefined {
+    const { clock, peers } = this.#context
+    const failures = this.#failures
+    if (failures === undefined || clock.now() - failures.lastMs > FAILURE_KEPT_MS) return undefined
+    return failures.term === peers.leaderOf(this.#shard)?.term ? failures : undefined
+  }
+
+  #recordFailure(batch: Batch, reason: string): void {
+    const { clock, peers } = this.#context
+    const { sinceMs } = this.#recentFailures ?? batch
+    const term = peers.leaderOf(this.#shard)?.term
+    this.#failures = { sinceMs, lastMs: clock.now(), reason, term }
   }
 
   /** Resolves once the messages that were added so far are stored or have failed. */
@@ -140,8 +182,10 @@ export class Forwarder implements ShardQueue {
       try {
         if (batch.probes !== undefined) await batch.probes.done()
         report(batch, await this.#deliver(batch))
+        this.#failures = undefined
       } catch (cause) {
         const failure = new PublishFailure((cause as Error).message, { cause })
+        this.#recordFailure(batch, failure.message)
         senders.forEach((sender, i) => sender.failed(numbers[i]!, failure))
       }
       for (const sender of senders) sender.wake()

@@ -74,6 +74,9 @@ export class FormerFolders {
 
   #reportLoss(name: string): void {
     const folder = path.join(this.#context.folder, name)
+    const { metrics } = this.#context
+    metrics.addLoss({ what: `NATS has lost the stream of shard ${name.split('-')[0]}` })
+    metrics.strandedFolders.add(folder)
     this.#context.logger.error(
       `the stream of shard ${name.split('-')[0]} is gone from NATS. Its messages remain in ${folder}: ` +
         'to deliver them, move that folder and start an nsqd on it without --replicate-to',

@@ -12,7 +12,9 @@ import { BrokerSource } from '../../replication/compaction/broker-source.ts'
 import type { Claim } from '../../replication/term/claim.ts'
 import { finishHandlers } from '../../running-handlers.ts'
 import { ALWAYS, applyEntry, IF_EMPTY, isDeleted, NEVER } from '../catalog/apply.ts'
+import type { TopicEntry } from '../catalog/entry.ts'
 import { appendBatch } from '../forwarding/append.ts'
+import type { Stall } from '../forwarding/forwarder.ts'
 import type { Target } from '../peers/messages.ts'
 import { NotDelivered } from '../../replication/transport.ts'
 import type { LocalCopy } from './local-copy.ts'
@@ -85,6 +87,13 @@ export class ShardLeader implements Leadership {
   get #hasLease(): boolean {
     const sinceMs = this.#context.clock.now() - this.#term.writer.lastConfirmedMs
     return sinceMs < LEASE_MS && !this.#hasFailed
+  }
+
+  /** Set while it serves without a lease, and so neither delivers nor takes publishes. */
+  get stall(): Stall | undefined {
+    const ms = this.#context.clock.now() - this.#term.writer.lastConfirmedMs
+    if (!this.takesPublishes || ms < LEASE_MS) return undefined
+    return { ms, reason: 'NATS does not acknowledge the writes of its leader' }
   }
 
   get mayDeliver(): boolean {
@@ -179,6 +188,7 @@ export class ShardLeader implements Leadership {
     }
     const partition = entry?.layout?.partitions.find(({ shard }) => shard === this.shard)
     if (part === undefined && partition !== undefined) {
+      if (hasHadLogs(entry!)) this.#reportMissingLog(name)
       part = topics.create(name, partition.idPrefix)
       applyEntry(part, entry!, NEVER)
     }
@@ -187,6 +197,12 @@ export class ShardLeader implements Leadership {
     if (this.#isAhead(part)) return
     if (entry !== undefined) applyEntry(part, entry, may)
     topics.join(part)
+  }
+
+  #reportMissingLog(name: TopicName): void {
+    const what = `NATS has lost the partition of topic ${name} in shard ${this.shard}`
+    this.#context.logger.error(`${what}: its messages are lost, and it starts empty`)
+    this.#context.metrics.addLoss({ what })
   }
 
   /** Gives an unpartitioned topic a log in this shard, unless it has one. @throws {NotDelivered}, or file system errors. */
@@ -325,4 +341,9 @@ export class ShardLeader implements Leadership {
     this.localCopy.close()
     void this.#topics?.close()
   }
+}
+
+/** Whether the stream of every partition has been confirmed to hold the topic's log. */
+function hasHadLogs({ confirmed, settings }: TopicEntry): boolean {
+  return confirmed >= (settings['partitions']?.version ?? Infinity)
 }

@@ -1,6 +1,7 @@
 // JSON Schemas of nsqd's request and response bodies.
 
 import { PEEK_STATES, SETTINGS } from '@tsq/broker'
+import { STATS_SCHEMAS } from '@tsq/clusterinfo/stats'
 
 export interface Schema {
   readonly type?: string | readonly string[]
@@ -50,19 +51,6 @@ function object(required: Fields, optional: Fields = {}): Schema {
 
 const left = integer('Matching dead letters that remain.')
 const last = text('If a filter has more matches: the value of `after` for the next request.')
-const queue = {
-  depth: integer('Waiting messages.'),
-  backend_depth: integer('Those of them that are on disk only.'),
-  message_count: integer('Messages received since nsqd started.'),
-  paused: boolean(),
-  e2e_processing_latency: nullable(map('Percentiles of the time from publish to FIN, as in NSQ.')),
-  lag: ref('Lag'),
-}
-const staleDepth = {
-  stale_depth: integer(
-    'The part of `depth` that is the last known backlog of partitions without a leader. One node counts it.',
-  ),
-}
 const node = {
   broadcast_address: text(),
   hostname: text(),
@@ -102,107 +90,7 @@ export const SCHEMAS = {
     },
     { gossip_address: text() },
   ),
-  Stats: object(
-    {
-      version: text(),
-      health: text('`OK`, or `NOK - ` and the cause.'),
-      start_time: integer('Unix seconds.'),
-      topics: nullable(list(ref('TopicStats'))),
-      producers: nullable(list(ref('ClientStats'))),
-    },
-    {
-      memory: map("Heap statistics under NSQ's names."),
-      node: map('Memory and disk use in bytes.'),
-      replication: map('With `--replicate-to`.'),
-      gossip: map('With `--gossip-address`.'),
-    },
-  ),
-  TopicStats: object(
-    { topic_name: text(), channels: list(ref('ChannelStats')), ...queue, message_bytes: integer() },
-    {
-      refused_count: integer('Refused because of `max_depth`.'),
-      duplicate_count: integer('Removed by deduplication.'),
-      missing_id_count: integer('Published without the id that deduplication uses.'),
-      replicated: boolean(),
-      settings_fingerprint: text(
-        'Equal on nodes with the same settings for the topic and its channels.',
-      ),
-      ...staleDepth,
-      partitions: list(ref('PartitionStats')),
-    },
-  ),
-  PartitionStats: object(
-    {
-      partition: integer(),
-      shard: integer(),
-      leader: nullable(text('The HTTP address of the nsqd that serves it.')),
-    },
-    {
-      retired: boolean('It takes no publishes since the count was lowered, but has a backlog.'),
-      stale: boolean('It has no leader, so its backlog cannot be read.'),
-      last_known_depth: integer(
-        'While stale: the messages that were waiting or in flight, counted once per channel. Absent if unknown.',
-      ),
-      last_known_age_ms: integer('The age of that count.'),
-      depth: integer(
-        'Waiting messages, counted once per channel. Only the leader reports this and the following.',
-      ),
-      oldest_ms: nullable(integer('The age of the oldest of them.')),
-      channels: list(
-        object({
-          channel_name: text(),
-          depth: integer(),
-          in_flight_count: integer(),
-          client_count: integer(),
-        }),
-      ),
-    },
-  ),
-  ChannelStats: object(
-    {
-      channel_name: text(),
-      ...queue,
-      in_flight_count: integer(),
-      deferred_count: integer(),
-      requeue_count: integer(),
-      timeout_count: integer(),
-      client_count: integer(),
-      clients: nullable(list(ref('ClientStats'))),
-    },
-    {
-      held_count: integer(
-        'Waiting for an earlier message with the same key, or for `max_per_key`.',
-      ),
-      missing_key_count: integer('Messages without the key of `order_by` or `fair_by`.'),
-      expired_count: integer(),
-      dead_count: integer(),
-      ...staleDepth,
-      zone_local_msg_count: integer(),
-      region_local_msg_count: integer(),
-      global_msg_count: integer(),
-    },
-  ),
-  ClientStats: {
-    description:
-      "A connection. It also has NSQ's fields for TLS, compression, auth and publish counts.",
-    ...object({
-      client_id: text(),
-      hostname: text(),
-      remote_address: text(),
-      user_agent: text(),
-      connect_ts: integer('Unix seconds.'),
-      ready_count: integer(),
-      in_flight_count: integer(),
-      message_count: integer(),
-      finish_count: integer(),
-      requeue_count: integer(),
-    }),
-  },
-  Lag: object({
-    oldest_ms: nullable(integer('Age of the oldest waiting message.')),
-    depth_per_second: nullable(number('Rate of change of the backlog.')),
-    drains_in_ms: nullable(integer('Null unless the backlog is shrinking.')),
-  }),
+  ...STATS_SCHEMAS,
   Message: object(
     {
       id: text(),

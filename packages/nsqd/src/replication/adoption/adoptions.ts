@@ -11,6 +11,7 @@ import type { StreamContext } from '../term/stream-term.ts'
 import { FORMAT, NO_INHERITED_STATE, withAdoption } from '../term/owner-record.ts'
 import { type LastOwner, lastOwnerOf } from '../term/owners.ts'
 import { pause, untilAborted } from '../retry.ts'
+import { KnownOwners } from './known-owners.ts'
 import { SettledStreams } from './settled.ts'
 import type { SilentStream } from '../stats.ts'
 
@@ -54,6 +55,7 @@ export interface AdoptionOptions {
 export class Adoptions {
   readonly adopted = new Map<string, AdoptedStream>()
   readonly settled = new SettledStreams()
+  readonly owners: KnownOwners
   readonly #silent = new Map<string, Silent>()
   /** Streams that this node failed to restore. */
   readonly #unreadable = new Set<string>()
@@ -84,6 +86,7 @@ export class Adoptions {
     options: AdoptionOptions,
     signal: AbortSignal,
   ) {
+    this.owners = new KnownOwners(context.replicaStreams)
     this.#own = own
     this.#broker = broker
     this.#context = context
@@ -129,6 +132,7 @@ export class Adoptions {
       return
     }
     this.#own.poll(views, last)
+    void this.owners.update(views.filter(({ streamName }) => !this.#isOurs(streamName)))
     if (this.#options.adoptAfterMs === 0) return
     // A draining node must not take on more messages, and would not create topics for them.
     if (this.#broker.isDraining) {
@@ -187,6 +191,8 @@ export class Adoptions {
       logger.error(
         `replica stream ${streamName} is gone: its pending messages are on this disk alone`,
       )
+      const what = `NATS has lost replica stream ${streamName}`
+      this.#context.metrics.addLoss({ what, isRecovered: true })
       const nodeId = Number.parseInt(streamName, 10)
       this.#serve(folder, { streamName, nodeId, bytes: 0, owner, claim: undefined })
     }

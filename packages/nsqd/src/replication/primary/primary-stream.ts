@@ -237,6 +237,7 @@ export class PrimaryStream implements Replicator {
       case 'replace': {
         const { streamName, key } = plan.saved
         this.#reportDamage(streamName, plan.reason)
+        this.#countLoss(streamName)
         await this.#beginStream()
         if (plan.reason !== 'is gone') void this.#discardOnceSynced(streamName, key)
         return
@@ -536,6 +537,7 @@ export class PrimaryStream implements Replicator {
       return
     }
     this.#reportDamage(streamName, isGone ? 'is gone' : 'has lost records')
+    this.#countLoss(streamName)
     const key = this.#key
     await this.#retryLogged(() => this.#beginStream())
     if (!isGone) await this.#discardOnceSynced(streamName, key)
@@ -557,6 +559,11 @@ export class PrimaryStream implements Replicator {
   #reportDamage(streamName: string, what: 'is gone' | 'has lost records'): void {
     const text = `replica stream ${streamName} ${what}; starting a new stream from the local log`
     this.#context.logger.error(text)
+  }
+
+  #countLoss(streamName: string): void {
+    const what = `NATS has lost all or part of replica stream ${streamName}`
+    this.#context.metrics.addLoss({ what, isRecovered: true })
   }
 
   async #retryLogged(attempt: () => Promise<void>): Promise<void> {

@@ -2,6 +2,7 @@ import path from 'node:path'
 
 import { CREATING_PREFIX, type LogFiles, TimeSlicer } from '@tsq/broker'
 
+import type { ReplicationMetrics } from '../metrics.ts'
 import { Contents } from './contents.ts'
 import { type FetchedRecord, RecordFetcher, type FetcherContext } from './record-fetcher.ts'
 import { RestoredTopics } from './restored-topics.ts'
@@ -69,13 +70,12 @@ export class StreamReader {
   }
 
   /** Logs and counts {@link lost}. Returns whether there are any. */
-  reportLost(metrics: { lostRecords: number }): boolean {
+  reportLost(metrics: Pick<ReplicationMetrics, 'addLoss'>): boolean {
     const { role = 'replica stream' } = this.#context
     for (const [from, to] of this.lost) {
-      metrics.lostRecords += to - from
-      this.#context.logger?.error(
-        `records ${from}-${to - 1} of ${role} ${this.#streamName} are lost`,
-      )
+      const what = `records ${from}-${to - 1} of ${role} ${this.#streamName}`
+      metrics.addLoss({ what: `NATS has lost ${what}`, records: to - from })
+      this.#context.logger?.error(`${what} are lost`)
     }
     return this.lost.length > 0
   }

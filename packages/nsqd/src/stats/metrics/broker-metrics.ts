@@ -17,6 +17,11 @@ export function brokerMetrics(metrics: Metrics, nsqd: MetricsHost): void {
     read: () => Number(nsqd.health === 'OK'),
   })
   metrics.gauge({
+    name: 'nsqd_time_seconds',
+    help: "the node's wall clock, as Unix time",
+    read: () => nsqd.broker.clock.wallMs() / 1_000,
+  })
+  metrics.gauge({
     name: 'nsqd_disk_free_bytes',
     help: 'free space on the file system of the data path',
     read: () => nsqd.disk.free ?? [],

@@ -1,7 +1,9 @@
 import type { Topic } from '@tsq/broker'
+import type { PartitionSnapshot } from '@tsq/clusterinfo/stats'
 import type { Metrics, MetricSample } from '@tsq/daemon'
 
-import { countedBacklog, type PartitionSnapshot, partitionSnapshots } from '../cluster-view.ts'
+import { countedBacklog, partitionSnapshots, resizeSnapshot } from '../cluster-view.ts'
+import { missingPartitions } from '../../cluster/missing-partitions.ts'
 import type { MetricsHost } from './metrics-host.ts'
 
 /** Registered only with `--replicate-to`. A topic has at most 12 series in each metric. */
@@ -25,6 +27,24 @@ export function partitionMetrics(
     }
     metrics.gauge({ name, help, labelNames: ['topic', 'partition'], read: samples })
   }
+  function topicGauge(name: string, help: string, read: (topic: Topic) => number): void {
+    const samples = (): MetricSample[] =>
+      broker
+        .list()
+        .filter((topic) => topic.router !== undefined || topic.settings.isPartitioned)
+        .map((topic) => [[topic.name], read(topic)])
+    metrics.gauge({ name, help, labelNames: ['topic'], read: samples })
+  }
+  topicGauge(
+    'nsqd_partition_resize_paused_seconds',
+    "how long a change of a topic's partition count has refused publishes; 0 without one",
+    (topic) => (resizeSnapshot(replication?.coordinator, topic)?.paused_ms ?? 0) / 1_000,
+  )
+  topicGauge(
+    'nsqd_partitions_missing',
+    '1 while a topic should be partitioned, and the catalog does not provide its partitions to this node',
+    (topic) => Number(missingPartitions(broker, topic) !== undefined),
+  )
   metrics.counter({
     name: 'nsqd_forwarded_batches_total',
     help: 'batches of publishes sent to the leaders of partitions, by path: direct, or nats, which includes retransmissions',
@@ -38,6 +58,11 @@ export function partitionMetrics(
     'nsqd_partition_has_leader',
     '1 while this node knows a leader of the partition',
     ({ leader }) => Number(leader !== null),
+  )
+  gauge(
+    'nsqd_partition_stalled_seconds',
+    "how long a partition that has a leader has not confirmed this node's publishes, or as the leader its writes; 0 if it has",
+    ({ stalled_ms: ms = 0 }) => ms / 1_000,
   )
   gauge('nsqd_partition_leader', '1 while this node leads the partition', ({ depth }) =>
     Number(depth !== undefined),

@@ -76,7 +76,12 @@ function streamMetrics(metrics: Metrics, view: ReplicationView): void {
   })
   metrics.counter({
     name: 'nsqd_replication_lost_records_total',
-    help: 'acknowledged records that NATS no longer has; alert on any increase',
+    help: 'acknowledged records that NATS no longer has, and at least 1 for a lost stream or partition; alert on any increase',
     read: () => view.totals.lostRecords,
+  })
+  metrics.gauge({
+    name: 'nsqd_replication_stranded_copies',
+    help: 'folders on this node with the last copy of a shard that NATS has lost',
+    read: () => view.cluster?.strandedFolders.length ?? 0,
   })
 }

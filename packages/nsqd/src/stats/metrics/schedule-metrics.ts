@@ -47,6 +47,12 @@ export function scheduleMetrics(
     'times that a schedule has skipped one or more missed runs',
     ({ entry }) => entry.skipCount,
   )
+  metrics.gauge({
+    name: 'nsqd_schedule_failing',
+    help: '1 while a schedule cannot publish; from every node that knows of it, and otherwise absent',
+    labelNames: ['schedule', 'topic'],
+    read: () => schedules.current?.failing.map(({ name, topic }) => [[name, topic], 1]) ?? [],
+  })
   return function* refresh() {
     const found: OwnedSchedule[] = []
     for (const one of schedules.current?.owned() ?? []) {

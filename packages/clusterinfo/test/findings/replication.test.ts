@@ -1,21 +1,16 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
-import { type AdoptedStream, type Replication, replicationIn } from '@tsq/clusterinfo'
-
-import {
-  type ReplicatingNode,
-  replicationWarnings,
-} from '../../src/sampler/replication-warnings.ts'
-import { startWithCluster } from '../support/admin.ts'
-import { topicName } from '../support/fake-cluster.ts'
+import { replicationFindings } from '../../src/findings/replication.ts'
+import type { NodeReport } from '../../src/findings/report.ts'
+import type { AdoptedStream } from '../../src/stats/shape/index.ts'
+import { report } from './support.ts'
 
 const MIB = 1024 * 1024
 const HEALTHY = { home: '17_a', state: 'open', term: 1, last_ok_ms: 20 }
 
-function node(address: string, given: object = {}): ReplicatingNode {
-  const replication = replicationIn({ replication: { ...HEALTHY, ...given } }) as Replication
-  return { address, replication, upMs: 60_000 }
+function node(address: string, given: object = {}): NodeReport {
+  return report(address, { replication: { ...HEALTHY, ...given } })
 }
 
 function adopted(given: Partial<AdoptedStream> = {}): AdoptedStream {
@@ -23,14 +18,18 @@ function adopted(given: Partial<AdoptedStream> = {}): AdoptedStream {
   return { home: '17_b1', from: 'b1:4151', state: 'served', ...counts, ...given }
 }
 
-function warningsFor(...nodes: readonly ReplicatingNode[]): string[] {
-  return replicationWarnings(nodes).map(({ level, text }) => `${level}: ${text}`)
+function warningsFor(
+  ...nodes: readonly Pick<NodeReport, 'address' | 'upMs' | 'replication'>[]
+): string[] {
+  return replicationFindings(nodes).map(({ level, cause, next }) =>
+    `${level}: ${cause} ${next}`.trim(),
+  )
 }
 
-describe('replication warnings', () => {
+describe('findings about replication', () => {
   it('are absent while healthy, or without replication', () => {
     assert.deepEqual(warningsFor(node('b1:4151'), node('b2:4151')), [])
-    assert.deepEqual(warningsFor({ address: 'b1:4151', replication: undefined, upMs: 60_000 }), [])
+    assert.deepEqual(warningsFor({ address: 'b1:4151', upMs: 60_000 }), [])
   })
 
   it('report a lost quorum once for all nodes, with the last error', () => {
@@ -57,7 +56,7 @@ describe('replication warnings', () => {
 
   it('report unreplicated bytes and the node that must be kept', () => {
     const [text] = warningsFor(node('b1:4151', { state: 'stating', without_copy_bytes: 1.5 * MIB }))
-    assert.match(text!, /^warning: 1\.5 MiB of older messages are only on the disk of b1/)
+    assert.match(text!, /^notice: 1\.5 MiB of older messages are only on the disk of b1/)
   })
 
   it("follow the adoption of a dead node's messages to its end", () => {
@@ -80,14 +79,14 @@ describe('replication warnings', () => {
         node('b3:4151', { silent: [{ ...quiet[0], due_ms: 6_000 }] }),
       ),
       [
-        'warning: b1 has stopped sending heartbeats. Unless it recovers, another node adopts its messages (40 MiB) in about 6 s.',
+        'warning: b1 has stopped sending heartbeats. Unless it recovers, another node adopts its messages (40 MiB) in about 6 s. Restart b1, or wait for that.',
       ],
     )
     const expected = [
-      /^warning: b1 is down\. Another node is about to adopt its messages \(40 MiB\)\.$/,
+      /^warning: b1 is down\. Another node is about to adopt its messages \(40 MiB\)\. Restart b1/,
       /^warning: b1 is down\. b2 is adopting its messages: 45% of 40 MiB restored/,
-      /^warning: b1 is down\. b2 .* 120,431 of 120,431 are left\.$/,
-      /^warning: b1 is down\. b2 .* 7 of 120,431 are left\.$/,
+      /^notice: b1 is down\. b2 .* 120,431 of 120,431 are left\. Keep consumers connected to b2\.$/,
+      /^notice: b1 is down\. b2 .* 7 of 120,431 are left\./,
       /^done: b1 is down\. b2 has delivered all 120,431 adopted messages\. No action is needed; b1 can/,
     ]
     for (const [i, texts] of steps.entries()) {
@@ -111,7 +110,7 @@ describe('replication warnings', () => {
 
   it('report a node that has returned after its stream was adopted', () => {
     const [text] = warningsFor(node('b1:4151'), node('b2:4151', { adopted: [adopted()] }))
-    assert.match(text!, /^warning: b1 was unresponsive\. b2 has adopted/)
+    assert.match(text!, /^notice: b1 was unresponsive\. b2 has adopted/)
     const over = adopted({ state: 'settled', depth: 0 })
     assert.deepEqual(warningsFor(node('b1:4151'), node('b2:4151', { adopted: [over] })), [
       'done: b1 was unresponsive. b2 has delivered all 120,431 adopted messages.',
@@ -131,7 +130,7 @@ describe('replication warnings', () => {
     const own = { home: '17_b1', from: 'b1:4151', bytes: 40 * MIB, why: 'due' }
     const silent = [own, { ...own, home: '18_b0', bytes: 2 * MIB }]
     assert.deepEqual(warningsFor(node('b2:4151', { silent }), node('b3:4151', { silent })), [
-      'warning: b1 is down. Another node is about to adopt its messages (42 MiB).',
+      'warning: b1 is down. Another node is about to adopt its messages (42 MiB). Restart b1, or wait for that.',
     ])
   })
 
@@ -157,47 +156,12 @@ describe('replication warnings', () => {
     )
     assert.match(
       stopped!,
-      /^warning: b1 was stopped\. Its messages \(40 MiB\) wait for it; .* in about 4 min\.$/,
+      /^warning: b1 was stopped\. Its messages \(40 MiB\) wait for it; .* in about 4 min\. Restart b1/,
     )
   })
 
   it('include ports if nodes share a host', () => {
     const [text] = warningsFor(node('a:4151', { state: 'no quorum' }), node('a:4161'))
     assert.match(text!, /on a:4151: /)
-  })
-})
-
-describe('the replication summary', () => {
-  it("has nsqd's state, the replicated node count, and null for other nodes", async (t) => {
-    const { cluster, admin } = await startWithCluster(t, { sampleIntervalMs: 1_000 })
-    cluster.replication.set(0, { ...HEALTHY, state: 'no quorum', adopted: [adopted()] })
-    const { sampler } = admin.admin
-    const since = Date.now()
-    while (sampler.sampledAt <= since || sampler.nodes[0]!.topics.replication === undefined) {
-      await new Promise((resolve) => sampler.once('sample', resolve))
-    }
-    const { json } = await admin.request('GET /api/summary/nodes')
-    const [warning] = json['warnings'] as { readonly text: string }[]
-    assert.match(warning!.text, /^Nothing can be published to replicated topics on /)
-    const nodes = json['nodes'] as { readonly replication: Replication | null }[]
-    const [first, second] = nodes.map(({ replication }) => replication)
-    assert.deepEqual([first?.state, first?.adopted[0]?.from], ['no quorum', 'b1:4151'])
-    assert.equal(second, null)
-    const { json: overview } = await admin.request('GET /api/overview')
-    const texts = (overview['warnings'] as { readonly text: string }[]).map(({ text }) => text)
-    assert.ok(
-      texts.some((text) => text.startsWith('Nothing can be published to replicated topics on ')),
-    )
-    const topic = encodeURIComponent(topicName(0))
-    const { json: detail } = await admin.request(`GET /api/summary/topics/${topic}`)
-    const summary = detail['topic'] as Readonly<Record<string, number>>
-    assert.deepEqual([summary['replicated_node_count'], summary['node_count']], [1, 2])
-    // The last report of an unresponsive node is dropped.
-    cluster.setBehavior(0, 'refusing')
-    while (sampler.problems.length === 0) {
-      await new Promise((resolve) => sampler.once('sample', resolve))
-    }
-    const { json: later } = await admin.request('GET /api/overview')
-    assert.ok(!JSON.stringify(later['warnings']).includes('replicated topics'))
   })
 })

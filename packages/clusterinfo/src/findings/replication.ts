@@ -1,31 +1,30 @@
-// Replication warnings for operators, worded to need no knowledge of the internals.
+// Findings about NATS and about the backlogs of failed nodes, worded to need no knowledge of the internals.
 
-import type { AdoptedStream, Replication } from '@tsq/clusterinfo'
 import { formatSize } from '@tsq/protocol'
 
-import type { Warning } from '../api.ts'
+import type { AdoptedStream, ReplicationSnapshot } from '../stats/shape/index.ts'
+import {
+  countText,
+  type Finding,
+  groupBy,
+  listed,
+  MAX_NAMED,
+  nodeLink,
+  waitText,
+} from './finding.ts'
+import type { NodeReport } from './report.ts'
 
-/** How many nodes a sentence names. */
-const MAX_NAMED = 5
 /** Reaching NATS may take a moment after the start. */
 const STARTING_MS = 20_000
 /** Of a stream's three NATS servers. */
 const QUORUM = 2
 
-/** A node that responded. */
-export interface ReplicatingNode {
-  /** `broadcast_address:http_port` */
-  readonly address: string
-  /** Undefined for a node that does not replicate. */
-  readonly replication: Replication | undefined
-  /** Milliseconds since its start. */
-  readonly upMs: number
-}
-
 /** @param nodes those that responded to the last sample. */
-export function replicationWarnings(nodes: readonly ReplicatingNode[]): Warning[] {
-  const reports = nodes.flatMap(({ address, upMs, replication }): NodeReport[] =>
-    replication === undefined ? [] : [{ address, upMs, ...replication }],
+export function replicationFindings(
+  nodes: readonly Pick<NodeReport, 'address' | 'upMs' | 'replication'>[],
+): Finding[] {
+  const reports = nodes.flatMap(({ address, upMs, replication }): Replicating[] =>
+    replication === undefined ? [] : [{ ...replication, address, upMs }],
   )
   if (reports.length === 0) return []
   const nameOf = shortNames([
@@ -37,31 +36,35 @@ export function replicationWarnings(nodes: readonly ReplicatingNode[]): Warning[
   const describeFailure = (address: string): string =>
     isResponding(address) ? `${nameOf(address)} was unresponsive.` : `${nameOf(address)} is down.`
   const degraded = reports.filter(({ available_replicas: available }) => available === QUORUM)
-  const damaged = damagedWarnings(reports, nameOf)
+  const damaged = damagedFindings(reports, nameOf)
   const isHealthy =
     reports.every(({ state }) => state === 'open' || state === 'stating') &&
     degraded.length === 0 &&
     damaged.length === 0
   return [
-    ...quorumWarnings(reports, nameOf),
-    ...replicaWarnings(degraded, nameOf),
+    ...quorumFindings(reports, nameOf),
+    ...replicaFindings(degraded, nameOf),
     ...damaged,
-    ...silentWarnings(reports, nameOf, describeFailure),
-    ...unreplicatedWarnings(reports, nameOf),
+    ...silentFindings(reports, nameOf, describeFailure),
+    ...unreplicatedFindings(reports, nameOf),
     ...reports.flatMap(({ address, adopted }) =>
-      [...groupBy(adopted, ({ from }) => from)].map(([from, streams]): Warning => {
-        const { level, text } = adoptionWarning(nameOf(address), streams)
+      [...groupBy(adopted, ({ from }) => from)].map(([from, streams]): Finding => {
+        const { level, cause, next } = adoptionFinding(nameOf(address), streams)
         const isOver = level === 'done' && !isResponding(from) && isHealthy
-        const next = isOver
-          ? ` No action is needed; ${nameOf(from)} can rejoin at any time, even with an empty disk.`
-          : ''
-        return { level, text: `${describeFailure(from)} ${text}${next}`, link: linkTo(address) }
+        const rejoin = `No action is needed; ${nameOf(from)} can rejoin at any time, even with an empty disk.`
+        return {
+          code: 'ADOPTION',
+          level,
+          cause: `${describeFailure(from)} ${cause}`,
+          next: isOver ? rejoin : next,
+          link: nodeLink(address),
+        }
       }),
     ),
   ]
 }
 
-interface NodeReport extends Replication {
+interface Replicating extends ReplicationSnapshot {
   readonly address: string
   readonly upMs: number
 }
@@ -78,50 +81,49 @@ function hostOf(address: string): string {
   return address.replace(/:\d+$/, '')
 }
 
-function listed(nodes: readonly NodeReport[], nameOf: NameOf): string {
-  const names = nodes.slice(0, MAX_NAMED).map(({ address }) => nameOf(address))
-  const more = nodes.length - names.length
-  if (more > 0) names.push(`${more} more`)
-  return [names.slice(0, -1).join(', '), names.at(-1)].filter(Boolean).join(' and ')
+function namesOf(nodes: readonly Replicating[], nameOf: NameOf): string {
+  return listed(nodes.map(({ address }) => nameOf(address)))
 }
 
-function linkTo(address: string): string {
-  return `/nodes/${encodeURIComponent(address)}`
-}
-
-function linkToAll(nodes: readonly NodeReport[]): string {
-  return nodes.length === 1 ? linkTo(nodes[0]!.address) : '/nodes'
+function linkToAll(nodes: readonly Replicating[]): string {
+  return nodes.length === 1 ? nodeLink(nodes[0]!.address) : '/nodes'
 }
 
 /** One warning for all affected nodes, because a NATS outage usually affects all of them. */
-function quorumWarnings(nodes: readonly NodeReport[], nameOf: NameOf): Warning[] {
+function quorumFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[] {
   const withoutQuorum = nodes.filter(({ state }) => state === 'no quorum')
   const closed = nodes.filter(({ state, upMs }) => state === 'connecting' && upMs >= STARTING_MS)
-  const found: Warning[] = []
+  const found: Finding[] = []
   const full = nodes.filter(({ state }) => state === 'full')
   if (full.length > 0) {
     found.push({
+      code: 'NATS_FULL',
       level: 'error',
-      text: `NATS storage is full, so ${listed(full, nameOf)} cannot accept publishes to replicated topics. Let consumers catch up, or raise the limit.`,
+      cause: `NATS storage is full, so ${namesOf(full, nameOf)} cannot accept publishes to replicated topics.`,
+      next: 'Let consumers catch up, or raise the limit.',
       link: linkToAll(full),
     })
   }
   if (withoutQuorum.length > 0) {
     const longest = Math.max(...withoutQuorum.map((node) => node.last_ok_ms ?? 0))
     found.push({
+      code: 'NO_QUORUM',
       level: 'error',
-      text:
-        `Nothing can be published to replicated topics on ${listed(withoutQuorum, nameOf)}: NATS has not acknowledged a write for ` +
-        `${waitText(longest)}. Stored messages are still delivered. ${quorumAdvice(withoutQuorum)}`,
+      cause:
+        `Nothing can be published to replicated topics on ${namesOf(withoutQuorum, nameOf)}: NATS has not acknowledged a write for ` +
+        `${waitText(longest)}. Stored messages are still delivered.`,
+      next: quorumAdvice(withoutQuorum),
       link: linkToAll(withoutQuorum),
     })
   }
   if (closed.length > 0) {
     found.push({
+      code: 'NO_QUORUM',
       level: 'error',
-      text:
-        `Replicated topics are closed on ${listed(closed, nameOf)}, to publishers and consumers: NATS has not responded ` +
-        `since startup. ${quorumAdvice(closed)}`,
+      cause:
+        `Replicated topics are closed on ${namesOf(closed, nameOf)}, to publishers and consumers: NATS has not responded ` +
+        `since startup.`,
+      next: quorumAdvice(closed),
       link: linkToAll(closed),
     })
   }
@@ -129,23 +131,24 @@ function quorumWarnings(nodes: readonly NodeReport[], nameOf: NameOf): Warning[]
 }
 
 /** @param nodes those with no replica to spare. */
-function replicaWarnings(nodes: readonly NodeReport[], nameOf: NameOf): Warning[] {
+function replicaFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[] {
   if (nodes.length === 0) return []
   const names = [...new Set(nodes.flatMap((node) => node.unavailable_servers))].slice(0, MAX_NAMED)
   const servers = names.length === 0 ? 'the missing server' : names.join(', ')
-  const text =
-    `Only two of three NATS servers hold the messages of ${listed(nodes, nameOf)}. ` +
-    `The next NATS failure stops publishing to replicated topics. Restart or replace ${servers}.`
-  return [{ level: 'warning', text, link: linkToAll(nodes) }]
+  const cause =
+    `Only two of three NATS servers hold the messages of ${namesOf(nodes, nameOf)}. ` +
+    'The next NATS failure stops publishing to replicated topics.'
+  const next = `Restart or replace ${servers}.`
+  return [{ code: 'NATS_SERVER_MISSING', level: 'warning', cause, next, link: linkToAll(nodes) }]
 }
 
-function quorumAdvice(nodes: readonly NodeReport[]): string {
+function quorumAdvice(nodes: readonly Replicating[]): string {
   const error = nodes.map((node) => node.error).find((text) => text !== '')
   const lastError = error === undefined ? '' : ` The last error: ${error}`
   return `Check that two of the three NATS servers are running and can reach each other.${lastError}`
 }
 
-function unreplicatedWarnings(nodes: readonly NodeReport[], nameOf: NameOf): Warning[] {
+function unreplicatedFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[] {
   return nodes
     .filter((node) => node.without_copy_bytes > 0)
     .map((node) => {
@@ -154,36 +157,38 @@ function unreplicatedWarnings(nodes: readonly NodeReport[], nameOf: NameOf): War
       const when =
         node.state === 'stating' ? 'are being replicated' : 'will be replicated once NATS responds'
       return {
-        level: 'warning',
-        text: `${bytes} of older messages are only on the disk of ${name}. They ${when}; keep ${name} until that is done.`,
-        link: linkTo(node.address),
+        code: 'INITIAL_SYNC',
+        level: 'notice',
+        cause: `${bytes} of older messages are only on the disk of ${name}.`,
+        next: `They ${when}; keep ${name} until that is done.`,
+        link: nodeLink(node.address),
       }
     })
 }
 
-function damagedWarnings(nodes: readonly NodeReport[], nameOf: NameOf): Warning[] {
+function damagedFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[] {
   const damaged = nodes.flatMap(({ silent }) => silent.filter(({ why }) => why === 'damaged'))
   return [...new Map(damaged.map(({ home, from }) => [home, from]))].map(([home, from]) => ({
+    code: 'STREAM_DAMAGED',
     level: 'error',
-    text:
-      `No NATS server can read some records of replica stream ${home} from ${nameOf(from)}. ` +
-      `Keep the disk of ${nameOf(from)}, and check the disks of NATS. The stream stays until you delete it.`,
+    cause: `No NATS server can read some records of replica stream ${home} from ${nameOf(from)}.`,
+    next: `Keep the disk of ${nameOf(from)}, and check the disks of NATS. The stream stays until you delete it.`,
   }))
 }
 
 /** Unresponsive nodes whose streams are not adopted yet. Every other node reports each, and why it has not adopted it. */
-function silentWarnings(
-  nodes: readonly NodeReport[],
+function silentFindings(
+  nodes: readonly Replicating[],
   nameOf: NameOf,
   describeFailure: (address: string) => string,
-): Warning[] {
+): Finding[] {
   const adoptedNames = new Set(nodes.flatMap(({ adopted }) => adopted.map(({ home }) => home)))
   const waiting = nodes.flatMap(({ address, silent }) =>
     silent
       .filter(({ home, why }) => !adoptedNames.has(home) && why !== 'damaged')
       .map((stream) => ({ ...stream, reporter: address })),
   )
-  return [...groupBy(waiting, ({ from }) => from)].map(([from, streams]): Warning => {
+  return [...groupBy(waiting, ({ from }) => from)].map(([from, streams]): Finding => {
     const name = nameOf(from)
     // A node has several streams if it had adopted others.
     const sizes = new Map(streams.map(({ home, bytes }) => [home, bytes]))
@@ -193,26 +198,33 @@ function silentWarnings(
       const due = streams.flatMap((stream) => (stream.why === why ? [stream.due_ms ?? 0] : []))
       return due.length === 0 ? undefined : waitText(Math.min(...due))
     }
+    const absent = (cause: string): Finding => ({
+      code: 'NODE_ABSENT',
+      level: 'warning',
+      cause,
+      next: `Restart ${name}, or wait for that.`,
+    })
     if (streams.some(({ why }) => why === 'due')) {
-      const text = `${describeFailure(from)} Another node is about to adopt its ${messages}.`
-      return { level: 'warning', text }
+      return absent(`${describeFailure(from)} Another node is about to adopt its ${messages}.`)
     }
     const stopped = soonest('stopped')
     if (stopped !== undefined) {
-      const text = `${name} was stopped. Its ${messages} wait for it; unless it restarts, another node adopts them in about ${stopped}.`
-      return { level: 'warning', text }
+      const cause = `${name} was stopped. Its ${messages} wait for it; unless it restarts, another node adopts them in about ${stopped}.`
+      return absent(cause)
     }
     const quiet = soonest('quiet')
     if (quiet !== undefined) {
-      const text = `${name} has stopped sending heartbeats. Unless it recovers, another node adopts its ${messages} in about ${quiet}.`
-      return { level: 'warning', text }
+      const cause = `${name} has stopped sending heartbeats. Unless it recovers, another node adopts its ${messages} in about ${quiet}.`
+      return absent(cause)
     }
     const reasons = streams
       .slice(0, MAX_NAMED)
       .map(({ reporter, why }) => `${nameOf(reporter)} ${REASONS[why] ?? `reports "${why}"`}`)
     return {
+      code: 'NOT_ADOPTED',
       level: 'error',
-      text: `${describeFailure(from)} No other node can adopt its ${messages}: ${reasons.join(', ')}. They wait until one can, or until ${name} is back.`,
+      cause: `${describeFailure(from)} No other node can adopt its ${messages}: ${reasons.join(', ')}.`,
+      next: `They wait until one can, or until ${name} is back.`,
     }
   })
 }
@@ -223,7 +235,10 @@ const REASONS: Readonly<Record<string, string>> = {
 }
 
 /** The progress of an adoption. It covers several streams if the dead node had adopted some itself. */
-function adoptionWarning(adopter: string, streams: readonly AdoptedStream[]): Warning {
+function adoptionFinding(
+  adopter: string,
+  streams: readonly AdoptedStream[],
+): Omit<Finding, 'code'> {
   const open = streams.filter(({ state }) => state !== 'settled')
   const shown = open.length > 0 ? open : streams
   const sum = (value: (stream: AdoptedStream) => number | null): number =>
@@ -231,35 +246,16 @@ function adoptionWarning(adopter: string, streams: readonly AdoptedStream[]): Wa
   if (shown.some(({ state }) => state === 'reading')) {
     const bytes = sum((stream) => stream.bytes)
     const percent = Math.floor((100 * sum((stream) => stream.read_bytes)) / Math.max(bytes, 1))
-    const text = `${adopter} is adopting its messages: ${percent}% of ${formatSize(bytes)} restored. Delivery begins at 100%.`
-    return { level: 'warning', text }
+    const cause = `${adopter} is adopting its messages: ${percent}% of ${formatSize(bytes)} restored.`
+    return { level: 'warning', cause, next: 'Delivery begins at 100%.' }
   }
   const count = sum((stream) => stream.message_count)
   const left = sum((stream) => stream.depth)
   if (left > 0) {
-    const text = `${adopter} has adopted its messages and is delivering them: ${countText(left)} of ${countText(count)} are left.`
-    return { level: 'warning', text }
+    const cause = `${adopter} has adopted its messages and is delivering them: ${countText(left)} of ${countText(count)} are left.`
+    return { level: 'notice', cause, next: `Keep consumers connected to ${adopter}.` }
   }
-  if (count === 0) return { level: 'done', text: 'It had no backlog.' }
-  const text = `${adopter} has delivered all ${countText(count)} adopted messages.`
-  return { level: 'done', text }
-}
-
-function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
-  const groups = new Map<string, T[]>()
-  for (const item of items) {
-    const group = groups.get(keyOf(item))
-    if (group === undefined) groups.set(keyOf(item), [item])
-    else group.push(item)
-  }
-  return groups
-}
-
-function countText(count: number): string {
-  return count.toLocaleString('en-US')
-}
-
-function waitText(ms: number): string {
-  const seconds = Math.round(ms / 1_000)
-  return seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`
+  if (count === 0) return { level: 'done', cause: 'It had no backlog.', next: '' }
+  const cause = `${adopter} has delivered all ${countText(count)} adopted messages.`
+  return { level: 'done', cause, next: '' }
 }

@@ -1,40 +1,31 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { ClusterState } from '../../src/sampler/cluster-state.ts'
-import { NodeTopics } from '../../src/sampler/node-topics.ts'
-import {
-  partitionProblems,
-  partitionsOf,
-  settingsWarnings,
-} from '../../src/sampler/topic-agreement.ts'
-
-const TOPIC = { topic_name: 'orders', depth: 0, backend_depth: 0, message_count: 0 }
+import { partitionsOf, topicFindings } from '../../src/findings/topics.ts'
+import { report } from './support.ts'
 
 /** One node for each argument; `undefined` for a node without the topic. */
 function nodes(...reports: (object | undefined)[]) {
-  const state = new ClusterState()
-  state.beginRound(false)
-  return reports.map((fields, i) => {
-    const topics = new NodeTopics(state)
-    topics.take({ topics: fields === undefined ? [] : [{ ...TOPIC, ...fields }] }, 0)
-    return { address: `n${i}:4151`, topics }
-  })
+  return reports.map((fields, i) =>
+    report(`n${i}:4151`, {
+      topics: fields === undefined ? [] : [{ topic_name: 'orders', ...fields }],
+    }),
+  )
 }
 
 const set = (fingerprint: string) => ({ settings_fingerprint: fingerprint })
-const texts = (warnings: readonly { text: string }[]) => warnings.map(({ text }) => text)
+const texts = (findings: readonly { cause: string }[]) => findings.map(({ cause }) => cause)
 
 test('nodes that agree on settings, or lack the topic, cause no warning', () => {
-  assert.deepEqual(settingsWarnings(nodes(set('a'), set('a'), undefined)), [])
-  assert.deepEqual(settingsWarnings(nodes({}, {})), [])
+  assert.deepEqual(topicFindings(nodes(set('a'), set('a'), undefined)), [])
+  assert.deepEqual(topicFindings(nodes({}, {})), [])
 })
 
 test('the nodes without settings, or with the less common ones, are named', () => {
-  assert.deepEqual(texts(settingsWarnings(nodes(set('a'), {}, {}, {}, {}))), [
+  assert.deepEqual(texts(topicFindings(nodes(set('a'), {}, {}, {}, {}))), [
     'topic orders has settings on some nodes, but none on n1:4151, n2:4151, n3:4151 and 1 more',
   ])
-  assert.deepEqual(texts(settingsWarnings(nodes(set('b'), set('a'), set('a')))), [
+  assert.deepEqual(texts(topicFindings(nodes(set('b'), set('a'), set('a')))), [
     'topic orders has different settings on n0:4151',
   ])
 })
@@ -52,7 +43,7 @@ test('partitions show what their leaders report, and one without a leader is an 
       [null, null, null],
     ],
   )
-  assert.deepEqual(texts(partitionProblems(cluster)), [
+  assert.deepEqual(texts(topicFindings(cluster)), [
     'partition 1 of orders has no leader: it takes no publishes and delivers nothing',
   ])
 })
@@ -68,5 +59,15 @@ test('a partition without a leader shows the most recent of the last known backl
     leaderless(),
   )
   assert.deepEqual(partitionsOf(cluster, 'orders')[0]!.lastKnown, { depth: 9, ageMs: 4_000 })
-  assert.match(texts(partitionProblems(cluster)).join(), /last known backlog of 9, which is stale/)
+  assert.match(texts(topicFindings(cluster)).join(), /last known backlog of 9, which is stale/)
+})
+
+const unseen = (ms: number) => leaderless({ last_known_depth: 0, last_known_age_ms: ms })
+
+test('a node that has long heard nothing of a leader that others know is stalled', () => {
+  const led = { partitions: [{ partition: 0, leader: 'n0:4151', depth: 0 }] }
+  assert.deepEqual(topicFindings(nodes(led, unseen(1_000))), [])
+  assert.deepEqual(texts(topicFindings(nodes(led, unseen(9_000)))), [
+    'partition 0 of orders has been stalled on n1:4151 for 9 s: it does not hear from the leader n0:4151',
+  ])
 })

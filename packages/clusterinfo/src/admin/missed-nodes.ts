@@ -1,0 +1,31 @@
+import type { ReplicationSnapshot } from '../stats/shape/index.ts'
+import type { NodeFailure } from './types.ts'
+
+/**
+ * The nodes of a replicated cluster whose messages none of the responding nodes serves. nsqlookupd forgets a node as soon as it
+ * stops, so only the other nodes know of them. They are told apart by their replica streams, since addresses may change.
+ *
+ * @param reports of the nodes that responded.
+ */
+export function missedNodes(reports: readonly (ReplicationSnapshot | undefined)[]): NodeFailure[] {
+  const all = reports.filter((report) => report !== undefined)
+  const adopted = all.flatMap((report) => report.adopted)
+  const known = new Set([...all, ...adopted].map(({ home }) => home))
+  const missed = new Map<string, string>()
+  for (const { address, home } of all.flatMap(({ peers = [] }) => peers)) {
+    if (!known.has(home)) missed.set(address, 'it is stopped, or not among the listed nodes')
+  }
+  for (const { home, from, why } of all.flatMap(({ silent }) => silent)) {
+    if (known.has(home) || why === 'damaged') continue
+    missed.set(from, why === 'stopped' ? 'it is stopped' : 'it is down')
+  }
+  for (const { from, state } of adopted) {
+    if (state === 'reading') missed.set(from, 'it is down and still being adopted')
+  }
+  return Array.from(missed, ([node, reason]) => ({
+    node,
+    kind: 'nsqd',
+    code: 'UNREACHABLE',
+    message: `${reason}, so its messages were not reached`,
+  }))
+}

@@ -1,0 +1,35 @@
+// Combines the nodes' views of gossip membership.
+
+import type { AbsentNode } from '../stats/shape/index.ts'
+import type { Finding } from './finding.ts'
+import type { NodeReport } from './report.ts'
+
+type GossipingNode = Pick<NodeReport, 'address' | 'gossip'>
+
+/** Names the nodes that gossip reports as dead, with a hint if they still respond over HTTP. */
+export function gossipFindings(nodes: readonly GossipingNode[]): Finding[] {
+  const absent = new Set(
+    nodes.flatMap(({ gossip }) => (gossip?.absent ?? []).map(({ node }) => node)),
+  )
+  return [...absent].toSorted().flatMap((address): Finding[] => {
+    const by = suspicionsOf(nodes, address).filter(({ state }) => state === 'dead')
+    if (by.length === 0) return []
+    const witnesses = by.map(({ node }) => node).join(', ')
+    if (!nodes.some((node) => node.address === address)) {
+      // It may be an nsqlookupd.
+      const cause = `node ${address} is down, according to gossip from ${witnesses}`
+      return [{ code: 'NODE_ABSENT', level: 'warning', cause, next: 'Restart or replace it.' }]
+    }
+    const cause = `nsqd ${address} responds over HTTP, but is reported down by ${witnesses}`
+    const next = 'Check that UDP and TCP are open between their --gossip-address ports.'
+    return [{ code: 'GOSSIP_SPLIT', level: 'warning', cause, next, link: '/nodes' }]
+  })
+}
+
+/** What the nodes that miss one say about it. `node` is the one that says so. */
+export function suspicionsOf(nodes: readonly GossipingNode[], address: string): AbsentNode[] {
+  return nodes.flatMap(({ address: node, gossip }) => {
+    const suspicion = gossip?.absent.find((one) => one.node === address)
+    return suspicion === undefined ? [] : [{ ...suspicion, node }]
+  })
+}

@@ -1,0 +1,133 @@
+// Findings about single nodes: their disks, clocks and losses.
+
+import { formatSize } from '@tsq/protocol'
+
+import { countText, type Finding, nodeLink, waitText } from './finding.ts'
+import type { NodeReport } from './report.ts'
+
+/** As in the alert rules. */
+const MIN_FREE_SHARE = 0.1
+const MAX_CLOCK_DIFFERENCE_MS = 2_000
+/** A loss is an error for this long, and then a notice until the node restarts. */
+const RECENT_LOSS_MS = 3_600_000
+/** A large disk with this much room is not almost full, whatever the share. */
+const AMPLE_FREE_BYTES = 10 * 1024 ** 3
+
+export interface Unreachable {
+  readonly node: string
+  readonly kind: 'nsqd' | 'nsqlookupd'
+  readonly error: string
+}
+
+export function unreachableFinding({ node, kind, error }: Unreachable): Finding {
+  const needsSecret = /response 40[13]\b|AUTH_|UNAUTHORIZED/.test(error)
+  return {
+    code: needsSecret ? 'UNAUTHORIZED' : 'UNREACHABLE',
+    level: 'error',
+    cause: `${kind} ${node} can't be read: ${error}`,
+    next: needsSecret
+      ? 'Give a secret that may read statistics, with --nsqd-secret-file.'
+      : `Check that it is running, and that ${node} can be reached from here.`,
+    ...(kind === 'nsqd' && { link: nodeLink(node) }),
+  }
+}
+
+export function nodeFindings({ address, health, node, replication }: NodeReport): Finding[] {
+  const found: Finding[] = []
+  const add = (code: string, level: Finding['level'], cause: string, next: string): void =>
+    void found.push({ code, level, cause, next, link: nodeLink(address) })
+  const free = node?.disk_free_bytes ?? Infinity
+  if (health !== 'OK' && health !== '') {
+    add(
+      'DISK_FAILING',
+      'error',
+      `${address} refuses publishes: ${health.replace(/^NOK - /, '')}.`,
+      'Free disk space or repair the disk; nsqd then recovers by itself.',
+    )
+  } else if (free < Math.min(MIN_FREE_SHARE * (node?.disk_size_bytes ?? 0), AMPLE_FREE_BYTES)) {
+    add(
+      'DISK_ALMOST_FULL',
+      'notice',
+      `${address} has only ${formatSize(free)} of disk space left.`,
+      'Let consumers catch up, retain less, or enlarge the disk.',
+    )
+  }
+  if (node?.lost_message_count) {
+    add(
+      'MESSAGES_LOST',
+      'error',
+      `${address} has skipped ${countText(node.lost_message_count)} messages that it could not read from its disk.`,
+      'Check the disk; its log names the topics. Restarting nsqd resets this count.',
+    )
+  }
+  for (const { what, age_ms: ageMs, recovered } of replication?.losses ?? []) {
+    const cause = `${what}, as ${address} noticed ${waitText(ageMs)} ago.`
+    if (recovered) {
+      add('COPIES_LOST', 'notice', cause, 'No message was lost. Find out what happened to NATS.')
+    } else {
+      add(
+        'MESSAGES_LOST',
+        ageMs < RECENT_LOSS_MS ? 'error' : 'notice',
+        cause,
+        'Acknowledged messages may be missing. Restore a backup or publish them again, and check the disks of NATS.',
+      )
+    }
+  }
+  for (const folder of replication?.stranded_copies ?? []) {
+    add(
+      'STRANDED_COPY',
+      'error',
+      `The last copy of a shard that NATS has lost is in ${folder} on ${address}, and is not delivered.`,
+      'To deliver its messages, move that folder and start an nsqd on it without --replicate-to. Otherwise delete it.',
+    )
+  }
+  if (replication?.shard_error !== undefined) {
+    add(
+      'SHARD_UNREADABLE',
+      'error',
+      `${address} ${replication.shard_error}.`,
+      'Check its free disk space and the NATS servers. It tries again by itself.',
+    )
+  }
+  if (node?.draining === true) {
+    add(
+      'DRAINING',
+      'notice',
+      `${address} is draining, and takes no publishes.`,
+      'Keep its consumers connected until its backlog is gone.',
+    )
+  }
+  if (replication?.standing_down === true) {
+    add(
+      'TOMBSTONED',
+      'notice',
+      `${address} was tombstoned, and leads no shards for five minutes.`,
+      'To retire it, stop it now.',
+    )
+  }
+  return found
+}
+
+/** Compares the nodes with each other. The reader's own clock cancels out. */
+export function clockFindings(nodes: readonly NodeReport[]): Finding[] {
+  const clocks = nodes
+    .flatMap(({ address, clock }) => (clock === undefined ? [] : [{ address, ...clock }]))
+    .toSorted((a, b) => a.aheadMs - b.aheadMs)
+  // Of two in the middle, the one that is closer to the reader's.
+  const [median] = clocks
+    .slice(Math.ceil(clocks.length / 2) - 1, Math.floor(clocks.length / 2) + 1)
+    .toSorted((a, b) => Math.abs(a.aheadMs) - Math.abs(b.aheadMs))
+  return clocks.flatMap(({ address, aheadMs, errorMs }): Finding[] => {
+    const ms = aheadMs - median!.aheadMs
+    if (Math.abs(ms) - errorMs - median!.errorMs <= MAX_CLOCK_DIFFERENCE_MS) return []
+    return [
+      {
+        code: 'CLOCK_DIFFERENCE',
+        level: 'warning',
+        cause: `The clock of ${address} is ${waitText(Math.abs(ms))} ${ms > 0 ? 'ahead of' : 'behind'} that of ${median!.address}. Due times, expiry, retention and deduplication windows shift by that much between them.`,
+        next: 'Synchronize the clocks, for example with NTP.',
+        link: nodeLink(address),
+      },
+    ]
+  })
+}

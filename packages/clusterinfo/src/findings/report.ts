@@ -1,0 +1,59 @@
+import type { StatsSnapshot, TopicSnapshot } from '../stats/shape/index.ts'
+
+export type TopicReport = Pick<
+  TopicSnapshot,
+  'topic_name' | 'settings_fingerprint' | 'partitions' | 'resize' | 'missing_partitions'
+>
+
+/** What findings need of a node's `/stats`. It has no channels, so it is small enough to keep. */
+export interface NodeReport extends Pick<
+  StatsSnapshot,
+  'health' | 'start_time' | 'node' | 'replication' | 'gossip' | 'failing_schedules'
+> {
+  /** `broadcast_address:http_port` */
+  readonly address: string
+  readonly upMs: number
+  /** How far its wall clock is ahead of the reader's, give or take `errorMs`. Undefined if it does not report its time. */
+  readonly clock: { readonly aheadMs: number; readonly errorMs: number } | undefined
+  readonly topics: ReadonlyMap<string, TopicReport>
+}
+
+/** When a request was sent and answered, on the reader's wall clock. */
+export interface RequestTimes {
+  readonly sentMs: number
+  readonly receivedMs: number
+}
+
+export function reportOf(
+  address: string,
+  stats: StatsSnapshot,
+  { sentMs, receivedMs }: RequestTimes,
+): NodeReport {
+  const { topics, producers: _, memory: __, ...others } = stats
+  const timeMs = stats.node?.time_ms
+  const errorMs = (receivedMs - sentMs) / 2
+  return {
+    ...others,
+    address,
+    // NSQ and earlier releases report only their start time.
+    upMs: stats.node?.up_ms ?? Math.max(0, receivedMs - stats.start_time * 1_000),
+    clock: timeMs === undefined ? undefined : { aheadMs: timeMs - sentMs - errorMs, errorMs },
+    topics: new Map(topics?.map((topic) => [topic.topic_name, topicReportOf(topic)])),
+  }
+}
+
+function topicReportOf(topic: TopicSnapshot): TopicReport {
+  const {
+    settings_fingerprint: fingerprint,
+    partitions,
+    resize,
+    missing_partitions: missing,
+  } = topic
+  return {
+    topic_name: topic.topic_name,
+    ...(fingerprint !== undefined && { settings_fingerprint: fingerprint }),
+    ...(partitions && { partitions }),
+    ...(resize && { resize }),
+    ...(missing !== undefined && { missing_partitions: missing }),
+  }
+}

@@ -1,0 +1,199 @@
+// Compares the nodes' reports of topics and schedules.
+
+import type { PartitionSummary } from '../admin/types.ts'
+import { mergePartitions, partitionSummaries } from '../stats/partitions.ts'
+import { type Finding, groupBy, listed, topicLink, waitText } from './finding.ts'
+import type { NodeReport, TopicReport } from './report.ts'
+
+/** How many findings of one kind are reported. */
+const MAX_PER_KIND = 12
+/** How many nodes a finding about settings names. */
+const MAX_DIFFERING = 3
+/** Nodes learn of a new leader within moments. */
+const LEADER_UNSEEN_MS = 5_000
+
+/** Empty unless the topic is partitioned. */
+export function partitionsOf(nodes: readonly NodeReport[], topic: string): PartitionSummary[] {
+  return mergePartitions(nodes.flatMap(({ topics }) => partitionSummaries(topics.get(topic) ?? {})))
+}
+
+export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
+  const reports = nodes.flatMap(({ topics }) => [...topics.values()])
+  const namesWith = (field: keyof TopicReport): string[] => [
+    ...new Set(reports.filter((one) => one[field] !== undefined).map((one) => one.topic_name)),
+  ]
+  // That stalls every partition, and is reported once.
+  const isNatsDown = nodes.every(({ replication }) => replication?.state === 'no quorum')
+  const partitioned = namesWith('partitions')
+  return [
+    partitioned.flatMap((topic) => partitionFindings(topic, partitionsOf(nodes, topic))),
+    isNatsDown ? [] : partitioned.flatMap((topic) => stallFindings(nodes, topic)),
+    partitioned.flatMap((topic) => handoverFindings(nodes, topic)),
+    resizeFindings(reports),
+    namesWith('missing_partitions').map((topic) => missingFinding(nodes, topic)),
+    namesWith('settings_fingerprint').flatMap((topic) => settingsFindings(nodes, topic)),
+  ].flatMap(limited)
+}
+
+function limited(findings: readonly Finding[]): Finding[] {
+  const shown = findings.slice(0, MAX_PER_KIND)
+  const left = findings[MAX_PER_KIND]
+  if (left === undefined) return shown
+  const cause = `${findings.length - shown.length} more findings like ${left.code} are not shown`
+  return [
+    ...shown,
+    { code: left.code, level: left.level, cause, next: 'Resolve the others first.' },
+  ]
+}
+
+/** Names the partitions without a leader, and those whose backlog no consumer can reach while others have consumers. */
+export function partitionFindings(topic: string, all: readonly PartitionSummary[]): Finding[] {
+  const link = topicLink(topic)
+  const leaderless = (cause: string): Finding => ({
+    code: 'NO_LEADER',
+    level: 'error',
+    cause,
+    next: 'Another node takes over within seconds. If none does, check NATS, and that a node is neither draining nor out of disk space.',
+    link,
+  })
+  const consumed = new Set(
+    all.flatMap(({ channels }) =>
+      channels.filter((one) => one.consumers > 0).map((one) => one.name),
+    ),
+  )
+  if (all.length > 1 && all.every(({ leader }) => leader === null)) {
+    return [leaderless(`no partition of ${topic} has a leader: ${withoutLeader(all)}`)]
+  }
+  return all.flatMap((summary) => {
+    const { partition, leader, channels } = summary
+    const name = `partition ${partition} of ${topic}`
+    if (leader === null) return [leaderless(`${name} has no leader: ${withoutLeader([summary])}`)]
+    return channels
+      .filter((one) => one.depth > 0 && one.consumers === 0 && consumed.has(one.name))
+      .map((one): Finding => ({
+        code: 'LEADER_WITHOUT_CONSUMER',
+        level: 'error',
+        cause: `${name} has a backlog for channel ${one.name}, but its leader ${leader} has no consumer`,
+        next: 'To deliver it, connect consumers to every nsqd.',
+        link,
+      }))
+  })
+}
+
+function withoutLeader(partitions: readonly PartitionSummary[]): string {
+  const effect = 'it takes no publishes and delivers nothing'
+  const known = partitions.flatMap(({ lastKnown }) => lastKnown?.depth ?? [])
+  if (known.length === 0) return effect
+  const total = known.reduce((sum, depth) => sum + depth)
+  return `${effect}; depths include its last known backlog of ${total}, which is stale`
+}
+
+/** Partitions that have a leader, and yet do not work for some node. A fault in one direction of a connection looks like this. */
+function stallFindings(nodes: readonly NodeReport[], topic: string): Finding[] {
+  const leaders = new Map(partitionsOf(nodes, topic).map((one) => [one.partition, one.leader]))
+  return nodes.flatMap(({ address, topics, upMs }) =>
+    (topics.get(topic)?.partitions ?? []).flatMap((one): Finding[] => {
+      const leader = leaders.get(one.partition)
+      const unseenMs = one.leader === null ? (one.last_known_age_ms ?? upMs) : 0
+      const ms = one.stalled_ms ?? (unseenMs > LEADER_UNSEEN_MS ? unseenMs : undefined)
+      if (!leader || ms === undefined) return []
+      const reason = one.stalled_because ?? `it does not hear from the leader ${leader}`
+      return [
+        {
+          code: 'PARTITION_STALLED',
+          level: 'error',
+          cause: `partition ${one.partition} of ${topic} has been stalled on ${address} for ${waitText(ms)}: ${reason}`,
+          next: `Check the connections of ${listed([...new Set([address, leader])])} to NATS, in both directions. Stopping ${leader} moves the partition to another node.`,
+          link: topicLink(topic),
+        },
+      ]
+    }),
+  )
+}
+
+function handoverFindings(nodes: readonly NodeReport[], topic: string): Finding[] {
+  return nodes.flatMap(({ address, topics }): Finding[] => {
+    const moving = topics.get(topic)?.partitions?.filter((one) => one.handing_over) ?? []
+    if (moving.length === 0) return []
+    return [
+      {
+        code: 'HANDOVER',
+        level: 'notice',
+        cause: `${address} is handing over partition ${listed(moving.map((one) => String(one.partition)))} of ${topic}, and holds its deliveries back`,
+        next: 'They resume once its running handlers have finished or timed out.',
+        link: topicLink(topic),
+      },
+    ]
+  })
+}
+
+/** One for each topic, from the node that has known of the change longest. */
+export function resizeFindings(reports: readonly TopicReport[]): Finding[] {
+  const changes = reports
+    .flatMap(({ topic_name: topic, resize }) => (resize ? [{ topic, ...resize }] : []))
+    .toSorted((a, b) => b.paused_ms - a.paused_ms)
+  return Array.from(
+    groupBy(changes, ({ topic }) => topic),
+    ([topic, [change]]) => ({
+      code: 'RESIZING',
+      level: 'warning',
+      cause: `topic ${topic} is changing from ${change!.from} to ${change!.to} partitions: publishes have been refused for ${waitText(change!.paused_ms)}, and will be for up to ${waitText(change!.left_ms)} more`,
+      next: `Let the consumers of its ordered channels finish their backlog, or cancel the change: tsq topic set ${topic} partitions=${change!.from}`,
+      link: topicLink(topic),
+    }),
+  )
+}
+
+function missingFinding(nodes: readonly NodeReport[], topic: string): Finding {
+  const reasonOf = ({ topics }: NodeReport): string | undefined =>
+    topics.get(topic)?.missing_partitions
+  const affected = nodes.filter((node) => reasonOf(node) !== undefined)
+  return {
+    code: 'PARTITIONS_MISSING',
+    level: 'error',
+    cause: `topic ${topic} lacks its partitions on ${listed(affected.map(({ address }) => address))}: ${reasonOf(affected[0]!)}`,
+    next: 'If NATS is reachable, restore the topic from a backup, partition it again, or delete it there.',
+    link: topicLink(topic),
+  }
+}
+
+function settingsFindings(nodes: readonly NodeReport[], topic: string): Finding[] {
+  const groups = groupBy(
+    nodes.filter(({ topics }) => topics.has(topic)),
+    ({ topics }) => topics.get(topic)!.settings_fingerprint,
+  )
+  if (groups.size < 2) return []
+  const [, ...smaller] = [...groups.values()].toSorted((a, b) => b.length - a.length)
+  const differing = (groups.get(undefined) ?? smaller.flat()).map(({ address }) => address)
+  const more = differing.length - MAX_DIFFERING
+  const where = differing.slice(0, MAX_DIFFERING).join(', ') + (more > 0 ? ` and ${more} more` : '')
+  const cause = groups.has(undefined)
+    ? `topic ${topic} has settings on some nodes, but none on ${where}`
+    : `topic ${topic} has different settings on ${where}`
+  const next = `Compare them with "tsq topic show ${topic}", and set them again.`
+  return [
+    {
+      code: 'SETTINGS_DIFFER',
+      level: 'notice',
+      cause,
+      next,
+      link: `${topicLink(topic)}?view=settings`,
+    },
+  ]
+}
+
+export function scheduleFindings(nodes: readonly NodeReport[]): Finding[] {
+  const failing = nodes.flatMap((node) => node.failing_schedules ?? [])
+  return limited(
+    Array.from(
+      groupBy(failing, ({ name }) => name),
+      ([name, [one]]) => ({
+        code: 'SCHEDULE_FAILING',
+        level: 'error',
+        cause: `schedule ${name} cannot publish to ${one!.topic}: ${one!.error}`,
+        next: `Remove that cause, and it tries again by itself. "tsq schedule show ${name}" lists its due times.`,
+        link: '/schedules',
+      }),
+    ),
+  )
+}

@@ -1,0 +1,141 @@
+// Asks every node of a cluster once, for `tsq status`.
+
+import type { Servers } from './admin/arguments.ts'
+import { registeredNodes } from './admin/connect.ts'
+import { AdminError } from './admin/error.ts'
+import { missedNodes } from './admin/missed-nodes.ts'
+import { summaryOf, totalsOf } from './admin/operations/stats.ts'
+import { failureOf } from './admin/transport.ts'
+import type { NodeFailure, TopicSummary } from './admin/types.ts'
+import { type Finding, listed } from './findings/finding.ts'
+import { clusterFindings } from './findings/index.ts'
+import { type NodeReport, reportOf } from './findings/report.ts'
+import { Api } from './http/api.ts'
+import { gather } from './http/gather.ts'
+import { localCluster } from './local-cluster.ts'
+import { statsIn } from './stats/shape/index.ts'
+
+const REQUEST_TIMEOUT_MS = 5_000
+const STATS_PARAMS = { format: 'json', include_clients: 'false' }
+
+export interface StatusOptions {
+  /** Undefined for the cluster of this machine. */
+  readonly servers: Servers | undefined
+  /** Whether to ask the replicated nodes that the given nsqds know, too. Implied with nsqlookupd. */
+  readonly isWholeCluster: boolean
+  readonly nsqdSecret: string
+}
+
+export interface ClusterStatus {
+  readonly lookupds: readonly string[]
+  /** Those that responded, sorted by address. */
+  readonly nodes: readonly NodeReport[]
+  readonly unreachable: readonly NodeFailure[]
+  /** Nodes that were not asked, because they are known to be stopped or down. */
+  readonly absent: readonly string[]
+  readonly topics: readonly TopicSummary[]
+  readonly findings: readonly Finding[]
+}
+
+/** A server that does not respond is a finding. @throws {AdminError} `NO_CLUSTER` if none is given and this machine has none. */
+export async function clusterStatus(options: StatusOptions): Promise<ClusterStatus> {
+  const { servers, isWholeCluster, nsqdSecret } = options
+  const api = new Api({ nsqdSecret, requestTimeoutMs: REQUEST_TIMEOUT_MS, quotesErrors: true })
+  try {
+    const { lookupds, nsqds } = servers ?? (await localCluster(api))
+    const found =
+      lookupds.length > 0 ? await discover(api, lookupds) : { addresses: nsqds, failed: [] }
+    const survey = new Survey(api, found.failed)
+    await survey.ask(found.addresses)
+    if (isWholeCluster || servers === undefined || lookupds.length > 0)
+      await survey.ask(survey.unaskedPeers)
+    return survey.result(lookupds)
+  } finally {
+    api.close()
+  }
+}
+
+async function discover(
+  api: Api,
+  lookupds: readonly string[],
+): Promise<{ readonly addresses: readonly string[]; readonly failed: readonly NodeFailure[] }> {
+  try {
+    return await registeredNodes(api, lookupds, undefined)
+  } catch (error) {
+    if (!(error instanceof AdminError) || error.result === undefined) throw error
+    return { addresses: [], failed: error.result.failed }
+  }
+}
+
+class Survey {
+  readonly #api: Api
+  readonly #nodes = new Map<string, { report: NodeReport; topics: TopicSummary[] }>()
+  readonly #failed: NodeFailure[]
+
+  constructor(api: Api, failed: readonly NodeFailure[]) {
+    this.#api = api
+    this.#failed = [...failed]
+  }
+
+  async ask(addresses: readonly string[]): Promise<void> {
+    const { errors } = await gather(addresses, (address) => {
+      const sentMs = Date.now()
+      return this.#api.get(address, '/stats', STATS_PARAMS, (json) => {
+        const times = { sentMs, receivedMs: Date.now() }
+        const stats = statsIn(json)
+        // Other nodes refer to it by this address.
+        const report = reportOf(stats.replication?.address || address, stats, times)
+        this.#nodes.set(report.address, { report, topics: (stats.topics ?? []).map(summaryOf) })
+      })
+    })
+    this.#failed.push(...errors.map((error) => failureOf(error)))
+  }
+
+  get #reports(): NodeReport[] {
+    return [...this.#nodes.keys()].toSorted().map((address) => this.#nodes.get(address)!.report)
+  }
+
+  /** The nodes that other findings report as stopped or down. */
+  get #absent(): string[] {
+    const named = this.#reports.flatMap(({ replication, gossip }) => [
+      ...(replication?.silent.filter(({ why }) => why !== 'damaged').map(({ from }) => from) ?? []),
+      ...(replication?.adopted.filter(({ state }) => state !== 'settled').map(({ from }) => from) ??
+        []),
+      ...(gossip?.absent.filter(({ state }) => state === 'dead').map(({ node }) => node) ?? []),
+    ])
+    return [...new Set(named)].filter((node) => !this.#isAsked(node)).toSorted()
+  }
+
+  #isAsked(address: string): boolean {
+    return this.#nodes.has(address) || this.#failed.some(({ node }) => node === address)
+  }
+
+  /** Nodes that own a replica stream and have not been missed yet. nsqlookupd forgets a node as soon as it stops. */
+  get unaskedPeers(): string[] {
+    const absent = this.#absent
+    return missedNodes(this.#reports.map(({ replication }) => replication))
+      .map(({ node }) => node)
+      .filter((node) => !this.#isAsked(node) && !absent.includes(node))
+  }
+
+  result(lookupds: readonly string[]): ClusterStatus {
+    const nodes = this.#reports
+    const unreachable = this.#failed
+    const findings = clusterFindings(
+      nodes,
+      unreachable.map(({ node, kind, message }) => ({ node, kind, error: message })),
+    )
+    if (nodes.length === 0 && unreachable.length === 0) {
+      const cause = 'No nsqd is registered with nsqlookupd.'
+      const next = 'Start one, and check its --lookupd-tcp-address.'
+      findings.unshift({ code: 'NO_NODES', level: 'error', cause, next })
+    }
+    const { unaskedPeers } = this
+    if (unaskedPeers.length > 0) {
+      const cause = `The cluster also has ${listed(unaskedPeers)}, which this report does not cover.`
+      findings.push({ code: 'NOT_ASKED', level: 'notice', cause, next: 'Add --whole-cluster.' })
+    }
+    const topics = totalsOf([...this.#nodes.values()].flatMap((node) => node.topics))
+    return { lookupds, nodes, unreachable, absent: this.#absent, topics, findings }
+  }
+}

@@ -1,0 +1,46 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { clockFindings, nodeFindings } from '../../src/findings/nodes.ts'
+import { report } from './support.ts'
+
+const ahead = (address: string, ms: number, tookMs = 0) =>
+  report(address, { node: { time_ms: 60_000 + ms } }, tookMs)
+
+test('the node whose clock differs from the others is named, whatever the reader’s shows', () => {
+  const nodes = [ahead('a:1', 90_000), ahead('b:1', 90_400), ahead('c:1', 0), report('nsq:1')]
+  const [finding, ...more] = clockFindings(nodes)
+  assert.match(finding!.cause, /^The clock of c:1 is 90 s behind that of a:1\./)
+  assert.deepEqual(more, [])
+  assert.match(clockFindings([nodes[0]!, nodes[2]!])[0]!.cause, /^The clock of a:1 is 90 s ahead/)
+})
+
+test('a slow response is no clock difference, and neither is a single node', () => {
+  assert.deepEqual(clockFindings([ahead('a:1', 0), ahead('b:1', 4_900, 5_000)]), [])
+  assert.deepEqual(clockFindings([ahead('a:1', 90_000)]), [])
+  assert.deepEqual(clockFindings([]), [])
+})
+
+test('a loss is an error for an hour, unless the messages were still on the node', () => {
+  const losses = [
+    { what: 'recent', age_ms: 60_000 },
+    { what: 'old', age_ms: 3_600_000 },
+    { what: 'copies', age_ms: 0, recovered: true },
+  ]
+  const findings = nodeFindings(report('a:1', { replication: { losses } }))
+  assert.deepEqual(
+    findings.map(({ code, level }) => `${level} ${code}`),
+    ['error MESSAGES_LOST', 'notice MESSAGES_LOST', 'notice COPIES_LOST'],
+  )
+})
+
+test('a disk that fails or has lost messages is an error', () => {
+  const stats = { health: 'NOK - no space left', node: { lost_message_count: 3 } }
+  assert.deepEqual(
+    nodeFindings(report('a:1', stats)).map(({ level, cause }) => `${level}: ${cause}`),
+    [
+      'error: a:1 refuses publishes: no space left.',
+      'error: a:1 has skipped 3 messages that it could not read from its disk.',
+    ],
+  )
+})

@@ -1,0 +1,37 @@
+// Commands on a replicated cluster, one of whose nodes is stopped.
+
+import assert from 'node:assert/strict'
+import { test, type TestContext } from 'node:test'
+
+import { Admin } from '../src/admin/index.ts'
+import { producer, upstream } from './support/upstream.ts'
+
+async function adminWith(t: TestContext, topic: object = {}) {
+  const nsqd = await upstream(t, {
+    '/stats': {
+      topics: [{ topic_name: 'orders', channels: [{ channel_name: 'billing' }], ...topic }],
+      replication: { home: '1_a', peers: [{ address: 'b:4151', home: '2_b' }] },
+    },
+    '/channel/empty': {},
+    '/channel/pause': {},
+  })
+  const lookupd = await upstream(t, { '/nodes': { producers: [producer(nsqd.address)] } })
+  const admin = new Admin({ lookupd: lookupd.address, allowPartial: true })
+  t.after(() => admin.close())
+  return admin
+}
+
+test('emptying a channel is incomplete, since the messages of that node return with it', async (t) => {
+  const { ok, nodes, failed } = await (await adminWith(t)).emptyChannel('orders', 'billing')
+  assert.deepEqual([ok, nodes.length, failed.map(({ node }) => node)], [false, 1, ['b:4151']])
+  assert.match(failed[0]!.message, /^it is stopped.*repeat the command/)
+})
+
+test('what the catalog brings to that node later succeeds with a warning', async (t) => {
+  const admin = await adminWith(t, { partitions: [{ partition: 0, leader: 'a:4151', depth: 0 }] })
+  for (const verb of ['pauseChannel', 'emptyChannel'] as const) {
+    const { ok, warnings } = await admin[verb]('orders', 'billing')
+    assert.ok(ok)
+    assert.match(warnings.join(), /^b:4151: it is stopped/)
+  }
+})

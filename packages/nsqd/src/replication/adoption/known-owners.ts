@@ -1,0 +1,51 @@
+import type { ReplicaStreams, StreamView } from '../stream/replica-streams.ts'
+import { lastOwnerOf } from '../term/owners.ts'
+
+export interface KnownOwner {
+  readonly streamName: string
+  /** The HTTP address of the node that last owned the stream. */
+  readonly address: string
+}
+
+/** Which nodes may have messages, whether they run or not. Commands use this to report those that they did not reach. */
+export class KnownOwners {
+  readonly #replicaStreams: ReplicaStreams
+  /** By stream, the least recently read first. Undefined for a stream with nothing to deliver. */
+  readonly #addresses = new Map<string, string | undefined>()
+  #isReading = false
+
+  constructor(replicaStreams: ReplicaStreams) {
+    this.#replicaStreams = replicaStreams
+  }
+
+  get all(): KnownOwner[] {
+    return [...this.#addresses].flatMap(([streamName, address]) =>
+      address === undefined ? [] : [{ streamName, address }],
+    )
+  }
+
+  /** Reads the owners of new streams, and that of one known stream again. @param views of the other nodes' streams. */
+  async update(views: readonly StreamView[]): Promise<void> {
+    const names = new Set(views.map(({ streamName }) => streamName))
+    for (const name of this.#addresses.keys()) if (!names.has(name)) this.#addresses.delete(name)
+    if (this.#isReading) return
+    this.#isReading = true
+    const [oldest] = this.#addresses.keys()
+    const due = views.filter(
+      ({ streamName, hasLeader }) =>
+        hasLeader && (streamName === oldest || !this.#addresses.has(streamName)),
+    )
+    // What is known stays after a failure, and a later poll tries again.
+    await Promise.allSettled(due.map(({ streamName }) => this.#read(streamName)))
+    this.#isReading = false
+  }
+
+  async #read(streamName: string): Promise<void> {
+    const record = (await lastOwnerOf(this.#replicaStreams, streamName))?.ownerRecord
+    if (record === undefined) return
+    // A node that has drained lets others adopt its stream without a wait.
+    const isDone = record.isRetired === true || record.waitMs === 0
+    this.#addresses.delete(streamName)
+    this.#addresses.set(streamName, isDone ? undefined : record.http)
+  }
+}

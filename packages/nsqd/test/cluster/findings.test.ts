@@ -1,0 +1,138 @@
+// What an operator sees of a simulated cluster's problems: `/stats`, read as `tsq status` and Admin read it.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { doAll } from '@tsq/broker'
+import { clusterFindings, missedNodes, reportOf, statsIn } from '@tsq/clusterinfo'
+import { SEED } from '@tsq/testing'
+
+import { Lags } from '../../src/stats/lag.ts'
+import { jsonInSteps } from '../../src/stats/long-text.ts'
+import { statsSnapshot } from '../../src/stats/snapshot.ts'
+import { send } from './operator.ts'
+import { TOPIC } from './simulation/clients.ts'
+import { SimulatedCluster } from './simulation/cluster.ts'
+import { clusterWith, leaderOf, publishTo } from './support.ts'
+
+const FILTER = { topic: undefined, channel: undefined, includeClients: false, includeMemory: false }
+
+function reports({ listening }: SimulatedCluster) {
+  return listening.map(({ broker, replication, schedules, clock, name }) => {
+    const source = {
+      health: 'OK',
+      broker,
+      topics: broker.list(),
+      percentiles: [],
+      lags: new Lags(clock),
+      replication,
+      schedules: { current: schedules?.schedules },
+    }
+    const text = doAll(
+      jsonInSteps(statsSnapshot({ version: '', startTime: 0, ...source } as never, FILTER)),
+    )
+    return reportOf(name, statsIn(JSON.parse(text.toString())), { sentMs: 0, receivedMs: 0 })
+  })
+}
+
+const findings = (cluster: SimulatedCluster) => clusterFindings(reports(cluster), [])
+const codes = (cluster: SimulatedCluster) => [...new Set(findings(cluster).map(({ code }) => code))]
+const lostRecords = ({ listening }: SimulatedCluster) =>
+  listening.reduce((sum, { replication }) => sum + replication.totals.lostRecords, 0)
+
+async function withMessage() {
+  const cluster = await clusterWith({ partitions: 1 })
+  const leader = leaderOf(cluster)!
+  assert.ok(await publishTo(cluster, leader, { id: 0, key: 0 }))
+  assert.deepEqual([codes(cluster), lostRecords(cluster)], [[], 0])
+  return { cluster, timeline: cluster.timeline, leader }
+}
+
+test('a lost shard is counted and reported, and so is its local copy until that is moved', async () => {
+  const { cluster, timeline, leader } = await withMessage()
+  await cluster.nats.shards.delete('0')
+  await timeline.pass(15_000)
+  assert.deepEqual(codes(cluster).toSorted(), ['MESSAGES_LOST', 'STRANDED_COPY'])
+  assert.ok(lostRecords(cluster) > 0)
+  leader.files.removeFolder(leader.replication.cluster.strandedFolders[0]!)
+  assert.deepEqual(codes(cluster), ['MESSAGES_LOST'])
+})
+
+test('a shard that is lost together with its leader is reported by the next one', async () => {
+  const { cluster, timeline, leader } = await withMessage()
+  leader.kill()
+  await cluster.nats.shards.delete('0')
+  await timeline.pass(15_000)
+  const lost = findings(cluster).find(({ code }) => code === 'MESSAGES_LOST')
+  assert.match(lost!.cause, new RegExp(`lost the partition of topic ${TOPIC} in shard 0`))
+  assert.equal(lostRecords(cluster), 1)
+})
+
+test('a leader that can send and not receive is reported as stalled, until that ends', async () => {
+  const { cluster, timeline, leader } = await withMessage()
+  leader.link.deafUntilMs = timeline.now + 7_000
+  await timeline.pass(6_000)
+  assert.ok(codes(cluster).includes('PARTITION_STALLED'), String(codes(cluster)))
+  await timeline.pass(5_000)
+  assert.deepEqual(codes(cluster), [])
+})
+
+test('a node whose publishes are not confirmed is reported as stalled', async () => {
+  const { cluster, timeline, leader } = await withMessage()
+  leader.coordinator.shards.led.get(0)!.append = () => new Promise(() => undefined)
+  const other = cluster.listening.find((one) => one !== leader)!
+  assert.equal(await publishTo(cluster, other, { id: 1, key: 0 }), false)
+  const [stalled] = findings(cluster)
+  assert.match(stalled!.cause, new RegExp(`has been stalled on ${other.name} for`))
+  await timeline.pass(31_000)
+  assert.deepEqual(codes(cluster), [])
+})
+
+test('a pause for a new partition count is reported with the command that ends it', async () => {
+  const { cluster, timeline, leader } = await withMessage()
+  void send(leader, '/topic/settings?max_pause=30m', { settings: { partitions: 4 } })
+  await timeline.pass(3_000)
+  const [finding, ...more] = findings(cluster)
+  assert.match(
+    finding!.cause,
+    /changing from 1 to 4 partitions: publishes have been refused for 3 s/,
+  )
+  assert.match(finding!.next, /tsq topic set \w+ partitions=1$/)
+  assert.deepEqual(more, [])
+})
+
+test('a schedule that cannot publish is reported', async () => {
+  const cluster = new SimulatedCluster(SEED)
+  cluster.hasSchedules = true
+  const node = cluster.add()
+  const { timeline } = cluster
+  await timeline.until(() => node.schedules !== undefined, 10_000)
+  await cluster.change({ kind: 'set', values: { partitions: 1, max_depth: 1 } })
+  const definition = { topic: TOPIC, every: '1s', body: 'tick' }
+  await timeline.wait(node.schedules!.schedules.set({ name: 'tick' }, definition))
+  await timeline.pass(6_000)
+  assert.match(findings(cluster)[0]!.cause, /^schedule tick cannot publish to \w+: .*max_depth/)
+  await cluster.change({ kind: 'set', values: { max_depth: null } })
+  await timeline.pass(12_000)
+  assert.deepEqual(codes(cluster), [])
+})
+
+test('a stopped node is missed at once, and no longer once it is back or adopted', async () => {
+  const cluster = await SimulatedCluster.start(SEED, 2)
+  const { timeline } = cluster
+  const missed = () =>
+    missedNodes(reports(cluster).map(({ replication }) => replication)).map(({ node }) => node)
+  await timeline.pass(4_000)
+  const away = cluster.listening[1]!
+  assert.deepEqual(missed(), [])
+  await timeline.wait(away.stop())
+  assert.deepEqual(missed(), [away.name])
+  await timeline.pass(12_000)
+  assert.deepEqual([missed(), codes(cluster)], [[away.name], ['NODE_ABSENT']])
+  const back = cluster.restart(away)
+  await timeline.until(() => back.isListening, 10_000)
+  assert.deepEqual(missed(), [])
+  back.kill()
+  await timeline.pass(30_000)
+  assert.deepEqual(missed(), [])
+})

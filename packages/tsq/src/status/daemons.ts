@@ -1,0 +1,52 @@
+// The processes of a cluster of `tsq up`.
+
+import type { Finding } from '@tsq/clusterinfo'
+import { hostPort } from '@tsq/daemon'
+
+import type { ClusterState } from '../up/cluster.ts'
+
+const PING_LIMIT_MS = 2_000
+
+type Daemon = ClusterState['daemons'][number]
+
+export interface CheckedDaemon extends Daemon {
+  /** `OK`, or what is wrong with it. */
+  readonly health: string
+}
+
+export function checkDaemons(daemons: readonly Daemon[]): Promise<CheckedDaemon[]> {
+  return Promise.all(daemons.map(async (one) => ({ ...one, health: await healthOf(one) })))
+}
+
+async function healthOf({ name, state, host, http }: Daemon): Promise<string> {
+  if (state !== 'up') return state
+  if (http === undefined) return 'OK'
+  const address = hostPort(host, http)
+  const signal = AbortSignal.timeout(PING_LIMIT_MS)
+  const isNats = name.startsWith('nats-')
+  try {
+    const response = await fetch(`http://${address}/${isNats ? 'healthz' : 'ping'}`, { signal })
+    if (!isNats) return await response.text()
+    return response.ok ? 'OK' : 'unhealthy'
+  } catch {
+    return 'no response'
+  }
+}
+
+export function serversOf(daemons: readonly Daemon[]): { lookupds: string[]; nsqds: string[] } {
+  const nsqds = daemons.flatMap(({ name, host, http }) =>
+    name.startsWith('nsqd-') && http !== undefined ? [hostPort(host, http)] : [],
+  )
+  return { lookupds: [], nsqds }
+}
+
+export function daemonFindings(daemons: readonly CheckedDaemon[]): Finding[] {
+  return daemons
+    .filter(({ health }) => health !== 'OK')
+    .map(({ name, health }) => ({
+      code: 'PROCESS_UNHEALTHY',
+      level: 'error',
+      cause: `${name} is not healthy: ${health}`,
+      next: 'See the output of "tsq up", which restarts a process that exits.',
+    }))
+}

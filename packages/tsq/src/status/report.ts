@@ -1,0 +1,97 @@
+// What `tsq status --json` prints.
+
+import type { ClusterStatus, Finding, NodeReport } from '@tsq/clusterinfo'
+
+import type { CheckedDaemon } from './daemons.ts'
+
+export interface Report {
+  /** Whether there is neither an error nor a warning. */
+  readonly ok: boolean
+  /** The processes of `tsq up`. Empty for other clusters. */
+  readonly daemons: readonly CheckedDaemon[]
+  readonly lookupds: readonly { readonly address: string; readonly health: string }[]
+  readonly nodes: readonly NodeStatus[]
+  /** Null without replication. */
+  readonly nats: NatsStatus | null
+  readonly partitions: readonly PartitionStatus[]
+  readonly findings: readonly Omit<Finding, 'link'>[]
+}
+
+export interface NodeStatus {
+  readonly address: string
+  /** `OK`, `unreachable`, `absent`, or what the node reports. The other fields are null where they are unknown. */
+  readonly health: string
+  readonly upMs: number | null
+  /** How far its clock is ahead of this machine's. */
+  readonly clockAheadMs: number | null
+  readonly diskFreeBytes: number | null
+  /** The state of its replica stream. */
+  readonly replication: string | null
+}
+
+export interface NatsStatus {
+  /** The fewest servers, of three, that can acknowledge a node's writes. Null if no node knows. */
+  readonly availableServers: number | null
+  readonly unavailableServers: readonly string[]
+  /** Whether every node that responded can write. */
+  readonly isWritable: boolean
+}
+
+export interface PartitionStatus {
+  readonly topic: string
+  readonly partition: number
+  readonly leader: string | null
+  readonly depth: number | null
+}
+
+const UNKNOWN = { upMs: null, clockAheadMs: null, diskFreeBytes: null, replication: null }
+
+export function reportOf(
+  cluster: ClusterStatus | undefined,
+  daemons: readonly CheckedDaemon[],
+  findings: readonly Finding[],
+): Report {
+  const { lookupds = [], nodes = [], unreachable = [], absent = [], topics = [] } = cluster ?? {}
+  const failed = (kind: string): string[] =>
+    unreachable.filter((one) => one.kind === kind).map(({ node }) => node)
+  return {
+    ok: findings.every(({ level }) => level !== 'error' && level !== 'warning'),
+    daemons,
+    lookupds: lookupds.map((address) => ({
+      address,
+      health: failed('nsqlookupd').includes(address) ? 'unreachable' : 'OK',
+    })),
+    nodes: [
+      ...nodes.map(nodeStatus),
+      ...failed('nsqd').map((address) => ({ address, health: 'unreachable', ...UNKNOWN })),
+      ...absent.map((address) => ({ address, health: 'absent', ...UNKNOWN })),
+    ],
+    nats: natsStatus(nodes),
+    partitions: topics.flatMap(({ name: topic, partitions = [] }) =>
+      partitions.map(({ partition, leader, depth }) => ({ topic, partition, leader, depth })),
+    ),
+    findings: findings.map(({ code, level, cause, next }) => ({ code, level, cause, next })),
+  }
+}
+
+function nodeStatus({ address, health, upMs, clock, node, replication }: NodeReport): NodeStatus {
+  return {
+    address,
+    health: node?.draining === true && health === 'OK' ? 'draining' : health,
+    upMs,
+    clockAheadMs: clock === undefined ? null : Math.round(clock.aheadMs),
+    diskFreeBytes: node?.disk_free_bytes ?? null,
+    replication: replication?.state ?? null,
+  }
+}
+
+function natsStatus(nodes: readonly NodeReport[]): NatsStatus | null {
+  const all = nodes.flatMap(({ replication }) => replication ?? [])
+  if (all.length === 0) return null
+  const available = all.flatMap((one) => one.available_replicas ?? [])
+  return {
+    availableServers: available.length === 0 ? null : Math.min(...available),
+    unavailableServers: [...new Set(all.flatMap((one) => one.unavailable_servers))],
+    isWritable: all.every(({ state }) => state === 'open' || state === 'stating'),
+  }
+}

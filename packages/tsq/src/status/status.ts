@@ -1,0 +1,98 @@
+// `tsq status`
+
+import path from 'node:path'
+
+import { deadTopicName, KEPT } from '@tsq/broker'
+import { type ClusterStatus, clusterStatus, queueFindings, readNsqdSecret } from '@tsq/clusterinfo'
+import { AdminError } from '@tsq/clusterinfo/admin'
+import { boolean, defineOptions } from '@tsq/daemon'
+import { CONNECTION, defineVerb, type Invocation, print, printJson } from '@tsq/daemon/command'
+
+import { clusterOptions } from '../cluster/nodes.ts'
+import { printable } from '../output.ts'
+import { upOptions } from '../up/options.ts'
+import { readState } from '../up/state.ts'
+import { checkDaemons, daemonFindings, serversOf } from './daemons.ts'
+import { type Report, reportOf } from './report.ts'
+import { reportLines } from './text.ts'
+
+const options = defineOptions({
+  ...clusterOptions,
+  nsqds: {
+    ...clusterOptions.nsqds,
+    doc: 'host:port of an nsqd to ask, instead of the whole cluster',
+  },
+  wholeCluster: boolean({
+    flag: 'whole-cluster',
+    default: false,
+    group: CONNECTION,
+    doc: 'with --nsqd-http-address: also ask the other nodes of its replicated cluster',
+  }),
+  data: {
+    ...upOptions.data,
+    default: '',
+    doc: `the folder of a cluster of "tsq up"; by default ${upOptions.data.default}`,
+  },
+})
+
+export const status = defineVerb({
+  options,
+  examples: ['', '--lookupd-http-address=lookup1:4161 --json'],
+  notes: [
+    'It lists the nodes, NATS and the leaders of partitions, then every problem with its cause and the next step. Without an address or `--data`, it shows the cluster of `tsq up` in this folder, or else the one on the default ports of this machine.',
+    'The exit code is 1 if there is an error or a warning, and 0 if there are only notices.',
+  ],
+  async run(call) {
+    const report = await inspect(call)
+    if (call.options.json) printJson(report)
+    else print(...reportLines(report).map(printable))
+    return report.ok
+  },
+})
+
+async function inspect({ options: given, ignore }: Invocation<typeof options>): Promise<Report> {
+  const { lookupds, nsqds, data } = given
+  // The addresses may come from the environment, which must not override --data.
+  if (data !== '') ignore(['lookupds', 'nsqds'], 'with --data')
+  else if (lookupds.length > 0) ignore(['nsqds'], 'with --lookupd-http-address')
+  const isRemote = data === '' && lookupds.length + nsqds.length > 0
+  const folder = path.resolve(data || upOptions.data.default)
+  const state = isRemote ? undefined : await readState(folder)
+  const daemons = await checkDaemons(state?.daemons ?? [])
+  const ask = (servers: Parameters<typeof clusterStatus>[0]['servers']): Promise<ClusterStatus> =>
+    clusterStatus({
+      servers,
+      isWholeCluster: given.wholeCluster,
+      nsqdSecret: readNsqdSecret(given.nsqdSecretFile),
+    })
+  if (state === undefined && data !== '') return noCluster(`no cluster runs on ${folder}`)
+  try {
+    const cluster = await ask(isRemote ? { lookupds, nsqds } : state && serversOf(daemons))
+    const queues = queueFindings(cluster.topics, { topicOf: deadTopicName, channel: KEPT })
+    // The health of a process is known without the secret that its statistics may need.
+    const findings = cluster.findings.map((one) =>
+      state !== undefined && one.code === 'UNAUTHORIZED'
+        ? { ...one, level: 'notice' as const }
+        : one,
+    )
+    return reportOf(cluster, daemons, [...daemonFindings(daemons), ...findings, ...queues])
+  } catch (error) {
+    if (!(error instanceof AdminError) || error.code !== 'NO_CLUSTER') throw error
+    return noCluster(`no cluster runs on ${folder}; ${error.message}`)
+  }
+}
+
+function noCluster(cause: string): Report {
+  return reportOf(
+    undefined,
+    [],
+    [
+      {
+        code: 'NO_CLUSTER',
+        level: 'error',
+        cause,
+        next: 'Use --lookupd-http-address or --nsqd-http-address, or start a cluster with "tsq up".',
+      },
+    ],
+  )
+}

@@ -1,0 +1,68 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Nsqlookupd } from '@tsq/nsqlookupd'
+import { findFreePort, TempFolder } from '@tsq/testing'
+
+import type { Report } from '../src/status/report.ts'
+import { startNsqd, tsq } from './support/tsq.ts'
+
+const at = (address: string) => `--nsqd-http-address=${address}`
+
+async function statusOf(...flags: string[]) {
+  const { code, out } = await tsq('status', '--json', ...flags)
+  const report = JSON.parse(out) as Report
+  assert.equal(code, report.ok ? 0 : 1)
+  assert.ok(report.findings.every(({ cause, next }) => cause !== '' && next !== ''))
+  return { ...report, codes: report.findings.map((one) => `${one.level} ${one.code}`) }
+}
+
+test('a notice leaves a cluster healthy, and says what to do', async (t) => {
+  const nsqd = await startNsqd(t)
+  nsqd.broker.topic('orders' as never).setPaused(true)
+  const { code, out } = await tsq('status', at(nsqd.httpAddress))
+  assert.equal(code, 0)
+  assert.match(out, /^NODE +HEALTH +UP +CLOCK +DISK-FREE +REPLICATION\n127\S+ +OK /)
+  assert.match(out, /^notice: topic orders is paused\n {2}To resume: tsq topic unpause orders\n/m)
+  assert.match(out, /\nhealthy, \d notices?\n$/)
+})
+
+test('a node that does not respond is listed, and fails the command', async (t) => {
+  const [nsqd, gone] = [await startNsqd(t), `127.0.0.1:${await findFreePort()}`]
+  const { ok, nodes, codes } = await statusOf(at(nsqd.httpAddress), at(gone))
+  assert.deepEqual(
+    [ok, codes[0], nodes.map(({ address, health }) => [address, health])],
+    [
+      false,
+      'error UNREACHABLE',
+      [
+        [nsqd.httpAddress, 'OK'],
+        [gone, 'unreachable'],
+      ],
+    ],
+  )
+})
+
+test('a node whose clock differs is named', async (t) => {
+  const [right, wrong] = [await startNsqd(t), await startNsqd(t)]
+  t.mock.method(wrong.broker.clock, 'wallMs', () => Date.now() + 3_600_000)
+  const { ok, findings } = await statusOf(at(right.httpAddress), at(wrong.httpAddress))
+  assert.deepEqual([ok, findings[0]!.code], [false, 'CLOCK_DIFFERENCE'])
+  assert.ok(findings[0]!.cause.startsWith(`The clock of ${wrong.httpAddress} is 60 min ahead`))
+})
+
+test('finding no node is never healthy', async () => {
+  await using lookupd = await Nsqlookupd.start({
+    tcpAddress: '127.0.0.1:0',
+    httpAddress: '127.0.0.1:0',
+  })
+  const flag = `--lookupd-http-address=${lookupd.httpAddress}`
+  const empty = await statusOf(flag)
+  await lookupd.close()
+  assert.deepEqual(empty.codes, ['error NO_NODES'])
+  const down = await statusOf(flag)
+  assert.deepEqual([down.codes, down.lookupds[0]!.health], [['error UNREACHABLE'], 'unreachable'])
+  using folder = new TempFolder('status')
+  const none = await statusOf(`--data=${folder.path}`)
+  assert.deepEqual([none.codes, none.daemons], [['error NO_CLUSTER'], []])
+})
