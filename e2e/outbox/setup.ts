@@ -5,7 +5,7 @@ import path from 'node:path'
 
 import { DaemonProcess, type NsqdProcess, until } from '@tsq/testing'
 import { Client } from 'pg'
-import { Consumer, type Message } from 'tsq'
+import { Admin, Consumer, type Message, openBroker, type OutboxRelay, startOutboxRelay } from 'tsq'
 
 const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
 
@@ -34,6 +34,38 @@ export async function startRelay(
   const relay = new DaemonProcess(command, ['HTTP'], { name: 'the relay' })
   await relay.listening()
   return relay
+}
+
+export interface LocalRelay extends AsyncDisposable {
+  readonly relay: OutboxRelay
+  readonly log: readonly string[]
+  /** The number of messages in the topic `t`, which does not deduplicate. */
+  stored(): Promise<number>
+}
+
+/** A relay in this process, with a broker of its own. */
+export async function localRelay(postgresUrl: string, table: string): Promise<LocalRelay> {
+  const nsqd = await openBroker({ inMemory: true })
+  const log: string[] = []
+  const add = (line: string): void => void log.push(line)
+  const logger = { debug: add, info: add, warn: add, error: add }
+  const relay = await startOutboxRelay({ postgresUrl, table, nsqd, logger }).catch(
+    async (error) => {
+      await nsqd.close()
+      throw error
+    },
+  )
+  const admin = new Admin({ nsqd })
+  return {
+    relay,
+    log,
+    stored: async () =>
+      (await admin.listTopics()).topics.find(({ name }) => name === 't')?.depth ?? 0,
+    async [Symbol.asyncDispose]() {
+      await relay.close()
+      await nsqd.close()
+    },
+  }
 }
 
 export async function metric(relay: DaemonProcess, name: string): Promise<number> {

@@ -25,6 +25,7 @@ import { PrefixClaim } from './queue/prefix-claim.ts'
 import { Outage } from './queue/outage.ts'
 import { isOwnTopic, Queue } from './queue/queue.ts'
 import { ActiveFeedTracker } from './queue/active-feeds.ts'
+import { Recovery } from './queue/recovery.ts'
 import { Writer } from './queue/writer.ts'
 import { RankedFeeds } from './rank/ranked-feeds.ts'
 import { Realtime } from './realtime/realtime.ts'
@@ -53,6 +54,7 @@ export class Feeds implements AsyncDisposable {
   readonly #claim: PrefixClaim
   readonly #queue: Queue
   readonly #outage: Outage
+  readonly #recovery: Recovery
   readonly #context: Context
   /** The writer of the current term, and those of earlier terms that are still closing. */
   readonly #writers = new Set<Writer>()
@@ -142,12 +144,14 @@ export class Feeds implements AsyncDisposable {
     // With several processes, a client must be able to read its write through any of them.
     const acceptsQueued = (): boolean => sharedId === undefined && !this.#outage.isOngoing
     this.#queue = new Queue({ nsqd, authSecret, topicPrefix, stamps, acceptsQueued, logger })
+    const stats = new Stats()
+    this.#recovery = new Recovery({ nsqd, authSecret, topicPrefix, stats, logger })
     this.#context = {
       store: cache,
       catchUp: () => coordinator.catchUp(),
       pulled,
       activeFeeds: new ActiveFeedTracker((feed) => this.#queue.enqueue([{ op: 'visit', feed }])),
-      stats: new Stats(),
+      stats,
       queue: this.#queue,
       stamps,
       groups,
@@ -247,6 +251,8 @@ export class Feeds implements AsyncDisposable {
         this.#queue.applied(applied)
         this.#realtime?.deliver(changes)
       },
+      awaitsNotices: () => this.#queue.isWaiting || (this.#realtime?.clients ?? 0) > 0,
+      lost: (loss) => this.#recovery.start(loss),
     })
     return undefined
   }
@@ -289,7 +295,7 @@ export class Feeds implements AsyncDisposable {
     await Promise.all([this.#http?.close(), this.#realtime?.close()])
     // 2. Stop consuming. In-flight messages still need the store, and publish their jobs.
     await Promise.all([...this.#writers].map((writer) => writer.close()))
-    await Promise.all([this.#queue.close(), this.#claim.close()])
+    await Promise.all([this.#queue.close(), this.#claim.close(), this.#recovery.close()])
     this.#outage.close()
     // 3. Let another process take over, and close the store.
     await this.#coordinator.close()

@@ -16,7 +16,7 @@ import {
   text,
   textList,
 } from '@tsq/daemon'
-import { parsePostgresUrl, postgresUrlProblem } from '@tsq/daemon/postgres'
+import { postgresUrlProblem } from '@tsq/daemon/postgres'
 
 import { Groups } from './groups.ts'
 import { originProblem } from './http/cors.ts'
@@ -262,8 +262,6 @@ export function feedsWarnings({ groups, dataPath, postgresUrl }: FeedsOptions): 
       ({ name }) =>
         `group ${String(name)} is flat, so its aggregation has no effect; set type to aggregated or notification`,
     )
-  if (postgresUrl !== '')
-    warnings.push(...parsePostgresUrl(postgresUrl).warnings.map((one) => `--postgres-url: ${one}`))
   if (dataPath === '') return warnings
   if (postgresUrl !== '') warnings.push('--data-path has no effect with --postgres-url')
   else if (!existsSync(dataPath))

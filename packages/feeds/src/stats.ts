@@ -15,6 +15,9 @@ export class Stats {
   commands = 0
   /** Messages that were requeued because nsqd or the store failed. */
   postponed = 0
+  /** Writes that the database lost after it had confirmed them, and commands that were queued again therefore. */
+  lostWrites = 0
+  replayedCommands = 0
   readonly fanOut: Readonly<Record<Priority, FanOutStats>> = {
     high: { jobs: 0, entries: 0, lagMs: 0 },
     low: { jobs: 0, entries: 0, lagMs: 0 },
@@ -61,6 +64,16 @@ export function metricsOf(sources: MetricSources): Metrics {
     name: 'feeds_postponed_total',
     help: 'messages requeued because nsqd or the store failed',
     read: () => stats.postponed,
+  })
+  metrics.counter({
+    name: 'feeds_lost_writes_total',
+    help: 'writes, each a batch of changes, that PostgreSQL lost in a failover or restore',
+    read: () => stats.lostWrites,
+  })
+  metrics.counter({
+    name: 'feeds_replayed_commands_total',
+    help: 'commands queued again after PostgreSQL lost writes',
+    read: () => stats.replayedCommands,
   })
   metrics.counter({
     name: 'feeds_fanout_jobs_total',

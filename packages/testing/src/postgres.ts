@@ -1,15 +1,17 @@
-// A private PostgreSQL server for a test, run from the installed binaries.
+// Private PostgreSQL servers and poolers for a test, run from the installed binaries.
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chownSync, existsSync, readdirSync, writeFileSync } from 'node:fs'
+import { chownSync, existsSync, readdirSync, realpathSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { createInterface } from 'node:readline'
 
 import { Client } from 'pg'
 
+import { findFreePort } from './daemons/free-port.ts'
 import { missingTool } from './skip.ts'
 import { TempFolder } from './temp-folder.ts'
+import { until } from './until.ts'
 
 const DEBIAN = '/usr/lib/postgresql'
 
@@ -31,6 +33,16 @@ export function postgresMissing(): string | false {
   return missingTool('PostgreSQL', 'apt-get install postgresql')
 }
 
+const PGBOUNCER = [...(process.env['PATH'] ?? '').split(path.delimiter), '/usr/sbin']
+  .map((folder) => path.join(folder, 'pgbouncer'))
+  .find((file) => existsSync(file))
+
+/** Returns the `skip` reason if PgBouncer or PostgreSQL is not installed, otherwise false. */
+export function poolerMissing(): string | false {
+  if (PGBOUNCER !== undefined) return postgresMissing()
+  return missingTool('PgBouncer', 'apt-get install pgbouncer')
+}
+
 interface Owner {
   readonly uid: number
   readonly gid: number
@@ -47,6 +59,8 @@ function ownerFor(folder: string): Owner | undefined {
 
 /** A server on a Unix socket in a temporary folder. Its data is deleted on disposal. */
 export class TestPostgres implements AsyncDisposable {
+  /** Of the socket, and of TCP if the server listens on it. */
+  readonly port: number
   readonly #folder: TempFolder
   readonly #server: ChildProcess
 
@@ -68,6 +82,18 @@ export class TestPostgres implements AsyncDisposable {
       writeFileSync(path.join(data, name), content, { mode: 0o600 })
       if (options.uid !== undefined) chownSync(path.join(data, name), options.uid, options.gid!)
     }
+    return TestPostgres.#run(folder, settings)
+  }
+
+  /** A server that also listens on TCP. */
+  static async listen(settings: readonly string[] = []): Promise<TestPostgres> {
+    return TestPostgres.start([...(await onTcp()), ...settings])
+  }
+
+  static async #run(folder: TempFolder, settings: readonly string[]): Promise<TestPostgres> {
+    const options = { ...ownerFor(folder.path), cwd: folder.path }
+    const bin = programs() ?? '/usr/bin'
+    const data = folder.at('data')
     const server = spawn(
       path.join(bin, 'postgres'),
       [
@@ -83,36 +109,167 @@ export class TestPostgres implements AsyncDisposable {
       ],
       { ...options, stdio: ['ignore', 'ignore', 'pipe'] },
     )
-    const postgres = new TestPostgres(folder, server)
+    const port = settings.findLast((one) => one.startsWith('port='))?.slice('port='.length)
+    const postgres = new TestPostgres(folder, server, Number(port ?? 5432))
     for await (const line of createInterface({ input: server.stderr })) {
-      if (line.includes('ready to accept connections')) break
+      if (/ready to accept (?:read-only )?connections/.test(line)) break
     }
     server.stderr.resume()
     return postgres
   }
 
-  private constructor(folder: TempFolder, server: ChildProcess) {
+  private constructor(folder: TempFolder, server: ChildProcess, port: number) {
+    this.port = port
     this.#folder = folder
     this.#server = server
   }
 
   get url(): string {
-    return `postgres://tsq@localhost/postgres?host=${encodeURIComponent(this.#folder.path)}`
+    const port = this.port === 5432 ? '' : `&port=${this.port}`
+    return `postgres://tsq@localhost/postgres?host=${encodeURIComponent(this.#folder.path)}${port}`
   }
 
-  /** Runs an SQL statement. */
-  async query(text: string): Promise<void> {
-    const client = new Client({ connectionString: this.url })
-    await client.connect()
-    await client.query(text)
-    await client.end()
+  /** Runs an SQL statement, and returns its rows. */
+  query<Row extends object>(text: string): Promise<Row[]> {
+    return queryOnce(this.url, text)
+  }
+
+  /** Starts a streaming standby, which listens on TCP. */
+  async standby(): Promise<TestPostgres> {
+    const folder = new TempFolder('postgres')
+    const source = ['-h', this.#folder.path, '-p', String(this.port), '-U', 'tsq']
+    execFileSync(
+      // The PATH may have links to only some of the programs.
+      path.join(realpathSync(path.join(programs()!, 'postgres')), '../pg_basebackup'),
+      [...source, '-D', folder.at('data'), '-R', '--checkpoint=fast', '--no-sync'],
+      { ...ownerFor(folder.path), cwd: folder.path, stdio: 'pipe' },
+    )
+    return TestPostgres.#run(folder, await onTcp())
+  }
+
+  /** Changes a setting in all sessions. */
+  async configure(name: string, value: string): Promise<void> {
+    await this.query(`ALTER SYSTEM SET ${name} = '${value}'`)
+    await this.query('SELECT pg_reload_conf()')
+    const text = `SELECT WHERE current_setting('${name}') = '${value}'`
+    await until(`${name} is set`, async () => (await this.query(text)).length > 0)
+  }
+
+  /** Immediate shutdown: drops the connections and skips the checkpoint. */
+  crash(): Promise<void> {
+    return end(this.#server, 'SIGQUIT')
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const ended = once(this.#server, 'exit')
-    // Immediate shutdown: drops the connections and skips the checkpoint.
-    this.#server.kill('SIGQUIT')
-    await ended
+    await this.crash()
     this.#folder[Symbol.dispose]()
   }
+}
+
+/** PgBouncer in transaction mode, in front of a server that listens on TCP. */
+export class TestPooler implements AsyncDisposable {
+  readonly url: string
+  readonly #folder = new TempFolder('pgbouncer')
+  readonly #port: number
+  readonly #size: number
+  #process: ChildProcess | undefined
+
+  /** @param size the number of server connections. */
+  static async start(server: TestPostgres, size: number): Promise<TestPooler> {
+    const pooler = new TestPooler(await findFreePort(), size)
+    await pooler.restart(server)
+    return pooler
+  }
+
+  private constructor(port: number, size: number) {
+    this.#port = port
+    this.#size = size
+    this.url = `postgres://tsq@127.0.0.1:${port}/postgres`
+  }
+
+  query<Row extends object>(text: string): Promise<Row[]> {
+    return queryOnce(this.url, text)
+  }
+
+  /** Kills it, and starts it again on the same port. */
+  async restart(server: TestPostgres): Promise<void> {
+    await end(this.#process, 'SIGKILL')
+    const options = { ...ownerFor(this.#folder.path), stdio: 'ignore' } as const
+    this.#process = spawn(PGBOUNCER!, [this.#configure(server)], options)
+    const connects = (): Promise<boolean> => this.query('SELECT').then(Boolean, () => false)
+    await until('PgBouncer accepts connections', connects)
+  }
+
+  /** Sends later transactions to another server, while its clients stay connected. */
+  redirect(server: TestPostgres): void {
+    this.#configure(server)
+    this.#process!.kill('SIGHUP')
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await end(this.#process, 'SIGKILL')
+    this.#folder[Symbol.dispose]()
+  }
+
+  #configure(server: TestPostgres): string {
+    const [file, users] = [this.#folder.at('pgbouncer.ini'), this.#folder.at('users')]
+    writeFileSync(users, '"tsq" ""\n')
+    const lines = [
+      '[databases]',
+      `postgres = host=127.0.0.1 port=${server.port}`,
+      '[pgbouncer]',
+      'listen_addr = 127.0.0.1',
+      `listen_port = ${this.#port}`,
+      'unix_socket_dir =',
+      'auth_type = trust',
+      `auth_file = ${users}`,
+      'pool_mode = transaction',
+      `default_pool_size = ${this.#size}`,
+      'server_login_retry = 1',
+    ]
+    writeFileSync(file, `${lines.join('\n')}\n`)
+    return file
+  }
+}
+
+/** A URL that lists servers which listen on TCP. */
+export function urlOfAll(...servers: readonly TestPostgres[]): string {
+  return `postgres://tsq@${servers.map(({ port }) => `127.0.0.1:${port}`).join()}/postgres`
+}
+
+/** A planned switchover that leaves the former primary running, read-only. */
+export async function switchOver(primary: TestPostgres, standby: TestPostgres): Promise<void> {
+  await primary.configure('default_transaction_read_only', 'on')
+  const [now] = await primary.query<{ at: string }>('SELECT now()::text AS at')
+  const earlier = `SELECT FROM pg_stat_activity WHERE xact_start < '${now!.at}' AND usename IS NOT NULL`
+  await until('earlier transactions end', async () => (await primary.query(earlier)).length === 0)
+  await untilReplayed(primary, standby)
+  await standby.query('SELECT pg_promote()')
+}
+
+export async function untilReplayed(primary: TestPostgres, standby: TestPostgres): Promise<void> {
+  const [row] = await primary.query<{ lsn: string }>('SELECT pg_current_wal_lsn() AS lsn')
+  const text = `SELECT WHERE pg_last_wal_replay_lsn() >= '${row!.lsn}'`
+  await until('the standby has everything', async () => (await standby.query(text)).length > 0)
+}
+
+async function onTcp(): Promise<string[]> {
+  return ['listen_addresses=127.0.0.1', `port=${await findFreePort()}`]
+}
+
+async function queryOnce<Row extends object>(url: string, text: string): Promise<Row[]> {
+  const client = new Client({ connectionString: url })
+  await client.connect()
+  try {
+    return (await client.query<Row>(text)).rows
+  } finally {
+    await client.end()
+  }
+}
+
+async function end(child: ChildProcess | undefined, signal: NodeJS.Signals): Promise<void> {
+  if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
+  const ended = once(child, 'exit')
+  child.kill(signal)
+  await ended
 }

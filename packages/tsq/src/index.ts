@@ -68,7 +68,10 @@ export type {
   TopicSettings,
 } from './open-broker.ts'
 export { Outbox } from './outbox/outbox.ts'
-export type { OutboxClient, OutboxMessageOptions, OutboxOptions } from './outbox/outbox.ts'
+export type { OutboxMessageOptions, OutboxOptions } from './outbox/outbox.ts'
+export { startOutboxRelay } from './outbox/relay/start-relay.ts'
+export type { OutboxRelay, OutboxRelayOptions } from './outbox/relay/start-relay.ts'
+export type { OutboxClient, OutboxTransaction } from './outbox/transactions.ts'
 export { Admin, AdminError } from '@tsq/clusterinfo/admin'
 export type {
   AdminErrorCode,

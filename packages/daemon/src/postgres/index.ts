@@ -1,4 +1,9 @@
 // Connections to PostgreSQL, for feeds and the outbox. Importing this does not load pg.
 
-export { loadPostgres, PostgresPool } from './pool.ts'
-export { parsePostgresUrl, postgresUrlProblem } from './url.ts'
+export { expectWritable } from './connection.ts'
+export type { PostgresTransaction, Query, Queryable } from './connection.ts'
+export { PostgresDatabase } from './database.ts'
+export { INDEX_PLANS } from './pool.ts'
+export type { PostgresPool } from './pool.ts'
+export { policyEffect } from './row-security.ts'
+export { postgresUrlProblem } from './url.ts'

@@ -2,70 +2,121 @@ import { Socket } from 'node:net'
 
 import type * as Postgres from 'pg'
 
-import { clientClass } from './client.ts'
-import { PostgresTargets } from './targets.ts'
-import { parsePostgresUrl } from './url.ts'
+import type { PostgresConfig } from './config.ts'
+import {
+  Connection,
+  type ConnectionContext,
+  localSettings,
+  type PostgresTransaction,
+  type Query,
+  type Queryable,
+} from './connection.ts'
+import { type CurrentServer, SERVER_COLUMNS, type ServerRow } from './server.ts'
+import type { PostgresTargets } from './targets.ts'
+
+type Settings = Readonly<Record<string, string | number>>
 
 export interface PoolOptions {
-  /** Shown in `pg_stat_activity`. */
-  readonly name?: string
   readonly size: number
   /** The server cancels a statement after this time. Without a response a second later, the connection is dead. */
   readonly timeoutMs: number
-  /** Further settings of each session. */
-  readonly settings?: Readonly<Record<string, string | number>>
-  /** Runs on each new connection. */
-  readonly prepare?: (client: Postgres.ClientBase) => Promise<void>
+  /** Further settings for every statement. */
+  readonly settings?: Settings
+  /** Further settings that only a direct connection gets. */
+  readonly sessionSettings?: Settings
+  /** Runs on each new connection. It must leave nothing on a pooled one. */
+  readonly prepare?: (client: Postgres.ClientBase, isPooled: boolean) => Promise<void>
+}
+
+/** What the pools of a process share. */
+export interface PoolContext {
+  readonly library: typeof Postgres
+  readonly config: PostgresConfig
+  readonly targets: PostgresTargets
+  readonly server: CurrentServer
+  /** Shown in `pg_stat_activity`. */
+  readonly name: string
+  readonly database: () => Promise<string>
 }
 
 const CONNECT_TIMEOUT_MS = 5_000
 const KEEPALIVE_MS = 5_000
-/** With these the server drops the session of a vanished host, and its locks, in about 11 s instead of two hours. */
-const SERVER_SETTINGS = {
+const IDLE_IN_TRANSACTION_MS = 10_000
+const SESSION_SETTINGS = {
+  // With these the server drops the session of a vanished host, and its locks, in about 11 s instead of two hours.
   tcp_keepalives_idle: 5,
   tcp_keepalives_interval: 2,
   tcp_keepalives_count: 3,
   tcp_user_timeout: 11_000,
-  idle_in_transaction_session_timeout: 10_000,
-  // A compare-and-swap must wait for a concurrent one and then see its result.
   default_transaction_isolation: 'read committed',
 }
 /** Skips the settings that an older server lacks. */
 const CONFIGURE = `SELECT set_config(name, value, false)
   FROM json_each_text($1) AS wanted (name, value) JOIN pg_settings USING (name)`
+/**
+ * A pooler has no session for a client at login, so it makes up the process id that it announces. It also leaves a
+ * client's application_name on the server's connection, for the next client that has none.
+ */
+const IDENTIFY = `SELECT ${SERVER_COLUMNS}, "isPooled", CASE WHEN "isPooled" THEN set_config('application_name', NULL, false) END
+  FROM (SELECT coalesce($1, pg_backend_pid() <> $2::bigint) AS "isPooled") AS connection`
 
-export function loadPostgres(): Promise<typeof Postgres> {
-  return import('pg')
+/** Makes the planner use an index wherever one applies, whatever size the table had when it was last analyzed. */
+export const INDEX_PLANS: Settings = {
+  enable_seqscan: 'off',
+  enable_bitmapscan: 'off',
+  // A plan that cannot avoid a scan gets a cost that would have it compiled.
+  jit: 'off',
 }
 
 /** Connections to PostgreSQL on which no wait is unlimited. */
-export class PostgresPool {
+export class PostgresPool implements Queryable {
+  /** Whether the newest connection goes through a pooler. */
+  isPooled = false
+  readonly #context: PoolContext
+  readonly #connectionContext: ConnectionContext
   readonly #pool: Postgres.Pool
-  readonly #targets: PostgresTargets
+  readonly #pooled = new WeakSet<object>()
   readonly #sockets = new Set<Socket>()
+  #database: string | undefined
 
-  constructor(library: typeof Postgres, url: string, options: PoolOptions) {
-    const { name, size, timeoutMs, prepare } = options
-    const settings = JSON.stringify({
-      ...SERVER_SETTINGS,
+  constructor(context: PoolContext, options: PoolOptions) {
+    const { library, config, targets, server, name } = context
+    const { size, timeoutMs, prepare } = options
+    const settings = {
       ...options.settings,
+      idle_in_transaction_session_timeout: IDLE_IN_TRANSACTION_MS,
       statement_timeout: timeoutMs,
-    })
-    const { targets, hasSeveralHosts } = parsePostgresUrl(url)
-    this.#targets = new PostgresTargets(targets)
+    }
+    const ofSession = { ...SESSION_SETTINGS, ...options.sessionSettings, ...settings }
+    this.#context = context
+    this.#connectionContext = {
+      library,
+      server,
+      settings: localSettings(library, {
+        ...settings,
+        application_name: config.client.application_name ?? name,
+      }),
+      // When one connection goes silent, the idle ones have usually done so too. Each would cost another timeout.
+      onError: ({ message }) => message === 'Query read timeout' && this.#destroySockets(),
+    }
     const onConnect = async (client: Postgres.ClientBase): Promise<void> => {
       // The query that is running fails too, and reports it.
       client.on('error', () => {})
-      if (hasSeveralHosts) await this.#expectPrimary(client)
-      await client.query(CONFIGURE, [settings])
-      await prepare?.(client)
+      const isPooled = (this.isPooled = await this.#identify(client as Postgres.Client))
+      if (isPooled) this.#pooled.add(client)
+      else await client.query(CONFIGURE, [JSON.stringify(ofSession)])
+      await prepare?.(client, isPooled)
     }
     this.#pool = new library.Pool({
-      Client: this.#targets.clientClass(clientClass(library)),
+      Client: targets.clientClass(library.Client, () => this.#database!),
       max: size,
       min: 1,
       application_name: name,
-      connectionTimeoutMillis: Math.max(CONNECT_TIMEOUT_MS, timeoutMs),
+      connectionTimeoutMillis: Math.max(
+        CONNECT_TIMEOUT_MS,
+        timeoutMs,
+        config.connectTimeoutMs ?? 0,
+      ),
       query_timeout: timeoutMs + 1_000,
       keepAlive: true,
       keepAliveInitialDelayMillis: KEEPALIVE_MS,
@@ -77,14 +128,15 @@ export class PostgresPool {
     this.#pool.on('error', () => {})
   }
 
-  async query<Row extends object>(query: Postgres.QueryConfig): Promise<Row[]> {
-    try {
-      return (await this.#targets.tryEach(() => this.#pool.query<Row>(query))).rows
-    } catch (error) {
-      // When one connection goes silent, the idle ones have usually done so too. Each would cost another timeout.
-      if ((error as Error).message === 'Query read timeout') this.#destroySockets()
-      throw error
-    }
+  async query<Row extends object>(query: Query<Row>): Promise<Row[]> {
+    return (await this.#acquire()).queryOnce(query)
+  }
+
+  /** The server ends a transaction that is idle for 10 s. */
+  async begin(): Promise<PostgresTransaction> {
+    const connection = await this.#acquire()
+    await connection.begin()
+    return connection
   }
 
   /** Queries that are running get a moment to finish. */
@@ -95,14 +147,32 @@ export class PostgresPool {
     for (const socket of this.#sockets) socket.destroySoon()
   }
 
-  async #expectPrimary(client: Postgres.ClientBase): Promise<void> {
-    const { rows } = await client.query<{ transaction_read_only: string }>(
-      'SHOW transaction_read_only',
-    )
-    if (rows[0]!.transaction_read_only === 'off') return
-    const error = new Error('a server is read-only')
-    this.#targets.failed(client, error)
-    throw error
+  async #acquire(): Promise<Connection> {
+    const { targets, server, database } = this.#context
+    this.#database ??= await database()
+    for (;;) {
+      const client = (await targets.tryEach(() => this.#pool.connect())) as Postgres.Client &
+        Postgres.PoolClient
+      if (server.has(client))
+        return new Connection(client, this.#pooled.has(client), this.#connectionContext)
+      // It was cut when the server changed, which the pool has not noticed yet.
+      client.release(true)
+    }
+  }
+
+  /** Admits a new connection, and returns whether it goes through a pooler. */
+  async #identify(client: Postgres.Client): Promise<boolean> {
+    const { config, targets, server } = this.#context
+    try {
+      const values = [config.isPooled, (client as { processID?: number }).processID ?? 0]
+      const { rows } = await client.query<ServerRow & { isPooled: boolean }>(IDENTIFY, values)
+      server.admit(client, rows[0]!)
+      return rows[0]!.isPooled
+    } catch (error) {
+      // A pooler accepts the login even if its server is down.
+      targets.failed(client, error as Error)
+      throw error
+    }
   }
 
   #newSocket(): Socket {

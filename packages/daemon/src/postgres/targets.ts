@@ -1,36 +1,54 @@
+import { callbackify } from 'node:util'
+
 import type * as Postgres from 'pg'
 
-import type { Target } from './url.ts'
+import { connectSecurely } from './client.ts'
+import type { PostgresConfig, Target } from './config.ts'
 
 /** `pg_hba.conf` has no entry for a connection with, or without, TLS. */
 const NOT_AUTHORIZED = '28000'
+/** From pg, and from PgBouncer. */
+const TLS_REFUSAL = /not support SSL|SSL required/
 
 /** Keeps to the target that works, and moves on to the next when a connection to it fails. */
 export class PostgresTargets {
+  readonly #config: PostgresConfig
   readonly #targets: readonly Target[]
   #current = 0
   readonly #indexOf = new WeakMap<object, number>()
   /** For each error of a failed connection, the number of targets that it rules out. */
   readonly #failures = new WeakMap<object, number>()
 
-  constructor(targets: readonly Target[]) {
-    this.#targets = targets
+  constructor(config: PostgresConfig) {
+    this.#config = config
+    this.#targets = config.targets
   }
 
   /** A client class whose instances connect to the current target. */
-  clientClass(Base: typeof Postgres.Client): typeof Postgres.Client {
+  clientClass(Base: typeof Postgres.Client, database: () => string): typeof Postgres.Client {
     // oxlint-disable-next-line typescript/no-this-alias -- the class has a `this` of its own
     const targets = this
+    const config = this.#config
     return class extends Base {
-      constructor(config?: string | Postgres.ClientConfig) {
-        const connectionString = targets.#targets[targets.#current]!.url
-        super({ ...(config as Postgres.ClientConfig), connectionString })
+      constructor(options?: string | Postgres.ClientConfig) {
+        const { host, port, usesTls } = targets.#targets[targets.#current]!
+        super({
+          ...(options as Postgres.ClientConfig),
+          ...config.client,
+          ...(!usesTls && { sslnegotiation: 'postgres' }),
+          connectionTimeoutMillis: config.connectTimeoutMs ?? 0,
+          host,
+          port,
+          ssl: usesTls,
+          database: database(),
+        })
         targets.#indexOf.set(this, targets.#current)
       }
 
       /** The pool always passes a callback. */
       override connect(done?: (error: never, client: never) => void): never {
-        return super.connect((error: Error) => {
+        const connect = callbackify(() => connectSecurely(this, config, () => super.connect()))
+        return connect((error) => {
           if (error) targets.failed(this, error)
           done?.(error as never, this as never)
         }) as never
@@ -39,9 +57,9 @@ export class PostgresTargets {
   }
 
   /** Records that a new connection is unusable. */
-  failed(client: object, error: Error & { readonly code?: string }): void {
+  failed(client: object, error: NodeJS.ErrnoException): void {
     const index = this.#indexOf.get(client)!
-    const isTlsRefused = error.code === NOT_AUTHORIZED || /not support SSL/.test(error.message)
+    const isTlsRefused = error.code === NOT_AUTHORIZED || TLS_REFUSAL.test(error.message)
     // An outage must not make later connections go without TLS.
     const step = this.#targets[index + 1]?.isFallback && !isTlsRefused ? 2 : 1
     this.#failures.set(error, step)

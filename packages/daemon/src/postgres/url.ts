@@ -1,87 +1,60 @@
-// Connection URLs as libpq reads them. pg takes one host, never falls back, and reads every sslmode as verify-full.
+// The syntax of libpq's connection URLs: postgres://user:password@host:port,host:port/database?name=value
 
-const URL_PARTS = /^(\w+:\/\/(?:[^/?]*@)?)([^/?]*)([^?]*)(?:\?(.*))?$/s
-/** The attempts for each sslmode, in order. */
-const ATTEMPTS: Readonly<Record<string, readonly string[]>> = {
-  disable: ['disable'],
-  allow: ['disable', 'require'],
-  prefer: ['require', 'disable'],
-  require: ['require'],
-  'verify-ca': ['verify-ca'],
-  'verify-full': ['verify-full'],
+export interface UrlParts {
+  /** By libpq's names. `host` and `port` are lists with commas. The query overrides the other parts. */
+  readonly params: Map<string, string>
+  /** The database of the path as tsq 0.2.0 read it, which ignored `dbname` and decoded only some characters. */
+  readonly formerDatabase: string
+  readonly warnings: string[]
 }
 
-/** One way to connect. */
-export interface Target {
-  /** For pg. */
-  readonly url: string
-  /** Whether it is tried only after the same server has refused the previous target's choice of TLS. */
-  readonly isFallback: boolean
-}
-
-export interface PostgresUrl {
-  readonly targets: readonly Target[]
-  readonly hasSeveralHosts: boolean
-  readonly warnings: readonly string[]
-}
+const SCHEME = /^postgres(?:ql)?:\/\//
+/** Up to the last "@" before the path or the query. A password may contain a "?" that starts no parameter. */
+const LOGIN = /^((?:[^/?]|\?(?!\w+=))*)@/
+const REST = /^([^/?]*)\/?([^?]*)\??(.*)$/s
+const ADDRESS = /^(?:\[(.*)\]|([^:]*))(?::(.*))?$/s
+/** Here a space is the likely meaning of "+". */
+const WITH_SPACES = new Set(['options', 'application_name'])
 
 /** The check of a `--postgres-url` flag, which is empty by default. */
 export function postgresUrlProblem(url: string): string | undefined {
-  return url === '' || /^postgres(?:ql)?:\/\//.test(url) ? undefined : 'must begin with postgres://'
+  return url === '' || SCHEME.test(url) ? undefined : 'must begin with postgres://'
 }
 
-export function parsePostgresUrl(url: string, env = process.env): PostgresUrl {
-  const [, login, authority = '', database, query] = URL_PARTS.exec(url) ?? []
-  const params = new URLSearchParams(query)
-  const hosts = (params.get('host') || authority).split(',')
-  const ports = params.get('port')?.split(',')
-  const mode = params.get('sslmode') ?? (params.has('ssl') ? '' : env['PGSSLMODE'] || '')
-  const attempts = attemptsFor(mode, params)
-  const targets = hosts.flatMap((host, i) => {
-    const own = new URLSearchParams(params)
-    if (params.get('host')) own.set('host', host)
-    if (ports !== undefined) own.set('port', ports[i] ?? ports[0]!)
-    if (own.get('sslrootcert') === 'system') own.delete('sslrootcert')
-    const address = params.get('host') ? authority.split(',')[0] : host
-    const isSocket = /^(?:\/|%2f)/i.test(host)
-    return (isSocket ? ['disable'] : attempts).map((attempt, nth) => {
-      if (attempt !== undefined) {
-        own.set('sslmode', attempt)
-        own.set('uselibpqcompat', 'true')
-      }
-      const search = own.toString().replaceAll('%2F', '/')
-      return { url: `${login}${address}${database}?${search}`, isFallback: nth > 0 }
-    })
+export function splitUrl(url: string): UrlParts {
+  const text = url.replace(SCHEME, '').replace(/[\t\r\n]/g, '')
+  const [prefix = '', login = ''] = LOGIN.exec(text) ?? []
+  const [, authority = '', path = '', query] = REST.exec(text.slice(prefix.length))!
+  const [user = '', ...password] = login.split(':')
+  const addresses = authority.split(',').map((one) => ADDRESS.exec(one)!)
+  const parts = {
+    user,
+    password: password.join(':'),
+    host: addresses.map(([, ipv6, name]) => ipv6 ?? name).join(),
+    port: addresses.map((address) => address[3] ?? '').join(),
+    dbname: path,
+  }
+  const params = new Map<string, string>()
+  for (const [name, value] of Object.entries(parts)) {
+    if (!/^,*$/.test(value) || (name === 'password' && value !== ''))
+      params.set(name, decode(value, decodeURIComponent))
+  }
+  for (const [name, value] of new URLSearchParams(query)) {
+    if (value !== '') params.set(name, value)
+  }
+  const warnings = [...query!.matchAll(/(?:^|&)(\w+)=[^&]*\+/g)]
+    .filter(([, name]) => !WITH_SPACES.has(name!))
+    .map(([, name]) => `a "+" in ${name} is read as a space; write %2B for a plus sign`)
+  return { params, formerDatabase: decode(path.replace(/#.*/s, ''), decodeURI), warnings }
+}
+
+/** A "%" that starts no valid sequence stands for itself. */
+function decode(text: string, decoder: (text: string) => string): string {
+  return text.replace(/(?:%[\da-f]{2})+/gi, (sequence) => {
+    try {
+      return decoder(sequence)
+    } catch {
+      return sequence
+    }
   })
-  const warnings = []
-  if (
-    (mode === 'require' || mode === 'prefer') &&
-    attempts[0] === 'require' &&
-    !params.has('sslrootcert')
-  ) {
-    warnings.push(
-      `sslmode=${mode} does not verify the server's certificate, as in psql; use sslmode=verify-full for that`,
-    )
-  }
-  if (mode === 'allow' && attempts[0] === 'disable') {
-    warnings.push(
-      'sslmode=allow encrypts only if the server demands it, as in psql; use sslmode=verify-full to encrypt and verify',
-    )
-  }
-  if (mode !== '' && mode !== 'no-verify' && !Object.hasOwn(ATTEMPTS, mode))
-    warnings.push(`sslmode is not one of ${Object.keys(ATTEMPTS).join(', ')}`)
-  if (/standby|read-only/.test(params.get('target_session_attrs') ?? ''))
-    warnings.push('target_session_attrs has no effect: tsq needs the primary')
-  return { targets, hasSeveralHosts: hosts.length > 1, warnings }
-}
-
-/** `undefined` leaves the URL's own TLS parameters to pg. */
-function attemptsFor(mode: string, params: URLSearchParams): readonly (string | undefined)[] {
-  const root = params.get('sslrootcert')
-  if (mode === 'disable') return [mode]
-  // Any public authority would do for verify-ca, so the host name must match too.
-  if (root === 'system' || (mode === 'verify-ca' && root === null)) return ['verify-full']
-  if (Object.hasOwn(ATTEMPTS, mode)) return ATTEMPTS[mode]!
-  const hasTlsParams = [...params.keys()].some((name) => name.startsWith('ssl'))
-  return mode === '' && !hasTlsParams ? ATTEMPTS['allow']! : [undefined]
 }

@@ -2,9 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import * as fc from '@tsq/testing/fast-check'
-import { Client } from 'pg'
 
-import { parsePostgresUrl } from '../../src/postgres/url.ts'
+import { parsePostgresUrl } from '../../src/postgres/config.ts'
 
 test('every target has one of the hosts, and the login and database of the URL', () => {
   const host = fc.constantFrom('db', 'db.example.com', '10.0.0.1', '[::1]')
@@ -13,9 +12,9 @@ test('every target has one of the hosts, and the login and database of the URL',
     fc.property(fc.array(host, { minLength: 1 }), password, (hosts, secret) => {
       const authority = hosts.map((one, i) => `${one}:${5_000 + i}`).join(',')
       const url = `postgres://ann:${encodeURIComponent(secret)}@${authority}/feeds?sslmode=require`
-      const clients = parsePostgresUrl(url, {}).targets.map((target) => new Client(target.url))
+      const { targets, client, database } = parsePostgresUrl(url, {})
       assert.deepEqual(
-        clients.map((one) => [one.host, one.port, one.user, one.password, one.database]),
+        targets.map((one) => [one.host, one.port, client.user, client.password, database]),
         hosts.map((one, i) => [one.replace(/[[\]]/g, ''), 5_000 + i, 'ann', secret, 'feeds']),
       )
     }),
@@ -33,4 +32,82 @@ test('a mode that does not verify the server is a warning, also from the environ
   assert.match(warnings('?sslmode=required'), /is not one of/)
   assert.equal(warnings('?sslmode=verify-full', { PGSSLMODE: 'prefer' }), '')
   assert.equal(warnings(''), '')
+})
+
+function read(url: string, env = {}): string {
+  const { targets, client, database } = parsePostgresUrl(`postgres://${url}`, {
+    USER: 'me',
+    ...env,
+  })
+  const hosts = new Set(targets.map(({ host, port }) => `${host}:${port}`))
+  return [client.user, client.password, [...hosts], database].join(' ')
+}
+
+test('URLs and variables name the same login, servers and database as for psql', () => {
+  for (const [url, expected, env] of [
+    ['', 'me  localhost:5432 me'],
+    ['db?dbname=shop', 'me  db:5432 shop'],
+    ['ann@db/a?dbname=b&user=bob&password=p&port=1', 'bob p db:1 b'],
+    ['app:pa#ss@db/shop', 'app pa#ss db:5432 shop'],
+    ['app:pa?ss@db/shop', 'app pa?ss db:5432 shop'],
+    ['app:p@:100%@db/shop', 'app p@:100% db:5432 shop'],
+    ['db?user=ann@server', 'ann@server  db:5432 ann@server'],
+    ['%2Frun%2Fpg:6/a%2Fb', 'me  /run/pg:6 a/b'],
+    ['a,b:2/d', 'me  a:5432,b:2 d'],
+    ['a:7/d?host=/run', 'me  /run:7 d'],
+    ['/', 'u  a:1,b:2 d', { PGHOST: 'a,b', PGPORT: '1,2', PGUSER: 'u', PGDATABASE: 'd' }],
+    ['a,b/d', 'me  a:9,b:9 d', { PGHOST: 'c', PGPORT: '9', PGDATABASE: 'e' }],
+  ] as const) {
+    assert.equal(read(url, env), expected, url)
+  }
+})
+
+test('what is not honoured is reported', () => {
+  for (const [query, expected, env] of [
+    ['?service=a', /service=a has no effect/],
+    ['', /PGHOSTADDR=::1 has no effect/, { PGHOSTADDR: '::1' }],
+    ['?db_name=a', /"db_name" has no effect; did you mean dbname/],
+    ['?schema=app', /search_path/],
+    ['?sslMode=verify-full', /sslMode is read as sslmode/],
+    ['?password=a+b', /^a "\+" in password is read as a space; write %2B for a plus sign$/],
+    ['', /PGSSLCERT has no effect/, { PGSSLCERT: '/absent' }],
+    ['?options=-c+a%3Db&sslmode=require&channel_binding=require&connect_timeout=9', /^$/],
+  ] as const) {
+    assert.match(warnings(query, env), expected)
+  }
+})
+
+test('protection that cannot be given is refused, and no error has the password', () => {
+  for (const [url, expected, env] of [
+    ['db?gssencmode=require', /gssencmode=require is not supported/],
+    ['db', /PGSSLCRLDIR=.x is not supported/, { PGSSLCRLDIR: '/x' }],
+    ['db?sslmode=require&sslcrl=/x', /sslcrl needs/],
+    ['db?sslcertmode=require', /not supported/],
+    ['db?channel_binding=required', /not valid/],
+    ['db?require_auth=md5,!none', /not valid/],
+    ['db?channel_binding=require&sslmode=disable', /need TLS/],
+    ['db?host=/run&requirepeer=postgres', /requirepeer/],
+    ['app:sec/ret@db/shop', /^(?!.*sec).*%2F/],
+  ] as const) {
+    assert.throws(() => read(url, env), expected)
+  }
+})
+
+test('whatever asks for TLS leaves no attempt without it', () => {
+  for (const [query, env] of [
+    ['ssl_mode=require'],
+    ['requiressl=1'],
+    ['channel_binding=require'],
+    ['sslmode=prefer', { PGCHANNELBINDING: 'require' }],
+    ['sslnegotiation=direct'],
+    ['', { PGREQUIRESSL: '1' }],
+    ['', { PGSSLROOTCERT: 'system' }],
+  ] as const) {
+    const { targets } = parsePostgresUrl(`postgres://db?${query}`, env ?? {})
+    assert.deepEqual(
+      targets.map(({ usesTls }) => usesTls),
+      [true],
+      query,
+    )
+  }
 })

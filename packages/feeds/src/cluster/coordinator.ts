@@ -4,6 +4,7 @@ import type { Stamps } from '../activity/ids.ts'
 import type { Observer } from '../store/observed.ts'
 import type { Store, StoreReads } from '../store/store.ts'
 import type { FeedChange } from '../timelines/updates.ts'
+import type { Loss } from './change-log.ts'
 
 /** What the writer reports to all processes after a batch. */
 export interface Notice {
@@ -28,6 +29,9 @@ export interface Candidate {
   isEligible(): boolean
   elected(term: Term): void
   notified(notice: Notice): void
+  /** Whether a request or a realtime subscriber waits for a notice. */
+  awaitsNotices(): boolean
+  lost(loss: Loss): void
 }
 
 export interface Coordinator {

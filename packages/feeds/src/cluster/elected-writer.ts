@@ -3,12 +3,13 @@
 
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { type Logger, StartupError } from '@tsq/daemon'
 
 import type { Observer } from '../store/observed.ts'
 import type { SharedStore } from '../store/shared-store.ts'
-import { ChangeLog } from './change-log.ts'
+import { ChangeLog, type Loss } from './change-log.ts'
 import type { Candidate, Coordinator } from './coordinator.ts'
 import { FencedTerm } from './fenced-term.ts'
 import { FIRST_HEAD, type Head, HEAD_KEY } from './head.ts'
@@ -27,6 +28,8 @@ const POLL_MS = 1_000
 export const MAX_SILENT_POLLS = 5
 /** A poll that has taken this long makes the process unready before any timeout has expired. */
 const SLOW_POLL_MS = 3_000
+/** Between two reads of the log while a notice is awaited, if the store cannot wake this process. */
+const NOTICE_POLL_MS = 10
 
 export class ElectedWriter implements Coordinator {
   readonly store: SharedStore
@@ -44,6 +47,9 @@ export class ElectedWriter implements Coordinator {
   #pollStartedMs: number | undefined
   #polling: Promise<void> | undefined
   #timer: NodeJS.Timeout | undefined
+  #noticeTimer: NodeJS.Timeout | undefined
+  /** Losses that were noticed before the campaign. */
+  readonly #earlyLosses: Loss[] = []
   #isClosed = false
 
   /** @throws {StartupError} if the current writer consumes other topics. */
@@ -53,7 +59,7 @@ export class ElectedWriter implements Coordinator {
     if (
       head.process !== 0 &&
       head.topicPrefix !== options.topicPrefix &&
-      (await store.isPresent(head.process))
+      ((await store.isPresent(head.process)) ?? (await isBeating(store, head)))
     ) {
       throw new StartupError(
         `${head.who} uses this database with --topic-prefix=${head.topicPrefix}; all processes of a database need the same prefix`,
@@ -67,12 +73,19 @@ export class ElectedWriter implements Coordinator {
     this.sharedId = id
     this.#options = options
     this.#seen = head
-    this.#log = new ChangeLog(store, head.position, ({ clock, notice }) => {
-      this.#candidate?.stamps.observe(clock)
-      if (notice !== undefined) this.#candidate?.notified(notice)
+    this.#log = new ChangeLog(store, head.position, {
+      entry: ({ clock, notice }) => {
+        this.#candidate?.stamps.observe(clock)
+        if (notice !== undefined) this.#candidate?.notified(notice)
+      },
+      lost: (loss) => (this.#candidate ? this.#candidate.lost(loss) : this.#earlyLosses.push(loss)),
     })
-    // A failed read is repeated and reported by the next poll.
-    store.onWake(() => void (this.isWriter || this.#log.catchUp().catch(() => {})))
+    store.onWake(() => this.#readNotices())
+    store.onServerChange(() => {
+      // What the term has read so far may not be on this server.
+      this.#term?.end('the database server has changed')
+      this.#log.doubt()
+    })
   }
 
   get isWriter(): boolean {
@@ -96,6 +109,7 @@ export class ElectedWriter implements Coordinator {
 
   async campaign(candidate: Candidate): Promise<void> {
     this.#candidate = candidate
+    for (const loss of this.#earlyLosses.splice(0)) candidate.lost(loss)
     const { pollMs = POLL_MS } = this.#options
     if (pollMs > 0) this.#timer = setInterval(() => void this.poll(), pollMs).unref()
     await this.poll()
@@ -109,6 +123,7 @@ export class ElectedWriter implements Coordinator {
   async close(): Promise<void> {
     this.#isClosed = true
     clearInterval(this.#timer)
+    clearInterval(this.#noticeTimer)
     await this.#polling
     await this.#term?.resign('shutting down')
     await this.store.close()
@@ -128,6 +143,15 @@ export class ElectedWriter implements Coordinator {
     } finally {
       this.#pollStartedMs = undefined
     }
+    if (this.store.canWake || this.#isClosed) return
+    this.#noticeTimer ??= setInterval(() => {
+      if (this.#failure === undefined && this.#candidate!.awaitsNotices()) this.#readNotices()
+    }, NOTICE_POLL_MS).unref()
+  }
+
+  /** A failed read is repeated and reported by the next poll. */
+  #readNotices(): void {
+    if (!this.isWriter) this.#log.catchUp().catch(() => {})
   }
 
   async #lead(term: FencedTerm): Promise<void> {
@@ -150,13 +174,11 @@ export class ElectedWriter implements Coordinator {
     const head = JSON.parse(text) as Head
     this.#silentPolls = text === JSON.stringify(this.#seen) ? this.#silentPolls + 1 : 0
     // A database that was restored, or failed over to a lagging replica, may have lost writes that are cached here.
-    if (head.term !== this.#seen.term || head.position < known) {
-      this.#log.restart(head.position < known ? head.position : this.#log.position)
-    }
+    if (head.term !== this.#seen.term || head.position < known) this.#log.doubt()
     if (head.term !== this.#seen.term) this.#checkSettings(head)
     this.#seen = head
     await this.#log.catchUp()
-    const isPresent = await this.store.isPresent(head.process)
+    const isPresent = (await this.store.isPresent(head.process)) ?? true
     // If the head names this process, its term has ended with a write whose outcome is unknown.
     const isOther = head.process !== 0 && head.process !== this.store.processId
     this.#hasWriter = isOther && isPresent && this.#silentPolls < MAX_SILENT_POLLS
@@ -214,4 +236,10 @@ export class ElectedWriter implements Coordinator {
     logger.info(`STORE: elected as the writer for term ${head.term}`)
     candidate.elected(this.#term)
   }
+}
+
+/** Whether the writer changes the head, as it does every second. */
+async function isBeating(store: SharedStore, head: Head): Promise<boolean> {
+  await sleep(SLOW_POLL_MS)
+  return (await store.get([HEAD_KEY]))[0] !== JSON.stringify(head)
 }

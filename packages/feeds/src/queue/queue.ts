@@ -82,6 +82,11 @@ export class Queue implements AsyncDisposable {
     )
   }
 
+  /** Whether a request waits for its commands to be applied. */
+  get isWaiting(): boolean {
+    return this.#onApplied.size > 0
+  }
+
   /** Releases the requests that wait for these commands. */
   applied(stamps: readonly string[]): void {
     for (const at of stamps) {

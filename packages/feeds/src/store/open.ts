@@ -12,10 +12,10 @@ import { PostgresStore } from './postgres.ts'
 import type { Store } from './store.ts'
 
 /** Opens the store that the options ask for. @throws {StartupError} */
-export function openStore(given: Partial<FeedsOptions>): Promise<Store> {
+export function openStore(given: Partial<FeedsOptions>, logger?: Logger): Promise<Store> {
   const options = withDefaults(feedsOptions, given)
   const { postgresUrl, dataPath } = options
-  if (postgresUrl !== '') return PostgresStore.open(postgresUrl)
+  if (postgresUrl !== '') return PostgresStore.open(postgresUrl, logger)
   return LevelStore.open(path.resolve(dataPath, STORE_FOLDER), {
     cacheBytes: readCacheBytes(options),
   })
@@ -23,7 +23,7 @@ export function openStore(given: Partial<FeedsOptions>): Promise<Store> {
 
 /** Opens the store, upgrades its format and prepares to write to it. @throws {StartupError} */
 export async function openCoordinator(options: FeedsOptions, logger: Logger): Promise<Coordinator> {
-  const store = await openStore(options)
+  const store = await openStore(options, logger)
   try {
     await upgrade(store, logger)
     if (!(store instanceof PostgresStore)) return new SoleWriter(store)

@@ -1,7 +1,13 @@
 import { randomInt } from 'node:crypto'
 
-import { StartupError } from '@tsq/daemon'
-import { loadPostgres, PostgresPool } from '@tsq/daemon/postgres'
+import { type Logger, silentLogger, StartupError } from '@tsq/daemon'
+import {
+  expectWritable,
+  INDEX_PLANS,
+  policyEffect,
+  PostgresDatabase,
+  type PostgresPool,
+} from '@tsq/daemon/postgres'
 import type * as Postgres from 'pg'
 
 import type { SharedStore, Swap } from './shared-store.ts'
@@ -12,6 +18,8 @@ const TABLE = 'tsq_feeds'
 const READERS = 8
 const READ_TIMEOUT_MS = 4_000
 const WRITE_TIMEOUT_MS = 8_000
+/** A prepared statement keeps its plan, which may date from when the table was empty. */
+const PLANS = { ...INDEX_PLANS, enable_sort: 'off' }
 const INSPECT = `SELECT current_setting('server_encoding') AS encoding, to_regclass('${TABLE}') IS NOT NULL AS "hasTable"`
 /** One transaction. Without the lock, concurrent creations fail on PostgreSQL's own catalog. */
 const CREATE = `
@@ -21,7 +29,15 @@ const CREATE = `
 /** A process of format 1 takes the first lock exclusively, and knows nothing of fencing. The second shows presence. */
 const JOIN = `SELECT pg_try_advisory_lock_shared(hashtext('${TABLE}')) AS "isAdmitted",
   pg_advisory_lock_shared(hashtext('${TABLE}'), $1)`
-const IS_PRESENT = `SELECT NOT pg_try_advisory_xact_lock(hashtext('${TABLE}'), $1) AS "isPresent"`
+const POLL = `SELECT NOT pg_try_advisory_xact_lock(hashtext('${TABLE}'), $1) AS "isPresent",
+  pg_try_advisory_xact_lock_shared(hashtext('${TABLE}')) AS "isAdmitted", row_security_active('${TABLE}') AS "hasPolicies"`
+/** No key is empty. An INSERT that a policy forbids fails by itself. */
+const POLICY_PROBES = {
+  SELECT: `SELECT FROM ${TABLE} WHERE key = ''`,
+  UPDATE: `UPDATE ${TABLE} SET value = '' WHERE key = ''`,
+  DELETE: `DELETE FROM ${TABLE} WHERE key = ''`,
+}
+const OLDER_RELEASE = `an older tsq feeds is using the table ${TABLE}; stop it first`
 const GET = `SELECT key, value FROM ${TABLE} WHERE key = ANY($1)`
 const range = (direction: 'ASC' | 'DESC'): string =>
   `SELECT key, value FROM ${TABLE} WHERE key > $1 AND key < $2 ORDER BY key ${direction} LIMIT $3`
@@ -43,12 +59,19 @@ interface Row {
   readonly value: string
 }
 
+interface PollRow {
+  readonly isPresent: boolean
+  readonly isAdmitted: boolean
+  readonly hasPolicies: boolean
+}
+
 /** A store in one table of a PostgreSQL database. */
 export class PostgresStore implements SharedStore {
   readonly processId = randomInt(1, 2 ** 31)
+  readonly #database: PostgresDatabase
   readonly #readers: PostgresPool
   readonly #writer: PostgresPool
-  /** One connection that holds this process's locks and receives notifications. */
+  /** One connection that holds this process's locks and receives notifications, unless it goes through a pooler. */
   readonly #session: PostgresPool
   #onWake: (() => void) | undefined
   #closing: Promise<unknown> | undefined
@@ -58,9 +81,13 @@ export class PostgresStore implements SharedStore {
    *
    * @throws {StartupError}
    */
-  static async open(url: string): Promise<PostgresStore> {
-    const store = new PostgresStore(await loadPostgres(), url)
+  static async open(url: string, logger: Logger = silentLogger()): Promise<PostgresStore> {
+    const warn = (text: string): void => logger.warn(`CONFIG: --postgres-url: ${text}`)
+    let store: PostgresStore | undefined
     try {
+      store = new PostgresStore(
+        await PostgresDatabase.open(url, { name: 'tsq feeds', table: TABLE, warn }),
+      )
       const [found] = await store.#session.query<{ encoding: string; hasTable: boolean }>({
         text: INSPECT,
       })
@@ -71,8 +98,13 @@ export class PostgresStore implements SharedStore {
       }
       // CREATE needs the privilege even if the table exists.
       if (!found!.hasTable) await store.#writer.query({ text: CREATE })
+      await store.isPresent(store.processId)
+      if (!store.canWake)
+        logger.info(
+          'STORE: connected through a pooler, so a writer that dies is replaced after 5 s',
+        )
     } catch (error) {
-      await store.close()
+      await store?.close()
       const reason = error instanceof AggregateError ? error.errors[0] : error
       const text = `failed to open postgres-url: ${(reason as Error).message}`
       throw new StartupError(text, { cause: error })
@@ -80,21 +112,20 @@ export class PostgresStore implements SharedStore {
     return store
   }
 
-  private constructor(library: typeof Postgres, url: string) {
-    const name = 'tsq feeds'
-    this.#readers = new PostgresPool(library, url, {
-      name,
-      size: READERS,
-      timeoutMs: READ_TIMEOUT_MS,
-    })
-    this.#writer = new PostgresPool(library, url, { name, size: 1, timeoutMs: WRITE_TIMEOUT_MS })
-    const prepare = (client: Postgres.ClientBase): Promise<void> => this.#join(client)
-    this.#session = new PostgresPool(library, url, {
-      name,
+  private constructor(database: PostgresDatabase) {
+    this.#database = database
+    this.#readers = database.pool({ size: READERS, timeoutMs: READ_TIMEOUT_MS, settings: PLANS })
+    this.#writer = database.pool({ size: 1, timeoutMs: WRITE_TIMEOUT_MS, settings: PLANS })
+    this.#session = database.pool({
       size: 1,
       timeoutMs: READ_TIMEOUT_MS,
-      prepare,
+      settings: PLANS,
+      prepare: async (client, isPooled) => (isPooled ? undefined : this.#join(client)),
     })
+  }
+
+  get canWake(): boolean {
+    return !this.#session.isPooled
   }
 
   async get(keys: readonly string[]): Promise<(string | undefined)[]> {
@@ -127,12 +158,18 @@ export class PostgresStore implements SharedStore {
   }
 
   /** It also checks this process's own session, and reconnects it if necessary. */
-  async isPresent(processId: number): Promise<boolean> {
-    const [row] = await this.#session.query<{ isPresent: boolean }>({
-      text: IS_PRESENT,
-      values: [processId],
-    })
-    return processId === this.processId || row!.isPresent
+  async isPresent(processId: number): Promise<boolean | undefined> {
+    await expectWritable(this.#session)
+    const [row] = await this.#session.query<PollRow>({ text: POLL, values: [processId] })
+    if (!row!.isAdmitted) throw new Error(OLDER_RELEASE)
+    if (row!.hasPolicies) await this.#checkPolicies()
+    if (processId === this.processId || row!.isPresent) return true
+    // The other processes probably use the pooler too, and so hold no lock.
+    return this.#session.isPooled ? undefined : false
+  }
+
+  onServerChange(listener: () => void): void {
+    this.#database.onServerChange(listener)
   }
 
   onWake(listener: () => void): void {
@@ -148,10 +185,19 @@ export class PostgresStore implements SharedStore {
     return this.close()
   }
 
+  async #checkPolicies(): Promise<void> {
+    for (const [command, statement] of Object.entries(POLICY_PROBES)) {
+      const { blocksAll, hasFilter } = await policyEffect(this.#session, statement, true)
+      if (!blocksAll && !hasFilter) continue
+      throw new Error(
+        `row-level security restricts ${command} on ${TABLE}; give this role a policy FOR ALL USING (true)`,
+      )
+    }
+  }
+
   async #join(client: Postgres.ClientBase): Promise<void> {
     const { rows } = await client.query<{ isAdmitted: boolean }>(JOIN, [this.processId])
-    if (!rows[0]!.isAdmitted)
-      throw new Error(`an older tsq feeds is using the table ${TABLE}; stop it first`)
+    if (!rows[0]!.isAdmitted) throw new Error(OLDER_RELEASE)
     client.on('notification', () => this.#onWake?.())
     await client.query(`LISTEN ${TABLE}`)
   }

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { silentLogger } from '@tsq/daemon'
 
 import { Stamps } from '../../src/activity/ids.ts'
+import type { Loss } from '../../src/cluster/change-log.ts'
 import type { Notice, Term } from '../../src/cluster/coordinator.ts'
 import { ElectedWriter, MAX_SILENT_POLLS } from '../../src/cluster/elected-writer.ts'
 import { ReadCache } from '../../src/store/read-cache.ts'
@@ -15,7 +16,9 @@ import type { SharedStore, Swap } from '../../src/store/shared-store.ts'
 class Node {
   readonly terms: Term[] = []
   readonly notices: Notice[] = []
+  readonly losses: Loss[] = []
   readonly stamps: Stamps
+  changeServer!: () => void
   isEligible = true
   /** If set, the next swap fails for the caller while it is still in flight. */
   delayed: ((run: () => Promise<boolean>) => void) | undefined
@@ -57,8 +60,18 @@ class Database {
       isEligible: () => node.isEligible,
       elected: (term) => node.terms.push(term),
       notified: (notice) => node.notices.push(notice),
+      awaitsNotices: () => false,
+      lost: (loss) => node.losses.push(loss),
     })
     return node
+  }
+
+  /** Returns a function that puts the data back as it is now. */
+  async snapshot(): Promise<() => Promise<void>> {
+    const all = () => this.data.range({ after: '', before: '~', limit: 1_000 })
+    const saved = await all()
+    return async () =>
+      this.data.write([...(await all()).map(([key]) => [key, undefined] as const), ...saved])
   }
 
   #connect(node: Node): SharedStore {
@@ -76,7 +89,9 @@ class Database {
       write: (changes) => data.write(changes),
       close: async () => {},
       [Symbol.asyncDispose]: async () => {},
+      canWake: true,
       onWake: () => {},
+      onServerChange: (listener) => (node.changeServer = listener),
       isPresent: async (id) => present.has(id),
       putIfAbsent: async (key, value) => {
         const [found = value] = await data.get([key])
@@ -185,4 +200,50 @@ test('a process with another topic prefix is refused, and none is ready without 
   await first.coordinator.close()
   await second.poll()
   assert.match(second.coordinator.problem!, /no process is writing/)
+})
+
+test('a change of server ends the term, and is no loss if the new one has every write', async () => {
+  const [, first, second] = await pair()
+  await first.terms[0]!.store.write([['user a', 'kept']])
+  await second.poll()
+  for (const node of [first, second]) node.changeServer()
+  await assert.rejects(first.terms[0]!.store.write([['user a', 'stale']]), /no longer the writer/)
+  await first.poll()
+  assert.deepEqual([await second.read('user a'), first.losses, second.losses], ['kept', [], []])
+  assert.equal(first.terms.length, 2)
+})
+
+test('lost writes are counted once, even after another writer has reused their positions', async () => {
+  for (const kept of [0, 2]) {
+    for (const reused of [0, 1, 3, 150]) {
+      const [database, first, second] = await pair()
+      const write = async (node: Node, count: number, key: string) => {
+        for (let i = 0; i < count; i++) await node.terms[0]!.store.write([[key, String(i)]])
+      }
+      await write(first, kept, 'user kept')
+      const restore = await database.snapshot()
+      await write(first, 3, 'user lost')
+      assert.equal(await first.read('user lost'), '2')
+      await restore()
+      database.present.delete(1)
+      await second.poll()
+      await write(second, reused, 'user new')
+      first.changeServer()
+      assert.equal(await first.read('user lost'), undefined)
+      await first.poll(2)
+      assert.deepEqual(
+        first.losses.map(({ writes, sinceMs }) => [writes, sinceMs !== undefined]),
+        [[3, kept > 0]],
+      )
+    }
+  }
+})
+
+test('a restore on the same server is a loss too', async () => {
+  const [database, first] = await pair()
+  const restore = await database.snapshot()
+  await first.terms[0]!.store.write([['user a', 'lost']])
+  await restore()
+  await first.poll()
+  assert.deepEqual([await first.read('user a'), first.losses[0]?.writes], [undefined, 1])
 })

@@ -85,6 +85,46 @@ test(
   },
 )
 
+test('row-level security that would skip a row is refused', { skip }, async () => {
+  const url = await createDatabase('secured')
+  await (await PostgresStore.open(url)).close()
+  const run = (text: string) => withClient(url, (owner) => owner.query(text))
+  const open = () => PostgresStore.open(url.replace('tsq@', 'secured@'))
+  await run(`CREATE ROLE secured LOGIN; GRANT ALL ON tsq_feeds TO secured;
+    ALTER TABLE tsq_feeds ENABLE ROW LEVEL SECURITY`)
+  for (const command of ['SELECT', 'UPDATE', 'DELETE']) {
+    await assert.rejects(open(), new RegExp(`row-level security restricts ${command}`))
+    await run(`CREATE POLICY may_${command} ON tsq_feeds FOR ${command} USING (true)`)
+  }
+  await using store = await open()
+  await run("ALTER POLICY may_select ON tsq_feeds USING (value <> 'x')")
+  await assert.rejects(store.isPresent(store.processId), /restricts SELECT/)
+})
+
+test('plans from when the table was small do not scan it', { skip }, async () => {
+  const url = await createDatabase('growing')
+  const store = await PostgresStore.open(url)
+  await store.write([['head', '0']])
+  await withClient(url, (owner) => owner.query('VACUUM ANALYZE tsq_feeds'))
+  for (let round = 0; round < 20; round++) {
+    const keys = Array.from({ length: round < 10 ? 1 : 500 }, (_, i) => `key ${round} ${i}`)
+    const changes = keys.map((key, i) => [key, i % 9 === 8 ? undefined : 'x'] as const)
+    await store.get(keys)
+    await store.range({ after: 'key ', before: 'key~', limit: 1, isBackward: round % 2 === 0 })
+    const [expected, next] = [String(round), String(round + 1)]
+    assert.ok(await store.swap({ key: 'head', expected, next, changes, wakes: false }))
+  }
+  await store.close()
+  await withClient(url, async (owner) => {
+    // A session publishes its statistics when it ends.
+    const others = "SELECT FROM pg_stat_activity WHERE application_name = 'tsq feeds'"
+    await until('the sessions end', async () => (await owner.query(others)).rowCount === 0)
+    const text = 'SELECT (seq_tup_read + idx_tup_fetch)::int AS read FROM pg_stat_user_tables'
+    const [{ read }] = (await owner.query(text)).rows
+    assert.ok(read < 200, `${read} rows were read`)
+  })
+})
+
 test(
   'two processes serve one database, with a role that cannot create tables',
   { skip },

@@ -1,18 +1,16 @@
 // The writer's side of the outbox. It ships in the `tsq` package and does not import pg.
 
-import { encodeJson, type MessageHeaders, type TypedTopic } from '@tsq/client'
+import { encodeJson, type MessageHeaders, type Tracing, type TypedTopic } from '@tsq/client'
 import { checkHeaders, encodeHeaders, parseTopicName } from '@tsq/protocol'
 
 import { DEFAULT_TABLE, isTableName, quoted, TABLE_RULE } from './names.ts'
-
-/** A `Client` or `PoolClient` of `pg`, or anything else with its `query` method. */
-export interface OutboxClient {
-  query(text: string, values: unknown[]): Promise<unknown>
-}
+import { type OutboxTransaction, runnerFor } from './transactions.ts'
 
 export interface OutboxOptions {
   /** The table that `tsq outbox create` made; `tsq_outbox` by default. */
   readonly table?: string | undefined
+  /** Creates an OpenTelemetry span for every publish, and stores its context in the message's headers. */
+  readonly tracing?: Tracing | undefined
 }
 
 export interface OutboxMessageOptions {
@@ -44,23 +42,31 @@ const UNSTORABLE = /\\u0000|\\ud[89ab]..(?!\\ud[c-f])|(?<!\\ud[89ab]..)\\ud[c-f]
  */
 export class Outbox<Topics extends object = Record<string, unknown>> {
   readonly #insert: string
+  readonly #tracing: Tracing | undefined
 
-  /** @throws {TypeError} for an invalid table name. */
-  constructor({ table = DEFAULT_TABLE }: OutboxOptions = {}) {
+  /** @throws {TypeError} for an invalid table name or `tracing`. */
+  constructor({ table = DEFAULT_TABLE, tracing, ...others }: OutboxOptions = {}) {
+    for (const name of Object.keys(others))
+      process.emitWarning(`Outbox ignores the option "${name}"; the options are table, tracing`)
+    if (tracing && tracing.kind !== 'tsq tracing')
+      throw new TypeError('tracing must be the result of tracing() from tsq/otel')
+    this.#tracing = tracing
     if (!isTableName(table))
       throw new TypeError(`invalid table ${JSON.stringify(table)}: expected ${TABLE_RULE}`)
+    // Drivers encode a value by the type of its parameter, and some would encode JSON text a second time.
     this.#insert = `INSERT INTO ${quoted(table)} (topic, body, body_bytes, key, id, headers, deliver_at)
-      VALUES ($1, $2, $3, $4, coalesce($5, gen_random_uuid()::text), $6, clock_timestamp() + $7::float8 * interval '1 ms')`
+      VALUES ($1::text, $2::text, $3::bytea, $4::text, coalesce($5::text, gen_random_uuid()::text), $6::text::json,
+        clock_timestamp() + $7::float8 * interval '1 ms')`
   }
 
   /**
    * Inserts a message. Strings and bytes are sent as they are, anything else as JSON.
    *
-   * @param client the connection that runs the transaction.
-   * @throws {TypeError} for an invalid message, before any SQL runs, so the transaction stays usable.
+   * @param client the transaction of pg, Prisma, Drizzle, Knex, Kysely, TypeORM or postgres.js.
+   * @throws {TypeError} for an invalid message or what is no transaction, before any SQL runs, so the transaction stays usable.
    */
   async publish<Topic extends keyof Topics & string>(
-    client: OutboxClient,
+    client: OutboxTransaction,
     topic: Topic,
     body: Topics[Topic],
     options: OutboxMessageOptions = {},
@@ -74,7 +80,7 @@ export class Outbox<Topics extends object = Record<string, unknown>> {
    * @throws {ValidationError} before any SQL runs.
    */
   async publishJson<Input>(
-    client: OutboxClient,
+    client: OutboxTransaction,
     topic: TypedTopic<Input, unknown>,
     value: NoInfer<Input>,
     options: OutboxMessageOptions = {},
@@ -84,25 +90,24 @@ export class Outbox<Topics extends object = Record<string, unknown>> {
   }
 
   async #insertRow(
-    client: OutboxClient,
+    client: OutboxTransaction,
     topic: string,
     body: unknown,
     options: OutboxMessageOptions,
   ): Promise<void> {
-    if ('idleCount' in client) {
-      throw new TypeError(
-        'a Pool would insert outside your transaction; pass the client from pool.connect()',
-      )
-    }
+    const run = runnerFor(client)
     if (typeof topic !== 'string' || parseTopicName(topic) === undefined)
       throw new TypeError(`invalid topic name ${JSON.stringify(topic)}`)
     checkOptions(options)
     const { key, id, delayMs } = options
-    const values = [topic, ...bodyColumns(body), key, id, headersColumn(options), delayMs]
-    await client.query(
-      this.#insert,
-      values.map((value) => value ?? null),
-    )
+    const columns = [topic, ...bodyColumns(body), key, id]
+    const insert = async (trace?: MessageHeaders): Promise<void> => {
+      const headers = headersColumn({ ...options, headers: { ...options.headers, ...trace } })
+      const values = [...columns, headers, delayMs].map((value) => value ?? null)
+      await run(this.#insert, values)
+    }
+    const publish = { topic, address: undefined, batchSize: undefined }
+    await (this.#tracing ? this.#tracing.send(publish, insert) : insert())
   }
 }
 

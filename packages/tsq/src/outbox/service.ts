@@ -13,17 +13,12 @@ import {
   versionText,
 } from '@tsq/daemon'
 import type { Service } from '@tsq/daemon/command'
-import { parsePostgresUrl } from '@tsq/daemon/postgres'
 import { VERSION } from '@tsq/protocol'
 import { connectionOptionsOf } from '@tsq/tools'
 
 import { clusterOf, relayOptions, type RelayOptions, relayRules } from './options.ts'
-import { Relay } from './relay.ts'
-import { TopicCheck } from './topic-check.ts'
-
-/** How long a batch waits for a connection before a standby gets its turn. */
-const QUEUE_TIMEOUT_MS = 5_000
-const RECONNECT_MAX_MS = 2_000
+import { PRODUCER_DEFAULTS, Relay } from './relay/relay.ts'
+import { TopicCheck } from './relay/topic-check.ts'
 
 export const relay: Service = {
   options: relayOptions,
@@ -58,13 +53,10 @@ export const relay: Service = {
 }
 
 async function start(options: RelayOptions, logger: Logger): Promise<Running> {
-  for (const text of parsePostgresUrl(options.postgresUrl).warnings)
-    logger.warn(`--postgres-url: ${text}`)
   const cluster = clusterOf(options)
   const authSecret = readNsqdSecret(cluster.secretFile)
   const producer = new ProducerPool({
-    queueTimeoutMs: QUEUE_TIMEOUT_MS,
-    reconnectMaxMs: RECONNECT_MAX_MS,
+    ...PRODUCER_DEFAULTS,
     ...(authSecret !== '' && { authSecret, lookupdAuthorization: false }),
     ...connectionOptionsOf(options.producerOpt),
     nsqd: cluster.nsqd,
@@ -74,8 +66,18 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
   })
   let running: Relay | undefined
   producer.on('error', ({ message }) => (running ?? logger).warn(message))
-  const topicCheck = new TopicCheck(cluster, () => producer.nodes.length, logger)
-  const started = (running = await Relay.start({ options, producer, topicCheck, logger }))
+  const { lookupd, nsqdHttp } = cluster
+  const canCheck = lookupd.length + nsqdHttp.length > 0
+  if (!canCheck) logger.warn('cannot check that topics deduplicate without --nsqd-http-address')
+  const servers = nsqdHttp.length > 0 ? { nsqd: nsqdHttp } : { lookupd }
+  const topicCheck = new TopicCheck(
+    canCheck ? { ...servers, authSecret } : undefined,
+    () => producer.nodes.length,
+    (topic, text) => logger.child({ topic }).warn(text),
+  )
+  const isConnected = (): boolean => producer.nodes.some((node) => node.isConnected)
+  const context = { options, producer, isConnected, topicCheck, logger }
+  const started = (running = await Relay.start(context))
   const routes = [...probeRoutes(() => started.whyNotReady()), metricsOf(started).route()]
   const address = options.httpAddress
   const http = address === '' ? undefined : await HttpServer.start({ address, routes, logger })
@@ -94,7 +96,7 @@ function metricsOf(source: Relay): Metrics {
   const metrics = new Metrics()
   metrics.gauge({
     name: 'outbox_lag_seconds',
-    help: 'age of the oldest row in the outbox that is due; NaN while PostgreSQL cannot be read',
+    help: 'age of the oldest row in the outbox that is due; NaN while PostgreSQL cannot be read or hides rows',
     read: () => source.backlog.lagSeconds,
   })
   metrics.gauge({

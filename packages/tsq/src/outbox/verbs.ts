@@ -12,14 +12,17 @@ import {
   UsageError,
   type Verb,
 } from '@tsq/daemon/command'
-import { parsePostgresUrl } from '@tsq/daemon/postgres'
 
 import { counted, json, printable } from '../output.ts'
 import { withoutDefault } from '../selector.ts'
 import { confirm, isInteractive, safetyOptions } from '../safety.ts'
-import { schemaSql } from './schema.ts'
+import { accessTo } from './sql/access.ts'
+import { ineffective } from './sql/database-error.ts'
+import { type FailedRow, FailedRows } from './sql/failed-rows.ts'
+import { schemaSql } from './sql/schema.ts'
+import { OutboxSession } from './sql/session.ts'
 import { tableOptions } from './table-options.ts'
-import { type FailedRow, OutboxTable } from './table.ts'
+import { OutboxTable } from './sql/table.ts'
 
 const URL = '--postgres-url=postgres://app@db/shop'
 const GUIDE = 'See [the outbox guide](../../guides/messaging/outbox.md).'
@@ -52,7 +55,8 @@ export const create = defineVerb({
       call.ignore(['postgresUrl'], 'with --print')
       return print(schemaSql(name))
     }
-    await using table = await open(call)
+    await using session = await open(call)
+    const table = new OutboxTable(session, name)
     print((await table.create()) ? `created ${name} and ${name}_failed` : `${name} exists already`)
   },
 })
@@ -75,9 +79,16 @@ export const status = defineVerb({
   notes: [GUIDE],
   async run(call) {
     const { options } = call
-    await using table = await open(call)
-    const summary = await table.summary()
-    const failedRows = await table.failedRows({ topic: options.topic }, options.limit)
+    await using session = await open(call)
+    const table = new OutboxTable(session, options.table)
+    const pending = await table.pending()
+    for (const name of [table.name, `${table.name}_failed`]) {
+      const { hides } = await accessTo(session, name)
+      if (hides !== undefined) throw ineffective(hides, name)
+    }
+    const summary = { pending, hasRelay: await session.hasRelay(), ...(await table.backlog()) }
+    const failed = new FailedRows(session, table.name)
+    const failedRows = await failed.list({ topic: options.topic }, options.limit)
     if (options.json) return printJson({ ...summary, failedRows })
     const age = summary.lagSeconds === 0 ? '' : `, the oldest for ${summary.lagSeconds.toFixed(1)}s`
     print(
@@ -111,16 +122,17 @@ function settling(method: 'retry' | 'drop', action: string, done: string): Verb 
       const { options, args } = call
       const { dryRun } = options
       const selection = { ids: args.id.length > 0 ? args.id : undefined, topic: options.topic }
-      await using table = await open(call)
+      await using session = await open(call)
+      const failed = new FailedRows(session, options.table)
       for (const id of args.id) {
-        if ((await table.countFailed({ ...selection, ids: [id] })) === 0)
+        if ((await failed.count({ ...selection, ids: [id] })) === 0)
           throw new Error(`no failed row matches the id ${JSON.stringify(id)}; nothing was changed`)
       }
-      let count = await table.countFailed(selection)
+      let count = await failed.count(selection)
       if (!dryRun && count > 0) {
         if (!options.yes && isInteractive())
-          await confirm(`${action} ${counted(count, 'failed row')} of ${table.name}?`)
-        count = await table[method](selection)
+          await confirm(`${action} ${counted(count, 'failed row')} of ${options.table}?`)
+        count = await failed[method](selection)
       }
       if (options.json) return printJson({ count, dryRun })
       print(`${counted(count, 'row')} ${done}`, ...(dryRun ? ['dry run: nothing was changed'] : []))
@@ -131,9 +143,8 @@ function settling(method: 'retry' | 'drop', action: string, done: string): Verb 
 function open({
   options,
   warn,
-}: Pick<Invocation<typeof tableOptions>, 'options' | 'warn'>): Promise<OutboxTable> {
+}: Pick<Invocation<typeof tableOptions>, 'options' | 'warn'>): Promise<OutboxSession> {
   if (options.postgresUrl === '') throw new UsageError('--postgres-url is required')
-  for (const warning of parsePostgresUrl(options.postgresUrl).warnings)
-    warn(`--postgres-url: ${warning}`)
-  return OutboxTable.open(options.postgresUrl, options.table)
+  const { postgresUrl: url, table } = options
+  return OutboxSession.open({ url, table, warn: (line) => warn(`--postgres-url: ${line}`) })
 }

@@ -5,7 +5,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { ServerError } from '@tsq/client'
 import * as fc from '@tsq/testing/fast-check'
 
-import { publishBatch } from '../../src/outbox/batch.ts'
+import { publishBatch } from '../../src/outbox/relay/batch.ts'
 
 const plan = fc.record({
   topic: fc.constantFrom('a', 'b'),

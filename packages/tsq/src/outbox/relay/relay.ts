@@ -2,13 +2,14 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import type { ProducerPool } from '@tsq/client'
-import type { Logger } from '@tsq/daemon'
+import type { Logger, ProducerPool } from '@tsq/client'
 import { formatDuration } from '@tsq/protocol'
 
+import { type Access, accessTo } from '../sql/access.ts'
 import { type BatchResult, publishBatch } from './batch.ts'
-import type { RelayOptions } from './options.ts'
-import { type Backlog, BATCH_ROWS, OutboxDatabaseError, OutboxTable } from './table.ts'
+import { ineffective, OutboxDatabaseError } from '../sql/database-error.ts'
+import { OutboxSession } from '../sql/session.ts'
+import { type Backlog, BATCH_ROWS, type Filter, OutboxTable, type Row } from '../sql/table.ts'
 import type { TopicCheck } from './topic-check.ts'
 
 /** How often a standby tries the lock, the lag is measured, and a failed step or topic is retried. */
@@ -19,9 +20,20 @@ const GATHER_MS = 5
 const RECONNECT_GRACE_MS = 2_000
 const REPEAT_LOG_MS = 60_000
 
+/** How long a batch waits for a connection before a standby gets its turn, and the longest pause between attempts. */
+export const PRODUCER_DEFAULTS = { queueTimeoutMs: 5_000, reconnectMaxMs: 2_000 } as const
+
+export interface RelaySettings {
+  readonly postgresUrl: string
+  readonly table: string
+  readonly pollIntervalMs: number
+  readonly maxMessageBytes: number
+}
+
 export interface RelayContext {
-  readonly options: RelayOptions
-  readonly producer: ProducerPool
+  readonly options: RelaySettings
+  readonly producer: Pick<ProducerPool, 'publish'>
+  readonly isConnected: () => boolean
   readonly topicCheck: TopicCheck
   readonly logger: Logger
 }
@@ -39,7 +51,10 @@ export class Relay {
   #nsqdSeenAt = -Infinity
   /** nsqd's `--max-defer-timeout`, once it has refused a delay. */
   #maxDelayMs: number | undefined
+  #session!: OutboxSession
   #table!: OutboxTable
+  /** Undefined until it has been checked. */
+  #access: Access | undefined
   #loops: Promise<unknown> = Promise.resolve()
   /** The last batch, until the tables reflect it. Publishing it again after an outage could outlast `dedupe_for`. */
   #unrecorded: BatchResult | undefined
@@ -50,10 +65,18 @@ export class Relay {
   /** An unreachable database is retried. @throws {OutboxDatabaseError} for a wrong login, table or privilege. */
   static async start(context: RelayContext): Promise<Relay> {
     const relay = new Relay(context)
-    const { postgresUrl, table, maxMessageBytes } = context.options
-    relay.#table = await OutboxTable.open(postgresUrl, table, () => relay.#setActive(false))
+    const { postgresUrl: url, table } = context.options
+    relay.#session = await OutboxSession.open({
+      url,
+      table,
+      warn: (text) => context.logger.warn(`--postgres-url: ${text}`),
+      onLock: (isLocked) => relay.#setActive(isLocked),
+    })
+    relay.#table = new OutboxTable(relay.#session, table)
     try {
-      await relay.#table.oldest(maxMessageBytes, [])
+      await relay.#table.oldest(relay.#filter([])).catch((error: OutboxDatabaseError) => {
+        if (!error.isBadData) throw error
+      })
       await relay.#measure()
     } catch (error) {
       if (error instanceof OutboxDatabaseError && error.isPermanent) {
@@ -76,6 +99,7 @@ export class Relay {
   /** A standby is ready if it could take over. The reason is public, so it has no details. */
   whyNotReady(): string | undefined {
     if (this.#failing.size > 0) return 'PostgreSQL is failing'
+    if (this.#access?.hides !== undefined) return 'row-level security hides rows'
     if (!this.#hasNsqd()) return 'no nsqd is connected'
     return this.refusedAt.size > 0 ? 'nsqd refuses a topic' : undefined
   }
@@ -84,7 +108,7 @@ export class Relay {
   async close(): Promise<void> {
     this.#stopping.abort()
     await this.#loops
-    await this.#table[Symbol.asyncDispose]()
+    await this.#session[Symbol.asyncDispose]()
   }
 
   warn(text: string): void {
@@ -110,8 +134,6 @@ export class Relay {
       } catch (error) {
         if (!(error instanceof OutboxDatabaseError)) throw error
         this.#failing.add(name)
-        // The pool closes a connection whose query failed, and the lock goes with it.
-        this.#setActive(false)
         this.warn(`${error.message}; retrying`)
       }
       if (pauseMs > 0) await sleep(pauseMs, undefined, { signal }).catch(() => {})
@@ -123,7 +145,13 @@ export class Relay {
     this.#context.topicCheck.expire()
     this.#hasNsqd()
     try {
-      this.backlog = await this.#table.backlog()
+      await this.#table.expectWritable()
+      const backlog = await this.#table.backlog()
+      const { hides, keeps } = (this.#access = await accessTo(this.#session, this.#table.name))
+      if (keeps !== undefined) throw ineffective(keeps, this.#table.name)
+      // The rows that can be read are still published.
+      if (hides !== undefined) this.warn(hides)
+      this.backlog = hides === undefined ? backlog : { ...backlog, lagSeconds: NaN }
     } catch (error) {
       this.backlog = { lagSeconds: NaN, failed: NaN }
       throw error
@@ -134,13 +162,13 @@ export class Relay {
   async #step(): Promise<number> {
     const { options, producer } = this.#context
     await this.#record()
-    if (!this.#hasNsqd()) {
-      // Another relay may reach one.
-      if (this.isActive) await this.#table.unlock()
-      this.#setActive(false)
+    const canDelete = this.#access !== undefined && this.#access.keeps === undefined
+    if (!this.#hasNsqd() || !canDelete) {
+      // Another relay may be able to.
+      if (this.isActive) await this.#session.unlock()
       return Math.min(options.pollIntervalMs, TICK_MS)
     }
-    if (!this.isActive) this.#setActive(await this.#table.tryLock())
+    if (!this.isActive) await this.#session.tryLock()
     if (!this.isActive) return TICK_MS
 
     const now = performance.now()
@@ -148,15 +176,40 @@ export class Relay {
       .filter(([, at]) => now - at < TICK_MS)
       .map(([topic]) => topic)
     const { maxMessageBytes } = options
-    const rows = await this.#table.oldest(maxMessageBytes, waiting, this.#maxDelayMs)
-    if (!this.isActive) return 0
+    const rows = await this.#oldest(this.#filter(waiting))
+    if (rows === undefined || !this.isActive) return 0
     const stopping = this.#stopping.signal
     const result = await publishBatch(producer, rows, { maxMessageBytes, stopping })
     this.#report(result, waiting)
     this.#unrecorded = result
     await this.#record()
-    if (rows.length === 0) return options.pollIntervalMs
-    return rows.length < BATCH_ROWS ? Math.min(GATHER_MS, options.pollIntervalMs) : 0
+    if (result.published.length === 0) await this.#session.renew()
+    if (rows.length === BATCH_ROWS) return 0
+    if (rows.length > 0) return Math.min(GATHER_MS, options.pollIntervalMs)
+    // The lock's transaction must not keep a pooler's connection for long.
+    return Math.min(options.pollIntervalMs, this.#session.isPooled ? TICK_MS : Infinity)
+  }
+
+  #filter(exceptTopics: readonly string[]): Filter {
+    const maxRowBytes = this.#context.options.maxMessageBytes
+    return { maxRowBytes, exceptTopics, maxDelayMs: this.#maxDelayMs }
+  }
+
+  /** Returns undefined if it had to set rows aside first. */
+  async #oldest(filter: Filter): Promise<Row[] | undefined> {
+    try {
+      return await this.#table.oldest(filter)
+    } catch (error) {
+      if (!(error instanceof OutboxDatabaseError && error.isBadData)) throw error
+      const before = await this.#table.backlog()
+      await this.#table.setAsideUnreadable(filter)
+      const count = (await this.#table.backlog()).failed - before.failed
+      if (count <= 0) throw error
+      this.#context.logger.error(
+        `set aside ${count} of the rows, which cannot be read: ${error.message}; see "tsq outbox status"`,
+      )
+      return undefined
+    }
   }
 
   #report(result: BatchResult, waiting: readonly string[]): void {
@@ -186,22 +239,22 @@ export class Relay {
 
   async #record(): Promise<void> {
     if (this.#unrecorded === undefined) return
-    await this.#table.setAside(this.#unrecorded.invalid)
     await this.#table.remove(this.#unrecorded.published)
+    await this.#table.setAside(this.#unrecorded.invalid)
     this.#unrecorded = undefined
   }
 
   #hasNsqd(): boolean {
     const now = performance.now()
-    if (this.#context.producer.nodes.some(({ isConnected }) => isConnected)) this.#nsqdSeenAt = now
+    if (this.#context.isConnected()) this.#nsqdSeenAt = now
     return now - this.#nsqdSeenAt < RECONNECT_GRACE_MS
   }
 
   #setActive(isActive: boolean): void {
-    if (isActive === this.isActive) return
     this.isActive = isActive
     this.refusedAt.clear()
     this.#maxDelayMs = undefined
-    this.#context.logger.info(isActive ? `relaying ${this.#table.name}` : 'standing by')
+    const how = this.#session.isPooled ? ' through a pooler' : ''
+    this.#context.logger.info(isActive ? `relaying ${this.#table.name}${how}` : 'standing by')
   }
 }

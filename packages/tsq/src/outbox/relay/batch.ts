@@ -3,7 +3,7 @@
 import { ArgumentError, type ProducerPool, type PublishOptions, ServerError } from '@tsq/client'
 import { RawJson, withLimitHint } from '@tsq/protocol'
 
-import type { Failure, Row } from './table.ts'
+import type { Failure, Row } from '../sql/table.ts'
 
 /** nsqd's refusals of the message itself. Any other error is about the topic, the node or the relay's permissions. */
 const INVALID_MESSAGE_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_BAD_TOPIC'])
@@ -39,7 +39,10 @@ export async function publishBatch(
       if (topic.signal.aborted || stopping.aborted) return
       const body = row.body ?? row.bytes
       if (body === null) {
-        const reason = `message too big ${row.size} > ${maxMessageBytes} (see --max-msg-size)`
+        const reason =
+          row.size > maxMessageBytes
+            ? `message too big ${row.size} > ${maxMessageBytes} (see --max-msg-size)`
+            : 'body is empty'
         result.invalid.push({ row, reason })
         continue
       }

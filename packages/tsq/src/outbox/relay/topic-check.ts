@@ -1,10 +1,6 @@
 // Warns about topics on which the relay cannot keep its guarantees.
 
-import { readNsqdSecret } from '@tsq/clusterinfo'
-import { Admin } from '@tsq/clusterinfo/admin'
-import type { Logger } from '@tsq/daemon'
-
-import type { Cluster } from './options.ts'
+import { Admin, type AdminOptions } from '@tsq/clusterinfo/admin'
 
 /** Settings can change, and a warning must not scroll away for good. */
 const RECHECK_MS = 600_000
@@ -13,7 +9,7 @@ const OFF = new Set([undefined, 'off', '0'])
 
 export class TopicCheck {
   readonly #admin: Admin | undefined
-  readonly #logger: Logger
+  readonly #warn: (topic: string, text: string) => void
   readonly #nodeCount: () => number
   readonly #checked = new Set<string>()
   #since = performance.now()
@@ -21,15 +17,15 @@ export class TopicCheck {
   #queue = Promise.resolve()
   #isClosed = false
 
-  constructor({ lookupd, nsqdHttp, secretFile }: Cluster, nodeCount: () => number, logger: Logger) {
-    this.#logger = logger
+  /** @param admin undefined checks nothing. */
+  constructor(
+    admin: AdminOptions | undefined,
+    nodeCount: () => number,
+    warn: (topic: string, text: string) => void,
+  ) {
+    this.#warn = warn
     this.#nodeCount = nodeCount
-    if (lookupd.length + nsqdHttp.length === 0) {
-      logger.warn('cannot check that topics deduplicate without --nsqd-http-address')
-      return
-    }
-    const servers = nsqdHttp.length > 0 ? { nsqd: nsqdHttp } : { lookupd }
-    this.#admin = new Admin({ ...servers, authSecret: readNsqdSecret(secretFile) })
+    this.#admin = admin && new Admin(admin)
   }
 
   /** Checks in the background. Call it after a publish, when the topic exists. */
@@ -54,23 +50,23 @@ export class TopicCheck {
 
   async #check(admin: Admin, topic: string): Promise<void> {
     if (this.#isClosed) return
-    const log = this.#logger.child({ topic })
+    const warn = (text: string): void => this.#warn(topic, text)
     try {
       const { nodes } = await admin.topicSettings(topic)
       const lacks = (name: string): boolean => nodes.some(({ settings }) => OFF.has(settings[name]))
       if (lacks('dedupe_by')) {
-        log.warn(
+        warn(
           `the topic does not deduplicate, so a failure can store a row twice; run "tsq topic set ${topic} dedupe_by=id dedupe_for=1h"`,
         )
       }
       if (this.#nodeCount() > 1 && lacks('partitions')) {
-        log.warn(
+        warn(
           'the topic is not partitioned, so while an nsqd is down its rows go to another, which can duplicate or reorder them',
         )
       }
     } catch (error) {
       if (!this.#isClosed)
-        log.warn(`cannot check that the topic deduplicates: ${(error as Error).message}`)
+        warn(`cannot check that the topic deduplicates: ${(error as Error).message}`)
     }
   }
 }

@@ -1,9 +1,10 @@
 import { MAX_NAME_BYTES } from '@tsq/protocol'
 
-import { quoted } from './names.ts'
+import { quoted } from '../names.ts'
 
 /** The columns that make up a message, in both tables. */
 export const MESSAGE_COLUMNS = 'id, topic, key, body, body_bytes, headers, deliver_at'
+export const BODY_SIZE = 'coalesce(octet_length(body), octet_length(body_bytes))'
 
 /**
  * Creates the outbox and the table of failed rows, unless they exist. The constraints make most unpublishable messages

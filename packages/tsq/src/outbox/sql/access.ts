@@ -1,0 +1,44 @@
+// Finds what would make the outbox's statements skip rows without an error.
+
+import { policyEffect } from '@tsq/daemon/postgres'
+
+import { quoted } from '../names.ts'
+import type { OutboxSession } from './session.ts'
+
+const REMEDY = 'give this role a policy FOR ALL USING (true)'
+/** Only so many visible rows are read to find a hidden one. */
+const SAMPLE_ROWS = 1_000
+
+export interface Access {
+  /** Why the rows that can be read may not be all. */
+  readonly hides: string | undefined
+  /** Why no row can be deleted. */
+  readonly keeps: string | undefined
+}
+
+export async function accessTo(session: OutboxSession, table: string): Promise<Access> {
+  const name = quoted(table)
+  return session.read(async (database) => {
+    const [row] = await database.query<{ hasPolicies: boolean; mayDelete: boolean }>({
+      text: `SELECT row_security_active($1::text) AS "hasPolicies", has_table_privilege($1, 'DELETE') AS "mayDelete"`,
+      values: [name],
+    })
+    let hides: string | undefined
+    let keeps = row!.mayDelete ? undefined : `permission denied to DELETE from ${table}`
+    if (!row!.hasPolicies) return { hides, keeps }
+    const select = `SELECT FROM ${name} ORDER BY seq LIMIT ${SAMPLE_ROWS}`
+    const { blocksAll, hasSkipped } = await policyEffect(database, select, true)
+    if (blocksAll || hasSkipped) hides = `row-level security hides rows of ${table}; ${REMEDY}`
+    if (
+      keeps === undefined &&
+      (await policyEffect(database, `DELETE FROM ${name}`, false)).blocksAll
+    )
+      keeps = `row-level security has no policy for DELETE on ${table}; ${REMEDY}`
+    return { hides, keeps }
+  })
+}
+
+/** The possible causes of a statement that changed fewer rows than it selected. */
+export function skipped(command: string, table: string, count: number): string {
+  return `${command} skipped ${count} of its rows in ${table}, because of row-level security or a trigger; ${REMEDY}`
+}
