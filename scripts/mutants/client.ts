@@ -38,17 +38,31 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     'running <= concurrency',
   ),
   simulated('starts handlers after close', 'consumer/shutdown', 'deliveries.returnUnread();', ''),
-  simulated(
-    'closes before its handlers end',
-    'consumer/shutdown',
-    'isDisconnected() && !handlers?.running',
-    'isDisconnected()',
-  ),
+  simulated('closes before its handlers end', 'consumer/shutdown', '!handlers?.running', 'true'),
   simulated(
     'deadlocks when a handler calls close()',
     'consumer/consumer',
     'this.#handlers?.findCaller()',
     'undefined',
+  ),
+  simulated(
+    'resolves close() under a handler that does not await it',
+    'consumer/shutdown',
+    'caller.isAwaiting()',
+    'true',
+  ),
+  simulated("cuts off a loop's last task", 'consumer/shutdown', "style !== 'concurrent'", 'true'),
+  simulated(
+    'fails a whole batch for one bad message',
+    'consumer/handling/batch-splitter',
+    'beforeSuccess: 11',
+    'beforeSuccess: 1',
+  ),
+  simulated(
+    'keeps splitting a batch in an outage',
+    'consumer/handling/batch-splitter',
+    'beforeSuccess: 11',
+    'beforeSuccess: 99',
   ),
   simulated(
     "delays a loop's error",
@@ -121,8 +135,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   simulated(
     'deadlocks when a batch handler calls close()',
     'consumer/shutdown',
-    'handlers.messagesWith(caller)',
-    '[caller]',
+    'own.add(message);',
+    ';',
   ),
   simulated(
     'finishes a rejected message instead of dead-lettering it',

@@ -5,7 +5,12 @@ export type { EmbeddedNsqd } from './connection/embedded-nsqd.ts'
 export { VERSION } from '@tsq/protocol'
 export { Consumer } from './consumer/consumer.ts'
 export type { ConsumerEvents, ConsumerStats } from './consumer/consumer-events.ts'
-export type { BatchOptions, ConsumerOptions, RunOptions } from './consumer/consumer-options.ts'
+export type {
+  BatchOptions,
+  CloseOptions,
+  ConsumerOptions,
+  RunOptions,
+} from './consumer/consumer-options.ts'
 export {
   ArgumentError,
   ClosedError,

@@ -30,6 +30,7 @@ export type {
   BackoffStrategy,
   BatchHandler,
   BatchOptions,
+  CloseOptions,
   Body,
   ConnectionErrorCode,
   ConsumerEvents,

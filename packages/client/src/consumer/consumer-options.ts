@@ -61,7 +61,7 @@ export const consumerOptions = {
   ...lookupOptions,
   /** Maximum number of messages in flight, over all connections; 0 to start paused. `runBatch` raises the default to fill its batches. */
   maxInFlight: integer({ default: 1, min: 0 }),
-  /** Maximum number of handlers running at once; 0 for one per message in flight. */
+  /** Maximum number of handlers running at once; 0 for one per message in flight. Only this also counts handlers whose message has timed out. */
   concurrency: integer({ default: 0, min: 0 }),
   /**
    * Give up on a message that is delivered more often than this: finish it without handling it again. 0 for unlimited.
@@ -147,11 +147,26 @@ export interface BatchOptions extends RunOptions {
   readonly size?: number | undefined
   /** How long the first message of a batch waits for it to fill; 100 ms by default. */
   readonly waitMs?: number | undefined
+  /**
+   * Whether a failed batch is tried again in parts, to find its bad messages; true by default. Otherwise all its
+   * messages are requeued.
+   */
+  readonly split?: boolean | undefined
+}
+
+/** @category Consumer */
+export interface CloseOptions {
+  /**
+   * The message of the calling handler or loop body, or any message of its batch. `close` then waits for the other handlers
+   * only. This message is finished or requeued as usual, and its connection closes afterwards.
+   */
+  readonly except?: Message | undefined
 }
 
 export const batchOptions = {
   size: integer({ default: 100, min: 1 }),
   waitMs: integer({ default: 100, min: 0 }),
+  split: flag({ default: true }),
 }
 
 export function resolveConsumerOptions(

@@ -19,6 +19,7 @@ import {
   batchOptions,
   resolveConsumerOptions,
   type BatchOptions,
+  type CloseOptions,
   type ConsumerOptions,
   type ConsumerSettings,
   type RunOptions,
@@ -26,6 +27,7 @@ import {
 import { Deliveries } from './deliveries.ts'
 import { Admission } from './handling/admission.ts'
 import { asyncStack } from './handling/async-stack.ts'
+import { splitting } from './handling/batch-splitter.ts'
 import { Batches } from './handling/batches.ts'
 import {
   type BatchHandler,
@@ -35,7 +37,7 @@ import {
 } from './handling/handlers.ts'
 import { MessageStream } from './handling/message-stream.ts'
 import { Spans } from './handling/spans.ts'
-import type { Message } from './message.ts'
+import { Message } from './message.ts'
 import { Shutdown } from './shutdown.ts'
 import { Subscriptions } from './subscriptions.ts'
 
@@ -105,7 +107,10 @@ export class Consumer<Data = unknown>
     })
     const { tracing } = this.#options
     this.#spans = tracing && new Spans(tracing, this.topic, this.channel)
-    this.#deliveries = new Deliveries(this.#options.autoTouch)
+    this.#deliveries = new Deliveries(this.#options.autoTouch, () => {
+      this.#handlers?.schedule()
+      this.#shutdown?.onProgress()
+    })
     this.#subscriptions = new Subscriptions({
       topic: this.topic,
       channel: this.channel,
@@ -182,7 +187,8 @@ export class Consumer<Data = unknown>
 
   /**
    * As {@link run}, but calls `handler` with up to `size` messages, `concurrency` batches at a time. The handler may
-   * settle single messages, and the rest follow its outcome. Messages do not time out while their batch fills.
+   * settle single messages, and the rest are finished if it resolves. If it rejects, it is called again with parts of the
+   * rest, so that only the bad messages are requeued. Messages do not time out while their batch fills.
    *
    * Unless `maxInFlight` is set, it becomes `size` times `concurrency`, or `size` without that.
    *
@@ -196,7 +202,7 @@ export class Consumer<Data = unknown>
     const { ready, brokerClock } = this.#subscriptions
     const limit = this.#hasDefaultMaxInFlight ? 0 : ready.maxInFlight
     const size = given.size ?? Math.min(batchOptions.size.default, limit || Infinity)
-    const { waitMs } = resolveOptions(batchOptions, given, () =>
+    const { waitMs, split } = resolveOptions(batchOptions, given, () =>
       limit > 0 && size > limit ? [`batch size ${size} > maxInFlight ${limit}`] : [],
     )
     const batches = new Batches(this.#deliveries, {
@@ -206,7 +212,11 @@ export class Consumer<Data = unknown>
       isExhausted: () => ready.isExhausted,
       onDue: () => this.#handlers?.schedule(),
     })
-    const guarded = this.#admission.guardBatch(handler as BatchHandler)
+    const splitter = splitting(handler as BatchHandler, {
+      isClosing: () => this.#shutdown !== undefined,
+      onHandlerError: (error, message) => this.#onHandlerError(error, message),
+    })
+    const guarded = this.#admission.guardBatch(split ? splitter : (handler as BatchHandler))
     const traced = this.#spans?.aroundBatch(guarded) ?? guarded
     this.#run((_, batch) => traced(batch!), signal, batches)
     if (this.#hasDefaultMaxInFlight) ready.setMaxInFlight(size * (this.#options.concurrency || 1))
@@ -214,8 +224,8 @@ export class Consumer<Data = unknown>
 
   /**
    * Starts, and yields messages one at a time. Call `finish` or `requeue` on each; up to `maxInFlight` may be in flight
-   * at once. Leaving the loop closes the consumer. An unanswered message returns to nsqd, at the latest after
-   * `closeTimeoutMs`.
+   * at once. Leaving the loop closes the consumer, and waits for the messages that it has passed to other tasks. An
+   * unanswered message returns to nsqd, at the latest after `closeTimeoutMs`.
    */
   [Symbol.asyncIterator](): MessageStream<Data> {
     const stream = new MessageStream<Data>(
@@ -224,7 +234,7 @@ export class Consumer<Data = unknown>
           this.#handlers?.dispatch()
           this.#shutdown?.onProgress()
         },
-        onLeave: (current, isConcurrent) => this.#shutDown().leaveLoop(current, isConcurrent),
+        onLeave: (current, style) => this.#shutDown().leaveLoop(current, style),
       },
       asyncStack()[0],
     )
@@ -234,6 +244,7 @@ export class Consumer<Data = unknown>
       stream.hasReader && (running === 0 || !this.#hasSchema)
     this.#start(this.#spans?.untilSettled(push) ?? push, hasRoom, undefined)
     this.#stream = stream
+    stream.identity.onStart()
     return stream
   }
 
@@ -314,15 +325,22 @@ export class Consumer<Data = unknown>
    * to `closeTimeoutMs` for running handlers and messages in flight, then closes the connections. Idempotent, and never
    * rejects.
    *
-   * Called from a handler or a loop's body, it resolves when the other handlers have ended. That handler's message is finished or
-   * requeued as usual, and its connection closes afterwards.
+   * A handler or a loop's body would wait for itself, so it passes its message as `except`. Without that option, the result
+   * is the same only if the client can see that the handler awaits the call.
+   *
+   * @throws {ArgumentError} `ERR_ARGUMENT` when `except` is not a message.
    */
-  close(): Promise<void> {
-    // First, because a loop that has exited is no caller.
-    this.#shutdown?.onRequested()
-    const caller = this.#handlers?.findCaller() ?? this.#stream?.findCaller()
+  close(options?: CloseOptions): Promise<void> {
+    const except = options?.except
+    if (except !== undefined && !(except instanceof Message)) {
+      throw new ArgumentError('ERR_ARGUMENT', 'except must be the message of the calling handler')
+    }
+    const caller =
+      except === undefined
+        ? (this.#handlers?.findCaller() ?? this.#stream?.findCaller())
+        : { message: except, isAwaiting: () => true }
     const shutdown = this.#shutDown()
-    shutdown.onRequested()
+    shutdown.onRequested(except)
     return caller === undefined ? shutdown.done : shutdown.doneExcept(caller)
   }
 
@@ -338,7 +356,7 @@ export class Consumer<Data = unknown>
   ): void {
     signal?.throwIfAborted()
     const concurrency = this.#options.concurrency || Infinity
-    this.#start(handler, (running) => running < concurrency, batches)
+    this.#start(handler, (running) => running < concurrency && this.#hasRoomBesideLost, batches)
     this.#stopWatchingSignal = onAbort(signal, () => void this.#shutDown())
   }
 
@@ -362,6 +380,12 @@ export class Consumer<Data = unknown>
     this.#subscriptions.start()
   }
 
+  /** After a reconnect, nsqd delivers `maxInFlight` messages regardless of the handlers that are still running. */
+  get #hasRoomBesideLost(): boolean {
+    const { lost, started } = this.#deliveries
+    return lost.size === 0 || lost.size + started.length < this.maxInFlight
+  }
+
   #onHandlerError(error: Error, message: Message): void {
     const { id } = message
     this.#reporter.logger.error(`handler failed for ${id}: ${error.message}`)
@@ -382,7 +406,10 @@ export class Consumer<Data = unknown>
       handlers: this.#handlers,
       stream: this.#stream,
       timeoutMs: this.#options.closeTimeoutMs,
-      onClosed: () => this.#reporter.emit('close'),
+      onClosed: () => {
+        this.#stream?.identity.onExit()
+        this.#reporter.emit('close')
+      },
     })
     this.#stopWatchingSignal?.()
     this.#stream?.end()

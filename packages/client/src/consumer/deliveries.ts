@@ -21,6 +21,8 @@ export class Deliveries {
   /** Unordered. Each message stores its index. */
   readonly #started: Message[] = []
   readonly #autoTouch: boolean
+  readonly #lost = new Set<Message>()
+  readonly #onLostReleased: () => void
   #shortestTimeoutMs = Infinity
   #timer: NodeJS.Timeout | undefined
   #checkedAtMs = 0
@@ -30,7 +32,8 @@ export class Deliveries {
   #isClosing = false
 
   /** @param autoTouch whether to keep started messages alive too. */
-  constructor(autoTouch: boolean) {
+  constructor(autoTouch: boolean, onLostReleased: () => void = () => {}) {
+    this.#onLostReleased = onLostReleased
     this.#autoTouch = autoTouch
   }
 
@@ -46,6 +49,14 @@ export class Deliveries {
   /** The messages that user code has seen and can still settle. */
   get started(): readonly Message[] {
     return this.#started
+  }
+
+  /**
+   * The started messages whose connection is gone, while user code may still be working on them. Each stays as long as it
+   * would have stayed in flight, so a handler that hangs blocks no longer than it does without a reconnect.
+   */
+  get lost(): ReadonlySet<Message> {
+    return this.#lost
   }
 
   add(message: Message): void {
@@ -69,6 +80,7 @@ export class Deliveries {
   /** Stops tracking a started message. */
   release(message: Message): void {
     message.watcher?.stop()
+    if (this.#lost.size > 0 && this.#lost.delete(message)) this.#onLostReleased()
     const index = message.startedIndex
     if (index < 0) return
     const last = this.#started.pop()!
@@ -103,9 +115,18 @@ export class Deliveries {
       // An abort listener has settled several.
       if (message === undefined) continue
       const used = message.timeoutUsed(nowMs)
-      if (message.isStale) this.release(message)
-      else if (this.#autoTouch && used > AUTO_TOUCH_AFTER && used < 1) message.touch()
+      if (message.isStale) {
+        this.release(message)
+        this.#lost.add(message)
+      } else if (this.#autoTouch && used > AUTO_TOUCH_AFTER && used < 1) message.touch()
     }
+    for (const message of this.#lost) if (!this.#mayBeInUse(message)) this.release(message)
+  }
+
+  #mayBeInUse(message: Message): boolean {
+    // Code that answers by itself need not do so after an abort.
+    const isGivenUp = message.isAutoResponseDisabled && message.watcher?.signal.aborted === true
+    return !isGivenUp && message.timeUntilTimeoutMs(this.#autoTouch) !== undefined
   }
 
   /** Aborts the signals of the started messages that are lost. */

@@ -8,14 +8,18 @@
 
 import { startTimeout } from '../timers.ts'
 import type { Deliveries } from './deliveries.ts'
-import type { Handlers } from './handling/handlers.ts'
-import type { MessageStream } from './handling/message-stream.ts'
+import type { Caller, Handlers } from './handling/handlers.ts'
+import type { LoopStyle, MessageStream } from './handling/message-stream.ts'
 import type { Message } from './message.ts'
 import type { Subscriptions } from './subscriptions.ts'
 
 const DISCONNECT_TIMEOUT_MS = 1_000
 /** How long the current message may stay unsettled after its `for await` loop has exited. */
 const LEAVE_GRACE_MS = 500
+/** The same for the first message of a loop that may start a task for each. */
+const FIRST_LEAVE_GRACE_MS = 5_000
+/** How often `close()` checks whether the handler that has called it is now awaiting it. */
+const CALLER_CHECK_MS = 20
 
 export interface ShutdownParts {
   readonly subscriptions: Subscriptions
@@ -36,8 +40,8 @@ export class Shutdown {
   readonly done: Promise<void>
   readonly #parts: ShutdownParts
   readonly #waiters = new Set<Waiter>()
-  /** The messages of the handlers that have called `close()`. */
-  readonly #callers = new Set<Message>()
+  /** The handlers that are awaiting `close()`. */
+  readonly #callers = new Set<Caller>()
   /** The current message of a loop that has exited without settling it. */
   #leftBehind: Message | undefined
   #isRequested = false
@@ -56,7 +60,11 @@ export class Shutdown {
     deliveries.returnUnread()
     const isDisconnected = (): boolean => subscriptions.size === 0
     await this.#until(
-      () => isDisconnected() && !handlers?.running && !stream?.isHandling,
+      () =>
+        isDisconnected() &&
+        !handlers?.running &&
+        stream?.unsettled === undefined &&
+        deliveries.lost.size === 0,
       timeoutMs,
     )
     subscriptions.abandon()
@@ -77,48 +85,66 @@ export class Shutdown {
   /**
    * For a handler that closes its own consumer, and would otherwise wait for itself. Resolves when only such handlers and
    * their messages are left.
+   *
+   * A handler may call `close()` without awaiting it, and whatever does await it must then wait for that handler too. After
+   * an `await` in this function, the stack trace has exactly the functions that await its result.
    */
-  async doneExcept(caller: Message): Promise<void> {
-    const { subscriptions, deliveries, handlers, stream } = this.#parts
-    for (const message of handlers!.messagesWith(caller)) this.#callers.add(message)
+  async doneExcept(caller: Caller): Promise<void> {
+    const callers = this.#callers
+    const isDone = (): boolean => this.#isClosed || (callers.has(caller) && this.#areOthersDone())
+    do {
+      await this.#until(isDone, CALLER_CHECK_MS)
+      if (caller.isAwaiting()) callers.add(caller)
+      else callers.delete(caller)
+    } while (!isDone())
     this.onProgress()
-    await this.#until(() => {
-      if (this.#isClosed) return true
-      const running = [...this.#callers].filter((message) => handlers!.isRunning(message)).length
-      return (
-        (running > 0 || stream?.isHandling === true) &&
-        running === handlers!.running &&
-        deliveries.started.every((message) => this.#callers.has(message)) &&
-        subscriptions.isDrained
-      )
-    })
-    subscriptions.flush()
+    this.#parts.subscriptions.flush()
+  }
+
+  /** False if the callers are done too, since the consumer then closes without waiting. */
+  #areOthersDone(): boolean {
+    const { subscriptions, deliveries, handlers, stream } = this.#parts
+    const own = new Set([...this.#callers].map(({ message }) => message))
+    const work = handlers?.work ?? []
+    if (!work.every((messages) => messages.some((one) => own.has(one)))) return false
+    for (const message of work.flat()) own.add(message)
+    const held = [
+      ...work.flat(),
+      ...deliveries.started,
+      ...deliveries.lost,
+      ...(stream?.unsettled ? [stream.unsettled] : []),
+    ]
+    return held.length > 0 && held.every((one) => own.has(one)) && subscriptions.isDrained
   }
 
   /** The program has called `close()`, which does not wait for a message that a loop may have abandoned. */
-  onRequested(): void {
+  onRequested(except: Message | undefined): void {
     this.#isRequested = true
-    this.#leftBehind?.requeue(0, { backoff: false })
+    if (this.#leftBehind !== except) this.#leftBehind?.requeue(0, { backoff: false })
   }
 
   /**
-   * Called when a `for await` loop exits. An iterator cannot distinguish `throw` from `break`, so the current message
-   * may be abandoned or still in use. It gets a grace period after all others are settled. It is then requeued if the
-   * loop has evidently failed. Otherwise it keeps the consumer open, but no longer blocks the loop's caller.
+   * Called when a `for await` loop exits. A concurrent loop passes its messages to tasks, and they are all waited for.
+   *
+   * In another loop, the current message may be abandoned or still in use, since an iterator cannot distinguish `throw` from
+   * `break`. It gets a grace period. It is then requeued if the loop has evidently failed. Otherwise it keeps the consumer
+   * open, but no longer blocks the loop's caller.
    */
-  async leaveLoop(current: Message | undefined, isConcurrent: boolean): Promise<void> {
-    const { started } = this.#parts.deliveries
-    if (current !== undefined) {
-      await this.#until(() => this.#isClosed || started.every((one) => one === current))
-      await this.#until(() => this.#isClosed || current.hasResponded, LEAVE_GRACE_MS)
-      if (!current.hasResponded) {
-        if (isConcurrent) return
-        if (current.isUnparsable !== true && !this.#isRequested) {
-          this.#leftBehind = current
-          return
-        }
-        current.requeue(0, { backoff: false })
+  async leaveLoop(current: Message | undefined, style: LoopStyle): Promise<void> {
+    if (current !== undefined && style !== 'concurrent') {
+      const { subscriptions, timeoutMs } = this.#parts
+      const hasFailed = (): boolean => current.isUnparsable === true
+      const mayHaveTask = style === 'unknown' && subscriptions.ready.maxInFlight > 1 && !hasFailed()
+      const longerMs = mayHaveTask ? Math.min(FIRST_LEAVE_GRACE_MS, timeoutMs / 2) : 0
+      await this.#until(
+        () => this.#isClosed || current.hasResponded,
+        Math.max(LEAVE_GRACE_MS, longerMs),
+      )
+      if (!current.hasResponded && !hasFailed() && !this.#isRequested) {
+        this.#leftBehind = current
+        return
       }
+      current.requeue(0, { backoff: false })
     }
     await this.done
   }

@@ -247,14 +247,126 @@ void test('close requeues the first message of a loop that has exited', async ()
   assert.deepEqual(await finalCommands(fake), ['CLS', `REQ ${id(0)} 0`])
 })
 
-void test('messages that a loop has handed to workers are not requeued', async () => {
+void test('leaving a loop waits for every message that it has passed to a task', async () => {
   await using fake = await FakeNsqd.start()
   const consumer = consumerOf(fake, { ...NEVER, maxInFlight: 2 })
-  const passedOn: Message[] = []
+  let count = 0
   void deliver(fake, 2)
-  void fake.until(() => fake.commands.includes('CLS'), 'CLS').then(() => passedOn[0]!.finish())
-  for await (const message of consumer) if (passedOn.push(message) === 2) break
-  assert.equal(passedOn[0]!.hasResponded, true)
-  passedOn[1]!.finish()
-  assert.deepEqual(await finalCommands(fake), ['CLS', `FIN ${id(0)}`, `FIN ${id(1)}`])
+  for await (const message of consumer) {
+    const isLast = ++count === 2
+    setTimeout(() => message.finish(), isLast ? 700 : 10)
+    if (isLast) break
+  }
+  assert.equal(consumer.stats.messagesFinished, 2)
 })
+
+void test('leaving a loop at its first message waits longer if it may have started a task', async () => {
+  await using fake = await FakeNsqd.start()
+  const consumer = consumerOf(fake, { ...NEVER, maxInFlight: 2 })
+  void deliver(fake, 1)
+  for await (const message of consumer) {
+    setTimeout(() => message.finish(), 700)
+    break
+  }
+  assert.equal(consumer.stats.messagesFinished, 1)
+})
+
+const NOT_AWAITING: Record<string, (shutDown: () => Promise<void>) => unknown> = {
+  'at once': (shutDown) => void shutDown(),
+  'after other work': (shutDown) => setImmediate().then(() => void shutDown()),
+  'and gives up waiting': (shutDown) => Promise.race([shutDown(), sleep(1)]),
+}
+
+for (const [how, start] of Object.entries(NOT_AWAITING)) {
+  for (const kind of ['handler', 'loop']) {
+    void test(`close waits for a ${kind} that only starts it ${how}`, async () => {
+      await using fake = await FakeNsqd.start()
+      const consumer = consumerOf(fake, NEVER)
+      const closed = gate()
+      const order: string[] = []
+      const shutDown = async (): Promise<void> => {
+        await consumer.close()
+        order.push('closed')
+        closed.open()
+      }
+      const handle = async (message: Message): Promise<void> => {
+        await start(shutDown)
+        await sleep(100)
+        order.push('handled')
+        message.finish()
+      }
+      void deliver(fake, 1)
+      if (kind === 'handler') consumer.run(handle)
+      else for await (const message of consumer) await handle(message)
+      await closed.opened
+      assert.deepEqual(order, ['handled', 'closed'])
+    })
+  }
+}
+
+void test('a handler can start close and await it later', async () => {
+  await using fake = await FakeNsqd.start()
+  const consumer = consumerOf(fake, NEVER)
+  consumer.run(async () => {
+    const closing = consumer.close()
+    await sleep(60)
+    await closing
+  })
+  await deliver(fake, 1)
+  assert.deepEqual(await finalCommands(fake), ['CLS', `FIN ${id(0)}`])
+})
+
+for (const kind of ['handler', 'batch', 'task of a loop']) {
+  void test(`with except, a ${kind} waits for the others only, from any callback`, async () => {
+    await using fake = await FakeNsqd.start()
+    const consumer = consumerOf(fake, { ...NEVER, maxInFlight: 4 })
+    const handle = async (message: Message): Promise<void> => {
+      await fake.until(() => consumer.stats.messagesReceived === 4, 'all messages')
+      if (message.id !== id(1)) await sleep(60)
+      else await new Promise((end) => setTimeout(() => end(consumer.close({ except: message }))))
+      message.finish()
+    }
+    const delivered = deliver(fake, 4)
+    if (kind === 'handler') consumer.run(handle)
+    else if (kind === 'batch')
+      consumer.runBatch((all) => handle(all[1]!), { size: 2, waitMs: 9_000 })
+    else for await (const message of consumer) void handle(message)
+    await delivered
+    const commands = await finalCommands(fake)
+    assert.ok(commands.indexOf(`FIN ${id(1)}`) > commands.indexOf(`FIN ${id(3)}`), String(commands))
+    assert.equal(commands.length, 5)
+    assert.throws(() => consumer.close({ except: 'm' as never }), { code: 'ERR_ARGUMENT' })
+  })
+}
+
+for (const when of ['in its body', 'after leaving']) {
+  void test(`a loop that closes all consumers ${when} waits for another loop of its function`, async () => {
+    await using first = await FakeNsqd.start()
+    await using second = await FakeNsqd.start()
+    const consumers = [consumerOf(first, NEVER), consumerOf(second, NEVER)]
+    const started = gate()
+    const order: string[] = []
+    const closeAll = async (): Promise<void> => {
+      await started.opened
+      await Promise.all(consumers.map((consumer) => consumer.close()))
+      order.push('closed')
+    }
+    async function work(consumer: Consumer): Promise<void> {
+      const isFirst = consumer === consumers[0]
+      for await (const message of consumer) {
+        if (!isFirst) {
+          started.open()
+          await sleep(200)
+          order.push('handled')
+        } else if (when === 'in its body') {
+          await closeAll()
+        }
+        message.finish()
+        if (isFirst) break
+      }
+      if (isFirst && when === 'after leaving') await closeAll()
+    }
+    await Promise.all([...consumers.map(work), deliver(first, 1), deliver(second, 1)])
+    assert.deepEqual(order, ['handled', 'closed'])
+  })
+}

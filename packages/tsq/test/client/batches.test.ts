@@ -40,7 +40,7 @@ test('messages that the handler or the schema has settled do not follow a failur
   const failures: string[] = []
   const consumer = fixture.consumer({ schema: z.number('no number') })
   consumer.on('handlerError', (_, message) => failures.push(message.text()))
-  consumer.runBatch(settleTwoAndFail, { size: 5 })
+  consumer.runBatch(settleTwoAndFail, { size: 5, split: false })
   assert.deepEqual(await fixture.deadLetters(4), [
     ['"two"', 'rejected', 'invalid message: no number'],
     ['3', 'rejected', 'odd'],
@@ -76,4 +76,72 @@ test('invalid options are refused and leave the consumer usable', async () => {
   assert.throws(() => consumer.runBatch({} as never), /the handler comes first/)
   consumer.runBatch(texts)
   assert.equal(consumer.maxInFlight, 5)
+})
+
+/** Runs one batch of the numbers below `size`, with one attempt each. */
+async function runFailing(size: number, isBad: (n: number, call: number) => boolean) {
+  await using fixture = await openFixture({ topics: [{ match: 'orders', max_attempts: 1 }] })
+  await fixture.producer.publishManyJson('orders', [...Array(size).keys()])
+  const result = { calls: 0, handled: [] as number[], reported: [] as string[] }
+  const consumer = fixture.consumer<number>()
+  consumer.on('handlerError', (error, message) =>
+    result.reported.push(`${message.text()}: ${error.message}`),
+  )
+  consumer.runBatch(
+    async (messages) => {
+      result.calls++
+      const numbers = messages.splice(0).map(({ data }) => data)
+      const bad = numbers.find((n) => isBad(n, result.calls))
+      if (bad !== undefined) throw new Error(`bad ${bad}`)
+      result.handled.push(...numbers)
+    },
+    { size, waitMs: HOUR_MS },
+  )
+  await until('all are settled', () => {
+    const { messagesFinished, messagesRequeued } = consumer.stats
+    return messagesFinished + messagesRequeued === size
+  })
+  assert.equal(consumer.stats.messagesFinished, result.handled.length)
+  return result
+}
+
+for (const bad of [[0], [60], [99], [0, 99], [0, 1, 2, 3, 4], [10, 35, 60, 85]]) {
+  test(`of a failed batch, only the bad messages ${bad.join()} are requeued`, async () => {
+    const { calls, handled, reported } = await runFailing(100, (n) => bad.includes(n))
+    assert.deepEqual(
+      handled.toSorted((a, b) => a - b),
+      [...Array(100).keys()].filter((n) => !bad.includes(n)),
+    )
+    assert.deepEqual(reported.toSorted(), bad.map((n) => `${n}: bad ${n}`).toSorted())
+    assert.ok(calls <= 15 * bad.length, `${calls} calls`)
+  })
+}
+
+test('a batch that fails once is handled in halves, and no failure is reported', async () => {
+  const { calls, handled, reported } = await runFailing(10, (_, call) => call === 1)
+  assert.deepEqual([calls, handled.length, reported], [3, 10, []])
+})
+
+test('an outage costs a bounded number of calls', async () => {
+  const total = await runFailing(500, () => true)
+  assert.deepEqual([total.calls, total.reported.length], [11, 1])
+  const later = await runFailing(500, (_, call) => call !== 2)
+  assert.deepEqual([later.calls, later.handled.length], [34, 250])
+})
+
+test('close returns the parts that were not tried, without counting an attempt', async () => {
+  await using fixture = await openFixture({ topics: [{ match: 'orders', max_attempts: 1 }] })
+  await fixture.producer.publishManyJson('orders', [1, 2])
+  const consumer = fixture.consumer()
+  await new Promise((resolve) => {
+    const closeAndFail = (): never => {
+      resolve(consumer.close())
+      throw new Error('down')
+    }
+    consumer.runBatch(closeAndFail, { size: 2, waitMs: HOUR_MS })
+  })
+  const attempts: number[] = []
+  fixture.consumer().run((message) => attempts.push(message.attempts))
+  await until('both are back', () => attempts.length === 2)
+  assert.deepEqual(attempts, [1, 1])
 })

@@ -11,6 +11,9 @@ import { schemaOf } from './schemas.ts'
 
 /** What closing may take beyond the handlers that it waits for. */
 const CLOSE_SLACK_MS = 1_600
+/** What leaving a loop at its first message may take in addition. */
+const FIRST_MESSAGE_MS = 5_000
+const MAX_CALLS_IN_OUTAGE = 11
 const ODD_DELAYS = [0, 0.5, Number.NaN, Infinity, 2 ** 70]
 /** How late a batch may start. */
 const BATCH_SLACK_MS = 50
@@ -19,11 +22,23 @@ function isValid({ n }: Job): boolean {
   return n % 13 !== 5
 }
 
+/** Fails every batch that it is in. */
+function isPoison({ n }: Job): boolean {
+  return n % 7 === 3
+}
+
+/** The messages of a handler's first call, which later calls get in parts. */
+interface Batch {
+  readonly messages: readonly Message<Job>[]
+  calls: number
+}
+
 export async function consumeUntilClosing(
   context: Context,
   storage: AsyncLocalStorage<number> | undefined,
+  isAlone: boolean,
 ): Promise<void> {
-  while (context.phase !== 'closing') await new Worker(context, storage).run()
+  while (context.phase !== 'closing') await new Worker(context, storage).run(isAlone)
 }
 
 class Worker {
@@ -35,9 +50,16 @@ class Worker {
   readonly #running = new Map<Message, Trace>()
   /** The messages that the schema has seen and no handler has. */
   readonly #validated = new Set<Trace>()
+  readonly #aborter = new AbortController()
+  /** The shutdowns that handlers have started and not awaited. */
+  readonly #shutdowns: Promise<void>[] = []
+  /** Calls of handlers and loop bodies that have not returned. */
+  #calls = 0
   #runningBatches = 0
   #closedAtMs: number | undefined
   #lastEndMs = 0
+  #hasLostConnection = false
+  #hasTasks = false
 
   constructor(context: Context, storage: AsyncLocalStorage<number> | undefined) {
     const { random, cluster } = context
@@ -60,6 +82,7 @@ class Worker {
     }
     this.#consumer = new Consumer({ topic: TOPIC, channel: CHANNEL, ...this.#options })
     this.#consumer.on('invalid', (_, message) => this.#onRejected(message))
+    this.#consumer.on('disconnect', () => (this.#hasLostConnection = true))
     const events = [
       'invalid',
       'connect',
@@ -73,17 +96,27 @@ class Worker {
     addThrowingListeners(random, this.#consumer, events)
   }
 
-  async run(): Promise<void> {
+  async run(isAlone: boolean): Promise<void> {
     const { random, loop, history } = this.#context
     const consumer = this.#consumer
     let iterating: Promise<void> | undefined
     if (random.chance(0.3)) this.#runBatches()
-    else if (random.chance(0.7)) consumer.run((message) => this.#handle(message))
-    else iterating = this.#iterate()
+    else if (!random.chance(0.7))
+      iterating = random.chance(0.7) ? this.#iterate(isAlone) : this.#iterateWithTasks()
+    else
+      consumer.run((message) => this.#counted(this.#handle(message)), {
+        signal: this.#aborter.signal,
+      })
     await this.#operate()
-    await this.#close()
+    await this.#close(() => {
+      if (random.chance(0.2)) this.#aborter.abort()
+      return random.chance(0.8) ? consumer.close() : consumer[Symbol.asyncDispose]()
+    })
+    await Promise.all(this.#shutdowns)
     if (!this.#mayTimeOut()) {
-      history.check(this.#running.size === 0, 'close() waits for running handlers')
+      // A task is not waited for once its message is lost and its signal has aborted.
+      const running = [...this.#running.keys()].filter((one) => !(this.#hasTasks && one.isStale))
+      history.check(running.length === 0, 'close() waits for running handlers')
     }
     history.check(consumer.stats.connections === 0, 'nothing is left open after close()')
     await iterating
@@ -109,34 +142,76 @@ class Worker {
     return this.#context.loop.runningMs - this.#closedAtMs! >= this.#options.closeTimeoutMs * 0.9
   }
 
-  async #close(): Promise<void> {
+  async #counted(call: Promise<void>): Promise<void> {
+    this.#calls++
+    try {
+      await call
+    } finally {
+      this.#calls--
+    }
+  }
+
+  /** One of the ways in which a handler or a loop's body closes its own consumer. */
+  async #closeFrom(message: Message, mayAwait = true): Promise<void> {
+    const { random, loop, history } = this.#context
+    const consumer = this.#consumer
+    const way = random.pick([mayAwait ? 'await' : 'except', 'except', 'start'])
+    if (way === 'await') return this.#close()
+    if (way === 'except') {
+      // No stack trace leads through a timer.
+      const close = (): Promise<void> => this.#close(() => consumer.close({ except: message }))
+      return new Promise((resolve) => loop.after(0, () => void close().finally(() => resolve())))
+    }
+    let hasEnded = false
+    const shutDown = async (): Promise<void> => {
+      await this.#close()
+      const isQuiet = hasEnded && this.#calls === 0
+      history.check(
+        isQuiet || this.#mayTimeOut(),
+        'close() waits for a handler that does not await it',
+      )
+    }
+    this.#shutdowns.push(shutDown())
+    await loop.sleep(random.pick([0, 150]))
+    hasEnded = true
+    this.#lastEndMs = loop.runningMs
+  }
+
+  async #close(close = () => this.#consumer.close()): Promise<void> {
     const { loop, history } = this.#context
     const calledAtMs = loop.runningMs
-    this.#closedAtMs ??= calledAtMs
-    if (this.#options.closeTimeoutMs < 1_000) {
-      for (const trace of [...this.#running.values(), ...this.#validated]) trace.wasLate = true
-    }
-    await this.#consumer.close()
+    this.#onClosing()
+    await close()
     if (this.#running.size > 0 && this.#mayTimeOut() && this.#options.closeTimeoutMs < 1_000) return
     const idleMs = loop.runningMs - Math.max(calledAtMs, this.#lastEndMs)
     history.check(idleMs < CLOSE_SLACK_MS, 'close() waits only for other handlers', `${idleMs} ms`)
   }
 
-  async #iterate(): Promise<void> {
+  #onClosing(): void {
+    this.#closedAtMs ??= this.#context.loop.runningMs
+    if (this.#options.closeTimeoutMs >= 1_000) return
+    for (const trace of [...this.#running.values(), ...this.#validated]) trace.wasLate = true
+  }
+
+  /** @param isAlone whether no other worker runs this function, which would make a plain `close()` ambiguous. */
+  async #iterate(isAlone: boolean): Promise<void> {
     const { random, loop, history } = this.#context
     let leftAtMs: number | undefined
+    let count = 0
     try {
       for await (const message of this.#consumer) {
+        count++
         const trace = await this.#work(message)
         const exit = this.#context.phase === 'busy' ? random.below(12) : Infinity
         if (exit === 2) {
           trace.wasLate = true
-          await this.#close()
+          await this.#closeFrom(message, isAlone)
         }
         if (exit > 0) this.#finish(message, trace)
         if (exit > 1) continue
         leftAtMs = this.#lastEndMs = loop.runningMs
         this.#closedAtMs ??= leftAtMs
+        if (exit === 0 && count === 1) this.#lastEndMs += FIRST_MESSAGE_MS
         // The message stays in flight while the client cannot know whether it is abandoned.
         trace.wasLate ||= exit === 0
         if (exit === 0) fail()
@@ -146,7 +221,32 @@ class Worker {
       if (leftAtMs === undefined) throw error
     }
     const tookMs = loop.runningMs - (leftAtMs ?? loop.runningMs)
-    history.check(tookMs < CLOSE_SLACK_MS, 'leaving a loop is prompt', `${tookMs} ms`)
+    const limitMs = CLOSE_SLACK_MS + (count === 1 ? FIRST_MESSAGE_MS : 0)
+    history.check(tookMs < limitMs, 'leaving a loop is prompt', `${tookMs} ms`)
+  }
+
+  async #iterateWithTasks(): Promise<void> {
+    const { random, loop, history } = this.#context
+    const task = async (message: Message<Job>): Promise<void> => {
+      const trace = await this.#work(message)
+      await loop.sleep(1)
+      this.#finish(message, trace)
+    }
+    this.#hasTasks = true
+    let hasLeft = false
+    const tasks: Promise<void>[] = []
+    for await (const message of this.#consumer) {
+      if (tasks.push(task(message)) === 1 || this.#context.phase !== 'busy') continue
+      if (random.chance(0.9)) continue
+      this.#onClosing()
+      hasLeft = true
+      break
+    }
+    history.check(
+      !hasLeft || [...this.#running.keys()].every((one) => one.isStale) || this.#mayTimeOut(),
+      'leaving a loop waits for its tasks',
+    )
+    await Promise.all(tasks)
   }
 
   async #handle(message: Message<Job>): Promise<void> {
@@ -162,7 +262,7 @@ class Worker {
       if (random.chance(0.1)) return message.requeue(random.pick(ODD_DELAYS))
       if (random.chance(0.05)) {
         trace.wasLate = true
-        await this.#close()
+        await this.#closeFrom(message)
       }
     }
     trace.isFinished = true
@@ -175,7 +275,14 @@ class Worker {
     const waitMs = random.pick([0, 100, 2_500])
     const { concurrency, schema } = this.#options
     const { pausedMs } = loop
+    const failure = random.pick(['random', 'poison', 'outage'] as const)
+    const batches = new WeakMap<Message, Batch>()
     const handle = async (messages: Message<Job>[]): Promise<void> => {
+      const batch = batches.get(messages[0]!) ?? { messages: [...messages], calls: 0 }
+      if (batch.calls++ === 0) {
+        for (const message of messages) batches.set(message, batch)
+        if (failure === 'poison') this.#expectNoRequeue(messages)
+      }
       history.check(
         messages.length > 0 && messages.length <= size,
         'a batch has 1 to size messages',
@@ -185,7 +292,12 @@ class Worker {
         'concurrency is a limit',
       )
       const lateMs = performance.now() - messages[0]!.receivedAtMs - waitMs
-      const mayBeLate = concurrency > 0 || schema !== undefined || loop.pausedMs > pausedMs
+      const mayBeLate =
+        batch.calls > 1 ||
+        concurrency > 0 ||
+        this.#hasLostConnection ||
+        schema !== undefined ||
+        loop.pausedMs > pausedMs
       history.check(
         mayBeLate || lateMs < BATCH_SLACK_MS,
         'a batch waits at most waitMs',
@@ -193,17 +305,58 @@ class Worker {
       )
       this.#runningBatches++
       const timeouts = this.#pickDuration()
+      // All calls for one batch share the limit that touching cannot extend.
+      const leftMs =
+        batch.calls === 1
+          ? Infinity
+          : Math.min(...batch.messages.map((one) => one.timeUntilTimeoutMs(true) ?? Infinity))
+      const isTooLong = timeouts * this.#context.cluster.msgTimeoutMs > leftMs - BATCH_SLACK_MS
+      if (isTooLong || (timeouts > 1 && !this.#options.autoTouch)) this.#markLate(batch.messages)
       const traces = await Promise.all(messages.map((message) => this.#work(message, timeouts)))
       try {
-        await this.#endBatch(messages, traces)
+        if (failure === 'random' || this.#context.phase !== 'busy') {
+          return await this.#endBatch(messages, traces, batch)
+        }
+        if (failure === 'outage') {
+          history.check(batch.calls <= MAX_CALLS_IN_OUTAGE, 'an outage costs few calls')
+          fail()
+        }
+        if (messages.some(({ data }) => isPoison(data))) fail()
+        for (const trace of traces) trace.isFinished = true
       } finally {
         this.#runningBatches--
       }
     }
-    this.#consumer.runBatch(handle, { size, waitMs })
+    const { signal } = this.#aborter
+    this.#consumer.runBatch((messages) => this.#counted(handle(messages)), { size, waitMs, signal })
   }
 
-  async #endBatch(messages: readonly Message<Job>[], traces: readonly Trace[]): Promise<void> {
+  #markLate(messages: readonly Message<Job>[]): void {
+    for (const { data } of messages) this.#context.history.traces[data.n]!.wasLate = true
+  }
+
+  /** With at most seven poison messages, single calls cannot all fail. */
+  #expectNoRequeue(messages: readonly Message<Job>[]): void {
+    const { history } = this.#context
+    const good = messages.filter(({ data }) => !isPoison(data))
+    if (messages.length - good.length > 7) return
+    for (const message of good) {
+      const requeue = message.requeue.bind(message)
+      message.requeue = (...given) => {
+        const { metFault, wasLate } = history.traces[message.data.n]!
+        const usedMs = performance.now() - message.receivedAtMs
+        const isLost = metFault || wasLate || (message.timeUntilTimeoutMs(true) ?? 0) <= usedMs
+        history.check(isLost, 'a bad message fails no other of its batch', `${message.data.n}`)
+        requeue(...given)
+      }
+    }
+  }
+
+  async #endBatch(
+    messages: readonly Message<Job>[],
+    traces: readonly Trace[],
+    batch: Batch,
+  ): Promise<void> {
     const { random, phase } = this.#context
     if (phase === 'busy') {
       for (const [i, message] of messages.entries()) {
@@ -214,8 +367,8 @@ class Worker {
       }
       if (random.chance(0.1)) fail()
       if (random.chance(0.05)) {
-        for (const trace of traces) trace.wasLate = true
-        await this.#close()
+        this.#markLate(batch.messages)
+        await this.#closeFrom(messages.at(-1)!)
       }
     }
     for (const [i, message] of messages.entries()) traces[i]!.isFinished ||= !message.hasResponded

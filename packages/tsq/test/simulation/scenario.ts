@@ -78,7 +78,9 @@ async function play(
   history.isFaulty = () => loop.isPaused
   const hasPublished = start(publishWhileBusy(context))
   const workers = Array.from({ length: random.between(1, 2) })
-  const hasConsumed = start(Promise.all(workers.map(() => consumeUntilClosing(context, storage))))
+  const hasConsumed = start(
+    Promise.all(workers.map(() => consumeUntilClosing(context, storage, workers.length === 1))),
+  )
   for (const fault of context.faults) {
     for (let count = random.between(1, 3); count > 0; count--) {
       loop.after(random.below(BUSY_MS), () => inject(fault, context))

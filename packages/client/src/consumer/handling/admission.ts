@@ -24,7 +24,7 @@ export interface AdmissionSettings {
 }
 
 /** After an `await`, the first `enterWith` of a process would reach all later handlers. */
-function inScope<T>(handler: (argument: T) => unknown, argument: T): unknown {
+export function inScope<T>(handler: (argument: T) => unknown, argument: T): unknown {
   return new AsyncResource('TsqHandler').runInAsyncScope(handler, undefined, argument)
 }
 

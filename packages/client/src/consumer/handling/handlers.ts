@@ -36,6 +36,13 @@ export interface HandlersSettings {
   onHandlerEnd(): void
 }
 
+/** A handler or a loop's body that has called `close()`. */
+export interface Caller {
+  readonly message: Message
+  /** Whether it is awaiting the async function that calls this. */
+  isAwaiting(): boolean
+}
+
 /** One running handler. Slots are reused. */
 interface Slot {
   /** For a batch, its first message. */
@@ -76,24 +83,25 @@ export class Handlers {
     return this.#slots.length - this.#free.length
   }
 
-  /** The message of the handler that is calling this, directly or through functions that it awaits. */
-  findCaller(): Message | undefined {
-    if (this.#current !== undefined || this.running === 0) return this.#current?.message
-    const names = new Set(asyncStack().map((frame) => frame.getFunctionName()))
-    return this.#slots.find(({ follow }) => names.has(follow.name))?.message
+  /** The handler that is calling this, directly or through other functions. */
+  findCaller(): Caller | undefined {
+    const slot = this.#current ?? (this.running === 0 ? undefined : this.#slotOnStack())
+    const message = slot?.message
+    return message && { message, isAwaiting: () => this.#slotOnStack()?.message === message }
   }
 
-  /** The messages that the handler of `message` has. */
-  messagesWith(message: Message): readonly Message[] {
-    return this.#slots.find((slot) => slot.message === message)?.batch ?? [message]
+  #slotOnStack(): Slot | undefined {
+    const names = new Set(asyncStack().map((frame) => frame.getFunctionName()))
+    return this.#slots.find(({ follow }) => names.has(follow.name))
+  }
+
+  /** The messages of each running handler. */
+  get work(): (readonly Message[])[] {
+    return this.#slots.flatMap(({ message, batch }) => (message ? [batch ?? [message]] : []))
   }
 
   stop(): void {
     this.#settings.batches?.reset()
-  }
-
-  isRunning(message: Message): boolean {
-    return this.#slots.some((slot) => slot.message === message)
   }
 
   /** Dispatches once all messages of the current read have arrived, so that a slow handler cannot delay their arrival. */

@@ -1,8 +1,12 @@
 import { Fifo } from '../../fifo.ts'
-import { asyncStack, definitionOf } from './async-stack.ts'
 import type { Message } from '../message.ts'
+import type { Caller } from './handlers.ts'
+import { LoopIdentity } from './loop-identity.ts'
 
 type Reader = (result: IteratorResult<Message, undefined>) => void
+
+/** `concurrent` once a loop has requested a message before settling the previous one. `unknown` during its first message. */
+export type LoopStyle = 'unknown' | 'sequential' | 'concurrent'
 
 export interface StreamOwner {
   /** The loop has requested the next message. */
@@ -11,9 +15,8 @@ export interface StreamOwner {
    * The loop has exited.
    *
    * @param current the message that it was working on.
-   * @param isConcurrent whether it has ever requested a message before settling the previous one.
    */
-  onLeave(current: Message | undefined, isConcurrent: boolean): Promise<void>
+  onLeave(current: Message | undefined, style: LoopStyle): Promise<void>
 }
 
 /**
@@ -24,37 +27,38 @@ export interface StreamOwner {
 export class MessageStream<Data = unknown> implements AsyncIterableIterator<Message<Data>> {
   readonly #readers = new Fifo<Reader>()
   readonly #owner: StreamOwner
-  /** The function that contains the loop. */
-  readonly #loop: string | undefined
+  /** @internal */
+  readonly identity: LoopIdentity
   #current: Message | undefined
-  #isConcurrent = false
+  #style: LoopStyle = 'unknown'
   #isEnded = false
+  #hasLeft = false
 
   /** @internal */
   constructor(owner: StreamOwner, loop: NodeJS.CallSite | undefined) {
-    this.#loop = definitionOf(loop)
+    this.identity = new LoopIdentity(loop, () => this.#current !== undefined)
     this.#owner = owner
   }
 
   /**
-   * Whether the loop is still working on a message, whose connection may be gone.
+   * The message that the loop is still working on. Its connection may be gone.
    *
    * @internal
    */
-  get isHandling(): boolean {
-    return this.#current?.hasResponded === false
+  get unsettled(): Message | undefined {
+    return this.#current?.hasResponded === false ? this.#current : undefined
   }
 
   /**
-   * The current message, if the loop's body is calling this, directly or through functions that it awaits.
+   * The loop's body, if it may be calling this.
    *
    * @internal
    */
-  findCaller(): Message | undefined {
-    if (!this.isHandling || this.#isConcurrent || this.#loop === undefined) return undefined
-    return asyncStack().some((frame) => definitionOf(frame) === this.#loop)
-      ? this.#current
-      : undefined
+  findCaller(): Caller | undefined {
+    const message = this.unsettled
+    if (message === undefined || this.#style === 'concurrent' || this.#hasLeft) return undefined
+    const isAwaiting = this.identity.watchCall()
+    return isAwaiting && { message, isAwaiting }
   }
 
   /** @internal */
@@ -80,6 +84,7 @@ export class MessageStream<Data = unknown> implements AsyncIterableIterator<Mess
    */
   end(): void {
     this.#isEnded = true
+    if (this.hasReader) this.identity.onExit()
     for (let next = this.#readers.shift(); next !== undefined; next = this.#readers.shift()) {
       next({ done: true, value: undefined })
     }
@@ -87,8 +92,11 @@ export class MessageStream<Data = unknown> implements AsyncIterableIterator<Mess
 
   /** Resolves with the next message, or with `done` when the consumer is closing. */
   next(): Promise<IteratorResult<Message<Data>, undefined>> {
-    if (this.isHandling) this.#isConcurrent = true
+    if (this.unsettled !== undefined) this.#style = 'concurrent'
+    else if (this.#style === 'unknown' && this.#current !== undefined) this.#style = 'sequential'
     this.#current = undefined
+    if (this.#isEnded) this.identity.onExit()
+    else this.identity.onTurn()
     return new Promise((resolve) => {
       if (this.#isEnded) resolve({ done: true, value: undefined })
       else this.#readers.push(resolve as Reader)
@@ -98,7 +106,9 @@ export class MessageStream<Data = unknown> implements AsyncIterableIterator<Mess
 
   /** Closes the consumer. `break`, `return` and `throw` in the loop call this. */
   async return(): Promise<IteratorResult<Message<Data>, undefined>> {
-    await this.#owner.onLeave(this.#current, this.#isConcurrent)
+    this.#hasLeft = true
+    this.identity.onExit()
+    await this.#owner.onLeave(this.#current, this.#style)
     return { done: true, value: undefined }
   }
 
