@@ -94,3 +94,23 @@ test('invalid input neither overtakes a refusal nor follows the last response', 
     assert.deepEqual(statuses(text), expected)
   }
 })
+
+test('requests behind one that asks for an upgrade are all answered', async (t) => {
+  const { server } = await start(t)
+  const upgrade = 'Host: x\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\n'
+  const requests = [
+    `POST /pub HTTP/1.1\r\n${upgrade}Content-Length: 1\r\n\r\na`,
+    `GET /slow HTTP/1.1\r\n${upgrade}\r\n`,
+    `POST /pub HTTP/1.1\r\n${upgrade}Transfer-Encoding: chunked\r\n\r\n2\r\nbb\r\n0\r\n\r\n`,
+    `POST /pub HTTP/1.1\r\n${upgrade}Content-Length: 9000\r\n\r\n${'c'.repeat(9_000)}`,
+    'POST /pub HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 3\r\n\r\nddd',
+  ]
+  const { text } = await exchange(server, requests.join(''))
+  assert.deepEqual(text.match(/\d+ bytes|(?<=\n)OK/g), [
+    '1 bytes',
+    'OK',
+    '2 bytes',
+    '9000 bytes',
+    '3 bytes',
+  ])
+})

@@ -12,6 +12,11 @@ const QUICK_MS = 0.1
 
 type Parse = (this: Socket, bytes: Buffer) => void
 
+interface NodeParser {
+  /** Returns the number of bytes parsed, or an error. */
+  execute: (bytes: Buffer) => unknown
+}
+
 /**
  * Feeds a connection's input to the HTTP parser in small slices. Like NSQ, it handles pipelined requests one at a time,
  * each after the previous response.
@@ -129,9 +134,32 @@ export class ServerConnection {
   #parseSlice(bytes: Buffer): Buffer {
     const size = this.#sliceBytes
     const piece = bytes.subarray(0, size)
-    const ms = this.#scheduler.spend(() => this.#parse?.call(this.#socket, piece))
+    let parsed = size
+    const ms = this.#scheduler.spend(() => void (parsed = this.#parsePiece(piece)))
     this.#sliceBytes = ms < QUICK_MS ? Math.min(2 * size, MAX_SLICE_BYTES) : MIN_SLICE_BYTES
-    return bytes.subarray(size)
+    return bytes.subarray(parsed)
+  }
+
+  /**
+   * Returns how many bytes were used. Node's parser stops after a request with an `Upgrade` header, even if the server does
+   * not upgrade, and Node then discards the rest of the piece. Only the parser's own result shows where it has stopped.
+   */
+  #parsePiece(piece: Buffer): number {
+    const { parser } = this.#socket as { parser?: NodeParser | null }
+    if (!parser) {
+      this.#parse?.call(this.#socket, piece)
+      return piece.length
+    }
+    const { execute } = parser
+    let result: unknown
+    parser.execute = (input) => (result = execute.call(parser, input))
+    try {
+      this.#parse?.call(this.#socket, piece)
+    } finally {
+      // Parsers are pooled.
+      parser.execute = execute
+    }
+    return typeof result === 'number' && result > 0 ? result : piece.length
   }
 
   #holdBack(bytes: Buffer, isSmall: boolean): void {
