@@ -21,13 +21,36 @@ const PREFIX = 'x-nsqext-'
 const TRACE_CONTEXT = new Set(['traceparent', 'tracestate', 'baggage'])
 
 /**
+ * Adds a request's headers to its content. Undefined if there are none. The trace context is left out if it does not fit,
+ * since tracing must not fail a publish.
+ *
+ * @throws what `add` throws without the trace context.
+ */
+export function withHeadersOf<Content, Extended>(
+  request: HttpRequest,
+  parameters: readonly ('key' | 'id' | 'ttl')[],
+  keepsTrace: boolean,
+  content: Content,
+  options: NsqdOptions,
+  add: (headers: Buffer, content: Content, options: NsqdOptions) => Extended,
+): Extended | undefined {
+  const headers = headersFor(request, parameters, keepsTrace)
+  try {
+    return headers && add(headers, content, options)
+  } catch (error) {
+    if (!keepsTrace || !(error instanceof HttpError)) throw error
+    return withHeadersOf(request, parameters, false, content, options, add)
+  }
+}
+
+/**
  * Builds the message headers, as JSON, from a request's `x-nsqext-` headers and query parameters. Undefined if there are
  * none.
  *
  * @param parameters query parameters to copy; `name` becomes the header `##name`.
  * @param keepsTrace whether to copy the W3C trace context headers too.
  */
-export function headersFor(
+function headersFor(
   request: HttpRequest,
   parameters: readonly ('key' | 'id' | 'ttl')[],
   keepsTrace: boolean,

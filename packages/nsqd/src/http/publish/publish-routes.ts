@@ -14,12 +14,13 @@ import type { NsqdOptions } from '../../options/options.ts'
 import { publishExtMessage } from '../../session/ext-message.ts'
 import { SIZE_BYTES } from '../../session/input.ts'
 import { MAX_PUBLISHED_AT_ONCE, skipMessages } from '../../session/mpub-walk.ts'
-import { ExtBatch, extMessage, headersFor } from './headers.ts'
+import { ExtBatch, extMessage, withHeadersOf } from './headers.ts'
 import type { HttpHost } from '../host.ts'
 import { type Batch, checkBinary, splitLines } from './mpub-body.ts'
 import { channelOf, topicChannelParams, topicOf, topicParam } from '../params.ts'
 import { PublishWarnings } from './publish-warnings.ts'
 
+const PUB_HEADERS = ['key', 'id', 'ttl'] as const
 const DECIMAL = /^[+-]?\d+$/
 /** A batch of up to this many bytes is published at once, a larger one in time slices. */
 const SHORT_BYTES = 64 * 1024
@@ -41,8 +42,8 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         const name = topicParam(request)
         warnings.checkTtl(request, name)
         const delayMs = readDelay(request.query.get('defer'), options)
-        const headers = headersFor(request, ['key', 'id', 'ttl'], nsqd.broker.keepsTraces(name))
-        const extended = headers && extMessage(headers, body, options)
+        const keepsTrace = nsqd.broker.keepsTraces(name)
+        const extended = withHeadersOf(request, PUB_HEADERS, keepsTrace, body, options, extMessage)
         if (request.query.has('channel')) {
           if (delayMs > 0) throw new HttpError(400, 'INVALID_DEFER')
           return publishToChannel(nsqd, request, extended)
@@ -72,8 +73,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         warnings.checkBatch(request, name)
         const binary = request.query.get('binary')
         const isText = binary === undefined || binary === 'false' || binary === '0'
-        const headers = headersFor(request, ['ttl'], nsqd.broker.keepsTraces(name))
-        const publishing = publishBody(nsqd, name, request.body, isText, headers)
+        const publishing = publishBody(nsqd, name, request, isText)
         return request.body.length > SHORT_BYTES
           ? nsqd.slicer.run(publishing).then((outcome) => outcome)
           : doAll(publishing)
@@ -145,13 +145,16 @@ function refusal(
 function* publishBody(
   nsqd: HttpHost,
   name: TopicName,
-  body: Buffer,
+  request: HttpRequest,
   isText: boolean,
-  headers: Buffer | undefined,
 ): Steps<string | Promise<string>> {
   const { options } = nsqd
+  const { body, query } = request
+  // Earlier releases ignored `key`, so an empty one stays harmless.
+  const parameters = query.get('key') ? (['key', 'ttl'] as const) : (['ttl'] as const)
   const batch = isText ? yield* splitLines(body, options.maxMsgSize) : checkBinary(body, options)
-  const extended = headers && new ExtBatch(batch, headers, options)
+  const keepsTrace = nsqd.broker.keepsTraces(name)
+  const extended = withHeadersOf(request, parameters, keepsTrace, batch, options, extBatch)
   const topic = topicFor(nsqd, name)
   if (batch.count === 0) return 'OK'
   const from = yield* publishBatch(nsqd, topic, batch, extended)
@@ -186,6 +189,10 @@ function* publishBatch(
     if (left > 0) yield
   }
   return lowest
+}
+
+function extBatch(headers: Buffer, batch: Batch, options: NsqdOptions): ExtBatch {
+  return new ExtBatch(batch, headers, options)
 }
 
 /**

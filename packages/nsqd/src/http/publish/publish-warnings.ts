@@ -1,7 +1,8 @@
 import type { HttpRequest, Logger } from '@tsq/daemon'
 import { formatDuration, type TopicName } from '@tsq/protocol'
 
-export const PUB_ONLY = ['defer', 'key', 'id', 'channel', 'answer']
+/** NSQ ignores `defer` on /mpub too, and programs may depend on that. */
+export const PUB_ONLY = ['defer', 'id', 'channel', 'answer']
 
 /** Logs parameters that may not do what the publisher meant, each once per process. The response must stay `OK`. */
 export class PublishWarnings {

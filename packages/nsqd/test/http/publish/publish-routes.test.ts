@@ -214,14 +214,37 @@ void test('/pub with a channel delivers to that channel only', async (t) => {
 test('a ttl without a unit and the parameters that /mpub ignores are logged once', async (t) => {
   const lines: string[] = []
   const nsqd = await runNsqd(t, {}, (line) => lines.push(line))
-  for (const target of ['/pub?ttl=1h', '/pub?ttl=3600', '/mpub?ttl=60&key=k', '/mpub?key=k']) {
+  for (const target of ['/pub?ttl=1h', '/pub?ttl=3600', '/mpub?ttl=60&id=k', '/mpub?id=k']) {
     assert.equal((await call(nsqd.httpAddress, 'POST', `${target}&topic=t`, 'x')).body, 'OK')
   }
   assert.deepEqual(
     lines.flatMap((line) => /TOPIC\(t\): (.*) \(logged once\)/.exec(line)?.[1] ?? []),
     [
       'ttl=3600 has no unit and is read as milliseconds: 3.6s',
-      '/mpub ignores the parameter key; use /pub',
+      '/mpub ignores the parameter id; use /pub',
     ],
   )
+})
+
+test('/mpub applies key to every message', async (t) => {
+  const nsqd = await runNsqd(t)
+  for (const key of ['k', ''])
+    await call(nsqd.httpAddress, 'POST', `/mpub?topic=t&key=${key}`, 'a\nb')
+  const { messages } = JSON.parse((await call(nsqd.httpAddress, 'GET', '/peek?topic=t')).body)
+  assert.deepEqual(
+    messages.map(({ headers }: { headers?: Record<string, string> }) => headers?.['##key']),
+    ['k', 'k', undefined, undefined],
+  )
+})
+
+test('a trace context that does not fit is left out', async (t) => {
+  const topics = [{ match: 't', trace_headers: true }]
+  const nsqd = await runNsqd(t, { maxMsgSize: 100, topics })
+  for (const path of ['/pub', '/mpub']) {
+    const request = { method: 'POST', body: 'x'.repeat(100), headers: { baggage: 'a=1' } }
+    assert.equal(
+      await (await fetch(`http://${nsqd.httpAddress}${path}?topic=t`, request)).text(),
+      'OK',
+    )
+  }
 })

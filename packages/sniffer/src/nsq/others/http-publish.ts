@@ -39,7 +39,8 @@ export function translatePublish(head: RequestHead, body: Body): HttpPublish | u
   const topic = parameters.get('topic') ?? ''
   const isBatch = name === '/mpub'
   const bytes = body.isWhole ? bytesOf(body) : undefined
-  const headers = bytes && headersOf(head, parameters, isBatch ? ['ttl'] : ['key', 'id', 'ttl'])
+  const headers =
+    bytes && headersOf(head, parameters, isBatch ? ['key', 'ttl'] : ['key', 'id', 'ttl'])
   if (!isBatch) {
     if (headers !== undefined) setBody(body, withHeaders(headers, bytes!))
     const delay = delayOf(parameters.get('defer'))
