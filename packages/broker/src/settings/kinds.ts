@@ -28,6 +28,8 @@ export interface Setting<T> {
   read(raw: unknown, limits: SettingLimits): T | undefined
   /** Formats a value in canonical form. */
   write(value: T): RawValue
+  /** Why a valid value may not be what the user meant. */
+  caution?(value: T): string | undefined
 }
 
 interface Description<T> {

@@ -77,6 +77,7 @@ export function checkSettings(
 }
 
 function shown(raw: unknown): string {
+  if (typeof raw === 'number') return String(raw)
   return JSON.stringify(raw, (_key, value: unknown) =>
     typeof value === 'bigint' ? Number(value) : value,
   )
@@ -126,7 +127,9 @@ export function warningsOf(given: Readonly<Record<string, unknown>>): string[] {
 function warningFor(row: Setting<unknown>, raw: unknown): string | undefined {
   const value = row.read(raw, { maxReqTimeoutMs: Infinity })
   if (value === undefined || typeof value === 'string' || value === 0) return undefined
-  const setting = `${row.name}=${String(raw)}`
+  const setting = `${row.name}=${typeof raw === 'object' ? shown(raw) : String(raw as string)}`
+  const caution = row.caution?.(value)
+  if (caution !== undefined) return `${setting}: ${caution}`
   if (typeof raw === 'string' && hasAmbiguousPoint(raw)) {
     return `${setting} is read as ${row.write(value)}: "." is a decimal point, not a thousands separator`
   }

@@ -1,3 +1,5 @@
+import { typographyHint } from '@tsq/protocol'
+
 import { isOff, numberOf, type Setting } from './kinds.ts'
 
 /** Values of `fair_by` with their weights. */
@@ -8,7 +10,10 @@ const MAX_KEYS = 100
 const MAX_LENGTH = 1_000
 const MAX_WEIGHT = 1_000
 /** The key may contain colons. */
-const PAIR = /^(.+)[:=]([^:=]+)$/
+const PAIR = /^(.+)[:=]([^:=]+)$/s
+const QUOTED = /^(?:"(.+)"|'(.+)'|[“”„‘’‚«»](.+)[“”‘’«»])$/s
+/** Two pairs with another separator than a comma, as in `high:8/low:1`. A key such as `tenant:42/eu` looks the same. */
+const MERGED = /[:=：]\s*\d+\s*[^\p{L}\p{N}:=._-]/u
 
 export const fairWeights: Setting<Weights> = {
   name: 'fair_weights',
@@ -25,6 +30,15 @@ export const fairWeights: Setting<Weights> = {
     return isDistinct && isValid && format(weights).length <= MAX_LENGTH ? weights : undefined
   },
   write: format,
+  caution(weights) {
+    const [key] =
+      weights.find(
+        ([one]) => MERGED.test(one) || typographyHint(one) !== '' || /^[`[(]/.test(one),
+      ) ?? []
+    if (key === undefined) return undefined
+    const hint = typographyHint(key) || '; write pairs without brackets, and separate them with ","'
+    return `${JSON.stringify(key)} is read as one key${hint}`
+  },
 }
 
 function format(weights: Weights): string {
@@ -44,7 +58,9 @@ function pairsOf(raw: unknown): [key: string, weight: unknown][] {
 }
 
 function unquoted(key: string): string {
-  return /^(["']).+\1$/.test(key) ? key.slice(1, -1).trim() : key
+  if (key.length > MAX_LENGTH) return key
+  const inner = QUOTED.exec(key)?.slice(1).join('')
+  return inner === undefined ? key : unquoted(inner.trim())
 }
 
 function isWeight([key, weight]: Weights[number]): boolean {

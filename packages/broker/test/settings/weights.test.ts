@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { checkSettings } from '../../src/settings/overrides.ts'
+import { checkSettings, warningsOf } from '../../src/settings/overrides.ts'
 
 function canonical(raw: unknown): unknown {
   return checkSettings({ fair_weights: raw }, 'channel', { maxReqTimeoutMs: 0 })['fair_weights']
@@ -13,6 +13,7 @@ test('weights are accepted as people write them', () => {
     ' high: 8, low: 1, ',
     'high=8,low=1',
     '"high":8,"low":1',
+    '“high”:8,‘low’:1',
     { high: 8, low: '1' },
   ]) {
     assert.equal(canonical(raw), 'high:8,low:1')
@@ -43,4 +44,18 @@ test('weights that could be misread are refused', () => {
   ]) {
     assert.throws(() => canonical(raw), /fair_weights=.*must be off, or key:weight pairs/)
   }
+})
+
+test('a key that is probably a typing mistake gets a warning', () => {
+  for (const raw of [
+    'high:8，low:1',
+    'high:8/low:1',
+    '“high:8',
+    'a\u200b:1',
+    '`high`:8',
+    '[high:8',
+  ]) {
+    assert.match(warningsOf({ fair_weights: raw }).join(), /is read as one key/, raw)
+  }
+  assert.deepEqual(warningsOf({ fair_weights: 'tenant:42:3,New York:2,eu/west:1' }), [])
 })

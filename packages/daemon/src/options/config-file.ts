@@ -89,7 +89,7 @@ function readKey(
 
 /**
  * NSQ and earlier versions ignored a key in its flag's spelling. Such a key must not hide the data that they stored
- * without it, so it is removed from `file` if there is such data and the key leads to none.
+ * without it, so it is removed from `file` if there is such data and the key leads to none, or to a store that is empty.
  *
  * @param overrides the values from flags and variables.
  */
@@ -107,7 +107,7 @@ export function keepStoredData(
     if (!findsData!(earlier)) continue
     const cause =
       'NSQ and earlier versions of tsq ignored this spelling, and there is data that was stored without it'
-    if (findsData!(current)) {
+    if (Number(findsData!(current)) >= Number(findsData!(earlier))) {
       file.warnings.push(
         `${file.origins[name]} is read as ${key}. ${cause}. Remove the key to use that data, or write ${key}`,
       )

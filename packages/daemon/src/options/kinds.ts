@@ -313,14 +313,37 @@ export type ConfigTable = Readonly<Record<string, unknown>>
 function isTableList(value: unknown): value is readonly ConfigTable[] {
   return (
     Array.isArray(value) &&
-    value.every((item) => typeof item === 'object' && item !== null && !Array.isArray(item))
+    value.every(
+      (item) =>
+        typeof item === 'object' &&
+        item !== null &&
+        !Array.isArray(item) &&
+        !(item instanceof Date),
+    )
   )
 }
 
 function withNumbers(table: ConfigTable): ConfigTable {
   const entries = Object.entries(table)
   return Object.fromEntries(
-    entries.map(([key, value]) => [key, typeof value === 'bigint' ? Number(value) : value]),
+    entries.map(([key, value]) => [
+      key,
+      typeof value === 'bigint' ? Number(value) : plainValue(key, value),
+    ]),
+  )
+}
+
+/** The TOML parser returns bigints and objects without a prototype. Code that expects JSON's values fails on both. */
+function plainValue(key: string, value: unknown): unknown {
+  if (typeof value === 'bigint') {
+    return Number.isSafeInteger(Number(value))
+      ? Number(value)
+      : refuse(`${key} has an integer that is too large; quote it`)
+  }
+  if (Array.isArray(value)) return value.map((item) => plainValue(key, item))
+  if (typeof value !== 'object' || value === null || value instanceof Date) return value
+  return Object.fromEntries(
+    Object.entries(value).map(([name, item]) => [name, plainValue(key, item)]),
   )
 }
 

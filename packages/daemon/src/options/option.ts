@@ -3,7 +3,7 @@
 
 import { maskSecrets } from '../log/mask-secrets.ts'
 
-type FindsData = (values: Readonly<Record<string, unknown>>) => boolean
+type FindsData = (values: Readonly<Record<string, unknown>>) => boolean | number
 
 /** The fields common to options of all kinds. */
 export interface OptionDescription<T> {
@@ -28,7 +28,7 @@ export interface OptionDescription<T> {
    * it would be ignored, the daemon does not start.
    */
   readonly restricts?: boolean | ((written: unknown) => boolean)
-  /** For an option that says where the data is: whether these values of all options lead to existing data. */
+  /** For an option that says where the data is: whether these values of all options lead to existing data. A larger number stands for data that is more worth keeping. */
   readonly findsData?: FindsData
 }
 

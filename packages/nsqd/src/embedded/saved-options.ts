@@ -88,7 +88,9 @@ function differences(saved: NsqdOptions, current: NsqdOptions): string[] {
 }
 
 function isKept(saved: unknown, current: unknown): boolean {
-  if (!Array.isArray(saved)) return String(saved) === String(current)
+  const textOf = (value: unknown): string =>
+    typeof value === 'object' ? tomlOf(value) : String(value as string)
+  if (!Array.isArray(saved)) return textOf(saved) === textOf(current)
   return Array.isArray(current) && saved.every((item) => current.includes(item))
 }
 
@@ -118,7 +120,19 @@ function valueOf(name: Name, options: Partial<NsqdOptions>): unknown {
   return option.kind === 'duration' ? option.format(options[name]) : options[name]
 }
 
-/** JSON's strings, numbers, booleans and arrays are valid TOML. */
 function pair(key: string, value: unknown): string {
-  return `${key} = ${JSON.stringify(value)}`
+  // A schedule's body is JSON, which has values that TOML lacks.
+  const written = key === 'body' && typeof value !== 'string' ? JSON.stringify(value) : value
+  return `${/^[\w-]+$/.test(key) ? key : tomlOf(key)} = ${tomlOf(written)}`
+}
+
+function tomlOf(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(tomlOf).join(',')}]`
+  if (typeof value === 'object' && value !== null) {
+    const members = Object.entries(value).map(([key, item]) => `${tomlOf(key)} = ${tomlOf(item)}`)
+    return `{ ${members.join(', ')} }`
+  }
+  if (typeof value !== 'string') return String(value)
+  // TOML allows neither half a surrogate pair nor a raw DEL.
+  return JSON.stringify(Buffer.from(value).toString()).replaceAll('\x7f', '\\u007f')
 }

@@ -1,7 +1,5 @@
 import { createHash } from 'node:crypto'
-import { existsSync } from 'node:fs'
 import os from 'node:os'
-import path from 'node:path'
 import { crc32 } from 'node:zlib'
 
 import { BROKER_DEFAULTS } from '@tsq/broker'
@@ -34,6 +32,7 @@ import { replicationOptions, replicationRules } from '../replication/options.ts'
 import { schedulesOption } from '../schedules/options.ts'
 import { tlsOptions } from '../tls/options.ts'
 import { topologyOptions } from '../topology.ts'
+import { storedDataAt } from './stored-data.ts'
 import { topicsOption, topicsProblems } from './topics.ts'
 
 const LISTENING = 'Listening'
@@ -102,8 +101,7 @@ export const nsqdOptions = defineOptions({
     default: '',
     group: STORAGE,
     doc: 'existing directory that stores topics and channels; empty for the working directory',
-    findsData: ({ dataPath }) =>
-      ['topics', 'nsqd.dat'].some((name) => existsSync(path.resolve(dataPath as string, name))),
+    findsData: ({ dataPath }) => storedDataAt(dataPath as string),
   }),
   ackAfter: choice({
     flag: 'ack-after',

@@ -124,7 +124,7 @@ function parseZone(given: unknown): string {
       // Reported below.
     }
   }
-  const likely = nearest(String(given), Intl.supportedValuesOf('timeZone'))
+  const likely = nearest(typeof given === 'string' ? given : '', Intl.supportedValuesOf('timeZone'))
   return invalid('zone', given, `must be an IANA time zone, such as ${likely ?? 'Europe/Berlin'}`)
 }
 

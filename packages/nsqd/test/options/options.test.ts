@@ -46,6 +46,11 @@ describe('the options of nsqd', () => {
     assert.equal(outcome(alias, '--data-path=flag'), 'flag|')
     mkdirSync(folder.at('named/topics'), { recursive: true })
     assert.match(outcome(alias), /^named\|nsqd.toml: data-path is read as data_path/)
+    mkdirSync(folder.at('topics/orders'))
+    writeFileSync(folder.at('named/topics/.epoch'), '0')
+    assert.match(outcome(alias), /^\|nsqd.toml: data-path is ignored/)
+    mkdirSync(folder.at('named/topics/mail'))
+    assert.match(outcome(alias), /^named\|/)
   })
 
   it('ignore the users of an nsqadmin that shares the file, but none that are meant for nsqd', () => {
