@@ -33,6 +33,7 @@ nsqd:
 # Logins. Each value names an existing Secret.
 auth:
   # Its key users.toml has nsqd's [[users]]. With it, clients need a password. A change needs no restart.
+  # Give applications permissions = ["publish_only"]: "publish" and "manage" can also delete a topic.
   usersSecret: ''
   # Whether the HTTP API needs a password too.
   http: true

@@ -341,7 +341,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     if (replication !== undefined) routes = awaitReplication(routes, replication)
     const { authenticator } = this.access
     if (this.options.httpAuth && authenticator !== undefined) {
-      routes = requireAuth(routes, new HttpAuth(authenticator))
+      routes = requireAuth(routes, new HttpAuth(authenticator), this.logger)
     }
     return gossip === undefined ? routes : [...routes, ...lookupRoutes(gossip)]
   }

@@ -1,13 +1,24 @@
 import { Pattern, PatternBudget } from '@tsq/daemon'
 
-export type Permission = 'subscribe' | 'publish'
+/** What a command or a route needs. `manage` is for whatever changes a topic or its schedules. */
+export type Permission = 'subscribe' | 'publish' | 'manage'
 /** What an HTTP route can require. */
 export type RoutePermission = Permission | 'operate'
+
+/** What each word of an authorization permits. `publish` is NSQ's, and has always included managing over HTTP. */
+const PERMITTED = new Map<unknown, readonly Permission[]>([
+  ['subscribe', ['subscribe']],
+  ['publish_only', ['publish']],
+  ['manage', ['publish', 'manage']],
+  ['publish', ['publish', 'manage']],
+])
 
 interface Authorization {
   readonly topic: Pattern
   readonly channels: readonly Pattern[]
   readonly permissions: readonly Permission[]
+  /** Whether it has the word `manage`. */
+  readonly namesManage: boolean
 }
 
 /** What an auth server, or a user's entry, allows the owner of a secret. */
@@ -46,12 +57,18 @@ export class Grant {
   /** @param channel empty for publishing, but it must match even then, as in NSQ's nsqd. */
   allows(permission: Permission, topic: string, channel: string): boolean {
     return this.#authorizations.some(
-      (entry) =>
-        entry.permissions.includes(permission) &&
-        entry.topic.matches(topic) &&
-        entry.channels.some((pattern) => pattern.matches(channel)),
+      (entry) => entry.permissions.includes(permission) && covers(entry, topic, channel),
     )
   }
+
+  /** Whether it may manage the topic by the word `manage`, and not merely as a part of `publish`. */
+  namesManage(topic: string): boolean {
+    return this.#authorizations.some((entry) => entry.namesManage && covers(entry, topic, ''))
+  }
+}
+
+function covers(entry: Authorization, topic: string, channel: string): boolean {
+  return entry.topic.matches(topic) && entry.channels.some((pattern) => pattern.matches(channel))
 }
 
 function readAuthorization(
@@ -60,13 +77,17 @@ function readAuthorization(
 ): Authorization {
   const compile = (expression: unknown): Pattern =>
     new Pattern(textOf(expression, 'an expression'), budget)
+  const words = listOf(entry['permissions'], 'permissions')
   return {
     topic: compile(entry['topic']),
     channels: listOf(entry['channels'], 'channels').map(compile),
-    permissions: listOf(entry['permissions'], 'permissions').map((permission) => {
-      if (permission === 'subscribe' || permission === 'publish') return permission
-      throw new Error(`unknown permission ${JSON.stringify(permission)}`)
+    permissions: words.flatMap((word) => {
+      const permitted = PERMITTED.get(word)
+      if (permitted !== undefined) return permitted
+      const known = [...PERMITTED.keys()].join(', ')
+      throw new Error(`unknown permission ${JSON.stringify(word)}; expected ${known}`)
     }),
+    namesManage: words.includes('manage'),
   }
 }
 

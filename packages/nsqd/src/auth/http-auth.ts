@@ -35,9 +35,14 @@ export class HttpAuth {
    * Returns synchronously if the grant is cached, otherwise a promise for the decision.
    *
    * @param needed undefined if any valid secret will do.
+   * @param onPermitted called if the request is permitted.
    * @throws {HttpError} 401 `AUTH_FIRST` or `AUTH_FAILED`, 403 `UNAUTHORIZED`, 429 `TOO_MANY_ATTEMPTS`
    */
-  check(request: HttpRequest, needed: RoutePermission | undefined): void | Promise<void> {
+  check(
+    request: HttpRequest,
+    needed: RoutePermission | undefined,
+    onPermitted?: (grant: Grant) => void,
+  ): void | Promise<void> {
     const credentials = credentialsIn(request.headers.authorization ?? '')
     if (credentials === undefined) throw unauthorized('AUTH_FIRST')
     const { secret, basicUser } = credentials
@@ -46,9 +51,13 @@ export class HttpAuth {
     const cached = this.#grants.get(key)
     if (cached !== undefined && this.#authenticator.clock.now() < cached.expiresAt) {
       checkPermission(cached.grant, request, needed)
+      onPermitted?.(cached.grant)
       return undefined
     }
-    return this.#query(key, secret, client).then((grant) => checkPermission(grant, request, needed))
+    return this.#query(key, secret, client).then((grant) => {
+      checkPermission(grant, request, needed)
+      onPermitted?.(grant)
+    })
   }
 
   #query(key: string, secret: Buffer, client: AuthClient): Promise<Grant> {
@@ -63,16 +72,16 @@ export class HttpAuth {
   async #authenticate(key: string, secret: Buffer, client: AuthClient): Promise<Grant> {
     // A secret that was valid before is exempt from the rate limit of its address.
     const wasValid = this.#grants.delete(key)
-    const isCounted = this.#rateLimiter.begin(client.remoteIp)
-    if (!isCounted && !wasValid) throw new HttpError(429, 'TOO_MANY_ATTEMPTS')
-    const grant = await this.#authenticator.authenticate(
-      secret,
-      client,
-      new AbortController().signal,
-    )
+    let grant: Grant | undefined
+    const check = async (): Promise<boolean> => {
+      grant = await this.#authenticator.authenticate(secret, client, new AbortController().signal)
+      return grant?.isEmpty === false
+    }
+    const wasRefused = (await this.#rateLimiter.attempt(client.remoteIp, check)) === undefined
+    if (wasRefused && !wasValid) throw new HttpError(429, 'TOO_MANY_ATTEMPTS')
+    if (wasRefused) await check()
     if (grant === undefined) throw unauthorized('AUTH_FAILED')
     if (grant.isEmpty) throw new HttpError(403, 'UNAUTHORIZED')
-    if (isCounted) this.#rateLimiter.succeeded(client.remoteIp)
     this.#grants.set(key, { grant, expiresAt: this.#authenticator.clock.now() + grant.ttlMs })
     return grant
   }
@@ -117,7 +126,12 @@ function checkPermission(grant: Grant, { query }: HttpRequest, needed?: RoutePer
   // The handler refuses a request without a topic.
   if (needed === undefined || topic === undefined) return
   const channel = needed === 'subscribe' ? (query.get('channel') ?? '') : ''
-  if (!grant.allows(needed, topic, channel)) throw new HttpError(403, 'UNAUTHORIZED')
+  if (grant.allows(needed, topic, channel)) return
+  const detail =
+    needed === 'manage' && grant.allows('publish', topic, '')
+      ? 'this needs the permission "manage"'
+      : undefined
+  throw new HttpError(403, 'UNAUTHORIZED', {}, detail)
 }
 
 function unauthorized(code: string): HttpError {

@@ -70,15 +70,16 @@ function completed(entry: unknown): object {
   if (typeof topic !== 'string' || topic === '' || topic === '*')
     throw new Error('an authorization needs a topic, as a regular expression; ".*" matches all')
   if (!isTextList(permissions))
-    throw new Error(`topic "${topic}" needs permissions: ["publish"], ["subscribe"] or both`)
+    throw new Error(`topic "${topic}" needs permissions, such as ["publish_only"] or ["subscribe"]`)
   if (permissions.includes('operate'))
     throw new Error('operate does not depend on a topic; write operate = true beside the name')
   const channels = given ?? (permissions.includes('subscribe') ? undefined : ['.*'])
   if (!isTextList(channels) || channels.includes('*'))
     throw new Error(`topic "${topic}" needs channels, as regular expressions; [".*"] matches all`)
-  if (permissions.includes('publish') && !channels.some((one) => new Pattern(one).matches(''))) {
+  const onTopic = permissions.find((word) => ['publish', 'publish_only', 'manage'].includes(word))
+  if (onTopic !== undefined && !channels.some((one) => new Pattern(one).matches(''))) {
     throw new Error(
-      `topic "${topic}" limits channels, which rules out publish; give publish an authorization of its own`,
+      `topic "${topic}" limits channels, which rules out ${onTopic}; give ${onTopic} an authorization of its own`,
     )
   }
   return { topic, permissions, channels }

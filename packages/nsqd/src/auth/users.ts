@@ -106,16 +106,15 @@ export class Users implements Authenticator {
     if (this.#known.get(login)) return true
     const pending = this.#pending.get(login)
     if (pending !== undefined) return pending
-    if (!this.#rateLimiter.begin(address)) return false
-    const attempt = this.#compare(user, password, digest).then((problem) => {
+    const check = async (): Promise<boolean> => {
+      const problem = await this.#compare(user, password, digest)
+      if (problem === undefined) this.#known.set(login, true)
+      else this.#context.logger.warn(`AUTH: user ${user.name} from ${address}: ${problem}`)
+      return problem === undefined
+    }
+    const attempt = this.#rateLimiter.attempt(address, check).then((isRight) => {
       this.#pending.delete(login)
-      if (problem !== undefined) {
-        this.#context.logger.warn(`AUTH: user ${user.name} from ${address}: ${problem}`)
-        return false
-      }
-      this.#rateLimiter.succeeded(address)
-      this.#known.set(login, true)
-      return true
+      return isRight === true
     })
     this.#pending.set(login, attempt)
     return attempt

@@ -182,3 +182,49 @@ void test('the password of an auth server is neither shown nor logged', async (t
   assert.deepEqual(JSON.parse(shown.text), [masked])
   assert.doesNotMatch(lines.join(''), /hunter/)
 })
+
+void test('publish_only cannot discard, and publish does so with a warning', async (t) => {
+  const server = await startAuthServer(t)
+  server.onQuery = (response, { url }) => {
+    const word = /secret=(\w+)/.exec(url)![1]
+    const authorizations = [{ topic: 't', channels: ['.*'], permissions: [word] }]
+    response.end(allowAll({ identity: word, authorizations }))
+  }
+  const log: string[] = []
+  const options = { authHttpAddresses: [server.address], httpAuth: true }
+  const nsqd = await runNsqd(t, options, (line) => log.push(line))
+  const publishing = ['POST /topic/create', 'POST /pub', 'POST /mpub', 'GET /topic/settings']
+  const managing = [
+    'POST /message/cancel',
+    'PUT /topic/settings',
+    'PUT /schedule',
+    'POST /schedule/delete',
+    'POST /topic/pause',
+    'POST /topic/empty',
+    'POST /topic/empty',
+    'POST /topic/delete',
+  ]
+  for (const word of ['publish_only', 'manage', 'publish']) {
+    const refused: string[] = []
+    for (const line of [...publishing, ...managing]) {
+      if ((await call(nsqd, `${line}?topic=t`, bearer(word))).status === 403) refused.push(line)
+    }
+    assert.deepEqual(refused, word === 'publish_only' ? managing : [])
+  }
+  assert.deepEqual(
+    log.flatMap((line) => /AUTH: (.*) to discard/.exec(line)?.[1] ?? []),
+    ['/message/cancel', '/topic/empty', '/topic/delete'].map((path) => `"publish" uses ${path}`),
+  )
+})
+
+void test('many valid secrets from one address are all accepted together', async (t) => {
+  const server = await startAuthServer(t)
+  const held: (() => void)[] = []
+  server.onQuery = (response) => {
+    held.push(() => response.end(allowAll({})))
+    if (server.queries.length >= 50) for (const respond of held.splice(0)) respond()
+  }
+  const nsqd = await runNsqd(t, { authHttpAddresses: [server.address], httpAuth: true })
+  const calls = Array.from({ length: 70 }, (_, i) => call(nsqd, 'GET /info', bearer(`s${i}`)))
+  assert.deepEqual(new Set((await Promise.all(calls)).map(({ status }) => status)), new Set([200]))
+})

@@ -153,3 +153,13 @@ test('the configuration file is not watched for users that the environment overr
   assert.equal(loadUsers(options, 'nsqd.cfg', {}).file?.path, 'nsqd.cfg')
   assert.equal(loadUsers(options, 'nsqd.cfg', { TSQ_NSQD_USERS: '[…]' }).file, undefined)
 })
+
+test('any number of right logins from one address succeed together, and wrong ones stay limited', async () => {
+  const names = Array.from({ length: 300 }, (_, i) => `u${i}`)
+  const passwords = Object.fromEntries(names.map((name) => [name, `p${name}`]))
+  const right = setUp(passwords)
+  assert.deepEqual(await Promise.all(names.map((name) => right.logIn(`${name}:p${name}`))), names)
+  const wrong = setUp(passwords)
+  await Promise.all(names.map((name) => wrong.logIn(`${name}:guess`)))
+  assert.equal(wrong.hashing.count, 50)
+})

@@ -5,6 +5,7 @@ import { ScheduleError } from '../../schedules/error.ts'
 import type { Schedules, Selector } from '../../schedules/schedules.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import type { ScheduleView } from '../../schedules/view.ts'
+import { mayManage } from '../middleware/require-auth.ts'
 import { topicParam } from '../params.ts'
 
 /** Room for the largest body, escaped. */
@@ -62,14 +63,17 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
       schedules: await host.slicer.run(viewsOf(await schedules.list(query.get('name')))),
     })),
     route('GET', '/schedule', (schedules, request) => schedules.get(selectorOf(request))),
-    route('PUT', '/schedule', (schedules, request) => {
+    route('PUT', '/schedule', async (schedules, request) => {
       const { name } = selectorOf(request)
       const topic = topicParam(request)
       const given = fieldsOf(request)
       if ((given['topic'] ?? topic) !== topic) {
         throw new ScheduleError('INVALID_SCHEDULE', 'the query and the body name different topics')
       }
-      return schedules.set({ name, topic: httpAuth ? topic : undefined }, { ...given, topic })
+      if (!httpAuth) return schedules.set({ name }, { ...given, topic })
+      const before = (await schedules.list(name))[0]?.().topic
+      const replaceable = before !== undefined && mayManage(request, before) ? before : topic
+      return schedules.set({ name, topic: replaceable }, { ...given, topic })
     }),
     route('POST', '/schedule/pause', (all, request) => all.setPaused(selectorOf(request), true)),
     route('POST', '/schedule/unpause', (all, request) => all.setPaused(selectorOf(request), false)),

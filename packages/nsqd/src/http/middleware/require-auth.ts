@@ -1,13 +1,47 @@
-import type { Route } from '@tsq/daemon'
+import type { HttpRequest, Logger, Route } from '@tsq/daemon'
+import { parseBoolean } from '@tsq/protocol'
 
+import type { Grant } from '../../auth/grant.ts'
 import type { HttpAuth } from '../../auth/http-auth.ts'
 import { endpointOf } from '../spec/endpoints.ts'
 
+const MAX_WARNINGS = 100
+
+/** Of the permitted requests to routes that need `manage`. Publishes are left out, since an entry costs time. */
+const grants = new WeakMap<HttpRequest['raw'], Grant>()
+
 /** The routes with `--http-auth`: all but the health checks require a secret, which is checked before a body is read. */
-export function requireAuth(routes: readonly Route[], auth: HttpAuth): Route[] {
+export function requireAuth(routes: readonly Route[], auth: HttpAuth, logger?: Logger): Route[] {
+  const warned = new Set<string>()
+
+  function warnOfDiscarding(grant: Grant, { path }: Route, { query }: HttpRequest): void {
+    const topic = query.get('topic')
+    if (topic === undefined || parseBoolean(query.get('dry_run') ?? '') === true) return
+    const use = `${JSON.stringify(grant.identity)} uses ${path}`
+    if (grant.namesManage(topic) || warned.has(use) || warned.size >= MAX_WARNINGS) return
+    warned.add(use)
+    logger?.warn(
+      `AUTH: ${use} to discard messages of topic ${JSON.stringify(topic)}, with the permission "publish". Grant "manage" if it should, and otherwise "publish_only" (logged once)`,
+    )
+  }
+
   return routes.map((route) => {
-    const { permission } = endpointOf(route)
+    const { permission, discards } = endpointOf(route)
     if (permission === 'none') return route
-    return { ...route, guard: (request) => auth.check(request, permission) }
+    if (permission !== 'manage')
+      return { ...route, guard: (request) => auth.check(request, permission) }
+    return {
+      ...route,
+      guard: (request) =>
+        auth.check(request, permission, (grant) => {
+          grants.set(request.raw, grant)
+          if (discards === true) warnOfDiscarding(grant, route, request)
+        }),
+    }
   })
+}
+
+/** Whether the sender of a request that needs `manage` has that for another topic too. */
+export function mayManage(request: HttpRequest, topic: string): boolean {
+  return grants.get(request.raw)?.allows('manage', topic, '') === true
 }

@@ -34,6 +34,8 @@ export interface Endpoint {
   readonly notes?: string
   /** What `--http-auth` requires, for the topic or channel unless it is `operate`. Without it any valid secret will do. */
   readonly permission?: RoutePermission | 'none'
+  /** Whether it discards messages of a whole topic. nsqd logs a warning if only the permission `publish` allows that. */
+  readonly discards?: true
   readonly required?: Parameters
   readonly optional?: Parameters
   /** Which unlisted parameters are refused. NSQ ignores them all, so its routes refuse only selectors or a dry run. */
@@ -57,8 +59,9 @@ const NO_CHANNEL = { 404: 'TOPIC_NOT_FOUND CHANNEL_NOT_FOUND' }
 const NOT_REPLICATED = { 503: 'NOT_REPLICATED' }
 const PUBLISH_REFUSED = { 503: 'TOPIC_FULL NOT_REPLICATED EXITING' }
 
+const key = text('Ordering key.')
 const onTopic = {
-  permission: 'publish',
+  permission: 'manage',
   required: { topic },
   optional: inCluster,
   refuses: 'selectors',
@@ -101,7 +104,7 @@ const settling = {
   errors: { ...NO_CHANNEL, 503: 'NOT_SAVED NOT_REPLICATED EXITING' },
 } as const
 const onSchedule = {
-  permission: 'publish',
+  permission: 'manage',
   required: { name: schedule },
   optional: {
     topic: { ...topic, description: "The schedule's topic. Required with `--http-auth`." },
@@ -127,7 +130,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
         defer: text(
           'Delay, in milliseconds or as a duration (`30s`), up to `--max-defer-timeout`.',
         ),
-        key: text('Ordering key.'),
+        key,
         id: text('Deduplication id.'),
         ttl,
         channel: { ...channel, description: 'Deliver to this channel only. Not with `defer`.' },
@@ -145,7 +148,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'POST /mpub': {
       summary: 'Publish a batch',
       notes:
-        'The body has one message per line. Empty lines are skipped. The other parameters of `/pub` are ignored, with a warning in the log.',
+        'The body has one message per line. Empty lines are skipped. `key` and `ttl` apply to every message. The other parameters of `/pub` are ignored, with a warning in the log.',
       isBodyOptional: true,
       permission: 'publish',
       required: { topic },
@@ -153,6 +156,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
         binary: text(
           'Unless `false` or `0`: the body is a count, then a size before each message, all big-endian int32.',
         ),
+        key,
         ttl,
       },
       body: BYTES,
@@ -181,7 +185,8 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     },
     'POST /message/cancel': {
       summary: 'Remove a waiting or deferred message from every channel',
-      permission: 'publish',
+      permission: 'manage',
+      discards: true,
       required: { topic, id: text('Message id.') },
       optional: dryRun,
       refuses: 'all',
@@ -193,6 +198,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'POST /topic/create': {
       summary: 'Create a topic',
       ...onTopic,
+      permission: 'publish',
       refuses: 'dry_run',
       errors: { 503: 'NOT_REPLICATED EXITING' },
     },
@@ -203,6 +209,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       ...onTopic,
       required: anyTopic,
       ...discarding,
+      discards: true,
       optional: {
         ...discarding.optional,
         tombstone: boolean('Act as a tombstoned node, without asking nsqlookupd.'),
@@ -212,6 +219,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'POST /topic/empty': {
       summary: 'Discard the messages that no channel has received',
       ...onTopic,
+      discards: true,
       ...discarding,
     },
     'POST /topic/pause': {
@@ -319,8 +327,8 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'PUT /schedule': {
       summary: 'Create or replace a schedule',
       notes:
-        'The same definition again changes nothing. Without replication the schedule lives on this node. With `--http-auth` its topic cannot change.',
-      permission: 'publish',
+        'The same definition again changes nothing. Without replication the schedule lives on this node. With `--http-auth` a change of its topic needs the permission for both.',
+      permission: 'manage',
       required: { name: schedule, topic },
       refuses: 'all',
       body: 'ScheduleDefinition',

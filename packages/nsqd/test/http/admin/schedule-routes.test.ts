@@ -67,7 +67,7 @@ test('a bad request names its cause and changes nothing', async (t) => {
 
 test("with --http-auth a schedule needs the permission to publish to the schedule's topic", async (t) => {
   await using server = await FakeAuthServer.start()
-  const authorizations = [{ topic: '^mine$', channels: ['.*'], permissions: ['publish'] }]
+  const authorizations = [{ topic: 'mine.*', channels: ['.*'], permissions: ['publish'] }]
   server.onQuery = (response) => response.end(allowAll({ authorizations }))
   const nsqd = await runNsqd(t, {
     authHttpAddresses: [server.address],
@@ -82,6 +82,8 @@ test("with --http-auth a schedule needs the permission to publish to the schedul
     'GET /schedule?name=theirs&topic=mine': 404,
     'PUT /schedule?name=theirs&topic=mine': 409,
     'PUT /schedule?name=new&topic=mine': 200,
+    'PUT /schedule?name=new&topic=mine2': 200,
+    'GET /schedule?name=new&topic=mine2': 200,
   }
   for (const [line, status] of Object.entries(statuses)) {
     assert.equal(
