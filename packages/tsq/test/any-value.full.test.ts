@@ -10,8 +10,8 @@ import { feedsOptions } from '@tsq/feeds'
 import { nsqadminOptions } from '@tsq/nsqadmin'
 import { nsqdOptions } from '@tsq/nsqd'
 import { nsqlookupdOptions } from '@tsq/nsqlookupd'
-import { SEED, TempFolder } from '@tsq/testing'
-import fc from 'fast-check'
+import { TempFolder } from '@tsq/testing'
+import * as fc from '@tsq/testing/fast-check'
 
 import { openBroker } from '../src/index.ts'
 
@@ -67,7 +67,7 @@ for (const [program, table] of Object.entries<OptionTable>({
   feedsOptions,
 })) {
   test(`${program}: each takes any TOML value or names itself, and reads what it prints`, () => {
-    const values = fc.sample(toml, { seed: SEED, numRuns: 60 })
+    const values = fc.sample(toml, { numRuns: 60 })
     for (const [name, option] of Object.entries<Option<unknown>>(table)) {
       for (const written of values) {
         const file = `${option.key} = ${written}`
@@ -101,14 +101,11 @@ function canonical(name: string, raw: unknown): unknown {
 }
 
 test('each setting takes any JSON or TOML value or names itself, and reads what it stores', () => {
-  const tables = fc.sample(toml, { seed: SEED, numRuns: 150 }).flatMap((written) => {
+  const tables = fc.sample(toml, { numRuns: 150 }).flatMap((written) => {
     const result = resolve({ topics: nsqdOptions.topics }, `[[topics]]\nvalue = ${written}`)
     return result.kind === 'options' ? (result.values['topics'] as { value: unknown }[]) : []
   })
-  const values = [
-    ...fc.sample(json, { seed: SEED, numRuns: 500 }),
-    ...tables.map(({ value }) => value),
-  ]
+  const values = [...fc.sample(json, { numRuns: 500 }), ...tables.map(({ value }) => value)]
   for (const { name } of SETTINGS) {
     for (const raw of values) {
       const stored = canonical(name, raw)

@@ -127,7 +127,7 @@ export function warningsOf(given: Readonly<Record<string, unknown>>): string[] {
 function warningFor(row: Setting<unknown>, raw: unknown): string | undefined {
   const value = row.read(raw, { maxReqTimeoutMs: Infinity })
   if (value === undefined || typeof value === 'string' || value === 0) return undefined
-  const setting = `${row.name}=${typeof raw === 'object' ? shown(raw) : String(raw as string)}`
+  const setting = `${row.name}=${typeof raw === 'string' ? raw : shown(raw)}`
   const caution = row.caution?.(value)
   if (caution !== undefined) return `${setting}: ${caution}`
   if (typeof raw === 'string' && hasAmbiguousPoint(raw)) {

@@ -56,7 +56,7 @@ export class HttpAuth {
     }
     return this.#query(key, secret, client).then((grant) => {
       checkPermission(grant, request, needed)
-      onPermitted?.(grant)
+      return onPermitted?.(grant)
     })
   }
 

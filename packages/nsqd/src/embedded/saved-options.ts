@@ -88,8 +88,6 @@ function differences(saved: NsqdOptions, current: NsqdOptions): string[] {
 }
 
 function isKept(saved: unknown, current: unknown): boolean {
-  const textOf = (value: unknown): string =>
-    typeof value === 'object' ? tomlOf(value) : String(value as string)
   if (!Array.isArray(saved)) return textOf(saved) === textOf(current)
   return Array.isArray(current) && saved.every((item) => current.includes(item))
 }
@@ -135,4 +133,8 @@ function tomlOf(value: unknown): string {
   if (typeof value !== 'string') return String(value)
   // TOML allows neither half a surrogate pair nor a raw DEL.
   return JSON.stringify(Buffer.from(value).toString()).replaceAll('\x7f', '\\u007f')
+}
+
+function textOf(value: unknown): string {
+  return typeof value === 'string' ? value : tomlOf(value)
 }

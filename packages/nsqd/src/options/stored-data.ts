@@ -7,10 +7,13 @@ export function storedDataAt(dataPath: string): number {
   const ofNsq = path.resolve(dataPath, 'nsqd.dat')
   if (!existsSync(topics) && !existsSync(ofNsq)) return 0
   try {
-    const isData = (name: string): boolean => !name.startsWith('.') || name === '.schedules'
     if (existsSync(topics) && readdirSync(topics).some(isData)) return 2
     return existsSync(ofNsq) && readFileSync(ofNsq, 'utf8').includes('"name"') ? 2 : 1
   } catch {
     return 2
   }
+}
+
+function isData(name: string): boolean {
+  return !name.startsWith('.') || name === '.schedules'
 }
