@@ -56,8 +56,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'delivers deferred messages early',
     file: 'broker/dist/src/channel/due-times.js',
-    text: 'Math.max(dueMs - offsetMs,',
-    replacement: 'Math.max(dueMs - offsetMs - 100,',
+    text: 'deadline = dueMs - offsetMs',
+    replacement: 'deadline = dueMs - offsetMs - 100',
     caughtBy: SIMULATION,
   },
   {
@@ -132,11 +132,11 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'packages/broker/test/settings-model/settings-model.test.ts',
   },
   {
-    name: 'enables ordering while messages are in flight',
-    file: 'broker/dist/src/channel/order/indexer.js',
-    text: 'messages.inFlightCount > 0 ||',
-    replacement: '',
-    caughtBy: SIMULATION,
+    name: 'ignores the messages that are in flight when ordering begins',
+    file: 'broker/dist/src/channel/order/index/key-index.js',
+    text: 'this.#busyKeys.has(this.orderKeyOf(sequence))',
+    replacement: 'false',
+    caughtBy: 'packages/broker/test/channel/order/key-order.test.ts',
   },
   {
     name: 'acknowledges a cancellation before it is persisted',

@@ -12,7 +12,8 @@ import type { Replicator } from './replicator.ts'
 import type { Channel } from './channel/channel.ts'
 import type { ChannelLimits } from './channel/host.ts'
 import { MemoryLimits } from './publishing/memory-limits.ts'
-import { INDEX_SHARE, MAX_HELD } from './channel/order/indexer.ts'
+import { INDEX_SHARE } from './channel/order/index-memory.ts'
+import { MAX_HELD } from './channel/order/indexer.ts'
 import { recoverDeadLetters } from './dead/recovery.ts'
 import { isDeadLetterTopic } from './dead/format.ts'
 import { Topic, type TopicHost } from './topic/topic.ts'
@@ -146,7 +147,7 @@ export class Broker implements TopicHost {
       maxChannelConsumers: options.maxChannelConsumers,
       memQueueSize: options.memQueueSize,
       maxHeld: MAX_HELD,
-      indexMemory: { bytes: 0, maxBytes: memoryBytes * INDEX_SHARE },
+      indexMemory: { bytes: 0, users: 0, maxBytes: memoryBytes * INDEX_SHARE },
       prefersNear: options.prefersNear,
       latencyWindowMs:
         options.e2eLatencyPercentiles.length > 0 ? options.e2eLatencyWindowMs : undefined,

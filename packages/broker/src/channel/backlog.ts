@@ -4,6 +4,8 @@ import type { Deferral } from './deferral.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
 import type { Messages } from './messages.ts'
 import type { HeldMessages } from './order/held-messages.ts'
+import type { KeyScheduler } from './order/key-scheduler.ts'
+import type { LargestFirst } from './order/largest-first.ts'
 import type { ChannelParts } from './parts.ts'
 import { UnreadBytes } from './sizes/unread-bytes.ts'
 import { WaitingBytes } from './sizes/waiting-bytes.ts'
@@ -54,7 +56,7 @@ export class Backlog {
       this.#limit = { messages: Math.min(messages, this.#memQueueSize), bytes }
     } else {
       const isLimited = messages < Infinity || bytes < Infinity
-      this.#limit = isLimited && whenFull === 'drop_oldest' ? maxDepth : undefined
+      this.#limit = isLimited && whenFull !== 'refuse' ? maxDepth : undefined
     }
     return this.#limit !== undefined
   }
@@ -111,14 +113,38 @@ export class Backlog {
   }
 
   /** Returns whether anything was dropped, in which case the caller should call again. */
-  dropOldest(): boolean {
+  dropExcess(keys: KeyScheduler | undefined): boolean {
     if (this.#limit === undefined) return false
+    if (keys?.largest !== undefined) {
+      // The largest key may be among the messages that are about to be indexed.
+      if (!keys.isCaughtUp) return false
+      if (this.#dropLargest(this.#limit, keys.largest, keys.index.waitingCount)) return true
+    }
     if (this.#dropWaitingBytes(this.#limit.bytes)) return true
     const hasDroppedHeld = this.#dropHeld(this.#limit.messages)
     // An ephemeral channel never drops a message that it has already delivered.
     const hasDropped =
       this.#memQueueSize === undefined && this.#dropRedeliveries(this.#limit.messages)
     return this.#dropFresh(this.#limit) || hasDropped || hasDroppedHeld
+  }
+
+  /** @param indexed how many waiting messages the index has. */
+  #dropLargest(max: MaxDepth, largest: LargestFirst, indexed: number): boolean {
+    const bytes = this.#waitingBytes
+    const waiting = this.#held.count + this.#redelivery.length + this.freshCount
+    const room = bytes === undefined ? 0 : max.bytes - (this.bytes(max.bytes) - bytes.total)
+    // A full index is refilled before it runs out of large keys.
+    const most = Math.min(waiting > indexed ? Math.ceil(indexed / 4) : indexed, MAX_AT_ONCE)
+    let dropped = 0
+    for (; dropped < most; dropped++) {
+      const isTooLarge = bytes !== undefined && bytes.total - bytes.deferred > room
+      if (!isTooLarge && waiting - dropped <= max.messages) break
+      if (dropped === 0) largest.compare()
+      const sequence = largest.next()
+      if (sequence === Infinity) break
+      this.#messages.settle(sequence, 'dropped')
+    }
+    return dropped > 0
   }
 
   /** Drops held and requeued messages, which are older than new ones, while the backlog exceeds `max` bytes. */

@@ -5,6 +5,7 @@ import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { isWaiting } from './dropping.ts'
+import type { AdministeredChannel } from './interfaces.ts'
 
 export interface Cancelled {
   /** The channels that will not deliver or redeliver it. */
@@ -36,7 +37,7 @@ export async function cancelMessage(
 async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Promise<Cancelled> {
   let due = 0
   owner.log.forEachDeferred(sequence, (_, dueMs) => (due = dueMs), sequence + 1)
-  const channels = [...owner.channels.values()].filter(
+  const channels: AdministeredChannel[] = [...owner.channels.values()].filter(
     ({ name }) => !isForAnother(due, singleChannelMarkerOf(name)),
   )
   if (sequence >= owner.releasedSequence) {

@@ -20,6 +20,7 @@ import type { Wakeups } from './wakeups.ts'
 import { Dispatcher } from './delivery/dispatcher.ts'
 import type { ConsumerChannel } from './consumer-channel.ts'
 import type { ChannelContext, ChannelHost, ChannelLimits } from './host.ts'
+import type { AdministeredChannel, CheckpointedChannel, CompactedChannel } from './interfaces.ts'
 import { Scheduling } from './scheduling.ts'
 import { Settler } from './settler.ts'
 import type { PartTraits } from '../topic/part-kind.ts'
@@ -44,8 +45,18 @@ import type { WindowView } from './window/window.ts'
 /** The exclusive upper bound of channel epochs. A checkpoint stores the epoch in 24 bits. */
 const EPOCHS = 2 ** 24
 
-/** A cursor in its topic's log, and a window of the unsettled messages behind it. */
-export class Channel implements ConsumerChannel, Dispatchable {
+/**
+ * A cursor in its topic's log, and a window of the unsettled messages behind it. It connects the components that do the work:
+ * see docs/dev/delivery.md. Only its topic uses the class as a whole.
+ */
+export class Channel
+  implements
+    ConsumerChannel,
+    CheckpointedChannel,
+    CompactedChannel,
+    AdministeredChannel,
+    Dispatchable
+{
   readonly name: ChannelName
   readonly isEphemeral: boolean
   /** Distinguishes it from earlier channels of the same name. Recorded in its dead letters. */
@@ -120,7 +131,9 @@ export class Channel implements ConsumerChannel, Dispatchable {
     this.#scheduling = new Scheduling(shared, parts, {
       limits: shared.limits,
       expiry: this.#expiry,
-      cancelDeadLetters: () => this.#retries.cancelDeadLetters(),
+      clock: shared.clock,
+      hasConsumers: () => this.subscribers.length > 0,
+      releasedSequence: () => host.releasedSequence,
       onChanged,
     })
     this.settler = new Settler(parts, this.#expiry, onChanged)
@@ -203,16 +216,17 @@ export class Channel implements ConsumerChannel, Dispatchable {
     if (this.#host.mayDeliver(this)) {
       const released = this.#deferral.limit(this.#host.releasedSequence)
       const { keys, rate, isolation } = this.#scheduling
-      keys?.advance(released)
-      if (keys?.isFull === true) this.#warnings.indexIsFull()
+      keys?.beforeDelivery(released)
       if (!this.isPaused) this.#dispatcher.run(released, keys, rate, isolation)
+      if (keys?.afterDelivery() === true && this.#dispatcher.hasReady) this.#wakeups.requestTurn()
+      if (keys?.isFull === true) this.#warnings.indexIsFull()
     }
     this.#backlog.measure()
     this.#warnings.checkMissingKeys(this.settings)
     this.#retries.sendDeadLetters()
     // Replayed messages are read from disk, so an ephemeral channel's memory limit does not apply to them.
     const isReplaying = this.isEphemeral && this.firstUndelivered() < this.#replayEnd
-    if (!isReplaying && this.#deferral.isComplete && this.#backlog.dropOldest()) {
+    if (!isReplaying && this.#deferral.isComplete && this.#backlog.dropExcess(this.scheduler)) {
       if (this.#host.log.isEphemeral && !this.isEphemeral) this.#warnings.checkOverflow()
       this.markChanged()
       this.#wakeups.requestTurn()
@@ -296,8 +310,8 @@ export class Channel implements ConsumerChannel, Dispatchable {
   }
 
   /** Registers a deferred message that has just been committed and counted by {@link received}. */
-  absorb(sequence: number, dueMs: number): void {
-    this.#deferral.absorb(sequence, dueMs)
+  registerDeferred(sequence: number, dueMs: number): void {
+    this.#deferral.register(sequence, dueMs)
   }
 
   // ---- State ----------------------------------------------------------------------------------------------------

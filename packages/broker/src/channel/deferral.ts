@@ -97,7 +97,7 @@ export class Deferral {
   }
 
   /** Adds a message that has just been committed and counted as received. */
-  absorb(sequence: number, dueMs: number): void {
+  register(sequence: number, dueMs: number): void {
     if (isForAnother(dueMs, this.#context.singleChannelMarker)) this.#context.counts.received -= 1
     // Earlier messages must be absorbed first.
     if (this.isComplete) this.#track(sequence, dueMs, 0)

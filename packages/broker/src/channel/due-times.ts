@@ -81,7 +81,8 @@ export class DueTimes implements AlarmTarget {
 
   /** Defers a message until its stored due time. */
   defer(sequence: number, dueMs: number, offsetMs: number): void {
-    const deadline = Math.max(dueMs - offsetMs, this.#clock.now())
+    // It may be in the past. Messages that are overdue then still come due in the order of their due times.
+    const deadline = dueMs - offsetMs
     this.#messages.defer(sequence, deadline)
     if (offsetMs === this.#wallOffsetMs) return
     const correction = (this.#correction ??= this.#beginCorrection(offsetMs))

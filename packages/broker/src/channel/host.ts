@@ -6,6 +6,7 @@ import type { DeadLetterTopic } from '../dead/dead-letters.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { PartTraits } from '../topic/part-kind.ts'
 import type { Logger } from '../logger.ts'
+import type { IndexMemory } from './order/index-memory.ts'
 
 /** What a channel of type `C` needs of its topic part. */
 export interface ChannelHost<C> {
@@ -49,8 +50,7 @@ export interface ChannelLimits {
   readonly memQueueSize: number
   /** The maximum number of waiting messages in the key index of one log. */
   readonly maxHeld: number
-  /** What the key indexes of all channels take, and may take. Each keeps its own part of `bytes` up to date. */
-  readonly indexMemory: { bytes: number; readonly maxBytes: number }
+  readonly indexMemory: IndexMemory
   /** The window of the end-to-end latency statistics; absent if they are disabled. */
   readonly latencyWindowMs?: number | undefined
   /** Whether nearby consumers go first while no messages are waiting. */

@@ -64,7 +64,7 @@ export class NumberQueue {
   }
 }
 
-/** A binary heap of sequence numbers, ordered by a time. A sequence number may be in it more than once. */
+/** A binary heap of sequence numbers, ordered by a time, and on a tie by their number. A sequence number may be in it more than once. */
 export class TimeHeap {
   #times = NOTHING
   #sequences: Float64Array | Uint32Array = NOTHING
@@ -77,7 +77,7 @@ export class TimeHeap {
     let at = this.length++
     while (at > 0) {
       const parent = (at - 1) >> 1
-      if (this.#times[parent]! <= time) break
+      if (!this.#isAfter(parent, time, sequence)) break
       this.#times[at] = this.#times[parent]!
       this.#sequences[at] = this.#sequences[parent]!
       at = parent
@@ -91,6 +91,17 @@ export class TimeHeap {
     return this.length === 0 ? Infinity : this.#times[0]!
   }
 
+  /** The sequence number of the earliest entry, of which there must be one. */
+  peekSequence(): number {
+    return this.#base + this.#sequences[0]!
+  }
+
+  /** Whether the entry at an index comes after the given one. */
+  #isAfter(index: number, time: number, sequence: number): boolean {
+    const own = this.#times[index]!
+    return own > time || (own === time && this.#sequences[index]! > sequence)
+  }
+
   /** Removes the earliest entry and returns its sequence number. */
   pop(): number {
     assert(this.length > 0, NOT_EMPTY)
@@ -102,8 +113,12 @@ export class TimeHeap {
     for (;;) {
       let child = at * 2 + 1
       if (child >= last) break
-      if (child + 1 < last && this.#times[child + 1]! < this.#times[child]!) child += 1
-      if (this.#times[child]! >= time) break
+      if (
+        child + 1 < last &&
+        this.#isAfter(child, this.#times[child + 1]!, this.#sequences[child + 1]!)
+      )
+        child += 1
+      if (this.#isAfter(child, time, sequence)) break
       this.#times[at] = this.#times[child]!
       this.#sequences[at] = this.#sequences[child]!
       at = child

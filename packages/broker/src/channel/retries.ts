@@ -169,20 +169,9 @@ export class Retries<C extends RetryingChannel> {
     this.#messages.move(sequence, DEAD_LETTERING)
   }
 
-  /** Failed messages whose dead letters are not acknowledged yet. */
-  get deadLetteringCount(): number {
-    return this.#dead?.count ?? 0
-  }
-
   /** Publishes pending dead letters. */
   sendDeadLetters(): void {
     this.#dead?.send()
-  }
-
-  /** Requeues failed messages whose dead letters are not written yet. Returns whether no dead letter is still pending. */
-  cancelDeadLetters(): boolean {
-    for (const sequence of this.#dead?.takeBack() ?? []) this.deliverSoon(sequence)
-    return this.deadLetteringCount === 0
   }
 
   /** Forgets the pending dead letters. */

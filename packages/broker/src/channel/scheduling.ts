@@ -60,11 +60,12 @@ export class Scheduling {
 
   stop(): void {
     this.keys?.stop()
+    this.keys = undefined
     // A joined channel only borrows the rate limiter of the node's own channel.
     if (this.#settings.rate > 0) this.rate?.stop()
   }
 }
 
-function policyOf({ maxPerKey, fairWeights }: ChannelValues): string {
-  return `${maxPerKey} ${fairWeights.join()}`
+function policyOf({ maxPerKey, fairWeights, whenFull }: ChannelValues): string {
+  return `${maxPerKey} ${whenFull} ${fairWeights.join()}`
 }

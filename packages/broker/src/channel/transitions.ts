@@ -12,7 +12,7 @@ const TRANSITIONS: readonly (readonly [from: number, to: readonly number[]])[] =
   [DEFERRED, [WAITING, SETTLED]],
   [HELD, [IN_FLIGHT, WAITING, DUE, SETTLED]],
   [DUE, [WAITING, SETTLED]],
-  [DEAD_LETTERING, [SETTLED, WAITING]],
+  [DEAD_LETTERING, [SETTLED]],
   [SETTLED, []],
 ]
 

@@ -1,6 +1,6 @@
 // Decides how a channel is saved: as a whole checkpoint, or as the changes since the last one. See ADR 24.
 
-import type { Channel } from '../channel/channel.ts'
+import type { CheckpointedChannel } from '../channel/interfaces.ts'
 import type { TopicReplica } from '../replicator.ts'
 import type { Steps } from '../steps.ts'
 import type { TopicFolder } from '../topic-folder.ts'
@@ -27,13 +27,13 @@ export interface WriteOptions {
 /** `unreplicated` means that only the file was written, and the save must be repeated before it is confirmed. */
 export type WriteOutcome = 'written' | 'unreplicated' | 'failed'
 
-export function isSmall(channel: Channel): boolean {
+export function isSmall(channel: CheckpointedChannel): boolean {
   return channel.listedCount <= MAX_SMALL
 }
 
 /** Writes a channel's checkpoint to its file, and then to the replica. */
 export function* writeChannel(
-  channel: Channel,
+  channel: CheckpointedChannel,
   folder: TopicFolder,
   options: WriteOptions,
 ): Steps<WriteOutcome> {
@@ -56,7 +56,7 @@ export function* writeChannel(
     saves.file.end()
     saves.replica.end()
     saves.wholeCount += 1
-    folder.replica?.takeChannel(name, parts, isRoutine && !saves.waiters.isAwaited)
+    folder.replica?.takeChannel(name, parts, isRoutine && !saves.waiters.hasWaiters)
     return 'written'
   }
   const { file } = saves
@@ -80,7 +80,11 @@ export function* writeChannel(
 }
 
 /** An older release ignores changes, so whatever an operator or a handover waits for is sent as a whole checkpoint. */
-function* replicate(channel: Channel, replica: TopicReplica, isRoutine: boolean): Steps<void> {
+function* replicate(
+  channel: CheckpointedChannel,
+  replica: TopicReplica,
+  isRoutine: boolean,
+): Steps<void> {
   const { name, saves } = channel
   const chain = saves.replica
   if (isRoutine && chain.canContinue(channel)) {
@@ -107,7 +111,9 @@ function* replicate(channel: Channel, replica: TopicReplica, isRoutine: boolean)
  * Encodes a whole checkpoint for the replica, which must store it at once: later changes will refer to it. Returns
  * undefined if the channel was deleted meanwhile, or has given the replica a newer one.
  */
-export function* encodeForReplica(channel: Channel): Steps<readonly Uint8Array[] | undefined> {
+export function* encodeForReplica(
+  channel: CheckpointedChannel,
+): Steps<readonly Uint8Array[] | undefined> {
   const { saves } = channel
   const { wholeCount } = saves
   let checkpoint: readonly Uint8Array[] | undefined

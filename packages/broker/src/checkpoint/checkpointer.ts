@@ -1,6 +1,6 @@
 import { type OnDefect, rethrow } from '../assert.ts'
 import type { Clock } from '../clock.ts'
-import type { Channel } from '../channel/channel.ts'
+import type { CheckpointedChannel } from '../channel/interfaces.ts'
 import type { TopicSaver } from './topic-saver.ts'
 import type { Steps } from '../steps.ts'
 import { TimeSlicer } from '../time-slicer.ts'
@@ -27,9 +27,9 @@ const DELAY_MS_PER_STEP = 4
 export class Checkpointer {
   readonly #clock: Clock
   readonly #onDefect: OnDefect
-  readonly #unsaved = new Map<Channel, CheckpointedPart>()
+  readonly #unsaved = new Map<CheckpointedChannel, CheckpointedPart>()
   /** The channels still to be saved in this round. */
-  readonly #round = new Map<Channel, CheckpointedPart>()
+  readonly #round = new Map<CheckpointedChannel, CheckpointedPart>()
   readonly #slicer: TimeSlicer
   #isInRound = false
   #cancel: (() => void) | undefined
@@ -40,13 +40,13 @@ export class Checkpointer {
     this.#slicer = TimeSlicer.paced(clock)
   }
 
-  add(topic: CheckpointedPart, channel: Channel): void {
+  add(topic: CheckpointedPart, channel: CheckpointedChannel): void {
     this.#unsaved.set(channel, topic)
     if (!this.#isInRound) this.#later(INTERVAL_MS)
   }
 
   /** Like {@link add}, for a channel that is waiting for its checkpoint. Starts the next round immediately. */
-  hurry(topic: CheckpointedPart, channel: Channel): void {
+  saveAtOnce(topic: CheckpointedPart, channel: CheckpointedChannel): void {
     channel.saves.nextMs = 0
     if (this.#isInRound) {
       this.#round.set(channel, topic)
@@ -58,7 +58,7 @@ export class Checkpointer {
     this.#later(0)
   }
 
-  drop(channel: Channel): void {
+  drop(channel: CheckpointedChannel): void {
     this.#unsaved.delete(channel)
     this.#round.delete(channel)
   }
@@ -104,7 +104,7 @@ export class Checkpointer {
     }
   }
 
-  *#save(channel: Channel, topic: CheckpointedPart): Steps<void> {
+  *#save(channel: CheckpointedChannel, topic: CheckpointedPart): Steps<void> {
     let steps = 0
     for (const _ of topic.saver.saveChannelInSteps(channel)) {
       steps += 1

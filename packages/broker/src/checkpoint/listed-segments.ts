@@ -1,4 +1,4 @@
-import type { Channel } from '../channel/channel.ts'
+import type { CheckpointedChannel } from '../channel/interfaces.ts'
 import type { Segment } from '../log/disk/segment.ts'
 
 /**
@@ -6,11 +6,11 @@ import type { Segment } from '../log/disk/segment.ts'
  * look lost, and `tsq check` could not tell that from a missing file.
  */
 export class ListedSegments {
-  readonly #topic: { readonly channels: ReadonlyMap<string, Channel> }
+  readonly #topic: { readonly channels: ReadonlyMap<string, CheckpointedChannel> }
   /** How many checkpoints each segment still waits for. */
   #waits = new WeakMap<Segment, { left: number }>()
 
-  constructor(topic: { readonly channels: ReadonlyMap<string, Channel> }) {
+  constructor(topic: { readonly channels: ReadonlyMap<string, CheckpointedChannel> }) {
     this.#topic = topic
   }
 

@@ -7,7 +7,7 @@ export class SaveWaiters {
   #isWriting = false
 
   /** Whether a caller is waiting for the checkpoint in progress. */
-  get isAwaited(): boolean {
+  get hasWaiters(): boolean {
     return this.#now.length > 0
   }
 

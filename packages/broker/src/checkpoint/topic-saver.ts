@@ -1,6 +1,6 @@
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel.ts'
+import type { CheckpointedChannel } from '../channel/interfaces.ts'
 import type { LastRetention } from '../history/last-retention.ts'
 import type { LogContext } from '../log/context.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
@@ -11,14 +11,14 @@ import type { PartKind } from '../topic/part-kind.ts'
 import type { PartState } from '../topic/part-state.ts'
 import { PLAIN_FORMAT, type TopicFolder, type TopicState } from '../topic-folder.ts'
 
-interface SavedPart extends PartState {
+interface SavedPart extends PartState<CheckpointedChannel> {
   readonly kind: PartKind
   readonly isReplicated: boolean
   readonly isExiting: boolean
   readonly lastRetention: LastRetention | undefined
   hasDurableChannel(): boolean
-  channelUnsaved(channel: Channel): void
-  channelAwaitsSave(channel: Channel): void
+  channelUnsaved(channel: CheckpointedChannel): void
+  channelAwaitsSave(channel: CheckpointedChannel): void
 }
 
 /** A checkpoint that needs more steps, each a fraction of a millisecond of work, is written in the background. */
@@ -64,7 +64,7 @@ export class TopicSaver {
   // ---- Channels -------------------------------------------------------------------------------------------------
 
   /** Saves a new channel, so that it survives a restart. */
-  addChannel(channel: Channel): void {
+  addChannel(channel: CheckpointedChannel): void {
     this.saveMoved(channel)
     if (channel.isEphemeral) return
     // Its name is written in the next round of checkpoints: thousands of channels may be created at once.
@@ -76,7 +76,7 @@ export class TopicSaver {
    * Saves a channel that is new or has been moved. A large copy is saved in the background (see {@link whenSaved}),
    * unless the catalog is about to record the operation as applied.
    */
-  saveMoved(channel: Channel): void {
+  saveMoved(channel: CheckpointedChannel): void {
     const isCatalogued =
       this.#topic.catalogVersion !== undefined || this.#topic.kind === 'partition'
     if (isCatalogued || isSmall(channel)) this.saveChannel(channel, true)
@@ -84,13 +84,13 @@ export class TopicSaver {
   }
 
   /** Calls back once a checkpoint that was handed to the background is written. */
-  whenSaved({ saves }: Channel, saved: () => void): void {
+  whenSaved({ saves }: CheckpointedChannel, saved: () => void): void {
     if (saves.awaitedCount === 0) saved()
     else saves.waiters.addToLatest(saved)
   }
 
   /** @param mustBeDurable whether this checkpoint must survive a power cut. */
-  saveChannel(channel: Channel, mustBeDurable = false): void {
+  saveChannel(channel: CheckpointedChannel, mustBeDurable = false): void {
     doAll(this.saveChannelInSteps(channel, mustBeDurable, false))
   }
 
@@ -100,7 +100,7 @@ export class TopicSaver {
    * @param saved called once it is written or the channel is deleted. Also called if a synchronous write fails; that
    * write is retried.
    */
-  saveChannelSoon(channel: Channel, saved: () => void): void {
+  saveChannelSoon(channel: CheckpointedChannel, saved: () => void): void {
     if (channel.saves.awaitedCount > 0) {
       this.#saveInBackground(channel, saved)
       return
@@ -116,7 +116,7 @@ export class TopicSaver {
   }
 
   /** Does not restart a checkpoint in progress. Otherwise repeated requests could prevent any from completing. */
-  #saveInBackground(channel: Channel, saved: () => void): void {
+  #saveInBackground(channel: CheckpointedChannel, saved: () => void): void {
     channel.saves.awaitedCount += 1
     channel.onceSaved(() => {
       channel.saves.awaitedCount -= 1
@@ -130,7 +130,11 @@ export class TopicSaver {
    *
    * @param isRoutine whether this is a periodic checkpoint.
    */
-  *saveChannelInSteps(channel: Channel, mustBeDurable = false, isRoutine = true): Steps<void> {
+  *saveChannelInSteps(
+    channel: CheckpointedChannel,
+    mustBeDurable = false,
+    isRoutine = true,
+  ): Steps<void> {
     const steps = this.#saveChannel(channel, mustBeDurable, isRoutine)
     channel.saves.current = steps
     try {
@@ -143,7 +147,11 @@ export class TopicSaver {
     }
   }
 
-  *#saveChannel(channel: Channel, mustBeDurable: boolean, isRoutine: boolean): Steps<void> {
+  *#saveChannel(
+    channel: CheckpointedChannel,
+    mustBeDurable: boolean,
+    isRoutine: boolean,
+  ): Steps<void> {
     channel.isUnsaved = false
     if (channel.isExiting || this.#folder === undefined) return
     if (channel.isEphemeral) {
@@ -185,7 +193,7 @@ export class TopicSaver {
    * File systems write a file that replaces another within seconds, but may keep appended data in memory for half a minute.
    * Without a sync, a power cut would undo far more in a large channel than in a small one.
    */
-  #syncInBackground(channel: Channel): void {
+  #syncInBackground(channel: CheckpointedChannel): void {
     const { saves, name } = channel
     const folder = this.#folder!
     if (saves.isSyncQueued) return
@@ -205,7 +213,7 @@ export class TopicSaver {
   }
 
   /** Removes the checkpoint of a deleted channel, retrying until it succeeds. Then releases the channel's waiters. */
-  removeChannel({ name, saves }: Channel): void {
+  removeChannel({ name, saves }: CheckpointedChannel): void {
     const waiters = this.#removals.get(name) ?? new SaveWaiters()
     waiters.add(() => saves.waiters.end())
     this.#removals.set(name, waiters)

@@ -1,9 +1,10 @@
+import type { CompactedChannel } from '../channel/interfaces.ts'
 import type { TopicSaver } from '../checkpoint/topic-saver.ts'
 import type { LogCleaner } from '../history/log-cleaner.ts'
 import type { PartState } from '../topic/part-state.ts'
 
 /** What compaction needs of a topic part. */
-export interface CompactedPart extends PartState {
+export interface CompactedPart extends PartState<CompactedChannel> {
   readonly cleaner: LogCleaner
   readonly saver: TopicSaver
   deleteUnneeded(): void

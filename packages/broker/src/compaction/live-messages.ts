@@ -1,4 +1,4 @@
-import type { Channel } from '../channel/channel.ts'
+import type { CompactedChannel } from '../channel/interfaces.ts'
 import { SequenceSet } from '../channel/window/sequence-set.ts'
 import { PAGE_SPAN } from '../channel/window/straggler-page.ts'
 import type { WindowView } from '../channel/window/window.ts'
@@ -19,7 +19,7 @@ export class LiveMessages {
   /** The lowest cursor or held message. */
   firstUndelivered = Infinity
   readonly #topic: CompactedPart
-  readonly #epochs = new Map<Channel, number>()
+  readonly #epochs = new Map<CompactedChannel, number>()
   /** In flight, requeued, deferred, held or being dead-lettered in some channel. */
   readonly #unsettled = new SequenceSet()
   /** Ahead of some cursor and not dropped there. */

@@ -147,7 +147,7 @@ export class TopicCompaction {
 
   #isUsable(segment: Segment): boolean {
     if (segment.isRemoved || segment.hasUnreadable || segment.indexEntryCount === 0) return false
-    return this.#hasCome(this.#stateOf(segment).retryAtMs)
+    return this.#isDueElseReschedule(this.#stateOf(segment).retryAtMs)
   }
 
   #isQuiet(segment: Segment): boolean {
@@ -159,11 +159,11 @@ export class TopicCompaction {
       state.sinceMs = this.#context.clock.now()
     }
     const isInUse = segment === this.#segments.active || (cursor > firstSequence && cursor < end)
-    return this.#hasCome(state.sinceMs + (isInUse ? IDLE_MS : GRACE_MS))
+    return this.#isDueElseReschedule(state.sinceMs + (isInUse ? IDLE_MS : GRACE_MS))
   }
 
   /** Whether it is `atMs` yet. If not, asks for another pass. */
-  #hasCome(atMs: number): boolean {
+  #isDueElseReschedule(atMs: number): boolean {
     if (this.#context.clock.now() >= atMs) return true
     this.isWaiting = true
     return false
@@ -198,7 +198,7 @@ export class TopicCompaction {
     if (measured !== undefined && measured.count !== count) {
       const minBytes = measured.bytes - (measured.count - count) * measured.largestBytes
       if (minBytes > maxBytes) return undefined
-      if (!isUrgent && !this.#hasCome(measured.atMs + IDLE_MS)) return undefined
+      if (!isUrgent && !this.#isDueElseReschedule(measured.atMs + IDLE_MS)) return undefined
       measured = undefined
     }
     try {

@@ -241,17 +241,6 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     return Infinity
   }
 
-  /** Cancels the dead letters that are not written yet. Returns their messages. */
-  takeBack(): readonly number[] {
-    const messages: number[] = []
-    while (this.#waiting.length > 0) {
-      this.#errors.delete(this.#waiting.peek())
-      messages.push(this.#waiting.shift())
-      for (let i = 1; i < FIELDS; i++) this.#waiting.shift()
-    }
-    return messages
-  }
-
   /** Forgets all messages, including those whose dead letters are unacknowledged. */
   clear(): void {
     this.#unsaved -= this.#sent.length / (FIELDS + 1)

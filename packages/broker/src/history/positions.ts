@@ -11,7 +11,7 @@ import {
   readSequence,
 } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel.ts'
+import type { AdministeredChannel } from '../channel/interfaces.ts'
 import { LogReader } from '../peek/log-reader.ts'
 import type { Steps } from '../steps.ts'
 import type { PartSet, PartState } from '../topic/part-state.ts'
@@ -133,7 +133,11 @@ export function sequenceOf({ log, idPrefixes }: PartState, id: string): number |
 }
 
 /** Moves a channel to a position. The caller must save its checkpoint. */
-export function moveTo(start: ResolvedPosition, topic: PartState, channel: Channel): void {
+export function moveTo(
+  start: ResolvedPosition,
+  topic: PartState,
+  channel: AdministeredChannel,
+): void {
   const { channels, log, releasedSequence } = topic
   const source = start.sourceChannel && channels.get(start.sourceChannel)
   if (source === undefined) {

@@ -1,17 +1,20 @@
 // Counts the unfinished messages that a channel would lose when it is moved.
 
-import type { Channel } from '../channel/channel.ts'
+import type { AdministeredChannel } from '../channel/interfaces.ts'
 import { SETTLED } from '../channel/window/cells.ts'
 
 /** How many messages below `end` are waiting, in flight or deferred. */
-export function countUnreadBelow(channel: Channel, end: number): number {
+export function countUnreadBelow(channel: AdministeredChannel, end: number): number {
   const { window } = channel.view()
   const fresh = countFreshBelow(channel, end)
   return fresh + window.countUnsettledIn(0, end) + window.held.countIn(0, end)
 }
 
 /** How many of a channel's unfinished messages are not also unfinished in `source`. */
-export function countUnreadMissingFrom(channel: Channel, source: Channel): number {
+export function countUnreadMissingFrom(
+  channel: AdministeredChannel,
+  source: AdministeredChannel,
+): number {
   channel.absorbBelow(Infinity)
   source.absorbBelow(Infinity)
   const { window } = source.view()
@@ -32,7 +35,7 @@ export function countUnreadMissingFrom(channel: Channel, source: Channel): numbe
   return count
 }
 
-function freshIn(channel: Channel): (sequence: number) => boolean {
+function freshIn(channel: AdministeredChannel): (sequence: number) => boolean {
   const { window, deferral } = channel.view()
   const { cursor, droppedAhead } = window
   return (sequence) =>
@@ -40,7 +43,7 @@ function freshIn(channel: Channel): (sequence: number) => boolean {
 }
 
 /** Messages ahead of the cursor, except the deferred ones that are in the window or finished. */
-function countFreshBelow(channel: Channel, end: number): number {
+function countFreshBelow(channel: AdministeredChannel, end: number): number {
   const { log, window, deferral, releasedSequence } = channel.view()
   const from = Math.max(window.cursor, log.firstSequence)
   const to = Math.min(end, releasedSequence)
@@ -50,7 +53,10 @@ function countFreshBelow(channel: Channel, end: number): number {
   return Math.max(0, log.countBetween(from, to) - gone)
 }
 
-function countUnsettled(channel: Channel, matches: (sequence: number) => boolean): number {
+function countUnsettled(
+  channel: AdministeredChannel,
+  matches: (sequence: number) => boolean,
+): number {
   let count = 0
   channel.view().window.forEachUnsettled((sequence) => {
     if (matches(sequence)) count += 1
@@ -58,7 +64,7 @@ function countUnsettled(channel: Channel, matches: (sequence: number) => boolean
   return count
 }
 
-function countHeld(channel: Channel, matches: (sequence: number) => boolean): number {
+function countHeld(channel: AdministeredChannel, matches: (sequence: number) => boolean): number {
   let count = 0
   for (const [from, to] of channel.view().window.held.ranges()) {
     for (let sequence = from; sequence < to; sequence++) if (matches(sequence)) count += 1

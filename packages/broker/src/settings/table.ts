@@ -175,9 +175,9 @@ export const channelTable = {
   maxDepth,
   whenFull: choice({
     name: 'when_full',
-    choices: ['refuse', 'drop_oldest'],
+    choices: ['refuse', 'drop_oldest', 'drop_largest'],
     default: 'refuse',
-    doc: 'what happens at max_depth: the topic refuses publishes, or the channel drops its oldest messages',
+    doc: 'what happens at max_depth: the topic refuses publishes, or the channel drops its oldest messages, or those of its largest key',
   }),
   rate: number({
     name: 'rate',

@@ -81,7 +81,7 @@ export class Fanout {
     for (const channel of channels.values()) {
       channel.received(count)
       for (const [sequence, dueMs] of deferred) {
-        if (log.isThere(sequence)) channel.absorb(sequence, dueMs)
+        if (log.isThere(sequence)) channel.registerDeferred(sequence, dueMs)
       }
       this.#part.channelChanged(channel)
       if (channel.cursor < log.tailSequence) continue
@@ -130,13 +130,13 @@ export class Fanout {
     }
   }
 
-  /** Applies `max_depth` to unreleased messages if every channel has `when_full=drop_oldest`. */
+  /** Applies `max_depth` to unreleased messages if no channel has `when_full=refuse`. Their keys are unknown, so the oldest go. */
   dropOldest(): void {
     const { channels, log, settings } = this.#part
     if (!this.#part.hasMaxDepth || this.isHeld || this.#part.isEphemeral) return
     const durable = [...channels.values()].filter(({ isEphemeral }) => !isEphemeral)
     const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
-    if (all.length === 0 || all.some(({ whenFull }) => whenFull !== 'drop_oldest')) return
+    if (all.length === 0 || all.some(({ whenFull }) => whenFull === 'refuse')) return
     const { releasedSequence: from, endSequence: end } = this
     const oldest = all.map(({ maxDepth: { messages, bytes } }) => {
       if (messages < Infinity) return log.countBack(end, messages)

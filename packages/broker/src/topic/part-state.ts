@@ -8,12 +8,12 @@ import type { TopicSettings } from '../settings/topic-settings.ts'
 import type { PartTraits } from './part-kind.ts'
 
 /** What the components of a topic part read of it. They import this, not the class that constructs them. */
-export interface PartState {
+export interface PartState<C = Channel> {
   readonly name: TopicName
   readonly traits: PartTraits
   readonly isEphemeral: boolean
   readonly log: TopicLog
-  readonly channels: ReadonlyMap<ChannelName, Channel>
+  readonly channels: ReadonlyMap<ChannelName, C>
   readonly settings: TopicSettings
   readonly marks: Marks
   /** The possible prefixes of its message ids, that of new messages first. */

@@ -273,7 +273,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   }
 
   channelAwaitsSave(channel: Channel): void {
-    this.#host.checkpointer.hurry(this, channel)
+    this.#host.checkpointer.saveAtOnce(this, channel)
   }
 
   channelAbandoned(channel: Channel): void {

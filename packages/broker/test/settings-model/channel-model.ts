@@ -17,6 +17,9 @@ export interface ModelMessage {
   readonly keys: Readonly<Record<string, string | undefined>>
   /** Published with a delay. It joins its key's queue when it is due. */
   readonly isDelayed: boolean
+  /** In Unix ms. `dueMs` is 0 unless it has a real delay. */
+  readonly publishedMs: number
+  readonly dueMs: number
   expectation: Expectation
   owner: number
   /**
@@ -28,6 +31,13 @@ export interface ModelMessage {
   /** Whether a consumer has finished it at least once. */
   wasFinished: boolean
   wasDelivered: boolean
+}
+
+/** The order of two messages of a key that were never delivered. It depends on nothing that happened to the channel. */
+function precedes(a: ModelMessage, b: ModelMessage): boolean {
+  if (a.dueMs === 0) return b.dueMs === 0 ? a.number < b.number : !precedes(b, a)
+  if (b.dueMs === 0) return a.number < b.number && a.dueMs <= b.publishedMs
+  return a.dueMs === b.dueMs ? a.number < b.number : a.dueMs < b.dueMs
 }
 
 /** The state of one channel, as its consumers and operators can observe it. */
@@ -74,6 +84,10 @@ export class ChannelModel {
       assert.notEqual(other.expectation, 'in flight', violation)
       if (other.expectation !== 'pending') continue
       assert.ok(other.isDelayed || other.number > message.number, violation)
+      assert.ok(
+        message.wasDelivered || other.wasDelivered || !precedes(other, message),
+        `${violation}, although that one came first`,
+      )
       // A delayed publish goes after the messages already delivered.
       const joinedLater = message.isDelayed || (other.isDelayed && other.number < message.number)
       const mayGoFirst =

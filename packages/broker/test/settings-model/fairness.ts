@@ -31,7 +31,7 @@ export function assertFair(channel: Channel, model: ChannelModel, message: Model
 /** Checks that no key waits for another while a consumer has room. The broker must be idle. */
 export function assertNothingWaits(channel: Channel, model: ChannelModel): void {
   const { scheduler, settings } = channel
-  if (scheduler?.allowsDelivery !== true || scheduler.isFull) return
+  if (scheduler === undefined || scheduler.isFull) return
   if (channel.isPaused || settings.rate > 0 || model.hasHadMaxAttempts) return
   if (!channel.subscribers.some((subscriber) => subscriber.room() > 0)) return
   const waiting = deliverable(channel, model).map(({ number }) => number)

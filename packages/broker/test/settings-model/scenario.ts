@@ -5,7 +5,10 @@ import assert from 'node:assert/strict'
 import { Random } from '@tsq/testing'
 
 import type { Channel } from '../../src/channel/channel.ts'
-import type { PublishTicket } from '../support/manual-broker.ts'
+import { ManualClock } from '../../src/in-memory/manual-clock.ts'
+import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'
+import type { BrokerOptions } from '../../src/options.ts'
+import { freshFiles, type PublishTicket } from '../support/manual-broker.ts'
 import type { Delivery } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 import { type ModelMessage, ChannelModel } from './channel-model.ts'
@@ -35,6 +38,11 @@ class Scenario {
   readonly #seed: number
   readonly #random: Random
   readonly #maxHeld: number
+  /** The memory that the indexes of all channels share. */
+  readonly #maxIndexBytes: number
+  /** Whether the channels save frames of changes, with `--ack-after=fsync`. Only then is the power cut. */
+  readonly #isLarge: boolean
+  readonly #options: Partial<BrokerOptions>
   #broker: MemoryBroker
   readonly #models = new Map(CHANNELS.map((name) => [name, new ChannelModel(name)]))
   #consumers: ModelConsumer[] = []
@@ -49,15 +57,19 @@ class Scenario {
   constructor(seed: number) {
     this.#seed = seed
     this.#random = new Random(seed)
-    this.#broker = new MemoryBroker({
+    this.#isLarge = seed % 3 === 0
+    this.#options = {
+      ackAfter: this.#isLarge ? 'fsync' : 'write',
       maxBytesPerFile: this.#random.pick([600, 5_000, 1_000_000]),
       tailBytesPerTopic: this.#random.pick([1, 1024 * 1024]),
       tailBytes: 2 * 1024 * 1024,
       maxMsgTimeoutMs: 10_000,
       maxReqTimeoutMs: 20_000,
-    })
+    }
+    this.#broker = new MemoryBroker(this.#options, freshFiles())
     for (const name of CHANNELS) this.#channel(name)
     this.#maxHeld = this.#random.pick([2, 5, 100_000])
+    this.#maxIndexBytes = this.#random.pick([1, 40_000, Infinity])
     this.#attach(this.#broker)
     this.#broker.advance(1)
   }
@@ -106,7 +118,7 @@ class Scenario {
     const bodies = Array.from({ length: count }, () => {
       this.#published += 1
       numbers.push(this.#published)
-      return this.#addMessage(this.#published, delayMs > 0)
+      return this.#addMessage(this.#published, delayMs > 0, delayMs)
     })
     this.#trace.push(`publish ${bodies.join(' ')}${delayMs > 0 ? ` in ${delayMs} ms` : ''}`)
     const broker = this.#broker
@@ -148,7 +160,8 @@ class Scenario {
   }
 
   /** Adds a message with random keys to every model, and returns its body. */
-  #addMessage(number: number, isDelayed: boolean): string {
+  #addMessage(number: number, isDelayed: boolean, delayMs = 0): string {
+    const publishedMs = this.#broker.clock.wallMs()
     const k = this.#random.pick(KEYS)
     const j = this.#random.pick(KEYS)
     const keys = { 'json:/k': k, 'json:/j': j }
@@ -157,6 +170,8 @@ class Scenario {
         number,
         keys,
         isDelayed,
+        publishedMs,
+        dueMs: delayMs > 0 ? publishedMs + delayMs : 0,
         expectation: 'optional',
         owner: 0,
         queuePosition: 'none',
@@ -177,6 +192,9 @@ class Scenario {
       else for (let i = 0; i < steps; i++) this.#broker.clock.step()
     })
     if (steps < Infinity) return
+    // A message waits for a timer that is due in the millisecond in which it was published.
+    if (CHANNELS.some((name) => this.#channel(name).scheduler?.isIndexed === false))
+      this.#advance(2)
     for (const [name, model] of this.#models) assertNothingWaits(this.#channel(name), model)
   }
 
@@ -299,7 +317,10 @@ class Scenario {
       ['max_depth', this.#random.pick([0, 5, '1KB', '1MB'])],
       ['rate', this.#random.pick([0, 10])],
     ])
-    this.#changeSettings(name, { [setting]: value, when_full: 'drop_oldest' })
+    this.#changeSettings(name, {
+      [setting]: value,
+      when_full: this.#random.pick(['drop_oldest', 'drop_largest']),
+    })
   }
 
   #changeFairness(): void {
@@ -356,12 +377,26 @@ class Scenario {
   #kill(): void {
     this.#trace.push('kill')
     this.#observeAcks()
-    const next = this.#broker.afterKill()
+    const next = this.#isLarge ? this.#cutPower() : this.#broker.afterKill()
     // Advances the clock, because time 0 means "never".
     next.clock.stall(1)
     this.#detach(true)
     this.#unacknowledged = []
     this.#attach(next)
+  }
+
+  /** Loses everything that is not synced once the broker is idle. */
+  #cutPower(): MemoryBroker {
+    this.#trace.push('power cut')
+    this.#runAndObserve(() => this.#broker.run())
+    const { files, clock } = this.#broker
+    // The dead-letter topics have small channels, whose checkpoints are not synced.
+    files.writeBack((file) => file.includes('.dead/'))
+    return new MemoryBroker(
+      this.#options,
+      files.afterPowerCut(HARSHEST_CUT),
+      new ManualClock(clock.wallMs()),
+    )
   }
 
   #detach(isKilled: boolean): void {
@@ -372,10 +407,13 @@ class Scenario {
   #attach(broker: MemoryBroker): void {
     this.#broker = broker
     Object.assign(broker.channelLimits, { maxHeld: this.#maxHeld })
+    Object.assign(broker.channelLimits.indexMemory, { maxBytes: this.#maxIndexBytes })
+    broker.files.writeBack(() => true)
     for (const [name, model] of this.#models) {
       const channel = this.#channel(name)
       model.forgetPositionsFrom(channel.cursor)
       model.discardedCount = 0
+      if (this.#isLarge) Object.defineProperty(channel, 'listedCount', { value: 2_000 })
       this.#pendingAtStart.set(name, channel.pendingCount)
     }
   }

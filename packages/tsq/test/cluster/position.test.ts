@@ -70,3 +70,19 @@ test("tsq channel create reports the backlog that a topic's first channel skips"
   await fetch(`http://${nsqd.httpAddress}/mpub?topic=orders`, { method: 'POST', body: 'a\nb' })
   assert.match((await channel(nsqd, 'create', 'orders', 'first', 'end'))[1], /; 2 unread skipped/)
 })
+
+test("a copy gets the channel's settings, except a limit that would stop publishes", async (t) => {
+  const nsqd = await start(t)
+  const topic = nsqd.broker.find('orders')!
+  topic.changeSettings({ order_by: 'json:/k', rate: 5, max_depth: 100 }, 'slow' as never)
+  topic.changeSettings({ rate: 9 }, topic.channel('old' as never).name)
+  for (const [name, rate] of [
+    ['new', 5],
+    ['old', 9],
+  ] as const) {
+    const [code, text] = await channel(nsqd, 'copy', 'orders', 'slow', name)
+    assert.equal(code, 0, text)
+    assert.match(text, /max_depth of slow is not copied/)
+    assert.deepEqual(topic.settings.view().channels[name], { order_by: 'json:/k', rate })
+  }
+})

@@ -31,7 +31,7 @@ interface DeliveryHost {
   readonly logger: Logger
 }
 
-/** Sends messages to a subscriber: new ones as slices of the log; redeliveries and the choices of the key scheduler as copies. */
+/** Sends messages to a subscriber: unread ones as slices of the log; redeliveries and the choices of the key scheduler as copies. */
 export class Delivery {
   readonly #host: DeliveryHost
   readonly #clock: Clock
@@ -90,6 +90,53 @@ export class Delivery {
     // Prefetch last: to make room for the read-ahead, the pool may evict this very chunk.
     if (chunk !== previous) log.prefetch(chunkEnd)
     return true
+  }
+
+  /**
+   * For a channel with `order_by`: delivers the messages at the cursor whose keys are free, and holds the others, until the end
+   * of a run of frames.
+   */
+  deliverInOrder(
+    subscriber: Subscriber,
+    wanted: number,
+    released: number,
+    scheduler: KeyScheduler,
+  ): void {
+    const fresh = this.#fresh
+    const window = this.#window
+    const previous = fresh.chunk
+    const found = fresh.seek(released)
+    const end = found === 0 ? 0 : this.#expiry.passFresh(found, released)
+    if (end === 0) return
+    const chunk = fresh.chunk!
+    const { generation, endSequence } = chunk
+    const { log } = this.#host
+    let left = wanted
+    // Indexing may start a disk read, for which the pool may evict this chunk.
+    while (
+      left > 0 &&
+      window.cursor < end &&
+      chunk.generation === generation &&
+      subscriber.room() > 0 &&
+      scheduler.canDeliverAtCursor
+    ) {
+      const start = fresh.offset
+      const isFromMemory = window.cursor >= log.tailSequence
+      const max =
+        subscriber.sampleRate > 0
+          ? 0
+          : this.#expiry.unexpiredIn(Math.min(left, end - window.cursor))
+      const count = scheduler.claimAtCursor(chunk, start, max)
+      fresh.take(Math.max(count, 1))
+      if (count === 0) {
+        scheduler.holdAtCursor()
+        continue
+      }
+      this.#send(subscriber, chunk, start, fresh.offset, count)
+      if (isFromMemory) this.#counts.handedOut.add(subscriber, count)
+      left -= count
+    }
+    if (chunk !== previous) log.prefetch(endSequence)
   }
 
   #send(subscriber: Subscriber, chunk: Chunk, start: number, end: number, count: number): void {
@@ -241,8 +288,8 @@ export class Delivery {
       return true
     }
     this.#run.copy(subscriber, bytes, offset, hasHeaders)
-    index.take(sequence)
     this.#keep(sequence, subscriber, now)
+    index.take(sequence)
     return true
   }
 

@@ -90,7 +90,7 @@ export class Dispatcher {
     }
     // Asks for another run: new suspects need a subscriber, or a reserved subscriber may be free again.
     if (redelivery.suspectCount !== suspects) wakeups.requestTurn()
-    if (keys?.canResume ?? (held.count > 0 && !redelivery.hasRegular && this.hasReady)) {
+    if (keys === undefined && held.count > 0 && !redelivery.hasRegular && this.hasReady) {
       wakeups.requestTurn()
     }
   }
@@ -133,8 +133,8 @@ export class Dispatcher {
     const prefersNear = this.#prefersNear && !this.#hasBacklog
     while (this.#ready.length > 0) {
       const canRedeliver = keys === undefined && redelivery.isDue(window.cursor)
-      const isHeldUp = !wakeups.mayMoveCursor || keys !== undefined
-      const canDeliverFresh = window.cursor < released && !isHeldUp
+      const canDeliverFresh =
+        window.cursor < released && wakeups.mayMoveCursor && (keys?.canDeliverAtCursor ?? true)
       const chosen = keys?.readyCount ?? 0
       if (!canRedeliver && !canDeliverFresh && chosen === 0) break
       const allowed = rate === undefined ? Infinity : rate.room()
@@ -152,7 +152,9 @@ export class Dispatcher {
       const isOverdue = redelivery.nextTurn() <= window.cursor
       let mayContinue = true
       if (keys !== undefined) {
-        mayContinue = this.#delivery.deliverByKey(subscriber, share, keys)
+        if (canDeliverFresh) this.#delivery.deliverInOrder(subscriber, share, released, keys)
+        else mayContinue = this.#delivery.deliverByKey(subscriber, share, keys)
+        keys.lookahead.delivered(messages.inFlightCount - before)
         this.#onChanged()
       } else if (canRedeliver && (!canDeliverFresh || this.#redeliversNext || isOverdue)) {
         this.#redeliversNext = false

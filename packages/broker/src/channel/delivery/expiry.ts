@@ -129,6 +129,18 @@ export class Expiry {
     return sequence - cursor
   }
 
+  /** How many of the `max` messages at the cursor come before the first expired one. Their TTLs may differ. */
+  unexpiredIn(max: number): number {
+    const { chunk, offset } = this.#fresh
+    if (this.#isOff || !chunk!.hasHeaders(this.#window.cursor)) return max
+    const now = this.#clock.wallMs()
+    let count = 0
+    for (let at = offset; count < max && !this.#isOver(chunk!.bytes, at, true, now, 0); count++) {
+      at += frameBytesAt(chunk!.bytes, at)
+    }
+    return count
+  }
+
   /** Whether a message that waits for another delivery has expired. */
   hasExpired(chunk: Chunk, sequence: number, offset: number): boolean {
     const hasHeaders = chunk.hasHeaders(sequence)

@@ -10,7 +10,7 @@ import { FOR_CURSOR, type Wakeups } from '../wakeups.ts'
 import type { WindowView } from '../window/window.ts'
 
 /** The most bytes in one slice. A larger one would only delay the other subscribers. */
-const MAX_SLICE_BYTES = 128 * 1024
+export const MAX_SLICE_BYTES = 128 * 1024
 
 /** How many deferred messages are skipped in one turn. Skipping a million takes as long as a hundred thousand deliveries. */
 const MAX_PASSES = 8_192

@@ -1,30 +1,35 @@
-// Hot: reads every message of a channel with `order_by` or `fair_by`.
+// Hot: reads every message that has to wait in a channel with `order_by` or `fair_by`.
 
 import { frameBytesAt } from '@tsq/protocol'
 
+import type { Clock } from '../../clock.ts'
+import type { Chunk } from '../../log/memory/chunk.ts'
+import { publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { Steps } from '../../steps.ts'
 import type { Expiry } from '../delivery/expiry.ts'
 import type { ChannelLimits } from '../host.ts'
 import type { ChannelParts } from '../parts.ts'
 import { NumberQueue } from '../queues.ts'
-import { DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from '../window/cells.ts'
 import { FOR_INDEX } from '../wakeups.ts'
-import { ABSENT } from './index/entries.ts'
+import { DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from '../window/cells.ts'
+import { SequenceSet } from '../window/sequence-set.ts'
+import { DueOrder } from './due-order.ts'
 import { FrameFinder } from './frame-finder.ts'
+import { MemoryAccount } from './index-memory.ts'
+import { ABSENT } from './index/entries.ts'
 import type { KeyIndex } from './index/key-index.ts'
+import type { Position } from './index/lanes.ts'
+import { MAX_READY_KEYS } from './lookahead.ts'
 
 /** The maximum number of waiting messages in the index of one log. The cursor stops there. */
 export const MAX_HELD = 20_000_000
 /** The same for their keys. */
 export const MAX_KEYS = 5_000_000
-/** The cursor also stops while this many keys only wait for a consumer: a further key would wait for all of them anyway. */
-export const MAX_READY_KEYS = 100_000
-/** The share of the node's memory at which all indexes stop growing. */
-export const INDEX_SHARE = 1 / 8
-/** An index may hold this many waiting messages even then, so that one channel cannot stop the keys of the others. */
-export const MIN_HELD = 100_000
-/** About how much memory an entry, an ordering key and a lane take. */
-const [ENTRY_BYTES, KEY_BYTES, LANE_BYTES] = [24, 56, 136]
+/**
+ * A channel with a consumer may index this many waiting messages even when the memory for indexes is used up. It could deliver
+ * nothing otherwise.
+ */
+export const MIN_HELD = 256
 
 /** The work of one turn, in bytes of messages: about 3 ms. It is more than a publisher can add in a turn. */
 const BUDGET = 2 * 1024 * 1024
@@ -35,42 +40,46 @@ const STEP = 16_384
 
 export interface IndexerContext {
   readonly limits: Pick<ChannelLimits, 'maxHeld' | 'indexMemory'>
+  readonly clock: Clock
   readonly expiry: Expiry
-  /** Requeues failed messages whose dead letters are not written yet. Returns whether no dead letter is still pending. */
-  cancelDeadLetters(): boolean
+  hasConsumers(): boolean
 }
 
 /**
- * Adds a channel's messages to its index, a few milliseconds per turn. It does not wait for consumers, so the cursor stays at
- * the end of the log, and a new key is seen at once however many messages wait.
+ * Adds a channel's messages to its index, a few milliseconds per turn.
  *
- * The index is never stored. It is rebuilt in log order, so that every key's queue is correct as far as it goes, and delivery
- * need not wait for the rest.
+ * The index is never stored, and is rebuilt after a restart, a failover or a change of key. Messages always enter it in log
+ * order, into which `DueOrder` merges the delayed publishes. Each key's queue is therefore the same however often it is built,
+ * and is correct as far as it goes, so delivery need not wait for the rest.
  */
 export class Indexer {
-  readonly frames: FrameFinder
+  readonly dueOrder: DueOrder
+  readonly #frames: FrameFinder
   readonly #index: KeyIndex
   readonly #parts: ChannelParts
   readonly #context: IndexerContext
-  /** Messages that were in flight when the rebuild began. Only without `order_by`. */
+  readonly #memory: MemoryAccount
+  /** The messages that were in flight when the rebuild began. */
   readonly #inFlight = new NumberQueue()
-  /** The other messages with cells from that time, ascending. */
-  readonly #earlier = new NumberQueue()
-  /** Deferred messages that have come due, in that order. */
-  readonly #due = new NumberQueue()
-  /** The messages of `Window.held` below are indexed. */
+  /** The messages with cells from that time that are indexed at their place in the log. */
+  readonly #earlier = new SequenceSet()
+  /** Messages with cells that have been held since, and have no entry. Most are delayed publishes that came due. */
+  readonly #arrivals = new NumberQueue()
+  /** Every message of `Window.held` with a lower sequence number is indexed. */
   #indexedEnd = 0
   #collecting: Steps<void> | undefined
   #hasCollected = false
   #budget = 0
-  /** Its part of `indexMemory.bytes`. */
-  #countedBytes = 0
+  /** How many messages can be added before the limits must be checked again. */
+  #allowance = 0
 
   constructor(index: KeyIndex, parts: ChannelParts, context: IndexerContext) {
     this.#index = index
     this.#parts = parts
     this.#context = context
-    this.frames = new FrameFinder(parts, FOR_INDEX)
+    this.#frames = new FrameFinder(parts, FOR_INDEX)
+    this.#memory = new MemoryAccount(context.limits.indexMemory, index)
+    this.dueOrder = new DueOrder(index, parts, context.clock)
   }
 
   /** False while a delivery could break the order or exceed `max_per_key`. */
@@ -81,96 +90,107 @@ export class Indexer {
   /** Whether all waiting messages behind the cursor are indexed. */
   get isComplete(): boolean {
     const { window, redelivery } = this.#parts
-    const pending = this.#earlier.length + this.#due.length
+    const hasAllCells = this.#arrivals.length === 0 && this.#earlier.next() >= window.cursor
     const hasAllHeld = window.held.count === this.#index.freshCount
-    return this.allowsDelivery && pending === 0 && hasAllHeld && !redelivery.hasRegular
+    return this.allowsDelivery && hasAllCells && hasAllHeld && !redelivery.hasRegular
   }
 
-  /** Whether the index is at a limit that only settling messages can lift. */
+  /** Whether the index is at a limit on its size. */
   get isFull(): boolean {
-    const { keys, lanes, blocked, entries } = this.#index
-    const waiting = keys.behindCount + lanes.queuedCount + blocked.count
-    const { maxHeld, indexMemory } = this.#context.limits
-    if (waiting >= maxHeld) return true
-    if (waiting >= MIN_HELD && indexMemory.bytes >= indexMemory.maxBytes) return true
-    if (entries.removedCount >= MAX_HELD) return true
-    return keys.records.count + lanes.records.count >= MAX_KEYS
+    return this.#room() <= 0
   }
 
   get isPaused(): boolean {
     return this.isFull || this.#index.readyKeys >= MAX_READY_KEYS
   }
 
+  /** Whether another message can be indexed in this turn. */
+  canAdd(): boolean {
+    if (this.#allowance <= 0) this.#allowance = this.#room()
+    return this.#budget > 0 && this.#allowance > 0 && this.#index.readyKeys < MAX_READY_KEYS
+  }
+
+  #room(): number {
+    const { keys, lanes, entries, waitingCount } = this.#index
+    this.#memory.update()
+    const guaranteed = this.#context.hasConsumers() ? MIN_HELD - waitingCount : 0
+    return Math.min(
+      this.#context.limits.maxHeld - waitingCount,
+      Math.max(this.#memory.room, guaranteed),
+      MAX_HELD - entries.removedCount,
+      MAX_KEYS - keys.records.count - lanes.records.count,
+    )
+  }
+
   /** Starts a rebuild. The index must be empty. */
   restart(): void {
     this.#inFlight.clear()
     this.#earlier.clear()
-    this.#due.clear()
+    this.#arrivals.clear()
+    this.dueOrder.clear()
     this.#indexedEnd = 0
     this.#collecting = undefined
     this.#hasCollected = false
-    this.#countMemory()
+    this.#memory.update()
   }
 
-  /** Updates this index's part of the memory of all indexes. Once per turn is precise enough. */
-  #countMemory(): void {
-    const { entries, keys, lanes } = this.#index
-    const keyBytes = keys.records.count * KEY_BYTES + lanes.records.count * LANE_BYTES
-    const bytes = entries.count === 0 ? 0 : entries.count * ENTRY_BYTES + keyBytes
-    this.#context.limits.indexMemory.bytes += bytes - this.#countedBytes
-    this.#countedBytes = bytes
+  stop(): void {
+    this.#memory.close()
   }
 
-  /** Indexes messages below `released`, and asks for another turn if it runs out of time. */
-  run(released: number): void {
-    const { wakeups, redelivery } = this.#parts
+  beginTurn(): void {
     this.#budget = BUDGET
-    this.#countMemory()
-    if (!this.#hasCollected && !this.#collect()) return
-    while (this.#budget > 0) {
-      if (redelivery.hasRegular) this.#takeRedelivery()
-      else if (this.frames.isWaitingForDisk || !this.#addNext(released)) break
-    }
-    this.#countMemory()
-    if (this.#budget <= 0) wakeups.requestTurn()
+    this.#allowance = 0
+    this.dueOrder.readTimer()
+    if (!this.#hasCollected) this.#collect()
   }
 
-  /** Lists the messages with cells, one step per call. Returns whether it is done. */
-  #collect(): boolean {
-    const { messages, wakeups } = this.#parts
-    const isOrdered = this.#index.orderKey !== undefined
-    if (isOrdered && (messages.inFlightCount > 0 || !this.#context.cancelDeadLetters()))
-      return false
-    this.#collecting ??= this.#collectInSteps(isOrdered)
+  endTurn(): void {
+    this.#memory.update()
+    if (this.#budget <= 0) this.#parts.wakeups.requestTurn()
+  }
+
+  /** Indexes the messages behind the cursor. Then moves the cursor towards `released` until `readyKeys` keys are ready. */
+  run(released: number, readyKeys: number): void {
+    while (this.#hasCollected && this.#budget > 0) {
+      if (this.#parts.redelivery.hasRegular) this.#takeRedelivery()
+      else if (this.#frames.isWaitingForDisk || !this.#addNext(released, readyKeys)) break
+    }
+  }
+
+  // ---- Starting a rebuild ---------------------------------------------------------------------------------------
+
+  /** Lists the messages with cells, one step per call. */
+  #collect(): void {
+    this.#collecting ??= this.#collectInSteps()
     this.#hasCollected = this.#collecting.next().done === true
     if (this.#hasCollected) this.#collecting = undefined
-    else wakeups.requestTurn()
-    return this.#hasCollected
+    else this.#parts.wakeups.requestTurn()
   }
 
-  *#collectInSteps(isOrdered: boolean): Steps<void> {
+  *#collectInSteps(): Steps<void> {
     const { window, redelivery } = this.#parts
     redelivery.returnSuspects()
     const end = Math.max(window.cursor, window.stragglers.end)
     for (let from = window.skipSettled(0); from < end;) {
-      this.#collectFrom(window.unsettledSequences(from, from + STEP), isOrdered)
+      for (const sequence of window.unsettledSequences(from, from + STEP)) this.#list(sequence)
       from = window.skipSettled(from + STEP)
       if (from < end) yield
     }
   }
 
-  #collectFrom(sequences: Float64Array, isOrdered: boolean): void {
+  #list(sequence: number): void {
     const { window } = this.#parts
-    for (const sequence of sequences) {
-      const isAhead = sequence >= window.cursor
-      const state = window.stateOf(sequence)
-      if (isOrdered && isAhead && window.wasDelivered(sequence)) window.forgetDelivery(sequence)
-      // A requeued message keeps its position, but a delayed publish has none until it is due.
-      const hasPosition = isOrdered && state === DEFERRED && window.wasDelivered(sequence)
-      if (state === IN_FLIGHT) this.#inFlight.push(sequence)
-      else if (state === HELD || state === WAITING || hasPosition) this.#earlier.push(sequence)
-    }
+    const state = window.stateOf(sequence)
+    if (state === IN_FLIGHT) this.#inFlight.push(sequence)
+    // Once it has been delivered, a message keeps its place in its key's queue whatever it waits for.
+    const hasPlace = this.#index.orderKey !== undefined && window.wasDelivered(sequence)
+    const isWaiting = state === HELD || state === WAITING
+    if (hasPlace || (isWaiting && sequence < window.cursor)) this.#earlier.add(sequence)
+    else if (state === HELD) this.#arrivals.push(sequence)
   }
+
+  // ---- Steps: each returns false if nothing more can be done now ------------------------------------------------
 
   /** Moves a requeued or due message from the redelivery queue to its key's. */
   #takeRedelivery(): void {
@@ -184,81 +204,132 @@ export class Indexer {
     }
     messages.move(sequence, HELD)
     redelivery.shift()
-    if (!this.#index.requeue(sequence, position)) this.#due.push(sequence)
+    if (!this.#index.requeue(sequence, position) && !this.#earlier.has(sequence))
+      this.#arrivals.push(sequence)
   }
 
-  /** Returns false if nothing can be indexed now. */
-  #addNext(released: number): boolean {
-    if (this.#inFlight.length > 0) return this.#addFrom(this.#inFlight)
-    if (this.isPaused) return false
-    const { held } = this.#parts.window
+  #addNext(released: number, readyKeys: number): boolean {
+    if (this.#inFlight.length > 0) return this.#inheritNext()
+    if (!this.canAdd()) return false
+    if (this.#arrivals.length > 0) return this.#addArrival()
+    const { window, deferral } = this.#parts
+    const { held, cursor } = window
     const fresh = held.count === this.#index.freshCount ? Infinity : held.next(this.#indexedEnd)
-    const earlier = this.#earlier
-    if (earlier.length > 0 && earlier.peek() < fresh) return this.#addFrom(earlier)
+    const earlier = this.#earlier.next()
+    if (earlier < Math.min(fresh, cursor)) return this.#addEarlier(earlier)
     if (fresh < Infinity) return this.#addFresh(fresh)
-    return this.#due.length > 0 ? this.#addFrom(this.#due) : this.#moveCursor(released)
+    if (cursor < released) return this.#moveCursor(released, readyKeys - this.#index.readyKeys)
+    this.#budget -= OVERHEAD
+    return (
+      this.dueOrder.count > 0 &&
+      deferral.isComplete &&
+      this.dueOrder.stepBefore(Infinity, Infinity) === 'joined'
+    )
+  }
+
+  #inheritNext(): boolean {
+    const sequence = this.#inFlight.peek()
+    if (this.#parts.window.stateOf(sequence) === IN_FLIGHT) {
+      const chunk = this.#find(sequence)
+      if (chunk === null) return false
+      this.#index.inherit(sequence, chunk, this.#frames.offset)
+    }
+    this.#inFlight.shift()
+    return true
   }
 
   #addFresh(sequence: number): boolean {
-    const { frames } = this
-    const chunk = frames.find(sequence)
-    if (chunk === undefined && this.#parts.log.isThere(sequence)) return false
-    this.#budget -= OVERHEAD + (chunk === undefined ? 0 : frameBytesAt(chunk.bytes, frames.offset))
+    const chunk = this.#find(sequence)
+    const step = chunk === null ? 'wait' : this.#stepBefore(sequence, chunk)
+    if (chunk === null || step !== 'clear') return step === 'joined'
     this.#indexedEnd = sequence + 1
-    if (!this.#index.add(sequence, chunk, frames.offset, true, 'last')) {
-      this.#parts.counts.missingKey += 1
-    }
-    frames.prefetch()
+    this.#add(sequence, chunk, true)
+    this.#index.join(sequence, 'last')
+    this.#frames.prefetch()
     return true
   }
 
-  /** Indexes the first message of a queue of messages with cells. */
-  #addFrom(queue: NumberQueue): boolean {
-    const { window, log, messages, counts } = this.#parts
-    const { frames } = this
-    const index = this.#index
-    const sequence = queue.peek()
-    const state = window.stateOf(sequence)
-    this.#budget -= 2 * OVERHEAD
-    if (state === SETTLED || state === DUE || index.entries.stateOf(sequence) !== ABSENT) {
-      queue.shift()
-      return true
-    }
-    const chunk = frames.find(sequence)
-    if (chunk === undefined && log.isThere(sequence)) return false
-    queue.shift()
-    if (chunk !== undefined) this.#budget -= frameBytesAt(chunk.bytes, frames.offset)
-    const isDue = queue === this.#due
-    const isDelayed = chunk?.nextDeferred(sequence) === sequence && !window.wasDelivered(sequence)
-    if (isDelayed && !isDue) {
-      // It joins its key's queue after the messages that were there before it came due.
-      this.#due.push(sequence)
-    } else if (
-      sequence >= window.cursor &&
-      chunk !== undefined &&
-      index.orderKey?.read(chunk.bytes, frames.offset, chunk.hasHeaders(sequence)) === true
-    ) {
-      // It must not overtake the messages that the cursor has yet to reach.
+  #addEarlier(sequence: number): boolean {
+    const isSettled = this.#parts.window.stateOf(sequence) === SETTLED
+    const step = isSettled ? 'clear' : this.#addWithCells(sequence, 'last')
+    if (step === 'clear') this.#earlier.delete(sequence)
+    this.#budget -= OVERHEAD
+    return step !== 'wait'
+  }
+
+  #addArrival(): boolean {
+    const { window } = this.#parts
+    const sequence = this.#arrivals.peek()
+    const isGone =
+      window.stateOf(sequence) !== HELD || this.#index.entries.stateOf(sequence) !== ABSENT
+    const step = isGone ? 'clear' : this.#addWithCells(sequence, 'retry')
+    if (step === 'clear') this.#arrivals.shift()
+    this.#budget -= OVERHEAD
+    return step !== 'wait'
+  }
+
+  /** @param position in its lane, if it has no ordering key and is not a delayed publish. */
+  #addWithCells(sequence: number, position: Position): 'joined' | 'wait' | 'clear' {
+    const { window, messages } = this.#parts
+    const chunk = this.#find(sequence)
+    if (chunk === null) return 'wait'
+    const dueMs = chunk === undefined || window.wasDelivered(sequence) ? 0 : chunk.dueMsOf(sequence)
+    const isKeyed =
+      chunk !== undefined && this.#index.readOrderKey(sequence, chunk, this.#frames.offset)
+    if (isKeyed && sequence >= window.cursor) {
+      // It must not overtake the unread messages before it. It arrives again when the cursor passes it.
       messages.move(sequence, DUE)
+    } else if (isKeyed && dueMs > 0) {
+      this.#add(sequence, chunk, false)
+      this.dueOrder.add(sequence, dueMs)
     } else {
-      const isNew = window.attemptsOf(sequence) === 0
-      const position = !isDue ? 'last' : isNew ? 'first' : 'retry'
-      const hasKeys = index.add(sequence, chunk, frames.offset, false, position)
-      if (!hasKeys && isNew) counts.missingKey += 1
+      const step = isKeyed ? this.#stepBefore(sequence, chunk) : 'clear'
+      if (step !== 'clear') return step
+      this.#add(sequence, chunk, false)
+      this.#index.join(
+        sequence,
+        dueMs !== 0 && window.attemptsOf(sequence) === 0 ? 'first' : position,
+      )
     }
-    return true
+    this.#frames.prefetch()
+    return 'clear'
   }
 
-  /** Holds the next run of new messages. */
-  #moveCursor(released: number): boolean {
-    const { window, messages, wakeups, fresh, redelivery } = this.#parts
-    if (window.cursor >= released || !wakeups.mayMoveCursor) return false
+  /** Holds up to `count` unread messages. */
+  #moveCursor(released: number, count: number): boolean {
+    const { window, messages, wakeups, fresh } = this.#parts
+    if (count <= 0 || !wakeups.mayMoveCursor) return false
     const found = fresh.seek(released)
     const end = found === 0 ? 0 : this.#context.expiry.passFresh(found, released)
-    // Due messages that the cursor has passed go first.
-    if (redelivery.hasRegular) return true
-    if (end === 0) return false
-    messages.holdNext(end - window.cursor)
+    // Messages with cells that the cursor has passed go first.
+    if (!this.isComplete) return true
+    if (end === 0) return window.cursor >= released
+    messages.holdNext(Math.min(end - window.cursor, count))
     return true
+  }
+
+  // ---- Helpers --------------------------------------------------------------------------------------------------
+
+  /** The chunk with a message: null while it is being read from disk, and undefined if it is lost. */
+  #find(sequence: number): Chunk | null | undefined {
+    const chunk = this.#frames.find(sequence)
+    this.#budget -= OVERHEAD
+    return chunk === undefined && this.#parts.log.isThere(sequence) ? null : chunk
+  }
+
+  #stepBefore(sequence: number, chunk: Chunk | undefined): 'joined' | 'wait' | 'clear' {
+    if (chunk === undefined || this.#index.orderKey === undefined) return 'clear'
+    const { offset } = this.#frames
+    if (this.dueOrder.isClear(chunk.bytes, offset)) return 'clear'
+    return this.dueOrder.stepBefore(sequence, publishedMsAt(chunk.bytes, offset))
+  }
+
+  #add(sequence: number, chunk: Chunk | undefined, isFresh: boolean): void {
+    const { window, counts } = this.#parts
+    const { offset } = this.#frames
+    if (chunk !== undefined) this.#budget -= frameBytesAt(chunk.bytes, offset)
+    this.#allowance -= 1
+    const hasKeys = this.#index.add(sequence, chunk, offset, isFresh)
+    if (!hasKeys && (isFresh || window.attemptsOf(sequence) === 0)) counts.missingKey += 1
   }
 }

@@ -1,6 +1,10 @@
 // Hot: runs for every message of a channel with `order_by` or `fair_by`. See docs/dev/adr/0023-key-scheduler.md.
 
+import { frameBytesAt } from '@tsq/protocol'
+
+import type { Chunk } from '../../log/memory/chunk.ts'
 import type { ChannelValues } from '../../settings/table.ts'
+import { MAX_SLICE_BYTES } from '../delivery/fresh-frames.ts'
 import type { ChannelParts } from '../parts.ts'
 import type { Order } from '../window/order.ts'
 import { Indexer, type IndexerContext } from './indexer.ts'
@@ -8,11 +12,14 @@ import { KeyIndex } from './index/key-index.ts'
 import { lanePolicyOf } from './index/key-reader.ts'
 import type { KeyHash } from './index/key-records.ts'
 import { KeyedFrames } from './keyed-frames.ts'
+import { LargestFirst } from './largest-first.ts'
+import { Lookahead, MAX_READY_KEYS } from './lookahead.ts'
 
 /** How many keys are unblocked or given a new weight per turn. */
 const MAX_AT_ONCE = 4_096
 
 export interface SchedulerContext extends IndexerContext {
+  releasedSequence(): number
   /** The cursor has moved. */
   readonly onChanged: () => void
 }
@@ -21,7 +28,10 @@ export interface SchedulerContext extends IndexerContext {
 export class KeyScheduler implements Order {
   readonly index: KeyIndex
   readonly frames: KeyedFrames
+  readonly lookahead: Lookahead
   readonly seed: number
+  /** Undefined unless `when_full` is `drop_largest`. */
+  largest: LargestFirst | undefined
   /** Whether an ordering key must wait for messages in another log. Call {@link unblock} when that may have changed. */
   isBlocked: ((key: KeyHash) => boolean) | undefined
   /** Called when the index has forgotten all keys. */
@@ -33,8 +43,9 @@ export class KeyScheduler implements Order {
   /** Where the work of {@link unblockAll} and {@link setPolicy} continues; Infinity if it is done. */
   #unblockFrom = Infinity
   #reweighFrom = Infinity
-  /** Whether the last {@link advance} stopped at a limit of the index. */
-  #wasPaused = false
+  /** The end of the messages that may be delivered in this turn, and where the cursor was when it began. */
+  #released = 0
+  #cursor = 0
 
   /** @param seed a 32-bit hash seed, so that collisions of keys cannot be predicted. */
   constructor(
@@ -49,6 +60,8 @@ export class KeyScheduler implements Order {
     this.index = new KeyIndex(parts.window, settings, seed)
     this.#indexer = new Indexer(this.index, parts, context)
     this.frames = new KeyedFrames(this.index, parts)
+    this.lookahead = new Lookahead(context.clock)
+    this.#setWhenFull(settings)
     parts.log.expectRandomReads()
   }
 
@@ -70,44 +83,121 @@ export class KeyScheduler implements Order {
     return this.#indexer.isComplete
   }
 
-  get isIndexing(): boolean {
-    return !this.#indexer.isComplete && !this.#indexer.isPaused
+  /** Whether the index has all messages that it can take. */
+  get isCaughtUp(): boolean {
+    const hasUnread =
+      this.#parts.window.cursor < this.#parts.deferral.limit(this.#context.releasedSequence())
+    return (this.#indexer.isComplete && !hasUnread) || this.#indexer.isPaused
+  }
+
+  /** Makes a channel that indexes only what has to wait index its backlog, unless that would slow down a fast one. */
+  indexBacklog(): void {
+    this.lookahead.isRequested = true
+    this.#parts.wakeups.requestTurn()
   }
 
   /** Whether new keys wait because the index is at its limit. */
   get isFull(): boolean {
-    return this.#wasPaused && this.#indexer.isFull
+    return !this.#indexer.isComplete || this.#parts.window.cursor < this.#released
+      ? this.#indexer.isFull
+      : false
   }
 
-  /** Applies `max_per_key` and `fair_weights`. */
+  /** Applies `max_per_key`, `fair_weights` and `when_full`. */
   setPolicy(settings: ChannelValues): void {
     this.index.lanes.setPolicy(lanePolicyOf(settings, this.index.fairKey))
     this.#reweighFrom = 1
+    this.#setWhenFull(settings)
+  }
+
+  #setWhenFull({ whenFull }: ChannelValues): void {
+    this.largest = whenFull === 'drop_largest' ? new LargestFirst(this.index) : undefined
   }
 
   // ---- Dispatch -------------------------------------------------------------------------------------------------
 
-  /** Does a turn's share of indexing. Must precede the deliveries of a turn. */
-  advance(released: number): void {
-    const { window } = this.#parts
-    const { cursor } = window
+  /**
+   * Whether every message is indexed as soon as possible. That is needed to compare the keys of the whole backlog, or to compare
+   * them with those of another log. Otherwise a message is indexed only if it has to wait, or if `Lookahead` says so.
+   */
+  get #indexesAll(): boolean {
+    const { fairKey, onKeyDone } = this.index
+    return (
+      fairKey !== undefined ||
+      this.largest !== undefined ||
+      this.isBlocked !== undefined ||
+      onKeyDone !== undefined
+    )
+  }
+
+  /** Does the indexing that must precede the deliveries of a turn. @param released the end of the deliverable messages. */
+  beforeDelivery(released: number): void {
+    this.#released = released
+    this.#cursor = this.#parts.window.cursor
     if (this.#reweighFrom < Infinity) this.#reweigh()
     if (this.#unblockFrom < Infinity) this.#unblockSome()
+    this.#indexer.beginTurn()
+    this.#runIndexer(this.#indexesAll ? MAX_READY_KEYS : 0)
+  }
+
+  /** Indexes ahead with what is left of the turn. Returns whether that has made more messages deliverable. */
+  afterDelivery(): boolean {
+    const { window } = this.#parts
+    const { readyCount, canDeliverAtCursor: couldDeliver } = this
+    const unread = this.#released - window.cursor
+    const hasConsumers = this.#context.hasConsumers()
+    this.#runIndexer(
+      this.#indexesAll
+        ? MAX_READY_KEYS
+        : this.lookahead.limit(this.index.readyKeys, unread, hasConsumers),
+    )
+    this.#indexer.endTurn()
+    if (window.cursor !== this.#cursor) this.#context.onChanged()
+    return this.readyCount > readyCount || (!couldDeliver && unread > 0 && this.canDeliverAtCursor)
+  }
+
+  #runIndexer(readyKeys: number): void {
     try {
-      this.#indexer.run(released)
+      this.#indexer.run(this.#released, readyKeys)
     } catch (error) {
       // A message may have been left out of the index.
       this.restart()
       throw error
-    } finally {
-      if (window.cursor !== cursor) this.#context.onChanged()
     }
-    this.#wasPaused = this.#indexer.isPaused
   }
 
-  /** Whether deliveries since {@link advance} have made room in the index. */
-  get canResume(): boolean {
-    return this.#wasPaused && !this.#indexer.isPaused
+  /** Whether the message at the cursor goes next if its key is free. It does when no indexed message is ready. */
+  get canDeliverAtCursor(): boolean {
+    if (this.#indexesAll || this.index.lanes.readyCount > 0 || !this.allowsDelivery) return false
+    return this.#indexer.isComplete && this.#indexer.canAdd()
+  }
+
+  /**
+   * Takes the keys of up to `max` messages from the cursor on, whose frames begin at `offset`, and stops at one that has to
+   * wait. Returns how many. They fit in one slice, and must be put in flight at once.
+   */
+  claimAtCursor(chunk: Chunk, offset: number, max: number): number {
+    const { window, counts } = this.#parts
+    const { bytes } = chunk
+    let count = 0
+    for (
+      let at = offset;
+      count < max && at - offset < MAX_SLICE_BYTES;
+      at += frameBytesAt(bytes, at)
+    ) {
+      if (!this.#indexer.dueOrder.isClear(bytes, at)) break
+      const claim = this.index.claim(window.cursor + count, chunk, at)
+      if (claim === 'busy') break
+      if (claim === 'unkeyed') counts.missingKey += 1
+      count += 1
+    }
+    return count
+  }
+
+  /** Holds and indexes the message at the cursor. */
+  holdAtCursor(): void {
+    this.#parts.messages.holdNext(1)
+    this.#runIndexer(0)
   }
 
   get allowsDelivery(): boolean {
@@ -142,6 +232,7 @@ export class KeyScheduler implements Order {
 
   returned(sequence: number): void {
     this.index.returned(sequence)
+    this.lookahead.requeued()
     this.#parts.wakeups.requestTurn()
   }
 
@@ -150,7 +241,7 @@ export class KeyScheduler implements Order {
     this.#parts.wakeups.requestTurn()
   }
 
-  /** Forgets the index and builds it again. With `order_by`, that waits until nothing is in flight. */
+  /** Forgets the index and builds it again. */
   restart(): void {
     this.index.clear()
     this.#indexer.restart()
@@ -160,8 +251,8 @@ export class KeyScheduler implements Order {
 
   /** Frees memory allocated for a burst. */
   trim(): void {
-    const { entries, lanes } = this.index
-    if (entries.count === 0) this.index.clear()
+    const { isEmpty, lanes } = this.index
+    if (isEmpty) this.index.clear()
     if (lanes.queuedCount === 0 && this.#parts.messages.inFlightCount === 0) this.frames.release()
   }
 
@@ -169,6 +260,7 @@ export class KeyScheduler implements Order {
   stop(): void {
     this.index.lanes.setPeers([])
     this.restart()
+    this.#indexer.stop()
   }
 
   // ---- Order across logs ----------------------------------------------------------------------------------------

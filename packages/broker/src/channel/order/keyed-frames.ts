@@ -6,7 +6,7 @@ import type { Chunk } from '../../log/memory/chunk.ts'
 import type { FrameCache } from '../../log/memory/frame-cache.ts'
 import type { ChannelParts } from '../parts.ts'
 import { FOR_KEYED_DELIVERY } from '../wakeups.ts'
-import { BEHIND, FRESH, HAS_HEADERS, QUEUED } from './index/entries.ts'
+import { BEHIND, HAS_HEADERS, IS_DELAYED, QUEUED } from './index/entries.ts'
 import { FrameFinder } from './frame-finder.ts'
 import type { KeyIndex } from './index/key-index.ts'
 
@@ -49,14 +49,16 @@ export class KeyedFrames {
   find(sequence: number): boolean {
     const { entries } = this.#index
     if (this.#missed !== 0) this.#cacheMissedBlock()
-    const isFresh = entries.has(sequence, FRESH)
+    const isDelayed = entries.has(sequence, IS_DELAYED)
     this.hasHeaders = entries.has(sequence, HAS_HEADERS)
     this.dueMs = 0
     // The finder goes first where it can. Otherwise it would never see that the reads have become sequential.
-    const triesCache = isFresh && !this.#finder.isInLastChunk(sequence)
+    const triesCache = !this.#finder.isInLastChunk(sequence)
     this.offset = triesCache ? this.#cache.offsetOf(entries.cachedAt(sequence)) : -1
     if (this.offset !== -1) {
       this.bytes = this.#cache.bytes
+      if (isDelayed)
+        this.dueMs = this.#cache.dueMsAt(this.offset + frameBytesAt(this.bytes, this.offset))
       return true
     }
     const chunk = this.#finder.find(sequence)
@@ -66,7 +68,7 @@ export class KeyedFrames {
     }
     this.bytes = chunk.bytes
     this.offset = this.#finder.offset
-    if (!isFresh) this.dueMs = chunk.dueMsOf(sequence)
+    if (isDelayed) this.dueMs = chunk.dueMsOf(sequence)
     return true
   }
 
@@ -104,12 +106,23 @@ export class KeyedFrames {
     let at = 0
     for (let sequence = chunk.firstSequence; sequence < chunk.endSequence; sequence++) {
       const isThere = chunk.has(sequence)
-      if (isThere && this.#isWanted(sequence, laneDepth, keyDepth)) {
+      const isWanted = isThere && this.#isWanted(sequence, laneDepth, keyDepth)
+      const isDelayed = isWanted && this.#index.entries.has(sequence, IS_DELAYED)
+      if (isWanted && !isDelayed) {
         if (first === 0) start = at
         first ||= sequence
       } else if (first !== 0) {
         this.#copyRun(bytes, first, start, at)
         first = 0
+      }
+      if (isDelayed) {
+        const position = this.#cache.store(
+          bytes,
+          at,
+          at + frameBytesAt(bytes, at),
+          chunk.dueMsOf(sequence),
+        )
+        this.#index.entries.setCachedAt(sequence, position)
       }
       if (isThere) at += frameBytesAt(bytes, at)
       else sequence = chunk.skipGap(sequence) - 1
@@ -121,10 +134,10 @@ export class KeyedFrames {
     const index = this.#index
     const { entries } = index
     const state = entries.stateOf(sequence)
-    if ((state !== QUEUED && state !== BEHIND) || !entries.has(sequence, FRESH)) return false
+    if (state !== QUEUED && state !== BEHIND) return false
     if (this.#cache.offsetOf(entries.cachedAt(sequence)) !== -1) return false
     return state === QUEUED
-      ? entries.aheadOf(sequence, index.lanes.takenFrom(index.laneOf(sequence))) < laneDepth
+      ? index.lanes.aheadOf(index.laneOf(sequence), sequence) < laneDepth
       : entries.aheadOf(sequence, index.keys.takenFrom(index.orderKeyOf(sequence))) < keyDepth
   }
 

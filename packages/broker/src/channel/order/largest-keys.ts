@@ -5,9 +5,8 @@ import { LogReader } from '../../peek/log-reader.ts'
 import type { Steps } from '../../steps.ts'
 import type { Channel } from '../channel.ts'
 import { TimeHeap } from '../queues.ts'
-import { ACTIVE } from './index/entries.ts'
 import type { KeyIndex } from './index/key-index.ts'
-import type { KeyHash, KeyRecords } from './index/key-records.ts'
+import type { KeyHash } from './index/key-records.ts'
 
 const STEP = 16_384
 /** Longer keys are truncated. */
@@ -52,23 +51,14 @@ export function* largestKeys(own: Channel, limit: number): Steps<KeyBacklog[]> {
   return largest
 }
 
-function recordsOf({ fairKey, lanes, keys }: KeyIndex): KeyRecords {
-  return fairKey === undefined ? keys.records : lanes.records
-}
-
-function inFlightOf({ fairKey, lanes, keys, entries }: KeyIndex, id: number): number {
-  if (fairKey !== undefined) return lanes.inFlightOf(id)
-  return entries.stateOf(keys.firstOf(id)) === ACTIVE ? 1 : 0
-}
-
 function* largestIn(index: KeyIndex, limit: number): Steps<KeyHash[]> {
-  const records = recordsOf(index)
+  const records = index.groups
   // The smallest of them is on top.
   const largest = new TimeHeap()
   for (let id = 1; id < records.end; id++) {
     const toBeat = largest.length < limit ? 0 : largest.peekTime()
     const count = records.referencesOf(id)
-    const waiting = count > toBeat ? count - inFlightOf(index, id) : 0
+    const waiting = count > toBeat ? count - index.inFlightIn(id) : 0
     if (waiting > toBeat) largest.push(waiting, id)
     if (largest.length > limit) largest.pop()
     if (id % STEP === 0) yield
@@ -83,10 +73,10 @@ function totalOf(logs: readonly KeyedLog[], hash: KeyHash): Omit<KeyBacklog, 'ke
   let count = 0
   let inFlight = 0
   for (const { index } of logs) {
-    const id = recordsOf(index).find(hash)
+    const id = index.groups.find(hash)
     if (id === 0) continue
-    count += recordsOf(index).referencesOf(id)
-    inFlight += inFlightOf(index, id)
+    count += index.groups.referencesOf(id)
+    inFlight += index.inFlightIn(id)
   }
   return { waiting: count - inFlight, inFlight }
 }
@@ -94,7 +84,7 @@ function totalOf(logs: readonly KeyedLog[], hash: KeyHash): Omit<KeyBacklog, 'ke
 /** The index has only hashes, so this reads one of the key's messages. Undefined if none can be read. */
 function nameOf(logs: readonly KeyedLog[], hash: KeyHash): string | null | undefined {
   for (const { index, log } of logs) {
-    const id = recordsOf(index).find(hash)
+    const id = index.groups.find(hash)
     if (id === 0) continue
     const { fairKey, orderKey, lanes, keys } = index
     const sample = fairKey === undefined ? keys.firstOf(id) : lanes.sampleOf(id)

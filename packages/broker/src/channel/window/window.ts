@@ -183,12 +183,6 @@ export class Window {
     return this.#cellsOf(sequence).deliveredAt[this.#slotOf(sequence)] !== 0
   }
 
-  /** Marks an unsettled message as never delivered, but keeps its attempt count. */
-  forgetDelivery(sequence: number): void {
-    this.#willChange(sequence)
-    this.#cellsOf(sequence).deliveredAt[this.#slotOf(sequence)] = 0
-  }
-
   /** When a message in flight was published; 0 for any other. */
   publishedAtOf(sequence: number): number {
     if (this.stateOf(sequence) !== IN_FLIGHT) return 0

@@ -1,5 +1,6 @@
 /** Positions in the cache must fit in 30 bits (see `channel/order/index/entries.ts`). */
 const MAX_BYTES = 512 * 1024 * 1024
+const DUE_BYTES = 8
 
 /**
  * Copies of single frames from blocks that were read from disk, for channels that deliver from many positions in their logs
@@ -30,14 +31,26 @@ export class FrameCache {
     this.#end += this.#size
   }
 
-  /** Copies whole frames, which must fit in the cache. Returns the position of the first. */
-  store(source: Buffer, start: number, end: number): number {
+  /**
+   * Copies whole frames, which must fit in the cache. Returns the position of the first.
+   *
+   * @param dueMs for a single frame that was published with a delay. See {@link dueMsAt}.
+   */
+  store(source: Buffer, start: number, end: number, dueMs = 0): number {
+    const length = end - start + (dueMs === 0 ? 0 : DUE_BYTES)
     const room = this.#size - (this.#end % this.#size)
-    if (end - start > room) this.#end += room
+    if (length > room) this.#end += room
     const position = this.#end
-    source.copy(this.bytes, position % this.#size, start, end)
-    this.#end += end - start
+    const offset = position % this.#size
+    source.copy(this.bytes, offset, start, end)
+    if (dueMs !== 0) this.bytes.writeDoubleLE(dueMs, offset + end - start)
+    this.#end += length
     return position
+  }
+
+  /** The due time that was stored with the frame that ends at `offset`. */
+  dueMsAt(offset: number): number {
+    return this.bytes.readDoubleLE(offset)
   }
 
   /** Where a position is in {@link bytes}; -1 if it has been overwritten. */

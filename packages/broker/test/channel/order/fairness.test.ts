@@ -218,3 +218,24 @@ test('max_per_key and the list of keys cover all logs of a node, and each log ge
   void adopted.close()
   assert.equal(received(broker, consumer), 'a3')
 })
+
+for (const keys of [
+  {},
+  { order_by: 'json:/k' },
+  { order_by: 'json:/k', fair_by: 'off' },
+  { order_by: 'json:/name' },
+]) {
+  for (const limit of [10, '1KB']) {
+    test(`drop_largest at ${limit} spares a quiet key in a flood, with ${JSON.stringify(keys)}`, () => {
+      const broker = fairBroker({ ...keys, max_depth: limit, when_full: 'drop_largest' })
+      publish(broker, 'quiet1 quiet2')
+      for (let i = 0; i < 3; i++) publish(broker, many('flood', 100))
+      const { depth } = broker.c.stats()
+      assert.ok(depth >= 10 && depth < 20, `${depth} waiting`)
+      const names = work(broker, broker.consume('c', { readyCount: 1 }), depth)
+      assert.equal(countOf(names, 'quiet'), 2)
+      assert.ok(names.includes('flood100') && !names.includes('flood1'))
+      assertCountsAddUp(broker)
+    })
+  }
+}

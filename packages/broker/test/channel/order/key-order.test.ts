@@ -154,10 +154,9 @@ test('a ##key header takes precedence over the body', () => {
   assert.equal(received(broker, consumer), 'x1 x2')
   broker.t.changeSettings({ order_by: 'key' })
   publish(broker, 'x3', 'x4')
-  // The messages in flight must be settled first.
-  assert.equal(received(broker, consumer), '')
+  assert.equal(received(broker, consumer), 'x3 x4')
   finish(consumer, 'x1', 'x2')
-  assert.equal(received(broker, consumer), 'y1 x3 x4')
+  assert.equal(received(broker, consumer), 'y1')
 })
 
 test('held messages are delivered immediately when ordering is turned off', () => {
@@ -304,7 +303,7 @@ test('an uncounted requeue keeps its position after a crash', () => {
   assert.equal(received(next, reader), 'x1')
 })
 
-test('a message delivered ahead of the cursor before ordering began does not keep that position', () => {
+test('a message delivered ahead of the cursor before ordering began has its place in the log', () => {
   const broker = new MemoryBroker()
   const { c } = broker
   broker.advance(1)
@@ -322,14 +321,14 @@ test('a message delivered ahead of the cursor before ordering began does not kee
   broker.t.changeSettings(ORDER)
   consumer.setReady(10)
   broker.run()
-  assert.equal(nameOf(consumer.newest), 'x2')
+  assert.equal(nameOf(consumer.newest), '2')
   checkpoint(broker)
   const next = kill(broker)
   const reader = next.consume()
   next.advance(20_000)
-  assert.ok(!received(next, reader).includes('x1'))
-  finish(reader, 'x2')
-  assert.equal(received(next, reader), 'x1')
+  assert.equal(received(next, reader), '2 x1')
+  finish(reader, 'x1')
+  assert.equal(received(next, reader), 'x2')
 })
 
 test('due messages are delivered even if the cursor jumps over expired ones', () => {
@@ -469,7 +468,7 @@ test('the queue of a stalled key stays bounded while its oldest messages are dro
   }
   const { depth, droppedCount } = broker.c.stats()
   assert.deepEqual([depth, droppedCount], [100, 9_900])
-  assert.equal(broker.c.scheduler!.index.entries.count, 101)
+  assert.equal(broker.c.scheduler!.index.entries.count, 100)
   finish(consumer, 'x0')
   consumer.take()
   assert.equal(received(broker, consumer), 'x9901')
@@ -517,4 +516,91 @@ test('a key with a long backlog blocks neither the event loop nor another key', 
   assert.equal(broker.c.stats().heldCount, count - 1)
   finish(consumer, 'x0')
   assert.equal(broker.c.stats().depth, count - 1)
+})
+
+/** Finishes one message at a time until none is left, and returns their names. */
+function drain(broker: MemoryBroker): string {
+  const consumer = broker.consume('c', { readyCount: 1 })
+  do broker.advance(1)
+  while (consumer.finishAll().length > 0)
+  return consumer.deliveries.map(nameOf).join(' ')
+}
+
+const INTERRUPTIONS: Record<
+  string,
+  (broker: MemoryBroker) => MemoryBroker | Promise<MemoryBroker>
+> = {
+  nothing: (broker) => broker,
+  'a restart': (broker) => broker.reopen(),
+  'a crash before any checkpoint': kill,
+  'a change of fair_by': (broker) => {
+    broker.t.changeSettings({ fair_by: 'json:/k' })
+    return broker
+  },
+  'a seek': (broker) => {
+    broker.c.seek(1)
+    return broker
+  },
+}
+
+for (const [name, interrupt] of Object.entries(INTERRUPTIONS)) {
+  test(`delayed and single-channel messages keep their place in a key after ${name}`, async () => {
+    const broker = orderedBroker()
+    publishLater(broker, 'x9', 300)
+    for (const tied of ['x4', 'x5', 'x6', 'x7']) publishLater(broker, tied, 100)
+    publish(broker, 'x1')
+    broker.t.intake.publishFor(broker.c.name, Buffer.from(body('x2')), false)
+    publish(broker, 'x3')
+    // It is published at their due time, before their timer fires.
+    broker.clock.stall(100)
+    publish(broker, 'x8')
+    broker.advance(300)
+    assert.equal(drain(await interrupt(broker)), 'x1 x2 x3 x4 x5 x6 x7 x8 x9')
+  })
+}
+
+for (const [before, change] of [
+  [ORDER, { fair_by: 'json:/name' }],
+  [{ order_by: 'off' }, ORDER],
+  [{ order_by: 'json:/name' }, ORDER],
+] as const) {
+  test(`a message in flight blocks only its own key when ${JSON.stringify(before)} gets ${JSON.stringify(change)}`, () => {
+    const broker = orderedBroker(before)
+    const consumer = broker.consume()
+    publish(broker, 'x1')
+    broker.t.changeSettings(change)
+    publish(broker, 'x2', 'y1')
+    assert.equal(received(broker, consumer), 'x1 y1')
+    finish(consumer, 'x1')
+    assert.equal(received(broker, consumer), 'x2')
+  })
+}
+
+test('messages whose keys are free are sent as a slice of the log, and are not indexed', () => {
+  const broker = orderedBroker()
+  const consumer = broker.consume()
+  publish(broker, 'a1', 'b1', 'c1', 'a2', 'd1')
+  assert.deepEqual(consumer.slices, [3, 1])
+  assert.equal(broker.c.scheduler!.index.entries.count, 1)
+})
+
+test('a message that stays in flight while many others pass still holds its key', () => {
+  const broker = orderedBroker()
+  const consumer = broker.consume()
+  publish(broker, 'x1')
+  consumer.take()
+  for (let i = 0; i < 200; i++) {
+    publish(broker, 'y1')
+    consumer.finishAll()
+  }
+  publish(broker, 'x2')
+  assert.equal(received(broker, consumer), '')
+  finish(consumer, 'x1')
+  assert.equal(received(broker, consumer), 'x2')
+})
+
+test("a new key passes a busy key's backlog even if the consumer takes one message at a time", () => {
+  const broker = orderedBroker()
+  publish(broker, 'x1', 'x2', 'x3', 'x4', 'y1')
+  assert.equal(drain(broker), 'x1 y1 x2 x3 x4')
 })

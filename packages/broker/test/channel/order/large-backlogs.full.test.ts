@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { Random, SEED } from '@tsq/testing'
 
-import { MAX_READY_KEYS, MIN_HELD } from '../../../src/channel/order/indexer.ts'
+import { MANY_KEYS, MAX_READY_KEYS } from '../../../src/channel/order/lookahead.ts'
 import { CHUNK_BYTES } from '../../../src/log/memory/chunk.ts'
 import { FrameCache } from '../../../src/log/memory/frame-cache.ts'
 import { assertCountsAddUp, MemoryBroker } from '../../support/memory-broker.ts'
@@ -77,27 +77,94 @@ test('distinct keys are indexed only so far ahead, and none waits for another', 
   for (let i = 0; i < count; i += 10_000) {
     broker.mpub(Array.from({ length: 10_000 }, (_, j) => `{"k":"customer-${i + j}"}`))
   }
-  assert.equal(broker.c.scheduler!.index.keys.records.count, MAX_READY_KEYS)
-  const consumer = broker.consume()
+  const { records } = broker.c.scheduler!.index.keys
+  assert.equal(records.count, MANY_KEYS)
+  const consumer = broker.consume('c', { readyCount: 1 })
+  broker.advance(0)
+  broker.advance(1_000)
+  // The consumer has turned out to be slow.
+  broker.pub('{"k":0}')
+  assert.equal(records.count, MAX_READY_KEYS + 1)
+  consumer.setReady(count)
   broker.run()
   assert.equal(consumer.inFlight, count)
   assertCountsAddUp(broker)
 })
 
-test('the indexes stop growing at their share of the memory, and every message is delivered', () => {
+test('the backlog of an idle ordered channel is indexed on request', () => {
   const broker = new MemoryBroker()
-  const { indexMemory } = broker.channelLimits
-  Object.assign(indexMemory, { maxBytes: MIN_HELD })
-  const channels = [broker.c, broker.channel('t', 'other')]
-  broker.t.changeSettings({ fair_by: 'json:/k' })
-  const count = 1.3 * MIN_HELD
-  for (let i = 0; i < count; i += 10_000) broker.mpub(Array<string>(10_000).fill('{"k":1}'))
-  for (const { scheduler } of channels) assert.equal(scheduler!.index.entries.count, MIN_HELD)
-  assert.match(broker.notes.join(), /the key index is at its limit/)
-  broker.t.deleteChannel(channels[1]!.name)
-  const consumer = broker.consume()
+  broker.t.changeSettings({ order_by: 'json:/k' }, broker.c.name)
+  broker.mpub(Array.from({ length: 3 * MANY_KEYS }, (_, k) => `{"k":${k}}`))
+  const scheduler = broker.c.scheduler!
+  assert.equal(scheduler.isCaughtUp, false)
+  scheduler.indexBacklog()
   broker.run()
-  assert.equal(consumer.finishAll().length, count)
-  broker.run()
-  assert.equal(indexMemory.bytes, 0)
+  assert.equal(scheduler.index.keys.records.count, 3 * MANY_KEYS)
 })
+
+test('a fast consumer gets a backlog of many keys from the cursor', (t) => {
+  const broker = new MemoryBroker()
+  broker.t.changeSettings({ order_by: 'json:/k' }, broker.c.name)
+  for (let i = 0; i < 3; i++) broker.mpub(Array.from({ length: 10_000 }, (_, k) => `{"k":${k}}`))
+  const { mock } = t.mock.method(broker.c.scheduler!.index, 'add')
+  const consumer = broker.consume('c', { readyCount: 300 })
+  do broker.advance(10)
+  while (consumer.finishAll().length > 0)
+  assert.deepEqual([consumer.deliveries.length, mock.callCount()], [30_000, 0])
+})
+
+for (const setting of ['order_by', 'fair_by']) {
+  test(`the indexes of ${setting} stay within their memory for any number of channels, also at a restart`, async () => {
+    const maxBytes = 400_000
+    let broker = new MemoryBroker()
+    const names = Array.from({ length: 40 }, (_, i) => broker.channel('t', `c${i}`).name)
+    broker.t.changeSettings({ [setting]: 'json:/k' })
+    for (let run = 0; run < 2; run++) {
+      Object.assign(broker.channelLimits.indexMemory, { maxBytes })
+      broker.mpub(Array.from({ length: 1_000 }, (_, i) => `{"k":${i}}`))
+      const bytes = names.reduce((sum, name) => {
+        const { entries, keys, lanes } = broker.channel('t', name).scheduler!.index
+        return sum + entries.count * 16 + keys.records.bytes + lanes.records.bytes
+      }, 0)
+      assert.ok(bytes > maxBytes / 2 && bytes < maxBytes * 1.1, `${bytes} bytes`)
+      assert.match(broker.notes.join(), /the key index is at its limit/)
+      if (run === 0) broker = await broker.reopen()
+    }
+    const consumer = broker.consume(names.at(-1))
+    do broker.run()
+    while (consumer.finishAll().length > 0)
+    assert.equal(consumer.deliveries.length, 2_000)
+    for (const name of names) broker.t.deleteChannel(name)
+    assert.deepEqual(broker.channelLimits.indexMemory, { bytes: 0, users: 0, maxBytes })
+  })
+}
+
+for (const kind of ['delayed', 'requeued']) {
+  test(`a fair backlog that was ${kind} is drained from disk with few reads, and keeps its TTL`, (t) => {
+    const broker = new MemoryBroker({ tailBytes: 2 * 2 ** 20, tailBytesPerTopic: 1 })
+    broker.t.changeSettings(
+      { fair_by: 'json:/k', ttl: kind === 'delayed' ? '1s' : '1h' },
+      broker.c.name,
+    )
+    const consumer = broker.consume('c', { readyCount: 0 })
+    const count = 4_000
+    for (let i = 0; i < count; i++) {
+      broker.publish(
+        't',
+        JSON.stringify({ k: Math.floor(i / 40), pad: PADDING.repeat(10) }),
+        kind === 'delayed' ? 5_000 : 0,
+      )
+    }
+    consumer.setReady(count)
+    broker.advance(1)
+    consumer.setReady(0)
+    for (const delivery of consumer.take()) consumer.requeue(delivery, 5_000)
+    broker.advance(5_100)
+    const { mock } = t.mock.method(broker.files, 'readLater')
+    consumer.setReady(50)
+    do broker.run()
+    while (consumer.finishAll().length > 0)
+    assert.equal(broker.c.stats().finishCount, count)
+    assert.ok(mock.callCount() < count / 10, `${mock.callCount()} reads`)
+  })
+}

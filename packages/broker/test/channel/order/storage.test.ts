@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { Random, SEED } from '@tsq/testing'
 
-import { ABSENT, Entries } from '../../../src/channel/order/index/entries.ts'
+import { ABSENT, Entries, FRESH } from '../../../src/channel/order/index/entries.ts'
 import { FIRST_FIELD, KeyRecords } from '../../../src/channel/order/index/key-records.ts'
 import { FrameCache } from '../../../src/log/memory/frame-cache.ts'
 
@@ -40,7 +40,7 @@ test('entries keep their fields, in whatever order they are added and deleted', 
     if (fields === undefined) {
       if (!isFilling) continue
       const next = any() + 2 ** 33
-      entries.add(sequence, i, i + 1, 0, i + 2)
+      entries.add(sequence, i, i + 1, FRESH, i + 2)
       entries.setNext(sequence, next)
       model.set(sequence, [i, i + 1, i + 2, next])
       continue

@@ -13,6 +13,7 @@ import type {
   SeekOptions,
   TotalResult,
 } from '../types.ts'
+import { copySettings, settingsToCopy } from './copy-settings.ts'
 import { refuseAmbiguous } from './messages.ts'
 import { moveOnNodes, type NodeState, readStates } from './moving.ts'
 import { channelsIn, topicsIn, unfinished } from './stats.ts'
@@ -132,6 +133,15 @@ export async function copyChannel(
       `${exists}; a copy would replace its backlog of ${backlog}`,
     )
   }
+  const settings = await settingsToCopy(operation, states, topic, source, channel)
+  // Its consumers would otherwise get the first messages without the settings, for example out of order.
+  if (!dryRun)
+    await copySettings(
+      operation,
+      settings.filter(({ node }) => backlogs.has(node)),
+      topic,
+      channel,
+    )
   const to = `channel:${source}`
   const nodes = await moveOnNodes(
     operation,
@@ -144,6 +154,10 @@ export async function copyChannel(
     (json, node) => (backlogs.has(node) ? startIn(json) : createdIn(json, node, channel, to)),
   )
   if (!dryRun) await recordChannel(operation, states, nodes, topic, channel)
+  const created = settings.filter(
+    ({ node }) => !backlogs.has(node) && nodes.some((one) => one.node === node),
+  )
+  if (!dryRun) await copySettings(operation, created, topic, channel)
   operation.expectTarget(nodes, topic, source)
   return total(operation, nodes)
 }

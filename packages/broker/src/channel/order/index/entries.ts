@@ -16,20 +16,27 @@ export const ACTIVE = 4
 export const AWAY = 5
 /** Settled, but still linked into a queue. */
 export const REMOVED = 6
+/** A delayed publish that is due, and joins its key's queue when the index reaches its due time. */
+export const JOINING = 7
 
 /** The message is in `Window.held`. */
 export const FRESH = 8
 export const HAS_HEADERS = 16
+/** It was published with a delay, so its TTL counts from its due time. */
+export const IS_DELAYED = 32
+/** The queue of its lane that it was put in, unless that is the main one. */
+export const IN_FIRST = 64
+export const IN_RETRIES = 128
 
 const STATE_MASK = 7
-const KEY_SHIFT = 5
+const KEY_SHIFT = 8
 
 // The words of an entry.
 /** The state, the flags and the key. */
 const INFO = 0
 /** The low 32 bits of the distance to the next message in its queue; 0 for none. */
 const NEXT = 1
-/** The frame's size, and the high 8 bits of that distance. */
+/** The frame's size, or for a requeued message its turn, and the high 8 bits of that distance. */
 const SIZE = 2
 /** The message's position in its queue, or if negative, in the frame cache. */
 const PLACE = 3
@@ -129,6 +136,10 @@ export class Entries {
     return (this.#read(sequence, INFO) & flag) !== 0
   }
 
+  set(sequence: number, flag: number): void {
+    this.#write(sequence, INFO, this.#read(sequence, INFO) | flag)
+  }
+
   unset(sequence: number, flag: number): void {
     this.#write(sequence, INFO, this.#read(sequence, INFO) & ~flag)
   }
@@ -141,10 +152,23 @@ export class Entries {
     return this.#read(sequence, SECOND_KEY)
   }
 
-  /** The size of its frame. Undefined if there is no entry, or the size did not fit in it. */
+  /** The size of its frame. Undefined unless it is {@link FRESH}, or if the size did not fit in the entry. */
   sizeOf(sequence: number): number | undefined {
-    const size = this.stateOf(sequence) === ABSENT ? MAX_SIZE : this.#read(sequence, SIZE) >>> 8
+    const size =
+      this.stateOf(sequence) === ABSENT || !this.has(sequence, FRESH)
+        ? MAX_SIZE
+        : this.#read(sequence, SIZE) >>> 8
     return size === MAX_SIZE ? undefined : size
+  }
+
+  /** For a requeued message. @param taken how many must have left the main queue of its lane before it may go. */
+  setTurn(sequence: number, taken: number): void {
+    this.#write(sequence, SIZE, (taken << 8) | (this.#read(sequence, SIZE) & 0xff))
+  }
+
+  /** Compares modulo 2^24, which is far more than a turn is ever ahead or behind. */
+  hasTurn(sequence: number, taken: number): boolean {
+    return (((this.#read(sequence, SIZE) >> 8) - taken) << 8) >> 8 <= 0
   }
 
   /** The next message in its queue; 0 for none. */

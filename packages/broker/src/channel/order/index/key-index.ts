@@ -4,7 +4,7 @@ import { frameBytesAt } from '@tsq/protocol'
 
 import type { Chunk } from '../../../log/memory/chunk.ts'
 import type { ChannelValues } from '../../../settings/table.ts'
-import { HELD, IN_FLIGHT } from '../../window/cells.ts'
+import { HELD } from '../../window/cells.ts'
 import { SequenceSet } from '../../window/sequence-set.ts'
 import type { WindowView } from '../../window/window.ts'
 import {
@@ -16,11 +16,14 @@ import {
   Entries,
   FRESH,
   HAS_HEADERS,
+  IS_DELAYED,
+  JOINING,
   QUEUED,
   REMOVED,
 } from './entries.ts'
+import { DirectKeys } from './direct-keys.ts'
 import { KeyReader, lanePolicyOf } from './key-reader.ts'
-import type { KeyHash } from './key-records.ts'
+import type { KeyHash, KeyRecords } from './key-records.ts'
 import { Lanes, type Position } from './lanes.ts'
 import { OrderedKeys } from './ordered-keys.ts'
 
@@ -32,6 +35,13 @@ const ORDERED_LANE = Int32Array.of(1, 0, 0)
 /**
  * The queues of a channel's keys. A message passes two stages. With `order_by` it waits in {@link keys} until it is the
  * first of its key. It then waits in one of the {@link lanes} until the lane's turn.
+ *
+ * A message has an entry from when it is indexed until it is settled. Two kinds of message are in flight without being
+ * `ACTIVE` entries:
+ *
+ * - A direct one went into flight from the cursor. It is the first of its key, and gets an entry only if it fails.
+ * - An inherited one was already in flight when the index was built. It may have overtaken others with its key, so the key
+ *   delivers nothing until it has left flight. With `order_by` it also gets an entry, at its place in the log.
  */
 export class KeyIndex {
   readonly entries: Entries
@@ -48,6 +58,24 @@ export class KeyIndex {
   /** Called when the last message of an ordering key is settled. */
   onKeyDone: ((key: KeyHash) => void) | undefined
   readonly #window: WindowView
+  /** The key of each direct message, doubled, plus 1 if it has headers. */
+  readonly #direct = new DirectKeys((sequence, value) => {
+    this.#addDirect(sequence, value)
+    this.entries.setState(sequence, ACTIVE)
+    this.lanes.countInFlight(this.laneOf(sequence), 1)
+  })
+  readonly #inherited = new Map<
+    number,
+    { readonly key: number; readonly lane: number; hasEntry: boolean }
+  >()
+  /** How many inherited messages each ordering key has. */
+  readonly #busyKeys = new Map<number, number>()
+  /** The message whose key is in `orderKey.hash`, and whether it has one. */
+  #readSequence = 0
+  #hasOrderKey = false
+  /** The result of {@link #acquire}. */
+  #key = 0
+  #lane = 0
   readonly #hash = new Int32Array(3)
   readonly #isSameKey: boolean
   #unorderedLane = 0
@@ -65,19 +93,57 @@ export class KeyIndex {
     this.entries = new Entries(orderBy !== 'off' && fairBy !== 'off')
     this.keys = new OrderedKeys(this.entries)
     this.lanes = new Lanes(this.entries, lanePolicyOf(settings, this.fairKey))
-    this.clear()
   }
 
   /** How many keys have a message that only waits for a consumer. */
   get readyKeys(): number {
     const { lanes } = this
-    return this.fairKey === undefined ? lanes.queuedIn(this.#orderedLane) : lanes.readyLanes
+    if (this.fairKey !== undefined) return lanes.readyLanes
+    return this.#orderedLane === 0 ? 0 : lanes.queuedIn(this.#orderedLane)
+  }
+
+  /** The messages in the queues of keys and lanes. */
+  get waitingCount(): number {
+    return this.keys.behindCount + this.lanes.queuedCount + this.blocked.count
+  }
+
+  get isEmpty(): boolean {
+    return this.entries.count + this.#direct.count + this.#inherited.size === 0
+  }
+
+  /** The records of `fair_by`, or without it those of `order_by`. */
+  get groups(): KeyRecords {
+    return this.fairKey === undefined ? this.keys.records : this.lanes.records
+  }
+
+  /** The lane of the messages without a key if there is no `fair_by`; otherwise, or before it is needed, 0. */
+  get unorderedLane(): number {
+    return this.#unorderedLane
+  }
+
+  /** How many messages of one of the {@link groups} are in flight. */
+  inFlightIn(id: number): number {
+    if (this.fairKey !== undefined) return this.lanes.inFlightOf(id)
+    const first = this.keys.firstOf(id)
+    const isActive =
+      first !== 0 && (this.#direct.has(first) || this.entries.stateOf(first) === ACTIVE)
+    return this.#busyKeys.get(id) ?? (isActive ? 1 : 0)
+  }
+
+  /** How many of its other messages are indexed. */
+  waitingIn(id: number): number {
+    const count = this.groups.referencesOf(id)
+    return count === 0 ? 0 : count - this.inFlightIn(id)
   }
 
   /** The messages that cannot be delivered now because of their key. */
   get stalledCount(): number {
     const { lanes } = this
     return this.keys.behindCount + this.blocked.count + lanes.queuedCount - lanes.readyCount
+  }
+
+  isHeld(sequence: number): boolean {
+    return this.#window.stateOf(sequence) === HELD
   }
 
   /** 0 if the message has none. */
@@ -91,53 +157,131 @@ export class KeyIndex {
     return this.entries.keyOf(sequence) === 0 ? this.#unorderedLane : this.#orderedLane
   }
 
+  /** Whether a message has an ordering key. Leaves the key in `orderKey.hash`. */
+  readOrderKey(sequence: number, chunk: Chunk, offset: number): boolean {
+    if (sequence === this.#readSequence) return this.#hasOrderKey
+    this.#hasOrderKey =
+      this.orderKey?.read(chunk.bytes, offset, chunk.hasHeaders(sequence)) === true
+    this.#readSequence = sequence
+    return this.#hasOrderKey
+  }
+
   /**
-   * Indexes an unsettled message.
+   * Makes the message at the cursor the first of its key, if it has no key or its key has no other message. It must then be
+   * put in flight. Only without `fair_by`.
+   */
+  claim(sequence: number, chunk: Chunk, offset: number): 'keyed' | 'unkeyed' | 'busy' {
+    const { keys } = this
+    let key = 0
+    if (this.readOrderKey(sequence, chunk, offset)) {
+      key = keys.records.acquire(this.orderKey!.hash)
+      if (keys.firstOf(key) !== 0 || (this.#busyKeys.size > 0 && this.#busyKeys.has(key))) {
+        keys.records.release(key)
+        return 'busy'
+      }
+      keys.push(key, sequence)
+    }
+    this.#direct.add(sequence, key * 2 + (chunk.hasHeaders(sequence) ? 1 : 0))
+    return key === 0 ? 'unkeyed' : 'keyed'
+  }
+
+  #addDirect(sequence: number, value: number): void {
+    this.#makeLanes()
+    this.entries.add(sequence, value >> 1, 0, (value & 1) === 1 ? HAS_HEADERS : 0, 0)
+  }
+
+  /** Without `fair_by`. They are made late, so that an idle channel allocates nothing. */
+  #makeLanes(): void {
+    if (this.#orderedLane !== 0) return
+    this.#unorderedLane = this.lanes.acquire(UNORDERED_LANE, 0)
+    this.#orderedLane = this.lanes.acquire(ORDERED_LANE, 0)
+  }
+
+  /** Takes references to a message's key and lane. Returns whether it has the keys that the settings name. */
+  #acquire(sequence: number, chunk: Chunk | undefined, offset: number): boolean {
+    const { orderKey, fairKey } = this
+    const hasOrder = chunk !== undefined && this.readOrderKey(sequence, chunk, offset)
+    this.#key = hasOrder ? this.keys.records.acquire(orderKey!.hash) : 0
+    this.#lane = 0
+    if (fairKey === undefined) {
+      this.#makeLanes()
+      return hasOrder
+    }
+    const isRead = chunk !== undefined && !this.#isSameKey
+    const hasFair = !isRead || fairKey.read(chunk.bytes, offset, chunk.hasHeaders(sequence))
+    const { hash } = this.#isSameKey ? orderKey! : fairKey
+    this.#lane = this.lanes.acquire(chunk === undefined ? UNORDERED_LANE : hash, sequence)
+    return hasFair && (hasOrder || orderKey === undefined)
+  }
+
+  /** Registers a message that was in flight before the index was built. All of them must precede the first {@link add}. */
+  inherit(sequence: number, chunk: Chunk | undefined, offset: number): void {
+    this.#acquire(sequence, chunk, offset)
+    const key = this.#key
+    const lane = this.#lane
+    this.#inherited.set(sequence, { key, lane, hasEntry: false })
+    if (key !== 0) this.#busyKeys.set(key, (this.#busyKeys.get(key) ?? 0) + 1)
+    if (lane !== 0) this.lanes.countInFlight(lane, 1)
+  }
+
+  /** An inherited message has left flight. Does nothing for any other. */
+  #disinherit(sequence: number): void {
+    const inherited = this.#inherited.get(sequence)
+    if (inherited === undefined) return
+    this.#inherited.delete(sequence)
+    const { key, lane } = inherited
+    if (lane !== 0) this.lanes.countInFlight(lane, -1)
+    const busy = this.#busyKeys.get(key) ?? 0
+    if (busy > 1) this.#busyKeys.set(key, busy - 1)
+    else if (this.#busyKeys.delete(key)) this.unblock(this.keys.firstOf(key))
+    if (!inherited.hasEntry) this.#release(key, lane)
+  }
+
+  /**
+   * Makes the entry of an unsettled message. It is in no queue until {@link join}.
    *
    * @param chunk undefined for a lost message. It gets no key, and delivery reports the loss.
    * @param isFresh whether it is in `Window.held`.
-   * @param position in its lane, if it has no ordering key.
    * @returns whether it has the keys that the settings name.
    */
-  add(
-    sequence: number,
-    chunk: Chunk | undefined,
-    offset: number,
-    isFresh: boolean,
-    position: Position,
-  ): boolean {
-    const { orderKey, fairKey, lanes } = this
-    const hasHeaders = chunk?.hasHeaders(sequence) === true
-    const hasOrder = chunk !== undefined && orderKey?.read(chunk.bytes, offset, hasHeaders) === true
-    const key = hasOrder ? this.keys.records.acquire(orderKey.hash) : 0
-    let isComplete = hasOrder || orderKey === undefined
-    let lane = 0
-    if (fairKey !== undefined) {
-      if (chunk !== undefined && !this.#isSameKey) {
-        if (!fairKey.read(chunk.bytes, offset, hasHeaders)) isComplete = false
-      }
-      const { hash } = this.#isSameKey ? orderKey! : fairKey
-      lane = lanes.acquire(chunk === undefined ? UNORDERED_LANE : hash, sequence)
+  add(sequence: number, chunk: Chunk | undefined, offset: number, isFresh: boolean): boolean {
+    const hasKeys = this.#acquire(sequence, chunk, offset)
+    const key = this.#key
+    const lane = this.#lane
+    const inherited = isFresh ? undefined : this.#inherited.get(sequence)
+    if (inherited !== undefined) {
+      // A message has one reference to its key and lane, which the entry takes over.
+      inherited.hasEntry = true
+      this.#release(inherited.key, inherited.lane)
     }
+    let flags = isFresh ? FRESH : 0
+    if (chunk?.hasHeaders(sequence) === true) flags |= HAS_HEADERS
+    if (!isFresh && chunk !== undefined && chunk.dueMsOf(sequence) > 0) flags |= IS_DELAYED
     const size = chunk === undefined ? 0 : frameBytesAt(chunk.bytes, offset)
-    const flags = (isFresh ? FRESH : 0) | (hasHeaders ? HAS_HEADERS : 0)
-    this.entries.add(sequence, orderKey === undefined ? lane : key, lane, flags, size)
+    this.entries.add(sequence, this.orderKey === undefined ? lane : key, lane, flags, size)
+    this.entries.setState(sequence, JOINING)
     if (isFresh) this.freshCount += 1
-    if (key === 0) this.#admit(sequence, position)
-    else if (this.keys.push(key, sequence)) this.#admit(sequence, 'last')
-    return isComplete
+    return hasKeys
   }
 
-  /** Passes a message that waits for no other to the second stage. */
+  /** Puts a message at the end of its key's queue. @param position in its lane, if it has no ordering key. */
+  join(sequence: number, position: Position): void {
+    const key = this.orderKeyOf(sequence)
+    if (key === 0) this.#admit(sequence, position)
+    else if (this.keys.push(key, sequence)) this.#admit(sequence, 'last')
+  }
+
+  /** Passes a message that waits for no earlier one to the second stage. */
   #admit(sequence: number, position: Position): void {
     const { entries } = this
-    const state = entries.has(sequence, FRESH) ? HELD : this.#window.stateOf(sequence)
-    if (state === HELD) {
+    if (!entries.has(sequence, FRESH) && this.#window.stateOf(sequence) !== HELD) {
+      entries.setState(sequence, AWAY)
+    } else if (this.#busyKeys.size > 0 && this.#busyKeys.has(this.orderKeyOf(sequence))) {
+      entries.setState(sequence, BLOCKED)
+      this.blocked.add(sequence)
+    } else {
       this.lanes.push(this.laneOf(sequence), sequence, position)
-      return
     }
-    entries.setState(sequence, state === IN_FLIGHT ? ACTIVE : AWAY)
-    if (state === IN_FLIGHT) this.lanes.countInFlight(this.laneOf(sequence), 1)
   }
 
   /** Takes the message from `Lanes.next` for delivery. */
@@ -160,6 +304,8 @@ export class KeyIndex {
 
   /** A message has left flight without being settled. With `order_by` it remains the first of its key. */
   returned(sequence: number): void {
+    if (this.#direct.has(sequence)) this.#addDirect(sequence, this.#direct.take(sequence))
+    if (this.#inherited.size > 0) this.#disinherit(sequence)
     if (this.entries.stateOf(sequence) !== ACTIVE) return
     this.entries.setState(sequence, AWAY)
     this.lanes.countInFlight(this.laneOf(sequence), -1)
@@ -176,6 +322,13 @@ export class KeyIndex {
   /** Forgets a message that is settled, and admits the next one with its ordering key. */
   remove(sequence: number): void {
     const { entries, lanes, keys } = this
+    if (this.#direct.has(sequence)) {
+      const key = this.#direct.take(sequence) >> 1
+      if (key !== 0) this.#advance(key)
+      this.#release(key, 0)
+      return
+    }
+    if (this.#inherited.size > 0) this.#disinherit(sequence)
     const state = entries.stateOf(sequence)
     if (state === ABSENT) return
     const key = this.orderKeyOf(sequence)
@@ -191,10 +344,19 @@ export class KeyIndex {
     else if (state === QUEUED) lanes.removed(lane)
     else if (state === BEHIND) keys.removed(key)
     else if (state === BLOCKED) this.blocked.delete(sequence)
-    if (this.fairKey !== undefined) lanes.records.release(lane)
-    if (key === 0) return
-    const next = state === BEHIND ? 0 : keys.advance(key)
+    if (key !== 0 && state !== BEHIND && state !== JOINING) this.#advance(key)
+    this.#release(key, lane)
+  }
+
+  #advance(key: number): void {
+    const next = this.keys.advance(key)
     if (next !== 0) this.#admit(next, 'last')
+  }
+
+  #release(key: number, lane: number): void {
+    const { keys } = this
+    if (this.fairKey !== undefined) this.lanes.records.release(lane)
+    if (key === 0) return
     keys.records.release(key)
     if (keys.records.referencesOf(key) === 0) this.onKeyDone?.(keys.records.hashOf(key, this.#hash))
   }
@@ -211,8 +373,10 @@ export class KeyIndex {
     this.lanes.clear()
     this.blocked.clear()
     this.freshCount = 0
-    if (this.fairKey !== undefined) return
-    this.#unorderedLane = this.lanes.acquire(UNORDERED_LANE, 0)
-    this.#orderedLane = this.lanes.acquire(ORDERED_LANE, 0)
+    this.#direct.clear()
+    this.#inherited.clear()
+    this.#busyKeys.clear()
+    this.#unorderedLane = 0
+    this.#orderedLane = 0
   }
 }

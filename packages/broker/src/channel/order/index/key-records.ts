@@ -37,6 +37,15 @@ export class KeyRecords {
     this.#stride = stride
   }
 
+  /** The memory that it takes. Freed records are reused, but their memory is returned only by {@link clear}. */
+  get bytes(): number {
+    return this.#words.length * PAGE_RECORDS * this.recordBytes
+  }
+
+  get recordBytes(): number {
+    return this.#stride * Int32Array.BYTES_PER_ELEMENT
+  }
+
   get(id: number, field: number): number {
     return this.#words[id >> PAGE_BITS]![(id & SLOT_MASK) * this.#stride + field]!
   }

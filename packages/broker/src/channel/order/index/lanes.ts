@@ -1,7 +1,7 @@
 // Hot: every message waits in a lane before it is delivered.
 
 import { MAX_AHEAD } from '../../delivery/redelivery.ts'
-import { type Entries, QUEUED } from './entries.ts'
+import { type Entries, IN_FIRST, IN_RETRIES, QUEUED } from './entries.ts'
 import { KeyQueue, QUEUE_WORDS } from './key-queue.ts'
 import { FIRST_FIELD, type KeyHash, KeyRecords } from './key-records.ts'
 import { READY_WORDS, ReadyLanes } from './ready-lanes.ts'
@@ -69,14 +69,24 @@ export class Lanes {
     return this.records.get(id, OWN)
   }
 
-  takenFrom(id: number): number {
-    return this.#main.takenOf(id)
+  /** How many messages are ahead of a queued one in its queue of the lane. */
+  aheadOf(id: number, sequence: number): number {
+    return this.#entries.aheadOf(sequence, this.#queueOf(sequence).takenOf(id))
+  }
+
+  #queueOf(sequence: number): KeyQueue {
+    if (this.#entries.has(sequence, IN_FIRST)) return this.#first
+    return this.#entries.has(sequence, IN_RETRIES) ? this.#retries : this.#main
+  }
+
+  /** The head of one of the lane's queues, preferably the main one; 0 if nothing is queued. */
+  oldestOf(id: number): number {
+    return this.#main.headOf(id) || this.#first.headOf(id) || this.#retries.headOf(id)
   }
 
   /** A message with the lane's key, unsettled if possible. */
   sampleOf(id: number): number {
-    const head = this.#main.headOf(id) || this.#first.headOf(id) || this.#retries.headOf(id)
-    return head || this.records.getSequence(id, NEWEST)
+    return this.oldestOf(id) || this.records.getSequence(id, NEWEST)
   }
 
   /** Returns the lane of a message, which must release its record once it is settled. */
@@ -97,16 +107,19 @@ export class Lanes {
     const entries = this.#entries
     const main = this.#main
     entries.setState(sequence, QUEUED)
-    if (position === 'last') {
-      if (entries.cachedAt(sequence) === -1) entries.setRank(sequence, main.addedOf(id))
-      main.push(id, sequence)
-    } else if (position === 'retry') {
+    entries.unset(sequence, IN_FIRST | IN_RETRIES)
+    let queue = main
+    if (position === 'retry') {
       const ahead = Math.min((main.addedOf(id) - main.takenOf(id)) | 0, MAX_AHEAD)
-      entries.setRank(sequence, main.takenOf(id) + ahead)
-      this.#retries.push(id, sequence)
-    } else {
-      this.#first.push(id, sequence)
+      entries.setTurn(sequence, main.takenOf(id) + ahead)
+      entries.set(sequence, IN_RETRIES)
+      queue = this.#retries
+    } else if (position === 'first') {
+      entries.set(sequence, IN_FIRST)
+      queue = this.#first
     }
+    if (entries.cachedAt(sequence) === -1) entries.setRank(sequence, queue.addedOf(id))
+    queue.push(id, sequence)
     this.#change(id, 1, 0)
   }
 
@@ -123,7 +136,7 @@ export class Lanes {
     if (this.#first.headOf(id) !== 0) return this.#first
     const retry = this.#retries.headOf(id)
     if (retry === 0) return main
-    const isDue = main.headOf(id) === 0 || this.#entries.aheadOf(retry, main.takenOf(id)) <= 0
+    const isDue = main.headOf(id) === 0 || this.#entries.hasTurn(retry, main.takenOf(id))
     return isDue ? this.#retries : main
   }
 

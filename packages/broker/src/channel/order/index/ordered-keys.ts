@@ -25,6 +25,11 @@ export class OrderedKeys {
     return this.records.getSequence(id, FIRST)
   }
 
+  /** The message after the first; 0 if there is none. */
+  secondOf(id: number): number {
+    return this.#behind.headOf(id)
+  }
+
   takenFrom(id: number): number {
     return this.#behind.takenOf(id)
   }

@@ -1,0 +1,83 @@
+// Hot: checked for every message of a channel with `order_by`.
+
+import type { Clock } from '../../clock.ts'
+import { EXACT_TO_MS, publishedMsAt } from '../../log/reading/frame-time.ts'
+import type { ChannelParts } from '../parts.ts'
+import { TimeHeap } from '../queues.ts'
+import { JOINING } from './index/entries.ts'
+import type { KeyIndex } from './index/key-index.ts'
+
+/** A timer may be this much later than its due time on the wall clock, which counts whole milliseconds. */
+const TIMER_SLACK_MS = 2
+
+/**
+ * Merges delayed publishes into the order of the log.
+ *
+ * A key's order is never stored, so it must follow from the log alone: a delayed publish goes before the first later message
+ * that was published at or after its due time. Delayed publishes with the same due time go in publish order. A message that is
+ * due therefore waits here until the index has reached that point of the log, or the end. Conversely, a message is not indexed
+ * while the timer of an earlier due time has yet to fire.
+ */
+export class DueOrder {
+  readonly #index: KeyIndex
+  readonly #parts: Pick<ChannelParts, 'times' | 'dueTimes' | 'wakeups'>
+  readonly #clock: Clock
+  /** The messages in the state `JOINING`, by due time in Unix ms. */
+  readonly #joining = new TimeHeap()
+  /** The due time of a timer that is about to fire, in Unix ms, or Infinity. */
+  #timerMs = Infinity
+
+  constructor(index: KeyIndex, parts: ChannelParts, clock: Clock) {
+    this.#index = index
+    this.#parts = parts
+    this.#clock = clock
+  }
+
+  get count(): number {
+    return this.#joining.length
+  }
+
+  /** Must be called at the start of each turn. */
+  readTimer(): void {
+    const { times, dueTimes } = this.#parts
+    const { nextDue } = times
+    const isNear = nextDue < Infinity && nextDue <= this.#clock.now() + TIMER_SLACK_MS
+    this.#timerMs = isNear ? Math.round(nextDue + dueTimes.offsetMs()) : Infinity
+  }
+
+  add(sequence: number, dueMs: number): void {
+    // If the clock has been set back, the due time is in the future, although the delay is over.
+    this.#joining.push(Math.min(dueMs, this.#clock.wallMs()), sequence)
+  }
+
+  /** Whether no delayed publish can go before the message whose frame is at `offset`. */
+  isClear(bytes: Buffer, offset: number): boolean {
+    const dueMs = Math.min(this.#timerMs, this.#joining.peekTime())
+    return dueMs === Infinity || publishedMsAt(bytes, offset) + EXACT_TO_MS < dueMs
+  }
+
+  /**
+   * Takes one step towards indexing a message.
+   *
+   * @param publishedMs Infinity for the end of the log.
+   * @returns `joined` if a delayed publish went first, `wait` if the channel now waits for a timer, and otherwise `clear`.
+   */
+  stepBefore(sequence: number, publishedMs: number): 'joined' | 'wait' | 'clear' {
+    const joining = this.#joining
+    const reachedMs = publishedMs + EXACT_TO_MS
+    const isReached = joining.length > 0 && joining.peekTime() <= reachedMs
+    if (isReached && joining.peekSequence() < sequence && joining.peekTime() < this.#timerMs) {
+      const next = joining.pop()
+      // It may have been dropped meanwhile.
+      if (this.#index.entries.stateOf(next) === JOINING) this.#index.join(next, 'last')
+      return 'joined'
+    }
+    if (this.#timerMs === Infinity || this.#timerMs > reachedMs) return 'clear'
+    this.#parts.wakeups.waitForTimer()
+    return 'wait'
+  }
+
+  clear(): void {
+    this.#joining.clear()
+  }
+}

@@ -1,0 +1,57 @@
+import type { KeyIndex } from './index/key-index.ts'
+
+/** The share of the node's memory that all indexes together may take. */
+export const INDEX_SHARE = 1 / 8
+/** The part of that which is divided equally, so that one channel cannot take it all. The rest goes to whoever needs it first. */
+const RESERVED = 1 / 8
+/** About how much memory an entry takes. */
+const ENTRY_BYTES = 24
+
+/** What the key indexes of all channels take, and may take. */
+export interface IndexMemory {
+  bytes: number
+  /** How many channels have an index. */
+  users: number
+  readonly maxBytes: number
+}
+
+/** One index's part of the {@link IndexMemory}. */
+export class MemoryAccount {
+  readonly #memory: IndexMemory
+  readonly #index: KeyIndex
+  #bytes = 0
+
+  constructor(memory: IndexMemory, index: KeyIndex) {
+    this.#memory = memory
+    this.#index = index
+    memory.users += 1
+  }
+
+  update(): void {
+    const { entries, keys, lanes, isEmpty } = this.#index
+    const bytes = isEmpty
+      ? 0
+      : entries.count * ENTRY_BYTES + keys.records.bytes + lanes.records.bytes
+    this.#memory.bytes += bytes - this.#bytes
+    this.#bytes = bytes
+  }
+
+  /** How many more messages fit, even if each has a new key. Call {@link update} first. */
+  get room(): number {
+    const { bytes, users, maxBytes } = this.#memory
+    if (maxBytes === Infinity) return Infinity
+    const { keys, lanes, groups } = this.#index
+    const share = Math.min((maxBytes * RESERVED) / users - this.#bytes, maxBytes - bytes)
+    const free = Math.max(maxBytes * (1 - RESERVED) - bytes, share)
+    const worstCase = ENTRY_BYTES + keys.records.recordBytes + lanes.records.recordBytes
+    // Records that were freed are still counted. An index that once had many keys must be able to use them again.
+    const reusable = (groups.end - 1 - groups.count) * groups.recordBytes
+    return Math.floor((free + Math.min(reusable, maxBytes - bytes)) / worstCase)
+  }
+
+  close(): void {
+    this.#memory.bytes -= this.#bytes
+    this.#bytes = 0
+    this.#memory.users -= 1
+  }
+}
