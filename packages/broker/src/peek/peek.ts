@@ -58,8 +58,8 @@ const MAX_STEPS = 100_000
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024
 
 /**
- * Shows up to `limit` messages of a channel that are in a state: waiting ones in the order of delivery, with those
- * delivered before first; messages in flight oldest first; deferred ones by due time.
+ * Shows up to `limit` messages of a channel that are in a state: waiting ones oldest first, with the unread
+ * ones last; messages in flight oldest first; deferred ones by due time.
  *
  * @param clientOf returns the name of the subscriber with this id.
  */
