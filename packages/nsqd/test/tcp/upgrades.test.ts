@@ -1,10 +1,9 @@
 // What IDENTIFY may grant, end to end over real sockets.
 
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
 import { suite, test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { constants, createDeflateRaw, deflateRawSync } from 'node:zlib'
+import { constants, deflateRawSync } from 'node:zlib'
 
 import { crc32c } from '@node-rs/crc32'
 import {
@@ -19,7 +18,7 @@ import {
 import { compressSync } from 'snappy'
 
 import type { Nsqd, NsqdOptions } from '../../src/index.ts'
-import { makeCertificates, seededBytes, sized } from '@tsq/testing'
+import { makeCertificates, seededBytes, sized, until } from '@tsq/testing'
 import { UpgradingClient } from '../support/upgrading-client.ts'
 import { runNsqd } from '../support/nsqd.ts'
 
@@ -34,6 +33,9 @@ interface ClientSnapshot {
   readonly deflate: boolean
   readonly snappy: boolean
 }
+
+/** A megabyte that does not compress. */
+const NOISE = seededBytes(1_048_576)
 
 const layers = [
   { name: 'plain', fields: {} },
@@ -85,7 +87,7 @@ void suite('a connection with', () => {
         Buffer.from('a'),
         Buffer.alloc(100_000, 'repeats itself, '),
         seededBytes(100_000),
-        seededBytes(1_048_576),
+        NOISE,
         Buffer.alloc(1_048_576),
         Buffer.from('z'),
       ]
@@ -145,7 +147,7 @@ void suite('a connection with', () => {
       write(Buffer.from('PU'))
       socket.end()
       await client.ended()
-      await sleep(20)
+      await until('the session is closed', () => [...nsqd.statsSource().sessions].length === 0)
       assert.equal(nsqd.statsSource().topics[0]?.stats().messageCount, 2)
     })
 
@@ -344,15 +346,8 @@ void suite('hostile bytes', () => {
     const { client } = await UpgradingClient.identified(nsqd.tcpAddress, { deflate: true })
     t.after(() => client.close())
     // 1 GiB of commands in 2 MB, each with an error of 60 bytes that is not read.
-    const deflate = createDeflateRaw({ level: 9, flush: constants.Z_SYNC_FLUSH })
     const block = Buffer.alloc(16 * 1024 * 1024, 'NOP\n')
-    const parts: Buffer[] = []
-    deflate.on('data', (bytes: Buffer) => parts.push(bytes))
-    deflate.write(block)
-    deflate.flush(() => undefined)
-    await once(deflate, 'drain')
-    await sleep(200)
-    const bytes = Buffer.concat(parts)
+    const bytes = deflateRawSync(block, { level: 9, finishFlush: constants.Z_SYNC_FLUSH })
     const before = process.memoryUsage.rss()
     for (let i = 0; i < 64; i++) client.socket.write(bytes)
     let peak = 0
@@ -387,7 +382,7 @@ void suite('hostile bytes', () => {
       const url = `http://${nsqd.httpAddress}/pub?topic=t`
       const publish = async (count: number): Promise<void> => {
         for (let n = 0; n < count; n++) {
-          await fetch(url, { method: 'POST', body: seededBytes(1_000_000) })
+          await fetch(url, { method: 'POST', body: NOISE.subarray(0, 1_000_000) })
         }
       }
       // More than the operating system holds for one connection.
