@@ -11,10 +11,11 @@ import { buildClone, cloneCommit, resolveCommit } from '@tsq/testing/checkout'
 import { killRunningNsqds } from '../nsqd.ts'
 import { UsageError } from '../options.ts'
 import { compare, type Comparison, LIMIT, type Side } from './compare.ts'
+import { PARTITIONED } from './partitioned.ts'
 import { SINGLE_NODE } from './single-node.ts'
 import type { GuardedWorkload } from './workload.ts'
 
-const WORKLOADS = [...SINGLE_NODE]
+const WORKLOADS = [...SINGLE_NODE, PARTITIONED]
 const PERCENT = Math.round((LIMIT - 1) * 100)
 const USAGE = `Usage: npm run bench:guard -- <commit | built checkout> [options]
 

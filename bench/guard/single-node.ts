@@ -69,6 +69,6 @@ export const SINGLE_NODE: readonly GuardedWorkload[] = [
   guarded('keyed-drain', sub, keyed('order_by')),
   guarded('keyed-drain-10000-keys', sub, keyed('order_by', 10_000)),
   guarded('fair-drain-1000-keys', sub, keyed('fair_by', 1_000)),
-  guarded('deferred', deferred, { messages: 100_000, seconds: 2 }),
+  guarded('deferred', deferred, { messages: 50_000, seconds: 3 }),
   guarded('dead-letters', deadLetter, { messages: 200_000, setting: ['max_attempts', 1] }),
 ]

@@ -1,0 +1,83 @@
+// The guard's workload on a cluster: an ordered, deduplicated topic with three partitions.
+
+import { execFile } from 'node:child_process'
+import path from 'node:path'
+import { promisify } from 'node:util'
+
+import { Consumer, Producer } from '@tsq/client'
+import { ReplicatedCluster } from '@tsq/testing/cluster'
+
+import { startMeter } from '../partitions/costs.ts'
+import { Invoices } from '../partitions/invoices.ts'
+import type { GuardedWorkload } from './workload.ts'
+
+const TOPIC = 'invoices'
+const CHANNEL = 'billing'
+const SETTINGS = { partitions: 3, order_by: 'json:/customer', dedupe_by: 'json:/id' }
+const PRODUCERS = 64
+const BODY_BYTES = 200
+const WARM_UP_MESSAGES = 15_000
+const MESSAGES = 30_000
+
+async function buildNatsServer(): Promise<string> {
+  const build = path.resolve(import.meta.dirname, '../../../interop/dist/build.js')
+  const { stdout } = await promisify(execFile)(process.execPath, [build, 'nats-server'])
+  return stdout.trim()
+}
+
+/** Returns the CPU time per message of the nsqds and the NATS servers together. */
+async function measureOn(cluster: ReplicatedCluster): Promise<number> {
+  const { addresses } = cluster
+  const invoices = new Invoices(BODY_BYTES)
+  const received = new Set<string>()
+  let deliveries = 0
+  const consumer = new Consumer({
+    topic: TOPIC,
+    channel: CHANNEL,
+    nsqd: addresses,
+    maxInFlight: 900,
+  })
+  const producers = Array.from({ length: PRODUCERS }, (_, i) => {
+    return new Producer({ nsqd: addresses[i % addresses.length]! })
+  })
+  const passUpTo = async (count: number): Promise<void> => {
+    const produce = async (producer: Producer): Promise<void> => {
+      while (invoices.count < count) await producer.publish(TOPIC, invoices.next().body)
+    }
+    await Promise.all(producers.map(produce))
+    await cluster.until(`${count} messages are received`, () => received.size === count)
+    if (deliveries > count) throw new Error(`${deliveries - count} messages were delivered again`)
+  }
+  try {
+    consumer.run((message) => {
+      deliveries += 1
+      received.add(message.json<{ id: string }>().id)
+    })
+    await passUpTo(WARM_UP_MESSAGES)
+    const costsOf = await startMeter(cluster)
+    await passUpTo(WARM_UP_MESSAGES + MESSAGES)
+    const { nsqdCpu, natsCpu } = await costsOf(MESSAGES)
+    if (Number.isNaN(nsqdCpu + natsCpu)) throw new Error('cannot read CPU time from /proc')
+    return nsqdCpu + natsCpu
+  } finally {
+    await Promise.all([consumer, ...producers].map((client) => client.close()))
+  }
+}
+
+export const PARTITIONED: GuardedWorkload = {
+  name: 'partitioned',
+  needs: 'partitions',
+  async measure(nsqd: string, dataFolder: string): Promise<number> {
+    await using cluster = await ReplicatedCluster.start({
+      natsServer: await buildNatsServer(),
+      command: [process.execPath, nsqd],
+      hasLookupd: false,
+      dataFolder,
+    })
+    await cluster.createPartitioned(TOPIC, SETTINGS, [CHANNEL])
+    await cluster.until('each node leads one partition', async () => {
+      return new Set(await cluster.leaders(TOPIC)).size === SETTINGS.partitions
+    })
+    return await measureOn(cluster)
+  },
+}
