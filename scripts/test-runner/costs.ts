@@ -1,11 +1,9 @@
 import type { Cost } from './schedule.ts'
 import type { Time } from './times.ts'
 
-/**
- * The tests in these folders start real clusters, whose elections and leases run on real time. Nothing runs beside
- * them.
- */
-const CLUSTER_FOLDERS = /^(e2e|interop)\/(deploy|partitions|replication|schedules)\//
+/** These tests start real clusters, whose elections and leases run on real time. Nothing runs beside them. */
+const CLUSTERS =
+  /^(interop\/(partitions\/|replication\/|deploy\/running)|e2e\/cluster\/(kill|network))/
 /** A file that mostly waits still needs a core at once when its timers fire. */
 const LEAST_CORES = 0.5
 const UNRECORDED: Time = { seconds: 1, cpuSeconds: 1 }
@@ -13,6 +11,6 @@ const UNRECORDED: Time = { seconds: 1, cpuSeconds: 1 }
 const LEAST_SECONDS = 0.1
 
 export function costOf(source: string, { seconds, cpuSeconds }: Time = UNRECORDED): Cost {
-  if (CLUSTER_FOLDERS.test(source)) return { seconds, cores: Infinity }
+  if (CLUSTERS.test(source)) return { seconds, cores: Infinity }
   return { seconds, cores: Math.max(LEAST_CORES, cpuSeconds / Math.max(seconds, LEAST_SECONDS)) }
 }

@@ -144,7 +144,7 @@ test('a file reserves the share of a core that it was measured to use', () => {
 
 test('a file that starts a NATS cluster runs alone', () => {
   const clustered = files.filter(({ source }) =>
-    /\b(Nats|Real)Cluster\.start\(/.test(readFileSync(path.join(ROOT, source), 'utf8')),
+    /\b(Nats|Replicated)Cluster\.start\(/.test(readFileSync(path.join(ROOT, source), 'utf8')),
   )
   assert.ok(clustered.length > 0)
   assert.deepEqual(
