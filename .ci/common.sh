@@ -1,0 +1,46 @@
+# Shared by .ci/run and .ci/release, which source it in the repository root.
+# shellcheck shell=bash
+export CI=true
+export PATH="$PATH:/usr/sbin:/sbin"
+
+step_times=()
+
+# Runs a command, and notes its time for print_times.
+step() {
+  local start=$SECONDS
+  echo "== ${start} s: $*"
+  "$@"
+  step_times+=("$(printf '%6d s  %s' $((SECONDS - start)) "$*")")
+}
+
+print_times() {
+  printf '# %s\n' '' 'Steps:' "${step_times[@]}" "$(printf '%6d s  in all' "$SECONDS")"
+}
+
+install_tools() {
+  local missing=() tool sudo=()
+  # command:package
+  for tool in chromium:chromium ip:iproute2 nginx:nginx-light pg_ctlcluster:postgresql promtool:prometheus \
+    openssl:openssl ps:procps systemd-analyze:systemd tcpdump:tcpdump tshark:tshark \
+    nft:nftables zstd:zstd lz4:lz4 pgbouncer:pgbouncer; do
+    command -v "${tool%:*}" >/dev/null || missing+=("${tool#*:}")
+  done
+  ((${#missing[@]} > 0)) || return 0
+  ((EUID == 0)) || sudo=(sudo)
+  "${sudo[@]}" apt-get update
+  "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "${missing[@]}"
+}
+
+# Debian has no Helm, and only Compose 1.
+install_deploy_tools() {
+  local tools="${TSQ_INTEROP_CACHE:-$PWD/interop/.cache}/deploy-tools"
+  export PATH="$PATH:$tools/bin"
+  if command -v helm >/dev/null && { docker compose version || [[ -x $tools/bin/docker-compose ]]; } >/dev/null 2>&1; then
+    return 0
+  elif command -v micromamba >/dev/null; then
+    micromamba create -y -q -p "$tools" -c conda-forge kubernetes-helm docker-compose
+  else
+    echo "Install Helm and Docker Compose 2, or micromamba so that this script can." >&2
+    return 1
+  fi
+}
