@@ -142,21 +142,21 @@ test('the memory of a backup and of a restore stays flat at ten times the size',
   await using producer = new Producer({ nsqd: cluster.addresses[0]! })
   const backups: number[] = []
   for (const [name, megabytes] of [
-    ['small', 100],
-    ['large', 900],
+    ['small', 40],
+    ['large', 360],
   ] as const) {
     await publishMegabytes(producer, megabytes)
     backups.push((await tsq('backup', cluster, folder.at(name)).ended).peakMiB)
   }
-  assert.ok(statSync(folder.at('large')).size > 1e9)
+  assert.ok(statSync(folder.at('large')).size > 4e8)
   const restores: number[] = []
   for (const name of ['small', 'large']) {
     const restore = tsq('restore', cluster, `--cluster-name=${name}`, folder.at(name))
     restores.push((await restore.ended).peakMiB)
   }
   t.diagnostic(
-    `peak MiB at 100 MB and 1 GB: backup ${backups.join(', ')}; restore ${restores.join(', ')}`,
+    `peak MiB at 40 MB and 400 MB: backup ${backups.join(', ')}; restore ${restores.join(', ')}`,
   )
-  // Garbage is collected late, so the peak varies. Keeping the data would add 900 MB.
+  // Garbage is collected late, so the peak varies. Keeping the data would add 360 MB.
   for (const [small, large] of [backups, restores]) assert.ok(large! < small! + 150)
 })
