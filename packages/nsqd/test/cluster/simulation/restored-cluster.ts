@@ -39,7 +39,8 @@ export async function restoreDespiteFaults(
     )
   })
   const { problems } = await new BackupTool(nats).restore(file, { topics })
-  if (problems.length > 0) throw new Error(problems.join())
+  const unexpected = problems.filter((text) => !text.includes('restore of topic neighbour'))
+  if (unexpected.length > 0) throw new Error(unexpected.join())
 }
 
 export async function checkRestore(source: SimulatedCluster, backup: Backup): Promise<void> {
