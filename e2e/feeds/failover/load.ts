@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { type Random, until } from '@tsq/testing'
 
-import type { Member, Reply } from './member.ts'
+import type { Endpoint, Reply } from './member.ts'
 
 const AUTHORS = 8
 const PAUSE_MS = 20
@@ -12,13 +12,13 @@ const PAUSE_MS = 20
 export class Load {
   /** By author: the ids of the acknowledged posts, each of which has one acknowledged like. */
   readonly #posts: string[][] = Array.from({ length: AUTHORS }, () => [])
-  readonly #members: readonly Member[]
+  readonly #members: readonly Endpoint[]
   readonly #random: Random
   readonly #staleReads: string[] = []
   #running: Promise<unknown> | undefined
   #isStopping = false
 
-  constructor(members: readonly Member[], random: Random) {
+  constructor(members: readonly Endpoint[], random: Random) {
     this.#members = members
     this.#random = random
   }
@@ -114,7 +114,7 @@ export class Load {
     }
   }
 
-  #anyMember(): Member {
+  #anyMember(): Endpoint {
     const inService = this.#members.filter(({ isInService }) => isInService)
     const members = inService.length > 0 ? inService : this.#members
     return members[this.#random.between(0, members.length - 1)]!
@@ -126,7 +126,7 @@ interface Item {
   readonly reaction_counts?: { readonly like?: number }
 }
 
-async function readAll(member: Member, first: string): Promise<Item[]> {
+async function readAll(member: Endpoint, first: string): Promise<Item[]> {
   const items: Item[] = []
   for (let next = first; next !== '';) {
     const { status, body } = await member.request(next)

@@ -16,12 +16,18 @@ export interface Reply {
   readonly body: Record<string, unknown>
 }
 
+/** A process as its clients see it. */
+export interface Endpoint {
+  /** As a load balancer would see it. */
+  readonly isInService: boolean
+  request(resource: string, body?: object): Promise<Reply>
+}
+
 /** One `tsq feeds` process, with its own links to PostgreSQL and nsqd. */
-export class Member implements AsyncDisposable {
+export class Member implements Endpoint, AsyncDisposable {
   readonly database: Link
   readonly nsqd: Link
   process!: DaemonProcess
-  /** As a load balancer would see it. */
   isInService = true
 
   static async start(postgresUrl: string, nsqd: DaemonProcess): Promise<Member> {
@@ -40,36 +46,46 @@ export class Member implements AsyncDisposable {
   }
 
   async restart(): Promise<void> {
-    const flags = [
-      `--postgres-url=postgres://tsq@${this.database.address}/postgres`,
-      `--nsqd-tcp-address=${this.nsqd.address}`,
-      '--http-address=127.0.0.1:0',
-      '--timeline-size=1000000',
-      '--max-page-size=1000',
-    ]
-    this.process = new DaemonProcess([...TSQ, 'feeds', ...flags], ['HTTP'])
+    const url = `postgres://tsq@${this.database.address}/postgres`
+    this.process = feedsProcess(url, this.nsqd.address)
     await this.process.listening()
   }
 
-  /** A POST if there is a body. A path without a leading slash is under the API's base. */
-  async request(resource: string, body?: object): Promise<Reply> {
-    try {
-      const response = await fetch(
-        new URL(resource, `http://${this.process.httpAddress}/api/v1.0/`),
-        {
-          signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
-          ...(body && { method: 'POST', body: JSON.stringify(body) }),
-        },
-      )
-      return { status: response.status, body: (await response.json()) as Reply['body'] }
-    } catch {
-      return { status: 0, body: {} }
-    }
+  request(resource: string, body?: object): Promise<Reply> {
+    return request(this.process, resource, body)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.process.end('SIGKILL')
     this.database[Symbol.dispose]()
     this.nsqd[Symbol.dispose]()
+  }
+}
+
+export function feedsProcess(postgresUrl: string, nsqd: string): DaemonProcess {
+  const flags = [
+    `--postgres-url=${postgresUrl}`,
+    `--nsqd-tcp-address=${nsqd}`,
+    '--http-address=127.0.0.1:0',
+    '--timeline-size=1000000',
+    '--max-page-size=1000',
+  ]
+  return new DaemonProcess([...TSQ, 'feeds', ...flags], ['HTTP'])
+}
+
+/** A POST if there is a body. A path without a leading slash is under the API's base. */
+export async function request(
+  feeds: DaemonProcess,
+  resource: string,
+  body?: object,
+): Promise<Reply> {
+  try {
+    const response = await fetch(new URL(resource, `http://${feeds.httpAddress}/api/v1.0/`), {
+      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+      ...(body && { method: 'POST', body: JSON.stringify(body) }),
+    })
+    return { status: response.status, body: (await response.json()) as Reply['body'] }
+  } catch {
+    return { status: 0, body: {} }
   }
 }
