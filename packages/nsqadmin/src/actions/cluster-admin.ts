@@ -29,7 +29,7 @@ export function clusterAdmin(cluster: ClusterInfo, sampler: Sampler): Admin {
         : cluster.topicNodes(topic))
       // Without nsqlookupd, a topic that no nsqd has does not exist.
       if (value.length === 0 && !cluster.hasLookupds) throw new HttpError(404, 'TOPIC_NOT_FOUND')
-      const missed = missedNodes(nodeReports(sampler).map(({ replication }) => replication))
+      const missed = await missedIn(cluster, sampler)
       return { addresses: value.map(httpAddressOf), failed: [], warnings, missed }
     },
     request: (address, request) =>
@@ -39,6 +39,14 @@ export function clusterAdmin(cluster: ClusterInfo, sampler: Sampler): Admin {
   }
   const options = { allowPartial: true, [TRANSPORT]: transport }
   return new Admin(options)
+}
+
+/** The last sample lacks a node that has started since, so discovery has the last word. */
+async function missedIn(cluster: ClusterInfo, sampler: Sampler): Promise<NodeFailure[]> {
+  const missed = missedNodes(nodeReports(sampler).map(({ replication }) => replication))
+  if (missed.length === 0) return missed
+  const listed = new Set((await cluster.nodes()).value.map(httpAddressOf))
+  return missed.filter(({ node }) => !listed.has(node))
 }
 
 /** As in NSQ's nsqadmin, a name that is missing on the nodes is a warning for each of them, not an error. */
