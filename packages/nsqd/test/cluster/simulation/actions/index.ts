@@ -5,6 +5,7 @@ import { FAULTS } from './faults.ts'
 import { fillAllDisks, fillDisk } from './full-disks.ts'
 import { drain, stop } from './handovers.ts'
 import { resize, restartUnreplicated, restartUnselected, tombstone } from './operations.ts'
+import { cancelResize, repeatRequest, shiftClock, tombstoneWithoutDiscovery } from './requests.ts'
 
 /** What a scenario chooses from. */
 export const ACTIONS: Readonly<Record<string, Action>> = {
@@ -20,4 +21,8 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
   damageReplica,
   backUp,
   restoreNeighbour,
+  tombstoneWithoutDiscovery,
+  repeatRequest,
+  cancelResize,
+  shiftClock,
 }
