@@ -7,6 +7,9 @@ import { drain, stop } from './handovers.ts'
 import { resize, restartUnreplicated, restartUnselected, tombstone } from './operations.ts'
 import { cancelResize, repeatRequest, shiftClock, tombstoneWithoutDiscovery } from './requests.ts'
 
+/** The test runs these in scenarios of their own, so that they leave the faults their share of its few scenarios. */
+export const REQUESTS = { tombstoneWithoutDiscovery, repeatRequest, cancelResize, shiftClock }
+
 /** What a scenario chooses from. */
 export const ACTIONS: Readonly<Record<string, Action>> = {
   ...FAULTS,
@@ -21,8 +24,5 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
   damageReplica,
   backUp,
   restoreNeighbour,
-  tombstoneWithoutDiscovery,
-  repeatRequest,
-  cancelResize,
-  shiftClock,
+  ...REQUESTS,
 }
