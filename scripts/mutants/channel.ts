@@ -76,7 +76,7 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
   {
     name: 'channel: delivers from the cursor although the key is busy',
     file: 'broker/dist/src/channel/order/index/key-index.js',
-    text: 'keys.firstOf(key) !== 0 ||',
+    text: 'this.#direct.find(key) !== 0 ||',
     replacement: '',
     caughtBy: 'packages/broker/test/channel/order/key-order.test.ts',
   },

@@ -27,6 +27,8 @@ const WORDS = ['true', 'false', 'null', 'NaN', 'Infinity', '-Infinity'].map((wor
 const BOM = Buffer.from('\uFEFF')
 const SPACES = new Set(Buffer.from(' \t\n\r'))
 const ESCAPED = new Set(Buffer.from('"\\/bfnrt'))
+/** Longer strings are read a word at a time. */
+const SHORT_STRING_BYTES = 16
 /** Documents nested more deeply are treated as invalid. */
 const MAX_LEVELS = 512
 /** The closing bracket of each level that is open. Shared, since nothing else runs during a search. */
@@ -153,6 +155,7 @@ function isWord(bytes: Uint8Array, at: number, to: number, word: Uint8Array): bo
 function endOfString(bytes: Uint8Array, from: number, to: number): number {
   let at = from
   while (at < to) {
+    if (at === from + SHORT_STRING_BYTES) at = skipPlainWords(bytes, at, to - 1)
     const byte = bytes[at]!
     at += 1
     if (byte === QUOTE) return at
@@ -163,6 +166,28 @@ function endOfString(bytes: Uint8Array, from: number, to: number): number {
     else return -1
   }
   return -1
+}
+
+/** The bytes that were last read as words. Consecutive messages are mostly in the same chunk. */
+let viewed: Uint8Array | undefined
+let view: DataView = new DataView(new ArrayBuffer(0))
+
+/** Skips four bytes of a string at a time, as long as none of them is a quote, a backslash or a control character. */
+function skipPlainWords(bytes: Uint8Array, from: number, to: number): number {
+  if (bytes !== viewed) {
+    viewed = bytes
+    view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  }
+  const words = view
+  let at = from
+  for (; at + 4 <= to; at += 4) {
+    const word = words.getInt32(at, true)
+    // For bytes below 0x80, subtracting n sets the high bit of the first one that is below n. XOR makes a wanted byte 0.
+    const borrows =
+      (word - 0x20202020) | ((word ^ 0x22222222) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101)
+    if ((borrows & ~word & 0x80808080) !== 0) break
+  }
+  return at
 }
 
 function isHex(bytes: Uint8Array, from: number, to: number): boolean {

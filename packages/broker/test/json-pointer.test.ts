@@ -124,3 +124,15 @@ for (const [setting, header] of [
     assert.match(broker.notes[0]!, /without a value for \w+=json:\/v .*\(3 so far\)/)
   })
 }
+
+test('every byte is checked at every position of a long string', () => {
+  const pointer = new JsonPointer('/id')
+  for (let at = 14; at < 27; at++) {
+    for (let byte = 0; byte < 256; byte++) {
+      const text = `{"id":1,"s":"${'x'.repeat(at)}${String.fromCharCode(byte)}${'\xe9x'.repeat(6)}"}`
+      const bytes = Buffer.from(text, 'latin1')
+      const isValid = byte >= 0x20 && byte !== 0x22 && byte !== 0x5c
+      assert.equal(pointer.find(bytes, 0, bytes.length), isValid, `byte ${byte} at ${at}`)
+    }
+  }
+})

@@ -267,14 +267,14 @@ export class KeyScheduler implements Order {
 
   /** Whether a message with this ordering key is unsettled. Covers only indexed messages. */
   has(key: KeyHash): boolean {
-    return this.index.keys.records.find(key) !== 0
+    return this.index.has(key)
   }
 
   /** Whether {@link has} may be true for some key. A deferred publish has no key until it is due. */
   get mayHaveKeys(): boolean {
     const { window, held } = this.#parts
     const hasUnindexed = !this.isIndexed && window.unsettled + held.count > 0
-    return this.index.keys.records.count > 0 || hasUnindexed
+    return this.index.mayHaveKeys || hasUnindexed
   }
 
   /** Lets the first message of a key try again. */

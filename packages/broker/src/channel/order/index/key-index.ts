@@ -39,7 +39,8 @@ const ORDERED_LANE = Int32Array.of(1, 0, 0)
  * A message has an entry from when it is indexed until it is settled. Two kinds of message are in flight without being
  * `ACTIVE` entries:
  *
- * - A direct one went into flight from the cursor. It is the first of its key, and gets an entry only if it fails.
+ * - A direct one went into flight from the cursor. It is the first of its key. The key gets a record only when another of
+ *   its messages is read, and the message gets an entry only if it fails or stays in flight for long.
  * - An inherited one was already in flight when the index was built. It may have overtaken others with its key, so the key
  *   delivers nothing until it has left flight. With `order_by` it also gets an entry, at its place in the log.
  */
@@ -58,9 +59,8 @@ export class KeyIndex {
   /** Called when the last message of an ordering key is settled. */
   onKeyDone: ((key: KeyHash) => void) | undefined
   readonly #window: WindowView
-  /** The key of each direct message, doubled, plus 1 if it has headers. */
-  readonly #direct = new DirectKeys((sequence, value) => {
-    this.#addDirect(sequence, value)
+  readonly #direct = new DirectKeys((sequence) => {
+    this.#giveEntry(sequence)
     this.entries.setState(sequence, ACTIVE)
     this.lanes.countInFlight(this.laneOf(sequence), 1)
   })
@@ -171,23 +171,55 @@ export class KeyIndex {
    * put in flight. Only without `fair_by`.
    */
   claim(sequence: number, chunk: Chunk, offset: number): 'keyed' | 'unkeyed' | 'busy' {
-    const { keys } = this
-    let key = 0
-    if (this.readOrderKey(sequence, chunk, offset)) {
-      key = keys.records.acquire(this.orderKey!.hash)
-      if (keys.firstOf(key) !== 0 || (this.#busyKeys.size > 0 && this.#busyKeys.has(key))) {
-        keys.records.release(key)
-        return 'busy'
-      }
-      keys.push(key, sequence)
+    const hasHeaders = chunk.hasHeaders(sequence)
+    if (!this.readOrderKey(sequence, chunk, offset)) {
+      this.#direct.add(sequence, undefined, hasHeaders)
+      return 'unkeyed'
     }
-    this.#direct.add(sequence, key * 2 + (chunk.hasHeaders(sequence) ? 1 : 0))
-    return key === 0 ? 'unkeyed' : 'keyed'
+    const { hash } = this.orderKey!
+    if (this.has(hash)) return 'busy'
+    this.#direct.add(sequence, hash, hasHeaders)
+    return 'keyed'
   }
 
-  #addDirect(sequence: number, value: number): void {
+  /** Whether a message with this ordering key is unsettled. */
+  has(key: KeyHash): boolean {
+    return this.#direct.find(key) !== 0 || this.keys.records.find(key) !== 0
+  }
+
+  /** Whether {@link has} may be true for some key. */
+  get mayHaveKeys(): boolean {
+    return this.keys.records.count + this.#direct.count > 0
+  }
+
+  /** The id of the record of a direct message's key, which is made if necessary; 0 if the message has no key. */
+  #recordOfDirect(sequence: number): number {
+    const direct = this.#direct
+    if (direct.recordOf(sequence) === 0 && direct.readHash(sequence, this.#hash)) {
+      direct.setRecord(sequence, this.keys.records.acquire(this.#hash))
+      this.keys.push(direct.recordOf(sequence), sequence)
+    }
+    return direct.recordOf(sequence)
+  }
+
+  /** Turns a direct message into an indexed one. */
+  #giveEntry(sequence: number): void {
     this.#makeLanes()
-    this.entries.add(sequence, value >> 1, 0, (value & 1) === 1 ? HAS_HEADERS : 0, 0)
+    const flags = this.#direct.hasHeaders(sequence) ? HAS_HEADERS : 0
+    this.entries.add(sequence, this.#recordOfDirect(sequence), 0, flags, 0)
+    this.#direct.delete(sequence)
+  }
+
+  #removeDirect(sequence: number): void {
+    const direct = this.#direct
+    const key = direct.recordOf(sequence)
+    const isReported =
+      key === 0 && this.onKeyDone !== undefined && direct.readHash(sequence, this.#hash)
+    direct.delete(sequence)
+    if (isReported) this.onKeyDone!(this.#hash)
+    if (key === 0) return
+    this.#advance(key)
+    this.#release(key, 0)
   }
 
   /** Without `fair_by`. They are made late, so that an idle channel allocates nothing. */
@@ -201,6 +233,8 @@ export class KeyIndex {
   #acquire(sequence: number, chunk: Chunk | undefined, offset: number): boolean {
     const { orderKey, fairKey } = this
     const hasOrder = chunk !== undefined && this.readOrderKey(sequence, chunk, offset)
+    const direct = hasOrder ? this.#direct.find(orderKey!.hash) : 0
+    if (direct !== 0) this.#recordOfDirect(direct)
     this.#key = hasOrder ? this.keys.records.acquire(orderKey!.hash) : 0
     this.#lane = 0
     if (fairKey === undefined) {
@@ -304,7 +338,7 @@ export class KeyIndex {
 
   /** A message has left flight without being settled. With `order_by` it remains the first of its key. */
   returned(sequence: number): void {
-    if (this.#direct.has(sequence)) this.#addDirect(sequence, this.#direct.take(sequence))
+    if (this.#direct.has(sequence)) this.#giveEntry(sequence)
     if (this.#inherited.size > 0) this.#disinherit(sequence)
     if (this.entries.stateOf(sequence) !== ACTIVE) return
     this.entries.setState(sequence, AWAY)
@@ -323,9 +357,7 @@ export class KeyIndex {
   remove(sequence: number): void {
     const { entries, lanes, keys } = this
     if (this.#direct.has(sequence)) {
-      const key = this.#direct.take(sequence) >> 1
-      if (key !== 0) this.#advance(key)
-      this.#release(key, 0)
+      this.#removeDirect(sequence)
       return
     }
     if (this.#inherited.size > 0) this.#disinherit(sequence)
