@@ -3,25 +3,32 @@ import type { Mutant } from './mutant.ts'
 const CLUSTER = 'nsqd/dist/src/cluster'
 const STREAM = 'nsqd/dist/src/replication/stream'
 
-function simulated(name: string, file: string, text: string, replacement: string): Mutant {
-  return {
+const caughtBy =
+  (test: string) =>
+  (name: string, file: string, text: string, replacement: string): Mutant => ({
     name: `partitions: ${name}`,
     file,
     text,
     replacement,
-    caughtBy: 'packages/nsqd/test/cluster/simulation/simulation.test.ts',
-  }
-}
+    caughtBy: `packages/nsqd/test/${test}.test.ts`,
+  })
+const leadership = caughtBy('cluster/shards/leadership')
+const handover = caughtBy('cluster/shards/handover')
+const fullDisk = caughtBy('cluster/full-disk')
+const forwarder = caughtBy('cluster/forwarding/forwarder')
+const retransmission = caughtBy('cluster/peers/retransmission')
+const fallback = caughtBy('cluster/direct/fallback.full')
+const damaged = caughtBy('replication/reading/damaged-replicas')
 
 /** One for each safety rule of partitioned topics. */
 export const PARTITION_MUTANTS: readonly Mutant[] = [
-  simulated(
+  leadership(
     'keeps writing after it is fenced',
     `${STREAM}/fenced-appender.js`,
     'this.#isLost = true;',
     "this.#last = found.number; return 'unknown';",
   ),
-  simulated(
+  leadership(
     'has two records in flight',
     `${STREAM}/writer.js`,
     'if (this.#writingSinceMs === undefined)\n            void this.#write();',
@@ -34,61 +41,61 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     replacement: 'if (from >= next && from < (awaited.get(part) ?? Infinity))',
     caughtBy: 'packages/nsqd/test/cluster/partitions.test.ts',
   },
-  simulated(
+  damaged(
     'treats a record as lost when one replica lacks it',
     'nsqd/dist/src/replication/reading/record-fetcher.js',
     'await this.#context.replicaStreams.recover(this.#streamName, number)',
     "await this.#context.replicaStreams.recover(this.#streamName, number).then((found) => 'cause' in found ? found : { cause: 'lost', end: number + 1 })",
   ),
-  simulated(
+  leadership(
     'leads from an incomplete local copy',
     'nsqd/dist/src/replication/term/stream-restore.js',
     'readInto(this.folder, number)',
     'readInto(this.folder, Math.max(1, number - 3))',
   ),
-  simulated(
+  leadership(
     'confirms a new channel before the shards have stored it',
     `${CLUSTER}/operations.js`,
     'await Promise.all(shards.map(',
     'await Promise.all([].map(',
   ),
-  simulated(
+  leadership(
     'does not rebuild the dedupe window',
     'broker/dist/src/mounts/shard-topics.js',
     'yield* part.restoreIds();',
     '',
   ),
-  simulated(
+  leadership(
     'stays leader after dropping the ids of timed-out publishes',
     'broker/dist/src/topic/part.js',
     'this.intake.failed(from, to);',
     'this.intake.failed(from, to); return;',
   ),
-  simulated(
+  leadership(
     'delivers messages before they are replicated',
     'broker/dist/src/topic/part.js',
     'this.fanout.committed(log.countBetween(before, log.committedSequence), deferred);',
     'this.fanout.committed(log.countBetween(before, log.committedSequence), deferred); this.fanout.releaseTo(log.committedSequence); Object.defineProperty(this.fanout, "endSequence", { configurable: true, get: () => log.committedSequence });',
   ),
-  simulated(
+  leadership(
     'delivers without a lease',
     `${CLUSTER}/shards/shard-leader.js`,
     'this.takesPublishes && this.#hasLease',
     'this.takesPublishes',
   ),
-  simulated(
+  handover(
     'hands over without waiting for handlers',
     `${CLUSTER}/shards/moves.js`,
     'running === 0 ||',
     'this.#stop === undefined || running === 0 ||',
   ),
-  simulated(
+  handover(
     'gives handlers no grace period',
     'nsqd/dist/src/running-handlers.js',
     'clock.now() + graceMs',
     'clock.now()',
   ),
-  simulated(
+  fullDisk(
     'does not spill to memory on a full disk',
     `${CLUSTER}/shards/shard-disk.js`,
     'limitBytes: SPILL_BYTES',
@@ -108,31 +115,31 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     replacement: 'false',
     caughtBy: 'packages/nsqd/test/cluster/full-disk.test.ts',
   },
-  simulated(
+  leadership(
     'times the lease from the response instead of the request',
     `${STREAM}/writer.js`,
     'this.lastConfirmedMs = this.#writingSinceMs;',
     'this.lastConfirmedMs = now;',
   ),
-  simulated(
+  forwarder(
     'forwards two batches at once',
     `${CLUSTER}/forwarding/forwarder.js`,
     'if (this.#isSending)\n            return;',
     '',
   ),
-  simulated(
+  forwarder(
     "keeps forwarding a publisher's messages after one failed",
     `${CLUSTER}/forwarding/forwarder.js`,
     'writer.withdraw(offsets[i]);',
     ';',
   ),
-  simulated(
+  forwarder(
     'resends a batch of unknown outcome',
     `${CLUSTER}/forwarding/forwarder.js`,
     'if (!(error instanceof NotDelivered))',
     'if (false)',
   ),
-  simulated(
+  retransmission(
     'appends a retransmitted batch again',
     `${CLUSTER}/peers/retransmission.js`,
     'number <= last.number',
@@ -145,7 +152,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     replacement: 'number === last.number',
     caughtBy: 'packages/nsqd/test/cluster/peers/retransmission.test.ts',
   },
-  simulated(
+  fallback(
     'resends a batch whose direct connection broke',
     `${CLUSTER}/peers/requests.js`,
     'return sent ??',
@@ -173,7 +180,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     replacement: 'rejectUnauthorized: false',
     caughtBy: 'packages/nsqd/test/cluster/direct/tls-network.test.ts',
   },
-  simulated(
+  leadership(
     'redelivers dead-lettered messages after a failover',
     'broker/dist/src/mounts/shard-topics.js',
     "recoverDeadLetters(this.parts, 'write');",

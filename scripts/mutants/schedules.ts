@@ -11,36 +11,36 @@ const caughtBy =
     replacement,
     caughtBy: test,
   })
-const simulated = caughtBy('packages/nsqd/test/schedules/simulation/simulation.full.test.ts')
+const interrupted = caughtBy('packages/nsqd/test/schedules/run.test.ts')
 const local = caughtBy('packages/nsqd/test/schedules/local.test.ts')
 
 /** One for each safety rule of schedules. */
 export const SCHEDULE_MUTANTS: readonly Mutant[] = [
-  simulated(
+  interrupted(
     'loses run marks in a failover',
     'broker/dist/src/topic/restore.js',
     'part.marks.add(mark);',
     ';',
   ),
-  simulated(
+  interrupted(
     'treats a claimed run as stored',
     `${SCHEDULES}/run.js`,
     'marks?.has(name, run.id) === true',
     'true',
   ),
-  simulated(
+  interrupted(
     'trusts the mark of a lost message',
     'broker/dist/src/topic/restore.js',
     'part.marks.revoke(',
     'Boolean(',
   ),
-  simulated(
+  interrupted(
     "lets a deposed leader settle its successor's run",
     `${SCHEDULES}/run.js`,
     'run.term > access.term',
     'false',
   ),
-  simulated(
+  interrupted(
     'claims a run twice',
     `${SCHEDULES}/run.js`,
     'entry.run === undefined ? planOf(entry, nowMs) : undefined',

@@ -1,5 +1,7 @@
 // Clients for tests of single situations on the simulated cluster.
 
+import assert from 'node:assert/strict'
+
 import { SEED } from '@tsq/testing'
 import type { ChannelName } from '@tsq/protocol'
 
@@ -72,3 +74,19 @@ export const idsOf = (deliveries: readonly Delivery[]): number[] => deliveries.m
 
 export const leaderOf = ({ listening }: SimulatedCluster, shard = 0): SimulatedNode | undefined =>
   listening.find(({ coordinator }) => coordinator.leads(shard))
+
+/** Returns once NATS has stored `count` records of shard 0 that contain the text, before its response reaches the leader. */
+export async function untilStored({ timeline, nats }: SimulatedCluster, text: string, count = 1) {
+  const { records } = nats.shards.byName.get('0')!
+  const isStored = () => [...records.values()].filter((one) => one.includes(text)).length >= count
+  assert.ok(await timeline.until(isStored, 2_000, 0.5), `${text} is not stored`)
+}
+
+/** Publishes without waiting. Returns the list to which the response is added. */
+export function beginPublish(node: SimulatedNode, id: number): string[] {
+  const responses: string[] = []
+  node
+    .connect({ onOk: () => responses.push('OK'), onClosed: () => responses.push('closed') })
+    .send(`PUB ${TOPIC}\n`, JSON.stringify({ id, key: 0 }))
+  return responses
+}
