@@ -5,6 +5,7 @@ import { BACKUP_MUTANTS } from './backups.ts'
 import { CHANNEL_MUTANTS } from './channel.ts'
 import { CHECKPOINT_MUTANTS } from './checkpoints.ts'
 import { CLIENT_MUTANTS } from './client.ts'
+import { FAILOVER_MUTANTS } from './failover.ts'
 import { HTTP_MUTANTS } from './http.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATION_MUTANTS } from './operations.ts'
@@ -20,6 +21,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_MUTANTS,
   ...HTTP_MUTANTS,
   ...PARTITION_MUTANTS,
+  ...FAILOVER_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BACKUP_MUTANTS,
   ...OPERATION_MUTANTS,
