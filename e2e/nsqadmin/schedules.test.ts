@@ -36,11 +36,18 @@ describe('schedules in a browser', () => {
     await page.getByLabel('Body').fill('<b>{{due}}</b>')
     await view.button('Save').click()
     await row
-      .getByText(/-02-29 03:00:00/)
+      .getByText(/-02-29 03:00:00 UTC/)
       .nth(2)
       .waitFor()
     await confirm('Run')
     await row.getByRole('cell', { name: '1', exact: true }).waitFor()
+
+    await view.button('New Schedule').click()
+    for (const label of ['Name', 'Topic', 'Body']) await page.getByLabel(label).fill('leap')
+    await page.getByLabel('Cron pattern or interval').fill('1h')
+    await view.button('Save').click()
+    await page.getByText(/there is a schedule leap already/).waitFor()
+    assert.match(errors.splice(0).join(), /409/)
 
     await view.button('Edit leap').click()
     assert.equal(await page.getByLabel('Body').inputValue(), '<b>{{due}}</b>')

@@ -427,6 +427,9 @@ export interface TailedMessage {
 export interface ScheduleRequest {
   readonly topic: string
   readonly body?: string | undefined
+  readonly key?: string | undefined
+  /** With false, an existing schedule of this name is an error. */
+  readonly replace?: boolean | undefined
   readonly cron?: string | undefined
   readonly zone?: string | undefined
   readonly every?: string | undefined

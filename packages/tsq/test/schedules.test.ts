@@ -2,9 +2,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { Nsqd } from '@tsq/nsqd'
-import { TempFolder } from '@tsq/testing'
+import { TempFolder, until } from '@tsq/testing'
 
 import { Admin, Consumer, openBroker } from '../src/index.ts'
+import { openFixture } from './client/fixture.ts'
 import { startNsqd } from './support/tsq.ts'
 
 const INTERVAL_MS = 600_000
@@ -71,5 +72,29 @@ test('Admin refuses an invalid definition', async () => {
   ] as const) {
     const setting = admin.setSchedule('job', { ...YEARLY, ...given } as never)
     await assert.rejects(setting, { code: 'INVALID_ARGUMENT', message })
+  }
+})
+
+test('runs with a key do not overlap on a channel with order_by=key', async () => {
+  await using fixture = await openFixture({ topics: [{ match: 'orders', order_by: 'key' }] })
+  const set = { topic: 'orders', every: '1s', body: '{{due_ms}}', key: 'nightly' }
+  assert.equal((await fixture.admin.setSchedule('s', set)).key, 'nightly')
+  await fixture.broker.advance(3_000)
+  const seen: string[] = []
+  const consumer = fixture.consumer({ maxInFlight: 3, headers: true })
+  consumer.run(async ({ key }) => {
+    await new Promise(setImmediate)
+    seen.push(`${key} ${consumer.stats.messagesInFlight}`)
+  })
+  await until('three runs', () => seen.length >= 3)
+  assert.deepEqual(new Set(seen), new Set(['nightly 1']))
+})
+
+test('Admin passes on the warnings about a schedule', async () => {
+  await using fixture = await openFixture()
+  const { admin } = fixture
+  const set = await admin.setSchedule('s', { topic: 't', cron: '0 0 1-7 * */7', body: 'x' })
+  for (const { warnings } of [set, await admin.listSchedules(), await admin.schedule('s')]) {
+    assert.match(warnings.join(), /^schedule s: .*Vixie/)
   }
 })

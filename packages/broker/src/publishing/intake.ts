@@ -213,10 +213,11 @@ export class Intake {
   /**
    * Publishes a message with a mark, by which its publisher recognizes it after a crash. It is exempt from deduplication.
    *
+   * @param message as in {@link publishFor}.
    * @returns its sequence number.
    * @throws {PublishFailure}
    */
-  publishMarked(publisher: string, id: string, body: Buffer): number {
+  publishMarked(publisher: string, id: string, message: Buffer, hasHeaders = false): number {
     const { log, marks, saver } = this.#topic
     this.#open(1, this.#host.refusal)
     const sequence = log.endSequence
@@ -225,12 +226,16 @@ export class Intake {
       saver.saveStateNow()
       // Otherwise a consumer could get a message that a kill then loses, and get it again under another id.
       log.hurry()
-      this.#append(body, 0, body.length, 0)
+      if (hasHeaders) this.#appendWithHeaders(message, 0, message.length, 0)
+      else this.#append(message, 0, message.length, 0)
     } catch (error) {
       marks.forget(publisher, id)
       saver.saveState()
       throw error
     }
+    const body = hasHeaders
+      ? message.subarray(HEADERS_LENGTH_BYTES + message.readUInt16BE(0))
+      : message
     this.#duplicates?.remember(body, sequence)
     return sequence
   }

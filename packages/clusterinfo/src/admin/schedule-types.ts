@@ -5,6 +5,8 @@ export interface ScheduleDefinition {
   readonly topic: string
   /** An object is encoded as JSON. `{{due}}` becomes the due time in ISO 8601, and `{{due_ms}}` in Unix milliseconds. */
   readonly body: string | object
+  /** The key of its messages. On a channel with `order_by=key`, a run then waits until the previous one is settled. */
+  readonly key?: string | undefined
   /** Five fields, or six with the second first: `0 2 * * *`. */
   readonly cron?: string | undefined
   /** The IANA time zone of `cron`; UTC by default. */

@@ -22,7 +22,10 @@ export function configuredSchedules(options: NsqdOptions, logger: Logger): Map<s
       names.add(name)
       const definition = parseDefinition(given, options.maxMsgSize, Date.now())
       if (runsHere(node, options)) definitions.set(name, definition)
-      else logger.info(`SCHEDULE(${name}): not on this node, but on ${JSON.stringify(node)}`)
+      else
+        logger.info(
+          `SCHEDULE(${name}): not on this node, but on ${node === undefined ? 'another' : JSON.stringify(node)}`,
+        )
     } catch (error) {
       if (!(error instanceof ScheduleError)) throw error
       const which = typeof name === 'string' ? ` ${JSON.stringify(name)}` : ''
@@ -38,18 +41,19 @@ function runsHere(node: unknown, options: NsqdOptions): boolean {
     if (node !== undefined) refuse('remove node: with --replicate-to the cluster chooses the owner')
     return true
   }
+  if (node === undefined && options.runSchedules !== 'auto') return options.runSchedules === 'yes'
+  const port = broadcastHttpPort || Number(httpAddress.split(':').at(-1))
   const hasPeers =
     options.nsqlookupdTcpAddresses.length > 0 ||
     options.gossipAddress !== '' ||
     options.gossipJoin.length > 0
   if (node === undefined && hasPeers) {
     refuse(
-      `without --replicate-to, every nsqd with this table would publish its own message. Set node to the one that should, such as node = "${broadcastAddress}", or to "${EVERY_NODE}" for all`,
+      `without --replicate-to, every nsqd with this table would publish its own message. Set node to the one that should, such as node = "${port ? hostPort(broadcastAddress, port) : broadcastAddress}", or to "${EVERY_NODE}" for all`,
     )
   }
   if (node === undefined || node === EVERY_NODE) return true
   if (typeof node !== 'string' || node === '') refuse('node must be a host, or host:port of HTTP')
-  const port = broadcastHttpPort || Number(httpAddress.split(':').at(-1))
   return [broadcastAddress, os.hostname()].some((host) =>
     [host, hostPort(host, port)].some((one) => one.toLowerCase() === node.toLowerCase()),
   )

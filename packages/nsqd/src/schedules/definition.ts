@@ -2,15 +2,19 @@
 
 import { nearest } from '@tsq/daemon'
 import {
+  checkHeaders,
   formatDuration,
+  HEADERS_LENGTH_BYTES,
   isEphemeralName,
   isValidName,
   parseDuration,
   parseTopicName,
   type TopicName,
   typographyHint,
+  withHeaders,
 } from '@tsq/protocol'
 
+import { endsWithYear, YEAR_ADVICE } from './doubts.ts'
 import { ScheduleError } from './error.ts'
 import { cronTimetable, intervalTimetable, type Timetable } from './timetable.ts'
 
@@ -20,7 +24,7 @@ const MAX_PATTERN_LENGTH = 256
 const MAX_INTERVAL_MS = 366 * 86_400_000
 const MAX_MISSED = { default: 100, maximum: 1_000 }
 const POLICIES = ['once', 'skip', 'all'] as const
-const FIELDS = ['topic', 'body', 'cron', 'zone', 'every', 'missed', 'max_missed']
+const FIELDS = ['topic', 'body', 'key', 'cron', 'zone', 'every', 'missed', 'max_missed']
 const PLACEHOLDER = /\{\{\s*(due\w*)\s*\}\}/g
 const PLACEHOLDERS: Readonly<Record<string, (ms: number) => string>> = {
   due: (ms) => new Date(ms).toISOString(),
@@ -31,6 +35,8 @@ const PLACEHOLDERS: Readonly<Record<string, (ms: number) => string>> = {
 export interface Definition {
   readonly topic: TopicName
   readonly body: string
+  /** The `##key` header of its messages. */
+  readonly key?: string | undefined
   readonly cron?: string | undefined
   readonly zone?: string | undefined
   readonly everyMs?: number | undefined
@@ -56,6 +62,27 @@ export function bodyOf({ body }: Pick<Definition, 'body'>, dueMs: number): Buffe
   )
 }
 
+/** A message of a schedule. With a key, `bytes` is in the format of PUB_EXT. */
+export interface ScheduledMessage {
+  readonly bytes: Buffer
+  /** 0 without headers. */
+  readonly bodyStart: number
+}
+
+export function messageOf(
+  definition: Pick<Definition, 'body' | 'key'>,
+  dueMs: number,
+): ScheduledMessage {
+  const body = bodyOf(definition, dueMs)
+  if (definition.key === undefined) return { bytes: body, bodyStart: 0 }
+  const headers = headersOf(definition.key)
+  return { bytes: withHeaders(headers, body), bodyStart: HEADERS_LENGTH_BYTES + headers.length }
+}
+
+function headersOf(key: unknown): Buffer {
+  return Buffer.from(JSON.stringify({ '##key': key }))
+}
+
 /** @throws {ScheduleError} */
 export function checkName(name: unknown): asserts name is string {
   if (typeof name === 'string' && isValidName(name) && !isEphemeralName(name)) return
@@ -72,9 +99,12 @@ export function parseDefinition(given: Given, maxMsgSize: number, nowMs: number)
     const hint = likely === undefined ? `expected ${FIELDS.join(', ')}` : `did you mean ${likely}?`
     refuse(`unknown field ${shown(name)}: ${hint}`)
   }
+  const key = set['key'] === undefined ? undefined : parseKey(set['key'])
+  const headerBytes = key === undefined ? 0 : HEADERS_LENGTH_BYTES + headersOf(key).length
   return {
     topic: parseTopic(set['topic']),
-    body: parseBody(set['body'], Math.min(maxMsgSize, MAX_BODY_BYTES), nowMs),
+    body: parseBody(set['body'], Math.min(maxMsgSize - headerBytes, MAX_BODY_BYTES), nowMs),
+    ...(key !== undefined && { key }),
     ...parseTiming(set, nowMs),
     ...parseMissed(set),
   }
@@ -87,6 +117,19 @@ function parseTopic(given: unknown): TopicName {
     invalid('topic', given, 'must be 1 to 64 letters, digits, ".", "_" or "-"')
   if (isEphemeralName(topic)) invalid('topic', given, 'an ephemeral topic cannot have schedules')
   return topic
+}
+
+function parseKey(given: unknown): string {
+  const headers = headersOf(given)
+  try {
+    checkHeaders(headers, 0, headers.length)
+  } catch {
+    invalid('key', given, 'must be a string of 1 to 256 bytes')
+  }
+  // It would be the same text in every run, which its author cannot have meant.
+  if ((given as string).search(PLACEHOLDER) !== -1)
+    invalid('key', given, 'only the body has placeholders')
+  return given as string
 }
 
 function parseBody(given: unknown, maxBytes: number, nowMs: number): string {
@@ -129,8 +172,9 @@ function parseZone(given: unknown): string {
 }
 
 function parseCron(given: unknown, zone: string, nowMs: number): Timing {
-  const cron = typeof given === 'string' ? given.trim().replace(/\s+/g, ' ').toLowerCase() : ''
-  const count = cron.split(' ').length
+  const typed = typeof given === 'string' ? given.trim().toLowerCase().split(/\s+/) : []
+  const cron = typed.map((field, i) => withRanges(field, typed.length - 1 - i)).join(' ')
+  const count = typed.length
   if (cron.length > MAX_PATTERN_LENGTH) refuse(`cron has over ${MAX_PATTERN_LENGTH} characters`)
   // croner would take a pattern with a colon for a single date.
   if (cron.includes(':') || (!cron.startsWith('@') && count !== 5 && count !== 6)) {
@@ -141,10 +185,24 @@ function parseCron(given: unknown, zone: string, nowMs: number): Timing {
   try {
     firstMs = cronTimetable(cron, zone)(nowMs)
   } catch (error) {
-    invalid('cron', given, (error as Error).message.replace(/^CronPattern: /, ''))
+    const reason = (error as Error).message.replace(/^CronPattern: /, '')
+    invalid('cron', given, endsWithYear(typed) ? YEAR_ADVICE : reason)
   }
   if (firstMs === Infinity) invalid('cron', given, 'it is never due')
   return { cron, zone }
+}
+
+/** The last value of each field, from the day of the week back to the second. */
+const FIELD_ENDS = [6, 12, 31, 23, 59, 59]
+const DAY_FIELDS = 3
+
+/** Spells out `5/15` as `5-59/15`, which every version of the timetable reads. @param fromEnd the field's position. */
+function withRanges(field: string, fromEnd: number): string {
+  const end = FIELD_ENDS[fromEnd]
+  if (end === undefined) return field
+  // With the star it follows the clock on daylight-saving days.
+  if (fromEnd >= DAY_FIELDS && /^0+\/\d+$/.test(field)) return field.replace(/^0+/, '*')
+  return field.replaceAll(/(?<=^|,)\d+(?=\/)/g, (start) => `${start}-${end}`)
 }
 
 function parseMissed(given: Given): Pick<Definition, 'missed' | 'maxMissed'> {

@@ -34,7 +34,7 @@ export interface ScheduleEntry {
   /** Whether it came from a configuration file. */
   isConfigured: boolean
   isPaused: boolean
-  /** Due times up to this one have been published or skipped. It never decreases, even if a clock does. */
+  /** Due times up to this one have been published or skipped. A clock that is set back does not lower it. */
   afterMs: number
   /** When the last due time was published. A schedule that is catching up is late, but not down. */
   activeMs: number
@@ -55,6 +55,7 @@ const topic = json.string as json.Codec<TopicName>
 const DEFINITION = json.object<Definition>({
   topic: ['topic', topic],
   body: ['body', json.string],
+  key: ['key', json.optional(json.string)],
   cron: ['cron', json.optional(json.string)],
   zone: ['zone', json.optional(json.string)],
   everyMs: ['everyMs', json.optional(json.number)],

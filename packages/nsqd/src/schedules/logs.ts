@@ -1,10 +1,11 @@
 // Which log takes a schedule's message, and whether this node writes that log. The node that does is the schedule's owner.
 
 import { type Broker, Partitioner, PublishFailure, type TopicPart } from '@tsq/broker'
-import { EPOCH_LIMIT, idPrefix, type TopicName } from '@tsq/protocol'
+import { EPOCH_LIMIT, HEADERS_LENGTH_BYTES, idPrefix, type TopicName } from '@tsq/protocol'
 
 import { settingsOf, unfinishedRestore } from '../cluster/catalog/entry.ts'
 import type { Coordinator } from '../cluster/coordinator.ts'
+import type { ScheduledMessage } from './definition.ts'
 import type { Tenure } from './entry.ts'
 
 /** With replication, this shard has a log of each unpartitioned topic that has schedules. */
@@ -14,11 +15,13 @@ export const SCHEDULES_SHARD = 0
 export interface LogAccess extends Tenure {
   find(topic: TopicName): TopicPart | undefined
   /** Creates the log if necessary. @throws why the message cannot be published there now. */
-  open(topic: TopicName, body: Buffer): Promise<TopicPart>
+  open(topic: TopicName, message: ScheduledMessage): Promise<TopicPart>
 }
 
 export interface Logs {
-  shardOf(topic: TopicName, body: Buffer): number
+  shardOf(topic: TopicName, message: ScheduledMessage): number
+  /** The nodes whose version would drop a schedule's key. */
+  lackingKeys(): string[]
   /** Whether this node writes the logs of any shard. */
   isWriter(): boolean
   /** Undefined unless this node writes the shard's logs. */
@@ -43,6 +46,7 @@ export function localLogs(broker: Broker, address: () => string): Logs {
   return {
     isWriter: () => true,
     shardOf: () => 0,
+    lackingKeys: () => [],
     access: () => access,
     ownerOf: () => ({ address: address() }),
   }
@@ -55,13 +59,16 @@ export function localLogs(broker: Broker, address: () => string): Logs {
 export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
   const { catalog, shards, peers } = coordinator
 
-  function shardOf(topic: TopicName, body: Buffer): number {
+  function shardOf(topic: TopicName, message: ScheduledMessage): number {
     const entry = catalog.get(topic)
     if (entry?.layout === undefined) return SCHEDULES_SHARD
     const { partitions } = entry.layout
     const { order_by: orderBy = 'off', dedupe_by: dedupeBy = 'off' } = settingsOf(entry)
     const partitioner = new Partitioner(partitions.length, String(orderBy), String(dedupeBy))
-    return partitions[Math.max(partitioner.partitionOf(body, 0, 0, body.length), 0)]!.shard
+    const { bytes, bodyStart } = message
+    const headersStart = Math.min(HEADERS_LENGTH_BYTES, bodyStart)
+    const partition = partitioner.partitionOf(bytes, headersStart, bodyStart, bytes.length)
+    return partitions[Math.max(partition, 0)]!.shard
   }
 
   function access(shard: number): LogAccess | undefined {
@@ -71,7 +78,7 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
       if (!leader.isServing) throw new PublishFailure(`this node no longer leads shard ${shard}`)
       return leader.find(topic)
     }
-    async function open(name: TopicName, body: Buffer): Promise<TopicPart> {
+    async function open(name: TopicName, message: ScheduledMessage): Promise<TopicPart> {
       if (find(name) === undefined && catalog.get(name)?.layout === undefined) {
         // Below the epochs of partitions, which count down from the top.
         const epoch = Math.floor((0.75 + broker.random() / 8) * EPOCH_LIMIT)
@@ -82,7 +89,7 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
       if (restoring !== undefined) throw new PublishFailure(restoring)
       const part = find(name)
       const isResizing = entry?.layout?.resize !== undefined
-      if (part === undefined || isResizing || shardOf(name, body) !== shard) {
+      if (part === undefined || isResizing || shardOf(name, message) !== shard) {
         throw new PublishFailure(`the partitions of topic ${name} are changing`)
       }
       broker.internalTopic(name).openPublisher()
@@ -99,5 +106,10 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
     return { problem: `${address} leads shard ${shard} and is too old for schedules: upgrade it` }
   }
 
-  return { isWriter: () => shards.led.size > 0, shardOf, access, ownerOf }
+  function lackingKeys(): string[] {
+    const old = peers.all.filter(({ features }) => features?.includes('schedule_keys') !== true)
+    return old.map(({ address }) => address)
+  }
+
+  return { isWriter: () => shards.led.size > 0, shardOf, lackingKeys, access, ownerOf }
 }

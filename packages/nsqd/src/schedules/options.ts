@@ -1,9 +1,16 @@
-import { tables } from '@tsq/daemon'
+import { choice, tables } from '@tsq/daemon'
 
 export const schedulesOption = {
   schedules: tables({
     flag: 'schedules',
     group: 'Topics',
     doc: 'messages to publish repeatedly, one [[schedules]] table each, with name, topic, body, and cron or every',
+  }),
+  runSchedules: choice({
+    flag: 'run-schedules',
+    choices: ['auto', 'yes', 'no'],
+    default: 'auto',
+    group: 'Topics',
+    doc: 'without replication, whether this node runs the [[schedules]] tables that name no node; auto runs them, but requires node with nsqlookupd or gossip',
   }),
 }

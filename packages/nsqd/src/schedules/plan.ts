@@ -20,6 +20,23 @@ export function nextDueMs({ definition, isPaused, afterMs }: ScheduleEntry): num
   return definition === undefined || isPaused ? Infinity : timetableOf(definition)(afterMs)
 }
 
+/** Whether its progress is in the future, because a clock was ahead or is behind now. */
+export function isAhead({ afterMs }: ScheduleEntry, nowMs: number): boolean {
+  return afterMs > nowMs + GRACE_MS
+}
+
+/** Why a schedule that is ahead leaves out due times. Undefined if it leaves out none. */
+export function clockProblem(entry: ScheduleEntry, nowMs: number): string | undefined {
+  if (!isAhead(entry, nowMs) || entry.isPaused || entry.definition === undefined) return undefined
+  try {
+    if (nextDueMs({ ...entry, afterMs: nowMs }) > entry.afterMs) return undefined
+  } catch {
+    // The runner reports a zone that this node does not know.
+    return undefined
+  }
+  return `a clock was wrong or is wrong now: due times up to ${new Date(entry.afterMs).toISOString()} count as done. If the time is right now, pause and unpause the schedule`
+}
+
 /** Undefined if nothing is due. */
 export function planOf(entry: ScheduleEntry, nowMs: number): Plan | undefined {
   const { definition, requests, activeMs } = entry

@@ -10,7 +10,7 @@ import type { AckWaiter, Clock, Logger, TopicPart } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
 import type { Catalog } from '../cluster/catalog/catalog.ts'
-import { bodyOf } from './definition.ts'
+import { messageOf, type ScheduledMessage } from './definition.ts'
 import { changed, type Run, type ScheduleEntry } from './entry.ts'
 import type { LogAccess, Logs } from './logs.ts'
 import { type Plan, planOf } from './plan.ts'
@@ -27,13 +27,13 @@ export interface RunContext {
 
 interface Claim {
   readonly run: Run
-  readonly body: Buffer
+  readonly message: ScheduledMessage
 }
 
 /** The shard whose leader takes the schedule's next step. */
 export function shardOf(logs: Logs, entry: ScheduleEntry, dueMs: number): number {
   const { run, definition } = entry
-  return run?.shard ?? logs.shardOf(definition!.topic, bodyOf(definition!, dueMs))
+  return run?.shard ?? logs.shardOf(definition!.topic, messageOf(definition!, dueMs))
 }
 
 /**
@@ -59,9 +59,9 @@ export async function step(context: RunContext, name: string): Promise<boolean> 
 async function runNext(context: RunContext, name: string, access: LogAccess): Promise<void> {
   const claimed = await claim(context, name, access)
   if (claimed === undefined) return
-  const { run, body } = claimed
+  const { run, message } = claimed
   try {
-    await publish(await access.open(run.topic, body), name, claimed)
+    await publish(await access.open(run.topic, message), name, claimed)
   } catch (error) {
     await settle(context, name, access, run, (error as Error).message).catch(() => undefined)
     throw error
@@ -91,7 +91,7 @@ async function claim(
     if (dueMs !== undefined) {
       const id = Math.floor(random() * 2 ** 52).toString(16)
       entry.run = { id, topic: definition.topic, dueMs, isManual, shard, key, term }
-      claimed = { run: entry.run, body: bodyOf(definition, dueMs) }
+      claimed = { run: entry.run, message: messageOf(definition, dueMs) }
     }
     return changed(entry, nowMs)
   })
@@ -100,8 +100,8 @@ async function claim(
   return claimed
 }
 
-function publish({ intake }: TopicPart, name: string, { run, body }: Claim): Promise<void> {
-  const sequence = intake.publishMarked(name, run.id, body)
+function publish({ intake }: TopicPart, name: string, { run, message }: Claim): Promise<void> {
+  const sequence = intake.publishMarked(name, run.id, message.bytes, message.bodyStart > 0)
   return new Promise((resolve, reject) => {
     const waiter: AckWaiter = {
       acked: () => {

@@ -1,5 +1,5 @@
 import type { ScheduleEntry } from './entry.ts'
-import { nextDueMs } from './plan.ts'
+import { clockProblem, nextDueMs } from './plan.ts'
 import { type RunContext, step } from './run.ts'
 
 const MAX_RUNNING = 16
@@ -21,6 +21,7 @@ export class Runner {
   readonly #queue = new Set<string>()
   readonly #running = new Map<string, Promise<void>>()
   readonly #failures = new Map<string, Failure>()
+  readonly #ahead = new Set<string>()
   #isStopped = false
 
   /** @param maxSleepMs how soon a jump of the wall clock is noticed. Timers do not follow it. */
@@ -54,6 +55,7 @@ export class Runner {
     const atMs = this.#wakeMs(catalog.get(name)!)
     if (atMs === Infinity || this.#isStopped) return
     const wait = (atLeastMs: number): void => {
+      this.#checkClock(name)
       const ms = Math.max(Math.min(atMs - clock.wallMs(), this.#maxSleepMs), atLeastMs)
       this.#timers.set(
         name,
@@ -61,6 +63,17 @@ export class Runner {
       )
     }
     wait(minMs)
+  }
+
+  #checkClock(name: string): void {
+    const { catalog, clock, logger } = this.#context
+    const problem = clockProblem(catalog.get(name)!, clock.wallMs())
+    if (problem === undefined) {
+      this.#ahead.delete(name)
+    } else if (!this.#ahead.has(name)) {
+      this.#ahead.add(name)
+      logger.warn(`SCHEDULE(${name}): ${problem}`)
+    }
   }
 
   #wakeMs(entry: ScheduleEntry): number {

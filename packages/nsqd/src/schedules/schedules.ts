@@ -3,8 +3,10 @@ import { isDeepStrictEqual } from 'node:util'
 import type { TopicName } from '@tsq/protocol'
 
 import { checkName, type Definition, hasSameTiming, parseDefinition } from './definition.ts'
+import { doubtsOf } from './doubts.ts'
 import { changed, SCHEDULES, type ScheduleEntry } from './entry.ts'
 import { ScheduleError } from './error.ts'
+import { clockProblem, isAhead } from './plan.ts'
 import { type RunContext, shardOf } from './run.ts'
 import { Runner } from './runner.ts'
 import { nextTimes, type ScheduleView, viewOf } from './view.ts'
@@ -53,12 +55,16 @@ export class Schedules {
 
   /** Begins to publish. */
   start(): void {
-    const { catalog } = this.#context
+    const { catalog, logger } = this.#context
     catalog.onChange = (entry) => {
       this.#runner.watch(entry)
       for (const check of this.#waiters) check()
     }
-    for (const entry of catalog.entries) this.#runner.watch(entry)
+    for (const entry of catalog.entries) {
+      this.#runner.watch(entry)
+      for (const { text } of doubtsOf(entry.definition ?? {}))
+        logger.warn(`SCHEDULE(${entry.name}): ${text}`)
+    }
   }
 
   stop(): Promise<void> {
@@ -100,7 +106,7 @@ export class Schedules {
       const shard = shardOf(logs, entry, afterMs)
       const { address, problem } = logs.ownerOf(shard)
       const noOwner = address === undefined ? `shard ${shard} has no leader` : undefined
-      const error = problem ?? noOwner ?? this.#runner.failureOf(name) ?? entry.error
+      const error = problem ?? noOwner ?? this.#failureOf(entry) ?? entry.error
       return error === undefined ? [] : [{ name, topic: definition!.topic, error }]
     })
   }
@@ -142,11 +148,20 @@ export class Schedules {
         const message = `schedule ${name} publishes to topic ${before.topic}: delete it first`
         throw new ScheduleError('SCHEDULE_CONFLICT', message)
       }
+      // A configuration file that has worked must keep working, also on a new data path.
+      if (!isConfigured) checkUnambiguous(definition, before)
+      if (definition.key !== undefined && definition.key !== before?.key) this.#checkKeysAreKnown()
       if (before === undefined || !hasSameTiming(before, definition)) startAt(entry, nowMs)
       Object.assign(entry, { definition, isConfigured, error: undefined })
       return true
     })
     return isChanged
+  }
+
+  #checkKeysAreKnown(): void {
+    const nodes = this.#context.logs.lackingKeys().join(', ')
+    if (nodes === '') return
+    throw new ScheduleError('SCHEDULE_CONFLICT', `key: upgrade every nsqd first; too old: ${nodes}`)
   }
 
   /** Due times during a pause are never published. */
@@ -219,14 +234,28 @@ export class Schedules {
     return this.#viewOf(entry!)
   }
 
+  #failureOf(entry: ScheduleEntry): string | undefined {
+    return this.#runner.failureOf(entry.name) ?? clockProblem(entry, this.#context.clock.wallMs())
+  }
+
   #viewOf(entry: ScheduleEntry): ScheduleView {
-    return viewOf(entry, this.#context.logs, this.#runner.failureOf(entry.name))
+    return viewOf(entry, this.#context.logs, this.#failureOf(entry))
   }
 }
 
-/** Due times before now are never published. */
+/** Due times before now are never published. Progress in the future is forgotten, unless a small skew explains it. */
 function startAt(entry: ScheduleEntry, nowMs: number): void {
-  entry.afterMs = Math.max(entry.afterMs, Math.floor(nowMs))
+  entry.afterMs = Math.max(isAhead(entry, nowMs) ? 0 : entry.afterMs, Math.floor(nowMs))
+  entry.activeMs = Math.min(entry.activeMs, nowMs)
+}
+
+/** What the stored definition has already is accepted again, since applications set their schedules at every start. */
+function checkUnambiguous(definition: Definition, before: Definition | undefined): void {
+  const known = new Set(doubtsOf(before ?? {}).map(({ text }) => text))
+  const doubt = doubtsOf(definition).find(
+    ({ text, isAmbiguous }) => isAmbiguous && !known.has(text),
+  )
+  if (doubt !== undefined) throw new ScheduleError('INVALID_SCHEDULE', doubt.text)
 }
 
 function checkFound(entry: ScheduleEntry | undefined, { name, topic }: Selector): void {

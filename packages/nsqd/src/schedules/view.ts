@@ -1,6 +1,7 @@
 import { formatDuration } from '@tsq/protocol'
 
 import { timetableOf } from './definition.ts'
+import { doubtsOf } from './doubts.ts'
 import type { ScheduleEntry } from './entry.ts'
 import type { Logs } from './logs.ts'
 import { shardOf } from './run.ts'
@@ -13,6 +14,7 @@ export interface ScheduleView {
   readonly name: string
   readonly topic: string
   readonly body: string | undefined
+  readonly key: string | undefined
   readonly cron: string | undefined
   readonly zone: string | undefined
   readonly every: string | undefined
@@ -27,6 +29,7 @@ export interface ScheduleView {
   readonly requested: number
   readonly skipped: { readonly from: string; readonly to: string } | null
   readonly error: string | null
+  readonly warnings: readonly string[] | undefined
 }
 
 const iso = (ms: number): string => new Date(ms).toISOString()
@@ -38,13 +41,15 @@ export function viewOf(
   failure: string | undefined,
 ): ScheduleView {
   const { definition, afterMs, lastDueMs, skipped } = entry
-  const { topic, body, cron, zone, everyMs, missed, maxMissed } = definition!
+  const { topic, body, key, cron, zone, everyMs, missed, maxMissed } = definition!
   const next = nextTimes(entry, NEXT_COUNT)
   const { address, problem } = logs.ownerOf(shardOf(logs, entry, next[0] ?? afterMs))
+  const warnings = doubtsOf(definition!).map(({ text }) => text)
   return {
     name: entry.name,
     topic,
     body,
+    key,
     cron,
     zone,
     every: everyMs === undefined ? undefined : formatDuration(everyMs),
@@ -59,6 +64,7 @@ export function viewOf(
     requested: entry.requests.length,
     skipped: skipped === undefined ? null : { from: iso(skipped[0]), to: iso(skipped[1]) },
     error: problem ?? failure ?? entry.error ?? null,
+    warnings: warnings.length > 0 ? warnings : undefined,
   }
 }
 

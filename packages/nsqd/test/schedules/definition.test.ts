@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { Random, SEED } from '@tsq/testing'
 
 import { bodyOf, parseDefinition, timetableOf } from '../../src/schedules/definition.ts'
+import { doubtsOf } from '../../src/schedules/doubts.ts'
 import { ScheduleError } from '../../src/schedules/error.ts'
 
 const NOW_MS = Date.parse('2027-01-01')
@@ -49,6 +50,12 @@ test('an invalid definition names its cause', () => {
     [{ every: '1h', body: '' }, /missing or empty/],
     [{ every: '1h', body: '{{due_at}}' }, /use \{\{due\}\}/],
     [{ every: '1h', body: '{{due}}'.repeat(5) }, /120 bytes, and the limit is 100/],
+    [{ cron: '0 2 ? * mon *' }, /remove the year/],
+    [{ cron: '0 2 * * * 2027' }, /remove the year/],
+    [{ every: '1h', key: '' }, /invalid key/],
+    [{ every: '1h', key: 7 }, /invalid key/],
+    [{ every: '1h', key: '{{due}}' }, /only the body/],
+    [{ every: '1h', key: 'k'.repeat(90) }, /the limit is/],
     [{ every: '1h', topic: 't#ephemeral' }, /ephemeral/],
   ]
   for (const [given, message] of cases) {
@@ -88,4 +95,29 @@ test('any pattern is either refused or has rising due times', () => {
     }
   }
   assert.ok(accepted > 10)
+})
+
+test('a step may follow a single number', () => {
+  assert.equal(parse({ cron: '0/5 * * * *' }).cron, '*/5 * * * *')
+  assert.equal(
+    parse({ cron: '5/15 1,2/6 0/2 1/10 2/3 ?' }).cron,
+    '5-59/15 1,2-59/6 */2 1-31/10 2-12/3 ?',
+  )
+})
+
+test('what means something else elsewhere is ambiguous, or gets a warning', () => {
+  const kindOf = (given: object) => doubtsOf(parse({ cron: '@daily', ...given }))[0]?.isAmbiguous
+  const cases: [isAmbiguous: boolean | undefined, zones: string[], patterns: string[]][] = [
+    [true, ['BST', 'ist', 'CST', 'AST'], ['0 2 * * ? *', '0 2 ? * * *']],
+    [false, ['EST', 'PST', 'Etc/GMT+5'], ['0 0 1-7 * */7', '0 0 */2 * mon', '0 0 2 ? * 2']],
+    [
+      undefined,
+      ['utc', 'CET', 'Japan'],
+      ['0 0 2 * * ?', '0 2 ? * mon#2', '0 0 */2 * *', '0 0 1 * 1'],
+    ],
+  ]
+  for (const [isAmbiguous, zones, patterns] of cases) {
+    for (const zone of zones) assert.equal(kindOf({ zone }), isAmbiguous, zone)
+    for (const cron of patterns) assert.equal(kindOf({ cron }), isAmbiguous, cron)
+  }
 })

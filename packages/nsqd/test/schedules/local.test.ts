@@ -231,3 +231,35 @@ test('a damaged file is reported, and its schedule can be set again', async () =
   assert.match(node.broker.notes.join(), /job.json is damaged/)
   assert.equal((await node.set({ every: '1h' })).changed, true)
 })
+
+for (const remedy of ['pause and unpause', 'delete and set']) {
+  test(`a schedule reports that a clock was ahead, and runs again after ${remedy}`, async () => {
+    const first = await Node.start()
+    await first.set({ every: '1h' })
+    const ahead = await first.restart(8_760 * HOUR_MS)
+    await ahead.pass(MINUTE_MS)
+    const node = await ahead.restart(-8_760 * HOUR_MS)
+    assert.match((await node.wait(node.schedules.get(JOB))).error!, /a clock was wrong/)
+    if (remedy === 'delete and set') {
+      await node.wait(node.schedules.delete(JOB))
+      await node.set({ every: '1h' })
+    } else {
+      for (const isPaused of [true, false]) await node.wait(node.schedules.setPaused(JOB, isPaused))
+    }
+    await node.pass(2 * HOUR_MS)
+    assert.equal((await node.wait(node.schedules.get(JOB))).error, null)
+    assert.deepEqual(node.stored(), ['12:00', '13:00', '14:00'])
+  })
+}
+
+test('an ambiguous definition is refused if it is new, and otherwise runs with a warning', async () => {
+  const node = await Node.start()
+  const given = { cron: '0 2 * * ? *', zone: 'BST' }
+  await assert.rejects(node.set(given), { code: 'INVALID_SCHEDULE', message: /Asia\/Dhaka/ })
+  const stored = parseDefinition({ topic: 't', body: 'old', ...given }, 100, START_MS)
+  await node.wait(node.schedules.define(JOB, stored, true))
+  const again = await node.restart(0, { configured: { ...given, body: 'new' } })
+  await again.pass(HOUR_MS)
+  assert.equal((await again.wait(again.schedules.get(JOB))).warnings?.length, 2)
+  assert.deepEqual(again.stored(), ['new'])
+})

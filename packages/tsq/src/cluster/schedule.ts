@@ -29,6 +29,7 @@ export const set = defineVerb({
     cron: option('cron', 'when to publish: five cron fields, or six with the second first'),
     zone: option('zone', 'IANA time zone of --cron, such as Europe/Berlin; UTC by default'),
     every: option('every', 'interval to publish at, such as 10m, instead of --cron'),
+    key: option('key', 'key of its messages; with order_by=key, runs then do not overlap'),
     missed: option(
       'missed',
       'what to publish after more than a minute of downtime: once (the default), skip or all',
@@ -58,14 +59,15 @@ export const set = defineVerb({
   ],
   run(call) {
     const { name, topic, body } = call.args
-    const { cron, zone, every, maxMissed } = call.options
+    const { key, cron, zone, every, maxMissed } = call.options
     if ((cron === undefined) === (every === undefined)) {
       throw new UsageError('give either --cron or --every')
     }
     const missed = call.options.missed as ScheduleDefinition['missed']
     return onCluster(
       call,
-      (admin) => admin.setSchedule(name, { topic, body, cron, zone, every, missed, maxMissed }),
+      (admin) =>
+        admin.setSchedule(name, { topic, body, key, cron, zone, every, missed, maxMissed }),
       ({ nodes }) =>
         nodes.map(
           (one) =>
@@ -192,6 +194,7 @@ function detailsOf(schedule: Schedule): string[] {
     ['schedule', `${schedule.name}${schedule.configured ? ' (from a configuration file)' : ''}`],
     ['topic', schedule.topic],
     ['body', schedule.body],
+    ['key', schedule.key],
     ['when', timingOf(schedule)],
     ['missed', maxMissed === undefined ? missed : `${missed}, up to ${maxMissed}`],
     ['stored', locationOf(schedule)],

@@ -205,6 +205,7 @@ export class Cluster {
       ...this.#listening(bound),
       `--data-path=${dataPath}`,
       `--node-id=${index}`,
+      `--run-schedules=${index === 0 ? 'yes' : 'no'}`,
       ...this.#options.nsqdFlags,
       ...(this.#options.ackAfter === undefined ? [] : [`--ack-after=${this.#options.ackAfter}`]),
       ...(this.#options.archive === '' ? [] : [`--new-topic-channel=${ARCHIVE_CHANNEL}`]),

@@ -11,7 +11,7 @@ import type { UpOptions } from './options.ts'
 export interface NsqdConfig {
   /** For every nsqd. */
   readonly flags: readonly string[]
-  /** One for each key of the file that the cluster's own flags override. */
+  /** About what the file has that does not work as written in this cluster. */
   readonly warnings: readonly string[]
 }
 
@@ -32,6 +32,12 @@ export async function readNsqdConfig(up: UpOptions): Promise<NsqdConfig> {
   const warnings = overridden(up)
     .filter((name) => !isDeepStrictEqual(file.values[name], nsqdOptions[name].default))
     .map((name) => `${up.config}: ${nsqdOptions[name].key} is ignored, because tsq up sets it`)
+  for (const { name, node } of up.nsqd > 1 ? file.values.schedules : []) {
+    if (typeof node !== 'string' || node === '*' || /:\d+$/.test(node)) continue
+    warnings.push(
+      `${up.config}: schedule ${JSON.stringify(name)} runs on every nsqd or on none, because they share a host; remove node to run it on nsqd-1`,
+    )
+  }
   // The archive's flag would replace the file's list instead of adding to it.
   const channels = up.archive === '' ? [] : file.values.newTopicChannels
   return { flags: [flag, ...channels.map((name) => `--new-topic-channel=${name}`)], warnings }
@@ -45,6 +51,7 @@ function overridden({ gossip, nsqlookupd, replicated }: UpOptions): (keyof NsqdO
     'broadcastAddress',
     'dataPath',
     'nodeId',
+    'runSchedules',
   ]
   if (gossip) names.push('gossipAddress', 'gossipJoin')
   else if (nsqlookupd > 0) names.push('nsqlookupdTcpAddresses')

@@ -6,7 +6,7 @@ import type { Schedule, ScheduleChange, ScheduleDefinition } from '../schedule-t
 import { type AdminRequest, describeFailures } from '../transport.ts'
 import type { AdminResult, NodeFailure, TotalResult } from '../types.ts'
 
-const FIELDS = ['topic', 'body', 'cron', 'zone', 'every', 'missed', 'maxMissed']
+const FIELDS = ['topic', 'body', 'key', 'cron', 'zone', 'every', 'missed', 'maxMissed']
 
 /** A set of schedules: a node's own, or its cluster's. */
 interface Store {
@@ -100,6 +100,8 @@ async function readStores(operation: Operation, name?: string): Promise<Store[]>
   const all = await operation.read(able, '/schedules', params, (json, node) => {
     const isCluster = flagIn(json, 'cluster')
     const listed = listIn(json, 'schedules').map((one) => objectIn(one, 'a schedule'))
+    // Other operations get them with their own response, which is newer.
+    if (name === undefined) for (const one of listed) noteWarnings(operation, one)
     return { isCluster, schedules: listed.map((one) => scheduleIn(one, { node, isCluster })) }
   })
   const cluster = all.filter(({ isCluster }) => isCluster).slice(0, 1)
@@ -108,6 +110,12 @@ async function readStores(operation: Operation, name?: string): Promise<Store[]>
   const stores = [...cluster, ...all.filter(({ isCluster }) => !isCluster)]
   warnOfDuplicates(operation, stores)
   return stores
+}
+
+function noteWarnings({ warnings }: Operation, schedule: Json): void {
+  for (const text of listIn(schedule, 'warnings')) {
+    warnings.push(`schedule ${textIn(schedule, 'name')}: ${textIn({ text }, 'text')}`)
+  }
 }
 
 function tolerateFailures({ failed, warnings }: Operation): void {
@@ -154,7 +162,9 @@ async function send<T extends object>(
   const byNode = new Map(stores.map((store) => [store.node, store]))
   const nodes: OnNode<T>[] = await operation.each([...byNode.keys()], async (node) => {
     const store = byNode.get(node)!
-    return parse(await operation.transport.request(node, requestOf(store)), store)
+    const json = await operation.transport.request(node, requestOf(store))
+    noteWarnings(operation, json)
+    return parse(json, store)
   })
   const result = operation.result(nodes)
   if (nodes.length === 0) throw errorOf(result.failed[0]!, result)
@@ -179,6 +189,7 @@ function scheduleIn(json: Json, { node, isCluster }: Pick<Store, 'node' | 'isClu
     topic: nameIn(json, 'topic'),
     // Whole and unchanged, unlike text that is only displayed.
     body: typeof json['body'] === 'string' ? json['body'] : undefined,
+    key: typeof json['key'] === 'string' ? json['key'] : undefined,
     cron: optional('cron'),
     zone: optional('zone'),
     every: optional('every'),

@@ -10,7 +10,7 @@ import type { WriteContext } from '../context.ts'
 import { strictBody, topicIn } from '../params.ts'
 
 const PATH = '/api/schedules/:name'
-const FIELDS = ['topic', 'body', 'cron', 'zone', 'every', 'missed', 'max_missed']
+const FIELDS = ['topic', 'body', 'key', 'replace', 'cron', 'zone', 'every', 'missed', 'max_missed']
 const METHODS = { pause: 'pauseSchedule', unpause: 'unpauseSchedule', run: 'runSchedule' } as const
 
 /** `/api/schedules`. Only operators see the bodies, as they do those of messages. */
@@ -20,7 +20,7 @@ export function scheduleRoutes(context: WriteContext): Route[] {
     readRoute(gatekeeper, '/api/schedules', 'viewer', () => list(context)),
     readRoute(gatekeeper, PATH, 'operator', async (request): Promise<ScheduleRow> => {
       const schedule = await admin.schedule(nameIn(request))
-      return { ...rowOf(schedule), body: schedule.body }
+      return { ...rowOf(schedule), body: schedule.body, key: schedule.key }
     }),
     changeRoute(gatekeeper, 'PUT', PATH, 'operator', (actor) => set(context, actor)),
     changeRoute(gatekeeper, 'POST', PATH, 'operator', (actor) => {
@@ -72,15 +72,35 @@ function rowOf(schedule: Schedule): ScheduleRow {
 
 function set({ admin, actions }: WriteContext, actor: Actor): Promise<ActionResult> {
   const name = nameIn(actor.request)
-  const { max_missed: maxMissed, ...given } = strictBody(actor.request, FIELDS)
+  const { max_missed: maxMissed, replace = true, ...given } = strictBody(actor.request, FIELDS)
   const topic = topicIn(given['topic'])
   if (typeof given['body'] !== 'string') {
     throw new HttpError(400, 'INVALID_BODY', {}, 'body must be a string')
   }
+  if (typeof replace !== 'boolean') {
+    throw new HttpError(400, 'INVALID_BODY', {}, 'replace must be true or false')
+  }
   // nsqd validates the rest.
   const definition = { ...given, topic, body: given['body'], maxMissed } as ScheduleDefinition
   return actions.run(actor, { name: 'set_schedule', topic, detail: name, isPrivate: true }, () =>
-    nodeResults(admin.setSchedule(name, definition)),
+    nodeResults(replace ? admin.setSchedule(name, definition) : create(admin, name, definition)),
+  )
+}
+
+async function create(
+  admin: WriteContext['admin'],
+  name: string,
+  definition: ScheduleDefinition,
+): ReturnType<typeof admin.setSchedule> {
+  try {
+    await admin.schedule(name)
+  } catch (error) {
+    if (!(error instanceof AdminError) || error.code !== 'SCHEDULE_NOT_FOUND') throw error
+    return admin.setSchedule(name, definition)
+  }
+  throw new AdminError(
+    'SCHEDULE_CONFLICT',
+    `there is a schedule ${name} already: edit it, or choose another name`,
   )
 }
 

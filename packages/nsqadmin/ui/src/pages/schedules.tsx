@@ -24,6 +24,14 @@ const ACTIONS: Readonly<Record<ScheduleAction, Pick<Action, 'verb' | 'text'>>> =
   delete: { verb: 'Delete', text: 'Messages that it has published stay in their topic.' },
 }
 
+const ZONE_NAMES = new Intl.DateTimeFormat(undefined, { timeZoneName: 'short' })
+
+/** In the browser's zone, which may differ from the schedule's. */
+function withZone(ms: number): string {
+  const zone = ZONE_NAMES.formatToParts(ms).find(({ type }) => type === 'timeZoneName')
+  return `${formatDate(ms)} ${zone?.value ?? ''}`
+}
+
 const COLUMNS: readonly Column<ScheduleRow>[] = [
   {
     id: 'name',
@@ -52,13 +60,13 @@ const COLUMNS: readonly Column<ScheduleRow>[] = [
     label: 'Next runs',
     title: "In your browser's time zone",
     sortBy: ({ next }) => next[0] ?? Number.MAX_SAFE_INTEGER,
-    cell: ({ next }) => next.slice(0, SHOWN_RUNS).map((ms) => <div key={ms}>{formatDate(ms)}</div>),
+    cell: ({ next }) => next.slice(0, SHOWN_RUNS).map((ms) => <div key={ms}>{withZone(ms)}</div>),
   },
   {
     id: 'last',
     label: 'Last run',
     sortBy: ({ last }) => last ?? 0,
-    cell: ({ last }) => (last === undefined ? '–' : formatDate(last)),
+    cell: ({ last }) => (last === undefined ? '–' : withZone(last)),
   },
   {
     id: 'runs',

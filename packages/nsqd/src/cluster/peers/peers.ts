@@ -43,7 +43,7 @@ const DIRECT_ENDPOINT = json.object<DirectEndpoint>({
   address: ['address', json.optional(json.string)],
 })
 
-export const FEATURES = ['resize', 'fair_by', 'schedules', 'restore'] as const
+export const FEATURES = ['resize', 'fair_by', 'schedules', 'schedule_keys', 'restore'] as const
 
 export interface ShardStatus {
   readonly shard: number

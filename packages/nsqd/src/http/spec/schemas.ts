@@ -61,6 +61,7 @@ const node = {
 
 const scheduleBody = text('The message. `{{due}}` and `{{due_ms}}` are replaced by the due time.')
 const timing = {
+  key: text('The key of its messages.'),
   cron: text('Five fields, or six with the second first. Give this or `every`.'),
   zone: text('IANA time zone of `cron`; UTC by default.'),
   every: text('An interval, such as `10m`.'),
@@ -186,7 +187,12 @@ export const SCHEMAS = {
       }),
       error: nullable(text('Why it cannot publish now.')),
     },
-    { body: scheduleBody, ...timing, changed: boolean('For `PUT`: whether it was different.') },
+    {
+      body: scheduleBody,
+      ...timing,
+      changed: boolean('For `PUT`: whether it was different.'),
+      warnings: list(text(), 'What its author may not have meant.'),
+    },
   ),
   Schedules: object({
     cluster: boolean('Whether they belong to the cluster, and not to this node.'),

@@ -36,6 +36,12 @@ export function scheduleMetrics(
     ({ nextMs = Infinity }) => Math.max(broker.clock.wallMs() - nextMs, 0) / 1_000,
   )
   add(
+    'gauge',
+    'nsqd_schedule_ahead_seconds',
+    "how far a schedule's progress is in the future, after a clock was wrong; it does not run until then",
+    ({ entry }) => Math.max(entry.afterMs - broker.clock.wallMs(), 0) / 1_000,
+  )
+  add(
     'counter',
     'nsqd_schedule_runs_total',
     'messages that a schedule has published since it was created, on any node',

@@ -23,6 +23,7 @@ export function ScheduleForm({ schedule, onClose }: ScheduleFormProps) {
   const [missed, setMissed] = useState(schedule.missed ?? 'once')
   const [maxMissed, setMaxMissed] = useState(schedule.max_missed ?? 100)
   const [body, setBody] = useState(schedule.body ?? '')
+  const [key, setKey] = useState(schedule.key ?? '')
   const isInterval = /^(\d[\d.]* ?[a-z]+ ?)+$/.test(when.trim())
   const saving = useMutation({
     mutationFn: () =>
@@ -30,6 +31,8 @@ export function ScheduleForm({ schedule, onClose }: ScheduleFormProps) {
         topic: topic.trim(),
         body,
         missed,
+        replace: schedule.name !== undefined,
+        ...(key !== '' && { key }),
         ...(isInterval ? { every: when.trim() } : { cron: when, zone }),
         ...(missed === 'all' && { max_missed: maxMissed }),
       }),
@@ -60,6 +63,9 @@ export function ScheduleForm({ schedule, onClose }: ScheduleFormProps) {
               <TextInput value={zone} onText={setZone} />
             </Field>
           )}
+          <Field label="Key (optional)">
+            <TextInput value={key} onText={setKey} />
+          </Field>
           <Field label="Missed runs">
             <select
               className={inputClass}
