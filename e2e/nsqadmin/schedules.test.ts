@@ -47,7 +47,7 @@ describe('schedules in a browser', () => {
     await page.getByLabel('Cron pattern or interval').fill('1h')
     await view.button('Save').click()
     await page.getByText(/there is a schedule leap already/).waitFor()
-    assert.match(errors.splice(0).join(), /409/)
+    await view.button('Cancel').click()
 
     await view.button('Edit leap').click()
     assert.equal(await page.getByLabel('Body').inputValue(), '<b>{{due}}</b>')

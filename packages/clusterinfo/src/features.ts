@@ -5,7 +5,7 @@ import { type PartialResult, warningsOf } from './http/gather.ts'
 import { httpAddressOf } from './node-info.ts'
 import { type Json, listIn } from './shapes.ts'
 
-export type Feature = 'settings' | 'headers' | 'replay' | 'dead' | 'fair_by'
+export type Feature = 'settings' | 'headers' | 'replay' | 'dead' | 'fair_by' | 'find_message'
 
 export interface NodeFeatures {
   /** `host:port` of the nsqd. */
@@ -14,7 +14,14 @@ export interface NodeFeatures {
   readonly features: readonly Feature[]
 }
 
-const FEATURES: readonly Feature[] = ['settings', 'headers', 'replay', 'dead', 'fair_by']
+const FEATURES: readonly Feature[] = [
+  'settings',
+  'headers',
+  'replay',
+  'dead',
+  'fair_by',
+  'find_message',
+]
 
 /** The nodes that have a topic, each with its features. @throws {UpstreamError} */
 export async function featuresOf(

@@ -423,6 +423,22 @@ export interface TailedMessage {
   readonly truncated: boolean
 }
 
+/** `GET /api/message` */
+export interface FoundMessage {
+  readonly stored: boolean
+  readonly channels: readonly {
+    readonly channel: string
+    readonly state: string
+    readonly attempts?: number | undefined
+    /** ISO 8601. */
+    readonly due?: string | undefined
+    readonly client?: string | undefined
+    readonly why?: string | undefined
+    readonly error?: string | undefined
+  }[]
+  readonly message: string
+}
+
 /** The body of `PUT /api/schedules/:name`. */
 export interface ScheduleRequest {
   readonly topic: string

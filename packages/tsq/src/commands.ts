@@ -14,6 +14,7 @@ const settings = from(() => import('./cluster/settings.ts'))
 const position = from(() => import('./cluster/position.ts'))
 const dead = from(() => import('./cluster/dead.ts'))
 const schedule = from(() => import('./cluster/schedule.ts'))
+const find = from(() => import('./cluster/find.ts'))
 const cancel = from(() => import('./cluster/cancel.ts'))
 const outbox = from(() => import('./outbox/verbs.ts'))
 const outboxService = from(() => import('./outbox/service.ts'))
@@ -35,6 +36,7 @@ export const commands: readonly CommandEntry[] = [
   row('tsq drill', 'destroy one replicated node and check every message', drill('drill')),
   row('tsq pub', 'publish messages to a topic', pub('pub')),
   row('tsq tail', 'print the messages published to topics', tools('tail')),
+  row('tsq find', 'show what has become of a message', find('find')),
   row('tsq cancel', 'cancel a message that has not been delivered yet', cancel('cancel')),
 
   row('tsq topic', 'manage topics and their settings'),

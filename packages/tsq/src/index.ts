@@ -80,6 +80,8 @@ export type {
   AdminOptions,
   AdminResult,
   Cancellation,
+  MessageInChannel,
+  MessageStatus,
   ChannelStart,
   ChannelSummary,
   CopyOptions,

@@ -9,7 +9,7 @@ import { AdminError } from './error.ts'
 import { incomplete, Operation } from './operation.ts'
 import { channelKeys } from './operations/keys.ts'
 import { discard, setPaused } from './operations/lifecycle.ts'
-import { cancel, listDeadLetters, settleDeadLetters } from './operations/messages.ts'
+import { cancel, findMessage, listDeadLetters, settleDeadLetters } from './operations/messages.ts'
 import { copyChannel, createChannel, seek } from './operations/positions.ts'
 import {
   actOnSchedule,
@@ -35,12 +35,13 @@ import type {
   EffectiveSettings,
   KeyBacklog,
   ListDeadLettersOptions,
+  MessageStatus,
   Position,
   SeekOptions,
   SettingsChange,
-  TopicSettingsOptions,
   SettledDeadLetters,
   SettleDeadLettersOptions,
+  TopicSettingsOptions,
   TopicSummary,
   TotalResult,
 } from './types.ts'
@@ -251,6 +252,16 @@ export class Admin implements Disposable {
     return this.#run({ topic, channel, settings }, [], (op) =>
       changeSettings(op, settings, topic, channel),
     )
+  }
+
+  /**
+   * What has become of a message in each channel of its topic.
+   *
+   * @param id as from `publishForId`, or `message.id`.
+   * @throws {AdminError} `MESSAGE_NOT_FOUND` if no nsqd knows the id.
+   */
+  findMessage(topic: string, id: string): Promise<TotalResult<MessageStatus>> {
+    return this.#run({ topic, id }, [], (op) => findMessage(op, topic, id))
   }
 
   /** Removes a message from every channel in which it is waiting or deferred. */

@@ -236,3 +236,26 @@ export interface SettledDeadLetters {
   /** How many matching dead letters remain. */
   readonly left: number
 }
+
+/** What has become of a message in one channel. */
+export interface MessageInChannel {
+  readonly channel: string
+  /** `finished` also stands for cancelled, expired and dropped, and for a message older than the channel. */
+  readonly state: 'waiting' | 'deferred' | 'in_flight' | 'finished' | 'dead'
+  /** Deliveries so far. nsqd does not keep them for a finished message. */
+  readonly attempts: number | undefined
+  /** When a deferred message comes due, or one in flight times out, in ISO 8601. */
+  readonly due: string | undefined
+  /** The consumer that has it in flight, or that had a dead letter last. */
+  readonly client: string | undefined
+  /** How the last delivery of a dead letter failed. */
+  readonly why: string | undefined
+  /** The consumer's last error. nsqd keeps it only for a dead letter. */
+  readonly error: string | undefined
+}
+
+export interface MessageStatus {
+  /** Whether nsqd's log still has the message. Without channels, it then waits for the first one. */
+  readonly stored: boolean
+  readonly channels: readonly MessageInChannel[]
+}

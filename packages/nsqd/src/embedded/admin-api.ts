@@ -2,6 +2,7 @@ import { type Broker, TimeSlicer } from '@tsq/broker'
 import type { Route } from '@tsq/daemon'
 
 import { adminRoutes } from '../http/admin/admin-routes.ts'
+import { messageRoute } from '../http/admin/message-route.ts'
 import { scheduleRoutes } from '../http/admin/schedule-routes.ts'
 import { strict } from '../http/spec/strict.ts'
 import { FEATURES, statsRoute } from '../http/status-routes.ts'
@@ -46,6 +47,7 @@ export function embeddedRoutes(
     { method: 'GET', path: '/info', handle: () => ({ features: FEATURES }) },
     statsRoute({ slicer, startedAt, statsSource, versionText: VERSION_TEXT }),
     ...adminRoutes({ broker, slicer }).map(strict),
+    strict(messageRoute({ broker, slicer, statsSource })),
     ...scheduleRoutes({ schedules, slicer, options: { httpAuth: false } }).map(strict),
   ]
 }

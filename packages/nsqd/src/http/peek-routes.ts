@@ -107,7 +107,7 @@ function stateParam({ query }: HttpRequest): PeekState {
   return state
 }
 
-function clientName(nsqd: HttpHost, owner: number): string | undefined {
+export function clientName(nsqd: Pick<HttpHost, 'statsSource'>, owner: number): string | undefined {
   if (owner === 0) return undefined
   for (const session of nsqd.statsSource().sessions) {
     if (session.id === owner) return session.subscriber.name

@@ -2,6 +2,7 @@ import { IgnoredInput, type Route } from '@tsq/daemon'
 
 import { metricsRoute } from '../stats/metrics/route.ts'
 import { adminRoutes } from './admin/admin-routes.ts'
+import { messageRoute } from './admin/message-route.ts'
 import { scheduleRoutes } from './admin/schedule-routes.ts'
 import { configRoutes } from './config-routes.ts'
 import { debugRoutes } from './debug/debug-routes.ts'
@@ -23,6 +24,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     ...(nsqd.options.debugEndpoints ? debugRoutes() : []),
     ...publishRoutes(nsqd),
     ...peekRoutes(nsqd),
+    messageRoute(nsqd),
     ...adminRoutes(nsqd).map((route) => oncePerRequestId(withTombstones(route, nsqd))),
     ...scheduleRoutes(nsqd).map(oncePerRequestId),
     ...configRoutes(nsqd),

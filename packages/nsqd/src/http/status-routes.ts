@@ -21,6 +21,7 @@ export const FEATURES = [
   'catalog',
   'fair_by',
   'schedules',
+  'find_message',
 ]
 
 export function statusRoutes(nsqd: HttpHost): Route[] {

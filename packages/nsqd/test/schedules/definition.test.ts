@@ -105,8 +105,9 @@ test('a step may follow a single number', () => {
   )
 })
 
+const kindOf = (given: object) => doubtsOf(parse({ cron: '@daily', ...given }))[0]?.isAmbiguous
+
 test('what means something else elsewhere is ambiguous, or gets a warning', () => {
-  const kindOf = (given: object) => doubtsOf(parse({ cron: '@daily', ...given }))[0]?.isAmbiguous
   const cases: [isAmbiguous: boolean | undefined, zones: string[], patterns: string[]][] = [
     [true, ['BST', 'ist', 'CST', 'AST'], ['0 2 * * ? *', '0 2 ? * * *']],
     [false, ['EST', 'PST', 'Etc/GMT+5'], ['0 0 1-7 * */7', '0 0 */2 * mon', '0 0 2 ? * 2']],

@@ -3,15 +3,19 @@
 import { type Params, statsParams } from '../transport.ts'
 import { mergePartitions } from '../../stats/partitions.ts'
 import {
+  flagIn,
   type Json,
   listIn,
+  nameIn,
   namesIn,
   numberIn,
   objectIn,
   ShapeError,
+  textIn,
   textLike,
 } from '../../shapes.ts'
 import { SourceError } from '../../http/upstream-error.ts'
+import { invalid } from '../arguments.ts'
 import { AdminError } from '../error.ts'
 import { type OnNode, type Operation, sum } from '../operation.ts'
 import type {
@@ -21,6 +25,8 @@ import type {
   DeadLetterList,
   DryRunOptions,
   ListDeadLettersOptions,
+  MessageInChannel,
+  MessageStatus,
   SettledDeadLetters,
   SettleDeadLettersOptions,
   TotalResult,
@@ -62,6 +68,49 @@ export async function cancel(
     ...operation.result(nodes),
     cancelled: nodes.flatMap(({ cancelled }) => cancelled),
     late: nodes.flatMap(({ late }) => late),
+  }
+}
+
+export async function findMessage(
+  operation: Operation,
+  topic: string,
+  id: string,
+): Promise<TotalResult<MessageStatus>> {
+  if (!/^[0-9a-f]{16}$/.test(id)) invalid('id must be 16 hexadecimal digits')
+  operation.absentCodes.add('MESSAGE_NOT_FOUND')
+  const having = await operation.topicNodes(topic)
+  const able = await operation.supporting(having, 'find_message', 'finding a message')
+  const nodes = await operation.read(able, '/message', { topic, id }, (json) => ({
+    stored: flagIn(json, 'stored'),
+    channels: listIn(json, 'channels').map((one) => inChannel(objectIn(one, 'a channel'))),
+  }))
+  const unseen = nodes.length === 0 ? await unseenPartitions(operation, able, topic) : undefined
+  const reason =
+    unseen === undefined
+      ? ': the id is of another topic, or nsqd has forgotten it'
+      : `, but ${unseen}`
+  operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', `no nsqd knows message ${id}${reason}`)
+  if (nodes.length > 1) operation.warnings.push(`${nodes.length} nodes know a message ${id}`)
+  return {
+    ...operation.result(nodes),
+    // Only one node has the message.
+    absent: [],
+    stored: nodes.some(({ stored }) => stored),
+    channels: nodes.flatMap(({ channels }) => channels),
+  }
+}
+
+function inChannel(json: Json): MessageInChannel {
+  const optional = (name: string): string | undefined => textIn(json, name) || undefined
+  const due = new Date(numberIn(json, 'due') || Number.NaN)
+  return {
+    channel: nameIn(json, 'channel'),
+    state: textIn(json, 'state') as MessageInChannel['state'],
+    attempts: json['attempts'] === undefined ? undefined : numberIn(json, 'attempts'),
+    due: Number.isNaN(due.getTime()) ? undefined : due.toISOString(),
+    client: optional('client'),
+    why: optional('why'),
+    error: optional('error'),
   }
 }
 

@@ -1,26 +1,45 @@
+import { AdminError } from '@tsq/clusterinfo/admin'
 import { HttpError, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'
-import { nodeResults } from '../../actions/cluster-admin.ts'
-import type { CancelResult } from '../../api.ts'
-import { changeRoute } from '../api-route.ts'
+import { messageOf, nodeResults } from '../../actions/cluster-admin.ts'
+import type { CancelResult, FoundMessage } from '../../api.ts'
+import { changeRoute, readRoute } from '../api-route.ts'
 import { strictBody, topicIn } from '../params.ts'
 import type { WriteContext } from '../context.ts'
 
-/** `POST /api/cancel`: removes a waiting or deferred message from every channel of its topic. */
+/** Routes for one message, by its id. `POST /api/cancel` removes it from every channel in which it is waiting or deferred. */
 export function cancelRoutes(context: WriteContext): Route[] {
   return [
+    // Errors may quote message bodies, which viewers may not see.
+    readRoute(context.gatekeeper, '/api/message', 'operator', ({ query }) =>
+      find(context, topicIn(query.get('topic')), idIn(query.get('id'))),
+    ),
     changeRoute(context.gatekeeper, 'POST', '/api/cancel', 'operator', (actor) =>
       cancel(context, actor),
     ),
   ]
 }
 
+function idIn(id: unknown): string {
+  if (typeof id === 'string' && /^[0-9a-f]{16}$/.test(id)) return id
+  throw new HttpError(400, 'INVALID_ARG_ID', {}, 'id must be 16 hexadecimal digits')
+}
+
+async function find({ admin }: WriteContext, topic: string, id: string): Promise<FoundMessage> {
+  try {
+    const result = await admin.findMessage(topic, id)
+    return { stored: result.stored, channels: result.channels, message: messageOf(result) }
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error
+    return { stored: false, channels: [], message: error.message }
+  }
+}
+
 async function cancel({ admin, actions }: WriteContext, actor: Actor): Promise<CancelResult> {
-  const { topic: name, id } = strictBody(actor.request, ['topic', 'id'])
-  const topic = topicIn(name)
-  if (typeof id !== 'string' || !/^[0-9a-f]{16}$/.test(id))
-    throw new HttpError(400, 'INVALID_ARG_ID', {}, 'id must be 16 hexadecimal digits')
+  const given = strictBody(actor.request, ['topic', 'id'])
+  const topic = topicIn(given['topic'])
+  const id = idIn(given['id'])
   const action = { name: 'cancel_message', topic, detail: id, isPrivate: true }
   let outcome: Pick<CancelResult, 'cancelled' | 'late'> = { cancelled: [], late: [] }
   const result = await actions.run(actor, action, async () => {

@@ -8,6 +8,7 @@ import type {
   CancelResult,
   DeadRequest,
   DeadResult,
+  FoundMessage,
   PublishRequest,
   ScheduleRequest,
   ScheduleRow,
@@ -74,6 +75,10 @@ export type ScheduleAction = 'run' | 'pause' | 'unpause' | 'delete'
 const schedulePath = (name: string): string => `/schedules/${encodeURIComponent(name)}`
 
 /** With its body, for editing. */
+export function findMessage(topic: string, id: string): Promise<FoundMessage> {
+  return get('/message', { topic, id })
+}
+
 export function readSchedule(name: string): Promise<ScheduleRow> {
   return get(schedulePath(name))
 }

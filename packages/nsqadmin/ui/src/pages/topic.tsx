@@ -24,6 +24,7 @@ import { hostColumn } from '../components/tables/host-column.tsx'
 import { Page, Section } from '../components/layout/page.tsx'
 import { Partitions } from '../components/cluster/partitions.tsx'
 import { Peek, useHasPeek } from '../components/messages/peek.tsx'
+import { FindMessage } from '../components/messages/find-message.tsx'
 import { PublishForm } from '../components/messages/publish-form.tsx'
 import { QueueActions } from '../components/actions/queue-actions.tsx'
 import { QueueTiles } from '../components/stats/queue-tiles.tsx'
@@ -52,6 +53,7 @@ export function TopicPage({ topic }: { readonly topic: string }) {
   const { view, tabs } = useViews('Views of this topic', topicPath(topic), [
     { view: 'overview', label: 'Overview', isAvailable: true },
     { view: 'messages', label: 'Messages', isAvailable: hasPeek },
+    { view: 'find', label: 'Find', isAvailable: mayAct && features.has('find_message') },
     { view: 'tail', label: 'Live tail', isAvailable: mayAct },
     { view: 'publish', label: 'Publish', isAvailable: mayAct },
     { view: 'settings', label: 'Settings', isAvailable: features.has('settings') },
@@ -79,6 +81,7 @@ export function TopicPage({ topic }: { readonly topic: string }) {
     >
       {tabs}
       {view === 'messages' ? <Peek topic={topic} channels={channels} nodes={nodes} /> : undefined}
+      {view === 'find' ? <FindMessage topic={topic} /> : undefined}
       {view === 'tail' ? <Tail topic={topic} /> : undefined}
       {view === 'publish' ? <PublishForm topic={topic} nodes={nodes} /> : undefined}
       {view === 'settings' ? <SettingsView queue={{ topic }} /> : undefined}

@@ -183,6 +183,15 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       returns: ['Peeked'],
       errors: { ...NO_CHANNEL, 503: 'TOO_MANY_PEEKS' },
     },
+    'GET /message': {
+      summary: 'Show what has become of a message in each channel',
+      permission: 'subscribe',
+      required: { topic, id: { ...text('Message id.'), pattern: '^[0-9a-f]{16}$' } },
+      optional: { channel },
+      refuses: 'all',
+      returns: ['MessageStatus'],
+      errors: { 404: `${NO_CHANNEL[404]} MESSAGE_NOT_FOUND` },
+    },
     'POST /message/cancel': {
       summary: 'Remove a waiting or deferred message from every channel',
       permission: 'manage',

@@ -211,6 +211,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'catalog',
       'fair_by',
       'schedules',
+      'find_message',
     ],
   })
 })

@@ -1,0 +1,76 @@
+// Finds what has become of one message, from the state that its channels keep anyway. It changes nothing.
+
+import type { ChannelName } from '@tsq/protocol'
+
+import { isWaiting } from '../channel/dropping.ts'
+import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../channel/window/cells.ts'
+import { sequenceOf } from '../history/positions.ts'
+import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
+import type { Topic } from '../topic/topic.ts'
+import type { ChannelView } from './listing.ts'
+
+/** A channel does not record how it has settled a message, so `finished` also covers a dead letter that is stored. */
+export interface Whereabouts {
+  readonly state: 'waiting' | 'deferred' | 'in_flight' | 'finished' | 'dead'
+  /** Deliveries so far. Not kept once the message is settled. */
+  readonly attempts?: number
+  /** Unix ms at which a deferred message comes due, or one in flight times out. */
+  readonly dueMs?: number
+  /** The id of the subscriber that has it in flight. */
+  readonly owner?: number
+}
+
+export interface Located {
+  /** Whether the log still has the message. */
+  readonly isStored: boolean
+  /** Without the channels that the message was not published to. */
+  readonly channels: ReadonlyMap<ChannelName, Whereabouts>
+}
+
+/** Undefined if no log of the topic has given out this id. */
+export function locateMessage(topic: Topic, id: string, wallMs: number): Located | undefined {
+  for (const part of topic.parts) {
+    const sequence = sequenceOf(part, id)
+    if (sequence === undefined) continue
+    const { log } = part
+    const isStored = sequence >= log.firstSequence && log.isThere(sequence)
+    let dueMs = 0
+    if (isStored) log.forEachDeferred(sequence, (_, due) => (dueMs = due), sequence + 1)
+    const channels = new Map<ChannelName, Whereabouts>()
+    for (const channel of part.channels.values()) {
+      const marker = singleChannelMarkerOf(channel.name)
+      if (isForAnother(dueMs, marker)) continue
+      const laterMs = dueMs !== marker && dueMs > wallMs ? dueMs : undefined
+      channels.set(
+        channel.name,
+        isStored ? whereabouts(channel.view(), sequence, laterMs) : { state: 'finished' },
+      )
+    }
+    return { isStored, channels }
+  }
+  return undefined
+}
+
+/** @param laterMs the due time in the log, if it has not come yet. */
+function whereabouts(
+  { window, deferral, dueTimes }: ChannelView,
+  sequence: number,
+  laterMs: number | undefined,
+): Whereabouts {
+  const code = window.stateOf(sequence)
+  if (code === SETTLED) {
+    // A deferred message may be settled before the cursor reaches it.
+    if (deferral.ahead.has(sequence) || !isWaiting(window, sequence, false))
+      return { state: 'finished' }
+    return laterMs === undefined
+      ? { state: 'waiting', attempts: 0 }
+      : { state: 'deferred', attempts: 0, dueMs: laterMs }
+  }
+  const attempts = window.find(sequence) === -1 ? 0 : window.attemptsOf(sequence)
+  if (code === DEAD_LETTERING) return { state: 'dead', attempts }
+  if (code !== DEFERRED && code !== IN_FLIGHT) return { state: 'waiting', attempts }
+  const dueMs = Math.round(window.deadlineOf(sequence) + dueTimes.offsetMs())
+  return code === DEFERRED
+    ? { state: 'deferred', attempts, dueMs }
+    : { state: 'in_flight', attempts, dueMs, owner: window.ownerOf(sequence) }
+}

@@ -1,0 +1,38 @@
+import type { MessageInChannel, MessageStatus } from '@tsq/clusterinfo/admin'
+import { argument, defineVerb } from '@tsq/daemon/command'
+
+import { counted } from '../output.ts'
+import { clusterOptions, onCluster, topicArgs } from './nodes.ts'
+
+export const find = defineVerb({
+  options: clusterOptions,
+  args: { ...topicArgs, id: argument('the message id, as returned by POST /pub?answer=id') },
+  examples: ['orders 18a423ccc1669000'],
+  notes: [
+    'The exit code is 1 if no nsqd knows the message. See [the guide](../../guides/messaging/peek.md#find-a-message).',
+  ],
+  run: (call) =>
+    onCluster(
+      call,
+      (admin) => admin.findMessage(call.args.topic, call.args.id),
+      ({ nodes }) => nodes.flatMap(linesOf),
+    ),
+})
+
+function linesOf({ node, stored, channels }: MessageStatus & { readonly node: string }): string[] {
+  const waits = stored && channels.length === 0 ? ', and waits for a channel' : ''
+  return [
+    `${node}: ${stored ? 'stored' : 'no longer stored'}${waits}`,
+    ...channels.flatMap((one) => [
+      `  ${one.channel}: ${stateOf(one)}${one.attempts === undefined ? '' : `, ${counted(one.attempts, 'attempt')}`}`,
+      ...(one.error?.split(/\r?\n/).map((line) => `    ${line}`) ?? []),
+    ]),
+  ]
+}
+
+function stateOf({ state, due, client = 'an unknown consumer', why }: MessageInChannel): string {
+  if (state === 'deferred') return `deferred until ${due}`
+  if (state === 'in_flight') return `in flight with ${client} until ${due}`
+  if (state === 'dead' && why !== undefined) return `dead (${why}, with ${client})`
+  return state === 'finished' ? 'finished or removed; nsqd does not keep which' : state
+}
