@@ -8,7 +8,7 @@
 import { decodeChecked } from '@tsq/broker'
 
 import { TOPICS } from '../cluster/catalog/catalog.ts'
-import { allPartitions, type TopicEntry } from '../cluster/catalog/entry.ts'
+import { allPartitions, hasHadLog, type TopicEntry } from '../cluster/catalog/entry.ts'
 import { BackupError } from '../offline/backup/format.ts'
 import type { OnProgress } from '../offline/check/report.ts'
 import * as json from '../replication/json-codec.ts'
@@ -134,8 +134,9 @@ class ClusterBackup {
       for (const [number, { shard }] of allPartitions(layout).entries()) {
         if (layout.isRestoring === true) {
           this.#losses.push({ shard, text: `the restore of topic ${name} was not complete` })
-        } else if (confirmed > 0 && this.#shards.get(shard)?.logs.has(name) !== true) {
-          if (confirmed < layout.generation && this.#shards.has(shard)) continue
+        } else if (this.#shards.get(shard)?.logs.has(name) !== true) {
+          const isStreamGone = confirmed > 0 && !this.#shards.has(shard)
+          if (!isStreamGone && !hasHadLog(entry, shard)) continue
           const text = `NATS lacked partition ${number} of topic ${name}, in shard ${shard}`
           this.#losses.push({ shard, text })
         }

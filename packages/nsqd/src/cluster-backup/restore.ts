@@ -76,7 +76,7 @@ export type ReadRange = (from: number, to: number) => AsyncIterable<Buffer>
  * - `begin`: the entry is written, and then the logs.
  * - `resume`: an earlier run has written the entry.
  * - `done`: an earlier run has written everything.
- * - `skip`: the topic has been partitioned since the backup, whose entry therefore does not fit.
+ * - `skip`: the topic has been partitioned since the backup, whose entry therefore does not fit. Only its schedules are written.
  */
 type TopicStep = 'begin' | 'resume' | 'done' | 'skip'
 
@@ -134,14 +134,16 @@ class ClusterRestore {
       throw new BackupError(`${(cause as Error).message}. Nothing was changed`, { cause })
     })
     if (!this.#options.isDryRun) {
-      await this.#write(topics).catch((cause: unknown) => {
+      await this.#write(topics, selected).catch((cause: unknown) => {
         const advice = 'The restore is incomplete: run the same command again'
         throw new BackupError(`${(cause as Error).message}. ${advice}`, { cause })
       })
       await this.#awaitNodes()
     }
     const problems = [...this.#summary.problems, ...this.#problems]
-    return { ...this.#summary, problems, notes: [...this.#notes] }
+    const written = new Set<string>(topics.map(({ name }) => name))
+    const otherTopics = this.#summary.otherTopics.filter((name) => written.has(name))
+    return { ...this.#summary, otherTopics, problems, notes: [...this.#notes] }
   }
 
   // ---- Deciding -------------------------------------------------------------------------------------------------
@@ -177,6 +179,8 @@ class ClusterRestore {
 
   #stepOf(topic: SavedTopic, live: TopicEntry | undefined): TopicStep {
     if (topic.entry?.layout === undefined && live?.layout !== undefined) return 'skip'
+    // Settings and channels alone can be written again without repeating a message.
+    if (topic.entry?.layout === undefined && topic.logs.size === 0) return 'begin'
     if (restoreIn(live, this.#backup.id) === undefined) return 'begin'
     if (live!.layout?.isRestoring === true) return 'resume'
     const places = [...topic.logs.keys()].map((shard) => this.#placeOf(topic, shard, live))
@@ -216,7 +220,8 @@ class ClusterRestore {
         `topic ${name} was already restored from this backup, and is left as it is; to start over, delete it first`,
       )
     } else if (step === 'skip') {
-      const text = `topic ${name} was not restored: it has been partitioned since the backup`
+      const but = topic.schedules.length > 0 ? ', except for its schedules' : ''
+      const text = `topic ${name} was not restored${but}: it has been partitioned since the backup`
       if ([...logs.values()].some(mayHavePending)) this.#problems.push(text)
       else this.#notes.add(text)
     } else if (step === 'begin' && live?.layout !== undefined && this.#options.isDryRun) {
@@ -237,7 +242,8 @@ class ClusterRestore {
     }
   }
 
-  async #write(topics: readonly SavedTopic[]): Promise<void> {
+  /** @param selected includes the skipped topics. */
+  async #write(topics: readonly SavedTopic[], selected: readonly SavedTopic[]): Promise<void> {
     const restores = new Map<SavedTopic, Restore>()
     const shards = [...new Set(topics.flatMap(shardsOf))].toSorted((a, b) => a - b)
     // First, so that a NATS without room for the streams leaves the topics as they are.
@@ -253,7 +259,7 @@ class ClusterRestore {
       restores.set(topic, this.#restoreOf(topic, this.#catalog.get(topic.name)))
     }
     for (const shard of shards) await this.#writeShard(shard, restores)
-    await this.#writeSchedules(topics)
+    await this.#writeSchedules(selected)
     for (const [topic, { version }] of restores) {
       await this.#update(topic, (entry) => {
         this.#restoreOf(topic, entry, version)

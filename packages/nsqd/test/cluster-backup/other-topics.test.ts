@@ -108,6 +108,18 @@ test("an unpartitioned topic gets its settings and channels, and none of the bac
   const entry = target.listening[0]!.coordinator.catalog.get(TOPIC)!
   assert.deepEqual(settingsOf(entry), { max_attempts: 9, ttl: '1h' })
   assertDelivered(await consume(target, 1_000, TOPIC, 'audit'), range(0, 4))
+
+  // A later mistake is undone by the same backup.
+  await target.change({ kind: 'delete', channel: 'audit' as ChannelName })
+  await restore(target, file, { replaces: true })
+  await publish(target, [4])
+  const { catalog } = target.listening[0]!.coordinator
+  assert.deepEqual(settingsOf(catalog.get(TOPIC)!), { max_attempts: 5, ttl: '1h' })
+  assert.ok(
+    target.listening.every(({ broker }) =>
+      broker.find(TOPIC)!.channels.has('audit' as ChannelName),
+    ),
+  )
 })
 
 test('a schedule is restored with its progress and its pending messages', async () => {
@@ -135,4 +147,22 @@ test('a schedule is restored with its progress and its pending messages', async 
   // This cluster's clock starts over, so the runs at 20 s and 40 s would be due again.
   assert.deepEqual((await consume(target, 45_000)).ids, [7, 7])
   assert.deepEqual((await consume(target, 15_000)).ids, [7])
+})
+
+test('a topic that has been partitioned since the backup gets its schedules, and is not counted', async () => {
+  const [cluster, target] = [emptyCluster(2), emptyCluster()]
+  for (const one of [cluster, target]) {
+    one.hasSchedules = true
+    await startNodes(one)
+    await one.timeline.pass(1_000)
+  }
+  const definition = { topic: TOPIC, every: '10s', body: '{"id":7}' }
+  const { schedules } = cluster.listening[0]!.schedules!
+  await cluster.timeline.wait(schedules.set({ name: 'tick' }, definition))
+  const { file } = await backUp(cluster)
+  await target.change({ kind: 'set', values: { partitions: 2 } })
+  const { otherTopics, notes } = await restore(target, file)
+  assert.deepEqual(otherTopics, [])
+  assert.match(notes.join(), /was not restored, except for its schedules/)
+  assert.ok((await consume(target, 25_000)).ids.includes(7))
 })

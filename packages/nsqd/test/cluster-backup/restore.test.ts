@@ -130,3 +130,22 @@ test('a restore is refused while a node runs that would take publishes during it
     send(subject, Buffer.from(Buffer.from(body).toString().replace(',"restore"', '')))
   await assert.rejects(restore(target, file), /too old for a restore: node1.*Nothing was changed/)
 })
+
+test('a partition that NATS loses after its restore is reported by a backup and by its leader', async () => {
+  const { file } = await backedUp()
+  const target = emptyCluster()
+  await restore(target, file)
+  assert.deepEqual((await backUp(target)).report.problems, [])
+  await target.nats.shards.delete('1')
+  assert.match(
+    (await backUp(target)).report.problems.join(),
+    /^NATS lacked partition 1 [^,]*, in shard 1$/,
+  )
+  await startNodes(target)
+  await target.timeline.pass(15_000)
+  const losses = target.listening.flatMap(({ replication }) => replication.totals.losses)
+  assert.deepEqual(
+    losses.map(({ what }) => /lost the partition .* in shard (\d)/.exec(what)?.[1]),
+    ['1'],
+  )
+})

@@ -124,6 +124,15 @@ export function unfinishedRestore({ name, layout }: TopicEntry): string | undefi
   return `topic ${name} is being restored; if "tsq restore" has failed, run it again`
 }
 
+/** Whether the shard's stream is known to have held the topic's partition: its leader has confirmed that, or a restore wrote it. */
+export function hasHadLog(entry: TopicEntry, shard: number): boolean {
+  const { confirmed, settings, restore, layout } = entry
+  const partitioned = settings['partitions']?.version ?? Infinity
+  if (confirmed >= partitioned) return true
+  if (restore?.version !== partitioned || layout?.isRestoring === true) return false
+  return Object.hasOwn(restore.idPrefixes, shard)
+}
+
 /** The shard of each partition that takes publishes. */
 export function usedShards(entries: readonly TopicEntry[]): number[] {
   return entries.flatMap(({ layout }) => layout?.partitions.map(({ shard }) => shard) ?? [])

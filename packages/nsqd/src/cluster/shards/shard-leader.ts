@@ -12,7 +12,7 @@ import { BrokerSource } from '../../replication/compaction/broker-source.ts'
 import type { Claim } from '../../replication/term/claim.ts'
 import { finishHandlers } from '../../running-handlers.ts'
 import { ALWAYS, applyEntry, IF_EMPTY, isDeleted, NEVER } from '../catalog/apply.ts'
-import type { TopicEntry } from '../catalog/entry.ts'
+import { hasHadLog } from '../catalog/entry.ts'
 import { appendBatch } from '../forwarding/append.ts'
 import type { Stall } from '../forwarding/forwarder.ts'
 import type { Target } from '../peers/messages.ts'
@@ -188,7 +188,7 @@ export class ShardLeader implements Leadership {
     }
     const partition = entry?.layout?.partitions.find(({ shard }) => shard === this.shard)
     if (part === undefined && partition !== undefined) {
-      if (hasHadLogs(entry!)) this.#reportMissingLog(name)
+      if (hasHadLog(entry!, this.shard)) this.#reportMissingLog(name)
       part = topics.create(name, partition.idPrefix)
       applyEntry(part, entry!, NEVER)
     }
@@ -341,9 +341,4 @@ export class ShardLeader implements Leadership {
     this.localCopy.close()
     void this.#topics?.close()
   }
-}
-
-/** Whether the stream of every partition has been confirmed to hold the topic's log. */
-function hasHadLogs({ confirmed, settings }: TopicEntry): boolean {
-  return confirmed >= (settings['partitions']?.version ?? Infinity)
 }
