@@ -1,11 +1,16 @@
 import assert from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import path from 'node:path'
 import { test } from 'node:test'
 
+import { lockDataPath } from '@tsq/daemon'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
 import { findFreePort, TempFolder } from '@tsq/testing'
 
 import type { Report } from '../src/status/report.ts'
-import { startNsqd, tsq } from './support/tsq.ts'
+import { stateFile } from '../src/up/cluster.ts'
+import { upOptions } from '../src/up/options.ts'
+import { startNsqd, tsq, tsqWith } from './support/tsq.ts'
 
 const at = (address: string) => `--nsqd-http-address=${address}`
 
@@ -49,6 +54,36 @@ test('a node whose clock differs is named', async (t) => {
   const { ok, findings } = await statusOf(at(right.httpAddress), at(wrong.httpAddress))
   assert.deepEqual([ok, findings[0]!.code], [false, 'CLOCK_DIFFERENCE'])
   assert.ok(findings[0]!.cause.startsWith(`The clock of ${wrong.httpAddress} is 60 min ahead`))
+})
+
+test('the processes of tsq up decide its exit code, whatever address the environment has', async (t) => {
+  const [right, wrong] = [await startNsqd(t), await startNsqd(t)]
+  t.mock.method(wrong.broker.clock, 'wallMs', () => Date.now() + 3_600_000)
+  using folder = new TempFolder('status')
+  const data = path.join(folder.path, upOptions.data.default)
+  mkdirSync(data)
+  const lock = await lockDataPath(data)
+  const daemons = [right, wrong].map(({ httpAddress }, i) => ({
+    name: `nsqd-${i + 1}`,
+    state: 'up',
+    host: '127.0.0.1',
+    http: Number(httpAddress.split(':')[1]),
+  }))
+  writeFileSync(stateFile(data), JSON.stringify({ pid: process.pid, daemons }))
+  const before = process.cwd()
+  process.chdir(folder.path)
+  try {
+    const env = { TSQ_CLI_NSQD_HTTP_ADDRESS: `127.0.0.1:${await findFreePort()}` }
+    const plain = await tsqWith({ env }, 'status')
+    assert.equal(plain.code, 0, plain.out)
+    assert.match(plain.out, /^nsqd-1 +OK [^]*\n1 warning\b.*\n$/)
+    const strict = await statusOf('--strict')
+    assert.deepEqual([strict.ok, strict.codes[0]], [false, 'warning CLOCK_DIFFERENCE'])
+    assert.deepEqual((await statusOf(at(right.httpAddress))).daemons, [])
+  } finally {
+    process.chdir(before)
+    await lock.release()
+  }
 })
 
 test('finding no node is never healthy', async () => {

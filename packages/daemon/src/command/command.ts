@@ -22,6 +22,8 @@ export interface Invocation<T extends OptionTable, A extends ArgumentTable = Arg
   readonly warn: (text: string) => void
   /** Warns about those of the named options that were given, or refuses them in a destructive verb. */
   readonly ignore: (names: readonly string[], when: string) => void
+  /** Whether the named option is on the command line, and not from the environment or a default. */
+  readonly isGiven: (name: string) => boolean
 }
 
 /** A command that the runner parses and runs to its end. */

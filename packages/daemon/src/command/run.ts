@@ -135,7 +135,8 @@ function runVerb(
   if (unknown !== undefined) throw new UsageError(`unknown flag -${flagName(unknown)}`)
   const args = parseArguments(verb.args ?? {}, words)
   for (const word of doubtful) warn(`"${word}" is not a flag and is used as an argument`)
-  return verb.run({ options: resolved.values, args, warn, ignore })
+  const isGiven = (one: string): boolean => given(verb.options[one]!.flag).length > 0
+  return verb.run({ options: resolved.values, args, warn, ignore, isGiven })
 }
 
 /** A reader that leaves early, like `head`, is not an error. A full disk is. */

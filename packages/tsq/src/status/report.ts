@@ -5,7 +5,7 @@ import type { ClusterStatus, Finding, NodeReport } from '@tsq/clusterinfo'
 import type { CheckedDaemon } from './daemons.ts'
 
 export interface Report {
-  /** Whether there is neither an error nor a warning. */
+  /** Whether there is neither an error nor a warning. For `tsq up` without `--strict`, whether every process is healthy. */
   readonly ok: boolean
   /** The processes of `tsq up`. Empty for other clusters. */
   readonly daemons: readonly CheckedDaemon[]

@@ -3,7 +3,13 @@
 import path from 'node:path'
 
 import { deadTopicName, KEPT } from '@tsq/broker'
-import { type ClusterStatus, clusterStatus, queueFindings, readNsqdSecret } from '@tsq/clusterinfo'
+import {
+  type ClusterStatus,
+  clusterStatus,
+  type Finding,
+  queueFindings,
+  readNsqdSecret,
+} from '@tsq/clusterinfo'
 import { AdminError } from '@tsq/clusterinfo/admin'
 import { boolean, defineOptions } from '@tsq/daemon'
 import { CONNECTION, defineVerb, type Invocation, print, printJson } from '@tsq/daemon/command'
@@ -28,6 +34,11 @@ const options = defineOptions({
     group: CONNECTION,
     doc: 'with --nsqd-http-address: also ask the other nodes of its replicated cluster',
   }),
+  strict: boolean({
+    flag: 'strict',
+    default: false,
+    doc: 'without an address: exit with 1 for any error or warning, not only by the processes of "tsq up"',
+  }),
   data: {
     ...upOptions.data,
     default: '',
@@ -39,8 +50,8 @@ export const status = defineVerb({
   options,
   examples: ['', '--lookupd-http-address=lookup1:4161 --json'],
   notes: [
-    'It lists the nodes, NATS and the leaders of partitions, then every problem with its cause and the next step. Without an address or `--data`, it shows the cluster of `tsq up` in this folder, or else the one on the default ports of this machine.',
-    'The exit code is 1 if there is an error or a warning, and 0 if there are only notices.',
+    'It lists the nodes, NATS and the leaders of partitions, then every problem with its cause and the next step. Without an address or `--data`, it shows the cluster of `tsq up` in this folder, or else the one in `TSQ_CLI_*` or on the default ports of this machine.',
+    'With an address or `--strict`, the exit code is 1 if there is an error or a warning, and 0 if there are only notices. Otherwise it is 1 unless `tsq up` runs and every process is healthy.',
   ],
   async run(call) {
     const report = await inspect(call)
@@ -50,14 +61,16 @@ export const status = defineVerb({
   },
 })
 
-async function inspect({ options: given, ignore }: Invocation<typeof options>): Promise<Report> {
-  const { lookupds, nsqds, data } = given
-  // The addresses may come from the environment, which must not override --data.
+async function inspect(call: Invocation<typeof options>): Promise<Report> {
+  const { options: given, ignore, isGiven } = call
+  const { lookupds, nsqds, data, strict } = given
+  // The addresses may come from the environment, which must not override a cluster of `tsq up`.
   if (data !== '') ignore(['lookupds', 'nsqds'], 'with --data')
   else if (lookupds.length > 0) ignore(['nsqds'], 'with --lookupd-http-address')
-  const isRemote = data === '' && lookupds.length + nsqds.length > 0
   const folder = path.resolve(data || upOptions.data.default)
-  const state = isRemote ? undefined : await readState(folder)
+  const isAddressed = data === '' && (isGiven('lookupds') || isGiven('nsqds'))
+  const state = isAddressed ? undefined : await readState(folder)
+  const isRemote = state === undefined && lookupds.length + nsqds.length > 0
   const daemons = await checkDaemons(state?.daemons ?? [])
   const ask = (servers: Parameters<typeof clusterStatus>[0]['servers']): Promise<ClusterStatus> =>
     clusterStatus({
@@ -75,7 +88,18 @@ async function inspect({ options: given, ignore }: Invocation<typeof options>): 
         ? { ...one, level: 'notice' as const }
         : one,
     )
-    return reportOf(cluster, daemons, [...daemonFindings(daemons), ...findings, ...queues])
+    const unhealthy = daemonFindings(daemons)
+    const report = reportOf(cluster, daemons, [...unhealthy, ...findings, ...queues])
+    if (isRemote || strict) return report
+    // Scripts use the exit code to decide whether to start or restart `tsq up`.
+    if (state !== undefined) return { ...report, ok: unhealthy.length === 0 }
+    const other: Finding = {
+      code: 'NO_CLUSTER',
+      level: 'error',
+      cause: `no cluster runs on ${folder}; this report is of the one on the default ports`,
+      next: 'To check that one, give its address or --strict.',
+    }
+    return reportOf(cluster, daemons, [other, ...findings, ...queues])
   } catch (error) {
     if (!(error instanceof AdminError) || error.code !== 'NO_CLUSTER') throw error
     return noCluster(`no cluster runs on ${folder}; ${error.message}`)

@@ -85,7 +85,8 @@ function leaderTable(partitions: readonly PartitionStatus[]): string[] {
   return alignColumns([['TOPIC', 'PARTITIONS', 'LEADERS'], ...rows])
 }
 
-function summary({ ok, findings }: Report): string {
+function summary({ findings }: Report): string {
+  const ok = findings.every(({ level }) => level !== 'error' && level !== 'warning')
   const counts = ['error', 'warning', 'notice'].flatMap((level) => {
     const { length } = findings.filter((one) => one.level === level)
     return length === 0 ? [] : [counted(length, level)]
