@@ -12,6 +12,8 @@ export const STAND_DOWN_MS = 300_000
 const ALL_NODES_MS = 5_000
 /** For this long after a request, nsqlookupd would still show the tombstone that preceded it. Its default lifetime is 45 s. */
 const TOMBSTONE_MS = 30_000
+/** For this long after a restart, a request may follow a tombstone that ended with the previous process. */
+const RESTART_MS = 45_000
 /** A request may be a repetition of another for this long. */
 const REPEAT_MS = 3_600_000
 
@@ -23,7 +25,7 @@ export class AmbiguousDeletion extends Error {
 /** The requests for a topic that followed a tombstone, or may have. Times are on the monotonic clock. */
 interface EarlierRequests {
   readonly wasTombstone: boolean
-  readonly sinceMs: number
+  sinceMs: number
   lastMs: number
 }
 
@@ -33,6 +35,8 @@ export class Departure {
   readonly #earlier = new Map<TopicName, EarlierRequests>()
   /** By topic and address: each node's request in the catalog, and when this node first saw it. */
   readonly #seen = new Map<TopicName, Map<string, { version: number; atMs: number }>>()
+  /** The topics that were partitioned before this node started, and until when that matters. */
+  readonly #restartEndMs = new Map<TopicName, number>()
   #untilMs = 0
 
   constructor(context: OperationsContext) {
@@ -61,10 +65,11 @@ export class Departure {
    * repetition of an earlier request into a deletion.
    *
    * @param doubt why a tombstone may have been missed.
+   * @param isLasting whether that doubt also holds for a repetition of the request.
    * @returns false if it repeats a tombstone's request.
    * @throws {AmbiguousDeletion}
    */
-  isDeletion(topic: TopicName, doubt: string | undefined): boolean {
+  isDeletion(topic: TopicName, doubt: string | undefined, isLasting = false): boolean {
     const nowMs = this.#context.clock.now()
     let earlier = this.#earlier.get(topic)
     if (earlier === undefined || nowMs - earlier.lastMs > REPEAT_MS) {
@@ -72,6 +77,7 @@ export class Departure {
       this.#earlier.set(topic, (earlier = { wasTombstone: false, sinceMs: nowMs, lastMs: nowMs }))
     }
     earlier.lastMs = nowMs
+    if (isLasting && !earlier.wasTombstone) earlier.sinceMs = -Infinity
     const isRecent = nowMs - earlier.sinceMs < TOMBSTONE_MS
     if (isRecent && earlier.wasTombstone) return false
     if (isRecent && doubt === undefined) return true
@@ -81,9 +87,17 @@ export class Departure {
     throw new AmbiguousDeletion(doubt ?? reason)
   }
 
+  /** Whether a tombstone for the topic may have ended with this node's previous process. */
+  hasJustRestarted(topic: TopicName): boolean {
+    return this.#context.clock.now() < (this.#restartEndMs.get(topic) ?? 0)
+  }
+
   /** Call with every entry that is read. @param isNew false for what the catalog had when this node started. */
   entryChanged({ name, layout }: TopicEntry, isNew: boolean): void {
-    if (layout === undefined) this.#earlier.delete(name)
+    if (layout === undefined) {
+      this.#earlier.delete(name)
+      this.#restartEndMs.delete(name)
+    } else if (!isNew) this.#restartEndMs.set(name, this.#context.clock.now() + RESTART_MS)
     const before = this.#seen.get(name)
     const atMs = isNew ? this.#context.clock.now() : -Infinity
     const seen = Object.entries(layout?.deleteRequests ?? {}).map(([address, version]) => {

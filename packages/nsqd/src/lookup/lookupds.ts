@@ -28,6 +28,8 @@ export interface Registrations {
   readonly registrations: readonly Registration[]
   /** For each nsqlookupd that may have or have had a tombstone which is not among them, the reason. */
   readonly doubts: readonly string[]
+  /** Whether one of them may have lost a tombstone, which asking again would not bring back. */
+  readonly mayBeLost?: boolean
 }
 
 export interface LookupdsOptions {
@@ -158,6 +160,9 @@ export class Lookupds implements TopicWatcher {
     const signal = AbortSignal.timeout(REGISTRATION_MS)
     const peers = [...this.#peers.values()]
     const doubts: string[] = []
+    const mayBeLost = peers.some(
+      ({ isLive, sinceReconnectMs }) => isLive && sinceReconnectMs < TOMBSTONE_LIFETIME_MS,
+    )
     if (peers.length === 0 && this.addresses.length > 0)
       doubts.push('no address of an nsqlookupd has been resolved')
 
@@ -182,7 +187,11 @@ export class Lookupds implements TopicWatcher {
         return []
       }),
     )
-    return { registrations: (await Promise.all(found)).flat(), doubts }
+    return {
+      registrations: (await Promise.all(found)).flat(),
+      doubts,
+      ...(mayBeLost && { mayBeLost }),
+    }
   }
 
   // ---- Channels that other nodes have ---------------------------------------------------------------------------

@@ -65,6 +65,29 @@ test("repeating a tombstone's request deletes nothing, also after the tombstone 
   assert.ok(!isKept(cluster))
 })
 
+test('a restart between a tombstone and its request deletes nothing, however often that is repeated', async () => {
+  const { cluster, timeline, ask } = await operator()
+  const node = cluster.listening[0]!
+  await timeline.wait(node.stop())
+  const back = cluster.restart(node)
+  await timeline.pass(30_000)
+  for (const options of [{ isTombstonedByGossip: false }, { lookup: listedAs('listed') }]) {
+    assert.equal(await ask(DELETE, options, back), AMBIGUOUS)
+    await timeline.pass(20_000)
+  }
+  assert.ok(isKept(cluster))
+  assert.equal(await ask(`${DELETE}?cluster=true`, {}, back), 'OK')
+  assert.ok(!isKept(cluster))
+})
+
+test('a request that was refused because nsqlookupd had lost its tombstones stays refused', async () => {
+  const { cluster, timeline, ask } = await operator()
+  assert.equal(await ask(DELETE, { lookup: { ...UNKNOWN, mayBeLost: true } }), AMBIGUOUS)
+  await timeline.pass(10_000)
+  assert.equal(await ask(DELETE, { lookup: listedAs('listed') }), AMBIGUOUS)
+  assert.ok(isKept(cluster))
+})
+
 test("NSQ's nsqadmin deletes nothing by tombstoning the last node", async () => {
   const { cluster, timeline, ask } = await operator()
   for (const node of cluster.listening.slice(1)) await timeline.wait(node.stop())

@@ -89,6 +89,7 @@ void suite('nsqd and its nsqlookupds', () => {
       lookupd.dropConnections()
       await until('it is registered again', () => registrations(lookupd).length === 2)
       assert.match(await ask(200, false), /tombstone: this node has just registered again/)
+      assert.ok((await nsqd.lookupds.registrationsOf(nsqd.broker.find('orders')!)).mayBeLost)
       assert.equal(await ask(200, true), 'tombstoned')
     }))
 

@@ -36,7 +36,17 @@ export function withTombstones(route: Route, nsqd: TombstoneHost): Route {
     const [doubt] = found.doubts
     // To delete a topic, NSQ's nsqadmin removes it from nsqlookupd first.
     if (doubt === undefined && found.registrations.includes('deleted')) return true
-    if (!isFromNsqadmin(request)) return departure.isDeletion(name, doubt)
+    if (!isFromNsqadmin(request)) {
+      const hasDiscovery =
+        nsqd.gossip !== undefined || found.registrations.length + found.doubts.length > 0
+      if (hasDiscovery && departure.hasJustRestarted(name))
+        return departure.isDeletion(
+          name,
+          'this node has just started, which removes a tombstone',
+          true,
+        )
+      return departure.isDeletion(name, doubt, found.mayBeLost)
+    }
     // The only other difference is that nsqadmin sends a deletion to every node. With gossip, a tombstone would have been known.
     return departure.requestDeletion(name, nsqd.gossip !== undefined && doubt === undefined)
   }
