@@ -67,10 +67,10 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'channel: stops all keys for a message in flight at a rebuild',
-    file: 'broker/dist/src/channel/order/indexer.js',
-    text: 'return this.#hasCollected && this.#inFlight.length === 0',
+    file: 'broker/dist/src/channel/order/key-scheduler.js',
+    text: 'return this.#indexer.allowsDelivery &&',
     replacement:
-      'return this.#hasCollected && this.#inFlight.length === 0 && this.#parts.messages.inFlightCount === 0',
+      'return this.#parts.messages.inFlightCount === 0 && this.#indexer.allowsDelivery &&',
     caughtBy: 'packages/broker/test/channel/order/key-order.test.ts',
   },
   {

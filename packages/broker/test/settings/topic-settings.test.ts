@@ -56,7 +56,9 @@ test('an invalid change is refused entirely, with every reason', () => {
     () => broker.t.changeSettings({ rate: 5, 'when-full': 'drop', ordr_by: 'key' }),
     (error) => {
       assert.ok(error instanceof SettingsError)
-      assert.deepEqual(error.problems, ['when_full="drop": must be refuse or drop_oldest'])
+      assert.deepEqual(error.problems, [
+        'when_full="drop": must be refuse or drop_oldest or drop_largest',
+      ])
       assert.deepEqual(error.unknown, ['ordr_by'])
       return true
     },

@@ -299,6 +299,7 @@ export class Indexer {
   #moveCursor(released: number, count: number): boolean {
     const { window, messages, wakeups, fresh } = this.#parts
     if (count <= 0 || !wakeups.mayMoveCursor) return false
+    this.#budget -= OVERHEAD
     const found = fresh.seek(released)
     const end = found === 0 ? 0 : this.#context.expiry.passFresh(found, released)
     // Messages with cells that the cursor has passed go first.
