@@ -15,7 +15,8 @@ const USAGE = `Usage: node scripts/dist/release/old-suites.js [options] <commit 
 
 Runs a release's tests against the commands of this checkout, which must be built. A commit is
 cloned and built in a temporary folder; a built checkout is copied there, and stays unchanged.
-Test paths are those of the release, and default to "e2e interop".
+Test paths are those of the release, and default to "e2e interop", and its release suite if it
+has one.
 
   --libraries  also give the tests this checkout's tsq, @tsq/client and @tsq/memberlist
   --jobs=<n>   number of CPU-bound files to run at once
@@ -68,6 +69,10 @@ function buildCommit(name: string, copy: string): void {
   buildClone(copy)
 }
 
+function defaultTests(copy: string): string[] {
+  return ['e2e', 'interop', ...(existsSync(path.join(copy, '.ci/release')) ? ['release'] : [])]
+}
+
 function replaceWithLink(file: string, target: string): void {
   rmSync(file, { recursive: true, force: true })
   symlinkSync(target, file)
@@ -92,7 +97,7 @@ function main(): number {
       replaceWithLink(path.join(copy, file), path.join(ROOT, target))
     }
     const jobs = values.jobs === undefined ? [] : [`--jobs=${values.jobs}`]
-    const args = [RUNNER, ...jobs, ...(tests.length > 0 ? tests : ['e2e', 'interop'])]
+    const args = [RUNNER, ...jobs, ...(tests.length > 0 ? tests : defaultTests(copy))]
     // The programs that the interop tests build are shared with this checkout.
     const cache = path.resolve(process.env['TSQ_INTEROP_CACHE'] ?? `${ROOT}/interop/.cache`)
     const env = { ...process.env, TSQ_INTEROP_CACHE: cache }
