@@ -3,17 +3,23 @@
 export CI=true
 export PATH="$PATH:/usr/sbin:/sbin"
 
-step_times=()
+step_times=() step_name='' step_start=0
 
 # Runs a command, and notes its time for print_times.
 step() {
-  local start=$SECONDS
-  echo "== ${start} s: $*"
+  step_name=$* step_start=$SECONDS
+  echo "== ${step_start} s: $*"
   "$@"
-  step_times+=("$(printf '%6d s  %s' $((SECONDS - start)) "$*")")
+  end_step
+}
+
+end_step() {
+  step_times+=("$(printf '%6d s  %s' $((SECONDS - step_start)) "$step_name${1:-}")")
+  step_name=
 }
 
 print_times() {
+  [[ -z $step_name ]] || end_step ' (failed)'
   printf '# %s\n' '' 'Steps:' "${step_times[@]}" "$(printf '%6d s  in all' "$SECONDS")"
 }
 

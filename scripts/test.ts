@@ -19,6 +19,7 @@ Runs the quick suite unless something else is named. A folder stands for its fil
 but "release".
 
   --explore        use a new random seed instead of TSQ_SEED (default 1)
+  --fail-skipped   fail if a test is skipped
   --jobs=<n>       number of cores to keep busy (default: 1.25 times those of this machine)
   --list           print the selected files without running them
   --record         store the time of each passing file in scripts/test-runner/times.tsv
@@ -40,6 +41,7 @@ function parseCommandLine() {
       allowPositionals: true,
       options: {
         explore: flag,
+        'fail-skipped': flag,
         help: flag,
         jobs,
         list: flag,
@@ -59,7 +61,8 @@ function select(all: readonly TestFile[], name: string): TestFile[] {
     const file = path.join(ROOT, source)
     return file === target || (suite !== 'release' && file.startsWith(target + path.sep))
   })
-  return found.length > 0 ? found : exitWithUsage(`no *.test.ts file matches "${name}"`)
+  if (found.length > 0) return found
+  return exitWithUsage(`no *.test.ts file matches "${name}"; a release test needs its full path`)
 }
 
 const { values, positionals } = parseCommandLine()
@@ -122,6 +125,10 @@ async function runAll(): Promise<void> {
   printNotes()
   process.stdout.write(formatSummary(results, seed, performance.now() - startMs))
   if (results.some(hasFailed)) process.exitCode = 1
+  if (values['fail-skipped'] && results.some(({ skips }) => skips.length > 0)) {
+    note('Failed, because tests were skipped.')
+    process.exitCode = 1
+  }
 }
 
 if (values.help) process.stdout.write(USAGE)

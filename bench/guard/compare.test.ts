@@ -24,3 +24,7 @@ test('pairs that disagree are joined by more, and none is discarded', async () =
   assert.deepEqual(ratios, [1, 2, 2, 2, 2, 1])
   assert.equal(ratio, 2)
 })
+
+test('a cost that was not measured is an error', async () => {
+  for (const cost of [0, NaN]) await assert.rejects(compared([cost], 1), /with a cost of/)
+})

@@ -33,7 +33,9 @@ export async function compare(
   while (ratios.length < (isClear(ratios) ? pairs : 3 * pairs)) {
     const sides: Side[] = ['baseline', 'current']
     for (const side of ratios.length % 2 === 0 ? sides : sides.toReversed()) {
-      runs[side].push(await measure(side))
+      const cost = await measure(side)
+      if (!(cost > 0 && cost < Infinity)) throw new Error(`with a cost of ${cost} (${side})`)
+      runs[side].push(cost)
     }
     ratios.push(runs.current.at(-1)! / runs.baseline.at(-1)!)
   }

@@ -21,7 +21,8 @@ const USAGE = `Usage: npm run bench:guard -- <commit | built checkout> [options]
 
 Runs each workload on that commit and on this checkout alternately, and names those whose CPU time
 per message is more than ${PERCENT} % worse here. A commit is cloned and built in a temporary folder.
-Needs Linux and a quiet machine. The exit code is 1 if a workload is named or fails.
+Needs Linux and a quiet machine. The exit code is 1 if a workload is named or fails, or if
+none could be compared.
 
   --only=<words>  only the workloads whose names contain one of these comma-separated words
   --pairs=<n>     pairs of runs (default 3); three times as many if they disagree
@@ -116,11 +117,13 @@ async function main(): Promise<number> {
 
   const slower: string[] = []
   const failed: string[] = []
+  const uncompared: string[] = []
   printRow('workload', columns('baseline µs', 'current µs', 'ratio', 'range', 'pairs'))
   for (const workload of workloads) {
     const { name, needs } = workload
     if (needs !== undefined && !hasSetting(baseline, needs)) {
       printRow(name, `not compared: the baseline has no ${needs}`)
+      uncompared.push(name)
       continue
     }
     try {
@@ -137,6 +140,8 @@ async function main(): Promise<number> {
   }
   process.stdout.write(`\nMore than ${PERCENT} % slower: ${slower.join(', ') || 'none'}\n`)
   if (failed.length > 0) process.stdout.write(`Failed: ${failed.join(', ')}\n`)
+  if (uncompared.length > 0) process.stdout.write(`Not compared: ${uncompared.join(', ')}\n`)
+  if (uncompared.length === workloads.length) return 1
   return slower.length + failed.length > 0 ? 1 : 0
 }
 

@@ -4,7 +4,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { SEED, TempFolder } from '@tsq/testing'
+import { parseNumber, SEED, TempFolder } from '@tsq/testing'
 
 import { ours } from '../client/programs.ts'
 import { abuses } from './abuses/index.ts'
@@ -47,7 +47,7 @@ function report(line: string, wrong: string): void {
 
 async function bursts(): Promise<void> {
   const nsqd = values.nsqd === undefined ? ours.nsqd : commandOf(values.nsqd)
-  const seconds = Number(values.seconds)
+  const seconds = parseNumber(values.seconds)
   print(burstsHead)
   for (const abuse of abuses.filter(({ name }) => isWanted(name))) {
     const peer =
@@ -61,13 +61,13 @@ async function bursts(): Promise<void> {
 }
 
 async function random(): Promise<void> {
-  const seed = Number(values.seed)
+  const seed = parseNumber(values.seed)
   print(`seed ${seed}`)
   print(attacksHead)
   using folder = new TempFolder('random')
   await withCluster(folder, values.bin, async (cluster) => {
     for (const name of portNames.filter(isWanted)) {
-      const outcome = await attack(cluster, name, seed, Number(values.count))
+      const outcome = await attack(cluster, name, seed, parseNumber(values.count))
       const excess = outcome.peakBytes > outcome.limitBytes ? ' TOO MUCH MEMORY' : ''
       report(attackLine(name, outcome), unfairness(outcome) + excess)
     }

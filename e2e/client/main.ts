@@ -2,7 +2,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { SEED } from '@tsq/testing'
+import { parseNumber, SEED } from '@tsq/testing'
 
 import { describeFaults, FaultRuns } from './faults.ts'
 import { describeKills, killUnderProducer } from './kills.ts'
@@ -15,7 +15,7 @@ const { values, positionals } = parseArgs({
     seed: { type: 'string', default: String(SEED) },
   },
 })
-const seed = Number(values.seed)
+const seed = parseNumber(values.seed)
 const [what] = positionals
 const print = (text: string): void => {
   process.stdout.write(`${text}\n`)
@@ -23,13 +23,13 @@ const print = (text: string): void => {
 
 if (what === 'kills') {
   print(`seed ${seed}`)
-  const kills = Number(values.count ?? 50)
+  const kills = parseNumber(values.count ?? 50)
   const report = await killUnderProducer(ours, { kills, seed, note: print })
   print(describeKills(report))
   if (report.missing.length > 0) process.exitCode = 1
 } else if (what === 'faults') {
   print(`first seed ${seed}`)
-  const seeds = Number(values.count ?? 500)
+  const seeds = parseNumber(values.count ?? 500)
   print(describeFaults(await FaultRuns.run(ours, seed, seeds)))
 } else {
   print('usage: main.js kills|faults [--count=N] [--seed=N]')

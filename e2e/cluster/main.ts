@@ -8,6 +8,8 @@ import { parseArgs } from 'node:util'
 
 import { Network } from '@tsq/testing/cluster'
 
+import { parseNumber } from '@tsq/testing'
+
 import { cutTheNetwork } from './network-cut.ts'
 import { cutGossip } from './gossip-cut.ts'
 import { killInTurn } from './kill-rounds.ts'
@@ -20,14 +22,14 @@ const { positionals, values } = parseArgs({
     'per-second': { type: 'string', default: '200' },
   },
 })
-const perSecond = Number(values['per-second'])
+const perSecond = parseNumber(values['per-second'])
 
 function note(text: string): void {
   process.stdout.write(`${text}\n`)
 }
 
 async function kill(): Promise<void> {
-  const report = await killInTurn({ rounds: Number(values.rounds), perSecond, note })
+  const report = await killInTurn({ rounds: parseNumber(values.rounds), perSecond, note })
   note(
     `${report.kills} kills, ${report.acknowledged} acknowledged and delivered, ` +
       `longest silence ${report.longestSilenceMs} ms`,
@@ -40,7 +42,7 @@ async function cut(): Promise<void> {
   using network = made
   await cutTheNetwork({
     network,
-    cutMs: Number(values.seconds) * 1_000,
+    cutMs: parseNumber(values.seconds) * 1_000,
     perSecond,
     waitsForKeepAlive: true,
     note,
@@ -51,7 +53,7 @@ async function gossip(): Promise<void> {
   const made = Network.create()
   if (typeof made === 'string') throw new Error(made)
   using network = made
-  await cutGossip({ network, cutMs: Number(values.seconds) * 1_000, note })
+  await cutGossip({ network, cutMs: parseNumber(values.seconds) * 1_000, note })
 }
 
 const scenarios: Readonly<Record<string, () => Promise<void>>> = { kill, cut, gossip }

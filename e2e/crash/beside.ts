@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { Consumer, Producer } from '@tsq/client'
-import { DeliveryChecker, NsqdProcess, Random, SEED, TempFolder } from '@tsq/testing'
+import { DeliveryChecker, NsqdProcess, parseNumber, Random, SEED, TempFolder } from '@tsq/testing'
 
 const TOPIC = 'orders'
 const CHANNEL = 'billing'
@@ -92,7 +92,7 @@ const rows: readonly Row[] = [
   { name: 'the other', command: [other] },
   { name: 'the other, --mem-queue-size=0', command: [other], flags: ['--mem-queue-size=0'] },
 ]
-const [kills, seed] = [Number(values.kills), Number(values.seed)]
+const [kills, seed] = [parseNumber(values.kills), parseNumber(values.seed)]
 process.stdout.write(`${kills} kills each, seed ${seed}\n`)
 const headings = ['acknowledged', 'lost', 'came twice']
 process.stdout.write(`${' '.repeat(32)}${headings.map((text) => text.padStart(14)).join('')}\n`)

@@ -2,7 +2,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { SEED } from '@tsq/testing'
+import { parseNumber, SEED } from '@tsq/testing'
 
 /** New data paths keep the log short, which is read whole at the end. */
 const ROUNDS_A_PATH = 50
@@ -31,8 +31,8 @@ export async function runLongForm(
     },
   })
   const ackAfter = values['ack-after'] === 'fsync' ? 'fsync' : 'write'
-  const last = Number(values.rounds)
-  for (let done = 0, seed = Number(values.seed); done < last; done += ROUNDS_A_PATH, seed++) {
+  const last = parseNumber(values.rounds)
+  for (let done = 0, seed = parseNumber(values.seed); done < last; done += ROUNDS_A_PATH, seed++) {
     const rounds = Math.min(ROUNDS_A_PATH, last - done)
     const count = await run({ seed, rounds, ackAfter })
     process.stdout.write(`seed ${seed}: ${rounds} kills, ${count} ${held}\n`)

@@ -2,7 +2,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { SEED } from '@tsq/testing'
+import { parseNumber, SEED } from '@tsq/testing'
 
 import type { AckAfter } from './lane.ts'
 import { describeReport, runRounds } from './rounds.ts'
@@ -14,8 +14,8 @@ const { values } = parseArgs({
     'ack-after': { type: 'string', default: 'write' },
   },
 })
-const seed = Number(values.seed)
-const rounds = Number(values.rounds)
+const seed = parseNumber(values.seed)
+const rounds = parseNumber(values.rounds)
 const ackAfter = values['ack-after'] as AckAfter
 const print = (text: string): void => {
   process.stdout.write(`${text}\n`)

@@ -8,7 +8,7 @@ import { writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { findFreePort, Random, TempFolder, until } from '@tsq/testing'
+import { findFreePort, parseNumber, Random, TempFolder, until } from '@tsq/testing'
 
 import { print, processSigns, SoakTable } from '../soak/table.ts'
 import { VitalSigns } from '../soak/vitals.ts'
@@ -36,7 +36,7 @@ interface ApiResponse {
 }
 
 const { values } = parseArgs({ options: { minutes: { type: 'string', default: '60' } } })
-const seconds = Math.round(Number(values.minutes) * 60)
+const seconds = Math.round(parseNumber(values.minutes) * 60)
 
 using folder = new TempFolder('feeds-soak')
 const config = folder.at('feeds.toml')

@@ -8,7 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { Consumer } from '@tsq/client'
-import { seededRandom } from '@tsq/testing'
+import { parseNumber, seededRandom } from '@tsq/testing'
 
 import { launchBrowser } from './browser.ts'
 import { type Cluster, startCluster } from './cluster.ts'
@@ -71,7 +71,7 @@ function live({ nsqds }: Cluster, durationMs: number): AsyncDisposable {
 }
 
 const { values } = parseArgs({ options: { minutes: { type: 'string', default: '5' } } })
-const durationMs = Number(values.minutes) * 60_000
+const durationMs = parseNumber(values.minutes) * 60_000
 const cluster = await startCluster(['--sample-interval=5s'])
 const browser = await launchBrowser()
 try {

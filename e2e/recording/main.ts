@@ -3,7 +3,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { SEED } from '@tsq/testing'
+import { parseNumber, SEED } from '@tsq/testing'
 
 import { recordAndReplay } from './record-and-replay.ts'
 
@@ -18,9 +18,9 @@ const { values } = parseArgs({
 const note = (text: string): void => void process.stdout.write(`${text}\n`)
 note(`seed ${values.seed}, ${values.publishes} publishes`)
 await recordAndReplay({
-  publishes: Number(values.publishes),
-  seconds: Number(values.seconds),
+  publishes: parseNumber(values.publishes),
+  seconds: parseNumber(values.seconds),
   speeds: values.speeds.split(','),
-  seed: Number(values.seed),
+  seed: parseNumber(values.seed),
   note,
 })

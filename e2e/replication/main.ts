@@ -4,7 +4,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { Random, SEED } from '@tsq/testing'
+import { parseNumber, Random, SEED } from '@tsq/testing'
 
 import type { Result, Scenario } from './scenario.ts'
 import { type ScenarioName, scenarios } from './scenarios/index.ts'
@@ -39,12 +39,12 @@ if (scenario === undefined) {
   process.stderr.write(`name a scenario:\n${known.join('\n')}\n`)
   process.exitCode = 2
 } else {
-  const seed = Number(values.seed)
+  const seed = parseNumber(values.seed)
   const size = {
-    rounds: Number(values.rounds ?? scenario.rounds),
-    megabytes: Number(values.megabytes ?? scenario.megabytes ?? 0),
-    perSecond: Number(values['per-second']),
-    adoptAfterS: Number(values['adopt-after']),
+    rounds: parseNumber(values.rounds ?? scenario.rounds),
+    megabytes: parseNumber(values.megabytes ?? scenario.megabytes ?? 0),
+    perSecond: parseNumber(values['per-second']),
+    adoptAfterS: parseNumber(values['adopt-after']),
     outageMs: 30_000,
     graceMs: 0,
   }

@@ -5,6 +5,8 @@
 
 import { parseArgs } from 'node:util'
 
+import { parseNumber } from '@tsq/testing'
+
 import { soak } from './soak.ts'
 import { print, processSigns, SoakTable } from './table.ts'
 
@@ -14,7 +16,7 @@ const { values } = parseArgs({
     'kill-every': { type: 'string', default: '10' },
   },
 })
-const seconds = Math.round(Number(values.minutes) * 60)
+const seconds = Math.round(parseNumber(values.minutes) * 60)
 
 try {
   const table = new SoakTable([
@@ -24,7 +26,7 @@ try {
   const { published, kills } = await soak({
     seconds,
     sampleEverySeconds: Math.max(1, Math.round(seconds / 60)),
-    killEverySeconds: Number(values['kill-every']),
+    killEverySeconds: parseNumber(values['kill-every']),
     note: print,
     onSample: (second, vitals) => table.add(second, vitals),
   })

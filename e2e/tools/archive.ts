@@ -3,7 +3,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { SEED } from '@tsq/testing'
+import { parseNumber, SEED } from '@tsq/testing'
 
 import { describeArchive, runArchive } from './archive-run.ts'
 
@@ -14,7 +14,7 @@ const { values } = parseArgs({
     seed: { type: 'string', default: String(SEED) },
   },
 })
-const [messages, kills, seed] = [values.messages, values.kills, values.seed].map(Number) as [
+const [messages, kills, seed] = [values.messages, values.kills, values.seed].map(parseNumber) as [
   number,
   number,
   number,

@@ -1,7 +1,7 @@
 // Plays generated scripts on both nsqds and compares:
 //   node interop/dist/differential/main.js --scripts=100000 --seed=7 [--from=0]
 import { parseArgs } from 'node:util'
-import { SEED } from '@tsq/testing'
+import { parseNumber, SEED } from '@tsq/testing'
 import { compare, describeMismatch, type Mismatch } from './compare.ts'
 import type { Difference } from './differences.ts'
 import { numbersIn, scriptOf, type Setup, SETUP_NAMES, Setups } from './setups.ts'
@@ -61,7 +61,7 @@ async function main(): Promise<void> {
       from: { type: 'string', default: '0' },
     },
   })
-  const [scripts, seed, from] = [values.scripts, values.seed, values.from].map(Number)
+  const [scripts, seed, from] = [values.scripts, values.seed, values.from].map(parseNumber)
   console.log(`seed ${seed}`)
   const startMs = performance.now()
   const result = await runDifferential({

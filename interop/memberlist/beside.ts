@@ -1,12 +1,12 @@
 // Compares how soon members detect a join and a death, in our memberlist and HashiCorp's. Each member is a separate
 // process: node interop/dist/memberlist/beside.js [rounds] [members]
 
-import { seededRandom } from '@tsq/testing'
+import { parseNumber, seededRandom } from '@tsq/testing'
 import { MemberProcess, type MemberKind } from './member-process.ts'
 
 const random = seededRandom()
 
-const [rounds = 5, size = 5] = process.argv.slice(2).map(Number)
+const [rounds = 5, size = 5] = process.argv.slice(2).map(parseNumber)
 
 interface Round {
   readonly joinedMs: number

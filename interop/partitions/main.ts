@@ -1,7 +1,7 @@
 // The long form of the tests in short-forms/. Each scenario has its own cluster, and they run one after another.
 
 import { parseArgs } from 'node:util'
-import { SEED } from '@tsq/testing'
+import { parseNumber, SEED } from '@tsq/testing'
 import { Network } from '@tsq/testing/cluster'
 import { preparePrograms } from './clients/programs.ts'
 import { type FaultName, FAULTS } from './faults.ts'
@@ -37,8 +37,8 @@ const { values, positionals } = parseArgs({
   },
 })
 const names = positionals.length > 0 ? [...new Set(positionals)] : SCENARIOS
-const rounds = Number(values.rounds)
-const perSecond = Number(values['per-second'])
+const rounds = parseNumber(values.rounds)
+const perSecond = parseNumber(values['per-second'])
 const isValid = names.every((name) => SCENARIOS.includes(name)) && rounds >= 1 && perSecond > 0
 if (values.help || !isValid) fail(USAGE)
 

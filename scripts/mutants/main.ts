@@ -1,5 +1,4 @@
-// Applies one mutant at a time to a copy of the build, and checks that its test fails: npm run test:mutants
-// To run only those whose names contain one of some words: npm run test:mutants -- <word>...
+// Applies one mutant at a time to a copy of the build, and checks that its test fails.
 //
 // Each test runs as it does in `.ci/run`, with the default seed and number of scenarios.
 
@@ -17,12 +16,22 @@ import { compiledPathOf } from '../test-runner/suites.ts'
 import type { Mutant } from './mutant.ts'
 import { MUTANTS, mutate } from './mutants.ts'
 
+const USAGE = `Usage: npm run test:mutants -- [--resume=<file>] [<word>...]
+
+Runs the mutants whose names contain one of the words, or all of them.
+
+  --resume=<file>  skip what is listed there, and add each check that passes
+`
 const ROOT = path.resolve(import.meta.dirname, '../../..')
 const PACKAGES = path.join(ROOT, 'packages')
-/** A mutant may hang, which the test runner would report as a failure too. */
 const TEST_TIMEOUT_MS = 300_000
 
-type Outcome = 'passed' | 'failed' | 'timed out'
+/** Only a test that reports a failure has caught a mutant. A crash or a timeout may have any cause. */
+interface Outcome {
+  readonly kind: 'passed' | 'failed' | 'crashed' | 'timed out'
+  /** The title of the test that failed. */
+  readonly title?: string
+}
 
 /** The copy has packages of its own, and shares all other modules. */
 function copyTo(folder: string): void {
@@ -46,19 +55,20 @@ function copyTo(folder: string): void {
 async function runTest(folder: string, source: string): Promise<Outcome> {
   const child = spawnGroup(process.execPath, ['--test-reporter=tap', compiledPathOf(source)], {
     cwd: folder,
+    env: { ...process.env, TSQ_SEED: '1', TSQ_SCENARIOS: undefined },
     stdio: ['ignore', 'pipe', 'ignore'],
     timeout: TEST_TIMEOUT_MS,
     killSignal: 'SIGKILL',
   })
-  let hasFailure = false
+  let title: string | undefined
   createInterface({ input: child.stdout! }).on('line', (line) => {
-    if (!/^\s*not ok /.test(line)) return
-    hasFailure = true
-    child.kill('SIGKILL')
+    title ??= /^\s*not ok \d+ - (.*)/.exec(line)?.[1]
+    if (title !== undefined) child.kill('SIGKILL')
   })
-  await once(child, 'exit')
-  if (child.killed && !hasFailure) return 'timed out'
-  return child.exitCode === 0 ? 'passed' : 'failed'
+  await once(child, 'close')
+  if (title !== undefined) return { kind: 'failed', title }
+  if (child.killed) return { kind: 'timed out' }
+  return { kind: child.exitCode === 0 ? 'passed' : 'crashed' }
 }
 
 async function runMutant(folder: string, mutant: Mutant): Promise<Outcome> {
@@ -69,45 +79,53 @@ async function runMutant(folder: string, mutant: Mutant): Promise<Outcome> {
   return outcome
 }
 
-/** Prints one line, and sets the exit code unless the outcome is the expected one. */
+/** Prints one line, and sets the exit code unless the outcome is the expected one. Returns whether it is. */
 async function check(
   progress: Progress,
   name: string,
+  expected: Outcome['kind'],
   run: () => Promise<Outcome>,
-  isExpected: (outcome: Outcome) => boolean,
-): Promise<void> {
-  if (progress.hasPassed(name)) return
+): Promise<boolean> {
+  if (progress.hasPassed(name)) return true
   const startMs = performance.now()
-  const outcome = await run()
+  const { kind, title } = await run()
   const seconds = ((performance.now() - startMs) / 1_000).toFixed(1)
-  if (isExpected(outcome)) progress.pass(name)
+  const isExpected = kind === expected
+  if (isExpected) progress.pass(name)
   else process.exitCode = 1
-  const verdict = isExpected(outcome) ? 'ok' : 'not ok'
-  process.stdout.write(`${verdict} - ${name}: the test ${outcome} (${seconds} s)\n`)
+  const subject = title === undefined ? 'the test' : `"${title}"`
+  process.stdout.write(
+    `${isExpected ? 'ok' : 'not ok'} - ${name}: ${subject} ${kind} (${seconds} s)\n`,
+  )
+  return isExpected
 }
 
 const { values, positionals: words } = parseArgs({
   allowPositionals: true,
-  options: { resume: { type: 'string' } },
+  options: { help: { type: 'boolean' }, resume: { type: 'string' } },
 })
+if (values.help) {
+  process.stdout.write(USAGE)
+  process.exit(0)
+}
+const unknown = words.find((word) => !MUTANTS.some(({ name }) => name.includes(word)))
+if (unknown !== undefined) {
+  process.stderr.write(`no mutant's name contains "${unknown}"\n\n${USAGE}`)
+  process.exit(2)
+}
 const mutants = MUTANTS.filter(
   ({ name }) => words.length === 0 || words.some((word) => name.includes(word)),
 )
-if (mutants.length === 0) {
-  process.stderr.write(`no mutant's name contains ${words.join(' or ')}\n`)
-  process.exit(2)
-}
 
 forwardSignals()
 const progress = new Progress(values.resume)
 using folder = new TempFolder('mutants')
 copyTo(folder.path)
-for (const mutant of mutants) {
-  const run = (): Promise<Outcome> => runMutant(folder.path, mutant)
-  await check(progress, mutant.name, run, (outcome) => outcome !== 'passed')
-}
-// A test that also fails without a mutant proves nothing.
 for (const test of new Set(mutants.map(({ caughtBy }) => caughtBy))) {
-  const run = (): Promise<Outcome> => runTest(folder.path, test)
-  await check(progress, `${test} without a mutant`, run, (outcome) => outcome === 'passed')
+  // A test that also fails without a mutant proves nothing.
+  const control = (): Promise<Outcome> => runTest(folder.path, test)
+  if (!(await check(progress, `${test} without a mutant`, 'passed', control))) continue
+  for (const mutant of mutants.filter(({ caughtBy }) => caughtBy === test)) {
+    await check(progress, mutant.name, 'failed', () => runMutant(folder.path, mutant))
+  }
 }

@@ -7,6 +7,6 @@ export interface Mutant {
   /** Must occur exactly once in the file. */
   readonly text: string
   readonly replacement: string
-  /** The test file that must fail, relative to the repository root. `.ci/run` must run it. */
+  /** The test file that must fail, as `packages/…`. `.ci/run` must run it. */
   readonly caughtBy: string
 }

@@ -2,13 +2,18 @@ import assert from 'node:assert/strict'
 import path from 'node:path'
 import { test } from 'node:test'
 
+import { parseAst } from 'vite'
+
 import { findTests } from '../test-runner/suites.ts'
 import { MUTANTS, mutate } from './mutants.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../../..')
 
-test('every mutant still matches the compiled code', () => {
-  for (const mutant of MUTANTS) mutate(path.join(ROOT, 'packages'), mutant)
+test('every mutant still matches the compiled code, and leaves valid syntax', () => {
+  for (const mutant of MUTANTS) {
+    const code = mutate(path.join(ROOT, 'packages'), mutant)
+    assert.doesNotThrow(() => parseAst(code), mutant.name)
+  }
 })
 
 test("every mutant names a package's test that .ci/run runs", () => {

@@ -49,16 +49,15 @@ export function formatSummary(
   }
 
   const passed = results.reduce((sum, result) => sum + result.passed, 0)
-  const todo = results.reduce((sum, result) => sum + result.todo, 0)
   const failed = results.flatMap(({ failures }) => failures).length
   return comments([
     ...lines,
     '',
-    `tests ${passed + failed + skips.length + todo}`,
+    `tests ${passed + failed + skips.length}`,
     `pass ${passed}`,
     `fail ${failed}`,
     `skipped ${skips.length}`,
-    `todo ${todo}`,
+    'todo 0',
     `duration_ms ${Math.round(durationMs)}`,
   ])
 }

@@ -12,14 +12,13 @@ export interface Failure {
 
 export interface Report extends Usage {
   passed: number
-  todo: number
   /** The reason of each skipped test. */
   readonly skips: string[]
   readonly failures: Failure[]
 }
 
 export function emptyReport(): Report {
-  return { passed: 0, todo: 0, skips: [], failures: [], cpuSeconds: 0, starvedSeconds: 0 }
+  return { passed: 0, skips: [], failures: [], cpuSeconds: 0, starvedSeconds: 0 }
 }
 
 function record(report: Report, event: TestEvent): void {
@@ -27,7 +26,7 @@ function record(report: Report, event: TestEvent): void {
   const { name, skip, todo, details } = event.data
   const isSuite = details.type === 'suite'
   const fail = (error: string): void => void report.failures.push({ name, error })
-  if (todo) report.todo += 1
+  if (todo) fail('a todo test hides its failure: fix or remove it')
   else if (event.type === 'test:fail') {
     const { error } = event.data.details
     const isEcho = isSuite && 'failureType' in error && error.failureType === 'subtestsFailed'

@@ -61,7 +61,7 @@ export async function runFile(
   if (report.failures.length === 0) {
     if (child.killed) fail(`timed out after ${timeoutMs} ms`)
     else if (child.exitCode !== 0) fail(`exited with ${child.exitCode ?? child.signalCode}`)
-    else if (report.passed + report.skips.length + report.todo === 0) fail('reported no tests')
+    else if (report.passed + report.skips.length === 0) fail('reported no tests')
   }
   return { ...report, source, seconds, output }
 }

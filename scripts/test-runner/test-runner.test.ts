@@ -48,6 +48,7 @@ for (const [name, code, expected] of [
   ['throws after its tests', `test('a', () => { setTimeout(() => { throw 1 }, 20) })`, /Failed/],
   ['has a failing hook', `describe('s', () => { after(() => x); test('a') })`, /x is not defined/],
   ['skips a suite', `describe('s', { skip: 'why' }, () => test('a'))`, /skipEach/],
+  ['has a todo test', `test('a', { todo: true }, () => x)`, /todo test/],
   ['skips without a reason', `test('a', { skip: true })`, /without a reason/],
 ] as const) {
   test(`a file fails if it ${name}`, async () => {

@@ -4,6 +4,8 @@
 
 import { parseArgs } from 'node:util'
 
+import { parseNumber } from '@tsq/testing'
+
 import { type Fault, FAULTS, runFaults } from './rounds.ts'
 
 const { values } = parseArgs({
@@ -20,10 +22,10 @@ if (values.processes === '1' && values.fault.some((name) => name !== 'silent con
   throw new Error('a single process can recover by itself only from --fault "silent connections"')
 }
 const faults = Array.from(
-  { length: Number(values.rounds) },
+  { length: parseNumber(values.rounds) },
   (_, at) => values.fault[at % values.fault.length] as Fault,
 )
-const count = await runFaults(Number(values.processes), faults, (fault, resumedMs) =>
+const count = await runFaults(parseNumber(values.processes), faults, (fault, resumedMs) =>
   console.log(`${fault}: writing resumed after ${(resumedMs / 1_000).toFixed(1)} s (goal: 15 s)`),
 )
 console.log(

@@ -1,4 +1,4 @@
-// One short round of a fault. `node interop/dist/partitions/main.js` runs the long form.
+// Short rounds of a fault. `node interop/dist/partitions/main.js` runs the long form.
 
 import type { TestContext } from 'node:test'
 import { SEED } from '@tsq/testing'
@@ -8,7 +8,7 @@ import { preparePrograms } from '../clients/programs.ts'
 import type { FaultName } from '../faults.ts'
 import { runFaults } from '../run-faults.ts'
 
-const SHORT = { rounds: 1, perSecond: 20, partitionMs: 0, pauseMs: 0, awaitsBalancing: false }
+const SHORT = { perSecond: 20, partitionMs: 0, pauseMs: 0, awaitsBalancing: false }
 /** Just long enough to outlast a handover that does not wait for handlers. */
 const RESTART_HANDLER_MS = 1_500
 
@@ -16,7 +16,7 @@ const RESTART_HANDLER_MS = 1_500
 export async function runShortForm(
   t: TestContext,
   fault: FaultName,
-  { isPartitioned = true } = {},
+  { isPartitioned = true, rounds = 1 } = {},
 ): Promise<void> {
   const created = Network.create()
   if (typeof created === 'string') return t.skip(created)
@@ -25,6 +25,6 @@ export async function runShortForm(
   if (programs === undefined) return
   const log = (text: string): void => t.diagnostic(text)
   const slowHandlers = { maxMs: fault === 'restart' ? RESTART_HANDLER_MS : 0, probability: 0 }
-  const plan = { ...SHORT, name: fault, faults: [fault], isPartitioned, slowHandlers }
+  const plan = { ...SHORT, name: fault, faults: [fault], isPartitioned, rounds, slowHandlers }
   log(await runFaults({ ...plan, network, programs, seed: SEED, log }))
 }

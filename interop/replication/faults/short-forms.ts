@@ -21,6 +21,13 @@ const SHORT: Scenarios.Size = {
   graceMs: 5_000,
 }
 
+/** These scenarios play another variant of their fault in each round. */
+const VARIANTS: Partial<Record<Scenarios.ScenarioName, number>> = {
+  'adopter-loss': 3,
+  'leader-loss': 3,
+  'stream-loss': 2,
+}
+
 /** The test file in this folder that runs each scenario. */
 const FILES = {
   'node-loss': 'failover',
@@ -47,7 +54,8 @@ export function testScenarios(file: (typeof FILES)[Scenarios.ScenarioName]): voi
       if (program === undefined) return
       process.env['TSQ_NATS_SERVER'] = program
       const note = (text: string): void => t.diagnostic(text)
-      const result = await scenarios[name].run({ ...SHORT, random: new Random(SEED), note })
+      const rounds = VARIANTS[name] ?? SHORT.rounds
+      const result = await scenarios[name].run({ ...SHORT, rounds, random: new Random(SEED), note })
       const summary = JSON.stringify(result)
       t.diagnostic(summary)
       assert.equal(result['late'] ?? 0, 0, `a time limit was exceeded: ${summary}`)

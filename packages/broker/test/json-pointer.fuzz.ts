@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import process from 'node:process'
 import { pathToFileURL } from 'node:url'
 
-import { Random, SEED } from '@tsq/testing'
+import { parseNumber, Random, SEED } from '@tsq/testing'
 
 import { JsonPointer } from '../src/json-pointer.ts'
 
@@ -113,8 +113,11 @@ function isJson(document: Buffer): boolean {
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  const seed = Number(process.argv[3] ?? SEED)
-  const { values, broken: invalid } = checkAgainstParse(Number(process.argv[2] ?? 1_000_000), seed)
+  const seed = parseNumber(process.argv[3] ?? SEED)
+  const { values, broken: invalid } = checkAgainstParse(
+    parseNumber(process.argv[2] ?? 1_000_000),
+    seed,
+  )
   process.stdout.write(
     `seed ${seed}: ${values} values found, ${invalid} documents were invalid JSON\n`,
   )

@@ -1,14 +1,19 @@
+import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
+import { parseNumber } from './parse-number.ts'
+
 interface Progress {
   /** The number at which the run resumes. */
   readonly next: number
   readonly done: number
   readonly ms: number
+  /** The first number whose step set a failing exit code. */
+  readonly failedAt?: number | undefined
 }
 
 const START: Progress = { next: 1, done: 0, ms: 0 }
@@ -36,7 +41,7 @@ export async function runInParts(
   })
   const report = progressReporter(unit)
   if (positionals.length > 0) {
-    const [first, count = 1] = positionals.map(Number) as [number, number?]
+    const [first, count = 1] = positionals.map(parseNumber) as [number, number?]
     let done = 0
     for (let next = first; next < first + count; next++) {
       report((done += await step(next)), next)
@@ -46,24 +51,32 @@ export async function runInParts(
     process.stdout.write(`${done} ${unit}, ${first} to ${first + count - 1}\n`)
     return
   }
-  const file = path.join(tmpdir(), `tsq-${name}.json`)
-  const wanted = Number(values.goal)
-  let { next, done, ms } =
-    values.from === undefined ? read(file) : { ...START, next: Number(values.from) }
+  const checkout = createHash('sha256')
+    .update(import.meta.dirname)
+    .digest('hex')
+    .slice(0, 8)
+  const file = path.join(tmpdir(), `tsq-${name}-${checkout}.json`)
+  const wanted = parseNumber(values.goal)
+  let { next, done, ms, failedAt }: Progress =
+    values.from === undefined ? read(file) : { ...START, next: parseNumber(values.from) }
   const start = performance.now() - ms
-  const end = performance.now() + Number(values.minutes) * 60_000
+  const end = performance.now() + parseNumber(values.minutes) * 60_000
   const first = next
   while (done < wanted && performance.now() < end) {
     done += await step(next)
     await nextTurn()
     report(done, next)
+    if (process.exitCode) failedAt ??= next
     next += 1
     ms = performance.now() - start
-    writeFileSync(file, JSON.stringify({ next, done, ms }))
+    writeFileSync(file, JSON.stringify({ next, done, ms, failedAt }))
   }
   const isDone = done >= wanted
   const text = `${done} of ${wanted} ${unit} in ${Math.round(ms / 1_000)} s, ${first} to ${next - 1} in this part`
   process.stdout.write(`${text}${isDone ? '' : '; call again to go on'}\n`)
+  if (failedAt === undefined) return
+  process.stdout.write(`The first failure was at ${failedAt}. After a fix, restart with --from.\n`)
+  process.exitCode = 1
 }
 
 /** Returns a function that prints the progress periodically. */

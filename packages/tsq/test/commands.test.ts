@@ -30,14 +30,15 @@ async function parse(argv: string[], env: Record<string, string> = {}) {
     test.mock.getter(process, 'stdout', () => stream('out')),
     test.mock.getter(process, 'stderr', () => stream('err')),
   ]
-  const realEnv = process.env
+  const { env: realEnv, exitCode } = process
+  process.exitCode = 0
   process.env = env
   try {
     await runCommand(table, argv)
     return { ...seen, code: Number(process.exitCode ?? 0) }
   } finally {
     process.env = realEnv
-    process.exitCode = 0
+    process.exitCode = exitCode
     for (const { mock } of mocks) mock.restore()
   }
 }

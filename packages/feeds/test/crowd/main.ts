@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 
-import { TempFolder } from '@tsq/testing'
+import { parseNumber, TempFolder } from '@tsq/testing'
 
 import { LevelStore } from '../../src/store/level.ts'
 import { Crowd, STAR } from './crowd.ts'
@@ -15,7 +15,7 @@ const POSTS = 200
 /** The sample size of intermediate checks. The checks on either side of the threshold cover all followers. */
 const SAMPLE_SIZE = 1_000
 
-const followers = Number(process.argv[2] ?? 100_000)
+const followers = parseNumber(process.argv[2] ?? 100_000)
 using folder = new TempFolder('crowd')
 await using store = await LevelStore.open(folder.at('store'))
 const crowd = new Crowd(store, followers)

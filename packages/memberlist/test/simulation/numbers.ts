@@ -1,11 +1,13 @@
 // Measures simulated clusters for docs/benchmarks.md: node packages/memberlist/dist/test/simulation/numbers.js [seed]
 
+import { parseNumber } from '@tsq/testing'
+
 import { Cluster } from './cluster.ts'
 import { countFalsePositives, PLAIN_SWIM } from './lifeguard.ts'
 
 const SECOND = 1_000
 const HOUR = 3_600 * SECOND
-const seed = Number(process.argv[2] ?? 1)
+const seed = parseNumber(process.argv[2] ?? 1)
 
 function print(text: string): void {
   process.stdout.write(`${text}\n`)

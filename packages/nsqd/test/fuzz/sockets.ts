@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 
 import { Nsqd } from '../../src/nsqd.ts'
-import { brokenCommands, Client, Random, SEED, SMALL_LIMITS } from '@tsq/testing'
+import { brokenCommands, Client, parseNumber, Random, SEED, SMALL_LIMITS } from '@tsq/testing'
 
 const MIB = 1024 * 1024
 const MAX_GROWTH_BYTES = 256 * MIB
@@ -93,8 +93,8 @@ async function checkAlive(address: string): Promise<void> {
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const seconds = Number(process.argv[2] ?? 60)
-  const seed = Number(process.argv[3] ?? SEED)
+  const seconds = parseNumber(process.argv[2] ?? 60)
+  const seed = parseNumber(process.argv[3] ?? SEED)
   console.log(`seed ${seed}`)
   console.log(await fuzzSockets(seed, { durationMs: seconds * 1000 }))
 }

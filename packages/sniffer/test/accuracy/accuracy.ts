@@ -8,7 +8,7 @@ import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { batch, Client, type Frame, Random, until } from '@tsq/testing'
+import { batch, Client, type Frame, parseNumber, Random, until } from '@tsq/testing'
 
 import { TestNsqd } from '../nsq/support/nsqd.ts'
 import type { Awaited, SnifferCounts } from './listener.ts'
@@ -275,10 +275,10 @@ if (process.argv[1] === import.meta.filename) {
     },
   })
   const plan: Plan = {
-    messages: Number(values.messages),
+    messages: parseNumber(values.messages),
     connections: 50,
-    perSecond: Number(values.rate),
-    seed: Number(values.seed),
+    perSecond: parseNumber(values.rate),
+    seed: parseNumber(values.seed),
   }
   process.stdout.write(`${JSON.stringify({ ...plan, ...(await compare(plan)) })}\n`)
 }

@@ -1,9 +1,11 @@
 // Runs many scenarios of the client simulation: main.js <first seed> [<count>].
 // It stops at the first failure. TSQ_TRACE=1 prints the clients' logs.
 
+import { parseNumber } from '@tsq/testing'
+
 import { runScenario } from './scenario.ts'
 
-const [first = 1, count = 1] = process.argv.slice(2).map(Number)
+const [first = 1, count = 1] = process.argv.slice(2).map(parseNumber)
 let acknowledged = 0
 for (let seed = first; seed < first + count; seed++) {
   const outcome = await runScenario(seed)

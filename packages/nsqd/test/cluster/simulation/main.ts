@@ -1,10 +1,12 @@
 // Runs many scenarios of the partition simulation: main.js <first seed> [<count> [<action>...]].
 // TSQ_TRACE=1 prints the nodes' logs.
 
+import { parseNumber } from '@tsq/testing'
+
 import { ACTIONS } from './actions/index.ts'
 import { runScenario } from './scenario.ts'
 
-const [first = 1, count = 1] = process.argv.slice(2, 4).map(Number)
+const [first = 1, count = 1] = process.argv.slice(2, 4).map(parseNumber)
 const actions = process.argv.length > 4 ? process.argv.slice(4) : undefined
 if (actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
   console.error(`the actions are: ${Object.keys(ACTIONS).join(' ')}`)

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 
-import { Random, SEED } from '@tsq/testing'
+import { parseNumber, Random, SEED } from '@tsq/testing'
 import { shrink } from '@tsq/testing/simulation'
 
 import { breathe } from '../stream/fenced-appender.schedules.ts'
@@ -216,8 +216,8 @@ function kindOf(error: unknown): string {
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const schedules = Number(process.argv[2] ?? 100_000)
-  const first = Number(process.argv[3] ?? SEED)
+  const schedules = parseNumber(process.argv[2] ?? 100_000)
+  const first = parseNumber(process.argv[3] ?? SEED)
   for (let i = 0; i < schedules; i++) {
     const error = await play(first + i)
     if (error === undefined) continue

@@ -3,7 +3,7 @@
 
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 
-import { TempFolder } from '@tsq/testing'
+import { parseNumber, TempFolder } from '@tsq/testing'
 
 import { StreamReader } from '../../../src/replication/reading/reader.ts'
 import { ENTRY } from '../../../src/replication/record/record.ts'
@@ -88,7 +88,7 @@ async function measure(workload: Workload, bytes: number): Promise<void> {
   )
 }
 
-const megabytes = Number(process.argv[2] ?? 300)
+const megabytes = parseNumber(process.argv[2] ?? 300)
 const only = process.argv[3] ?? ''
 for (const workload of WORKLOADS)
   if (workload.name.includes(only)) await measure(workload, megabytes * MB)

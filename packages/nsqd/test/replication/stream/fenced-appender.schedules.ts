@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 
 import { ManualClock } from '@tsq/broker'
-import { Random, SEED } from '@tsq/testing'
+import { parseNumber, Random, SEED } from '@tsq/testing'
 import { HeldMessages } from '@tsq/testing/simulation'
 
 import { FencedAppender, StreamLost } from '../../../src/replication/stream/fenced-appender.ts'
@@ -131,8 +131,8 @@ async function play(seed: number): Promise<'taken' | 'kept'> {
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const schedules = Number(process.argv[2] ?? 1_000_000)
-  const first = Number(process.argv[3] ?? SEED)
+  const schedules = parseNumber(process.argv[2] ?? 1_000_000)
+  const first = parseNumber(process.argv[3] ?? SEED)
   const outcomes = { taken: 0, kept: 0 }
   for (let i = 0; i < schedules; i++) outcomes[await play(first + i)] += 1
   console.log(JSON.stringify({ first, ...outcomes }))

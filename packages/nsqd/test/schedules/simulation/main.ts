@@ -1,8 +1,10 @@
 // Runs many scenarios of the schedule simulation: main.js <first seed> [<count>]. TSQ_TRACE=1 prints the nodes' logs.
 
+import { parseNumber } from '@tsq/testing'
+
 import { runScenario } from './scenario.ts'
 
-const [first = 1, count = 1] = process.argv.slice(2).map(Number)
+const [first = 1, count = 1] = process.argv.slice(2).map(parseNumber)
 let failed = 0
 let total = 0
 for (let seed = first; seed < first + count; seed++) {

@@ -1,0 +1,27 @@
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+
+import { TempFolder } from '../src/temp-folder.ts'
+
+const PROGRAM = `import { runInParts } from '${import.meta.resolve('../src/in-parts.js')}'
+await runInParts({ name: 'demo', unit: 'seeds', goal: 3 }, (seed) => {
+  if (seed === Number(process.env.BAD_SEED)) process.exitCode = 1
+  return 1
+})`
+
+test('a resumed run still fails until it is restarted', () => {
+  using folder = new TempFolder('in-parts')
+  writeFileSync(folder.at('main.mjs'), PROGRAM)
+  const run = (badSeed: string, ...args: string[]) =>
+    spawnSync(process.execPath, [folder.at('main.mjs'), ...args], {
+      encoding: 'utf8',
+      env: { TMPDIR: folder.path, TEMP: folder.path, BAD_SEED: badSeed },
+    })
+  assert.equal(run('2').status, 1)
+  const resumed = run('none')
+  assert.equal(resumed.status, 1)
+  assert.match(resumed.stdout, /first failure was at 2/)
+  assert.equal(run('none', '--from=1').status, 0)
+})
