@@ -604,3 +604,15 @@ test("a new key passes a busy key's backlog even if the consumer takes one messa
   publish(broker, 'x1', 'x2', 'x3', 'x4', 'y1')
   assert.equal(drain(broker), 'x1 y1 x2 x3 x4')
 })
+
+test('when ordering begins, a requeued message waits for a later one of its key that is in flight', () => {
+  const broker = orderedBroker({ order_by: 'off' })
+  const consumer = broker.consume()
+  publish(broker, 'x1', 'x2')
+  assert.equal(received(broker, consumer), 'x1 x2')
+  broker.t.changeSettings(ORDER)
+  consumer.requeue(deliveryOf(consumer, 'x1'), 0)
+  assert.equal(received(broker, consumer), '')
+  finish(consumer, 'x2')
+  assert.equal(received(broker, consumer), 'x1')
+})
