@@ -88,3 +88,21 @@ test(
     await until('it stands by', () => !one.relay.isActive)
   },
 )
+
+test(
+  'the lock that a 0.2.0 relay left in the pooler is released once rows wait',
+  { skip },
+  async () => {
+    await using pooler = await TestPooler.start(postgres!, 1)
+    await command(pooler.url, 'left_over', 'create')
+    await pooler.query(`SELECT pg_advisory_lock(hashtext('tsq_outbox'), 'left_over'::regclass::oid::int);
+    INSERT INTO left_over (topic, body) VALUES ('t', 'x')`)
+    await using one = await localRelay(pooler.url, 'left_over')
+    await sleep(5_000)
+    assert.equal(one.relay.isActive, false)
+    await using app = await connect(pooler.url)
+    await emptied(app, 'left_over')
+    assert.equal(await one.stored(), 1)
+    assert.match(one.log.join('\n'), /released a lock/)
+  },
+)

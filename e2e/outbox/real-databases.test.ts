@@ -29,15 +29,40 @@ const secured = (table: string, ...policies: string[]): Promise<void> =>
     ${policies.map((policy, i) => `CREATE POLICY p${i} ON ${table} ${policy};`).join('')}`,
   )
 
-test('a relay that could not delete does not start', { skip }, async () => {
+test('a relay that could not delete publishes nothing until it can', { skip }, async () => {
   await secured('no_policy')
   await secured('only_select', 'FOR SELECT USING (true)')
   await create('no_grant', 'REVOKE DELETE ON no_grant FROM relay')
-  for (const table of ['no_policy', 'only_select'])
-    await assert.rejects(localRelay(asRelay, table), /row-level security has no policy for DELETE/)
-  await assert.rejects(localRelay(asRelay, 'no_grant'), /permission denied to DELETE/)
-  const status = await outboxCommand('status', `--postgres-url=${asRelay}`, '--table=no_policy')
-  assert.match(status.err, /row-level security hides rows/)
+  for (const [table, cause] of [
+    ['no_policy', 'row-level security has no policy for DELETE'],
+    ['only_select', 'row-level security has no policy for DELETE'],
+    ['no_grant', 'permission denied to DELETE'],
+  ] as const) {
+    await using one = await localRelay(asRelay, table)
+    await until('the cause', () => one.log.some((line) => line.includes(cause)))
+    const { isActive, problem } = one.relay
+    assert.deepEqual([isActive, problem, await one.stored()], [false, 'PostgreSQL is failing', 0])
+    if (table !== 'no_grant') continue
+    await postgres!.query('GRANT DELETE ON no_grant TO relay')
+    await until('it is ready', async () => !one.relay.problem && (await one.stored()) === 2)
+  }
+})
+
+test('the commands work on the visible rows, and warn of the others', { skip }, async () => {
+  await secured('own', "USING (body = 'a')")
+  await postgres!.query(`GRANT DELETE ON own_failed TO relay;
+    INSERT INTO own_failed (id, topic, body, reason) VALUES ('1', 't', 'a', ''), ('2', 't', 'b', '');
+    ALTER TABLE own_failed ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON own_failed USING (body = 'a')`)
+  for (const [verb, expected] of [
+    ['status', { pending: 1, failed: 1, hasHiddenRows: true }],
+    ['drop', { count: 1 }],
+  ] as const) {
+    const flags = [`--postgres-url=${asRelay}`, '--table=own', '--json']
+    const { code, out, err } = await outboxCommand(verb, ...flags)
+    assert.equal(code, 0, err)
+    assert.match(err, /row-level security hides rows of own_failed/)
+    assert.deepEqual(JSON.parse(out), { ...JSON.parse(out), ...expected })
+  }
 })
 
 test('hidden rows make a relay unready, and the others are published', { skip }, async () => {

@@ -6,8 +6,6 @@ interface Parameter {
   readonly variable?: string
   /** The values that are honoured; all by default. Any other is ignored with a warning. */
   readonly honours?: RegExp
-  /** The values that ask for protection that tsq cannot give. */
-  readonly refuses?: RegExp
   /** Whether a value that is not honoured is an error, since it may be a misspelled request for protection. */
   readonly isStrict?: boolean
   readonly advice?: string
@@ -77,10 +75,10 @@ const PARAMETERS = new Map<string, Parameter>(
     sslcertmode: {
       variable: 'PGSSLCERTMODE',
       honours: /^(?:allow|disable)$/,
-      refuses: /^require$/,
+      advice: 'tsq sends sslcert if the server asks for it',
     },
     sslcrl: { variable: 'PGSSLCRL' },
-    sslcrldir: { variable: 'PGSSLCRLDIR', refuses: ANY, advice: 'use sslcrl' },
+    sslcrldir: { variable: 'PGSSLCRLDIR' },
     sslsni: { variable: 'PGSSLSNI', honours: /^1$/ },
     sslcompression: { variable: 'PGSSLCOMPRESSION', honours: /^0$/ },
     sslkeylogfile: { honours: NONE },
@@ -103,9 +101,9 @@ const PARAMETERS = new Map<string, Parameter>(
     requirepeer: { variable: 'PGREQUIREPEER' },
     gssencmode: {
       variable: 'PGGSSENCMODE',
-      honours: /^disable$/,
-      refuses: /^require$/,
-      advice: 'tsq has no GSSAPI, so use sslmode=verify-full',
+      // The plan for TLS decides about `require`.
+      honours: /^(?:disable|require)$/,
+      advice: 'tsq has no GSSAPI',
     },
     krbsrvname: { variable: 'PGKRBSRVNAME', honours: NONE },
     gsslib: { variable: 'PGGSSLIB', honours: NONE },
@@ -136,7 +134,7 @@ export interface Parameters {
   readonly warnings: readonly string[]
 }
 
-/** Adds the environment to the parameters of a URL. @throws {Error} for protection that cannot be given. */
+/** Adds the environment to the parameters of a URL. @throws {Error} for an invalid request for protection. */
 export function resolveParameters(
   given: ReadonlyMap<string, string>,
   env: NodeJS.ProcessEnv,
@@ -145,12 +143,11 @@ export function resolveParameters(
   const inherited = new Set<string>()
   const warnings: string[] = []
   const inUrl = withKnownNames(given, warnings)
-  for (const [name, { variable, honours = ANY, refuses, isStrict, advice }] of PARAMETERS) {
+  for (const [name, { variable, honours = ANY, isStrict, advice }] of PARAMETERS) {
     const value = inUrl.get(name) ?? (variable && env[variable])
     if (value === undefined || value === '') continue
     const setting = `${inUrl.has(name) ? name : variable}=${JSON.stringify(value).slice(1, -1)}`
     const remedy = advice === undefined ? '' : `; ${advice}`
-    if (refuses?.test(value)) throw new Error(`${setting} is not supported${remedy}`)
     if (honours.test(value)) {
       values.set(name, value)
       if (!inUrl.has(name)) inherited.add(name)

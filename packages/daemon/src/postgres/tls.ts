@@ -1,6 +1,6 @@
 // libpq's TLS parameters, as options of node:tls.
 
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import type { ConnectionOptions, SecureVersion } from 'node:tls'
 
@@ -27,11 +27,14 @@ const SSL_MODES = new Map([
 const FILES = {
   sslrootcert: 'root.crt',
   sslcrl: 'root.crl',
+  sslcrldir: undefined,
   sslcert: 'postgresql.crt',
   sslkey: 'postgresql.key',
 }
+/** The name that `openssl rehash` gives a revocation list. */
+const REHASHED_LIST = /^[\da-f]{8}\.r\d+$/
 
-/** @throws {Error} if the parameters contradict each other. */
+/** @throws {Error} if the parameters contradict each other, or ask for protection that cannot be given. */
 export function planTls(parameters: Parameters, home: string | undefined): TlsPlan {
   const { values } = parameters
   const warnings: string[] = []
@@ -41,6 +44,13 @@ export function planTls(parameters: Parameters, home: string | undefined): TlsPl
   let mode = isKnown ? (asked ?? 'allow') : 'verify-full'
   const needsTls =
     values.get('channel_binding') === 'require' || values.get('sslnegotiation') === 'direct'
+  if (values.get('gssencmode') === 'require') {
+    if (mode !== 'verify-full')
+      throw new Error('gssencmode=require is not supported; use sslmode=verify-full')
+    warnings.push(
+      'gssencmode=require has no effect; sslmode=verify-full encrypts and verifies instead',
+    )
+  }
   if (mode === 'disable') {
     if (needsTls)
       throw new Error(
@@ -55,8 +65,13 @@ export function planTls(parameters: Parameters, home: string | undefined): TlsPl
   if (values.get('sslrootcert') === 'system' || (mode === 'verify-ca' && !hasRoot))
     mode = 'verify-full'
   const verifies = mode === 'verify-full' || (hasRoot && mode !== 'no-verify')
-  if (!verifies && files.has('sslcrl'))
-    throw new Error('sslcrl needs sslrootcert or sslmode=verify-full')
+  for (const name of ['sslcrl', 'sslcrldir']) {
+    if (verifies || !files.delete(name)) continue
+    const need = 'needs sslrootcert or sslmode=verify-full'
+    // A variable may be meant for other servers, and psql ignores it here too.
+    if (!parameters.inherited.has(name)) throw new Error(`${name} ${need}`)
+    warnings.push(`PG${name.toUpperCase()} has no effect; it ${need}`)
+  }
   if (!verifies && !needsTls && (asked === 'require' || asked === 'prefer')) {
     warnings.push(
       `sslmode=${asked} does not verify the server's certificate, as in psql; use sslmode=verify-full for that`,
@@ -73,7 +88,7 @@ export function planTls(parameters: Parameters, home: string | undefined): TlsPl
   const options = (): ConnectionOptions => {
     const given = Object.entries({
       ca: read('sslrootcert'),
-      crl: read('sslcrl')?.match(/-----BEGIN[^]*?-----END X509 CRL-----/g) ?? read('sslcrl'),
+      crl: revocationLists(files),
       cert: read('sslcert'),
       key: read('sslkey'),
       passphrase: values.get('sslpassword'),
@@ -125,13 +140,34 @@ function filesOf(
     const isOwn = name === 'sslcert' || name === 'sslkey'
     if (file === 'system' || (isOwn && values.get('sslcertmode') === 'disable')) continue
     if (file === undefined) {
-      if (home !== undefined && existsSync(path.join(home, '.postgresql', standard)))
+      if (
+        home !== undefined &&
+        standard !== undefined &&
+        existsSync(path.join(home, '.postgresql', standard))
+      )
         warnings.push(`~/.postgresql/${standard} is not read unless ${name} names it`)
     } else if (inherited.has(name) && !existsSync(file) && (isOwn || !mode.startsWith('verify'))) {
       warnings.push(`PG${name.toUpperCase()} has no effect, because ${file} does not exist`)
     } else files.set(name, file)
   }
   return files
+}
+
+/** One list per element, because Node reads only the first of each. */
+function revocationLists(files: ReadonlyMap<string, string>): string[] | undefined {
+  const [file, folder] = [files.get('sslcrl'), files.get('sslcrldir')]
+  const paths = file === undefined ? [] : [file]
+  if (folder !== undefined) {
+    const names = readdirSync(folder).filter((name) => REHASHED_LIST.test(name))
+    paths.push(...names.map((name) => path.join(folder, name)))
+    if (paths.length === 0)
+      throw new Error(`sslcrldir has no revocation list; run "openssl rehash ${folder}"`)
+  }
+  if (paths.length === 0) return undefined
+  return paths.flatMap((one) => {
+    const text = readFileSync(one, 'utf8')
+    return text.match(/-----BEGIN[^]*?-----END X509 CRL-----/g) ?? [text]
+  })
 }
 
 function versionOf(text: string | undefined): SecureVersion | undefined {

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 
+import { TempFolder } from '@tsq/testing'
 import * as fc from '@tsq/testing/fast-check'
 
 import { parsePostgresUrl } from '../../src/postgres/config.ts'
@@ -71,6 +73,9 @@ test('what is not honoured is reported', () => {
     ['?sslMode=verify-full', /sslMode is read as sslmode/],
     ['?password=a+b', /^a "\+" in password is read as a space; write %2B for a plus sign$/],
     ['', /PGSSLCERT has no effect/, { PGSSLCERT: '/absent' }],
+    ['?gssencmode=require&sslmode=verify-full', /gssencmode=require has no effect/],
+    ['?sslcertmode=require', /sslcertmode=require has no effect/],
+    ['', /PGSSLCRLDIR has no effect/, { PGSSLCRLDIR: import.meta.dirname }],
     ['?options=-c+a%3Db&sslmode=require&channel_binding=require&connect_timeout=9', /^$/],
   ] as const) {
     assert.match(warnings(query, env), expected)
@@ -80,9 +85,9 @@ test('what is not honoured is reported', () => {
 test('protection that cannot be given is refused, and no error has the password', () => {
   for (const [url, expected, env] of [
     ['db?gssencmode=require', /gssencmode=require is not supported/],
-    ['db', /PGSSLCRLDIR=.x is not supported/, { PGSSLCRLDIR: '/x' }],
+    ['db?sslmode=require', /gssencmode=require is not supported/, { PGGSSENCMODE: 'require' }],
+    ['db?sslmode=require&sslcrldir=/x', /sslcrldir needs/],
     ['db?sslmode=require&sslcrl=/x', /sslcrl needs/],
-    ['db?sslcertmode=require', /not supported/],
     ['db?channel_binding=required', /not valid/],
     ['db?require_auth=md5,!none', /not valid/],
     ['db?channel_binding=require&sslmode=disable', /need TLS/],
@@ -91,6 +96,16 @@ test('protection that cannot be given is refused, and no error has the password'
   ] as const) {
     assert.throws(() => read(url, env), expected)
   }
+})
+
+test('sslcrldir gives every revocation list of its folder, and fails without any', () => {
+  using folder = new TempFolder('crl')
+  const { tls } = parsePostgresUrl(`postgres://db?sslmode=verify-full&sslcrldir=${folder.path}`, {})
+  writeFileSync(folder.at('0123abcd.0'), 'a certificate')
+  assert.throws(tls, /no revocation list/)
+  const lists = ['a', 'b'].map((one) => `-----BEGIN X509 CRL-----\n${one}\n-----END X509 CRL-----`)
+  lists.forEach((list, i) => writeFileSync(folder.at(`0123abcd.r${i}`), list))
+  assert.deepEqual(tls().crl, lists)
 })
 
 test('whatever asks for TLS leaves no attempt without it', () => {

@@ -99,9 +99,12 @@ export class PostgresStore implements SharedStore {
       // CREATE needs the privilege even if the table exists.
       if (!found!.hasTable) await store.#writer.query({ text: CREATE })
       await store.isPresent(store.processId)
-      if (!store.canWake)
-        logger.info(
-          'STORE: connected through a pooler, so a writer that dies is replaced after 5 s',
+      const slower =
+        'STORE: connected through a pooler, so a writer that dies is replaced after 5 s'
+      if (!store.canWake && store.#database.hasPoolMode) logger.info(slower)
+      else if (!store.canWake)
+        logger.warn(
+          `${slower}; add its mode to the URL: pool_mode=session, which takes 1 s, or pool_mode=transaction`,
         )
     } catch (error) {
       await store?.close()

@@ -23,6 +23,8 @@ interface Library {
   readonly matches: (given: Shape) => boolean
   /** False if it would take any connection of a pool. */
   readonly isBound: (given: Shape) => boolean
+  /** Whether that gets a warning instead of an error, because programs written for tsq 0.2.0 may rely on it. */
+  readonly allowsUnbound?: boolean
   /** What was passed then, and what to pass instead. */
   readonly advice: readonly [string, string]
   readonly run: (given: Shape, text: string, values: unknown[]) => unknown
@@ -35,7 +37,29 @@ const call = (given: Shape, name: string, ...args: unknown[]): unknown =>
 /** A `DataSource` and a repository run their queries through a manager. */
 const managerOf = (given: Shape): Shape => (given['manager'] as Shape | undefined) ?? given
 
+/** Whatever has a `query` method is used through it, even if it also has the methods of another library. */
 const LIBRARIES: readonly Library[] = [
+  {
+    matches: (given) => managerOf(given)['@instanceof'] === Symbol.for('EntityManager'),
+    isBound: (given) => managerOf(given)['queryRunner'] !== undefined,
+    allowsUnbound: true,
+    advice: ["TypeORM's DataSource or its manager", 'the manager from dataSource.transaction()'],
+    async run(given, text, values) {
+      await call(given, 'query', text, values)
+      if ((managerOf(given)['queryRunner'] as Shape | undefined)?.['isTransactionActive'] === false)
+        warnOnce(OUTSIDE)
+    },
+  },
+  {
+    matches: (given) => has(given, 'query'),
+    isBound: (given) => !('idleCount' in given),
+    advice: ['a Pool', 'the client from pool.connect()'],
+    async run(given, text, values) {
+      await call(given, 'query', text, values)
+      if (has(given, 'getTransactionStatus') && call(given, 'getTransactionStatus') === 'I')
+        warnOnce(OUTSIDE)
+    },
+  },
   {
     matches: (given) => has(given, '$executeRawUnsafe'),
     isBound: (given) => !has(given, '$connect'),
@@ -73,25 +97,6 @@ const LIBRARIES: readonly Library[] = [
     advice: ['the pool of postgres.js', 'the argument of the callback of sql.begin()'],
     run: (given, text, values) => call(given, 'unsafe', text, values),
   },
-  {
-    matches: (given) => managerOf(given)['@instanceof'] === Symbol.for('EntityManager'),
-    isBound: (given) => managerOf(given)['queryRunner'] !== undefined,
-    advice: ["TypeORM's DataSource or its manager", 'the manager from dataSource.transaction()'],
-    async run(given, text, values) {
-      await call(given, 'query', text, values)
-      if ((managerOf(given)['queryRunner'] as Shape)['isTransactionActive'] === false) warnOutside()
-    },
-  },
-  {
-    matches: (given) => has(given, 'query'),
-    isBound: (given) => !('idleCount' in given),
-    advice: ['a Pool', 'the client from pool.connect()'],
-    async run(given, text, values) {
-      await call(given, 'query', text, values)
-      if (has(given, 'getTransactionStatus') && call(given, 'getTransactionStatus') === 'I')
-        warnOutside()
-    },
-  },
 ]
 
 /** @throws {TypeError} for what is no transaction, or would run the statement outside one. */
@@ -104,18 +109,22 @@ export function runnerFor(transaction: OutboxTransaction): Run {
     )
   }
   const [wrong, right] = library.advice
-  if (!library.isBound(given))
-    throw new TypeError(`${wrong} would insert outside your transaction; pass ${right}`)
+  if (!library.isBound(given)) {
+    if (!library.allowsUnbound)
+      throw new TypeError(`${wrong} would insert outside your transaction; pass ${right}`)
+    warnOnce(
+      `${wrong} inserts outside your transaction, so the row survives a rollback; pass ${right}`,
+    )
+  }
   return (text, values) => library.run(given, text, values)
 }
 
-let hasWarned = false
-
 /** On a single connection this may be intended, so it is no error. */
-function warnOutside(): void {
-  if (hasWarned) return
-  hasWarned = true
-  process.emitWarning('an outbox row was inserted outside a transaction, and committed at once', {
-    code: 'TSQ_OUTBOX_NO_TRANSACTION',
-  })
+const OUTSIDE = 'an outbox row was inserted outside a transaction, and committed at once'
+const warned = new Set<string>()
+
+function warnOnce(text: string): void {
+  if (warned.has(text)) return
+  warned.add(text)
+  process.emitWarning(text, { code: 'TSQ_OUTBOX_NO_TRANSACTION' })
 }

@@ -17,7 +17,6 @@ import { counted, json, printable } from '../output.ts'
 import { withoutDefault } from '../selector.ts'
 import { confirm, isInteractive, safetyOptions } from '../safety.ts'
 import { accessTo } from './sql/access.ts'
-import { ineffective } from './sql/database-error.ts'
 import { type FailedRow, FailedRows } from './sql/failed-rows.ts'
 import { schemaSql } from './sql/schema.ts'
 import { OutboxSession } from './sql/session.ts'
@@ -82,20 +81,22 @@ export const status = defineVerb({
     await using session = await open(call)
     const table = new OutboxTable(session, options.table)
     const pending = await table.pending()
-    for (const name of [table.name, `${table.name}_failed`]) {
-      const { hides } = await accessTo(session, name)
-      if (hides !== undefined) throw ineffective(hides, name)
-    }
+    const hasHiddenRows = await warnOfHiddenRows(call, session, [
+      table.name,
+      `${table.name}_failed`,
+    ])
     const summary = { pending, hasRelay: await session.hasRelay(), ...(await table.backlog()) }
     const failed = new FailedRows(session, table.name)
     const failedRows = await failed.list({ topic: options.topic }, options.limit)
-    if (options.json) return printJson({ ...summary, failedRows })
+    if (options.json)
+      return printJson({ ...summary, failedRows, ...(hasHiddenRows && { hasHiddenRows }) })
     const age = summary.lagSeconds === 0 ? '' : `, the oldest for ${summary.lagSeconds.toFixed(1)}s`
     print(
       `relay    ${summary.hasRelay ? 'active' : 'none is active'}`,
       `waiting  ${counted(summary.pending, 'row')}${age}`,
       `failed   ${counted(summary.failed, 'row')}`,
     )
+    if (hasHiddenRows) print('hidden   an unknown number of rows, by row-level security')
     if (failedRows.length > 0) print('', ...tableLines(COLUMNS, failedRows))
   },
 })
@@ -124,6 +125,7 @@ function settling(method: 'retry' | 'drop', action: string, done: string): Verb 
       const selection = { ids: args.id.length > 0 ? args.id : undefined, topic: options.topic }
       await using session = await open(call)
       const failed = new FailedRows(session, options.table)
+      await warnOfHiddenRows(call, session, [`${options.table}_failed`])
       for (const id of args.id) {
         if ((await failed.count({ ...selection, ids: [id] })) === 0)
           throw new Error(`no failed row matches the id ${JSON.stringify(id)}; nothing was changed`)
@@ -138,6 +140,22 @@ function settling(method: 'retry' | 'drop', action: string, done: string): Verb 
       print(`${counted(count, 'row')} ${done}`, ...(dryRun ? ['dry run: nothing was changed'] : []))
     },
   })
+}
+
+/** A role may be meant to see only its own rows, so this is no error. Returns whether any are hidden. */
+async function warnOfHiddenRows(
+  { warn }: Pick<Invocation<typeof tableOptions>, 'warn'>,
+  session: OutboxSession,
+  tables: readonly string[],
+): Promise<boolean> {
+  let hasHiddenRows = false
+  for (const table of tables) {
+    const { hides } = await accessTo(session, table)
+    if (hides === undefined) continue
+    hasHiddenRows = true
+    warn(`only visible rows are included: ${hides}`)
+  }
+  return hasHiddenRows
 }
 
 function open({

@@ -19,6 +19,8 @@ const GATHER_MS = 5
 /** nsqd closes the connection after each refusal, which is no reason to hand over. */
 const RECONNECT_GRACE_MS = 2_000
 const REPEAT_LOG_MS = 60_000
+/** As long as a frozen relay keeps its lock. */
+const ABANDONED_MS = 10_000
 
 /** How long a batch waits for a connection before a standby gets its turn, and the longest pause between attempts. */
 export const PRODUCER_DEFAULTS = { queueTimeoutMs: 5_000, reconnectMaxMs: 2_000 } as const
@@ -55,6 +57,8 @@ export class Relay {
   #table!: OutboxTable
   /** Undefined until it has been checked. */
   #access: Access | undefined
+  /** The oldest row while standing by, and when it became that. */
+  #oldestSeen: { readonly seq: string; readonly at: number } | undefined
   #loops: Promise<unknown> = Promise.resolve()
   /** The last batch, until the tables reflect it. Publishing it again after an outage could outlast `dedupe_for`. */
   #unrecorded: BatchResult | undefined
@@ -79,7 +83,9 @@ export class Relay {
       })
       await relay.#measure()
     } catch (error) {
-      if (error instanceof OutboxDatabaseError && error.isPermanent) {
+      // A relay that may read but not delete waits for its grant or policy, and is not ready.
+      const mustWait = relay.#access?.keeps !== undefined
+      if (error instanceof OutboxDatabaseError && error.isPermanent && !mustWait) {
         await relay.close()
         throw error
       }
@@ -169,7 +175,10 @@ export class Relay {
       return Math.min(options.pollIntervalMs, TICK_MS)
     }
     if (!this.isActive) await this.#session.tryLock()
-    if (!this.isActive) return TICK_MS
+    if (!this.isActive) {
+      if (this.#session.isPooled) await this.#releaseAbandonedLock()
+      return TICK_MS
+    }
 
     const now = performance.now()
     const waiting = [...this.refusedAt]
@@ -188,6 +197,24 @@ export class Relay {
     if (rows.length > 0) return Math.min(GATHER_MS, options.pollIntervalMs)
     // The lock's transaction must not keep a pooler's connection for long.
     return Math.min(options.pollIntervalMs, this.#session.isPooled ? TICK_MS : Infinity)
+  }
+
+  /**
+   * A relay of tsq 0.2.0 leaves its session-level lock on a pooler's server connection when it stops. The lock looks the
+   * same while that relay runs, so it counts as abandoned only once the oldest row has stopped changing.
+   */
+  async #releaseAbandonedLock(): Promise<void> {
+    const seq = await this.#table.oldestDue()
+    const now = performance.now()
+    if (seq === undefined || seq !== this.#oldestSeen?.seq) {
+      this.#oldestSeen = seq === undefined ? undefined : { seq, at: now }
+    } else if (now - this.#oldestSeen.at >= ABANDONED_MS) {
+      this.warn(
+        (await this.#session.releaseInherited())
+          ? "released a lock that a relay of tsq 0.2.0 left on the pooler's connection"
+          : "the holder of the lock does not publish the oldest row; if no relay is active, recycle the pooler's server connections",
+      )
+    }
   }
 
   #filter(exceptTopics: readonly string[]): Filter {

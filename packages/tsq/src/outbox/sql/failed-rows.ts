@@ -2,7 +2,7 @@
 
 import type { Queryable } from '@tsq/daemon/postgres'
 
-import { accessTo, skipped } from './access.ts'
+import { skipped } from './access.ts'
 import { ineffective, OutboxDatabaseError } from './database-error.ts'
 import { quoted } from '../names.ts'
 import { BODY_SIZE, MESSAGE_COLUMNS } from './schema.ts'
@@ -63,8 +63,6 @@ export class FailedRows {
   }
 
   async count({ ids, topic }: Selection): Promise<number> {
-    const { hides } = await accessTo(this.#session, this.#name)
-    if (hides !== undefined) throw ineffective(hides, this.#name)
     const text = `SELECT count(*)::float8 AS count FROM ${this.#failed} WHERE ${SELECTED}`
     const [row] = await this.#session.read((database) =>
       database.query<{ count: number }>({ text, values: [ids, topic] }),

@@ -114,10 +114,15 @@ export class OutboxSession implements AsyncDisposable {
     })
   }
 
+  /** Releases a session-level lock that another client left on the pooler's connection. Returns whether there was one. */
+  async releaseInherited(): Promise<boolean> {
+    const text = `SELECT pg_advisory_unlock(${LOCK_CLASS}, ${this.#oid}::int)
+      FROM ${this.#locks()} AND pid = pg_backend_pid()`
+    return (await this.read((database) => database.query({ text }))).length > 0
+  }
+
   async hasRelay(): Promise<boolean> {
-    const text = `SELECT FROM pg_locks JOIN pg_database ON pg_database.oid = database
-      WHERE datname = current_database() AND locktype = 'advisory' AND granted
-        AND classid = ${LOCK_CLASS}::oid AND objid = ${this.#oid}`
+    const text = `SELECT FROM ${this.#locks()}`
     for (let look = 1; ; look++) {
       if ((await this.read((database) => database.query({ text }))).length > 0) return true
       if (look === LOOKS) return false
@@ -130,6 +135,12 @@ export class OutboxSession implements AsyncDisposable {
     // It has no changes. A pooler would close the server's connection if it were left open.
     await this.#held?.commit().catch(() => {})
     await this.#pool.close()
+  }
+
+  #locks(): string {
+    return `pg_locks JOIN pg_database ON pg_database.oid = database
+      WHERE datname = current_database() AND locktype = 'advisory' AND granted
+        AND classid = ${LOCK_CLASS}::oid AND objid = ${this.#oid}`
   }
 
   /** In a transaction, so that the kind of lock suits the connection that takes it. */

@@ -16,6 +16,7 @@ export const BATCH_BYTES = 16 * 2 ** 20
  * would depend on the table's statistics.
  */
 const LISTED = 'seq = ANY($1::bigint[]) AND id = $2::jsonb ->> seq::text'
+const IS_DUE = '(deliver_at > statement_timestamp()) IS NOT TRUE'
 const HEADERS =
   '(SELECT json_object_agg(name, value::text) FROM json_each(headers) AS each (name, value))'
 
@@ -158,9 +159,15 @@ export class OutboxTable {
       `SELECT (SELECT count(*) FROM ${this.#failed})::float8 AS failed, greatest(0,
         extract(epoch FROM clock_timestamp()) -
         (SELECT extract(epoch FROM created_at) FROM ${this.#outbox}
-          WHERE (deliver_at > statement_timestamp()) IS NOT TRUE ORDER BY seq LIMIT 1))::float8 AS "lagSeconds"`,
+          WHERE ${IS_DUE} ORDER BY seq LIMIT 1))::float8 AS "lagSeconds"`,
     )
     return row!
+  }
+
+  /** The `seq` of the oldest row that is due. */
+  async oldestDue(): Promise<string | undefined> {
+    const text = `SELECT seq FROM ${this.#outbox} WHERE ${IS_DUE} ORDER BY seq LIMIT 1`
+    return (await this.#read<{ seq: string }>(text))[0]?.seq
   }
 
   /** Counts the whole table, so it is for operators and not for polling. */
