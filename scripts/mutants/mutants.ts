@@ -73,7 +73,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'accepts publishes while a channel is full',
     file: 'broker/dist/src/publishing/intake.js',
     text: 'refuseWhenFull(this.#topic);',
-    replacement: '',
+    replacement: ';',
     caughtBy: SIMULATION,
   },
   {
@@ -207,7 +207,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'feeds: ranks by stale field values',
     file: 'feeds/dist/src/rank/timelines.js',
     text: 'this.columns.update(id, JSON.parse(text));',
-    replacement: '',
+    replacement: ';',
     caughtBy: SCORES_OVER_TIME,
   },
   {

@@ -8,7 +8,6 @@ function mutantsCaughtBy(caughtBy: string) {
   }
 }
 
-const simulated = mutantsCaughtBy('packages/nsqd/test/cluster/simulation/simulation.test.ts')
 const resized = mutantsCaughtBy('packages/nsqd/test/cluster/resizer.test.ts')
 const missing = mutantsCaughtBy('packages/nsqd/test/cluster/missing-partitions.test.ts')
 const tombstoned = mutantsCaughtBy('packages/nsqd/test/cluster/departure.test.ts')
@@ -20,7 +19,7 @@ const missed = mutantsCaughtBy('packages/clusterinfo/test/missed-nodes.test.ts')
 
 /** One for each rule that keeps a partitioned topic safe from routine operation. */
 export const OPERATION_MUTANTS: readonly Mutant[] = [
-  simulated(
+  resized(
     'resizes while keyed messages are pending',
     `${CLUSTER}/resizer.js`,
     'const unsettled = unsettledIn(part);',
