@@ -20,7 +20,7 @@ export interface TestFile extends Cost {
 }
 
 /** A file that takes longer than this is in the full suite, also without `.full` in its name. */
-const QUICK_SECONDS = 2.5
+const QUICK_SECONDS = 1.5
 
 /** In the quick suite although they are slow or end-to-end: the simulator, a killed process and the released API. */
 const ALWAYS_QUICK = [
