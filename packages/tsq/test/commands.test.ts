@@ -35,7 +35,7 @@ async function parse(argv: string[], env: Record<string, string> = {}) {
   process.env = env
   try {
     await runCommand(table, argv)
-    return { ...seen, code: Number(process.exitCode ?? 0) }
+    return { ...seen, code: process.exitCode }
   } finally {
     process.env = realEnv
     process.exitCode = exitCode
