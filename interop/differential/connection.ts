@@ -57,6 +57,7 @@ export class Connection {
   #socket: Socket
   #layer: Layer | undefined
   #isStopped = false
+  #hasBrokenCompression = false
   #pieceBytes = Infinity
   #frames: Frame[] = []
   /** Bytes that are not read as frames yet. They may belong to the next layer. */
@@ -99,6 +100,15 @@ export class Connection {
     if (this.#socket.writable) this.#socket.write(bytes)
   }
 
+  /**
+   * Sends bytes that nsqd cannot decompress. It then closes without a response, while the script half-closes. Under TLS a
+   * half-close is a write, which gets a reset if nsqd has closed first. So from here on a reset counts as a close.
+   */
+  sendGarbage(bytes: Buffer): void {
+    this.#hasBrokenCompression = this.#layer !== undefined
+    this.sendRaw(bytes)
+  }
+
   /** Sends IDENTIFY and starts the granted upgrades, as far as nsqd allows. */
   async identify(bytes: Buffer, options: UpgradeOptions): Promise<void> {
     const before = this.#frames.length
@@ -131,7 +141,7 @@ export class Connection {
   #watch(socket: Socket): void {
     socket.on('data', this.#onData)
     socket.on('end', () => this.#stopped('ended'))
-    socket.on('error', () => this.#stopped('reset'))
+    socket.on('error', () => this.#stopped(this.#hasBrokenCompression ? 'ended' : 'reset'))
     socket.on('close', () => this.#stopped('ended'))
   }
 

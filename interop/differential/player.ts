@@ -226,7 +226,7 @@ export class Play {
     const connection = this.#connections.get(on)
     const bytes = this.#bytesOf(on, isMarked(step) ? [...parts, Buffer.from(`${MARKER}\n`)] : parts)
     if (upgrade !== undefined) await connection?.identify(bytes, this.#upgradeOptionsOf(upgrade))
-    else if (isRaw === true) connection?.sendRaw(bytes)
+    else if (isRaw === true) connection?.sendGarbage(bytes)
     else await connection?.send(bytes)
   }
 
