@@ -98,14 +98,29 @@ test('protection that cannot be given is refused, and no error has the password'
   }
 })
 
+/** Two empty lists of a throwaway authority. OpenSSL parses them, so they must be real. */
+const REVOCATION_LISTS = [
+  `-----BEGIN X509 CRL-----
+MIGVMD0wCgYIKoZIzj0EAwIwDzENMAsGA1UEAwwEdGVzdBcNMjYxMjI3MDkxNTEw
+WhgPMjEyNjEyMDMwOTE1MTBaMAoGCCqGSM49BAMCA0gAMEUCIQD9/+lfSYaVx3q0
+9Q1JgILOQFJI88uPp0s98c+xE3xZgAIgMRTyoeClAoDYYRplBhkjbaRiDUPGPu1b
+KxEkYTDHz2U=
+-----END X509 CRL-----`,
+  `-----BEGIN X509 CRL-----
+MIGVMD0wCgYIKoZIzj0EAwIwDzENMAsGA1UEAwwEdGVzdBcNMjYxMjI3MDkxNTI5
+WhgPMjEyNTA3MjEwOTE1MjlaMAoGCCqGSM49BAMCA0gAMEUCID9/q9iLcIsIAyUu
+6FCiOqdMhmKY0WdEpeAvvLwWKaTQAiEAufkYVR4hi6OQw9JiCAuiJsYxmZF+wUL/
+5FOpR0lV3/o=
+-----END X509 CRL-----`,
+]
+
 test('sslcrldir gives every revocation list of its folder, and fails without any', () => {
   using folder = new TempFolder('crl')
   const { tls } = parsePostgresUrl(`postgres://db?sslmode=verify-full&sslcrldir=${folder.path}`, {})
   writeFileSync(folder.at('0123abcd.0'), 'a certificate')
   assert.throws(tls, /no revocation list/)
-  const lists = ['a', 'b'].map((one) => `-----BEGIN X509 CRL-----\n${one}\n-----END X509 CRL-----`)
-  lists.forEach((list, i) => writeFileSync(folder.at(`0123abcd.r${i}`), list))
-  assert.deepEqual(tls().crl, lists)
+  REVOCATION_LISTS.forEach((list, i) => writeFileSync(folder.at(`0123abcd.r${i}`), list))
+  assert.deepEqual(tls().crl, REVOCATION_LISTS)
 })
 
 test('whatever asks for TLS leaves no attempt without it', () => {

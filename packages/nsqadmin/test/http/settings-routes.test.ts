@@ -43,7 +43,10 @@ void suite('settings', () => {
     assert.deepEqual(nodes[0]?.settings, { max_attempts: '5', ttl: '' })
     assert.deepEqual(nodes[0].channels, { mail: { rate: '50' } })
     const full = rows.find(({ name }) => name === 'when_full')
-    assert.deepEqual([full?.choices, full?.of_channels], [['refuse', 'drop_oldest'], true])
+    assert.deepEqual(
+      [full?.choices, full?.of_channels],
+      [['refuse', 'drop_oldest', 'drop_largest'], true],
+    )
     const ofChannel = (await admin.request(`GET ${SETTINGS}&channel=channel-0`))
       .json as unknown as Settings
     assert.ok(ofChannel.rows.length < rows.length)
