@@ -13,16 +13,21 @@ async function compared(costs: number[], pairs: number) {
   return { ...result, order }
 }
 
-test('the side that starts alternates, and pairs that agree end the comparison', async () => {
-  const { order, ratio, baseline, current } = await compared([20, 30], 2)
+test('the side that starts alternates, and pairs within the limit end the comparison', async () => {
+  const { order, ratio, baseline, current } = await compared([5, 10], 2)
   assert.deepEqual(order, ['baseline', 'current', 'current', 'baseline'])
-  assert.deepEqual([baseline, current, ratio], [10, 25, 2.5])
+  assert.deepEqual([baseline, current, ratio], [10, 7.5, 0.75])
 })
 
 test('pairs that disagree are joined by more, and none is discarded', async () => {
   const { ratios, ratio } = await compared([10, 20, 20, 20, 20, 10], 2)
   assert.deepEqual(ratios, [1, 2, 2, 2, 2, 1])
   assert.equal(ratio, 2)
+})
+
+test('a workload is not named on its first pairs alone', async () => {
+  const { ratio } = await compared([12, 12, 10, 10, 10, 10], 2)
+  assert.equal(ratio, 1)
 })
 
 test('a cost that was not measured is an error', async () => {

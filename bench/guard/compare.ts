@@ -15,14 +15,10 @@ export interface Comparison {
   readonly ratio: number
 }
 
-/** Noise can decide the median only while there are pairs on both sides of the limit. */
-function isClear(ratios: readonly number[]): boolean {
-  return ratios.every((ratio) => ratio > LIMIT) || ratios.every((ratio) => ratio <= LIMIT)
-}
-
 /**
  * Measures both sides in pairs of consecutive runs, so that a slow period of the machine affects both. The side that
- * starts alternates. If the first pairs disagree about the limit, three times as many are run, and all count.
+ * starts alternates. If any pair is above the limit, three times as many are run, and all count. Single pairs often differ
+ * by more than the limit, so among many workloads a few unlucky pairs in a row are to be expected.
  */
 export async function compare(
   measure: (side: Side) => Promise<number>,
@@ -30,7 +26,7 @@ export async function compare(
 ): Promise<Comparison> {
   const runs: Record<Side, number[]> = { baseline: [], current: [] }
   const ratios: number[] = []
-  while (ratios.length < (isClear(ratios) ? pairs : 3 * pairs)) {
+  while (ratios.length < (ratios.some((ratio) => ratio > LIMIT) ? 3 * pairs : pairs)) {
     const sides: Side[] = ['baseline', 'current']
     for (const side of ratios.length % 2 === 0 ? sides : sides.toReversed()) {
       const cost = await measure(side)

@@ -25,7 +25,7 @@ Needs Linux and a quiet machine. The exit code is 1 if a workload is named or fa
 none could be compared.
 
   --only=<words>  only the workloads whose names contain one of these comma-separated words
-  --pairs=<n>     pairs of runs (default 3); three times as many if they disagree
+  --pairs=<n>     pairs of runs (default 3); three times as many if one is worse
 
 Workloads:
 ${WORKLOADS.map(({ name }) => `  ${name}\n`).join('')}`
