@@ -5,6 +5,7 @@ import path from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
+import { resolveCommit } from './checkout.ts'
 import { parseNumber } from './parse-number.ts'
 
 interface Progress {
@@ -14,6 +15,8 @@ interface Progress {
   readonly ms: number
   /** The first number whose step set a failing exit code. */
   readonly failedAt?: number | undefined
+  /** The commit on which the first part ran. */
+  readonly commit?: string | undefined
 }
 
 const START: Progress = { next: 1, done: 0, ms: 0 }
@@ -57,8 +60,11 @@ export async function runInParts(
     .slice(0, 8)
   const file = path.join(tmpdir(), `tsq-${name}-${checkout}.json`)
   const wanted = parseNumber(values.goal)
-  let { next, done, ms, failedAt }: Progress =
+  const saved: Progress =
     values.from === undefined ? read(file) : { ...START, next: parseNumber(values.from) }
+  let { next, done, ms, failedAt } = saved
+  const head = resolveCommit('HEAD')
+  const commit = saved.commit ?? head
   const start = performance.now() - ms
   const end = performance.now() + parseNumber(values.minutes) * 60_000
   const first = next
@@ -69,11 +75,14 @@ export async function runInParts(
     if (process.exitCode) failedAt ??= next
     next += 1
     ms = performance.now() - start
-    writeFileSync(file, JSON.stringify({ next, done, ms, failedAt }))
+    writeFileSync(file, JSON.stringify({ next, done, ms, failedAt, commit }))
   }
   const isDone = done >= wanted
   const text = `${done} of ${wanted} ${unit} in ${Math.round(ms / 1_000)} s, ${first} to ${next - 1} in this part`
   process.stdout.write(`${text}${isDone ? '' : '; call again to go on'}\n`)
+  if (commit !== head) {
+    process.stdout.write(`The run began on another commit, ${commit}. --from restarts it.\n`)
+  }
   if (failedAt === undefined) return
   process.stdout.write(`The first failure was at ${failedAt}. After a fix, restart with --from.\n`)
   process.exitCode = 1

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 
 import { TempFolder } from '../src/temp-folder.ts'
@@ -11,17 +11,30 @@ await runInParts({ name: 'demo', unit: 'seeds', goal: 3 }, (seed) => {
   return 1
 })`
 
-test('a resumed run still fails until it is restarted', () => {
-  using folder = new TempFolder('in-parts')
+function runnerIn(folder: TempFolder) {
   writeFileSync(folder.at('main.mjs'), PROGRAM)
-  const run = (badSeed: string, ...args: string[]) =>
+  return (badSeed: string, ...args: string[]) =>
     spawnSync(process.execPath, [folder.at('main.mjs'), ...args], {
       encoding: 'utf8',
       env: { TMPDIR: folder.path, TEMP: folder.path, BAD_SEED: badSeed },
     })
+}
+
+test('a resumed run still fails until it is restarted', () => {
+  using folder = new TempFolder('in-parts')
+  const run = runnerIn(folder)
   assert.equal(run('2').status, 1)
   const resumed = run('none')
   assert.equal(resumed.status, 1)
   assert.match(resumed.stdout, /first failure was at 2/)
   assert.equal(run('none', '--from=1').status, 0)
+})
+
+test('a resumed run says if it began on another commit', () => {
+  using folder = new TempFolder('in-parts')
+  const run = runnerIn(folder)
+  assert.doesNotMatch(run('none').stdout, /another commit/)
+  const file = readdirSync(folder.path).find((name) => name.endsWith('.json'))!
+  writeFileSync(folder.at(file), JSON.stringify({ next: 2, done: 1, ms: 0, commit: 'abc' }))
+  assert.match(run('none').stdout, /began on another commit, abc/)
 })
