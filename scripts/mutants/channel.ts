@@ -70,7 +70,7 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/channel/order/key-scheduler.js',
     text: 'return this.#indexer.allowsDelivery &&',
     replacement:
-      'return this.#parts.messages.inFlightCount === 0 && this.#indexer.allowsDelivery &&',
+      'return this.#state.messages.inFlightCount === 0 && this.#indexer.allowsDelivery &&',
     caughtBy: 'packages/broker/test/channel/order/key-order.test.ts',
   },
   {

@@ -57,7 +57,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'delivers deferred messages early',
-    file: 'broker/dist/src/channel/due-times.js',
+    file: 'broker/dist/src/channel/time/due-times.js',
     text: 'deadline = dueMs - offsetMs',
     replacement: 'deadline = dueMs - offsetMs - 100',
     caughtBy: SIMULATION,
@@ -108,7 +108,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'redelivers dead-lettered messages after a crash',
     file: 'broker/dist/src/dead/recovery.js',
-    text: 'channel.settleDeadLettered(deadLettered.filter((one) => topic.log.isThere(one)))',
+    text: 'channel.admin.settleDeadLettered(deadLettered.filter((one) => topic.log.exists(one)))',
     replacement: 'false',
     caughtBy: SIMULATION,
   },
@@ -142,8 +142,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'acknowledges a cancellation before it is persisted',
-    file: 'broker/dist/src/channel/cancelling.js',
-    text: 'channel.onceDurable(resolve)',
+    file: 'broker/dist/src/channel/operations/cancelling.js',
+    text: 'channel.checkpoints.onceDurable(resolve)',
     replacement: 'resolve()',
     caughtBy: SIMULATION,
   },

@@ -110,8 +110,8 @@ async function resave(
 ): Promise<MemoryBroker> {
   await broker.close()
   const next = new MemoryBroker(options, broker.files, clock)
-  next.c.markChanged()
-  next.channel('unread', 'c').markChanged()
+  next.c.checkpoints.markChanged()
+  next.channel('unread', 'c').checkpoints.markChanged()
   return next
 }
 

@@ -3,51 +3,45 @@
 import { type ChannelName, isEphemeralName, MAX_ATTEMPTS } from '@tsq/protocol'
 
 import { type ResponseOutcome, ChannelFull, type RequeueKind } from './window/outcomes.ts'
-import { Backlog } from './backlog.ts'
+import { Backlog } from './sizes/backlog.ts'
 import type { KeyScheduler } from './order/key-scheduler.ts'
-import type { SavedChannel } from '../checkpoint/format/contents.ts'
-import type { Snapshot } from '../checkpoint/snapshot.ts'
 import { SaveState } from '../checkpoint/save-state.ts'
-import type { Clock } from '../clock.ts'
-import { copyBelow } from './copying.ts'
-import type { Deferral } from './deferral.ts'
+import type { Deferral } from './time/deferral.ts'
 import { Delivery } from './delivery/delivery.ts'
-import { dropMessages } from './dropping.ts'
 import { Expiry } from './delivery/expiry.ts'
-import { CLIENT_MAX_ATTEMPTS } from './failures.ts'
-import type { Messages, Outcome } from './messages.ts'
+import { CLIENT_MAX_ATTEMPTS } from './responses/failures.ts'
+import type { Messages } from './messages.ts'
+import { Administration, EPOCHS } from './operations/administration.ts'
+import { Checkpoints } from './operations/checkpoints.ts'
+import { LogUsage } from './operations/log-usage.ts'
 import type { Wakeups } from './wakeups.ts'
 import { Dispatcher } from './delivery/dispatcher.ts'
 import type { ConsumerChannel } from './consumer-channel.ts'
 import type { ChannelContext, ChannelHost, ChannelLimits } from './host.ts'
 import type { AdministeredChannel, CheckpointedChannel, CompactedChannel } from './interfaces.ts'
-import { Scheduling } from './scheduling.ts'
-import { Settler } from './settler.ts'
+import { Scheduling } from './delivery/scheduling.ts'
+import { Settler } from './responses/settler.ts'
 import type { PartTraits } from '../topic/part-kind.ts'
-import type { Holes, Range } from '../log/holes.ts'
 import type { Counterparts } from './counterparts.ts'
 import type { ChannelView } from '../peek/listing.ts'
-import { Responses } from './responses.ts'
-import { Retries } from './retries.ts'
+import { Responses } from './responses/responses.ts'
+import { Retries } from './responses/retries.ts'
 import { ChannelDepth } from './stats/channel-depth.ts'
-import { forgetCompacted, restoreParts, snapshotOf } from './channel-checkpoint.ts'
 import { LatencyWindow } from './stats/latency-window.ts'
 import { CHANNEL_DEFAULTS } from '../settings/overrides.ts'
 import type { ChannelValues } from '../settings/table.ts'
 import { type Subscriber, totalInFlight } from '../subscriber.ts'
-import { makeParts } from './make-parts.ts'
-import type { ChannelParts } from './parts.ts'
+import { makeState } from './make-state.ts'
+import type { ChannelState } from './state.ts'
 import type { ChannelCounts, ChannelStats } from './stats/stats.ts'
 import type { Dispatchable } from '../turn.ts'
 import { ChannelWarnings } from './stats/warnings.ts'
 import type { WindowView } from './window/window.ts'
 
-/** The exclusive upper bound of channel epochs. A checkpoint stores the epoch in 24 bits. */
-const EPOCHS = 2 ** 24
-
 /**
  * A cursor in its topic's log, and a window of the unsettled messages behind it. It connects the components that do the work:
- * see docs/dev/delivery.md. Only its topic uses the class as a whole.
+ * see docs/dev/delivery.md. Only its topic uses the class as a whole. The checkpointer works with {@link checkpoints},
+ * compaction with {@link usage}, and operators' commands with {@link admin}.
  */
 export class Channel
   implements
@@ -65,9 +59,10 @@ export class Channel
   isPaused = false
   /** Whether it is scheduled for dispatch at the end of this turn. Set by the turn. */
   isDirty = false
-  /** Whether it has changed since its last checkpoint. Cleared by the saver. */
-  isUnsaved = false
   readonly saves = new SaveState()
+  readonly checkpoints: Checkpoints
+  readonly admin: Administration
+  readonly usage: LogUsage
   readonly settler: Settler
   readonly subscribers: Subscriber[] = []
   /** The effective settings. */
@@ -76,7 +71,6 @@ export class Channel
   #dispatchTarget: Dispatchable = this
   #latency: LatencyWindow | undefined
   readonly #host: ChannelHost<Channel>
-  readonly #clock: Clock
   readonly #limits: ChannelLimits
   readonly #window: WindowView
   readonly #deferral: Deferral
@@ -86,49 +80,47 @@ export class Channel
   readonly #backlog: Backlog
   readonly #depth: ChannelDepth
   readonly #expiry: Expiry
-  readonly #parts: ChannelParts
+  readonly #state: ChannelState
   readonly #dispatcher: Dispatcher
   readonly #retries: Retries<Channel>
   readonly #scheduling: Scheduling
   readonly #responses: Responses
   readonly #warnings: ChannelWarnings
-  /** The end of the log at the last seek. Messages below are being replayed. */
-  #replayEnd = 0
 
   constructor(name: ChannelName, host: ChannelHost<Channel>, shared: ChannelContext, from: number) {
     this.name = name
     this.isEphemeral = isEphemeralName(name)
     this.epoch = Math.floor(shared.random() * EPOCHS)
     this.#host = host
-    this.#clock = shared.clock
     this.#limits = shared.limits
     const { latencyWindowMs } = shared.limits
     if (latencyWindowMs !== undefined) {
       this.#latency = new LatencyWindow(shared.clock, latencyWindowMs)
     }
-    const onChanged = (): void => this.markChanged()
+    const onChanged = (): void => this.checkpoints.markChanged()
     const warn = (text: string): void => host.logger.warn(`channel(${name}): ${text}`)
-    const parts = makeParts(name, host, shared, from, {
+    const state = makeState(name, host, shared, from, {
       timedOut: (sequence) => this.#responses.timedOut(sequence),
       cameDue: (sequence) => this.#cameDue(sequence),
       schedule: () => host.channelChanged(this),
       onChanged,
       warn,
     })
-    this.#window = parts.window
-    this.#deferral = parts.deferral
-    this.#messages = parts.messages
-    this.#wakeups = parts.wakeups
-    this.#counts = parts.counts
-    this.#warnings = new ChannelWarnings(parts.counts, warn)
+    this.#window = state.window
+    this.#deferral = state.deferral
+    this.#messages = state.messages
+    this.#wakeups = state.wakeups
+    this.#counts = state.counts
+    this.#warnings = new ChannelWarnings(state.counts, warn)
     const isMemoryBound = this.isEphemeral || host.log.isEphemeral
-    this.#parts = parts
-    this.#backlog = new Backlog(host, isMemoryBound ? shared.limits.memQueueSize : undefined, parts)
-    this.#retries = new Retries<Channel>(this, host, shared, parts)
-    this.#responses = new Responses(this, host, shared, parts, this.#retries)
-    this.#depth = new ChannelDepth(host, parts, this.#backlog)
-    this.#expiry = new Expiry(shared.clock, parts, onChanged)
-    this.#scheduling = new Scheduling(shared, parts, {
+    this.#state = state
+    this.checkpoints = new Checkpoints(this, state, shared.clock, () => host.channelUnsaved(this))
+    this.#backlog = new Backlog(host, isMemoryBound ? shared.limits.memQueueSize : undefined, state)
+    this.#retries = new Retries<Channel>(this, host, shared, state)
+    this.#responses = new Responses(this, host, shared, state, this.#retries)
+    this.#depth = new ChannelDepth(host, state, this.#backlog)
+    this.#expiry = new Expiry(shared.clock, state, onChanged)
+    this.#scheduling = new Scheduling(shared, state, {
       limits: shared.limits,
       expiry: this.#expiry,
       clock: shared.clock,
@@ -136,10 +128,16 @@ export class Channel
       releasedSequence: () => host.releasedSequence,
       onChanged,
     })
-    this.settler = new Settler(parts, this.#expiry, onChanged)
-    const delivery = new Delivery(host, shared, parts, this.#expiry)
+    this.admin = new Administration(this, state, {
+      host,
+      backlog: this.#backlog,
+      onEmptied: () => this.#onEmptied(),
+    })
+    this.usage = new LogUsage(this, state, host, this.#expiry)
+    this.settler = new Settler(state, this.#expiry, onChanged)
+    const delivery = new Delivery(host, shared, state, this.#expiry)
     this.#dispatcher = new Dispatcher(
-      parts,
+      state,
       delivery,
       shared.limits.prefersNear === true,
       onChanged,
@@ -177,7 +175,7 @@ export class Channel
       if (this.#host.isStopping) this.#retries.deliverSoon(sequence)
       else this.#retries.connectionLost(sequence, subscriber, wasAlone)
     }
-    this.markChanged()
+    this.checkpoints.markChanged()
   }
 
   ready(subscriber: Subscriber): void {
@@ -211,7 +209,7 @@ export class Channel
 
   #dispatch(): void {
     this.#wakeups.onTurn()
-    if (!this.#deferral.isComplete) this.#scanStep()
+    if (!this.#deferral.isComplete) this.#deferral.continueScan(this.#host.releasedSequence)
     if (this.#expiry.passHeld()) this.#wakeups.requestTurn()
     if (this.#host.mayDeliver(this)) {
       const released = this.#deferral.limit(this.#host.releasedSequence)
@@ -225,10 +223,10 @@ export class Channel
     this.#warnings.checkMissingKeys(this.settings)
     this.#retries.sendDeadLetters()
     // Replayed messages are read from disk, so an ephemeral channel's memory limit does not apply to them.
-    const isReplaying = this.isEphemeral && this.firstUndelivered() < this.#replayEnd
+    const isReplaying = this.isEphemeral && this.usage.firstUndelivered() < this.admin.replayEnd
     if (!isReplaying && this.#deferral.isComplete && this.#backlog.dropExcess(this.scheduler)) {
       if (this.#host.log.isEphemeral && !this.isEphemeral) this.#warnings.checkOverflow()
-      this.markChanged()
+      this.checkpoints.markChanged()
       this.#wakeups.requestTurn()
     }
   }
@@ -306,7 +304,7 @@ export class Channel
 
   #cameDue(sequence: number): void {
     this.#retries.cameDue(sequence)
-    this.markChanged()
+    this.checkpoints.markChanged()
   }
 
   /** Registers a deferred message that has just been committed and counted by {@link received}. */
@@ -317,18 +315,9 @@ export class Channel
   // ---- State ----------------------------------------------------------------------------------------------------
 
   /** Loads the deferred messages ahead of the cursor from the log. A long scan continues in later turns. */
-  absorbFromLog(): void {
+  scanDeferred(): void {
     this.#deferral.scanAll()
-    this.#scanStep()
-  }
-
-  /** Completes the scan for deferred messages up to `end`, for an operation that must know them. */
-  absorbBelow(end: number): void {
-    this.#deferral.scanBelow(end, this.#host.releasedSequence)
-  }
-
-  #scanStep(): void {
-    if (this.#deferral.scanStep(this.#host.releasedSequence)) this.#wakeups.requestTurn()
+    this.#deferral.continueScan(this.#host.releasedSequence)
   }
 
   /** Counts newly committed messages, for `message_count`. */
@@ -339,82 +328,12 @@ export class Channel
   /** Takes messages that the topic releases late: `from`…`to`, exclusive. */
   receivedBetween(from: number, to: number): void {
     this.#deferral.scanReleased(from, to)
-    this.#scanStep()
+    this.#deferral.continueScan(this.#host.releasedSequence)
   }
 
-  /** Drops all messages: waiting, in flight and deferred. */
-  empty(): void {
-    const released = this.#host.releasedSequence
-    this.#messages.countSettled(this.pendingCount, 'dropped')
-    this.#messages.reset(Math.max(released, this.#window.cursor))
-    this.#parts.redelivery.clear()
+  #onEmptied(): void {
     this.#retries.clear()
-    this.#deferral.clear(released)
     for (const subscriber of this.subscribers) this.ready(subscriber)
-    this.markChanged()
-  }
-
-  /**
-   * Removes waiting messages, whether or not they were delivered before. Messages in flight are not affected.
-   *
-   * @param sequences of existing messages, ascending.
-   * @param isDone whether they count as finished. Otherwise they count as dropped.
-   * @returns the messages that were removed.
-   */
-  take(sequences: readonly number[], isDone: boolean): readonly number[] {
-    const taken = this.#drop(sequences, isDone ? 'finished' : 'dropped')
-    this.markChanged()
-    return taken
-  }
-
-  /** Settles messages whose dead letters were stored before a crash. Returns whether there were any. */
-  settleDeadLettered(sequences: readonly number[]): boolean {
-    return this.#drop(sequences, 'recovered').length > 0
-  }
-
-  #drop(sequences: readonly number[], outcome: Outcome): number[] {
-    this.absorbBelow((sequences.at(-1) ?? 0) + 1)
-    return dropMessages(this.#parts, sequences, outcome)
-  }
-
-  /** Drops the new messages below `sequence`, but not deferred ones. */
-  dropBelow(sequence: number): void {
-    this.absorbBelow(sequence)
-    if (this.#backlog.dropBelow(sequence)) this.markChanged()
-  }
-
-  /** Restarts at `sequence`, as if the channel had been created there. Messages in flight are forgotten. */
-  seek(sequence: number): void {
-    const { releasedSequence } = this.#host
-    this.#resetForSeek()
-    this.#messages.reset(sequence)
-    this.#deferral.absorbedSequence = sequence
-    this.receivedBetween(sequence, releasedSequence)
-    this.#wakeups.requestTurn()
-  }
-
-  /** Empties the channel and increments its epoch, so that a replayed message can be dead-lettered again. */
-  #resetForSeek(): void {
-    this.empty()
-    this.epoch = (this.epoch + 1) % EPOCHS
-    this.#deferral.replay(this.#host.releasedSequence)
-    // An ephemeral topic has no disk to replay from.
-    this.#replayEnd = this.#host.log.isEphemeral ? 0 : this.#host.releasedSequence
-  }
-
-  /**
-   * Restarts at the exact position of a channel of the topic, including its pending messages, with their attempts and delays.
-   *
-   * @param other may be this channel.
-   * @param end messages from here on are all delivered again, as after a seek.
-   */
-  copy(other: Channel, end = Infinity): void {
-    const paste = copyBelow(other.#parts, end)
-    this.#resetForSeek()
-    paste(this.#parts)
-    this.#scanStep()
-    this.#counts.received += this.pendingCount
-    this.#wakeups.requestTurn()
   }
 
   /** Applies new effective settings. They are cached here so that the hot path never resolves them. */
@@ -430,52 +349,20 @@ export class Channel
     this.#joined?.applySettings()
   }
 
-  /** The message TTL; Infinity if the channel sets none. */
-  get ttlMs(): number {
-    return this.#expiry.ttlMs
-  }
-
-  /** Skips expired segments, even if the channel has no consumers. */
-  passExpired(): void {
-    if (this.#deferral.isComplete) this.#expiry.passSegments(this.#host.releasedSequence)
-    if (this.#expiry.passHeld()) this.#wakeups.requestTurn()
-  }
-
-  /** Calls back once a checkpoint started after this call is written, or immediately if the channel has no checkpoints. */
-  onceSaved(saved: () => void): void {
-    if (this.isExiting || this.isEphemeral || this.#host.log.isEphemeral) {
-      saved()
-      return
-    }
-    this.saves.waiters.add(saved)
-    this.markChanged()
-  }
-
-  /** Like {@link onceSaved}, for an operation that is confirmed to a client. With `--ack-after=fsync` it survives a power cut. */
-  onceDurable(saved: () => void): void {
-    this.saves.confirmedEnd = this.#host.log.endSequence
-    this.onceSaved(saved)
-  }
-
   setPaused(isPaused: boolean): void {
     this.isPaused = isPaused
-    this.markChanged()
+    this.checkpoints.markChanged()
     this.#wakeups.requestTurn()
   }
 
   /** The channel is deleted: closes its subscribers. */
   exit(): void {
     this.isExiting = true
-    this.#parts.times.stop()
-    this.#parts.dueTimes.stop()
+    this.#state.times.stop()
+    this.#state.dueTimes.stop()
     this.#scheduling.stop()
     this.#retries.stop()
     for (const subscriber of this.subscribers.slice()) subscriber.close()
-  }
-
-  /** Messages below are settled, except for the stragglers. */
-  get floor(): number {
-    return Math.min(this.#window.floor, this.#window.held.next())
   }
 
   get traits(): PartTraits {
@@ -492,48 +379,19 @@ export class Channel
     return this.scheduler?.isOrdered === true ? this.scheduler : undefined
   }
 
-  /** The first held message from `from` on that was neither delivered nor deferred, or else the cursor. */
-  firstUndelivered(from = 0): number {
-    return Math.min(this.#window.held.next(from), this.#window.cursor)
-  }
-
-  /** Whether the cursor has yet to reach some of the channel's messages. */
-  get hasUnread(): boolean {
-    return this.#host.log.holes.skip(this.#window.cursor) < this.#host.releasedSequence
-  }
-
   get cursor(): number {
     return this.#window.cursor
   }
 
-  /** Whether this channel still needs a message of the range, end exclusive. */
-  needs(from: number, to: number): boolean {
-    // An ephemeral channel replays whatever still exists, and does not prevent history from being deleted.
-    if (this.isEphemeral && to <= this.#replayEnd) return false
-    return to > this.#window.cursor || this.#window.hasUnsettledIn(from, to)
-  }
-
-  /** Deferred messages below are in the window, or settled. */
+  /** Every deferred message with a lower sequence number is in the window, or settled. */
   get absorbedSequence(): number {
     return this.#deferral.absorbedSequence
-  }
-
-  /**
-   * Compaction has turned messages ahead of the cursor into holes, so they must not be subtracted from the depth twice.
-   *
-   * @param deferred the deferred and single-channel messages among them.
-   * @returns those that this channel had dropped.
-   */
-  compacted(deferred: Holes): readonly Range[] {
-    const gone = forgetCompacted(this.#parts, deferred)
-    this.markChanged()
-    return gone
   }
 
   /** Read-only access to the channel's internals. */
   view(): ChannelView {
     const { log, releasedSequence } = this.#host
-    const { window, redelivery, deferral, held, dueTimes } = this.#parts
+    const { window, redelivery, deferral, held, dueTimes } = this.#state
     return { window, redelivery, deferral, held, log, releasedSequence, dueTimes }
   }
 
@@ -543,45 +401,8 @@ export class Channel
     this.scheduler?.trim()
   }
 
-  snapshot(): Snapshot {
-    return snapshotOf(this.#parts, this, this.#clock)
-  }
-
-  /** To add to a time on the broker's clock to get a due time in Unix ms. */
-  get wallOffsetMs(): number {
-    return this.#parts.dueTimes.offsetMs()
-  }
-
-  /** About how many entries its checkpoint has. Messages in flight do not count, since they are mostly consecutive. */
-  get listedCount(): number {
-    const { unsettled, held, droppedAhead, cursor } = this.#window
-    return (
-      unsettled - this.#messages.inFlightCount + held.count + droppedAhead.countIn(cursor, Infinity)
-    )
-  }
-
-  /** Resumes from a checkpoint. Messages that were in flight are redelivered. */
-  restore(checkpoint: SavedChannel): void {
-    this.isPaused = checkpoint.isPaused
-    this.saves.isPaused = checkpoint.isPaused
-    this.epoch = checkpoint.epoch
-    restoreParts(this.#parts, checkpoint, this.#clock)
-  }
-
-  /** Schedules a checkpoint. In an ephemeral topic that only frees the consumed messages. */
-  markChanged(): void {
-    if (this.isUnsaved) return
-    this.isUnsaved = true
-    this.#host.channelUnsaved(this)
-  }
-
   get inFlightCount(): number {
     return this.#messages.inFlightCount
-  }
-
-  /** How many checkpoints have been written. */
-  get savedCount(): number {
-    return this.saves.count
   }
 
   /** How many messages are unsettled or were never delivered. */

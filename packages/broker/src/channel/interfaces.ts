@@ -3,9 +3,10 @@
 import type { ChannelName } from '@tsq/protocol'
 
 import type { SaveState } from '../checkpoint/save-state.ts'
-import type { Snapshot } from '../checkpoint/snapshot.ts'
-import type { Holes, Range } from '../log/holes.ts'
 import type { ChannelView } from '../peek/listing.ts'
+import type { Administration } from './operations/administration.ts'
+import type { Checkpoints } from './operations/checkpoints.ts'
+import type { LogUsage } from './operations/log-usage.ts'
 
 /** What all of them may read. */
 export interface ObservedChannel {
@@ -22,29 +23,19 @@ export interface ObservedChannel {
 /** Reads a channel's state and records how far it is saved. It changes no message. */
 export interface CheckpointedChannel extends ObservedChannel {
   readonly isPaused: boolean
-  isUnsaved: boolean
   readonly saves: SaveState
-  readonly listedCount: number
-  readonly wallOffsetMs: number
-  snapshot(): Snapshot
-  markChanged(): void
-  onceSaved(saved: () => void): void
+  readonly checkpoints: Omit<Checkpoints, 'restore'>
   trim(): void
 }
 
 /** Finds the messages that a channel still needs, and tells it which ones are gone. */
 export interface CompactedChannel extends ObservedChannel {
-  readonly ttlMs: number
-  firstUndelivered(from?: number): number
-  compacted(deferred: Holes): readonly Range[]
+  readonly usage: LogUsage
 }
 
 /** Moves a channel, or removes messages from it, for an operator. */
 export interface AdministeredChannel extends ObservedChannel {
   readonly pendingCount: number
-  absorbBelow(end: number): void
-  seek(sequence: number): void
-  copy(other: this, end?: number): void
-  take(sequences: readonly number[], isDone: boolean): readonly number[]
-  onceDurable(saved: () => void): void
+  readonly admin: Administration
+  readonly checkpoints: Pick<Checkpoints, 'onceDurable'>
 }

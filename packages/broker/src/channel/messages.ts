@@ -2,7 +2,7 @@
 
 import { assert } from '../assert.ts'
 import type { Subscriber } from '../subscriber.ts'
-import type { ChannelTimes } from './channel-times.ts'
+import type { ChannelTimes } from './time/channel-times.ts'
 import type { HeldMessages } from './order/held-messages.ts'
 import type { ChannelCounts } from './stats/stats.ts'
 import { isTransition, STATE_COUNT, UNREAD } from './transitions.ts'

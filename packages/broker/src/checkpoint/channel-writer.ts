@@ -28,7 +28,7 @@ export interface WriteOptions {
 export type WriteOutcome = 'written' | 'unreplicated' | 'failed'
 
 export function isSmall(channel: CheckpointedChannel): boolean {
-  return channel.listedCount <= MAX_SMALL
+  return channel.checkpoints.listedCount <= MAX_SMALL
 }
 
 /** Writes a channel's checkpoint to its file, and then to the replica. */
@@ -50,8 +50,8 @@ export function* writeChannel(
       return false
     }
   }
-  if (channel.listedCount <= (options.isClosing ? MAX_PLAIN_AT_CLOSE : MAX_SMALL)) {
-    const parts = yield* encodeWhole(channel, 'plain')
+  if (channel.checkpoints.listedCount <= (options.isClosing ? MAX_PLAIN_AT_CLOSE : MAX_SMALL)) {
+    const parts = yield* encodeWhole(channel.checkpoints, 'plain')
     if (!(yield* attempt(folder.writeChannelInSteps(name, parts, isDurable)))) return 'failed'
     saves.file.end()
     saves.replica.end()
@@ -69,8 +69,11 @@ export function* writeChannel(
   const replace: Store = (parts) => attempt(folder.writeChannelInSteps(name, parts, isDurable))
   const hasRoom = file.added.bytes < file.whole.bytes * 2 + SLACK_BYTES
   const isAppended =
-    hasRoom && file.canContinue(channel) && (yield* file.writeChanges(channel, append))
-  if (!isAppended && !(yield* file.writeWhole(channel, 'compact', replace))) return 'failed'
+    hasRoom &&
+    file.canContinue(channel.checkpoints) &&
+    (yield* file.writeChanges(channel.checkpoints, append))
+  if (!isAppended && !(yield* file.writeWhole(channel.checkpoints, 'compact', replace)))
+    return 'failed'
   options.onLargeWrite()
   if (folder.replica === undefined) return 'written'
   // The checkpoint that is being encoded is older, and would replace these changes in the replica.
@@ -87,9 +90,9 @@ function* replicate(
 ): Steps<void> {
   const { name, saves } = channel
   const chain = saves.replica
-  if (isRoutine && chain.canContinue(channel)) {
+  if (isRoutine && chain.canContinue(channel.checkpoints)) {
     const add: Store = (parts) => inOneStep(() => replica.takeChannelChanges(name, parts))
-    if (yield* chain.writeChanges(channel, add)) {
+    if (yield* chain.writeChanges(channel.checkpoints, add)) {
       // This limits what an older release would deliver again, and what a reader of the stream has to merge.
       if (chain.added.messages > Math.max(chain.whole.messages, MAX_SMALL)) {
         chain.added.messages = 0
@@ -98,7 +101,7 @@ function* replicate(
       return
     }
   }
-  yield* chain.writeWhole(channel, 'plain', (parts) =>
+  yield* chain.writeWhole(channel.checkpoints, 'plain', (parts) =>
     inOneStep(() => {
       saves.wholeCount += 1
       // It may not wait, because the next changes refer to it.
@@ -119,7 +122,7 @@ export function* encodeForReplica(
   let checkpoint: readonly Uint8Array[] | undefined
   saves.replicaEncodings += 1
   try {
-    yield* saves.replica.writeWhole(channel, 'plain', function* (parts) {
+    yield* saves.replica.writeWhole(channel.checkpoints, 'plain', function* (parts) {
       if (channel.isExiting || saves.wholeCount !== wholeCount) return false
       return yield* inOneStep(() => (checkpoint = parts))
     })

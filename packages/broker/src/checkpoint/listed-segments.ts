@@ -27,8 +27,8 @@ export class ListedSegments {
     )
     const wait = { left: listing.length }
     const saved = (): void => void (wait.left -= 1)
-    for (const { isUnsaved, saves } of listing) {
-      if (isUnsaved) saves.waiters.add(saved)
+    for (const { checkpoints, saves } of listing) {
+      if (checkpoints.isUnsaved) saves.waiters.add(saved)
       else saves.waiters.addToCurrent(saved)
     }
     return wait

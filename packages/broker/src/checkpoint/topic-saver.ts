@@ -118,7 +118,7 @@ export class TopicSaver {
   /** Does not restart a checkpoint in progress. Otherwise repeated requests could prevent any from completing. */
   #saveInBackground(channel: CheckpointedChannel, saved: () => void): void {
     channel.saves.awaitedCount += 1
-    channel.onceSaved(() => {
+    channel.checkpoints.onceSaved(() => {
       channel.saves.awaitedCount -= 1
       saved()
     })
@@ -152,7 +152,7 @@ export class TopicSaver {
     mustBeDurable: boolean,
     isRoutine: boolean,
   ): Steps<void> {
-    channel.isUnsaved = false
+    channel.checkpoints.isUnsaved = false
     if (channel.isExiting || this.#folder === undefined) return
     if (channel.isEphemeral) {
       // It has no checkpoint. But after a crash, a channel created later must not receive this one's messages again.
@@ -206,7 +206,7 @@ export class TopicSaver {
         if (error === null || channel.isExiting || this.#topic.isExiting) return
         // The kernel may have dropped the pages, so only a new file can be trusted.
         saves.file.end()
-        channel.markChanged()
+        channel.checkpoints.markChanged()
         this.#failed(`checkpoint of channel(${name})`, error)
       })
     })

@@ -45,7 +45,7 @@ export class LiveMessages {
       const { cursor } = window
       live.#epochs.set(channel, channel.epoch)
       live.cursor = Math.min(live.cursor, cursor)
-      live.firstUndelivered = Math.min(live.firstUndelivered, channel.firstUndelivered())
+      live.firstUndelivered = Math.min(live.firstUndelivered, channel.usage.firstUndelivered())
       const held = window.held.slice()
       live.#absorbed = Math.min(live.#absorbed, Math.max(cursor, channel.absorbedSequence))
       live.#unread.addSorted([...window.droppedAhead.outside(cursor, end)])

@@ -183,7 +183,7 @@ export class Rewrite {
     log.holes.addSorted([[result.endSequence, this.#end]])
     const dropped = new Holes()
     for (const channel of channels.values()) {
-      if (channel.cursor < this.#end) dropped.addSorted(channel.compacted(this.#deadDeferred))
+      if (channel.cursor < this.#end) dropped.addSorted(channel.usage.compacted(this.#deadDeferred))
     }
     // Checkpoints no longer list these as dropped, but a replica or a file left by a crash may still hold them.
     if (dropped.nextFrom(0) < Infinity) {

@@ -3,7 +3,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { SETTLED } from '../channel/window/cells.ts'
 import type { Channel } from '../channel/channel.ts'
 import { PAGE_SPAN } from '../channel/window/straggler-page.ts'
-import { isWaiting } from '../channel/dropping.ts'
+import { isWaiting } from '../channel/operations/dropping.ts'
 import { sequenceOf } from '../history/positions.ts'
 import { type FoundFrame, LogReader } from '../peek/log-reader.ts'
 import { type PeekedMessage, type PeekLimits, showMessage } from '../peek/peek.ts'
@@ -274,7 +274,7 @@ function* takeInSteps(letters: readonly Claimed[], isDone: boolean): Steps<numbe
     }
     for (const [kept, sequences] of byChannel) {
       const ascending = sequences.toSorted((a, b) => a - b)
-      count += kept.take(ascending, isDone).length
+      count += kept.admin.take(ascending, isDone).length
     }
     yield
   }
@@ -286,7 +286,7 @@ async function allSaved(letters: readonly Claimed[]): Promise<void> {
   const channels = new Map(letters.map(({ kept, dead }) => [kept, dead]))
   const save = (kept: Channel, dead: TopicPart): Promise<void> =>
     new Promise((resolve) => {
-      kept.onceDurable(resolve)
+      kept.checkpoints.onceDurable(resolve)
       // A million letters take hundreds of requests, which must not each wait for the next round.
       if (letters.length >= STEP && !kept.isExiting) dead.channelAwaitsSave(kept)
     })

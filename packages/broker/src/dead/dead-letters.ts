@@ -1,7 +1,8 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import { RETRY_MS, type Alarms, type AlarmTarget } from '../alarms.ts'
-import { type Failure, FAILURES } from '../channel/failures.ts'
+import { type Failure, FAILURES } from '../channel/responses/failures.ts'
+import type { Checkpoints } from '../channel/operations/checkpoints.ts'
 import { NumberQueue } from '../channel/queues.ts'
 import { FOR_DEAD_LETTER, type Wakeups } from '../channel/wakeups.ts'
 import type { WindowView } from '../channel/window/window.ts'
@@ -11,7 +12,7 @@ import { type AckWaiter, PublishFailure, type PublishOutcome } from '../publishi
 import type { Subscriber } from '../subscriber.ts'
 import { type ErrorText, ErrorTexts } from './error-texts.ts'
 import { encodeDeadLetter } from './format.ts'
-import type { Settler } from '../channel/settler.ts'
+import type { Settler } from '../channel/responses/settler.ts'
 
 /** The maximum number of dead letters written per turn. */
 const MAX_AT_ONCE = 1_024
@@ -44,8 +45,7 @@ export interface DeadLetterSource {
   readonly name: ChannelName
   readonly epoch: number
   readonly settler: Settler
-  /** Calls back once a checkpoint started after this call is written. */
-  onceSaved(saved: () => void): void
+  readonly checkpoints: Pick<Checkpoints, 'onceSaved'>
 }
 
 /** What dead-lettering needs of the source topic. */
@@ -184,7 +184,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   /** Starts to read a message from disk. If the message is lost, settles it and returns false. */
   #loadOrDrop(sequence: number): boolean {
     const { log } = this.#host
-    if (log.isThere(sequence)) {
+    if (log.exists(sequence)) {
       this.#wakeups.waitForDisk(FOR_DEAD_LETTER)
       log.request(sequence)
       return true
@@ -223,7 +223,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
 
   #releaseOnceSaved(count: number, last: number): void {
     const hold = this.#hold
-    this.#channel.onceSaved(() => {
+    this.#channel.checkpoints.onceSaved(() => {
       this.#unsaved -= count
       hold.from = this.#unsaved === 0 ? Infinity : last + 1
       if (this.#waiting.length > 0) this.#wakeups.requestTurn()

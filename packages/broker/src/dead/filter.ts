@@ -8,7 +8,7 @@ import {
   MESSAGE_ID_BYTES,
 } from '@tsq/protocol'
 
-import { type Failure, FAILURES } from '../channel/failures.ts'
+import { type Failure, FAILURES } from '../channel/responses/failures.ts'
 import { JsonPointer } from '../json-pointer.ts'
 import { JsonValue } from '../json-value.ts'
 import type { FoundFrame } from '../peek/log-reader.ts'

@@ -16,7 +16,7 @@ import {
   withHeaders,
 } from '@tsq/protocol'
 
-import type { Failure } from '../channel/failures.ts'
+import type { Failure } from '../channel/responses/failures.ts'
 
 /** The channel that retains dead letters until they are returned or dropped. */
 export const KEPT = 'kept' as ChannelName

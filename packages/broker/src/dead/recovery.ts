@@ -47,8 +47,8 @@ export function recoverDeadLetters(topics: readonly TopicPart[], ackAfter: AckAf
       const ofChannel = `/${channel.epoch}`
       const ids = byFrom.get(`${topic.name}/${channel.name}`) ?? []
       const deadLettered = numbersOf(ids.filter((id) => id.endsWith(ofChannel)))
-      const isChanged = channel.settleDeadLettered(
-        deadLettered.filter((one) => topic.log.isThere(one)),
+      const isChanged = channel.admin.settleDeadLettered(
+        deadLettered.filter((one) => topic.log.exists(one)),
       )
       if (isChanged) topic.saver.saveChannel(channel, true)
     }

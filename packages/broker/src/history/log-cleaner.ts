@@ -56,8 +56,8 @@ export class LogCleaner {
     const isNeeded = (from: number, to: number, isLast: boolean): boolean => {
       for (const channel of channels.values()) {
         // If a crash left no segment at all, the messages in the channel's stale checkpoint would be reported as lost.
-        const isNamed = isLast && channel.isUnsaved && !channel.isEphemeral
-        if (isNamed || channel.needs(from, to)) return true
+        const isNamed = isLast && channel.checkpoints.isUnsaved && !channel.isEphemeral
+        if (isNamed || channel.usage.needs(from, to)) return true
       }
       return false
     }
@@ -110,7 +110,7 @@ export class LogCleaner {
   /** Whether a channel holds most of a segment's messages for their keys. */
   readonly isBacklog = ({ firstSequence: from, endSequence: to }: SegmentView): boolean => {
     for (const channel of this.#topic.channels.values()) {
-      if (channel.firstUndelivered(from) >= Math.min(to, channel.cursor)) continue
+      if (channel.usage.firstUndelivered(from) >= Math.min(to, channel.cursor)) continue
       const held = channel.view().window.held.countIn(from, to)
       if (2 * held > this.#topic.log.countBetween(from, to)) return true
     }
@@ -146,7 +146,7 @@ export class LogCleaner {
     const end = Math.min(to, past)
     if (from >= end) return false
     for (const channel of channels.values()) {
-      if (!channel.isEphemeral && channel.needs(from, end)) return true
+      if (!channel.isEphemeral && channel.usage.needs(from, end)) return true
     }
     return false
   }

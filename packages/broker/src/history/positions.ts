@@ -145,11 +145,11 @@ export function moveTo(
     const from = Math.max(start.sequenceIn(topic), log.firstSequence)
     const sequence = Math.min(from, releasedSequence)
     const resumed = start.resumedIn(topic)
-    if (resumed !== undefined) channel.seek(Math.min(resumed, releasedSequence))
-    else if (start.keepsUnreadOf === channel.name) channel.copy(channel, sequence)
-    else channel.seek(sequence)
+    if (resumed !== undefined) channel.admin.seek(Math.min(resumed, releasedSequence))
+    else if (start.keepsUnreadOf === channel.name) channel.admin.copy(channel, sequence)
+    else channel.admin.seek(sequence)
   } else if (source !== channel) {
-    channel.copy(source)
+    channel.admin.copy(source)
   }
 }
 
@@ -178,7 +178,7 @@ export function previewSeek(
     const { log } = one
     log.addGapsToHoles()
     const source = start.sourceChannel && one.channels.get(start.sourceChannel)
-    const from = Math.max(source?.floor ?? start.sequenceIn(one), log.firstSequence)
+    const from = Math.max(source?.usage.floor ?? start.sequenceIn(one), log.firstSequence)
     messages +=
       source?.pendingCount ?? log.countBetween(start.resumedIn(one) ?? from, one.reachableSequence)
     const channel = name && one.channels.get(name)

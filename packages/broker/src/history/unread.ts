@@ -15,8 +15,8 @@ export function countUnreadMissingFrom(
   channel: AdministeredChannel,
   source: AdministeredChannel,
 ): number {
-  channel.absorbBelow(Infinity)
-  source.absorbBelow(Infinity)
+  channel.admin.scanBelow(Infinity)
+  source.admin.scanBelow(Infinity)
   const { window } = source.view()
   const isFreshHere = freshIn(channel)
   const isFreshInSource = freshIn(source)
@@ -48,7 +48,7 @@ function countFreshBelow(channel: AdministeredChannel, end: number): number {
   const from = Math.max(window.cursor, log.firstSequence)
   const to = Math.min(end, releasedSequence)
   if (to <= from) return 0
-  channel.absorbBelow(Math.min(to, channel.absorbedSequence))
+  channel.admin.scanBelow(Math.min(to, channel.absorbedSequence))
   const gone = window.droppedAhead.countIn(from, to) + deferral.ahead.countIn(from, to)
   return Math.max(0, log.countBetween(from, to) - gone)
 }

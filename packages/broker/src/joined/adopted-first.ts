@@ -57,5 +57,5 @@ export class AdoptedFirst {
 }
 
 function hasUnknownKeys(channel: Channel): boolean {
-  return channel.hasUnread || channel.order?.isIndexed === false
+  return channel.usage.hasUnread || channel.order?.isIndexed === false
 }

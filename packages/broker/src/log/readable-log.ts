@@ -179,7 +179,7 @@ export abstract class ReadableLog {
   }
 
   /** Whether a message exists: its number is in no hole. */
-  isThere(sequence: number): boolean {
+  exists(sequence: number): boolean {
     return this.holes.skip(sequence) === sequence
   }
 

@@ -143,8 +143,8 @@ export class TopicLog extends ReadableLog {
   }
 
   /** Forces the next commit to write regardless of `--ack-after`, so that a crash cannot lose a message moved here from disk. */
-  hurry(): void {
-    if (this.#writer !== undefined) this.#writer.isHurried = true
+  forceWrite(): void {
+    if (this.#writer !== undefined) this.#writer.isWriteForced = true
   }
 
   /** Visits the deferred messages appended since the last commit. */

@@ -2,9 +2,9 @@
 
 import { DEFERRED, DUE, HELD, IN_FLIGHT, WAITING } from '../channel/window/cells.ts'
 import { PAGE_SPAN } from '../channel/window/straggler-page.ts'
-import type { Deferral } from '../channel/deferral.ts'
+import type { Deferral } from '../channel/time/deferral.ts'
 import type { Steps } from '../steps.ts'
-import type { DueTimes } from '../channel/due-times.ts'
+import type { DueTimes } from '../channel/time/due-times.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { TimeHeap } from '../channel/queues.ts'
 import type { Redelivery } from '../channel/delivery/redelivery.ts'

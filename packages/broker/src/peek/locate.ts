@@ -2,7 +2,7 @@
 
 import type { ChannelName } from '@tsq/protocol'
 
-import { isWaiting } from '../channel/dropping.ts'
+import { isWaiting } from '../channel/operations/dropping.ts'
 import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../channel/window/cells.ts'
 import { sequenceOf } from '../history/positions.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
@@ -33,7 +33,7 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
     const sequence = sequenceOf(part, id)
     if (sequence === undefined) continue
     const { log } = part
-    const isStored = sequence >= log.firstSequence && log.isThere(sequence)
+    const isStored = sequence >= log.firstSequence && log.exists(sequence)
     let dueMs = 0
     if (isStored) log.forEachDeferred(sequence, (_, due) => (dueMs = due), sequence + 1)
     const channels = new Map<ChannelName, Whereabouts>()

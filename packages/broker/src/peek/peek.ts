@@ -8,7 +8,7 @@ import {
   HEADERS_AT,
 } from '@tsq/protocol'
 
-import { isWaiting } from '../channel/dropping.ts'
+import { isWaiting } from '../channel/operations/dropping.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Steps } from '../steps.ts'
 import { type ChannelView, type Listed, listUnsettled, type PeekState } from './listing.ts'

@@ -188,7 +188,7 @@ export class Intake {
   publishDeadLetter(letter: Buffer): void {
     this.#topic.ensureChannel(KEPT)
     this.#open(0, this.#host.ownRefusal)
-    this.#topic.log.hurry()
+    this.#topic.log.forceWrite()
     this.#appendWithHeaders(letter, 0, letter.length, 0)
   }
 
@@ -203,7 +203,7 @@ export class Intake {
    */
   publishFor(channel: ChannelName, message: Buffer, hasHeaders: boolean, isOwn = false): number {
     this.#open(isOwn ? 0 : 1, isOwn ? this.#host.ownRefusal : this.#host.refusal)
-    if (isOwn) this.#topic.log.hurry()
+    if (isOwn) this.#topic.log.forceWrite()
     const dueMs = singleChannelMarkerOf(channel)
     return hasHeaders
       ? this.#appendWithHeaders(message, 0, message.length, dueMs)
@@ -225,7 +225,7 @@ export class Intake {
     try {
       saver.saveStateNow()
       // Otherwise a consumer could get a message that a kill then loses, and get it again under another id.
-      log.hurry()
+      log.forceWrite()
       if (hasHeaders) this.#appendWithHeaders(message, 0, message.length, 0)
       else this.#append(message, 0, message.length, 0)
     } catch (error) {

@@ -2,7 +2,7 @@
 
 import { formatDuration, typographyHint } from '@tsq/protocol'
 
-import { CLIENT_MAX_ATTEMPTS } from '../channel/failures.ts'
+import { CLIENT_MAX_ATTEMPTS } from '../channel/responses/failures.ts'
 import {
   hasAmbiguousPoint,
   pointerHint,

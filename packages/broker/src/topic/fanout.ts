@@ -19,7 +19,7 @@ export class Fanout {
   releasedSequence: number
   isPaused = false
   /** Like a pause, but internal and not persisted. */
-  isHeld = false
+  isOnHold = false
   readonly #part: FanoutPart
   readonly #limits: { readonly memQueueSize: number }
   /** In a shard: the deferred messages that wait for the stream, and the first message that failed to reach it. */
@@ -38,7 +38,7 @@ export class Fanout {
   }
 
   get #isBlocked(): boolean {
-    return this.isPaused || this.isHeld || this.#part.channels.size === 0
+    return this.isPaused || this.isOnHold || this.#part.channels.size === 0
   }
 
   /** Messages below may be released. */
@@ -81,19 +81,19 @@ export class Fanout {
     for (const channel of channels.values()) {
       channel.received(count)
       for (const [sequence, dueMs] of deferred) {
-        if (log.isThere(sequence)) channel.registerDeferred(sequence, dueMs)
+        if (log.exists(sequence)) channel.registerDeferred(sequence, dueMs)
       }
       this.#part.channelChanged(channel)
       if (channel.cursor < log.tailSequence) continue
-      cursor = Math.min(cursor, channel.firstUndelivered(log.tailSequence))
+      cursor = Math.min(cursor, channel.usage.firstUndelivered(log.tailSequence))
     }
     if (isEphemeral) this.#part.deleteUnneeded()
     else log.dropDrained(cursor)
   }
 
   /**
-   * Without channels, or while paused or held, an ephemeral topic keeps its newest `--mem-queue-size` messages. If it
-   * is held and has channels, they get the older ones; otherwise those are dropped.
+   * Without channels, or while paused or on hold, an ephemeral topic keeps its newest `--mem-queue-size` messages. If it
+   * is on hold and has channels, they get the older ones; otherwise those are dropped.
    */
   #dropUnread(): void {
     const oldest = this.#part.log.committedSequence - this.#limits.memQueueSize
@@ -108,11 +108,11 @@ export class Fanout {
   #dropBelow(sequence: number): void {
     if (sequence <= this.releasedSequence) return
     this.releaseTo(sequence)
-    for (const channel of this.#part.channels.values()) channel.dropBelow(sequence)
+    for (const channel of this.#part.channels.values()) channel.admin.dropBelow(sequence)
     this.#part.deleteUnneeded()
   }
 
-  /** Releases all committed messages, unless paused, held or without channels. */
+  /** Releases all committed messages, unless paused, on hold or without channels. */
   releaseAll(): void {
     if (this.#isBlocked) return
     this.releaseTo(this.endSequence)
@@ -133,7 +133,7 @@ export class Fanout {
   /** Applies `max_depth` to unreleased messages if no channel has `when_full=refuse`. Their keys are unknown, so the oldest go. */
   dropOldest(): void {
     const { channels, log, settings } = this.#part
-    if (!this.#part.hasMaxDepth || this.isHeld || this.#part.isEphemeral) return
+    if (!this.#part.hasMaxDepth || this.isOnHold || this.#part.isEphemeral) return
     const durable = [...channels.values()].filter(({ isEphemeral }) => !isEphemeral)
     const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
     if (all.length === 0 || all.some(({ whenFull }) => whenFull === 'refuse')) return
@@ -156,7 +156,7 @@ export class Fanout {
     let end = endOfExpired(log, this.endSequence, nowMs, longest)
     // The time of a deferred message begins when it is due.
     const keep = (sequence: number, dueMs: number): void => {
-      if (dueMs >= oldestMs && log.isThere(sequence)) end = Math.min(end, sequence)
+      if (dueMs >= oldestMs && log.exists(sequence)) end = Math.min(end, sequence)
     }
     if (log.forEachDeferred(this.releasedSequence, keep, end)) this.releaseTo(end)
   }

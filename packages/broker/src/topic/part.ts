@@ -210,7 +210,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     if (known !== undefined) return known
     if (start !== undefined) this.fanout.releaseTo(this.reachableSequence)
     const channel = this.#makeChannel(name, this.releasedSequence)
-    channel.isUnsaved = true
+    channel.checkpoints.isUnsaved = true
     this.#owner?.channelCreated(channel)
     this.logger.info(`new channel(${name})`)
     this.fanout.releaseAll()
@@ -322,16 +322,16 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   // ---- Operating ------------------------------------------------------------------------------------------------
 
   hold(): void {
-    this.fanout.isHeld = true
+    this.fanout.isOnHold = true
   }
 
   release(): void {
-    this.fanout.isHeld = false
+    this.fanout.isOnHold = false
     if (!this.isExiting) this.fanout.releaseAll()
   }
 
   get reachableSequence(): number {
-    return this.fanout.isPaused || this.fanout.isHeld
+    return this.fanout.isPaused || this.fanout.isOnHold
       ? this.releasedSequence
       : this.fanout.endSequence
   }
@@ -401,7 +401,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   }
 
   emptyChannel(channel: Channel): void {
-    channel.empty()
+    channel.admin.empty()
     channel.saves.confirmedEnd = this.log.endSequence
     this.saver.saveChannel(channel, true)
     this.deleteUnneeded()
@@ -417,14 +417,14 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   applyTtl(): void {
     const { ttl } = this.settings.forChannel()
     let ttlMs = this.channels.size === 0 && typeof ttl === 'number' ? ttl : Infinity
-    for (const channel of this.channels.values()) ttlMs = Math.min(ttlMs, channel.ttlMs)
+    for (const channel of this.channels.values()) ttlMs = Math.min(ttlMs, channel.usage.ttlMs)
     this.retention.expireAfter(ttlMs)
   }
 
   /** Expires and deletes messages in an idle topic, where no delivery or checkpoint would. */
   #expire(): void {
     this.fanout.releaseExpired(this.#host.clock.wallMs())
-    for (const channel of this.channels.values()) channel.passExpired()
+    for (const channel of this.channels.values()) channel.usage.passExpired()
     this.deleteUnneeded()
   }
 

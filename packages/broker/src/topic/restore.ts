@@ -60,7 +60,7 @@ export function restorePart(
           `the latest changes in the checkpoint of channel(${name}) are damaged: the channel resumes from an earlier state, so expect duplicates`,
         )
       }
-      channel.restore(checkpoint)
+      channel.checkpoints.restore(checkpoint)
       // The channel has received everything below, even if `topic.json` is older than its checkpoint.
       released = Math.max(released, checkpoint.cursor, checkpoint.absorbed)
     }
@@ -70,14 +70,14 @@ export function restorePart(
   // Before the log skips ahead or takes other messages, either of which would validate the mark of a lost one.
   const hasLostMarked = part.marks.revoke(Math.max(end, released, log.endSequence), Infinity)
   log.resumeAfter(Math.max(end, released), uncleanStops)
-  const isHeld = part.isPaused || restored.length === 0
-  part.fanout.releasedSequence = isHeld
+  const isBlocked = part.isPaused || restored.length === 0
+  part.fanout.releasedSequence = isBlocked
     ? Math.min(released, log.committedSequence)
     : log.committedSequence
   for (const channel of restored) {
-    channel.absorbFromLog()
+    channel.scanDeferred()
     // At startup no client waits, and the first statistics are exact. Other parts open while clients are served.
-    if (part.kind === 'own') channel.absorbBelow(Infinity)
+    if (part.kind === 'own') channel.admin.scanBelow(Infinity)
     part.channelChanged(channel)
   }
   const isNewPrefix = !state.idPrefixes.includes(ownPrefix!)

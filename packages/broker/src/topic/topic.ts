@@ -129,7 +129,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
    * @param isNew whether the topic was created for this part, and so inherits its pause and settings.
    */
   addPart(part: TopicPart, isNew: boolean): void {
-    const wasHeld = this.own.fanout.isHeld
+    const wasOnHold = this.own.fanout.isOnHold
     // So that all channels made here begin with the same message.
     this.hold()
     part.hold()
@@ -146,7 +146,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
     for (const channel of this.channels.values()) joinChannel(this.own, channel, part)
     part.followSettings(this.own)
     part.setPaused(this.isPaused)
-    if (!wasHeld) this.release()
+    if (!wasOnHold) this.release()
   }
 
   removePart(part: TopicPart): void {

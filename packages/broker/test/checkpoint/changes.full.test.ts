@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import { cancelMessage } from '../../src/channel/cancelling.ts'
+import { cancelMessage } from '../../src/channel/operations/cancelling.ts'
 import { decodeCheckpoint } from '../../src/checkpoint/checkpoint.ts'
 import { isCheckpoint, readCheckpoint } from '../../src/checkpoint/format/reading.ts'
 import { resolvePosition } from '../../src/history/positions.ts'
@@ -224,7 +224,7 @@ for (const deferred of [1, DEFERRED]) {
     save(broker)
     const cancelled = cancelMessage(broker.t, broker.t.intake.idOf(1))
     const pending: number[] = []
-    c.onceSaved(() => pending.push(afterCut()))
+    c.checkpoints.onceSaved(() => pending.push(afterCut()))
     save(broker)
     await cancelled
     broker.dpub('d', HOUR_MS)

@@ -215,7 +215,7 @@ test('a slow disk does not make a small channel skip rounds', () => {
 function waitForCheckpoint(broker: ManualBroker): number {
   const waiting = broker.channel('other', 'channel')
   const saved: number[] = []
-  waiting.onceSaved(() => saved.push(broker.clock.now()))
+  waiting.checkpoints.onceSaved(() => saved.push(broker.clock.now()))
   waiting.saves.nextMs = Infinity
   broker.topic('other').own.channelAwaitsSave(waiting)
   const start = broker.clock.now()

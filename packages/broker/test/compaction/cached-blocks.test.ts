@@ -26,7 +26,7 @@ function keepOnly(broker: MemoryBroker, kept: readonly number[]): void {
   const before = broker.t.log.diskBytes
   const isKept = new Set(kept)
   const others = SEQUENCES.filter((sequence) => !isKept.has(sequence))
-  broker.c.take(others, false)
+  broker.c.admin.take(others, false)
   for (let i = 0; i < 30; i++) broker.advance(1_000)
   assert.ok(broker.t.log.diskBytes < before / 2, 'the log is compacted')
 }

@@ -122,7 +122,7 @@ describe('a few messages do not keep their segments', () => {
     const kept = broker.channel('t', 'kept')
     for (const pin of PINS) broker.mpub([pin, ...FILLER])
     const sequences = Array.from({ length: 30 * 21 }, (_, i) => i + 1)
-    kept.take(
+    kept.admin.take(
       sequences.filter((sequence) => sequence % 21 !== 1),
       false,
     )

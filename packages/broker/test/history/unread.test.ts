@@ -42,7 +42,10 @@ function scenario(seed: number) {
           unread.delete(JSON.parse(delivery.body).n)
       }
       const cancelled = random.below(5 * (n + 1))
-      if (cancelled <= n && broker.t.channel(name).take([sequences[cancelled]!], false).length > 0)
+      if (
+        cancelled <= n &&
+        broker.t.channel(name).admin.take([sequences[cancelled]!], false).length > 0
+      )
         unread.delete(cancelled)
     }
   }

@@ -545,7 +545,8 @@ void suite('order_by across an adoption', () => {
         assert.equal(held.size > 0, pending.size > 0, 'the channel is stalled')
         if (published.length > 0 && random.chance(0.2)) {
           const at = random.below(published.length)
-          if (own.channel('t', 'c').take([at + 1], false).length > 0) pending.delete(published[at]!)
+          if (own.channel('t', 'c').admin.take([at + 1], false).length > 0)
+            pending.delete(published[at]!)
         }
         if (held.size === 0 || random.chance(0.4)) continue
         const done = random.pick([...held.keys()])

@@ -102,7 +102,7 @@ export class Harness {
     assert.deepEqual([...t.channels.keys()].toSorted(), [...model.channels.keys()].toSorted())
     for (const channel of t.channels.values()) {
       // Deferred messages count as waiting until the scan of the log has found them.
-      channel.absorbBelow(Infinity)
+      channel.admin.scanBelow(Infinity)
       model.channels.get(channel.name)!.assertStats(channel.stats())
     }
     assert.equal(t.stats().depth, model.heldCount)

@@ -238,7 +238,7 @@ const AMONG_LARGE: Record<string, (broker: MemoryBroker) => void> = {
   },
   cancelled: (broker) => {
     broker.mpub([SMALL, LARGE])
-    broker.c.take([broker.t.endSequence - 1], false)
+    broker.c.admin.take([broker.t.endSequence - 1], false)
   },
   'for another channel': (broker) => {
     broker.pub(SMALL)

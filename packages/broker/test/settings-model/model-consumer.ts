@@ -58,7 +58,7 @@ export class ModelConsumer extends Consumer {
       if (known !== undefined) assertFair(this.channel, this.model, known)
       const message = this.model.delivered(n, sequence, delivery.attempts, this.id)
       this.held.set(n, { ...delivery, sequence })
-      this.channel.onceSaved(() => {
+      this.channel.checkpoints.onceSaved(() => {
         if (message.queuePosition === 'delivered') message.queuePosition = 'checkpointed'
       })
     }

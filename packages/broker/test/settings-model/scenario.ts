@@ -153,7 +153,10 @@ class Scenario {
     if (candidates.length === 0) return
     const message = this.#random.pick(candidates)
     this.#observe()
-    if (message.expectation !== 'pending' || channel.take([message.sequence], false).length === 0)
+    if (
+      message.expectation !== 'pending' ||
+      channel.admin.take([message.sequence], false).length === 0
+    )
       return
     this.#trace.push(`cancel ${message.number} of ${channel.name}`)
     settleAtCheckpoint(channel, message)
@@ -413,7 +416,7 @@ class Scenario {
       const channel = this.#channel(name)
       model.forgetPositionsFrom(channel.cursor)
       model.discardedCount = 0
-      if (this.#isLarge) Object.defineProperty(channel, 'listedCount', { value: 2_000 })
+      if (this.#isLarge) Object.defineProperty(channel.checkpoints, 'listedCount', { value: 2_000 })
       this.#pendingAtStart.set(name, channel.pendingCount)
     }
   }
@@ -480,7 +483,7 @@ class Scenario {
 /** A crash can bring a settled message back until the next checkpoint. */
 function settleAtCheckpoint(channel: Channel, message: ModelMessage): void {
   message.expectation = 'optional'
-  channel.onceSaved(() => {
+  channel.checkpoints.onceSaved(() => {
     if (message.expectation === 'optional') message.expectation = 'settled'
   })
 }

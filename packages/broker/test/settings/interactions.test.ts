@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 
-import { cancelMessage } from '../../src/channel/cancelling.ts'
+import { cancelMessage } from '../../src/channel/operations/cancelling.ts'
 import { PublishFailure } from '../../src/publishing/outcomes.ts'
 import { bodies } from '../support/consumer.ts'
 import { deadLetters, MemoryBroker, withSettings } from '../support/memory-broker.ts'

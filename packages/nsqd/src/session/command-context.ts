@@ -6,7 +6,7 @@ import type { NsqdOptions } from '../options/options.ts'
 import type { PublishCommand } from './commands/publishing.ts'
 import type { Identity } from './identify/identity.ts'
 import type { MpubWalk } from './mpub-walk.ts'
-import type { PublishCounters } from './publish-counters.ts'
+import type { PublishTargets } from './publish-targets.ts'
 import type { SessionSubscriber } from './session-subscriber.ts'
 import type { Transport, Upgrades } from './transport.ts'
 
@@ -20,7 +20,7 @@ export interface CommandContext {
   readonly identity: Identity
   readonly auth: SessionAuth | undefined
   readonly subscriber: SessionSubscriber
-  readonly publishCounters: PublishCounters
+  readonly publishTargets: PublishTargets
   readonly mpubWalk: MpubWalk
   readonly layers: Pick<Transport, 'tls' | 'compression' | 'offersTls'>
   readonly heartbeatIntervalMs: number

@@ -38,7 +38,7 @@ import { defaultIdentity, type Identity } from './identify/identity.ts'
 import type { Input } from './input.ts'
 import { MpubWalk } from './mpub-walk.ts'
 import { OK_FRAME, Outbox } from './outbox.ts'
-import { PublishCounters } from './publish-counters.ts'
+import { PublishTargets } from './publish-targets.ts'
 import { type SubscriberConnection, SessionSubscriber } from './session-subscriber.ts'
 import type { Transport, Upgrades } from './transport.ts'
 
@@ -106,7 +106,7 @@ export class Session
   readonly connectedAtMs: number
   /** `host:port`, or `@` without one, as Go prints it. */
   readonly remoteAddress: string
-  readonly publishCounters: PublishCounters
+  readonly publishTargets: PublishTargets
   readonly subscriber: SessionSubscriber
   /** Undefined if nsqd needs no AUTH. */
   readonly auth: SessionAuth | undefined
@@ -139,7 +139,7 @@ export class Session
     this.#host = host
     this.#onClosed = onClosed
     this.options = host.options
-    this.publishCounters = new PublishCounters((name) => this.#openTopic(name).openPublisher())
+    this.publishTargets = new PublishTargets((name) => this.#openTopic(name).openPublisher())
     const { remoteHost, remotePort } = transport
     this.remoteAddress = remoteHost === '' ? '@' : hostPort(remoteHost, remotePort ?? 0)
     this.identity = defaultIdentity(remoteHost, host.options)
@@ -263,7 +263,7 @@ export class Session
    * @param receipt sent instead of `OK`.
    */
   replyWhenAcked(command: PublishCommand, from?: number, receipt?: () => Buffer): void {
-    const topic = this.publishCounters.lastTopic
+    const topic = this.publishTargets.lastTopic
     this.#outbox.replyWhenAcked(topic, command, from ?? topic.endSequence - 1, receipt)
     this.#changed()
   }
@@ -461,7 +461,7 @@ export class Session
 
   /** The client sends no more commands: removes it from its channel and from statistics. */
   #leave(): void {
-    this.publishCounters.clear()
+    this.publishTargets.clear()
     this.subscriber.leave()
   }
 

@@ -200,7 +200,7 @@ function producers(
   sessions: Iterable<Session>,
   filter: StatsFilter,
 ): Iterable<ClientSnapshot> | null {
-  const found = [...sessions].filter(({ publishCounters }) => publishCounters.counts.length > 0)
+  const found = [...sessions].filter(({ publishTargets }) => publishTargets.counts.length > 0)
   return found.length === 0 ? null : clientSnapshots(found, filter.topic)
 }
 
@@ -214,7 +214,7 @@ function* clientSnapshots(
 function clientSnapshot(session: Session, topic: string | undefined): ClientSnapshot {
   const { identity, subscriber } = session
   const { tls, compression } = session.layers
-  const counts = session.publishCounters.counts
+  const counts = session.publishTargets.counts
     .filter(([name]) => topic === undefined || name === topic)
     .map(([name, count]) => ({ topic: name, count }))
   return {

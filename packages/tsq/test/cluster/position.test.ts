@@ -56,7 +56,7 @@ test('tsq channel copy replaces a backlog only with --force, and creates none if
   nsqd.broker
     .find('orders')!
     .channels.get('test' as never)!
-    .empty()
+    .admin.empty()
   const [refused, advice] = await channel(nsqd, 'copy', 'orders', 'test', 'slow')
   assert.deepEqual([refused, depthOf(nsqd, 'slow')], [1, 3])
   assert.match(advice, /already exists.*--force/)

@@ -18,7 +18,7 @@ import { reframeRun } from './reframing.ts'
 import type { ChannelCounts } from '../stats/stats.ts'
 import { FRESH } from '../order/index/entries.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
-import type { ChannelParts } from '../parts.ts'
+import type { ChannelState } from '../state.ts'
 import type { WindowView } from '../window/window.ts'
 import type { Logger } from '../../logger.ts'
 
@@ -51,7 +51,7 @@ export class Delivery {
   constructor(
     host: DeliveryHost,
     shared: { clock: Clock; random: () => number },
-    channel: ChannelParts,
+    channel: ChannelState,
     expiry: Expiry,
   ) {
     this.#host = host
@@ -272,7 +272,7 @@ export class Delivery {
       return true
     }
     if (!frames.find(sequence)) {
-      if (this.#host.log.isThere(sequence)) return false
+      if (this.#host.log.exists(sequence)) return false
       this.#dropLost(sequence)
       return true
     }
@@ -337,7 +337,7 @@ export class Delivery {
     const { log } = this.#host
     const chunk = log.chunkAt(sequence)
     if (chunk !== undefined) return chunk
-    if (log.isThere(sequence)) {
+    if (log.exists(sequence)) {
       this.#wakeups.waitForDisk(FOR_REDELIVERY)
       log.request(sequence)
       return undefined

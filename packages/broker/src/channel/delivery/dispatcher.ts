@@ -5,7 +5,7 @@ import type { Delivery } from './delivery.ts'
 import type { Isolation } from './isolation.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
 import { bringNearestForward } from './locality.ts'
-import type { ChannelParts } from '../parts.ts'
+import type { ChannelState } from '../state.ts'
 import { WAITING } from '../window/cells.ts'
 import type { Rate } from './rate.ts'
 
@@ -14,7 +14,7 @@ const MAX_RELEASED = 1_024
 
 /** Distributes a channel's messages among its ready subscribers. */
 export class Dispatcher {
-  readonly #parts: ChannelParts
+  readonly #state: ChannelState
   readonly #delivery: Delivery
   readonly #prefersNear: boolean
   readonly #onChanged: () => void
@@ -29,12 +29,12 @@ export class Dispatcher {
    * @param onChanged called when the channel needs a new checkpoint.
    */
   constructor(
-    parts: ChannelParts,
+    state: ChannelState,
     delivery: Delivery,
     prefersNear: boolean,
     onChanged: () => void,
   ) {
-    this.#parts = parts
+    this.#state = state
     this.#delivery = delivery
     this.#prefersNear = prefersNear
     this.#onChanged = onChanged
@@ -69,7 +69,7 @@ export class Dispatcher {
     rate: Rate | undefined,
     isolation: Isolation,
   ): void {
-    const { redelivery, wakeups, held } = this.#parts
+    const { redelivery, wakeups, held } = this.#state
     if (keys === undefined && held.count > 0 && this.hasReady) this.#releaseHeld()
     const suspects = redelivery.suspectCount
     if (suspects === 0 && !isolation.isActive) {
@@ -97,7 +97,7 @@ export class Dispatcher {
 
   /** For a channel without a scheduler: tops up its redelivery queue with the oldest held messages. */
   #releaseHeld(): void {
-    const { redelivery, messages, held } = this.#parts
+    const { redelivery, messages, held } = this.#state
     while (held.count > 0 && redelivery.length - redelivery.suspectCount < MAX_RELEASED) {
       const sequence = held.oldest
       redelivery.pushFirst(sequence)
@@ -107,7 +107,7 @@ export class Dispatcher {
 
   /** Gives each idle subscriber one suspect, and drains a busy one if suspects are left. Returns whether a reservation changed. */
   #isolate(keys: KeyScheduler | undefined, rate: Rate | undefined, isolation: Isolation): boolean {
-    const { redelivery } = this.#parts
+    const { redelivery } = this.#state
     let hasChanged = false
     const isAllowed = keys?.allowsDelivery ?? true
     for (const subscriber of this.#ready.slice()) {
@@ -129,7 +129,7 @@ export class Dispatcher {
   }
 
   #distribute(released: number, keys: KeyScheduler | undefined, rate: Rate | undefined): void {
-    const { window, wakeups, redelivery, messages } = this.#parts
+    const { window, wakeups, redelivery, messages } = this.#state
     const prefersNear = this.#prefersNear && !this.#hasBacklog
     while (this.#ready.length > 0) {
       const canRedeliver = keys === undefined && redelivery.isDue(window.cursor)

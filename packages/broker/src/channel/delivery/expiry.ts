@@ -8,13 +8,13 @@ import type { Chunk } from '../../log/memory/chunk.ts'
 import { publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { ChannelValues } from '../../settings/table.ts'
-import type { Deferral } from '../deferral.ts'
+import type { Deferral } from '../time/deferral.ts'
 import type { FreshFrames } from './fresh-frames.ts'
 import type { Redelivery } from './redelivery.ts'
 import type { Messages } from '../messages.ts'
 import type { Wakeups } from '../wakeups.ts'
 import type { HeldMessages } from '../order/held-messages.ts'
-import type { ChannelParts } from '../parts.ts'
+import type { ChannelState } from '../state.ts'
 import type { WindowView } from '../window/window.ts'
 
 const OWN_TTL = '##ttl'
@@ -62,7 +62,7 @@ export class Expiry {
   /** Held messages below have expired, unless they were deferred. 0 once they are all dropped. */
   #heldEnd = 0
 
-  constructor(clock: Clock, channel: ChannelParts, onExpired: () => void) {
+  constructor(clock: Clock, channel: ChannelState, onExpired: () => void) {
     this.#log = channel.log
     this.#clock = clock
     this.#window = channel.window

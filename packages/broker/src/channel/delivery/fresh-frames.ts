@@ -4,7 +4,7 @@ import { frameBytesAt } from '@tsq/protocol'
 
 import type { Chunk } from '../../log/memory/chunk.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
-import type { Deferral } from '../deferral.ts'
+import type { Deferral } from '../time/deferral.ts'
 import type { Messages } from '../messages.ts'
 import { FOR_CURSOR, type Wakeups } from '../wakeups.ts'
 import type { WindowView } from '../window/window.ts'
@@ -15,7 +15,7 @@ export const MAX_SLICE_BYTES = 128 * 1024
 /** How many deferred messages are skipped in one turn. Skipping a million takes as long as a hundred thousand deliveries. */
 const MAX_PASSES = 8_192
 
-interface FreshParts {
+interface FreshState {
   readonly log: TopicLog
   readonly window: WindowView
   readonly messages: Messages
@@ -38,7 +38,7 @@ export class FreshFrames {
   #generation = -1
   #offsetSequence = -1
 
-  constructor({ log, window, messages, wakeups, deferral }: FreshParts) {
+  constructor({ log, window, messages, wakeups, deferral }: FreshState) {
     this.#messages = messages
     this.#wakeups = wakeups
     this.#log = log

@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../clock.ts'
 import { EXACT_TO_MS, publishedMsAt } from '../../log/reading/frame-time.ts'
-import type { ChannelParts } from '../parts.ts'
+import type { ChannelState } from '../state.ts'
 import { TimeHeap } from '../queues.ts'
 import { JOINING } from './index/entries.ts'
 import type { KeyIndex } from './index/key-index.ts'
@@ -20,16 +20,16 @@ const TIMER_SLACK_MS = 2
  */
 export class DueOrder {
   readonly #index: KeyIndex
-  readonly #parts: Pick<ChannelParts, 'times' | 'dueTimes' | 'wakeups'>
+  readonly #state: Pick<ChannelState, 'times' | 'dueTimes' | 'wakeups'>
   readonly #clock: Clock
   /** The messages in the state `JOINING`, by due time in Unix ms. */
   readonly #joining = new TimeHeap()
   /** The due time of a timer that is about to fire, in Unix ms, or Infinity. */
   #timerMs = Infinity
 
-  constructor(index: KeyIndex, parts: ChannelParts, clock: Clock) {
+  constructor(index: KeyIndex, state: ChannelState, clock: Clock) {
     this.#index = index
-    this.#parts = parts
+    this.#state = state
     this.#clock = clock
   }
 
@@ -39,7 +39,7 @@ export class DueOrder {
 
   /** Must be called at the start of each turn. */
   readTimer(): void {
-    const { times, dueTimes } = this.#parts
+    const { times, dueTimes } = this.#state
     const { nextDue } = times
     const isNear = nextDue < Infinity && nextDue <= this.#clock.now() + TIMER_SLACK_MS
     this.#timerMs = isNear ? Math.round(nextDue + dueTimes.offsetMs()) : Infinity
@@ -73,7 +73,7 @@ export class DueOrder {
       return 'joined'
     }
     if (this.#timerMs === Infinity || this.#timerMs > reachedMs) return 'clear'
-    this.#parts.wakeups.waitForTimer()
+    this.#state.wakeups.waitForTimer()
     return 'wait'
   }
 

@@ -65,7 +65,7 @@ export class FrameFinder {
     const log = this.#log
     const chunk = log.chunkAt(sequence)
     if (chunk === undefined) {
-      if (!log.isThere(sequence)) return undefined
+      if (!log.exists(sequence)) return undefined
       this.#wakeups.waitForDisk(this.#reader)
       log.request(sequence)
       return undefined

@@ -8,7 +8,7 @@ import { publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { Steps } from '../../steps.ts'
 import type { Expiry } from '../delivery/expiry.ts'
 import type { ChannelLimits } from '../host.ts'
-import type { ChannelParts } from '../parts.ts'
+import type { ChannelState } from '../state.ts'
 import { NumberQueue } from '../queues.ts'
 import { FOR_INDEX } from '../wakeups.ts'
 import { DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from '../window/cells.ts'
@@ -56,7 +56,7 @@ export class Indexer {
   readonly dueOrder: DueOrder
   readonly #frames: FrameFinder
   readonly #index: KeyIndex
-  readonly #parts: ChannelParts
+  readonly #state: ChannelState
   readonly #context: IndexerContext
   readonly #memory: MemoryAccount
   /** The messages that were in flight when the rebuild began. */
@@ -73,13 +73,13 @@ export class Indexer {
   /** How many messages can be added before the limits must be checked again. */
   #allowance = 0
 
-  constructor(index: KeyIndex, parts: ChannelParts, context: IndexerContext) {
+  constructor(index: KeyIndex, state: ChannelState, context: IndexerContext) {
     this.#index = index
-    this.#parts = parts
+    this.#state = state
     this.#context = context
-    this.#frames = new FrameFinder(parts, FOR_INDEX)
+    this.#frames = new FrameFinder(state, FOR_INDEX)
     this.#memory = new MemoryAccount(context.limits.indexMemory, index)
-    this.dueOrder = new DueOrder(index, parts, context.clock)
+    this.dueOrder = new DueOrder(index, state, context.clock)
   }
 
   /** False while a delivery could break the order or exceed `max_per_key`. */
@@ -89,7 +89,7 @@ export class Indexer {
 
   /** Whether all waiting messages behind the cursor are indexed. */
   get isComplete(): boolean {
-    const { window, redelivery } = this.#parts
+    const { window, redelivery } = this.#state
     const hasAllCells = this.#arrivals.length === 0 && this.#earlier.next() >= window.cursor
     const hasAllHeld = window.held.count === this.#index.freshCount
     return this.allowsDelivery && hasAllCells && hasAllHeld && !redelivery.hasRegular
@@ -147,13 +147,13 @@ export class Indexer {
 
   endTurn(): void {
     this.#memory.update()
-    if (this.#budget <= 0) this.#parts.wakeups.requestTurn()
+    if (this.#budget <= 0) this.#state.wakeups.requestTurn()
   }
 
   /** Indexes the messages behind the cursor. Then moves the cursor towards `released` until `readyKeys` keys are ready. */
   run(released: number, readyKeys: number): void {
     while (this.#hasCollected && this.#budget > 0) {
-      if (this.#parts.redelivery.hasRegular) this.#takeRedelivery()
+      if (this.#state.redelivery.hasRegular) this.#takeRedelivery()
       else if (this.#frames.isWaitingForDisk || !this.#addNext(released, readyKeys)) break
     }
   }
@@ -165,11 +165,11 @@ export class Indexer {
     this.#collecting ??= this.#collectInSteps()
     this.#hasCollected = this.#collecting.next().done === true
     if (this.#hasCollected) this.#collecting = undefined
-    else this.#parts.wakeups.requestTurn()
+    else this.#state.wakeups.requestTurn()
   }
 
   *#collectInSteps(): Steps<void> {
-    const { window, redelivery } = this.#parts
+    const { window, redelivery } = this.#state
     redelivery.returnSuspects()
     const end = Math.max(window.cursor, window.stragglers.end)
     for (let from = window.skipSettled(0); from < end;) {
@@ -180,7 +180,7 @@ export class Indexer {
   }
 
   #list(sequence: number): void {
-    const { window } = this.#parts
+    const { window } = this.#state
     const state = window.stateOf(sequence)
     if (state === IN_FLIGHT) this.#inFlight.push(sequence)
     // Once it has been delivered, a message keeps its place in its key's queue whatever it waits for.
@@ -194,7 +194,7 @@ export class Indexer {
 
   /** Moves a requeued or due message from the redelivery queue to its key's. */
   #takeRedelivery(): void {
-    const { window, redelivery, messages } = this.#parts
+    const { window, redelivery, messages } = this.#state
     this.#budget -= OVERHEAD
     const position = redelivery.hasFirst ? 'first' : 'retry'
     const sequence = redelivery.peek()
@@ -212,7 +212,7 @@ export class Indexer {
     if (this.#inFlight.length > 0) return this.#inheritNext()
     if (!this.canAdd()) return false
     if (this.#arrivals.length > 0) return this.#addArrival()
-    const { window, deferral } = this.#parts
+    const { window, deferral } = this.#state
     const { held, cursor } = window
     const fresh = held.count === this.#index.freshCount ? Infinity : held.next(this.#indexedEnd)
     const earlier = this.#earlier.next()
@@ -229,7 +229,7 @@ export class Indexer {
 
   #inheritNext(): boolean {
     const sequence = this.#inFlight.peek()
-    if (this.#parts.window.stateOf(sequence) === IN_FLIGHT) {
+    if (this.#state.window.stateOf(sequence) === IN_FLIGHT) {
       const chunk = this.#find(sequence)
       if (chunk === null) return false
       this.#index.inherit(sequence, chunk, this.#frames.offset)
@@ -250,7 +250,7 @@ export class Indexer {
   }
 
   #addEarlier(sequence: number): boolean {
-    const isSettled = this.#parts.window.stateOf(sequence) === SETTLED
+    const isSettled = this.#state.window.stateOf(sequence) === SETTLED
     const step = isSettled ? 'clear' : this.#addWithCells(sequence, 'last')
     if (step === 'clear') this.#earlier.delete(sequence)
     this.#budget -= OVERHEAD
@@ -258,7 +258,7 @@ export class Indexer {
   }
 
   #addArrival(): boolean {
-    const { window } = this.#parts
+    const { window } = this.#state
     const sequence = this.#arrivals.peek()
     const isGone =
       window.stateOf(sequence) !== HELD || this.#index.entries.stateOf(sequence) !== ABSENT
@@ -270,7 +270,7 @@ export class Indexer {
 
   /** @param position in its lane, if it has no ordering key and is not a delayed publish. */
   #addWithCells(sequence: number, position: Position): 'joined' | 'wait' | 'clear' {
-    const { window, messages } = this.#parts
+    const { window, messages } = this.#state
     const chunk = this.#find(sequence)
     if (chunk === null) return 'wait'
     const dueMs = chunk === undefined || window.wasDelivered(sequence) ? 0 : chunk.dueMsOf(sequence)
@@ -297,7 +297,7 @@ export class Indexer {
 
   /** Holds up to `count` unread messages. */
   #moveCursor(released: number, count: number): boolean {
-    const { window, messages, wakeups, fresh } = this.#parts
+    const { window, messages, wakeups, fresh } = this.#state
     if (count <= 0 || !wakeups.mayMoveCursor) return false
     this.#budget -= OVERHEAD
     const found = fresh.seek(released)
@@ -315,7 +315,7 @@ export class Indexer {
   #find(sequence: number): Chunk | null | undefined {
     const chunk = this.#frames.find(sequence)
     this.#budget -= OVERHEAD
-    return chunk === undefined && this.#parts.log.isThere(sequence) ? null : chunk
+    return chunk === undefined && this.#state.log.exists(sequence) ? null : chunk
   }
 
   #stepBefore(sequence: number, chunk: Chunk | undefined): 'joined' | 'wait' | 'clear' {
@@ -326,7 +326,7 @@ export class Indexer {
   }
 
   #add(sequence: number, chunk: Chunk | undefined, isFresh: boolean): void {
-    const { window, counts } = this.#parts
+    const { window, counts } = this.#state
     const { offset } = this.#frames
     if (chunk !== undefined) this.#budget -= frameBytesAt(chunk.bytes, offset)
     this.#allowance -= 1

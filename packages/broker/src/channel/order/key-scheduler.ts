@@ -5,7 +5,7 @@ import { frameBytesAt } from '@tsq/protocol'
 import type { Chunk } from '../../log/memory/chunk.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import { MAX_SLICE_BYTES } from '../delivery/fresh-frames.ts'
-import type { ChannelParts } from '../parts.ts'
+import type { ChannelState } from '../state.ts'
 import type { Order } from '../window/order.ts'
 import { Indexer, type IndexerContext } from './indexer.ts'
 import { KeyIndex } from './index/key-index.ts'
@@ -37,7 +37,7 @@ export class KeyScheduler implements Order {
   /** Called when the index has forgotten all keys. */
   onCleared: (() => void) | undefined
   readonly #indexer: Indexer
-  readonly #parts: ChannelParts
+  readonly #state: ChannelState
   readonly #context: SchedulerContext
   readonly #hash = new Int32Array(3)
   /** Where the work of {@link unblockAll} and {@link setPolicy} continues; Infinity if it is done. */
@@ -50,19 +50,19 @@ export class KeyScheduler implements Order {
   /** @param seed a 32-bit hash seed, so that collisions of keys cannot be predicted. */
   constructor(
     settings: ChannelValues,
-    parts: ChannelParts,
+    state: ChannelState,
     context: SchedulerContext,
     seed: number,
   ) {
     this.seed = seed
-    this.#parts = parts
+    this.#state = state
     this.#context = context
-    this.index = new KeyIndex(parts.window, settings, seed)
-    this.#indexer = new Indexer(this.index, parts, context)
-    this.frames = new KeyedFrames(this.index, parts)
+    this.index = new KeyIndex(state.window, settings, seed)
+    this.#indexer = new Indexer(this.index, state, context)
+    this.frames = new KeyedFrames(this.index, state)
     this.lookahead = new Lookahead(context.clock)
     this.#setWhenFull(settings)
-    parts.log.expectRandomReads()
+    state.log.expectRandomReads()
   }
 
   get isOrdered(): boolean {
@@ -75,7 +75,7 @@ export class KeyScheduler implements Order {
 
   get heldCount(): number {
     // After a rebuild, a deferred message may be behind another.
-    return Math.min(this.index.stalledCount, this.#parts.held.count)
+    return Math.min(this.index.stalledCount, this.#state.held.count)
   }
 
   /** Whether the keys of all messages behind the cursor are known. */
@@ -86,19 +86,19 @@ export class KeyScheduler implements Order {
   /** Whether the index has all messages that it can take. */
   get isCaughtUp(): boolean {
     const hasUnread =
-      this.#parts.window.cursor < this.#parts.deferral.limit(this.#context.releasedSequence())
+      this.#state.window.cursor < this.#state.deferral.limit(this.#context.releasedSequence())
     return (this.#indexer.isComplete && !hasUnread) || this.#indexer.isPaused
   }
 
   /** Makes a channel that indexes only what has to wait index its backlog, unless that would slow down a fast one. */
   indexBacklog(): void {
     this.lookahead.isRequested = true
-    this.#parts.wakeups.requestTurn()
+    this.#state.wakeups.requestTurn()
   }
 
   /** Whether new keys wait because the index is at its limit. */
   get isFull(): boolean {
-    return !this.#indexer.isComplete || this.#parts.window.cursor < this.#released
+    return !this.#indexer.isComplete || this.#state.window.cursor < this.#released
       ? this.#indexer.isFull
       : false
   }
@@ -133,7 +133,7 @@ export class KeyScheduler implements Order {
   /** Does the indexing that must precede the deliveries of a turn. @param released the end of the deliverable messages. */
   beforeDelivery(released: number): void {
     this.#released = released
-    this.#cursor = this.#parts.window.cursor
+    this.#cursor = this.#state.window.cursor
     if (this.#reweighFrom < Infinity) this.#reweigh()
     if (this.#unblockFrom < Infinity) this.#unblockSome()
     this.#indexer.beginTurn()
@@ -142,7 +142,7 @@ export class KeyScheduler implements Order {
 
   /** Indexes ahead with what is left of the turn. Returns whether that has made more messages deliverable. */
   afterDelivery(): boolean {
-    const { window } = this.#parts
+    const { window } = this.#state
     const { readyCount, canDeliverAtCursor: couldDeliver } = this
     const unread = this.#released - window.cursor
     const hasConsumers = this.#context.hasConsumers()
@@ -177,7 +177,7 @@ export class KeyScheduler implements Order {
    * wait. Returns how many. They fit in one slice, and must be put in flight at once.
    */
   claimAtCursor(chunk: Chunk, offset: number, max: number): number {
-    const { window, counts } = this.#parts
+    const { window, counts } = this.#state
     const { bytes } = chunk
     let count = 0
     for (
@@ -196,7 +196,7 @@ export class KeyScheduler implements Order {
 
   /** Holds and indexes the message at the cursor. */
   holdAtCursor(): void {
-    this.#parts.messages.holdNext(1)
+    this.#state.messages.holdNext(1)
     this.#runIndexer(0)
   }
 
@@ -225,7 +225,7 @@ export class KeyScheduler implements Order {
     const end = Math.min(this.#reweighFrom + MAX_AT_ONCE, lanes.records.end)
     lanes.reweigh(this.#reweighFrom, end)
     this.#reweighFrom = end < lanes.records.end ? end : Infinity
-    if (end < lanes.records.end) this.#parts.wakeups.requestTurn()
+    if (end < lanes.records.end) this.#state.wakeups.requestTurn()
   }
 
   // ---- Events ---------------------------------------------------------------------------------------------------
@@ -233,12 +233,12 @@ export class KeyScheduler implements Order {
   returned(sequence: number): void {
     this.index.returned(sequence)
     this.lookahead.requeued()
-    this.#parts.wakeups.requestTurn()
+    this.#state.wakeups.requestTurn()
   }
 
   settled(sequence: number): void {
     this.index.remove(sequence)
-    this.#parts.wakeups.requestTurn()
+    this.#state.wakeups.requestTurn()
   }
 
   /** Forgets the index and builds it again. */
@@ -253,7 +253,7 @@ export class KeyScheduler implements Order {
   trim(): void {
     const { isEmpty, lanes } = this.index
     if (isEmpty) this.index.clear()
-    if (lanes.queuedCount === 0 && this.#parts.messages.inFlightCount === 0) this.frames.release()
+    if (lanes.queuedCount === 0 && this.#state.messages.inFlightCount === 0) this.frames.release()
   }
 
   /** Must be called when the scheduler is no longer used. */
@@ -272,7 +272,7 @@ export class KeyScheduler implements Order {
 
   /** Whether {@link has} may be true for some key. A deferred publish has no key until it is due. */
   get mayHaveKeys(): boolean {
-    const { window, held } = this.#parts
+    const { window, held } = this.#state
     const hasUnindexed = !this.isIndexed && window.unsettled + held.count > 0
     return this.index.mayHaveKeys || hasUnindexed
   }
@@ -283,13 +283,13 @@ export class KeyScheduler implements Order {
     const id = keys.records.find(key)
     if (id === 0) return
     this.index.unblock(keys.firstOf(id))
-    this.#parts.wakeups.requestTurn()
+    this.#state.wakeups.requestTurn()
   }
 
   unblockAll(): void {
     if (this.index.blocked.count === 0) return
     this.#unblockFrom = 0
-    this.#parts.wakeups.requestTurn()
+    this.#state.wakeups.requestTurn()
   }
 
   #unblockSome(): void {
@@ -298,6 +298,6 @@ export class KeyScheduler implements Order {
       if (this.#unblockFrom === Infinity) return
       this.index.unblock(this.#unblockFrom++)
     }
-    this.#parts.wakeups.requestTurn()
+    this.#state.wakeups.requestTurn()
   }
 }

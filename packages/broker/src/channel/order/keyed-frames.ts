@@ -4,7 +4,7 @@ import { frameBytesAt } from '@tsq/protocol'
 
 import type { Chunk } from '../../log/memory/chunk.ts'
 import type { FrameCache } from '../../log/memory/frame-cache.ts'
-import type { ChannelParts } from '../parts.ts'
+import type { ChannelState } from '../state.ts'
 import { FOR_KEYED_DELIVERY } from '../wakeups.ts'
 import { BEHIND, HAS_HEADERS, IS_DELAYED, QUEUED } from './index/entries.ts'
 import { FrameFinder } from './frame-finder.ts'
@@ -28,17 +28,17 @@ export class KeyedFrames {
   /** When it came due, in Unix ms; 0 if it was not deferred. */
   dueMs = 0
   readonly #index: KeyIndex
-  readonly #parts: ChannelParts
+  readonly #state: ChannelState
   readonly #finder: FrameFinder
   readonly #cache: FrameCache
   /** The message that was last requested from disk; 0 once its block has been used. */
   #missed = 0
 
-  constructor(index: KeyIndex, parts: ChannelParts) {
+  constructor(index: KeyIndex, state: ChannelState) {
     this.#index = index
-    this.#parts = parts
-    this.#finder = new FrameFinder(parts, FOR_KEYED_DELIVERY)
-    this.#cache = parts.log.frameCache
+    this.#state = state
+    this.#finder = new FrameFinder(state, FOR_KEYED_DELIVERY)
+    this.#cache = state.log.frameCache
   }
 
   get isWaitingForDisk(): boolean {
@@ -84,7 +84,7 @@ export class KeyedFrames {
   }
 
   #cacheMissedBlock(): void {
-    const { log, messages } = this.#parts
+    const { log, messages } = this.#state
     const { lanes, keys, orderKey, fairKey } = this.#index
     const missed = this.#missed
     this.#missed = 0
@@ -105,8 +105,8 @@ export class KeyedFrames {
     let start = 0
     let at = 0
     for (let sequence = chunk.firstSequence; sequence < chunk.endSequence; sequence++) {
-      const isThere = chunk.has(sequence)
-      const isWanted = isThere && this.#isWanted(sequence, laneDepth, keyDepth)
+      const exists = chunk.has(sequence)
+      const isWanted = exists && this.#isWanted(sequence, laneDepth, keyDepth)
       const isDelayed = isWanted && this.#index.entries.has(sequence, IS_DELAYED)
       if (isWanted && !isDelayed) {
         if (first === 0) start = at
@@ -124,7 +124,7 @@ export class KeyedFrames {
         )
         this.#index.entries.setCachedAt(sequence, position)
       }
-      if (isThere) at += frameBytesAt(bytes, at)
+      if (exists) at += frameBytesAt(bytes, at)
       else sequence = chunk.skipGap(sequence) - 1
     }
     if (first !== 0) this.#copyRun(bytes, first, start, at)

@@ -4,7 +4,7 @@ import { BATCH_HEADER_BYTES } from '../../log/batch.ts'
 import type { IndexBlock } from '../../log/disk/segment.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import { countUpTo } from '../../sorted.ts'
-import type { ChannelParts } from '../parts.ts'
+import type { ChannelState } from '../state.ts'
 import { NumberQueue } from '../queues.ts'
 
 /** How much work one count may do, in index blocks. */
@@ -30,7 +30,7 @@ interface Layout {
  */
 export class UnreadBytes {
   readonly #log: TopicLog
-  readonly #channel: Pick<ChannelParts, 'window' | 'deferral'> | undefined
+  readonly #channel: Pick<ChannelState, 'window' | 'deferral'> | undefined
   /** The end and the size of each whole block from `#start` to `#end`. */
   readonly #blocks = new NumberQueue()
   #start = 0
@@ -43,7 +43,7 @@ export class UnreadBytes {
   #budget = 0
 
   /** @param channel undefined for a topic. */
-  constructor(log: TopicLog, channel?: Pick<ChannelParts, 'window' | 'deferral'>) {
+  constructor(log: TopicLog, channel?: Pick<ChannelState, 'window' | 'deferral'>) {
     this.#log = log
     this.#channel = channel
   }
@@ -157,7 +157,7 @@ export class UnreadBytes {
         const frames = scanner.frames()
         for (let i = 0, at = 0; i < count; i++, at += frameBytesAt(frames, at)) {
           const sequence = firstSequence + i
-          if (!this.#log.isThere(sequence) || (dropped?.skip(sequence) ?? sequence) !== sequence)
+          if (!this.#log.exists(sequence) || (dropped?.skip(sequence) ?? sequence) !== sequence)
             continue
           layout.sequences.push(sequence)
           layout.sums.push(

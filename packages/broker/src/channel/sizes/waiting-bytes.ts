@@ -4,7 +4,7 @@ import { frameBytesAt } from '@tsq/protocol'
 
 import type { SizeObserver } from '../messages.ts'
 import { FrameFinder } from '../order/frame-finder.ts'
-import type { ChannelParts } from '../parts.ts'
+import type { ChannelState } from '../state.ts'
 import { NumberQueue } from '../queues.ts'
 import { FOR_SIZES } from '../wakeups.ts'
 import { DEFERRED, IN_FLIGHT, SETTLED } from '../window/cells.ts'
@@ -35,7 +35,7 @@ export class WaitingBytes implements SizeObserver {
   total = 0
   /** The part of `total` that is deferred. */
   deferred = 0
-  readonly #parts: ChannelParts
+  readonly #state: ChannelState
   readonly #frames: FrameFinder
   /** Negative for deferred messages. */
   readonly #sizes = new KeyTable()
@@ -43,9 +43,9 @@ export class WaitingBytes implements SizeObserver {
   readonly #pages = new Map<number, HeldPage>()
   readonly #unmeasuredPages = new Set<HeldPage>()
 
-  constructor(parts: ChannelParts) {
-    this.#parts = parts
-    this.#frames = new FrameFinder(parts, FOR_SIZES)
+  constructor(state: ChannelState) {
+    this.#state = state
+    this.#frames = new FrameFinder(state, FOR_SIZES)
   }
 
   changed(sequence: number, state: number): void {
@@ -57,7 +57,7 @@ export class WaitingBytes implements SizeObserver {
     if (size === undefined) {
       size = UNMEASURED
       this.#unmeasured.push(sequence)
-      this.#parts.wakeups.requestTurn()
+      this.#state.wakeups.requestTurn()
     }
     this.#set(sequence, state === DEFERRED ? -size : size)
   }
@@ -90,10 +90,10 @@ export class WaitingBytes implements SizeObserver {
 
   /** Whether removing a message will subtract its size at once. Otherwise this starts to read it. */
   prepareRemoval(sequence: number): boolean {
-    const { window, log } = this.#parts
+    const { window, log } = this.#state
     if (!window.held.has(sequence) || this.#sizeAtHand(sequence) !== undefined) return true
     return (
-      !log.isThere(sequence) ||
+      !log.exists(sequence) ||
       (!this.#frames.isWaitingForDisk && this.#read(sequence) !== undefined)
     )
   }
@@ -107,7 +107,7 @@ export class WaitingBytes implements SizeObserver {
         this.#measureHeld(this.#unmeasuredPages.values().next().value!)
       else return
     }
-    this.#parts.wakeups.requestTurn()
+    this.#state.wakeups.requestTurn()
   }
 
   #measureCells(): void {
@@ -118,7 +118,7 @@ export class WaitingBytes implements SizeObserver {
   }
 
   #measureHeld(page: HeldPage): void {
-    const sequence = this.#parts.window.held.next(page.measuredEnd)
+    const sequence = this.#state.window.held.next(page.measuredEnd)
     if (sequence >= page.first + PAGE_SPAN) {
       page.measuredEnd = Infinity
       this.#unmeasuredPages.delete(page)
@@ -143,7 +143,7 @@ export class WaitingBytes implements SizeObserver {
   #measureFrom(page: HeldPage, sequence: number): void {
     page.measuredEnd = sequence
     this.#unmeasuredPages.add(page)
-    this.#parts.wakeups.requestTurn()
+    this.#state.wakeups.requestTurn()
   }
 
   #add(page: HeldPage, bytes: number): void {
@@ -162,7 +162,7 @@ export class WaitingBytes implements SizeObserver {
 
   /** Undefined if it would take a disk read. */
   #sizeAtHand(sequence: number): number | undefined {
-    const { messages, log } = this.#parts
+    const { messages, log } = this.#state
     // The index has 0 for a lost message.
     const indexed = messages.order?.sizeOf(sequence) ?? 0
     if (indexed > 0) return indexed
@@ -174,7 +174,7 @@ export class WaitingBytes implements SizeObserver {
   #read(sequence: number): number | undefined {
     const chunk = this.#frames.find(sequence)
     if (chunk !== undefined) return frameBytesAt(chunk.bytes, this.#frames.offset)
-    return this.#parts.log.isThere(sequence) ? undefined : 0
+    return this.#state.log.exists(sequence) ? undefined : 0
   }
 }
 

@@ -1,6 +1,6 @@
-import type { Backlog } from '../backlog.ts'
+import type { Backlog } from '../sizes/backlog.ts'
 import type { ChannelHost } from '../host.ts'
-import type { ChannelParts } from '../parts.ts'
+import type { ChannelState } from '../state.ts'
 import { DEAD_LETTERING, DEFERRED, DUE, WAITING } from '../window/cells.ts'
 import type { ChannelStats } from './stats.ts'
 
@@ -9,18 +9,18 @@ type DepthHost = Pick<ChannelHost<unknown>, 'log' | 'releasedSequence'>
 /** Computes a channel's depth and statistics for one log. */
 export class ChannelDepth {
   readonly #host: DepthHost
-  readonly #parts: ChannelParts
+  readonly #state: ChannelState
   readonly #backlog: Backlog
 
-  constructor(host: DepthHost, parts: ChannelParts, backlog: Backlog) {
+  constructor(host: DepthHost, state: ChannelState, backlog: Backlog) {
     this.#host = host
-    this.#parts = parts
+    this.#state = state
     this.#backlog = backlog
   }
 
   /** Unsettled and undelivered messages. */
   get pending(): number {
-    const { window } = this.#parts
+    const { window } = this.#state
     return this.#backlog.freshCount + window.unsettled + window.held.count
   }
 
@@ -30,7 +30,7 @@ export class ChannelDepth {
    */
   get waiting(): number {
     const { log, releasedSequence } = this.#host
-    const { deferral, window } = this.#parts
+    const { deferral, window } = this.#state
     const unscanned = log.countBetween(
       Math.max(deferral.scannedBelow(releasedSequence), window.cursor),
       releasedSequence,
@@ -38,12 +38,12 @@ export class ChannelDepth {
     return (
       this.#depth -
       Math.min(unscanned, this.#backlog.freshCount) +
-      this.#parts.messages.countOf(DEFERRED)
+      this.#state.messages.countOf(DEFERRED)
     )
   }
 
   get #depth(): number {
-    const { held, messages } = this.#parts
+    const { held, messages } = this.#state
     const redeliverable =
       messages.countOf(WAITING) + messages.countOf(DUE) + messages.countOf(DEAD_LETTERING)
     return this.#backlog.freshCount + redeliverable + held.count
@@ -51,7 +51,7 @@ export class ChannelDepth {
 
   stats(): ChannelStats {
     const { log, releasedSequence } = this.#host
-    const { window, messages, counts } = this.#parts
+    const { window, messages, counts } = this.#state
     const depth = this.#depth
     const onDisk = Math.min(log.tailSequence, releasedSequence)
     const fromDisk = log.isEphemeral

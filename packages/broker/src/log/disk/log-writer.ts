@@ -25,7 +25,7 @@ export class LogWriter {
   /** A bug that prevents acknowledged messages from being written. */
   defect: Error | undefined
   /** Forces the next commit to write, even with `--ack-after=memory`. */
-  isHurried = false
+  isWriteForced = false
   readonly unsynced = new Unsynced()
   readonly #tail: Tail
   readonly #segments: Segments
@@ -78,9 +78,9 @@ export class LogWriter {
     const ackAfter = this.#ackAfter
     if (ackAfter === 'memory') {
       this.ackedSequence = tail.endSequence
-      if (tail.pendingBytes >= MEMORY_FLUSH_BYTES || this.isHurried) this.#write()
+      if (tail.pendingBytes >= MEMORY_FLUSH_BYTES || this.isWriteForced) this.#write()
       else this.#startTimer()
-      this.isHurried = false
+      this.isWriteForced = false
       return
     }
     this.#write()

@@ -114,8 +114,8 @@ export class Blocks implements ChunkOwner {
    */
   prefetch(sequence: number): void {
     if (!this.#pool.hasRoom()) return
-    const isThere = this.chunkAt(sequence) !== undefined
-    if (!isThere && this.#segments.find(sequence) !== undefined) this.request(sequence)
+    const isLoaded = this.chunkAt(sequence) !== undefined
+    if (!isLoaded && this.#segments.find(sequence) !== undefined) this.request(sequence)
   }
 
   /** Enlarges the cache, because messages will be delivered out of log order. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { cancelMessage } from '../../../src/channel/cancelling.ts'
+import { cancelMessage } from '../../../src/channel/operations/cancelling.ts'
 import type { Consumer, Delivery } from '../../support/consumer.ts'
 import { MemoryBroker } from '../../support/memory-broker.ts'
 
@@ -60,7 +60,7 @@ function kill(broker: MemoryBroker): MemoryBroker {
 /** Advances the clock until a checkpoint is written. */
 function checkpoint(broker: MemoryBroker): void {
   let isSaved = false
-  broker.c.onceSaved(() => {
+  broker.c.checkpoints.onceSaved(() => {
     isSaved = true
   })
   for (let i = 0; i < 30; i++) broker.advance(100)
@@ -342,7 +342,7 @@ test('due messages are delivered even if the cursor jumps over expired ones', ()
   const consumer = broker.consume('c', { readyCount: 0 })
   broker.advance(3_700_000)
   publish(broker, 'z1')
-  c.passExpired()
+  c.usage.passExpired()
   consumer.setReady(100)
   assert.deepEqual(received(broker, consumer).split(' ').toSorted(), ['x2', 'z1'])
 })
@@ -435,10 +435,10 @@ test('order holds after a seek', () => {
   const consumer = broker.consume()
   publish(broker, 'x1', 'x2', 'x3')
   assert.equal(received(broker, consumer), 'x1')
-  broker.c.seek(1)
+  broker.c.admin.seek(1)
   assert.equal(received(broker, consumer), 'x1')
   assert.equal(broker.c.stats().heldCount, 2)
-  broker.c.empty()
+  broker.c.admin.empty()
   publish(broker, 'x4', 'x5')
   assert.equal(received(broker, consumer), 'x4')
 })
@@ -538,7 +538,7 @@ const INTERRUPTIONS: Record<
     return broker
   },
   'a seek': (broker) => {
-    broker.c.seek(1)
+    broker.c.admin.seek(1)
     return broker
   },
 }

@@ -134,7 +134,7 @@ class Scenario {
       .flatMap((numbers) => [...numbers.values()])
       .filter(() => this.#random.chance(share))
     const taken = new Set(
-      this.#broker.c.take(
+      this.#broker.c.admin.take(
         chosen.toSorted((a, b) => a - b),
         false,
       ),

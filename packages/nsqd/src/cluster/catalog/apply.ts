@@ -110,7 +110,7 @@ function applySettings(target: Target, entry: TopicEntry, since: number): boolea
 }
 
 function applyChannels(target: Target, entry: TopicEntry, since: number): void {
-  const wasHeld = ownOf(target).fanout.isHeld
+  const wasOnHold = ownOf(target).fanout.isOnHold
   // So that all new channels begin with the same message.
   target.hold()
   if (entry.paused !== undefined && entry.paused.version > since) {
@@ -124,7 +124,7 @@ function applyChannels(target: Target, entry: TopicEntry, since: number): void {
       target.setChannelPaused(channel, paused.value)
     }
   }
-  if (!wasHeld) target.release()
+  if (!wasOnHold) target.release()
 }
 
 function applyOperation(target: Target, operation: Operation): void {

@@ -11,7 +11,7 @@ export function dpub(session: CommandContext, input: Input): number {
   if (input.params < 2) {
     throw new ProtocolError('E_INVALID', 'DPUB insufficient number of parameters')
   }
-  session.publishCounters.check(input, 1, 'DPUB')
+  session.publishTargets.check(input, 1, 'DPUB')
   const delayMs = input.number(2)
   if (delayMs === undefined) {
     throw new EchoError('E_INVALID', 'DPUB could not parse timeout ', input.token(2))
@@ -28,7 +28,7 @@ export function dpub(session: CommandContext, input: Input): number {
   if (session.auth !== undefined && !session.auth.mayPublish('DPUB', input.text(1))) return WAIT
   let from: number
   try {
-    const topic = session.publishCounters.topicFor(input, 1, 1)
+    const topic = session.publishTargets.topicFor(input, 1, 1)
     from = topic.intake.publish(input.bytes, input.bodyStart, end, delayMs)
   } catch (error) {
     throw publishError(error, 'DPUB')

@@ -30,7 +30,7 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
   if (input.params < 1) {
     throw new ProtocolError('E_INVALID', `${command} insufficient number of parameters`)
   }
-  session.publishCounters.check(input, 1, command)
+  session.publishTargets.check(input, 1, command)
   const walk = session.mpubWalk
   const isPartlyPublished = walk.isInProgress && walk.published > 0
   // Before the body has arrived, as in NSQ's nsqd.
@@ -54,7 +54,7 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
   const some = Math.min(count - walk.published, MAX_PUBLISHED_AT_ONCE)
   const end = some === count ? input.start + walk.offset : skipMessages(bytes, start, some)
   try {
-    const topic = session.publishCounters.topicFor(input, 1, some)
+    const topic = session.publishTargets.topicFor(input, 1, some)
     const isContinued = walk.published > 0
     let from = Infinity
     if (command === 'MPUB') {

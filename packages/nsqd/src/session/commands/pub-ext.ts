@@ -17,7 +17,7 @@ export function pubExt(session: CommandContext, input: Input): number {
   if (input.params < 1) {
     throw new ProtocolError('E_INVALID', 'PUB_EXT insufficient number of parameters')
   }
-  session.publishCounters.check(input, 1, 'PUB_EXT')
+  session.publishTargets.check(input, 1, 'PUB_EXT')
   const end = input.readBody('PUB_EXT', session.options.maxMsgSize)
   if (end === NEED_MORE) return NEED_MORE
   if (session.auth !== undefined && !session.auth.mayPublish('PUB_EXT', input.text(1))) return WAIT
@@ -31,7 +31,7 @@ export function pubExt(session: CommandContext, input: Input): number {
   let sequence: number
   let from: number
   try {
-    topic = session.publishCounters.topicFor(input, 1, 1)
+    topic = session.publishTargets.topicFor(input, 1, 1)
     sequence = topic.endSequence
     from = publishExtMessage(topic, bytes, bodyStart, end)
   } catch (error) {

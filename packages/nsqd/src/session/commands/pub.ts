@@ -11,13 +11,13 @@ export function pub(session: CommandContext, input: Input): number {
   if (input.params < 1) {
     throw new ProtocolError('E_INVALID', 'PUB insufficient number of parameters')
   }
-  session.publishCounters.check(input, 1, 'PUB')
+  session.publishTargets.check(input, 1, 'PUB')
   const end = input.readBody('PUB', session.options.maxMsgSize)
   if (end === NEED_MORE) return NEED_MORE
   if (session.auth !== undefined && !session.auth.mayPublish('PUB', input.text(1))) return WAIT
   let from: number
   try {
-    const topic = session.publishCounters.topicFor(input, 1, 1)
+    const topic = session.publishTargets.topicFor(input, 1, 1)
     from = topic.intake.publish(input.bytes, input.bodyStart, end, 0)
   } catch (error) {
     throw publishError(error, 'PUB')

@@ -56,7 +56,7 @@ function clientsByRole(nsqd: MetricsHost): MetricSample[] {
   let others = 0
   for (const session of nsqd.statsSource().sessions) {
     if (session.subscriber.channel !== undefined) consumers += 1
-    else if (session.publishCounters.counts.length > 0) producers += 1
+    else if (session.publishTargets.counts.length > 0) producers += 1
     else others += 1
   }
   return [

@@ -140,7 +140,7 @@ const channelCounters: readonly MetricDefinition<Channel, ChannelStats>[] = [
     'messages not delivered because they were older than their ttl',
     (stats) => stats.expiredCount,
     // Messages may have a ttl of their own.
-    (channel, count) => channel.ttlMs < Infinity || count > 0,
+    (channel, count) => channel.usage.ttlMs < Infinity || count > 0,
   ],
   [
     'nsqd_channel_missing_key_total',

@@ -1,20 +1,20 @@
 // Hot: runs for every slice that is delivered.
 
-import type { Clock } from '../clock.ts'
-import { Holes } from '../log/holes.ts'
-import { isForAnother } from '../log/single-channel.ts'
-import type { TopicLog } from '../log/topic-log.ts'
+import type { Clock } from '../../clock.ts'
+import { Holes } from '../../log/holes.ts'
+import { isForAnother } from '../../log/single-channel.ts'
+import type { TopicLog } from '../../log/topic-log.ts'
 import type { DueTimes } from './due-times.ts'
-import type { Messages } from './messages.ts'
-import { FOR_DEFERRED_SCAN, type Wakeups } from './wakeups.ts'
-import { DEFERRED, DUE } from './window/cells.ts'
-import { SequenceSet } from './window/sequence-set.ts'
-import type { WindowView } from './window/window.ts'
+import type { Messages } from '../messages.ts'
+import { FOR_DEFERRED_SCAN, type Wakeups } from '../wakeups.ts'
+import { DEFERRED, DUE } from '../window/cells.ts'
+import { SequenceSet } from '../window/sequence-set.ts'
+import type { WindowView } from '../window/window.ts'
 
 /** When a jump skips more deferred messages than this, the rest of the set is copied instead of deleting them one by one. */
 const MAX_REMOVED = 16_384
 
-interface DeferralParts {
+interface DeferralState {
   readonly log: TopicLog
   readonly window: WindowView
   readonly messages: Messages
@@ -65,7 +65,7 @@ export class Deferral {
   #inPlaceMs = 0
 
   constructor(
-    { log, window, messages, wakeups, dueTimes }: DeferralParts,
+    { log, window, messages, wakeups, dueTimes }: DeferralState,
     context: DeferralContext,
   ) {
     this.#messages = messages
@@ -119,8 +119,13 @@ export class Deferral {
     this.absorbedSequence = Math.max(this.absorbedSequence, from)
   }
 
-  /** Scans the log for a few milliseconds. Returns whether another step can follow now. */
-  scanStep(released: number): boolean {
+  /** Scans the log for a few milliseconds, and requests a turn for the rest. */
+  continueScan(released: number): void {
+    if (this.#scanStep(released)) this.#wakeups.requestTurn()
+  }
+
+  /** Returns whether another step can follow now. */
+  #scanStep(released: number): boolean {
     if (this.isComplete || this.#wakeups.isWaitingForDisk(FOR_DEFERRED_SCAN)) return false
     const log = this.#log
     const from = Math.max(this.#scanSequence, this.#window.cursor)
@@ -128,7 +133,7 @@ export class Deferral {
     const uncounted = this.#uncounted
     let received = 0
     const visit = (sequence: number, dueMs: number, publishedMs: number): void => {
-      if (!log.isThere(sequence)) return
+      if (!log.exists(sequence)) return
       const isOthers = isForAnother(dueMs, this.#context.singleChannelMarker)
       if (isOthers && uncounted.skip(sequence) > sequence) received -= 1
       this.#track(sequence, dueMs, publishedMs)
@@ -145,7 +150,7 @@ export class Deferral {
 
   /** Scans up to `end` without a pause, as far as the log can be read now. */
   scanBelow(end: number, released: number): void {
-    while (this.#scanSequence < end && this.scanStep(released));
+    while (this.#scanSequence < end && this.#scanStep(released));
   }
 
   #takeUncounted(end: number): number {

@@ -1,27 +1,27 @@
 import type { ChannelName } from '@tsq/protocol'
 
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
-import { ChannelTimes, type TimeEvents } from './channel-times.ts'
-import { Deferral } from './deferral.ts'
+import { ChannelTimes, type TimeEvents } from './time/channel-times.ts'
+import { Deferral } from './time/deferral.ts'
 import { FreshFrames } from './delivery/fresh-frames.ts'
 import { Redelivery } from './delivery/redelivery.ts'
-import { DueTimes, type DueTimeEvents } from './due-times.ts'
+import { DueTimes, type DueTimeEvents } from './time/due-times.ts'
 import type { ChannelContext, ChannelHost } from './host.ts'
 import { Messages } from './messages.ts'
 import { Wakeups } from './wakeups.ts'
 import { HeldMessages } from './order/held-messages.ts'
-import type { ChannelParts } from './parts.ts'
+import type { ChannelState } from './state.ts'
 import { ChannelCounts } from './stats/stats.ts'
 import { Window } from './window/window.ts'
 
 /** Creates the state of a channel without messages, whose cursor is at `from`. */
-export function makeParts(
+export function makeState(
   name: ChannelName,
   { log }: Pick<ChannelHost<unknown>, 'log'>,
   shared: ChannelContext,
   from: number,
   events: TimeEvents & DueTimeEvents & { readonly schedule: () => void },
-): ChannelParts {
+): ChannelState {
   const counts = new ChannelCounts()
   const window = new Window(from, shared.limits.latencyWindowMs !== undefined)
   const wakeups = new Wakeups(events.schedule)

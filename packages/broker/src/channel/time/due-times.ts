@@ -4,10 +4,10 @@
 // an earlier time than that, the channel counts on from the written time until the wall clock catches up. No message then
 // waits longer than it had left, and what the channel stores does not depend on the wrong clock.
 
-import type { Alarms, AlarmTarget } from '../alarms.ts'
-import type { Clock } from '../clock.ts'
+import type { Alarms, AlarmTarget } from '../../alarms.ts'
+import type { Clock } from '../../clock.ts'
 import type { ChannelTimes } from './channel-times.ts'
-import type { Messages } from './messages.ts'
+import type { Messages } from '../messages.ts'
 
 /** The wall clock is trusted if it is behind by no more than this. */
 const TOLERANCE_MS = 1_000

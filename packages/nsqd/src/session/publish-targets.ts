@@ -6,7 +6,7 @@ import { parseTopicName, ProtocolError, quoteBytes, type TopicName } from '@tsq/
 import type { Input } from './input.ts'
 
 /** How much a connection has published to one topic. */
-interface PublishCounter {
+interface PublishTarget {
   readonly name: Buffer
   topic: Publisher
   count: number
@@ -16,10 +16,10 @@ interface PublishCounter {
  * The topics that a connection publishes to, and how much. Usually there is only one, so the last name is compared as bytes, without
  * creating a string.
  */
-export class PublishCounters {
+export class PublishTargets {
   readonly #open: (name: TopicName) => Publisher
-  readonly #all = new Map<string, PublishCounter>()
-  #last: PublishCounter | undefined
+  readonly #all = new Map<string, PublishTarget>()
+  #last: PublishTarget | undefined
 
   /** @param open finds a topic, or creates it. */
   constructor(open: (name: TopicName) => Publisher) {
@@ -54,10 +54,10 @@ export class PublishCounters {
       this.#last = known ?? { name: Buffer.from(name), topic: this.#open(name), count: 0 }
       if (known === undefined) this.#all.set(name, this.#last)
     }
-    const counter = this.#last!
-    if (counter.topic.isStale) counter.topic = this.#open(counter.topic.name)
-    counter.count += count
-    return counter.topic
+    const target = this.#last!
+    if (target.topic.isStale) target.topic = this.#open(target.topic.name)
+    target.count += count
+    return target.topic
   }
 
   #isLast(input: Input, token: number): boolean {

@@ -1,18 +1,18 @@
 // Handles every failed delivery and every deferred message that comes due.
 
-import type { Alarms } from '../alarms.ts'
-import type { Clock } from '../clock.ts'
-import { DeadLetters, type DeadLetterSource, type DeadLetterHost } from '../dead/dead-letters.ts'
-import type { ChannelValues } from '../settings/table.ts'
-import type { Subscriber } from '../subscriber.ts'
-import { DEAD_LETTERING, WAITING } from './window/cells.ts'
-import type { Messages } from './messages.ts'
-import type { Wakeups } from './wakeups.ts'
+import type { Alarms } from '../../alarms.ts'
+import type { Clock } from '../../clock.ts'
+import { DeadLetters, type DeadLetterSource, type DeadLetterHost } from '../../dead/dead-letters.ts'
+import type { ChannelValues } from '../../settings/table.ts'
+import type { Subscriber } from '../../subscriber.ts'
+import { DEAD_LETTERING, WAITING } from '../window/cells.ts'
+import type { Messages } from '../messages.ts'
+import type { Wakeups } from '../wakeups.ts'
 import { CLIENT_MAX_ATTEMPTS, type Failure, waitAfter } from './failures.ts'
-import type { Redelivery } from './delivery/redelivery.ts'
-import type { ChannelParts } from './parts.ts'
-import type { ReportedFailure } from './window/outcomes.ts'
-import type { WindowView } from './window/window.ts'
+import type { Redelivery } from '../delivery/redelivery.ts'
+import type { ChannelState } from '../state.ts'
+import type { ReportedFailure } from '../window/outcomes.ts'
+import type { WindowView } from '../window/window.ts'
 
 /** The longest random delay for a suspect, as a fraction of the message timeout. */
 const SUSPECT_JITTER = 0.25
@@ -44,17 +44,17 @@ export class Retries<C extends RetryingChannel> {
     channel: C,
     host: RetryingHost<C>,
     shared: { clock: Clock; alarms: Alarms; random: () => number },
-    parts: ChannelParts,
+    state: ChannelState,
   ) {
     this.#channel = channel
     this.#host = host
     this.#clock = shared.clock
     this.#alarms = shared.alarms
     this.#random = shared.random
-    this.#window = parts.window
-    this.#messages = parts.messages
-    this.#wakeups = parts.wakeups
-    this.#redelivery = parts.redelivery
+    this.#window = state.window
+    this.#messages = state.messages
+    this.#wakeups = state.wakeups
+    this.#redelivery = state.redelivery
   }
 
   /**
@@ -158,13 +158,13 @@ export class Retries<C extends RetryingChannel> {
       this.#channel.settler.settleDead(sequence, false)
       return
     }
-    const parts = {
+    const state = {
       window: this.#window,
       wakeups: this.#wakeups,
       clock: this.#clock,
       alarms: this.#alarms,
     }
-    this.#dead ??= new DeadLetters(this.#channel, this.#host, parts)
+    this.#dead ??= new DeadLetters(this.#channel, this.#host, state)
     this.#dead.add(sequence, why, consumer, report)
     this.#messages.move(sequence, DEAD_LETTERING)
   }

@@ -1,10 +1,10 @@
-import { CHANNEL_DEFAULTS } from '../settings/overrides.ts'
-import type { ChannelValues } from '../settings/table.ts'
-import { Isolation } from './delivery/isolation.ts'
-import { Rate } from './delivery/rate.ts'
-import type { ChannelContext } from './host.ts'
-import { KeyScheduler, type SchedulerContext } from './order/key-scheduler.ts'
-import type { ChannelParts } from './parts.ts'
+import { CHANNEL_DEFAULTS } from '../../settings/overrides.ts'
+import type { ChannelValues } from '../../settings/table.ts'
+import { Isolation } from './isolation.ts'
+import { Rate } from './rate.ts'
+import type { ChannelContext } from '../host.ts'
+import { KeyScheduler, type SchedulerContext } from '../order/key-scheduler.ts'
+import type { ChannelState } from '../state.ts'
 
 /** What restricts a channel's next delivery: its keys, the rate limit and the isolation of suspect messages. */
 export class Scheduling {
@@ -14,13 +14,13 @@ export class Scheduling {
   rate: Rate | undefined
   isolation = new Isolation()
   readonly #context: ChannelContext
-  readonly #parts: ChannelParts
+  readonly #state: ChannelState
   readonly #channel: SchedulerContext
   #settings: ChannelValues = CHANNEL_DEFAULTS
 
-  constructor(context: ChannelContext, parts: ChannelParts, channel: SchedulerContext) {
+  constructor(context: ChannelContext, state: ChannelState, channel: SchedulerContext) {
     this.#context = context
-    this.#parts = parts
+    this.#state = state
     this.#channel = channel
   }
 
@@ -35,13 +35,13 @@ export class Scheduling {
       this.#setKeys(settings, seed)
     } else if (policyOf(settings) !== policyOf(before)) {
       this.keys?.setPolicy(settings)
-      this.#parts.wakeups.requestTurn()
+      this.#state.wakeups.requestTurn()
     }
   }
 
   #setRate(perSecond: number): void {
     const { clock, alarms } = this.#context
-    const wake = (): void => this.#parts.wakeups.requestTurn()
+    const wake = (): void => this.#state.wakeups.requestTurn()
     this.rate?.stop()
     this.rate = perSecond > 0 ? new Rate(perSecond, clock, alarms, wake) : undefined
     wake()
@@ -52,10 +52,10 @@ export class Scheduling {
     this.keys = undefined
     if (settings.orderBy !== 'off' || settings.fairBy !== 'off') {
       const seed = knownSeed ?? Math.floor(this.#context.random() * 2 ** 32)
-      this.keys = new KeyScheduler(settings, this.#parts, this.#channel, seed)
+      this.keys = new KeyScheduler(settings, this.#state, this.#channel, seed)
     }
-    this.#parts.messages.order = this.keys
-    this.#parts.wakeups.requestTurn()
+    this.#state.messages.order = this.keys
+    this.#state.wakeups.requestTurn()
   }
 
   stop(): void {

@@ -1,11 +1,11 @@
 import type { ChannelName } from '@tsq/protocol'
 
-import { sequenceOf } from '../history/positions.ts'
-import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
-import type { TopicPart } from '../topic/part.ts'
-import type { Topic } from '../topic/topic.ts'
+import { sequenceOf } from '../../history/positions.ts'
+import { isForAnother, singleChannelMarkerOf } from '../../log/single-channel.ts'
+import type { TopicPart } from '../../topic/part.ts'
+import type { Topic } from '../../topic/topic.ts'
 import { isWaiting } from './dropping.ts'
-import type { AdministeredChannel } from './interfaces.ts'
+import type { AdministeredChannel } from '../interfaces.ts'
 
 export interface Cancelled {
   /** The channels that will not deliver or redeliver it. */
@@ -27,7 +27,7 @@ export async function cancelMessage(
     const sequence = sequenceOf(owner, id)
     if (sequence === undefined) continue
     const { log } = owner
-    return sequence >= log.firstSequence && log.isThere(sequence)
+    return sequence >= log.firstSequence && log.exists(sequence)
       ? cancel(owner, sequence, isDryRun)
       : undefined
   }
@@ -47,12 +47,14 @@ async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Pr
   const cancelled = channels.filter((channel) =>
     isDryRun
       ? isWaiting(channel.view().window, sequence, due !== 0)
-      : channel.take([sequence], false).length > 0,
+      : channel.admin.take([sequence], false).length > 0,
   )
   const late = channels.filter((channel) => !cancelled.includes(channel))
   const changed = isDryRun ? [] : cancelled
   await Promise.all(
-    changed.map((channel) => new Promise<void>((resolve) => channel.onceDurable(resolve))),
+    changed.map(
+      (channel) => new Promise<void>((resolve) => channel.checkpoints.onceDurable(resolve)),
+    ),
   )
   return { cancelled: cancelled.map(({ name }) => name), late: late.map(({ name }) => name) }
 }

@@ -1,15 +1,15 @@
-import type { TopicLog } from '../log/topic-log.ts'
-import type { ChannelValues, MaxDepth } from '../settings/table.ts'
-import type { Deferral } from './deferral.ts'
-import type { Redelivery } from './delivery/redelivery.ts'
-import type { Messages } from './messages.ts'
-import type { HeldMessages } from './order/held-messages.ts'
-import type { KeyScheduler } from './order/key-scheduler.ts'
-import type { LargestFirst } from './order/largest-first.ts'
-import type { ChannelParts } from './parts.ts'
-import { UnreadBytes } from './sizes/unread-bytes.ts'
-import { WaitingBytes } from './sizes/waiting-bytes.ts'
-import type { WindowView } from './window/window.ts'
+import type { TopicLog } from '../../log/topic-log.ts'
+import type { ChannelValues, MaxDepth } from '../../settings/table.ts'
+import type { Deferral } from '../time/deferral.ts'
+import type { Redelivery } from '../delivery/redelivery.ts'
+import type { Messages } from '../messages.ts'
+import type { HeldMessages } from '../order/held-messages.ts'
+import type { KeyScheduler } from '../order/key-scheduler.ts'
+import type { LargestFirst } from '../order/largest-first.ts'
+import type { ChannelState } from '../state.ts'
+import { UnreadBytes } from './unread-bytes.ts'
+import { WaitingBytes } from './waiting-bytes.ts'
+import type { WindowView } from '../window/window.ts'
 
 /** The maximum number of delivered or held messages dropped per call. */
 const MAX_AT_ONCE = 10_000
@@ -24,7 +24,7 @@ export class Backlog {
   readonly #redelivery: Redelivery
   readonly #held: HeldMessages
   readonly #messages: Messages
-  readonly #parts: ChannelParts
+  readonly #state: ChannelState
   #unreadBytes: UnreadBytes | undefined
   /** Undefined unless `max_depth` is a size. */
   #waitingBytes: WaitingBytes | undefined
@@ -35,7 +35,7 @@ export class Backlog {
   constructor(
     host: { readonly log: TopicLog; readonly releasedSequence: number },
     memQueueSize: number | undefined,
-    channel: ChannelParts,
+    channel: ChannelState,
   ) {
     this.#host = host
     this.#memQueueSize = memQueueSize
@@ -44,7 +44,7 @@ export class Backlog {
     this.#redelivery = channel.redelivery
     this.#held = channel.held
     this.#messages = channel.messages
-    this.#parts = channel
+    this.#state = channel
     if (memQueueSize !== undefined) this.#limit = { messages: memQueueSize, bytes: Infinity }
   }
 
@@ -68,13 +68,13 @@ export class Backlog {
       this.#waitingBytes = undefined
       this.#messages.sizes = undefined
     } else if (this.#waitingBytes === undefined) {
-      this.#waitingBytes = new WaitingBytes(this.#parts)
+      this.#waitingBytes = new WaitingBytes(this.#state)
       this.#messages.observeSizes(this.#waitingBytes)
     }
   }
 
   get #unread(): UnreadBytes {
-    return (this.#unreadBytes ??= new UnreadBytes(this.#host.log, this.#parts))
+    return (this.#unreadBytes ??= new UnreadBytes(this.#host.log, this.#state))
   }
 
   /** The end of the unread messages among which the deferred ones are known. */
@@ -100,7 +100,7 @@ export class Backlog {
     const { cursor } = this.#window
     const unread = this.#unread
     if (unread.upperBound(cursor) < this.#maxBytes / 2) return
-    if (!unread.measure(cursor, this.#scannedEnd)) this.#parts.wakeups.requestTurn()
+    if (!unread.measure(cursor, this.#scannedEnd)) this.#state.wakeups.requestTurn()
   }
 
   /** Waiting messages that were never delivered, without deferred ones. */

@@ -2,22 +2,22 @@
 
 import { readSequence } from '@tsq/protocol'
 
-import type { Clock } from '../clock.ts'
-import type { ChannelValues } from '../settings/table.ts'
-import type { Subscriber } from '../subscriber.ts'
-import type { ChannelLimits } from './host.ts'
-import type { Messages } from './messages.ts'
-import type { ChannelParts } from './parts.ts'
-import type { LatencyWindow } from './stats/latency-window.ts'
-import type { ChannelCounts } from './stats/stats.ts'
-import type { ReportedFailure, ResponseOutcome, RequeueKind } from './window/outcomes.ts'
-import { IN_FLIGHT } from './window/cells.ts'
-import type { WindowView } from './window/window.ts'
+import type { Clock } from '../../clock.ts'
+import type { ChannelValues } from '../../settings/table.ts'
+import type { Subscriber } from '../../subscriber.ts'
+import type { ChannelLimits } from '../host.ts'
+import type { Messages } from '../messages.ts'
+import type { ChannelState } from '../state.ts'
+import type { LatencyWindow } from '../stats/latency-window.ts'
+import type { ChannelCounts } from '../stats/stats.ts'
+import type { ReportedFailure, ResponseOutcome, RequeueKind } from '../window/outcomes.ts'
+import { IN_FLIGHT } from '../window/cells.ts'
+import type { WindowView } from '../window/window.ts'
 
 interface RespondingChannel {
   readonly settings: ChannelValues
   readonly latency: LatencyWindow | undefined
-  markChanged(): void
+  readonly checkpoints: { markChanged(): void }
   ready(subscriber: Subscriber): void
 }
 
@@ -48,16 +48,16 @@ export class Responses {
     channel: RespondingChannel,
     host: { readonly idPrefixes: readonly number[] },
     shared: { readonly clock: Clock; readonly limits: ChannelLimits },
-    parts: ChannelParts,
+    state: ChannelState,
     retries: Failures,
   ) {
     this.#channel = channel
     this.#host = host
     this.#clock = shared.clock
     this.#limits = shared.limits
-    this.#window = parts.window
-    this.#messages = parts.messages
-    this.#counts = parts.counts
+    this.#window = state.window
+    this.#messages = state.messages
+    this.#counts = state.counts
     this.#retries = retries
   }
 
@@ -114,7 +114,7 @@ export class Responses {
   }
 
   #responded(subscriber: Subscriber): void {
-    this.#channel.markChanged()
+    this.#channel.checkpoints.markChanged()
     this.#channel.ready(subscriber)
   }
 

@@ -1,7 +1,15 @@
-import type { Outcome } from './messages.ts'
-import { DEAD_LETTERING, DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from './window/cells.ts'
-import type { ChannelParts } from './parts.ts'
-import type { WindowView } from './window/window.ts'
+import type { Outcome } from '../messages.ts'
+import {
+  DEAD_LETTERING,
+  DEFERRED,
+  DUE,
+  HELD,
+  IN_FLIGHT,
+  SETTLED,
+  WAITING,
+} from '../window/cells.ts'
+import type { ChannelState } from '../state.ts'
+import type { WindowView } from '../window/window.ts'
 
 /**
  * Removes waiting messages from a channel. Messages that are in flight or being dead-lettered are not affected.
@@ -10,11 +18,11 @@ import type { WindowView } from './window/window.ts'
  * @returns the messages that were removed.
  */
 export function dropMessages(
-  parts: ChannelParts,
+  channel: ChannelState,
   sequences: readonly number[],
   outcome: Outcome,
 ): number[] {
-  const { window, messages, deferral, redelivery } = parts
+  const { window, messages, deferral, redelivery } = channel
   const taken = sequences.filter((sequence) => {
     const state = window.stateOf(sequence)
     if (state === SETTLED) {
@@ -29,12 +37,12 @@ export function dropMessages(
     if (state === WAITING) redelivery.drop()
     return true
   })
-  passDropped(parts)
+  passDropped(channel)
   return taken
 }
 
 /** Moves the cursor past dropped messages now. Without a consumer it would never move, and the log would keep them. */
-function passDropped({ log, window, deferral }: ChannelParts): void {
+function passDropped({ log, window, deferral }: ChannelState): void {
   const { droppedAhead, cursor } = window
   let end = cursor
   for (let at = -1; at !== end;) {

@@ -1,4 +1,4 @@
-import type { ChannelValues } from '../settings/table.ts'
+import type { ChannelValues } from '../../settings/table.ts'
 
 /** Why a delivery failed, as recorded in a dead letter. */
 export const FAILURES = ['requeued', 'timed out', 'connection lost', 'rejected'] as const

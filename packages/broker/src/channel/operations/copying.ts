@@ -1,15 +1,15 @@
 // Gives a channel the position of another. It copies whole arrays, which takes a twentieth of the time of a checkpoint.
 
-import type { ChannelParts } from './parts.ts'
-import { DEFERRED, WAITING } from './window/cells.ts'
-import { SequenceSet } from './window/sequence-set.ts'
+import type { ChannelState } from '../state.ts'
+import { DEFERRED, WAITING } from '../window/cells.ts'
+import { SequenceSet } from '../window/sequence-set.ts'
 
 /**
  * Copies the state of a channel below `end`. Messages in flight become waiting ones.
  *
  * @returns a function that puts it into an empty channel, which may be the same one. Call it once, and at once.
  */
-export function copyBelow(source: ChannelParts, end: number): (target: ChannelParts) => void {
+export function copyBelow(source: ChannelState, end: number): (target: ChannelState) => void {
   const { window: from } = source
   const cursor = Math.min(from.cursor, end)
   const stragglers = from.stragglers.copyBelow(end)

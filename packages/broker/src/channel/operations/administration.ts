@@ -1,0 +1,126 @@
+import type { Outcome } from '../messages.ts'
+import type { Backlog } from '../sizes/backlog.ts'
+import type { ChannelState } from '../state.ts'
+import { copyBelow } from './copying.ts'
+import { dropMessages } from './dropping.ts'
+
+/** The exclusive upper bound of channel epochs. A checkpoint stores the epoch in 24 bits. */
+export const EPOCHS = 2 ** 24
+
+interface MovedChannel {
+  epoch: number
+  readonly pendingCount: number
+  readonly checkpoints: { markChanged(): void }
+}
+
+interface AdministrationContext {
+  readonly host: { readonly releasedSequence: number }
+  readonly backlog: Backlog
+  /** All messages have been forgotten, including those in flight and on their way to the dead-letter topic. */
+  onEmptied(): void
+}
+
+/** Moves a channel, or removes messages from it, without a consumer's response. The caller saves the result. */
+export class Administration {
+  /** The end of the log at the last seek. Messages with a lower sequence number are being replayed. */
+  replayEnd = 0
+  readonly #channel: MovedChannel
+  readonly #state: ChannelState
+  readonly #context: AdministrationContext
+
+  constructor(channel: MovedChannel, state: ChannelState, context: AdministrationContext) {
+    this.#channel = channel
+    this.#state = state
+    this.#context = context
+  }
+
+  get #released(): number {
+    return this.#context.host.releasedSequence
+  }
+
+  /** Completes the scan for deferred messages up to `end`, for an operation that must know them. */
+  scanBelow(end: number): void {
+    this.#state.deferral.scanBelow(end, this.#released)
+  }
+
+  // ---- Removing messages ----------------------------------------------------------------------------------------
+
+  /** Drops all messages: waiting, in flight and deferred. */
+  empty(): void {
+    const { window, messages, redelivery, deferral } = this.#state
+    messages.countSettled(this.#channel.pendingCount, 'dropped')
+    messages.reset(Math.max(this.#released, window.cursor))
+    redelivery.clear()
+    deferral.clear(this.#released)
+    this.#context.onEmptied()
+    this.#channel.checkpoints.markChanged()
+  }
+
+  /**
+   * Removes waiting messages, whether or not they were delivered before. Messages in flight are not affected.
+   *
+   * @param sequences of existing messages, ascending.
+   * @param isDone whether they count as finished. Otherwise they count as dropped.
+   * @returns the messages that were removed.
+   */
+  take(sequences: readonly number[], isDone: boolean): readonly number[] {
+    const taken = this.#drop(sequences, isDone ? 'finished' : 'dropped')
+    this.#channel.checkpoints.markChanged()
+    return taken
+  }
+
+  /** Settles messages whose dead letters were stored before a crash. Returns whether there were any. */
+  settleDeadLettered(sequences: readonly number[]): boolean {
+    return this.#drop(sequences, 'recovered').length > 0
+  }
+
+  #drop(sequences: readonly number[], outcome: Outcome): number[] {
+    this.scanBelow((sequences.at(-1) ?? 0) + 1)
+    return dropMessages(this.#state, sequences, outcome)
+  }
+
+  /** Drops the new messages below `sequence`, but not deferred ones. */
+  dropBelow(sequence: number): void {
+    this.scanBelow(sequence)
+    if (this.#context.backlog.dropBelow(sequence)) this.#channel.checkpoints.markChanged()
+  }
+
+  // ---- Moving ---------------------------------------------------------------------------------------------------
+
+  /** Restarts at `sequence`, as if the channel had been created there. Messages in flight are forgotten. */
+  seek(sequence: number): void {
+    const { messages, deferral, wakeups } = this.#state
+    this.#resetForSeek()
+    messages.reset(sequence)
+    deferral.absorbedSequence = sequence
+    deferral.scanReleased(sequence, this.#released)
+    deferral.continueScan(this.#released)
+    wakeups.requestTurn()
+  }
+
+  /**
+   * Restarts at the exact position of a channel of the topic, including its pending messages, with their attempts and delays.
+   *
+   * @param source may be this channel.
+   * @param end messages from here on are all delivered again, as after a seek.
+   */
+  copy(source: { readonly admin: Administration }, end = Infinity): void {
+    const { deferral, counts, wakeups } = this.#state
+    const paste = copyBelow(source.admin.#state, end)
+    this.#resetForSeek()
+    paste(this.#state)
+    deferral.continueScan(this.#released)
+    counts.received += this.#channel.pendingCount
+    wakeups.requestTurn()
+  }
+
+  /** Empties the channel and increments its epoch, so that a replayed message can be dead-lettered again. */
+  #resetForSeek(): void {
+    const { log, deferral } = this.#state
+    this.empty()
+    this.#channel.epoch = (this.#channel.epoch + 1) % EPOCHS
+    deferral.replay(this.#released)
+    // An ephemeral topic has no disk to replay from.
+    this.replayEnd = log.isEphemeral ? 0 : this.#released
+  }
+}
