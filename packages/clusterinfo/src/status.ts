@@ -13,6 +13,7 @@ import { type NodeReport, reportOf } from './findings/report.ts'
 import { Api } from './http/api.ts'
 import { gather } from './http/gather.ts'
 import { localCluster } from './local-cluster.ts'
+import { lookupdTraces } from './lookupd-traces.ts'
 import { statsIn } from './stats/shape/index.ts'
 
 const REQUEST_TIMEOUT_MS = 5_000
@@ -43,13 +44,15 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
   const api = new Api({ nsqdSecret, requestTimeoutMs: REQUEST_TIMEOUT_MS, quotesErrors: true })
   try {
     const { lookupds, nsqds } = servers ?? (await localCluster(api))
-    const found =
-      lookupds.length > 0 ? await discover(api, lookupds) : { addresses: nsqds, failed: [] }
+    const [found, traces] = await Promise.all([
+      lookupds.length > 0 ? discover(api, lookupds) : { addresses: [], failed: [] },
+      lookupdTraces(api, lookupds),
+    ])
     const survey = new Survey(api, found.failed)
-    await survey.ask(found.addresses)
+    await survey.ask([...new Set([...found.addresses, ...traces.connected, ...nsqds])])
     if (isWholeCluster || servers === undefined || lookupds.length > 0)
       await survey.ask(survey.unaskedPeers)
-    return survey.result(lookupds)
+    return survey.result(lookupds, traces.topics)
   } finally {
     api.close()
   }
@@ -118,7 +121,8 @@ class Survey {
       .filter((node) => !this.#isAsked(node) && !absent.includes(node))
   }
 
-  result(lookupds: readonly string[]): ClusterStatus {
+  /** @param registered the topics that nsqlookupd knows. */
+  result(lookupds: readonly string[], registered: readonly string[]): ClusterStatus {
     const nodes = this.#reports
     const unreachable = this.#failed
     const findings = clusterFindings(
@@ -134,6 +138,12 @@ class Survey {
     if (unaskedPeers.length > 0) {
       const cause = `The cluster also has ${listed(unaskedPeers)}, which this report does not cover.`
       findings.push({ code: 'NOT_ASKED', level: 'notice', cause, next: 'Add --whole-cluster.' })
+    }
+    const homeless = registered.filter((name) => !nodes.some(({ topics }) => topics.has(name)))
+    if (homeless.length > 0 && nodes.length > 0 && unreachable.length === 0) {
+      const cause = `nsqlookupd knows the topic ${listed(homeless)}, which no running nsqd has. A node that has stopped may hold its messages.`
+      const next = 'Start that node. If the topic is no longer used, delete it.'
+      findings.push({ code: 'TOPIC_WITHOUT_NODE', level: 'notice', cause, next })
     }
     const topics = totalsOf([...this.#nodes.values()].flatMap((node) => node.topics))
     return { lookupds, nodes, unreachable, absent: this.#absent, topics, findings }

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { lockDataPath } from '@tsq/daemon'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
-import { findFreePort, TempFolder } from '@tsq/testing'
+import { Client, findFreePort, TempFolder, until } from '@tsq/testing'
 
 import type { Report } from '../src/status/report.ts'
 import { stateFile } from '../src/up/cluster.ts'
@@ -84,6 +84,45 @@ test('the processes of tsq up decide its exit code, whatever address the environ
     process.chdir(before)
     await lock.release()
   }
+})
+
+test('an address in the environment does not stand in for tsq up', async (t) => {
+  const env = { TSQ_CLI_NSQD_HTTP_ADDRESS: (await startNsqd(t)).httpAddress }
+  const plain = await tsqWith({ env }, 'status')
+  assert.equal(plain.code, 1)
+  assert.match(plain.out, /^127\S+ +OK [^]*this report is of the one in TSQ_CLI_\*/m)
+  assert.equal((await tsqWith({ env }, 'status', '--strict')).code, 0)
+})
+
+test('nodes that nsqlookupd hides, and those that are named beside it, are asked too', async (t) => {
+  await using lookupd = await Nsqlookupd.start({
+    tcpAddress: '127.0.0.1:0',
+    httpAddress: '127.0.0.1:0',
+    inactiveProducerTimeoutMs: 1,
+  })
+  const flag = `--lookupd-http-address=${lookupd.httpAddress}`
+  const [nsqd, port] = [await startNsqd(t), await findFreePort()]
+  const orphan = `http://${lookupd.httpAddress}/topic/create?topic=orders`
+  assert.ok((await fetch(orphan, { method: 'POST' })).ok)
+  assert.ok(
+    (await statusOf(flag, at(nsqd.httpAddress))).codes.includes('notice TOPIC_WITHOUT_NODE'),
+  )
+
+  using frozen = await Client.open(lookupd.tcpAddress, '  V1')
+  const identity = { broadcast_address: '127.0.0.1', tcp_port: 1, http_port: port, version: '1' }
+  const body = Buffer.from(JSON.stringify(identity))
+  frozen.send(Buffer.concat([Buffer.from('IDENTIFY\n'), Buffer.of(0, 0, 0, body.length), body]))
+  const isHidden = async () => {
+    const get = async (route: string) =>
+      (await fetch(`http://${lookupd.httpAddress}${route}`)).text()
+    return (await get('/debug')).includes('client::') && (await get('/nodes')).includes('[]}')
+  }
+  await until('it is connected and hidden', isHidden)
+  const { ok, nodes } = await statusOf(flag, at(nsqd.httpAddress))
+  assert.deepEqual(
+    [ok, nodes.at(-1)!.address, nodes.at(-1)!.health],
+    [false, `127.0.0.1:${port}`, 'unreachable'],
+  )
 })
 
 test('finding no node is never healthy', async () => {

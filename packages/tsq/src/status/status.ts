@@ -26,7 +26,7 @@ const options = defineOptions({
   ...clusterOptions,
   nsqds: {
     ...clusterOptions.nsqds,
-    doc: 'host:port of an nsqd to ask, instead of the whole cluster',
+    doc: 'host:port of an nsqd to ask, instead of the whole cluster or besides those that nsqlookupd lists',
   },
   wholeCluster: boolean({
     flag: 'whole-cluster',
@@ -51,7 +51,7 @@ export const status = defineVerb({
   examples: ['', '--lookupd-http-address=lookup1:4161 --json'],
   notes: [
     'It lists the nodes, NATS and the leaders of partitions, then every problem with its cause and the next step. Without an address or `--data`, it shows the cluster of `tsq up` in this folder, or else the one in `TSQ_CLI_*` or on the default ports of this machine.',
-    'With an address or `--strict`, the exit code is 1 if there is an error or a warning, and 0 if there are only notices. Otherwise it is 1 unless `tsq up` runs and every process is healthy.',
+    'With an address on the command line or `--strict`, the exit code is 1 if there is an error or a warning, and 0 if there are only notices. Otherwise it is 1 unless `tsq up` runs and every process is healthy.',
   ],
   async run(call) {
     const report = await inspect(call)
@@ -63,14 +63,16 @@ export const status = defineVerb({
 
 async function inspect(call: Invocation<typeof options>): Promise<Report> {
   const { options: given, ignore, isGiven } = call
-  const { lookupds, nsqds, data, strict } = given
+  const { lookupds, data, strict } = given
   // The addresses may come from the environment, which must not override a cluster of `tsq up`.
   if (data !== '') ignore(['lookupds', 'nsqds'], 'with --data')
-  else if (lookupds.length > 0) ignore(['nsqds'], 'with --lookupd-http-address')
+  else if (lookupds.length > 0 && !isGiven('nsqds'))
+    ignore(['nsqds'], 'with --lookupd-http-address')
   const folder = path.resolve(data || upOptions.data.default)
   const isAddressed = data === '' && (isGiven('lookupds') || isGiven('nsqds'))
   const state = isAddressed ? undefined : await readState(folder)
-  const isRemote = state === undefined && lookupds.length + nsqds.length > 0
+  const isRemote = state === undefined && lookupds.length + given.nsqds.length > 0
+  const nsqds = lookupds.length === 0 || isGiven('nsqds') ? given.nsqds : []
   const daemons = await checkDaemons(state?.daemons ?? [])
   const ask = (servers: Parameters<typeof clusterStatus>[0]['servers']): Promise<ClusterStatus> =>
     clusterStatus({
@@ -90,13 +92,13 @@ async function inspect(call: Invocation<typeof options>): Promise<Report> {
     )
     const unhealthy = daemonFindings(daemons)
     const report = reportOf(cluster, daemons, [...unhealthy, ...findings, ...queues])
-    if (isRemote || strict) return report
+    if (isAddressed || strict) return report
     // Scripts use the exit code to decide whether to start or restart `tsq up`.
     if (state !== undefined) return { ...report, ok: unhealthy.length === 0 }
     const other: Finding = {
       code: 'NO_CLUSTER',
       level: 'error',
-      cause: `no cluster runs on ${folder}; this report is of the one on the default ports`,
+      cause: `no cluster runs on ${folder}; this report is of the one ${isRemote ? 'in TSQ_CLI_*' : 'on the default ports'}`,
       next: 'To check that one, give its address or --strict.',
     }
     return reportOf(cluster, daemons, [other, ...findings, ...queues])

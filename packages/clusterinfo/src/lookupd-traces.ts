@@ -1,0 +1,32 @@
+// What nsqlookupd still knows of nodes that `/nodes` no longer lists.
+
+import type { Api } from './http/api.ts'
+import { gather } from './http/gather.ts'
+import { httpAddressOf, registeredNodesIn } from './node-info.ts'
+import { listIn, namesIn } from './shapes.ts'
+
+export interface Traces {
+  /** The HTTP addresses of all connected nodes, including those that are hidden because they have stopped pinging. */
+  readonly connected: readonly string[]
+  /** Topics outlive their nodes. */
+  readonly topics: readonly string[]
+}
+
+/** A server that does not respond is reported by the query of its `/nodes`. A gossiping nsqd has no `/debug`. */
+export async function lookupdTraces(api: Api, lookupds: readonly string[]): Promise<Traces> {
+  const [debug, topics] = await Promise.all([
+    gather(lookupds, (address) =>
+      api.get(address, '/debug', {}, (json) => {
+        const producers = listIn(json, 'client::')
+        return registeredNodesIn({ producers }, address).nodes.map(httpAddressOf)
+      }),
+    ),
+    gather(lookupds, (address) =>
+      api.get(address, '/topics', {}, (json) => namesIn(json, 'topics')),
+    ),
+  ])
+  return {
+    connected: debug.responses.flatMap(({ value }) => value),
+    topics: [...new Set(topics.responses.flatMap(({ value }) => value))],
+  }
+}
