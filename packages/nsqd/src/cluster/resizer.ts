@@ -15,6 +15,7 @@ import {
   ChangeRefused,
   checkFixed,
   finishResize,
+  hasApplied,
   type Placement,
   type Settings,
   setResize,
@@ -144,7 +145,7 @@ export class Resizer {
     await this.#edit(name, (entry, layout) => {
       if (layout.resize === undefined || layout.partitions.length !== count) return false
       // A repeated request must not cancel a later change.
-      if (entry.requests.includes(requestId)) return false
+      if (hasApplied(entry, requestId)) return false
       if (!beginChange(entry, clock.wallMs(), `${requestId}/cancel`)) return false
       cancelled = layout.resize.count
       setResize(entry, layout, undefined)

@@ -17,7 +17,8 @@ import {
 
 /** A log that misses more operations than this skips the older ones. */
 const MAX_OPERATIONS = 64
-const MAX_REQUESTS = 64
+/** A request with a fingerprint takes two. */
+const MAX_REQUESTS = 128
 const MAX_TOMBSTONES = 256
 /** These decide where a message goes and whether it is a duplicate. */
 const FIXED_SETTINGS = ['partitions', 'order_by', 'dedupe_by', 'dedupe_count']
@@ -52,11 +53,34 @@ export interface LocalChannel extends LocalScope {
   readonly name: ChannelName
 }
 
+/**
+ * Whether the entry records a request. A client's id has the form `id:fingerprint`, since a script may use one id for several changes.
+ *
+ * Earlier releases know only the bare id, and one request may reach nodes of both kinds. So the bare id is recorded too, and without
+ * any fingerprint beside it, it stands for every change.
+ */
+export function hasApplied({ requests }: TopicEntry, requestId: string): boolean {
+  const bare = withoutFingerprint(requestId)
+  const known = requests.filter((id) => withoutFingerprint(id) === bare)
+  return known.includes(requestId) || (known.length === 1 && known[0] === bare)
+}
+
+function withoutFingerprint(requestId: string): string {
+  return requestId.replace(/:[\w-]+/, '')
+}
+
+/** Records requests that are older than those of the entry. */
+export function addRequests(entry: TopicEntry, requests: readonly string[]): void {
+  const missing = requests.filter((id) => !entry.requests.includes(id))
+  entry.requests = [...missing, ...entry.requests].slice(-MAX_REQUESTS)
+}
+
 /** Starts a new version. Returns false if this request has been applied before. */
 export function beginChange(entry: TopicEntry, nowMs: number, requestId?: string): boolean {
   if (requestId !== undefined) {
-    if (entry.requests.includes(requestId)) return false
-    entry.requests = [...entry.requests, requestId].slice(-MAX_REQUESTS)
+    if (hasApplied(entry, requestId)) return false
+    const ids = new Set([...entry.requests, withoutFingerprint(requestId), requestId])
+    entry.requests = [...ids].slice(-MAX_REQUESTS)
   }
   entry.version = Math.max(entry.version + 1, Math.floor(nowMs))
   return true

@@ -15,7 +15,7 @@ export function channelRoutes(nsqd: AdminHost): Route[] {
     method: 'POST',
     path: `/channel/${action}`,
     handle: (request: HttpRequest) => {
-      if (isApplied(nsqd, request)) return undefined
+      if (isApplied(nsqd, request, change)) return undefined
       const { topicName, channelName } = topicChannelParams(request)
       const topic = topicOf(nsqd, topicName)
       const channel = channelOf(topic, channelName)

@@ -1,5 +1,7 @@
 // Decides whether a request changes this node or the whole cluster, and carries out the latter.
 
+import { createHash } from 'node:crypto'
+
 import type { Topic } from '@tsq/broker'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 import {
@@ -10,7 +12,7 @@ import {
   parseTopicName,
 } from '@tsq/protocol'
 
-import { type Change, ChangeRefused } from '../../cluster/catalog/changes.ts'
+import { type Change, ChangeRefused, hasApplied } from '../../cluster/catalog/changes.ts'
 import { PAUSE_MS, ResizeFailed } from '../../cluster/resizer.ts'
 import { type AdminHost, flagParam, invalidArg, requestIdParam } from '../params.ts'
 
@@ -30,7 +32,8 @@ export function changeTopic(
   const { broker, replication } = nsqd
   const coordinator = replication?.coordinator
   const topic = parseTopicName(request.query.get('topic') ?? '')
-  const { wantsCluster, requestId } = clusterParams(request)
+  const wantsCluster = flagParam(request, 'cluster')
+  const requestId = changeIdOf(request, change)
   const options = { requestId, maxPauseMs: change.kind === 'set' ? pauseParam(request) : undefined }
   const existing = topic && broker.find(topic)
   if (existing !== undefined && !needsNoCatalog(change))
@@ -97,11 +100,15 @@ function needsNoCatalog(change: Change): boolean {
 }
 
 /** Whether another node has already applied this request, in which case its topic or channel may no longer exist. */
-export function isApplied({ broker, replication }: AdminHost, request: HttpRequest): boolean {
-  const { requestId } = clusterParams(request)
+export function isApplied(
+  { broker, replication }: AdminHost,
+  request: HttpRequest,
+  change: Change,
+): boolean {
+  const requestId = changeIdOf(request, change)
   const entry = replication?.coordinator?.catalog.get(request.query.get('topic') ?? '')
   if (entry === undefined) return false
-  if (requestId !== undefined) return entry.requests.includes(requestId)
+  if (requestId !== undefined) return hasApplied(entry, requestId)
   // NSQ's nsqadmin has no request ids, and reports a 404 from the second node as a failure.
   if (entry.partitionCount === 0 || !isFromNsqadmin(request)) return false
   const name = request.query.get('channel')
@@ -131,10 +138,17 @@ function pauseParam({ query }: HttpRequest): number | undefined {
   )
 }
 
-/** @throws {HttpError} 400 */
-function clusterParams(request: HttpRequest): {
-  wantsCluster: boolean
-  requestId: string | undefined
-} {
-  return { wantsCluster: flagParam(request, 'cluster'), requestId: requestIdParam(request) }
+/** The request's id with a fingerprint of what it asks for, which is the same on every node and at any time. @throws {HttpError} 400 */
+function changeIdOf(request: HttpRequest, change: Change): string | undefined {
+  const id = requestIdParam(request)
+  if (id === undefined) return undefined
+  const what = [
+    change.kind,
+    change.kind === 'pause' && change.paused,
+    change.kind === 'set' && Object.entries(change.values).toSorted(([a], [b]) => (a < b ? -1 : 1)),
+    change.kind === 'seek' && change.keepsUnread,
+    // As written, because a position may be relative to the current time.
+    ...['channel', 'to', 'max_pause'].map((name) => request.query.get(name)),
+  ]
+  return `${id}:${createHash('sha256').update(JSON.stringify(what)).digest('base64url').slice(0, 8)}`
 }

@@ -20,7 +20,7 @@ export function topicRoutes(nsqd: AdminHost): Route[] {
       return changeTopic(nsqd, request, { kind: 'create' }, () => void openTopic(nsqd, name))
     }),
     post('/topic/delete', (request) => {
-      if (isApplied(nsqd, request)) return undefined
+      if (isApplied(nsqd, request, { kind: 'delete' })) return undefined
       const topic = topicOf(nsqd, anyTopicParam(request))
       if (!flagParam(request, 'dry_run')) {
         return changeTopic(nsqd, request, { kind: 'delete' }, () => void broker.delete(topic.name))
