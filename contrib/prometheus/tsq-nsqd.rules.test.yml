@@ -308,7 +308,16 @@ tests:
         values: 0+60x20
       - series: nsqd_partitions_missing{instance="a",topic="u"}
         values: 1x20
+      - series: nsqd_partitions_restoring{instance="a",topic="t"}
+        values: 1x20
     alert_rule_test:
+      - { eval_time: 9m, alertname: NsqdRestoreUnfinished }
+      - eval_time: 11m
+        alertname: NsqdRestoreUnfinished
+        exp_alerts:
+          - exp_labels: { severity: critical, topic: t }
+            exp_annotations:
+              summary: 't refuses publishes until its restore has finished: see `tsq status`'
       - eval_time: 1m
         alertname: NsqdMessagesLost
         exp_alerts:

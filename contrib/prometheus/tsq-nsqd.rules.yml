@@ -166,6 +166,13 @@ groups:
             {{ $labels.topic }} has refused publishes for {{ $value | humanizeDuration }} while its partition count changes:
             setting the old count ends that
 
+      - alert: NsqdRestoreUnfinished
+        expr: max by (job, topic) (nsqd_partitions_restoring) == 1
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.topic }} refuses publishes until its restore has finished: see `tsq status`'
+
       - alert: NsqdPartitionsMissing
         expr: nsqd_partitions_missing == 1
         for: 2m

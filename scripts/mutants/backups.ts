@@ -15,6 +15,7 @@ const caughtBy =
 const backup = caughtBy('cluster-backup/backup')
 const restore = caughtBy('cluster-backup/restore')
 const otherTopics = caughtBy('cluster-backup/other-topics')
+const snapshots = caughtBy('cluster-backup/snapshots')
 const node = caughtBy('cluster/restored-node')
 const space = caughtBy('replication/compaction/distributions')
 
@@ -34,6 +35,18 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   ),
   backup('hides lost records', `${BACKUP}/shard-follower.js`, 'this.lost.push(', 'Boolean('),
   backup('skips the checksum', `${BACKUP}/format.js`, 'await reader.end();', ';'),
+  restore(
+    'replaces a topic by an incomplete backup',
+    `${BACKUP}/restore.js`,
+    'problems.length === 0 ||',
+    'true ||',
+  ),
+  snapshots(
+    'reuses message ids after a snapshot',
+    'nsqd/dist/src/cluster/shards/stream-instances.js',
+    'known === undefined || known.wasServed',
+    'true',
+  ),
   restore(
     'reuses message ids',
     `${BACKUP}/restored-entries.js`,

@@ -136,7 +136,7 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
   paused(
     'lets a repeated request cancel a later resize',
     `${CLUSTER}/resizer.js`,
-    'if (entry.requests.includes(requestId))\n                return false;\n            if (!beginChange(entry, clock.wallMs(), `${requestId}/cancel`))',
+    'if (hasApplied(entry, requestId))\n                return false;\n            if (!beginChange(entry, clock.wallMs(), `${requestId}/cancel`))',
     'if (!beginChange(entry, clock.wallMs()))',
   ),
   seen(

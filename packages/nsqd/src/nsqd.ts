@@ -216,6 +216,8 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.#authClient = new HttpClient({ ...timeouts, tls: tls.httpClient })
     this.lookupds = this.#makeLookupds(tls.lookup)
     this.broker.watcher = gossip ? new GossipTopicWatcher(gossip, this.lookupds) : this.lookupds
+    if (gossip !== undefined)
+      gossip.tombstones.onAdd = (topic) => replication?.coordinator?.departure.tombstoned(topic)
     this.access = new Access(options, users, {
       client: this.#authClient,
       clock: this.broker.clock,
@@ -499,6 +501,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     await waitOutGrace(this.broker, this.options.shutdownGraceMs, coordinator?.shards)
     if (coordinator !== undefined) await coordinator.handOver()
     await this.schedules.close()
+    await coordinator?.departure.stop((topics) => this.lookupds.tombstonesOf(topics))
     // 1. Stop advertising this node. Messages in flight on the connections closed below do not count as failed.
     this.broker.isStopping = true
     const isDrained = this.isDraining && this.messagesLeft === 0

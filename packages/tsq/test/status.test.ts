@@ -112,9 +112,8 @@ test('nodes that nsqlookupd hides, and those that are named beside it, are asked
   const identity = { broadcast_address: '127.0.0.1', tcp_port: 1, http_port: port, version: '1' }
   const body = Buffer.from(JSON.stringify(identity))
   frozen.send(Buffer.concat([Buffer.from('IDENTIFY\n'), Buffer.of(0, 0, 0, body.length), body]))
+  const get = async (route: string) => (await fetch(`http://${lookupd.httpAddress}${route}`)).text()
   const isHidden = async () => {
-    const get = async (route: string) =>
-      (await fetch(`http://${lookupd.httpAddress}${route}`)).text()
     return (await get('/debug')).includes('client::') && (await get('/nodes')).includes('[]}')
   }
   await until('it is connected and hidden', isHidden)

@@ -34,18 +34,21 @@ export interface ShardTopicsOptions {
   readonly isPartitioned: (name: TopicName) => boolean
   /** The version of a topic's entry in the catalog; 0 if there is none. */
   readonly catalogVersionOf: (name: TopicName) => number
+  /** Set if the logs may have issued ids that they do not know of: the id prefix that a log gets, unless it has had it. */
+  readonly renewedPrefixOf?: ((name: TopicName) => number) | undefined
 }
 
 /** The logs of a shard that this node leads: at most one partition of each topic or the messages of its schedules, and their dead letters. */
 export class ShardTopics extends MountedDataPath {
   readonly kind = 'partition'
-  /** Unused: a partition's id prefix never changes. */
+  /** Unused: a partition's id prefix does not depend on its leader. */
   readonly nodeId = 0
   readonly replicator: Replicator
   readonly leadership: Leadership
   readonly #store: TopicFolders
   readonly #isPartitioned: (name: TopicName) => boolean
   readonly #catalogVersionOf: (name: TopicName) => number
+  readonly #renewedPrefixOf: ShardTopicsOptions['renewedPrefixOf']
 
   /** @throws file system errors. */
   constructor(own: Broker, options: ShardTopicsOptions) {
@@ -55,6 +58,7 @@ export class ShardTopics extends MountedDataPath {
     this.leadership = leadership
     this.#isPartitioned = options.isPartitioned
     this.#catalogVersionOf = options.catalogVersionOf
+    this.#renewedPrefixOf = options.renewedPrefixOf
     this.#store = new TopicFolders(files, dataPath, false, (_, last) => replicator.nextEpoch(last))
     own.mounts.add(this)
   }
@@ -62,7 +66,13 @@ export class ShardTopics extends MountedDataPath {
   /** Opens the logs and rebuilds their deduplication windows. @throws file system errors. */
   *open(): Steps<void> {
     for (const folder of this.#store.open((text) => this.logger.error(text))) {
+      const { state } = folder
+      const prefix = this.#renewedPrefixOf?.(folder.name)
+      const isRenewed = prefix !== undefined && !state.idPrefixes.includes(prefix)
+      if (isRenewed) folder.writeState({ ...state, idPrefixes: [prefix, ...state.idPrefixes] })
       const part = this.openPart(folder)
+      // The stream gets it before any message.
+      if (isRenewed) part.saver.saveState()
       yield
       yield* part.restoreIds()
     }

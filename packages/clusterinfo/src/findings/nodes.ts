@@ -60,10 +60,17 @@ export function nodeFindings({ address, health, node, replication }: NodeReport)
       'Check the disk; its log names the topics. Restarting nsqd resets this count.',
     )
   }
-  for (const { what, age_ms: ageMs, recovered } of replication?.losses ?? []) {
+  for (const { what, age_ms: ageMs, recovered, catalog } of replication?.losses ?? []) {
     const cause = `${what}, as ${address} noticed ${waitText(ageMs)} ago.`
     if (recovered) {
       add('COPIES_LOST', 'notice', cause, 'No message was lost. Find out what happened to NATS.')
+    } else if (catalog === true) {
+      add(
+        'CHANGES_LOST',
+        ageMs < RECENT_LOSS_MS ? 'error' : 'notice',
+        cause,
+        'Check the settings and channels of that topic, and find out what happened to NATS.',
+      )
     } else {
       add(
         'MESSAGES_LOST',

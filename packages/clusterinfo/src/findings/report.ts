@@ -2,7 +2,12 @@ import type { StatsSnapshot, TopicSnapshot } from '../stats/shape/index.ts'
 
 export type TopicReport = Pick<
   TopicSnapshot,
-  'topic_name' | 'settings_fingerprint' | 'partitions' | 'resize' | 'missing_partitions'
+  | 'topic_name'
+  | 'settings_fingerprint'
+  | 'partitions'
+  | 'resize'
+  | 'restoring'
+  | 'missing_partitions'
 >
 
 /** What findings need of a node's `/stats`. It has no channels, so it is small enough to keep. */
@@ -47,6 +52,7 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
     settings_fingerprint: fingerprint,
     partitions,
     resize,
+    restoring,
     missing_partitions: missing,
   } = topic
   return {
@@ -54,6 +60,7 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
     ...(fingerprint !== undefined && { settings_fingerprint: fingerprint }),
     ...(partitions && { partitions }),
     ...(resize && { resize }),
+    ...(restoring === true && { restoring }),
     ...(missing !== undefined && { missing_partitions: missing }),
   }
 }

@@ -30,6 +30,7 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
     isNatsDown ? [] : partitioned.flatMap((topic) => stallFindings(nodes, topic)),
     partitioned.flatMap((topic) => handoverFindings(nodes, topic)),
     resizeFindings(reports),
+    namesWith('restoring').map(restoreFinding),
     namesWith('missing_partitions').map((topic) => missingFinding(nodes, topic)),
     namesWith('settings_fingerprint').flatMap((topic) => settingsFindings(nodes, topic)),
   ].flatMap(limited)
@@ -142,6 +143,16 @@ export function resizeFindings(reports: readonly TopicReport[]): Finding[] {
       link: topicLink(topic),
     }),
   )
+}
+
+function restoreFinding(topic: string): Finding {
+  return {
+    code: 'RESTORING',
+    level: 'error',
+    cause: `topic ${topic} refuses publishes, because its restore has not finished`,
+    next: 'If "tsq restore" is no longer running, run the same command again. To give up instead, delete the topic.',
+    link: topicLink(topic),
+  }
 }
 
 function missingFinding(nodes: readonly NodeReport[], topic: string): Finding {

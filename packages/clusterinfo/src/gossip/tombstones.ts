@@ -12,6 +12,8 @@ const RELAY_MS = 2_000
  * the node must know of the tombstone first. Gossip could be overtaken by that deletion, so it is relayed over HTTP.
  */
 export class Tombstones {
+  /** Called for a tombstone of this node, before it is acknowledged. */
+  onAdd: (topic: string) => void = () => undefined
   readonly #directory: Directory
   readonly #logger: Logger
   readonly #ownName: () => string | undefined
@@ -39,7 +41,9 @@ export class Tombstones {
     if (member === undefined) return
     if (member.name === this.#ownName()) {
       this.#dropExpired()
-      if (member.topics.has(topic)) this.#sinceMs.set(topic, performance.now())
+      if (!member.topics.has(topic)) return
+      this.#sinceMs.set(topic, performance.now())
+      this.onAdd(topic)
     } else if (mayRelay) {
       await this.#relay(topic, hostPort(member.about.broadcastAddress, member.about.httpPort))
     }

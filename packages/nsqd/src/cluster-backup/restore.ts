@@ -35,14 +35,15 @@ import {
   idPrefixSource,
   restoreIn,
   restoreSchedule,
-  shardsOf,
 } from './restored-entries.ts'
 import { type LogCopy, writeLogs } from './restored-logs.ts'
 import { RunningNodes } from './running-nodes.ts'
 import {
   type ClusterBackupReport,
+  problemsOf,
   type SavedTopic,
   selectTopics,
+  shardsOf,
   summarize,
   type VerifiedBackup,
   wasDeleted,
@@ -159,6 +160,7 @@ class ClusterRestore {
     await this.#nodes.checkVersions()
     const conflicts = topics.filter((topic) => this.#isInTheWay(topic))
     if (conflicts.length > 0) throw conflictOf(conflicts)
+    for (const topic of topics) this.#checkReplacement(topic)
     for (const logs of [
       ...Array.from(this.#backup.shards.values(), (shard) => shard.logs),
       ...Array.from(this.#followers.values(), (follower) => follower.logs.byName),
@@ -194,12 +196,13 @@ class ClusterRestore {
     const present = follower?.logs.byName.get(topic.name)
     if (present === undefined || wasDeleted(present, live)) return 'free'
     const { epoch, idPrefixes } = present.state
-    if (idPrefixes[0] === restoreIn(live, this.#backup.id)?.idPrefixes[shard]) return 'restored'
+    const restored = restoreIn(live, this.#backup.id)?.idPrefixes[shard]
+    if (restored !== undefined && idPrefixes.includes(restored)) return 'restored'
     const saved = topic.logs.get(shard)!.state
     const isOriginal =
       follower!.key === this.#backup.shards.get(shard)!.key &&
       epoch === saved.epoch &&
-      idPrefixes[0] === saved.idPrefixes[0]
+      idPrefixes.includes(saved.idPrefixes[0]!)
     if (isOriginal && topic.entry?.layout === undefined) return 'newer'
     return mayHavePending(present) ? 'occupied' : 'free'
   }
@@ -209,6 +212,24 @@ class ClusterRestore {
     if (this.#options.replaces || step === 'skip') return false
     if (step === 'begin' && live?.layout !== undefined) return true
     return [...topic.logs.keys()].some((shard) => this.#placeOf(topic, shard, live) === 'occupied')
+  }
+
+  /** Whether the restore would discard messages that the topic has now. */
+  #discards(topic: SavedTopic, live: TopicEntry | undefined): boolean {
+    const step = this.#stepOf(topic, live)
+    if (step === 'skip' || !this.#options.replaces) return false
+    if (step === 'begin' && live?.layout !== undefined) return true
+    const places = [...topic.logs.keys()].map((shard) => this.#placeOf(topic, shard, live))
+    return places.includes('occupied') || places.includes('newer')
+  }
+
+  /** The cluster may still have what an incomplete backup lacks. @throws {BackupError} */
+  #checkReplacement(topic: SavedTopic, live = this.#catalog.get(topic.name)): void {
+    const problems = problemsOf(this.#backup, [topic])
+    if (problems.length === 0 || !this.#discards(topic, live)) return
+    throw new BackupError(
+      `the backup of topic ${topic.name} may be incomplete (${problems.join('; ')}), so it does not replace the messages that the topic has now. To restore it anyway, delete the topic first`,
+    )
   }
 
   #needsWork(topic: SavedTopic): boolean {
@@ -224,7 +245,7 @@ class ClusterRestore {
       const text = `topic ${name} was not restored${but}: it has been partitioned since the backup`
       if ([...logs.values()].some(mayHavePending)) this.#problems.push(text)
       else this.#notes.add(text)
-    } else if (step === 'begin' && live?.layout !== undefined && this.#options.isDryRun) {
+    } else if (this.#options.isDryRun && this.#discards(topic, live)) {
       this.#notes.add(`would discard the messages that topic ${name} has now`)
     }
     return step !== 'skip'
@@ -253,6 +274,7 @@ class ClusterRestore {
       await this.#update(topic, (entry) => {
         if (this.#stepOf(topic, entry) !== 'begin') return false
         if (this.#isInTheWay(topic, entry)) throw conflictOf([topic])
+        this.#checkReplacement(topic, entry)
         beginRestore(entry, topic, this.#entryContext)
         return true
       })

@@ -1,10 +1,7 @@
 // How a restore edits the entries of topics and schedules.
 
-import { EPOCH_LIMIT, idPrefix, NODE_ID_LIMIT } from '@tsq/protocol'
-
-import { applyChange, beginChange } from '../cluster/catalog/changes.ts'
+import { addRequests, applyChange, beginChange } from '../cluster/catalog/changes.ts'
 import {
-  allPartitions,
   channelIn,
   type Partition,
   type Restore,
@@ -12,6 +9,7 @@ import {
   settingsOf,
   type TopicEntry,
 } from '../cluster/catalog/entry.ts'
+import { restoredIdPrefix } from '../cluster/shards/stream-instances.ts'
 import { changed, type ScheduleEntry } from '../schedules/entry.ts'
 import { advance } from '../schedules/run.ts'
 import type { SavedTopic } from './saved.ts'
@@ -48,6 +46,8 @@ export function beginRestore(entry: TopicEntry, topic: SavedTopic, context: Entr
   const { version } = entry
   const idPrefixes = Object.fromEntries([...logs.keys()].map((shard) => [shard, newIdPrefix()]))
   entry.restore = { backup, version, idPrefixes }
+  // A script may still repeat a request that was applied before the backup.
+  addRequests(entry, saved?.requests ?? [])
   if (saved?.layout === undefined) {
     if (saved !== undefined) copyScopes(entry, saved, context.replaces)
     return
@@ -122,16 +122,10 @@ export function restoreSchedule(
 export function idPrefixSource(random: () => number, used: Set<number>): () => number {
   return () => {
     for (;;) {
-      const epoch = Math.floor((0.625 + random() / 8) * EPOCH_LIMIT)
-      const prefix = idPrefix(Math.floor(random() * NODE_ID_LIMIT), epoch)
+      const prefix = restoredIdPrefix(random(), random())
       if (used.has(prefix)) continue
       used.add(prefix)
       return prefix
     }
   }
-}
-
-/** The shards that a topic needs. */
-export function shardsOf({ entry, logs }: SavedTopic): number[] {
-  return [...new Set([...logs.keys(), ...allPartitions(entry?.layout).map(({ shard }) => shard)])]
 }

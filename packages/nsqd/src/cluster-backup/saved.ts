@@ -4,7 +4,7 @@ import { deadTopicName, isDeadLetterTopic, MAX_PARTITIONS } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
 import { TOPICS } from '../cluster/catalog/catalog.ts'
-import type { TopicEntry } from '../cluster/catalog/entry.ts'
+import { allPartitions, type TopicEntry } from '../cluster/catalog/entry.ts'
 import { BackupError, damaged } from '../offline/backup/format.ts'
 import type { OnProgress } from '../offline/check/report.ts'
 import * as json from '../replication/json-codec.ts'
@@ -149,13 +149,7 @@ export function selectTopics(saved: SavedCluster, names: readonly string[]): Sav
 export function summarize(saved: SavedCluster, names: readonly string[] = []): ClusterBackupReport {
   const topics = selectTopics(saved, names)
   const partitioned = topics.filter(({ entry }) => entry?.layout !== undefined)
-  const shards = new Set(
-    topics.flatMap(({ entry, logs }) => [
-      ...logs.keys(),
-      ...(entry?.layout?.partitions ?? []).map(({ shard }) => shard),
-    ]),
-  )
-  const losses = saved.losses.filter(({ shard }) => names.length === 0 || shards.has(shard))
+  const all = [...new Set(saved.losses.map(({ text }) => text))]
   return {
     createdAt: saved.createdAt,
     partitionedTopics: partitioned.map(({ name }) => name),
@@ -164,6 +158,17 @@ export function summarize(saved: SavedCluster, names: readonly string[] = []): C
     bytes: topics
       .flatMap(({ logs }) => [...logs.values()])
       .reduce((sum, log) => sum + log.bytes, 0),
-    problems: [...new Set(losses.map(({ text }) => text))],
+    problems: names.length === 0 ? all : problemsOf(saved, topics),
   }
+}
+
+/** The shards that a topic needs. */
+export function shardsOf({ entry, logs }: SavedTopic): number[] {
+  return [...new Set([...logs.keys(), ...allPartitions(entry?.layout).map(({ shard }) => shard)])]
+}
+
+/** What NATS had lost in the shards of these topics. A lost record may belong to any topic of its shard. */
+export function problemsOf({ losses }: SavedCluster, topics: readonly SavedTopic[]): string[] {
+  const shards = new Set(topics.flatMap(shardsOf))
+  return [...new Set(losses.filter(({ shard }) => shards.has(shard)).map(({ text }) => text))]
 }

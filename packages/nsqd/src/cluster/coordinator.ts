@@ -22,9 +22,12 @@ import { Forwarder } from './forwarding/forwarder.ts'
 import { Router, type RouterHost } from './forwarding/router.ts'
 import { Operations } from './operations.ts'
 import { Backlogs } from './peers/backlogs.ts'
+import { ClockDifferences } from './peers/clock-differences.ts'
 import { FEATURES, Peers, type Status } from './peers/peers.ts'
 import { Requests } from './peers/requests.ts'
 import { POLL_MS, Shards } from './shards/shards.ts'
+import { StreamInstances } from './shards/stream-instances.ts'
+import { StoredTombstones } from './stored-tombstones.ts'
 import type { ClusterTransport } from '../replication/transport.ts'
 
 /** Without partitions, a node announces itself and polls the catalog once in this many seconds. */
@@ -87,6 +90,7 @@ export class Coordinator implements RouterHost {
     this.#startMs = clock.now()
     this.#startedAt = clock.wallMs()
     const catalog = new Catalog(transport.catalog, clock, streams.logger, TOPICS)
+    catalog.onLoss = (loss) => streams.metrics.addLoss(loss)
     const peers = new Peers(transport.bus, clock, () => this.#status())
     const { signal } = this.#stopping
     const direct = network && new DirectLinks({ network, clock, logger: streams.logger }, peers)
@@ -105,13 +109,15 @@ export class Coordinator implements RouterHost {
       role: 'shard',
       broker,
       catalog,
+      instances: new StreamInstances(),
       folder: path.join(context.dataPath, 'shards'),
       ownerRecord: () => own.ownerRecord(NO_INHERITED_STATE),
     } as const
     this.shards = new Shards(shardContext, peers, requests)
     const shared = { catalog, topics, peers, requests, shards: this.shards, random, signal }
     this.operations = new Operations({ ...streams, ...shared })
-    this.departure = new Departure({ ...streams, ...shared })
+    const tombstones = new StoredTombstones(streams.files, context.dataPath, streams.logger)
+    this.departure = new Departure({ ...streams, ...shared }, tombstones)
     this.shards.standsDown = () => this.departure.isStandingDown
     this.backlogs = new Backlogs(transport.bus, clock, peers, catalog)
     this.catalog = catalog
@@ -119,7 +125,7 @@ export class Coordinator implements RouterHost {
     this.#requests = requests
     this.#direct = direct
     this.#topics = topics
-    this.#lostChanges = new LostChanges(catalog, streams.logger)
+    this.#lostChanges = new LostChanges(catalog, streams.logger, streams.metrics)
   }
 
   /** Must finish before the replicated topics are opened. @throws the abort reason. */
@@ -140,7 +146,10 @@ export class Coordinator implements RouterHost {
   start(): void {
     this.catalog.onChange = (entry) => this.#entryChanged(entry, true)
     for (const entry of this.catalog.entries) this.#entryChanged(entry, false)
-    this.peers.onStatus = ({ catalog, upMs, startedAt = 0 }) => {
+    const clocks = new ClockDifferences(this.#context.broker.clock, this.#context.streams.logger)
+    this.peers.onStatus = (status) => {
+      const { catalog, upMs, startedAt = 0 } = status
+      clocks.observe(status)
       // The other node's clock may be ahead, so its start time yields to the uptimes.
       if (upMs > this.#upMs + OLDER_MS) this.#startedAt = Math.max(this.#startedAt, startedAt + 1)
       if (catalog > this.catalog.position) void this.#refresh()
@@ -190,6 +199,7 @@ export class Coordinator implements RouterHost {
       isMoving: this.shards.isMoving,
       shards: this.shards.status,
       startedAt: this.#startedAt,
+      wallMs: Math.round(this.#context.broker.clock.wallMs()),
       features: FEATURES,
       direct: network && { key: network.key, address: tcp.endsWith(':0') ? undefined : tcp },
     }
@@ -217,11 +227,12 @@ export class Coordinator implements RouterHost {
 
   /** Other nodes' announcements trigger this, and a poll covers lost ones. */
   async #refresh(): Promise<void> {
-    const startMs = this.#context.broker.clock.wallMs()
+    const { clock } = this.#context.broker
+    const start = { wallMs: clock.wallMs(), nowMs: clock.now() }
     try {
       await this.catalog.refresh()
       this.#topics.isFollowing = true
-      this.#topics.followedMs = startMs
+      this.#topics.followed = start
     } catch {
       this.#topics.isFollowing = false
     }

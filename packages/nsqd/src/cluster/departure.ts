@@ -5,6 +5,7 @@ import type { TopicEntry } from './catalog/entry.ts'
 import { Deadline } from './deadline.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners } from './owners.ts'
+import type { StoredTombstones } from './stored-tombstones.ts'
 
 /** Outlasts a tombstone at nsqlookupd, and leaves time to stop the node. */
 export const STAND_DOWN_MS = 300_000
@@ -12,8 +13,10 @@ export const STAND_DOWN_MS = 300_000
 const ALL_NODES_MS = 5_000
 /** For this long after a request, nsqlookupd would still show the tombstone that preceded it. Its default lifetime is 45 s. */
 const TOMBSTONE_MS = 30_000
-/** For this long after a restart, a request may follow a tombstone that ended with the previous process. */
+/** For this long after a start, a request may follow a tombstone that was sent while the node was down. */
 const RESTART_MS = 45_000
+/** The same if the previous process may have had a tombstone that it never learned of. As long as one lasts with gossip. */
+const UNKNOWN_STOP_MS = 3_600_000
 /** A request may be a repetition of another for this long. */
 const REPEAT_MS = 3_600_000
 
@@ -37,10 +40,12 @@ export class Departure {
   readonly #seen = new Map<TopicName, Map<string, { version: number; atMs: number }>>()
   /** The topics that were partitioned before this node started, and until when that matters. */
   readonly #restartEndMs = new Map<TopicName, number>()
+  readonly #stored: StoredTombstones
   #untilMs = 0
 
-  constructor(context: OperationsContext) {
+  constructor(context: OperationsContext, stored: StoredTombstones) {
     this.#context = context
+    this.#stored = stored
   }
 
   /** Not while no other node can lead, so that tombstoning every node stops no topic. */
@@ -55,6 +60,7 @@ export class Departure {
     const nowMs = clock.now()
     this.#untilMs = nowMs + STAND_DOWN_MS
     this.#earlier.set(topic, { wasTombstone: true, sinceMs: nowMs, lastMs: nowMs })
+    this.#stored.delete(topic)
     logger.warn(
       `tombstoned for partitioned topic ${topic}: handing all shards over for ${formatDuration(STAND_DOWN_MS)}. No message is deleted; to delete the topic, run "tsq topic delete ${topic}"`,
     )
@@ -87,9 +93,46 @@ export class Departure {
     throw new AmbiguousDeletion(doubt ?? reason)
   }
 
-  /** Whether a tombstone for the topic may have ended with this node's previous process. */
-  hasJustRestarted(topic: TopicName): boolean {
+  /** Stores a tombstone whose `/topic/delete` has not come yet. */
+  tombstoned(topic: string): void {
+    if (this.#context.catalog.get(topic)?.layout !== undefined) this.#stored.add(topic)
+  }
+
+  /** Why a request may follow a tombstone that has expired, or has ended with this node's previous process. */
+  formerTombstone(topic: TopicName): string | undefined {
+    if (this.#stored.has(topic)) return 'this node was tombstoned for it earlier'
+    if (!this.#isJustStarted(topic)) return undefined
+    return this.#stored.wasComplete
+      ? 'this node has just started, and may have missed a tombstone'
+      : 'this node has started within the last hour, and has no record of its earlier tombstones'
+  }
+
+  #isJustStarted(topic: TopicName): boolean {
     return this.#context.clock.now() < (this.#restartEndMs.get(topic) ?? 0)
+  }
+
+  /**
+   * Stores the tombstones for the next process. Call right before the node disconnects from nsqlookupd.
+   *
+   * @param ask finds those that the nsqlookupds have.
+   */
+  async stop(
+    ask: (topics: readonly TopicName[]) => Promise<{ topics: TopicName[]; isComplete: boolean }>,
+  ): Promise<void> {
+    const { catalog, clock } = this.#context
+    const names = catalog.entries.flatMap(({ name, layout }) => (layout === undefined ? [] : name))
+    if (names.length === 0) return
+    const { topics, isComplete } = await ask(names)
+    const recent = (name: TopicName): EarlierRequests | undefined => {
+      const earlier = this.#earlier.get(name)
+      return earlier && clock.now() - earlier.lastMs <= REPEAT_MS ? earlier : undefined
+    }
+    const isInDoubt = (name: TopicName): boolean =>
+      recent(name) !== undefined || (!this.#stored.wasComplete && this.#isJustStarted(name))
+    this.#stored.close(
+      topics.filter((name) => recent(name)?.wasTombstone !== true),
+      isComplete && !names.some(isInDoubt),
+    )
   }
 
   /** Call with every entry that is read. @param isNew false for what the catalog had when this node started. */
@@ -97,7 +140,11 @@ export class Departure {
     if (layout === undefined) {
       this.#earlier.delete(name)
       this.#restartEndMs.delete(name)
-    } else if (!isNew) this.#restartEndMs.set(name, this.#context.clock.now() + RESTART_MS)
+      this.#stored.delete(name)
+    } else if (!isNew) {
+      const ms = this.#stored.wasComplete ? RESTART_MS : UNKNOWN_STOP_MS
+      this.#restartEndMs.set(name, this.#context.clock.now() + ms)
+    }
     const before = this.#seen.get(name)
     const atMs = isNew ? this.#context.clock.now() : -Infinity
     const seen = Object.entries(layout?.deleteRequests ?? {}).map(([address, version]) => {

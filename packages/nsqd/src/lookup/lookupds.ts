@@ -3,26 +3,26 @@ import type { SecureContextOptions } from 'node:tls'
 import type { Channel, Clock, Topic, TopicWatcher } from '@tsq/broker'
 import type { GossipMember } from '@tsq/clusterinfo/gossip'
 import type { HttpClient, Logger } from '@tsq/daemon'
-import { type ChannelName, parseChannelName } from '@tsq/protocol'
+import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import {
+  type LookupdApi,
   queryChannels,
-  queryFormerTombstone,
+  queryFormerTombstones,
   queryRegistrations,
   type Registrant,
   type Registration,
 } from './queries.ts'
 import { type Endpoint, Endpoints, type Resolve, systemResolve } from './endpoints.ts'
 import { LookupdPeer } from './lookupd-peer.ts'
+import { NewTopics, untilOrAborted } from './new-topics.ts'
 
-/** The most channels that a new topic gets, however many an nsqlookupd returns. */
-const MAX_CHANNELS = 1_000
-/** How long gossip takes to report a channel that another node has just created. */
-const GOSSIP_DELAY_MS = 50
 /** Shorter than the request timeout of NSQ's nsqadmin, whose request waits for it. */
 const REGISTRATION_MS = 2_000
 /** nsqlookupd's default. */
 const TOMBSTONE_LIFETIME_MS = 45_000
+/** How long a script's request may follow a tombstone that a lost connection has removed. As long as one lasts with gossip. */
+const LOST_TOMBSTONE_MS = 3_600_000
 
 export interface Registrations {
   readonly registrations: readonly Registration[]
@@ -58,8 +58,9 @@ export class Lookupds implements TopicWatcher {
   readonly #peers = new Map<string, LookupdPeer>()
   readonly #closing = new AbortController()
   readonly #endpoints: Endpoints
-  /** Channels deleted locally while their new topic is still querying other nodes' channels. */
-  readonly #deleted = new Map<Topic, Set<string>>()
+  readonly #newTopics: NewTopics
+  /** When an nsqlookupd that had been reached was last removed, as when its name resolves to another address. */
+  #removedMs = -Infinity
   #isStarted = false
 
   constructor(options: LookupdsOptions) {
@@ -69,6 +70,11 @@ export class Lookupds implements TopicWatcher {
       logger: options.logger,
       resolve: options.resolve ?? systemResolve,
       onChange: (endpoints) => this.#setEndpoints(endpoints),
+    })
+    this.#newTopics = new NewTopics({
+      ...options,
+      signal: this.#closing.signal,
+      query: (...args) => this.#queryChannels(...args),
     })
     this.addresses = options.addresses
   }
@@ -93,6 +99,7 @@ export class Lookupds implements TopicWatcher {
     for (const [address, peer] of this.#peers) {
       if (wanted.has(address)) continue
       this.#peers.delete(address)
+      if (peer.info !== undefined) this.#removedMs = this.#options.clock.now()
       peer.close()
     }
     const { clock, logger, tls } = this.#options
@@ -119,7 +126,7 @@ export class Lookupds implements TopicWatcher {
     this.#announce(`REGISTER ${topic.name}`)
     const hasNoDiscovery = this.addresses.length === 0 && this.#options.gossip === undefined
     if (hasNoDiscovery || this.#closing.signal.aborted) return
-    this.#createChannels(topic).catch((error: unknown) => {
+    this.#newTopics.createChannels(topic).catch((error: unknown) => {
       topic.logger.error(
         `failed to create the channels known to other nodes - ${(error as Error).message}`,
       )
@@ -137,7 +144,7 @@ export class Lookupds implements TopicWatcher {
   }
 
   channelDeleted(topic: Topic, channel: Channel): void {
-    this.#deleted.get(topic)?.add(channel.name)
+    this.#newTopics.channelDeleted(topic, channel.name)
     this.#announce(`UNREGISTER ${topic.name} ${channel.name}`)
   }
 
@@ -155,29 +162,24 @@ export class Lookupds implements TopicWatcher {
 
   /** How the nsqlookupds list a topic for this node. */
   async registrationsOf(topic: Topic): Promise<Registrations> {
-    const { client, tls } = this.#options
     const self = this.#options.identity() as Registrant
     const signal = AbortSignal.timeout(REGISTRATION_MS)
     const peers = [...this.#peers.values()]
     const doubts: string[] = []
-    const mayBeLost = peers.some(
-      ({ isLive, sinceReconnectMs }) => isLive && sinceReconnectMs < TOMBSTONE_LIFETIME_MS,
-    )
+    const mayBeLost = this.#mayHaveLostTombstone
     if (peers.length === 0 && this.addresses.length > 0)
       doubts.push('no address of an nsqlookupd has been resolved')
 
-    async function query(peer: LookupdPeer): Promise<Registration[]> {
-      const { info } = peer
-      if (info === undefined) throw new Error('it has never been reached')
-      if (info.broadcastAddress === '') throw new Error('it has no broadcast address')
-      const api = { client, info, wantsTls: tls !== undefined, signal }
+    const query = async (peer: LookupdPeer): Promise<Registration[]> => {
+      const api = this.#apiOf(peer, signal)
       const found = await queryRegistrations(api, self, topic.name)
       if (found.includes('tombstoned')) return found
       if (found.length === 0) throw new Error('it does not list this node')
       if (peer.sinceReconnectMs < TOMBSTONE_LIFETIME_MS)
         throw new Error('this node has just registered again, which removes a tombstone')
-      if (found.includes('listed') && (await queryFormerTombstone(api, self, topic.name)))
-        throw new Error('it has an expired one')
+      if (!found.includes('listed')) return found
+      const expired = await queryFormerTombstones(api, self, [topic.name])
+      if (expired.length > 0) throw new Error('it has an expired one')
       return found
     }
 
@@ -194,81 +196,65 @@ export class Lookupds implements TopicWatcher {
     }
   }
 
+  /** The topics, of these, for which an nsqlookupd has a tombstone of this node, and whether there is certainly no other. */
+  async tombstonesOf(
+    topics: readonly TopicName[],
+  ): Promise<{ topics: TopicName[]; isComplete: boolean }> {
+    const self = this.#options.identity() as Registrant
+    const signal = AbortSignal.timeout(REGISTRATION_MS)
+    const peers = [...this.#peers.values()]
+    const results = await Promise.allSettled(
+      peers.map(async (peer) => queryFormerTombstones(this.#apiOf(peer, signal), self, topics)),
+    )
+    const isAnswered =
+      (peers.length > 0 || this.addresses.length === 0) &&
+      peers.every(({ isLive }, i) => isLive && results[i]!.status === 'fulfilled')
+    return {
+      topics: results.flatMap((one) => (one.status === 'fulfilled' ? one.value : [])),
+      isComplete: isAnswered && !this.#mayHaveLostTombstone,
+    }
+  }
+
+  get #mayHaveLostTombstone(): boolean {
+    const sinceMs = [...this.#peers.values()].flatMap((peer) =>
+      peer.isLive ? peer.sinceReconnectMs : [],
+    )
+    return Math.min(this.#options.clock.now() - this.#removedMs, ...sinceMs) < LOST_TOMBSTONE_MS
+  }
+
+  /** @throws {Error} if the nsqlookupd's HTTP address is unknown. */
+  #apiOf({ info }: LookupdPeer, signal: AbortSignal): LookupdApi {
+    const { client, tls } = this.#options
+    if (info === undefined) throw new Error('it has never been reached')
+    if (info.broadcastAddress === '') throw new Error('it has no broadcast address')
+    return { client, info, wantsTls: tls !== undefined, signal }
+  }
+
   // ---- Channels that other nodes have ---------------------------------------------------------------------------
 
-  /**
-   * Creates the channels that a new topic has on other nodes, so that they get its messages even before a consumer connects here. Until
-   * then the topic holds its messages back, so every channel gets all of them.
-   */
-  async #createChannels(topic: Topic): Promise<void> {
-    topic.hold()
-    this.#deleted.set(topic, new Set())
-    const timeout = AbortSignal.timeout(Math.ceil(this.#options.requestTimeoutMs))
-    const signal = AbortSignal.any([timeout, this.#closing.signal])
-    try {
-      await Promise.all([
-        this.#createChannelsOfMembers(topic, signal),
-        this.#createChannelsOfLookupds(topic, signal),
-      ])
-    } finally {
-      this.#deleted.delete(topic)
-      topic.release()
-    }
-  }
-
-  async #createChannelsOfMembers(topic: Topic, signal: AbortSignal): Promise<void> {
-    const { gossip, clock } = this.#options
-    if (gossip === undefined) return
-    await Promise.race([gossip.joined, aborted(signal)])
-    const gossipDelay = new Promise<void>((resolve) => void clock.after(GOSSIP_DELAY_MS, resolve))
-    await Promise.race([gossipDelay, aborted(signal)])
-    const names = gossip.directory.durableChannels(topic.name)
-    this.#createEach(topic, names.map(parseChannelName))
-  }
-
-  async #createChannelsOfLookupds(topic: Topic, signal: AbortSignal): Promise<void> {
-    if (this.addresses.length === 0) return
-    // Right after the start, names may not have been looked up yet.
-    await Promise.race([this.#endpoints.resolved, aborted(signal)])
-    const peers = [...this.#peers.values()]
-    await Promise.all(peers.map((peer) => this.#createChannelsKnownTo(peer, topic, signal)))
-    if (peers.every((peer) => peer.info === undefined)) {
-      topic.logger.error('no nsqlookupd has responded yet; starting without channels')
-    }
-  }
-
-  async #createChannelsKnownTo(
-    peer: LookupdPeer,
+  /** Returns whether an nsqlookupd has responded, or none can be asked at all. Every node registers with each, so one is enough. */
+  async #queryChannels(
     topic: Topic,
     signal: AbortSignal,
-  ): Promise<void> {
-    // Right after the start, peers may still be connecting.
-    await Promise.race([peer.firstAttempt, aborted(signal)])
-    if (peer.info === undefined || peer.info.broadcastAddress === '') return
-    try {
-      const { client, tls } = this.#options
-      const api = { client, info: peer.info, wantsTls: tls !== undefined, signal }
-      this.#createEach(topic, await queryChannels(api, topic.name))
-    } catch (error) {
-      const reason = (error as Error).message
-      topic.logger.warn(`failed to query channels from nsqlookupd ${peer.address} - ${reason}`)
+    onNames: (names: readonly ChannelName[]) => void,
+  ): Promise<boolean> {
+    if (this.addresses.length === 0) return true
+    // Right after the start, names may not have been looked up yet, and peers may still be connecting.
+    await untilOrAborted(this.#endpoints.resolved, signal)
+    const peers = [...this.#peers.values()]
+    const ask = async (peer: LookupdPeer): Promise<boolean> => {
+      await untilOrAborted(peer.firstAttempt, signal)
+      if (peer.info === undefined || peer.info.broadcastAddress === '') return false
+      try {
+        onNames(await queryChannels(this.#apiOf(peer, signal), topic.name))
+        return true
+      } catch (error) {
+        const reason = (error as Error).message
+        topic.logger.warn(`failed to query channels from nsqlookupd ${peer.address} - ${reason}`)
+        return false
+      }
     }
+    if ((await Promise.all(peers.map(ask))).includes(true)) return true
+    return peers.length > 0 && peers.every(({ info }) => info?.broadcastAddress === '')
   }
-
-  /** Skips channels that were deleted locally after the query was sent. */
-  #createEach(topic: Topic, names: readonly (ChannelName | undefined)[]): void {
-    for (const name of names) {
-      // A partitioned topic gets its channels from the catalog alone.
-      if (topic.isExiting || topic.router !== undefined) return
-      if (name === undefined || this.#deleted.get(topic)?.has(name) === true) continue
-      if (topic.channels.size < MAX_CHANNELS) topic.channel(name)
-    }
-  }
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve()
-    else signal.addEventListener('abort', () => resolve(), { once: true })
-  })
 }

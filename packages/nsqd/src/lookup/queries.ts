@@ -77,19 +77,21 @@ export async function queryRegistrations(
 }
 
 /**
- * Whether the node was ever tombstoned for the topic on its current connection. Only `/debug` shows a tombstone that has expired.
+ * The topics, of these, for which the node was ever tombstoned on its current connection. Only `/debug` shows a tombstone that has expired.
  *
  * @throws {Error} if it cannot be reached or its response is invalid.
  */
-export async function queryFormerTombstone(
+export async function queryFormerTombstones(
   api: LookupdApi,
   { broadcast_address: host, tcp_port: port }: Registrant,
-  topic: string,
-): Promise<boolean> {
+  topics: readonly TopicName[],
+): Promise<TopicName[]> {
   const all = (await getJson(api, urlOf(api, '/debug'))) as Readonly<
     Record<string, readonly (Registrant & { readonly tombstoned: boolean })[] | undefined>
   >
-  return (all[`topic:${topic}:`] ?? []).some(
-    (node) => node.broadcast_address === host && node.tcp_port === port && node.tombstoned,
+  return topics.filter((topic) =>
+    all[`topic:${topic}:`]?.some(
+      (node) => node.broadcast_address === host && node.tcp_port === port && node.tombstoned,
+    ),
   )
 }

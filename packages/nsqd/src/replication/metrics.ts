@@ -22,6 +22,8 @@ export interface Loss {
   readonly what: string
   /** Whether all messages were still on this node's disk. */
   readonly isRecovered?: boolean
+  /** Whether it is of changes to topics or schedules, and not of messages. */
+  readonly isOfCatalog?: boolean
   /** How many records, if that is known. */
   readonly records?: number
 }

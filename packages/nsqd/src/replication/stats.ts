@@ -148,10 +148,11 @@ function clusterSnapshot(view: ClusterView): Partial<ReplicationSnapshot> {
     ...(isStandingDown && { standing_down: true }),
     ...(shardError !== undefined && { shard_error: shardError }),
     ...(losses.length > 0 && {
-      losses: losses.map(({ what, ageMs, isRecovered = false }) => ({
+      losses: losses.map(({ what, ageMs, isRecovered = false, isOfCatalog }) => ({
         what,
         age_ms: Math.round(ageMs),
         recovered: isRecovered,
+        ...(isOfCatalog === true && { catalog: true }),
       })),
     }),
     ...(strandedFolders.length > 0 && { stranded_copies: strandedFolders }),

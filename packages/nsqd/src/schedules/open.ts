@@ -82,6 +82,7 @@ export function openShared(context: OpenContext, coordinator: Coordinator): Open
     put: (...write) => bucket.put(...write).finally(() => bus.publish(SUBJECT, Buffer.alloc(0))),
   }
   const catalog = new Catalog(store, clock, logger, SCHEDULES)
+  catalog.onLoss = coordinator.catalog.onLoss
   const logs = shardLogs(broker, coordinator)
   const schedules = new Schedules({
     ...context,

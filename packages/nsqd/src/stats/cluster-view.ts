@@ -60,6 +60,11 @@ export function resizeSnapshot(
   return { from, to, paused_ms: Math.round(pausedMs), left_ms: Math.max(Math.round(leftMs), 0) }
 }
 
+/** Whether the topic refuses publishes until `tsq restore` has finished. */
+export function isRestoring(coordinator: Coordinator | undefined, { name }: Topic): boolean {
+  return coordinator?.catalog.get(name)?.layout?.isRestoring === true
+}
+
 /** Undefined unless this node counts a partition without a leader. */
 export function staleDepths(
   coordinator: Coordinator | undefined,

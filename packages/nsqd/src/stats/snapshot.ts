@@ -10,7 +10,7 @@ import type {
 } from '@tsq/clusterinfo/stats'
 import { processStats } from '@tsq/daemon'
 
-import { partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
+import { isRestoring, partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
 import type { Lag, Lags } from './lag.ts'
 import { replicationSnapshot, type ReplicationView } from '../replication/stats.ts'
 import type { Coordinator } from '../cluster/coordinator.ts'
@@ -168,6 +168,7 @@ function topicSnapshot(
     ...(stale && { stale_depth: stale.topic }),
     ...(partitions === undefined ? {} : { partitions }),
     ...(resize && { resize }),
+    ...(isRestoring(replication?.coordinator, topic) && { restoring: true }),
     ...(missing !== undefined && { missing_partitions: missing }),
   }
 }

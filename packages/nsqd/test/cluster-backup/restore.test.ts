@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { BackupTool } from '../cluster/backup-tool.ts'
+import { send } from '../cluster/operator.ts'
 import { CHANNEL, clusterWith, publishTo } from '../cluster/support.ts'
 import {
   assertDelivered,
@@ -87,6 +88,39 @@ test('a topic that exists is replaced only on request', async () => {
   assertDelivered(await consume(cluster), range(5, 20))
 })
 
+test('an incomplete backup replaces no topic, and is restored once that is deleted', async () => {
+  const { cluster } = await backedUp()
+  const { byName } = cluster.nats.shards
+  const { records, last } = byName.get('0')!
+  const record = records.get(last - 1)!
+  records.delete(last - 1)
+  const { file } = await backUp(cluster)
+  records.set(last - 1, record)
+  await publish(cluster, range(20, 25))
+  for (const isDryRun of [true, false]) {
+    await assert.rejects(
+      restore(cluster, file, { replaces: true, isDryRun }),
+      /may be incomplete \(NATS had lost records.*delete the topic first. Nothing was changed/,
+    )
+  }
+  assertDelivered(await consume(cluster), range(5, 25))
+  await cluster.change({ kind: 'delete' })
+  assert.equal((await restore(cluster, file)).problems.length, 1)
+})
+
+test('a request from before the backup is not applied again after a restore', async () => {
+  const cluster = await clusterWith({ partitions: 1 })
+  const empty = ({ timeline, listening }: typeof cluster) =>
+    timeline.wait(send(listening[0]!, '/channel/empty?channel=c&request_id=job'))
+  await empty(cluster)
+  await publish(cluster, range(0, 5))
+  const target = emptyCluster()
+  await restore(target, (await backUp(cluster)).file)
+  await startNodes(target)
+  assert.equal(await empty(target), 'OK')
+  assertDelivered(await consume(target, 8_000), range(0, 5))
+})
+
 test('an interrupted restore refuses publishes, and continues without repeating a partition', async () => {
   const { file } = await backedUp()
   const target = emptyCluster()
@@ -125,9 +159,9 @@ test('a restore is refused while a node runs that would take publishes during it
   const target = emptyCluster()
   await startNodes(target)
   const { link } = target.listening[0]!
-  const send = link.publish.bind(link)
+  const announce = link.publish.bind(link)
   link.publish = (subject, body) =>
-    send(subject, Buffer.from(Buffer.from(body).toString().replace(',"restore"', '')))
+    announce(subject, Buffer.from(Buffer.from(body).toString().replace(',"restore"', '')))
   await assert.rejects(restore(target, file), /too old for a restore: node1.*Nothing was changed/)
 })
 

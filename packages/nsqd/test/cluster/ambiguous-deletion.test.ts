@@ -3,10 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import type { TopicName } from '@tsq/protocol'
+
 import type { Registration } from '../../src/lookup/queries.ts'
 import { type RequestOptions, send } from './operator.ts'
 import { TOPIC } from './simulation/clients.ts'
 import type { SimulatedCluster } from './simulation/cluster.ts'
+import type { SimulatedNode } from './simulation/node.ts'
 import { clusterWith } from './support.ts'
 
 const loads = ({ listening }: SimulatedCluster) =>
@@ -78,6 +81,63 @@ test('a restart between a tombstone and its request deletes nothing, however oft
   assert.ok(isKept(cluster))
   assert.equal(await ask(`${DELETE}?cluster=true`, {}, back), 'OK')
   assert.ok(!isKept(cluster))
+})
+
+const LISTED = { lookup: listedAs('listed') }
+
+/** Restarts the first node in each of these ways. Returns the response to a plain request that follows. */
+async function afterRestarts(...ends: ((node: SimulatedNode) => Promise<void> | void)[]) {
+  const { cluster, timeline, ask } = await operator()
+  let node = cluster.listening[0]!
+  for (const end of ends) {
+    await timeline.wait(Promise.resolve(end(node)))
+    node = cluster.restart(node)
+    await timeline.pass(5_000)
+  }
+  await timeline.pass(45_000)
+  return ask(DELETE, LISTED, node)
+}
+
+const stop = (node: SimulatedNode) => node.stop()
+const kill = (node: SimulatedNode) => node.kill()
+const unanswered = (node: SimulatedNode) => {
+  node.tombstonesAtStop.isComplete = false
+  return node.stop()
+}
+
+test('a plain request deletes after a restart only if the stop has ruled a tombstone out', async () => {
+  assert.equal(await afterRestarts(stop), 'OK')
+  for (const ends of [[unanswered], [stop, kill], [kill, stop]])
+    assert.equal(await afterRestarts(...ends), AMBIGUOUS)
+})
+
+test('a tombstone outlasts any restart and any wait', async () => {
+  const { cluster, timeline, ask } = await operator()
+  const [stopped, killed, other] = cluster.listening as [
+    SimulatedNode,
+    SimulatedNode,
+    SimulatedNode,
+  ]
+  stopped.tombstonesAtStop.topics.push(TOPIC as TopicName)
+  await timeline.wait(stopped.stop())
+  killed.coordinator.departure.tombstoned(TOPIC)
+  killed.kill()
+  other.kill()
+  const nodes = [stopped, killed, other].map((node) => cluster.restart(node))
+  await timeline.pass(20_000)
+  for (const { clock } of nodes) {
+    const now = clock.now.bind(clock)
+    clock.now = () => now() + 7_200_000
+  }
+  for (const node of nodes.slice(0, 2)) assert.equal(await ask(DELETE, LISTED, node), AMBIGUOUS)
+  assert.ok(isKept(cluster))
+  assert.equal(nodes[2]!.coordinator.departure.formerTombstone(TOPIC as TopicName), undefined)
+})
+
+test("an nsqlookupd that has restarted stops a script's request, and not a deletion that it knows of", async () => {
+  const { ask } = await operator()
+  assert.equal(await ask(DELETE, { lookup: { ...listedAs('listed'), mayBeLost: true } }), AMBIGUOUS)
+  assert.equal(await ask(DELETE, { lookup: { ...listedAs('deleted'), mayBeLost: true } }), 'OK')
 })
 
 test('a request that was refused because nsqlookupd had lost its tombstones stays refused', async () => {

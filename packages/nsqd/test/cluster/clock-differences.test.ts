@@ -87,3 +87,36 @@ test('a node with a fast clock looks for duplicates in former partitions, until 
   assert.deepEqual(idsOf(deliveries), ids)
   assert.deepEqual(node.coordinator.catalog.get(TOPIC)!.layout!.formerCounts, {})
 })
+
+test('a clock that differs is logged once by each side, and a late announcement is not', async () => {
+  const cluster = await clusterWith({ partitions: 1 })
+  const [wrong, late] = cluster.listening
+  const warnings = () =>
+    cluster.listening.map(({ notes }) => notes.filter((text) => text.includes('the clock of')))
+  late!.link.deafUntilMs = cluster.timeline.now + 10_000
+  await cluster.timeline.pass(35_000)
+  assert.deepEqual(warnings().flat(), [])
+  wrong!.clock.shiftWall(HOUR_MS)
+  await cluster.timeline.pass(50_000)
+  assert.deepEqual(
+    warnings().map(({ length }) => length),
+    [2, 1, 1],
+  )
+  assert.ok(warnings()[1]![0]!.includes(`${wrong!.name} is 1h ahead of this node's`))
+})
+
+test('a deletion spares what a node took while it was cut off, after its clock was set back', async () => {
+  const cluster = new SimulatedCluster(SEED)
+  const { timeline } = cluster
+  cluster.add()
+  const away = cluster.add(undefined, undefined, { replicatedTopics: 'other' })
+  await timeline.until(() => cluster.listening.length === 2, 10_000)
+  await cluster.change({ kind: 'create', channel: CHANNEL }, TOPIC, cluster.nodes[0])
+  await timeline.pass(4_000)
+  away.link.cutUntilMs = timeline.now + 12_000
+  await cluster.change({ kind: 'delete' }, TOPIC, cluster.nodes[0])
+  await timeline.pass(7_000)
+  away.clock.shiftWall(-HOUR_MS)
+  assert.ok(await publishTo(cluster, away, { id: 1, key: 1 }))
+  assert.deepEqual(await delivered(cluster, 12_000), [1])
+})

@@ -10,9 +10,12 @@ import { SEED } from '@tsq/testing'
 import { Lags } from '../../src/stats/lag.ts'
 import { jsonInSteps } from '../../src/stats/long-text.ts'
 import { statsSnapshot } from '../../src/stats/snapshot.ts'
+import { backUp } from '../cluster-backup/support.ts'
+import { BackupTool } from './backup-tool.ts'
 import { send } from './operator.ts'
 import { TOPIC } from './simulation/clients.ts'
 import { SimulatedCluster } from './simulation/cluster.ts'
+import { MemoryCatalog } from './simulation/nats.ts'
 import { clusterWith, leaderOf, publishTo } from './support.ts'
 
 const FILTER = { topic: undefined, channel: undefined, includeClients: false, includeMemory: false }
@@ -66,6 +69,61 @@ test('a shard that is lost together with its leader is reported by the next one'
   const lost = findings(cluster).find(({ code }) => code === 'MESSAGES_LOST')
   assert.match(lost!.cause, new RegExp(`lost the partition of topic ${TOPIC} in shard 0`))
   assert.equal(lostRecords(cluster), 1)
+})
+
+for (const isLost of [true, false]) {
+  test(`the stream of a dead node is ${isLost ? 'reported if it vanishes' : 'no loss once it is delivered'}`, async () => {
+    const cluster = await SimulatedCluster.start(SEED, 3)
+    const node = cluster.listening[2]!
+    await cluster.timeline.pass(4_000)
+    node.kill()
+    if (isLost) await cluster.nats.nodes.delete(node.replication.streamName!)
+    await cluster.timeline.pass(70_000)
+    assert.equal(cluster.nats.nodes.byName.size, 2)
+    assert.equal(lostRecords(cluster), isLost ? 2 : 0)
+    assert.equal(codes(cluster).includes('MESSAGES_LOST'), isLost)
+  })
+}
+
+test('a running node that replaces its lost stream is the only one to report it', async () => {
+  const cluster = await SimulatedCluster.start(SEED, 2)
+  await cluster.timeline.pass(4_000)
+  await cluster.nats.nodes.delete(cluster.listening[0]!.replication.streamName!)
+  await cluster.timeline.pass(50_000)
+  assert.deepEqual([codes(cluster), lostRecords(cluster)], [['COPIES_LOST'], 1])
+})
+
+test('a lost catalog is counted, also when a node writes it again', async () => {
+  const { cluster, timeline } = await withMessage()
+  cluster.nats.catalog = new MemoryCatalog()
+  await timeline.pass(8_000)
+  assert.deepEqual([codes(cluster), lostRecords(cluster)], [['COPIES_LOST'], 1])
+})
+
+test('changes that neither the catalog nor a node has any more are reported', async () => {
+  const { cluster, timeline } = await withMessage()
+  const older = Object.assign(new MemoryCatalog(), {
+    values: new Map(cluster.nats.catalog.values),
+    last: cluster.nats.catalog.last,
+  })
+  await cluster.change({ kind: 'set', values: { ttl: '1h' } })
+  for (const node of cluster.listening) node.kill()
+  cluster.nats.catalog = older
+  cluster.add()
+  await timeline.pass(30_000)
+  assert.ok(codes(cluster).includes('CHANGES_LOST'), String(codes(cluster)))
+  assert.equal(lostRecords(cluster), 1)
+})
+
+test('a restore that was interrupted is reported until it has been run again', async () => {
+  const { cluster, timeline } = await withMessage()
+  const { file } = await backUp(cluster)
+  const tool = new BackupTool(cluster.nats)
+  void tool.restore(file, { replaces: true, onProgress: () => tool.kill() })
+  await timeline.pass(25_000)
+  assert.deepEqual(codes(cluster), ['RESTORING'])
+  await timeline.wait(new BackupTool(cluster.nats).restore(file), 60_000)
+  assert.deepEqual(codes(cluster), [])
 })
 
 test('a leader that can send and not receive is reported as stalled, until that ends', async () => {

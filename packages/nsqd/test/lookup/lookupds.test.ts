@@ -173,6 +173,21 @@ void suite('nsqd and its nsqlookupds', () => {
     }))
 })
 
+void test('the tombstones that a stop stores are complete only if every nsqlookupd has responded', (t) =>
+  withLookupds(t, 2, async (nsqd, one, two) => {
+    const self = JSON.parse(/\{.*/.exec(one.received.join('\n'))![0]) as object
+    const debug = { 'topic:a:': [{ ...self, tombstoned: true }], 'topic:b:': [self] }
+    one.onHttp = (_, response) => response.end(JSON.stringify(debug))
+    two.onHttp = (_, response) => response.end('{}')
+    const ask = () => nsqd.lookupds.tombstonesOf(['a', 'b'] as never)
+    await until('both are connected', async () => (await ask()).isComplete)
+    assert.deepEqual(await ask(), { topics: ['a'], isComplete: true })
+    two.onHttp = (_, response) => response.writeHead(500).end()
+    assert.deepEqual(await ask(), { topics: ['a'], isComplete: false })
+    nsqd.lookupds.addresses = [one.address]
+    assert.deepEqual(await ask(), { topics: ['a'], isComplete: false })
+  }))
+
 void suite('channels that a new topic has elsewhere', () => {
   void test('receive the first message, however the topic is created', (t) =>
     withLookupds(t, 2, async (nsqd, one, two) => {

@@ -170,6 +170,9 @@ export const TOPIC = object(
     ...staleDepth,
     partitions: list(ref('PartitionStats', PARTITION)),
     resize: ref('ResizeStats', RESIZE),
+    restoring: boolean(
+      'Set while the topic refuses publishes because `tsq restore` has not finished.',
+    ),
     missing_partitions: text('Set if the topic should be partitioned, and is not on this node.'),
   },
   IN_PLACE,

@@ -40,11 +40,18 @@ export const SILENT_STREAM = object({
   due_ms: nullable(number('The time until it does, unless the owner returns; null if it cannot.')),
 })
 
-export const LOSS = object({
-  what: text(),
-  age_ms: integer('The time since this node noticed it.'),
-  recovered: boolean("Whether all messages were still on this node's disk."),
-})
+export const LOSS = object(
+  {
+    what: text(),
+    age_ms: integer('The time since this node noticed it.'),
+    recovered: boolean("Whether all messages were still on this node's disk."),
+  },
+  {
+    catalog: boolean(
+      'Set for lost changes to topics or schedules. `recovered` then says that a node has written them again.',
+    ),
+  },
+)
 
 export const REPLICATION = object(
   {

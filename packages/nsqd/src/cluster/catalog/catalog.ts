@@ -2,6 +2,7 @@ import type { Clock, Logger } from '@tsq/broker'
 import { parseTopicName, type TopicName } from '@tsq/protocol'
 
 import * as json from '../../replication/json-codec.ts'
+import type { Loss } from '../../replication/metrics.ts'
 import { within } from '../deadline.ts'
 import type { CatalogStore, StoredValue } from '../../replication/transport.ts'
 import { TOPIC_ENTRY } from './entry-format.ts'
@@ -44,6 +45,8 @@ export class Catalog<E extends Entry = TopicEntry> {
   /** Everything up to this revision has been read. */
   position = 0
   onChange: (entry: E) => void = () => undefined
+  /** Called when the store had lost changes, and this node has written them again. */
+  onLoss: (loss: Loss) => void = () => undefined
   readonly #store: CatalogStore
   readonly #clock: Clock
   readonly #logger: Logger
@@ -121,6 +124,8 @@ export class Catalog<E extends Entry = TopicEntry> {
       const revision = await this.#put(known.entry, this.#outdated.get(name) ?? 0)
       if (revision === undefined) continue
       this.#logger.warn(`the catalog had lost changes to ${this.#kind.noun} ${name}; restored them`)
+      const what = `NATS has lost changes in the catalog of ${this.#kind.noun}s`
+      this.onLoss({ what, isRecovered: true, isOfCatalog: true })
       this.#outdated.delete(name)
       known.revision = revision
     }

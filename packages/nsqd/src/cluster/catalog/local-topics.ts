@@ -37,8 +37,8 @@ export interface LocalTopicsHost {
 export class LocalTopics implements CatalogHooks {
   /** Whether the last attempt to read the catalog succeeded. */
   isFollowing = false
-  /** When the last successful read of the catalog began, on this node's wall clock. */
-  followedMs = 0
+  /** When the last successful read of the catalog began, on this node's wall clock and on its monotonic one. */
+  followed = { wallMs: 0, nowMs: -Infinity }
   readonly #broker: Broker
   readonly #catalog: Catalog
   readonly #restored: RestoredNode
@@ -80,7 +80,11 @@ export class LocalTopics implements CatalogHooks {
   entryChanged({ name }: TopicEntry): void {
     // A topic that is not replicated takes publishes while this node is cut off from the catalog.
     const isCurrent = this.#broker.find(name)?.isReplicated === true || this.isFollowing
-    const may = isCurrent ? ALWAYS : onlyIf((part) => !hasMessagesSince(part, this.followedMs))
+    const { clock } = this.#broker
+    // The wall clock may have been set back since, which makes later messages look older.
+    const { wallMs, nowMs } = this.followed
+    const sinceMs = Math.max(Math.min(wallMs, clock.wallMs() - (clock.now() - nowMs)), 0)
+    const may = isCurrent ? ALWAYS : onlyIf((part) => !hasMessagesSince(part, sinceMs))
     this.#update(name, this.#restored.restrict(may))
   }
 

@@ -1,6 +1,7 @@
 import type { Logger, TopicPart } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
+import type { ReplicationMetrics } from '../../replication/metrics.ts'
 import type { Catalog } from './catalog.ts'
 
 /** Long enough for a node that still has the lost changes in memory to restore them first. */
@@ -13,10 +14,12 @@ const CHECKS = 10
 export class LostChanges {
   readonly #catalog: Catalog
   readonly #logger: Logger
+  readonly #metrics: ReplicationMetrics
   /** In how many consecutive checks each topic was ahead of the catalog. */
   #checks = new Map<TopicName, number>()
 
-  constructor(catalog: Catalog, logger: Logger) {
+  constructor(catalog: Catalog, logger: Logger, metrics: ReplicationMetrics) {
+    this.#metrics = metrics
     this.#catalog = catalog
     this.#logger = logger
   }
@@ -34,6 +37,8 @@ export class LostChanges {
         // Without NATS, a later check tries again.
         this.#skipTo(name, Math.max(...versions)).catch(() => undefined)
       } else if (checks === CHECKS) {
+        const what = `NATS has lost the catalog entry of topic ${name}`
+        this.#metrics.addLoss({ what, isOfCatalog: true })
         this.#logger.warn(
           `a shard holds topic ${name}, which the catalog lacks; partition the topic again to deliver its messages`,
         )
@@ -50,6 +55,8 @@ export class LostChanges {
     })
     if (!isBehind) return
     const time = new Date(version).toISOString()
+    const what = `NATS has lost changes to topic ${name} up to ${time}`
+    this.#metrics.addLoss({ what, isOfCatalog: true })
     this.#logger.warn(
       `the catalog has lost changes to topic ${name} up to ${time}; continuing without them, so check its settings and channels`,
     )

@@ -25,6 +25,8 @@ export interface Status {
   readonly shards: readonly ShardStatus[]
   /** Unix milliseconds. Older versions omit this and the following. */
   readonly startedAt?: number
+  /** Its wall clock when it sent this, in Unix milliseconds. Only for a warning. */
+  readonly wallMs?: number
   /** Its {@link FEATURES}, which may include some that this version does not know. */
   readonly features?: readonly string[]
   /** Set if it uses direct connections. */
@@ -68,6 +70,7 @@ export const STATUS = json.object<Status>({
   isMoving: ['isMoving', json.boolean],
   shards: ['shards', json.array(SHARD_STATUS)],
   startedAt: ['startedAt', json.optional(json.number)],
+  wallMs: ['wallMs', json.optional(json.number)],
   features: ['features', json.optional(json.array(json.string))],
   direct: ['direct', json.optional(DIRECT_ENDPOINT)],
 })

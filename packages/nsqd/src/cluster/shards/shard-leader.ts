@@ -133,6 +133,7 @@ export class ShardLeader implements Leadership {
         leadership: this,
         catalogVersionOf: (name) => this.#context.catalog.get(name)?.version ?? 0,
         isPartitioned: (name) => this.#context.catalog.get(name)?.layout !== undefined,
+        renewedPrefixOf: this.#context.instances.renewedPrefixes(this.shard),
         replicator: this.#term.replicator(
           (last) => Math.max(last, ...streamIndex.topics.keys()) + 1,
         ),

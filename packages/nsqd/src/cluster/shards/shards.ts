@@ -158,6 +158,8 @@ export class Shards {
       const former = this.#formerFolders.names
       const views = await this.#context.replicaStreams.list()
       this.#formerFolders.check(former, views)
+      const isServed = (shard: number): boolean => this.#peers.leaderOf(shard)?.isServing === true
+      this.#context.instances.observe(views, isServed)
       this.#claimSilent(used, views)
     } catch {
       this.#detector.reset()

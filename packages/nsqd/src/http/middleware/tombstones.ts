@@ -10,6 +10,8 @@ import type { HttpHost } from '../host.ts'
 import { flagParam } from '../params.ts'
 
 const ADVICE = 'Add cluster=true to delete the topic on all nodes, or tombstone=true to keep it'
+const MAY_BE_LOST =
+  'this node has lost its connection to an nsqlookupd within the last hour, which removes a tombstone'
 
 export interface TombstoneHost extends Pick<HttpHost, 'broker' | 'replication'> {
   readonly lookupds: Pick<HttpHost['lookupds'], 'registrationsOf'>
@@ -39,16 +41,13 @@ export function withTombstones(route: Route, nsqd: TombstoneHost): Route {
     if (!isFromNsqadmin(request)) {
       const hasDiscovery =
         nsqd.gossip !== undefined || found.registrations.length + found.doubts.length > 0
-      if (hasDiscovery && departure.hasJustRestarted(name))
-        return departure.isDeletion(
-          name,
-          'this node has just started, which removes a tombstone',
-          true,
-        )
-      return departure.isDeletion(name, doubt, found.mayBeLost)
+      const former = hasDiscovery ? departure.formerTombstone(name) : undefined
+      const lasting = former ?? (found.mayBeLost === true ? MAY_BE_LOST : undefined)
+      return departure.isDeletion(name, lasting ?? doubt, lasting !== undefined)
     }
     // The only other difference is that nsqadmin sends a deletion to every node. With gossip, a tombstone would have been known.
-    return departure.requestDeletion(name, nsqd.gossip !== undefined && doubt === undefined)
+    const isRuledOut = doubt === undefined && departure.formerTombstone(name) === undefined
+    return departure.requestDeletion(name, nsqd.gossip !== undefined && isRuledOut)
   }
 
   return {

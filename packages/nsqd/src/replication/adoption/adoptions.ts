@@ -13,6 +13,7 @@ import { type LastOwner, lastOwnerOf } from '../term/owners.ts'
 import { pause, untilAborted } from '../retry.ts'
 import { KnownOwners } from './known-owners.ts'
 import { SettledStreams } from './settled.ts'
+import { VanishedStreams } from './vanished-streams.ts'
 import type { SilentStream } from '../stats.ts'
 
 /** A live owner writes at least this often. */
@@ -56,6 +57,7 @@ export class Adoptions {
   readonly adopted = new Map<string, AdoptedStream>()
   readonly settled = new SettledStreams()
   readonly owners: KnownOwners
+  readonly #vanished: VanishedStreams
   readonly #silent = new Map<string, Silent>()
   /** Streams that this node failed to restore. */
   readonly #unreadable = new Set<string>()
@@ -87,6 +89,8 @@ export class Adoptions {
     signal: AbortSignal,
   ) {
     this.owners = new KnownOwners(context.replicaStreams)
+    this.#vanished = new VanishedStreams(context)
+    this.owners.onMissing = (streamName, owner) => this.#vanished.add(streamName, owner)
     this.#own = own
     this.#broker = broker
     this.#context = context
@@ -133,6 +137,7 @@ export class Adoptions {
     }
     this.#own.poll(views, last)
     void this.owners.update(views.filter(({ streamName }) => !this.#isOurs(streamName)))
+    void this.#vanished.check(views)
     if (this.#options.adoptAfterMs === 0) return
     // A draining node must not take on more messages, and would not create topics for them.
     if (this.#broker.isDraining) {

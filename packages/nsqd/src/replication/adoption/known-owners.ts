@@ -1,4 +1,5 @@
 import type { ReplicaStreams, StreamView } from '../stream/replica-streams.ts'
+import type { OwnerRecord } from '../term/owner-record.ts'
 import { lastOwnerOf } from '../term/owners.ts'
 
 export interface KnownOwner {
@@ -9,9 +10,11 @@ export interface KnownOwner {
 
 /** Which nodes may have messages, whether they run or not. Commands use this to report those that they did not reach. */
 export class KnownOwners {
+  /** Called for a stream that may have messages, when a listing lacks it. */
+  onMissing: (streamName: string, owner: OwnerRecord) => void = () => undefined
   readonly #replicaStreams: ReplicaStreams
   /** By stream, the least recently read first. Undefined for a stream with nothing to deliver. */
-  readonly #addresses = new Map<string, string | undefined>()
+  readonly #owners = new Map<string, OwnerRecord | undefined>()
   #isReading = false
 
   constructor(replicaStreams: ReplicaStreams) {
@@ -19,21 +22,25 @@ export class KnownOwners {
   }
 
   get all(): KnownOwner[] {
-    return [...this.#addresses].flatMap(([streamName, address]) =>
-      address === undefined ? [] : [{ streamName, address }],
+    return [...this.#owners].flatMap(([streamName, owner]) =>
+      owner === undefined ? [] : [{ streamName, address: owner.http }],
     )
   }
 
   /** Reads the owners of new streams, and that of one known stream again. @param views of the other nodes' streams. */
   async update(views: readonly StreamView[]): Promise<void> {
     const names = new Set(views.map(({ streamName }) => streamName))
-    for (const name of this.#addresses.keys()) if (!names.has(name)) this.#addresses.delete(name)
+    for (const [name, owner] of this.#owners) {
+      if (names.has(name)) continue
+      this.#owners.delete(name)
+      if (owner !== undefined) this.onMissing(name, owner)
+    }
     if (this.#isReading) return
     this.#isReading = true
-    const [oldest] = this.#addresses.keys()
+    const [oldest] = this.#owners.keys()
     const due = views.filter(
       ({ streamName, hasLeader }) =>
-        hasLeader && (streamName === oldest || !this.#addresses.has(streamName)),
+        hasLeader && (streamName === oldest || !this.#owners.has(streamName)),
     )
     // What is known stays after a failure, and a later poll tries again.
     await Promise.allSettled(due.map(({ streamName }) => this.#read(streamName)))
@@ -45,7 +52,7 @@ export class KnownOwners {
     if (record === undefined) return
     // A node that has drained lets others adopt its stream without a wait.
     const isDone = record.isRetired === true || record.waitMs === 0
-    this.#addresses.delete(streamName)
-    this.#addresses.set(streamName, isDone ? undefined : record.http)
+    this.#owners.delete(streamName)
+    this.#owners.set(streamName, isDone ? undefined : record)
   }
 }

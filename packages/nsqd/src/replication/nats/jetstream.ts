@@ -243,12 +243,14 @@ function isOfOwner(record: Uint8Array): boolean {
   return kind === ENTRY.owner || kind === ENTRY.stopped
 }
 
-function viewOf(streamName: string, { config: { metadata = {} }, state }: StreamInfo): StreamView {
+function viewOf(streamName: string, { config, state, cluster }: StreamInfo): StreamView {
+  const { metadata = {} } = config
   const nodeId = Number(metadata['node_id'])
   return {
     streamName,
     nodeId,
     key: metadata['key'] ?? '',
+    instance: cluster?.raft_group,
     ...rangeOf(state),
     bytes: state.bytes,
     hasLeader: true,

@@ -13,6 +13,8 @@ export interface StreamView {
   readonly nodeId: number
   /** The id of the data path that created it. */
   readonly key: string
+  /** Differs after the stream was restored from a snapshot, which keeps the key. Undefined if NATS does not tell. */
+  readonly instance?: string | undefined
   /** The numbers of its first and last record. Without any, `last` is `first - 1`. */
   readonly first: number
   readonly last: number

@@ -2,7 +2,7 @@ import type { Topic } from '@tsq/broker'
 import type { PartitionSnapshot } from '@tsq/clusterinfo/stats'
 import type { Metrics, MetricSample } from '@tsq/daemon'
 
-import { countedBacklog, partitionSnapshots, resizeSnapshot } from '../cluster-view.ts'
+import { countedBacklog, isRestoring, partitionSnapshots, resizeSnapshot } from '../cluster-view.ts'
 import { missingPartitions } from '../../cluster/missing-partitions.ts'
 import type { MetricsHost } from './metrics-host.ts'
 
@@ -39,6 +39,11 @@ export function partitionMetrics(
     'nsqd_partition_resize_paused_seconds',
     "how long a change of a topic's partition count has refused publishes; 0 without one",
     (topic) => (resizeSnapshot(replication?.coordinator, topic)?.paused_ms ?? 0) / 1_000,
+  )
+  topicGauge(
+    'nsqd_partitions_restoring',
+    '1 while a topic refuses publishes because its restore has not finished',
+    (topic) => Number(isRestoring(replication?.coordinator, topic)),
   )
   topicGauge(
     'nsqd_partitions_missing',

@@ -1,5 +1,6 @@
 import { Broker, type MemoryFiles, SCHEDULES_FOLDER } from '@tsq/broker'
 import { ConnectionMemory, silentLogger, withDefaults } from '@tsq/daemon'
+import type { TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 import { ProcessClock } from '@tsq/testing/simulation'
 
@@ -51,6 +52,8 @@ export class SimulatedNode {
   readonly connections = new Set<Connection>()
   readonly notes: string[] = []
   schedules: OpenSchedules | undefined
+  /** What its nsqlookupds report when it stops. */
+  tombstonesAtStop = { topics: [] as TopicName[], isComplete: true }
   isListening = false
   isStopping = false
   /** Whether it was killed, or has lost a shard without handing it over. */
@@ -178,6 +181,7 @@ export class SimulatedNode {
     if (this.schedules !== undefined) await this.schedules.close()
     await waitOutGrace(this.broker, OPTIONS.shutdownGraceMs, coordinator?.shards)
     await coordinator?.handOver()
+    await coordinator?.departure.stop(async () => this.tombstonesAtStop)
     this.broker.isStopping = true
     this.isListening = false
     this.replication.beginStop()

@@ -13,6 +13,8 @@ const READ_BYTES = 16 * 1024 * 1024
 interface StoredStream {
   readonly nodeId: number
   readonly key: string
+  /** Set by tests of restored snapshots. */
+  instance?: string
   first: number
   readonly records: Map<number, Buffer>
   last: number
@@ -63,7 +65,9 @@ export class MemoryStreams implements ReplicaStreams {
       while (missing.includes(first)) first += 1
       const isContiguous = records.size - missing.length === last - first + 1
       if (!this.leaderless.has(streamName)) {
-        return { streamName, nodeId, key, first, last, bytes, isContiguous, hasLeader: true }
+        const { instance } = this.byName.get(streamName)!
+        const view = { streamName, nodeId, key, first, last, bytes, isContiguous, hasLeader: true }
+        return instance === undefined ? view : { ...view, instance }
       }
       return {
         streamName,

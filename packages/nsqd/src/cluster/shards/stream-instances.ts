@@ -1,0 +1,47 @@
+// A shard that was restored with `nats stream restore` looks like one whose leader has died at the time of the backup. Its logs would
+// issue the ids again that the original has issued since. Only NATS can tell the two apart: the restored stream is another instance.
+//
+// So a node that takes over an instance which it has never seen served gives each log an id prefix that is derived from the instance.
+// That needs no stored state: the log has the prefix already if this has happened before. It also happens once without a restore, when
+// all nodes have been down for the first time.
+
+import { createHash } from 'node:crypto'
+
+import { EPOCH_LIMIT, idPrefix, NODE_ID_LIMIT, type TopicName } from '@tsq/protocol'
+
+import type { StreamView } from '../../replication/stream/replica-streams.ts'
+
+/** The low part of the prefix's node id is the shard, so that the partitions of a topic differ. */
+const SHARD_SLOTS = 16
+
+/** An id prefix in the range that only restores use. Both numbers are from 0 up to 1, exclusive. */
+export function restoredIdPrefix(nodeShare: number, epochShare: number): number {
+  const epoch = Math.floor((0.625 + epochShare / 8) * EPOCH_LIMIT)
+  return idPrefix(Math.floor(nodeShare * NODE_ID_LIMIT), epoch)
+}
+
+export class StreamInstances {
+  readonly #byShard = new Map<number, { readonly instance: string; wasServed: boolean }>()
+
+  /** Call with every listing of the shards. */
+  observe(views: readonly StreamView[], isServed: (shard: number) => boolean): void {
+    for (const { streamName, instance, last } of views) {
+      if (instance === undefined) continue
+      const shard = Number(streamName)
+      const known = this.#byShard.get(shard)
+      const wasServed = (known?.instance === instance && known.wasServed) || isServed(shard)
+      this.#byShard.set(shard, { instance, wasServed: wasServed || last === 0 })
+    }
+  }
+
+  /** Undefined if the shard's logs keep their prefixes. */
+  renewedPrefixes(shard: number): ((name: TopicName) => number) | undefined {
+    const known = this.#byShard.get(shard)
+    if (known === undefined || known.wasServed) return undefined
+    return (name) => {
+      const hash = createHash('sha256').update(`${known.instance} ${name}`).digest()
+      const node = (hash.readUInt16BE(0) * SHARD_SLOTS + shard) % NODE_ID_LIMIT
+      return restoredIdPrefix(node / NODE_ID_LIMIT, hash.readUInt32BE(2) / 2 ** 32)
+    }
+  }
+}
