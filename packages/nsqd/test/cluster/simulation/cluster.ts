@@ -80,7 +80,9 @@ export class SimulatedCluster implements ClientContext {
     for (let number = stream?.last ?? 0; number >= (stream?.first ?? 1); number--) {
       const record = stream!.records.get(number)!
       if (record[24] !== ENTRY.owner) continue
-      return decodeOwnerRecord(readRecord(record)!.entries[0]!.body)?.node
+      const node = decodeOwnerRecord(readRecord(record)!.entries[0]!.body)?.node
+      // A restore delivers nothing, so a leader that it fences may use up its lease.
+      if (node !== 'tsq restore') return node
     }
     return undefined
   }
