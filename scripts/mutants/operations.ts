@@ -15,6 +15,7 @@ const ambiguous = mutantsCaughtBy('packages/nsqd/test/cluster/ambiguous-deletion
 const skewed = mutantsCaughtBy('packages/nsqd/test/cluster/clock-differences.test.ts')
 const paused = mutantsCaughtBy('packages/nsqd/test/cluster/resize-pause.test.ts')
 const seen = mutantsCaughtBy('packages/nsqd/test/cluster/findings.test.ts')
+const reported = mutantsCaughtBy('packages/nsqd/test/cluster/loss-reports.test.ts')
 const missed = mutantsCaughtBy('packages/clusterinfo/test/missed-nodes.test.ts')
 
 /** One for each rule that keeps a partitioned topic safe from routine operation. */
@@ -144,6 +145,12 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
     `${CLUSTER}/shards/shard-leader.js`,
     'if (hasHadLog(entry, this.shard))',
     'if (false)',
+  ),
+  reported(
+    'reports a loss without a lease',
+    `${CLUSTER}/shards/shard-leader.js`,
+    '!this.#hasLease && hasHadLog',
+    'false && hasHadLog',
   ),
   missed(
     'reports success for an empty that missed a node',

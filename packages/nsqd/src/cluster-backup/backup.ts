@@ -129,13 +129,15 @@ class ClusterBackup {
   /** A partition that took publishes before the backup began must be in its shard. */
   #checkPartitions(before: Entries, after: Entries): void {
     for (const { entry } of before.values()) {
-      const { name, layout, confirmed, deleted } = entry
+      const { name, layout, deleted } = entry
       if (layout === undefined || after.get(name)?.entry.deleted !== deleted) continue
+      // Partitions beyond this count are new, and may have no stream yet.
+      const formerCount = Math.max(0, ...Object.keys(layout.formerCounts ?? {}).map(Number))
       for (const [number, { shard }] of allPartitions(layout).entries()) {
         if (layout.isRestoring === true) {
           this.#losses.push({ shard, text: `the restore of topic ${name} was not complete` })
         } else if (this.#shards.get(shard)?.logs.has(name) !== true) {
-          const isStreamGone = confirmed > 0 && !this.#shards.has(shard)
+          const isStreamGone = number < formerCount && !this.#shards.has(shard)
           if (!isStreamGone && !hasHadLog(entry, shard)) continue
           const text = `NATS lacked partition ${number} of topic ${name}, in shard ${shard}`
           this.#losses.push({ shard, text })

@@ -189,6 +189,11 @@ export class ShardLeader implements Leadership {
     }
     const partition = entry?.layout?.partitions.find(({ shard }) => shard === this.shard)
     if (part === undefined && partition !== undefined) {
+      if (!this.#hasLease && hasHadLog(entry!, this.shard)) {
+        // Another node may lead by now, so a log that this copy lacks need not be missing from the stream.
+        void this.#waitFor(() => this.#hasLease, Infinity).then(() => this.update(name))
+        return
+      }
       if (hasHadLog(entry!, this.shard)) this.#reportMissingLog(name)
       part = topics.create(name, partition.idPrefix)
       applyEntry(part, entry!, NEVER)
