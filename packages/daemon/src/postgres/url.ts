@@ -21,6 +21,7 @@ export function postgresUrlProblem(url: string): string | undefined {
   return url === '' || SCHEME.test(url) ? undefined : 'must begin with postgres://'
 }
 
+/** @throws {Error} if a password with a "/" would be taken for a port and a database. */
 export function splitUrl(url: string): UrlParts {
   const text = url.replace(SCHEME, '').replace(/[\t\r\n]/g, '')
   const [prefix = '', login = ''] = LOGIN.exec(text) ?? []
@@ -45,6 +46,12 @@ export function splitUrl(url: string): UrlParts {
   const warnings = [...query!.matchAll(/(?:^|&)(\w+)=[^&]*\+/g)]
     .filter(([, name]) => !WITH_SPACES.has(name!))
     .map(([, name]) => `a "+" in ${name} is read as a space; write %2B for a plus sign`)
+  if (prefix === '' && authority.includes(':') && path.includes('@')) {
+    const problem = 'a "/" ends the host; if it is part of the password, write %2F for it'
+    // The server would quote the rest of the password as the database's name.
+    if (/@.*\//s.test(path)) throw new Error(problem)
+    warnings.push(problem)
+  }
   return { params, formerDatabase: decode(path.replace(/#.*/s, ''), decodeURI), warnings }
 }
 

@@ -82,6 +82,13 @@ test('what is not honoured is reported', () => {
   }
 })
 
+test('a "/" in a password that still gives a valid URL is reported', () => {
+  for (const rest of ['app:/secret@db/shop', 'app:12/secret@db/shop'])
+    assert.throws(() => read(rest), { message: /^a "\/" ends the host; [a-z ,]+%2F for it$/ })
+  assert.match(parsePostgresUrl('postgres://db:5432/shop@eu', {}).warnings.join(), /write %2F/)
+  assert.deepEqual(parsePostgresUrl('postgres://app:a%2Fb@db:5432/shop@eu', {}).warnings, [])
+})
+
 test('protection that cannot be given is refused, and no error has the password', () => {
   for (const [url, expected, env] of [
     ['db?gssencmode=require', /gssencmode=require is not supported/],
