@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { type AddressInfo, connect as connectTcp, createServer } from 'node:net'
 import { after, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -7,6 +9,8 @@ import { poolerMissing, TestPooler, TestPostgres } from '@tsq/testing/postgres'
 
 import { connect, emptied, localRelay, metric, outboxCommand, startRelay } from './setup.ts'
 
+const LEFT_BEHIND = `SELECT name FROM pg_settings WHERE source = 'session' AND name <> 'application_name'
+  UNION ALL SELECT pg_listening_channels()`
 const skip = poolerMissing()
 const postgres = skip === false ? await TestPostgres.listen() : undefined
 after(() => postgres?.[Symbol.asyncDispose]())
@@ -106,3 +110,77 @@ test(
     assert.match(one.log.join('\n'), /released a lock/)
   },
 )
+
+test('a publish that waits keeps neither the connection nor the table', { skip }, async () => {
+  await using pooler = await TestPooler.start(postgres!, 1)
+  await using nsqd = await NsqdProcess.start({ killsOnDispose: true })
+  await command(pooler.url, 'stalled', 'create')
+  await using relay = await startRelay(pooler.url, nsqd, '--table=stalled')
+  await until('it is active', async () => (await metric(relay, 'outbox_active')) === 1)
+  nsqd.signal('SIGSTOP')
+  await postgres!.query("INSERT INTO stalled (topic, body) VALUES ('t', 'x')")
+  await until('the row waits', async () => (await metric(relay, 'outbox_lag_seconds')) > 1)
+  await pooler.query('SELECT')
+  await postgres!.query('ALTER TABLE stalled ADD tenant text')
+  assert.doesNotMatch(relay.output, /cannot publish/)
+  nsqd.signal('SIGCONT')
+  await using app = await connect(postgres!.url)
+  await emptied(app, 'stalled')
+  assert.equal((await nsqd.topic('t'))?.depth, 1)
+})
+
+test('in session mode, a relay keeps no transaction open', { skip }, async () => {
+  await using pooler = await TestPooler.start(postgres!, 2, 'session')
+  await command(pooler.url, 'own', 'create')
+  await using one = await localRelay(pooler.url, 'own')
+  await until('it is active', () => one.relay.isActive)
+  assert.ok(one.log.includes('relaying own'), one.log.join('\n'))
+})
+
+test('a pool with one session is enough for a relay', { skip }, async () => {
+  await using pooler = await TestPooler.start(postgres!, 1, 'session')
+  await command(pooler.url, 'single', 'create')
+  await postgres!.query("INSERT INTO single (topic, body) VALUES ('t', 'x')")
+  await using one = await localRelay(pooler.url, 'single')
+  await until('the row arrives', async () => (await one.stored()) === 1)
+})
+
+test('idle poolers behind a load balancer do not pass for session mode', { skip }, async (t) => {
+  await using first = await TestPooler.start(postgres!, 1)
+  await using second = await TestPooler.start(postgres!, 1)
+  await command(first.url, 'balanced', 'create')
+  let count = 0
+  const balancer = createServer((socket) => {
+    const port = Number(new URL([first, second][count++ % 2]!.url).port)
+    const upstream = connectTcp(port, '127.0.0.1')
+    for (const one of [socket, upstream]) one.on('error', () => {})
+    socket.pipe(upstream).pipe(socket)
+  })
+  await once(balancer.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => balancer.close())
+  const { port } = balancer.address() as AddressInfo
+  await using one = await localRelay(`postgres://tsq@127.0.0.1:${port}/postgres`, 'balanced')
+  await until('it is active', () => one.relay.isActive)
+  assert.ok(one.log.includes('relaying balanced through a pooler'), one.log.join('\n'))
+  for (const pooler of [first, second]) assert.deepEqual(await pooler.query(LEFT_BEHIND), [])
+})
+
+test('in statement mode, the commands work and a relay warns', { skip }, async () => {
+  await using pooler = await TestPooler.start(postgres!, 1, 'statement')
+  assert.match((await command(pooler.url, 'plain', 'create')).out, /^created/)
+  assert.match((await command(pooler.url, 'plain', 'create')).out, /exists already/)
+  await using one = await localRelay(pooler.url, 'plain')
+  await using app = await connect(postgres!.url)
+  await app.query(`INSERT INTO plain (topic, body, deliver_at)
+    VALUES ('t', 'a', NULL), ('t', 'never', 'infinity')`)
+  await emptied(app, 'plain')
+  await app.query('UPDATE plain_failed SET deliver_at = NULL')
+  assert.match((await command(pooler.url, 'plain', 'retry')).out, /^1 row moved/)
+  await emptied(app, 'plain')
+  assert.deepEqual([await one.stored(), one.relay.problem], [2, undefined])
+  assert.match(one.log.join('\n'), /statement mode cannot hold the lock/)
+  assert.deepEqual(await pooler.query(LEFT_BEHIND), [])
+
+  await app.query("SELECT pg_advisory_lock(hashtext('tsq_outbox'), 'plain'::regclass::oid::int)")
+  await until('it yields to a relay that has the lock', () => !one.relay.isActive)
+})

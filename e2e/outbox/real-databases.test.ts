@@ -6,7 +6,7 @@ import { after, test } from 'node:test'
 import { until } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 
-import { connect, localRelay, outboxCommand } from './setup.ts'
+import { connect, emptied, localRelay, outboxCommand } from './setup.ts'
 
 const skip = postgresMissing()
 const postgres = skip === false ? await TestPostgres.start() : undefined
@@ -78,6 +78,11 @@ test('hidden rows make a relay unready, and the others are published', { skip },
   }
 })
 
+test('an error that a policy raises points to the policies', { skip }, async () => {
+  await secured('raising', "USING (key = current_setting('app.tenant'))")
+  await assert.rejects(localRelay(asRelay, 'raising'), /"app.tenant"; check the row-level security/)
+})
+
 test('a row that is not deleted is not published again', { skip }, async () => {
   await secured('kept', 'FOR SELECT USING (true)', "FOR DELETE USING (body = 'a')")
   await using one = await localRelay(asRelay, 'kept')
@@ -103,6 +108,38 @@ test('a row is not lost between the two tables', { skip }, async () => {
   await until('the cause', () => one.log.some((line) => line.includes('INSERT skipped 2 ')))
   const left = await postgres!.query('SELECT FROM swallowed UNION ALL SELECT FROM swallowed_failed')
   assert.equal(left.length, 3)
+})
+
+test('one relay stays active when a migration replaces the table', { skip }, async () => {
+  await create('replaced', '')
+  await using first = await localRelay(postgres!.url, 'replaced')
+  await until('it has published', async () => (await first.stored()) === 2)
+  await using db = await connect(postgres!.url)
+  await emptied(db, 'replaced')
+  // This session stands for a standby that gets the new table's lock first.
+  await db.query(`DROP TABLE replaced; ${schema.replaceAll('tsq_outbox', 'replaced')}
+    INSERT INTO replaced (topic, body) VALUES ('t', 'c');
+    SELECT pg_advisory_lock(hashtext('tsq_outbox'), 'replaced'::regclass::oid::int)`)
+  await until('it stands by', () => !first.relay.isActive)
+  assert.equal(await first.stored(), 2)
+  await db.query('SELECT pg_advisory_unlock_all()')
+  await until('it takes over', async () => (await first.stored()) === 3)
+})
+
+test('a relay that waits for PostgreSQL is not ready, and reports no lag', { skip }, async (t) => {
+  await create('blocked', '')
+  await using one = await localRelay(asRelay, 'blocked')
+  await until('it has published', async () => (await one.stored()) === 2)
+  await using db = await connect(postgres!.url)
+  await db.query('BEGIN; LOCK blocked_failed')
+  const waiting = "SELECT FROM pg_locks WHERE relation = 'blocked_failed'::regclass AND NOT granted"
+  await until('it waits', async () => (await db.query(waiting)).rowCount === 1)
+  const later = performance.now() + 6_000
+  const clock = t.mock.method(performance, 'now', () => later)
+  const { problem, lagSeconds } = one.relay
+  clock.mock.restore()
+  await db.query('COMMIT')
+  assert.deepEqual([problem, lagSeconds], ['PostgreSQL is not responding', NaN])
 })
 
 test('no row stops the others, in any encoding or DateStyle', { skip }, async () => {

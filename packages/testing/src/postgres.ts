@@ -166,24 +166,32 @@ export class TestPostgres implements AsyncDisposable {
   }
 }
 
-/** PgBouncer in transaction mode, in front of a server that listens on TCP. */
+type PoolMode = 'session' | 'transaction' | 'statement'
+
+/** PgBouncer in front of a server that listens on TCP. */
 export class TestPooler implements AsyncDisposable {
   readonly url: string
   readonly #folder = new TempFolder('pgbouncer')
   readonly #port: number
   readonly #size: number
+  readonly #mode: PoolMode
   #process: ChildProcess | undefined
 
   /** @param size the number of server connections. */
-  static async start(server: TestPostgres, size: number): Promise<TestPooler> {
-    const pooler = new TestPooler(await findFreePort(), size)
+  static async start(
+    server: TestPostgres,
+    size: number,
+    mode: PoolMode = 'transaction',
+  ): Promise<TestPooler> {
+    const pooler = new TestPooler(await findFreePort(), size, mode)
     await pooler.restart(server)
     return pooler
   }
 
-  private constructor(port: number, size: number) {
+  private constructor(port: number, size: number, mode: PoolMode) {
     this.#port = port
     this.#size = size
+    this.#mode = mode
     this.url = `postgres://tsq@127.0.0.1:${port}/postgres`
   }
 
@@ -223,7 +231,7 @@ export class TestPooler implements AsyncDisposable {
       'unix_socket_dir =',
       'auth_type = trust',
       `auth_file = ${users}`,
-      'pool_mode = transaction',
+      `pool_mode = ${this.#mode}`,
       `default_pool_size = ${this.#size}`,
       'server_login_retry = 1',
     ]

@@ -47,11 +47,6 @@ export class PostgresDatabase {
     }
   }
 
-  /** Whether the URL says how a pooler shares its connections. */
-  get hasPoolMode(): boolean {
-    return this.#context.config.isPooled !== undefined
-  }
-
   pool(options: PoolOptions): PostgresPool {
     return new PostgresPool(this.#context, options)
   }

@@ -12,7 +12,9 @@ import {
   type Queryable,
 } from './connection.ts'
 import { type CurrentServer, SERVER_COLUMNS, type ServerRow } from './server.ts'
+import { isInSessionMode } from './session-mode.ts'
 import type { PostgresTargets } from './targets.ts'
+import { OUTPUT_SETTINGS } from './types.ts'
 
 type Settings = Readonly<Record<string, string | number>>
 
@@ -24,6 +26,8 @@ export interface PoolOptions {
   readonly settings?: Settings
   /** Further settings that only a direct connection gets. */
   readonly sessionSettings?: Settings
+  /** Whether to find out if a pooler is in session mode, and then treat the connection as a direct one. */
+  readonly prefersSession?: boolean
   /** Runs on each new connection. It must leave nothing on a pooled one. */
   readonly prepare?: (client: Postgres.ClientBase, isPooled: boolean) => Promise<void>
 }
@@ -70,7 +74,7 @@ export const INDEX_PLANS: Settings = {
 
 /** Connections to PostgreSQL on which no wait is unlimited. */
 export class PostgresPool implements Queryable {
-  /** Whether the newest connection goes through a pooler. */
+  /** Whether the newest connection goes through a pooler that may share its session with other clients. */
   isPooled = false
   readonly #context: PoolContext
   readonly #connectionContext: ConnectionContext
@@ -84,6 +88,7 @@ export class PostgresPool implements Queryable {
     const { size, timeoutMs, prepare } = options
     const settings = {
       ...options.settings,
+      ...OUTPUT_SETTINGS,
       idle_in_transaction_session_timeout: IDLE_IN_TRANSACTION_MS,
       statement_timeout: timeoutMs,
     }
@@ -99,16 +104,23 @@ export class PostgresPool implements Queryable {
       // When one connection goes silent, the idle ones have usually done so too. Each would cost another timeout.
       onError: ({ message }) => message === 'Query read timeout' && this.#destroySockets(),
     }
+    const Client = targets.clientClass(library.Client, () => this.#database!)
+    const probes = options.prefersSession === true && config.isPooled === undefined
+    const isShared = async (client: Postgres.Client): Promise<boolean> => {
+      if (!(await this.#identify(client))) return false
+      if (!probes) return true
+      return !(await isInSessionMode(client, new Client({ stream: () => this.#newSocket() })))
+    }
     const onConnect = async (client: Postgres.ClientBase): Promise<void> => {
       // The query that is running fails too, and reports it.
       client.on('error', () => {})
-      const isPooled = (this.isPooled = await this.#identify(client as Postgres.Client))
+      const isPooled = (this.isPooled = await isShared(client as Postgres.Client))
       if (isPooled) this.#pooled.add(client)
       else await client.query(CONFIGURE, [JSON.stringify(ofSession)])
       await prepare?.(client, isPooled)
     }
     this.#pool = new library.Pool({
-      Client: targets.clientClass(library.Client, () => this.#database!),
+      Client,
       max: size,
       min: 1,
       application_name: name,

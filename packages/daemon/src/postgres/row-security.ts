@@ -1,6 +1,6 @@
 // Row-level security makes a statement skip rows without an error. Its plan shows whether it does.
 
-import type { Queryable } from './connection.ts'
+import type { Query, Queryable } from './connection.ts'
 
 interface PlanNode {
   readonly 'Node Type': string
@@ -11,10 +11,13 @@ interface PlanNode {
   readonly Plans?: readonly PlanNode[]
 }
 
+/** Beside a condition of the statement, the planner keeps a constant policy as a filter. */
+const NEVER = /^false$|^\(false AND /
+
 export interface PolicyEffect {
   /** No row can pass, as without any policy. */
   readonly blocksAll: boolean
-  /** A policy depends on the row. */
+  /** A policy has a condition, which is evaluated for each row. */
   readonly hasFilter: boolean
   /** Rows were skipped when the statement ran. */
   readonly hasSkipped: boolean
@@ -26,15 +29,16 @@ export interface PolicyEffect {
  */
 export async function policyEffect(
   database: Queryable,
-  statement: string,
+  statement: Query,
   runs: boolean,
 ): Promise<PolicyEffect> {
   const [row] = await database.query<{ 'QUERY PLAN': [{ Plan: PlanNode }] }>({
-    text: `EXPLAIN (FORMAT JSON, ANALYZE ${runs}) ${statement}`,
+    text: `EXPLAIN (FORMAT JSON, ANALYZE ${runs}) ${statement.text}`,
+    values: statement.values,
   })
   const scans = scansIn(row!['QUERY PLAN'][0].Plan)
   return {
-    blocksAll: scans.every((scan) => scan['Actual Loops'] === 0),
+    blocksAll: scans.every((scan) => scan['Actual Loops'] === 0 || NEVER.test(scan.Filter ?? '')),
     hasFilter: scans.some((scan) => scan.Filter !== undefined),
     hasSkipped: scans.some((scan) => (scan['Rows Removed by Filter'] ?? 0) > 0),
   }

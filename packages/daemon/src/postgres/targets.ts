@@ -4,6 +4,7 @@ import type * as Postgres from 'pg'
 
 import { connectSecurely } from './client.ts'
 import type { PostgresConfig, Target } from './config.ts'
+import { TYPES } from './types.ts'
 
 /** `pg_hba.conf` has no entry for a connection with, or without, TLS. */
 const NOT_AUTHORIZED = '28000'
@@ -37,6 +38,7 @@ export class PostgresTargets {
           ...config.client,
           ...(!usesTls && { sslnegotiation: 'postgres' }),
           connectionTimeoutMillis: config.connectTimeoutMs ?? 0,
+          types: TYPES,
           host,
           port,
           ssl: usesTls,

@@ -4,6 +4,7 @@ import { after, test } from 'node:test'
 
 import { findFreePort, makeCertificates } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
+import { types } from 'pg'
 
 import { PostgresDatabase } from '../../src/postgres/database.ts'
 import type { PostgresPool } from '../../src/postgres/pool.ts'
@@ -117,6 +118,27 @@ test('dbname is honoured, unless the data is where it was ignored', { skip }, as
     /^postgres,using the table data in the database "postgres"/,
   )
 })
+
+test(
+  "values depend neither on the application's parsers nor on bytea_output",
+  { skip },
+  async (t) => {
+    const { BOOL, BYTEA, INT4, INT8, OID, FLOAT8 } = types.builtins
+    for (const oid of [BOOL, BYTEA, INT4, INT8, OID, FLOAT8, types.builtins.JSON]) {
+      const before = types.getTypeParser(oid)
+      types.setTypeParser(oid, () => 'replaced')
+      t.after(() => types.setTypeParser(oid, before))
+    }
+    const pool = poolOf(
+      await open(`127.0.0.1:${plain!.port}/postgres?options=-cbytea_output=escape`),
+    )
+    t.after(() => pool.close())
+    const [row] = await pool.query({
+      text: `SELECT true AS a, 'ab'::bytea AS b, 1 AS c, 2::bigint AS d, 3::oid AS e, '-Infinity'::float8 AS f, '[4]'::json AS g`,
+    })
+    assert.deepEqual(Object.values(row!), [true, Buffer.from('ab'), 1, '2', 3, -Infinity, [4]])
+  },
+)
 
 test('all pools move together to the host that accepts writes', { skip }, async (t) => {
   const database = await open(`127.0.0.1:${plain!.port},127.0.0.1:${tls!.port}/postgres`)

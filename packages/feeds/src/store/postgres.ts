@@ -3,13 +3,16 @@ import { randomInt } from 'node:crypto'
 import { type Logger, silentLogger, StartupError } from '@tsq/daemon'
 import {
   expectWritable,
+  failIfSkipped,
   INDEX_PLANS,
-  policyEffect,
   PostgresDatabase,
   type PostgresPool,
+  type Query,
+  skippedRowsOf,
 } from '@tsq/daemon/postgres'
 import type * as Postgres from 'pg'
 
+import { Policies } from './postgres-policies.ts'
 import type { SharedStore, Swap } from './shared-store.ts'
 import type { Change, Entry, Range } from './store.ts'
 
@@ -31,28 +34,29 @@ const JOIN = `SELECT pg_try_advisory_lock_shared(hashtext('${TABLE}')) AS "isAdm
   pg_advisory_lock_shared(hashtext('${TABLE}'), $1)`
 const POLL = `SELECT NOT pg_try_advisory_xact_lock(hashtext('${TABLE}'), $1) AS "isPresent",
   pg_try_advisory_xact_lock_shared(hashtext('${TABLE}')) AS "isAdmitted", row_security_active('${TABLE}') AS "hasPolicies"`
-/** No key is empty. An INSERT that a policy forbids fails by itself. */
-const POLICY_PROBES = {
-  SELECT: `SELECT FROM ${TABLE} WHERE key = ''`,
-  UPDATE: `UPDATE ${TABLE} SET value = '' WHERE key = ''`,
-  DELETE: `DELETE FROM ${TABLE} WHERE key = ''`,
-}
 const OLDER_RELEASE = `an older tsq feeds is using the table ${TABLE}; stop it first`
 const GET = `SELECT key, value FROM ${TABLE} WHERE key = ANY($1)`
 const range = (direction: 'ASC' | 'DESC'): string =>
   `SELECT key, value FROM ${TABLE} WHERE key > $1 AND key < $2 ORDER BY key ${direction} LIMIT $3`
 const PUT_IF_ABSENT = `INSERT INTO ${TABLE} VALUES ($1, $2) ON CONFLICT DO NOTHING`
 /** Each write is one statement, so it is atomic and holds no lock while it waits for the client. */
-const changing = (condition: string): string => `
-  gone AS (DELETE FROM ${TABLE} WHERE key = ANY($1) AND ${condition}),
+const changing = (condition: string, isChecked: boolean): string => `
+  gone AS (DELETE FROM ${TABLE} WHERE key = ANY($1) AND ${condition}${isChecked ? ' RETURNING 1' : ''}),
   put AS (
     INSERT INTO ${TABLE} AS old SELECT * FROM unnest($2::text[], $3::text[]) WHERE ${condition}
     ON CONFLICT (key) DO UPDATE SET value = excluded.value WHERE old.value <> excluded.value)`
-const WRITE = `WITH ${changing('true')} SELECT`
-const SWAP = `
+const ALL_GONE = failIfSkipped(
+  'DELETE',
+  `(SELECT count(*) FROM ${TABLE} WHERE key = ANY($1)) - (SELECT count(*) FROM gone)`,
+)
+const WRITE = { name: 'write', text: `WITH ${changing('true', false)} SELECT` }
+const CHECKED_WRITE = { text: `WITH ${changing('true', true)} SELECT ${ALL_GONE}` }
+const swapping = (isChecked: boolean): string => `
   WITH fence AS (UPDATE ${TABLE} SET value = $6 WHERE key = $4 AND value = $5 RETURNING key),
-  ${changing('EXISTS (SELECT FROM fence)')}
-  SELECT CASE WHEN $7 THEN pg_notify('${TABLE}', '') END FROM fence`
+  ${changing('EXISTS (SELECT FROM fence)', isChecked)}
+  SELECT CASE WHEN $7 THEN pg_notify('${TABLE}', '') END${isChecked ? `, ${ALL_GONE}` : ''} FROM fence`
+const SWAP = { name: 'swap', text: swapping(false) }
+const CHECKED_SWAP = { text: swapping(true) }
 
 interface Row {
   readonly key: string
@@ -71,8 +75,9 @@ export class PostgresStore implements SharedStore {
   readonly #database: PostgresDatabase
   readonly #readers: PostgresPool
   readonly #writer: PostgresPool
-  /** One connection that holds this process's locks and receives notifications, unless it goes through a pooler. */
+  /** One connection that holds this process's locks and receives notifications, unless a pooler shares it. */
   readonly #session: PostgresPool
+  readonly #policies: Policies
   #onWake: (() => void) | undefined
   #closing: Promise<unknown> | undefined
 
@@ -87,6 +92,7 @@ export class PostgresStore implements SharedStore {
     try {
       store = new PostgresStore(
         await PostgresDatabase.open(url, { name: 'tsq feeds', table: TABLE, warn }),
+        logger,
       )
       const [found] = await store.#session.query<{ encoding: string; hasTable: boolean }>({
         text: INSPECT,
@@ -99,13 +105,11 @@ export class PostgresStore implements SharedStore {
       // CREATE needs the privilege even if the table exists.
       if (!found!.hasTable) await store.#writer.query({ text: CREATE })
       await store.isPresent(store.processId)
-      const slower =
-        'STORE: connected through a pooler, so a writer that dies is replaced after 5 s'
-      if (!store.canWake && store.#database.hasPoolMode) logger.info(slower)
-      else if (!store.canWake)
-        logger.warn(
-          `${slower}; add its mode to the URL: pool_mode=session, which takes 1 s, or pool_mode=transaction`,
+      if (!store.canWake) {
+        logger.info(
+          'STORE: connected through a pooler that is not known to be in session mode, so a writer that dies is replaced after 5 s',
         )
+      }
     } catch (error) {
       await store?.close()
       const reason = error instanceof AggregateError ? error.errors[0] : error
@@ -115,7 +119,8 @@ export class PostgresStore implements SharedStore {
     return store
   }
 
-  private constructor(database: PostgresDatabase) {
+  private constructor(database: PostgresDatabase, logger: Logger) {
+    this.#policies = new Policies(TABLE, logger)
     this.#database = database
     this.#readers = database.pool({ size: READERS, timeoutMs: READ_TIMEOUT_MS, settings: PLANS })
     this.#writer = database.pool({ size: 1, timeoutMs: WRITE_TIMEOUT_MS, settings: PLANS })
@@ -123,6 +128,7 @@ export class PostgresStore implements SharedStore {
       size: 1,
       timeoutMs: READ_TIMEOUT_MS,
       settings: PLANS,
+      prefersSession: true,
       prepare: async (client, isPooled) => (isPooled ? undefined : this.#join(client)),
     })
   }
@@ -133,7 +139,7 @@ export class PostgresStore implements SharedStore {
 
   async get(keys: readonly string[]): Promise<(string | undefined)[]> {
     if (keys.length === 0) return []
-    const rows = await this.#readers.query<Row>({ name: 'get', text: GET, values: [keys] })
+    const rows = await this.#read({ name: 'get', text: GET, values: [keys] })
     const values = new Map(rows.map(({ key, value }) => [key, value]))
     return keys.map((key) => values.get(key))
   }
@@ -141,13 +147,13 @@ export class PostgresStore implements SharedStore {
   async range({ after, before, limit, isBackward = false }: Range): Promise<Entry[]> {
     const direction = isBackward ? 'DESC' : 'ASC'
     const values = [after, before, limit]
-    const rows = await this.#readers.query<Row>({ name: direction, text: range(direction), values })
+    const rows = await this.#read({ name: direction, text: range(direction), values })
     return rows.map(({ key, value }) => [key, value])
   }
 
   async write(changes: readonly Change[]): Promise<void> {
     if (changes.length === 0) return
-    await this.#writer.query({ name: 'write', text: WRITE, values: columnsOf(changes) })
+    await this.#change(this.#policies.haveCondition ? CHECKED_WRITE : WRITE, columnsOf(changes))
   }
 
   async putIfAbsent(key: string, value: string): Promise<string> {
@@ -157,7 +163,12 @@ export class PostgresStore implements SharedStore {
 
   async swap({ key, expected, next, changes, wakes }: Swap): Promise<boolean> {
     const values = [...columnsOf(changes), key, expected, next, wakes]
-    return (await this.#writer.query({ name: 'swap', text: SWAP, values })).length > 0
+    const isChecked = this.#policies.haveCondition
+    if (await this.#change(isChecked ? CHECKED_SWAP : SWAP, values)) return true
+    // A value never returns, so if it is still the expected one, the UPDATE has skipped its row.
+    if (isChecked && (await this.get([key]))[0] === expected)
+      throw this.#policies.restricts('UPDATE')
+    return false
   }
 
   /** It also checks this process's own session, and reconnects it if necessary. */
@@ -165,7 +176,7 @@ export class PostgresStore implements SharedStore {
     await expectWritable(this.#session)
     const [row] = await this.#session.query<PollRow>({ text: POLL, values: [processId] })
     if (!row!.isAdmitted) throw new Error(OLDER_RELEASE)
-    if (row!.hasPolicies) await this.#checkPolicies()
+    await this.#policies.inspect(this.#session, row!.hasPolicies)
     if (processId === this.processId || row!.isPresent) return true
     // The other processes probably use the pooler too, and so hold no lock.
     return this.#session.isPooled ? undefined : false
@@ -188,13 +199,18 @@ export class PostgresStore implements SharedStore {
     return this.close()
   }
 
-  async #checkPolicies(): Promise<void> {
-    for (const [command, statement] of Object.entries(POLICY_PROBES)) {
-      const { blocksAll, hasFilter } = await policyEffect(this.#session, statement, true)
-      if (!blocksAll && !hasFilter) continue
-      throw new Error(
-        `row-level security restricts ${command} on ${TABLE}; give this role a policy FOR ALL USING (true)`,
-      )
+  async #read(query: Query<Row>): Promise<Row[]> {
+    if (this.#policies.haveCondition) await this.#policies.expectVisible(this.#readers, query)
+    return this.#readers.query<Row>(query)
+  }
+
+  /** Returns whether the statement gave a row. */
+  async #change(statement: Pick<Query, 'name' | 'text'>, values: unknown[]): Promise<boolean> {
+    try {
+      return (await this.#writer.query({ ...statement, values })).length > 0
+    } catch (error) {
+      const skipped = skippedRowsOf(error as Error)
+      throw skipped === undefined ? error : this.#policies.restricts(skipped.command)
     }
   }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 
 import { until } from '@tsq/testing'
-import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
+import { poolerMissing, postgresMissing, TestPooler, TestPostgres } from '@tsq/testing/postgres'
 import { connect } from 'getstream'
 import { Client } from 'pg'
 
@@ -12,7 +12,7 @@ import { ACTIVITY, Api, type Json } from '../support/api.ts'
 import { TestService } from '../support/service.ts'
 
 const skip = postgresMissing()
-const postgres = skip === false ? await TestPostgres.start() : undefined
+const postgres = skip === false ? await TestPostgres.listen() : undefined
 after(() => postgres?.[Symbol.asyncDispose]())
 
 async function createDatabase(name: string, options = ''): Promise<string> {
@@ -85,7 +85,7 @@ test(
   },
 )
 
-test('row-level security that would skip a row is refused', { skip }, async () => {
+test('row-level security is refused where it skips a row', { skip }, async () => {
   const url = await createDatabase('secured')
   await (await PostgresStore.open(url)).close()
   const run = (text: string) => withClient(url, (owner) => owner.query(text))
@@ -97,9 +97,54 @@ test('row-level security that would skip a row is refused', { skip }, async () =
     await run(`CREATE POLICY may_${command} ON tsq_feeds FOR ${command} USING (true)`)
   }
   await using store = await open()
-  await run("ALTER POLICY may_select ON tsq_feeds USING (value <> 'x')")
-  await assert.rejects(store.isPresent(store.processId), /restricts SELECT/)
+  await run('CREATE POLICY may_insert ON tsq_feeds FOR INSERT WITH CHECK (true)')
+  const swap = (expected: string, next: string, key: string) =>
+    store.swap({ key: 'head', expected, next, changes: [[key, undefined]], wakes: false })
+  const all = { after: '', before: '~', limit: 9 }
+  await store.write(['a', 'b', 'c', 'head'].map((key) => [key, key]))
+  const restrict = async (command: string, condition: string): Promise<void> => {
+    await run(`ALTER POLICY may_${command} ON tsq_feeds USING (${condition})`)
+    await store.isPresent(store.processId)
+  }
+
+  for (const command of ['SELECT', 'UPDATE', 'DELETE']) await restrict(command, "value <> 'x'")
+  assert.deepEqual([await swap('head', '1', 'c'), await swap('head', '2', 'a')], [true, false])
+  assert.deepEqual(await store.get(['a', 'c']), ['a', undefined])
+  assert.equal((await store.range(all)).length, 3)
+
+  await restrict('DELETE', "value <> 'a'")
+  await assert.rejects(swap('1', '2', 'a'), /restricts DELETE/)
+  await assert.rejects(store.write([['a', undefined]]), /restricts DELETE/)
+  await restrict('UPDATE', "value <> '1'")
+  await assert.rejects(swap('1', '2', 'b'), /restricts UPDATE/)
+  await restrict('SELECT', "value <> 'a'")
+  await assert.rejects(store.get(['a']), /restricts SELECT/)
+  await assert.rejects(store.range(all), /restricts SELECT/)
+  assert.deepEqual(await store.get(['b', 'head']), ['b', '1'])
 })
+
+test(
+  'presence and notifications work through a pooler in session mode, and the store in any mode',
+  { skip: poolerMissing() },
+  async () => {
+    for (const mode of ['session', 'transaction', 'statement'] as const) {
+      await using pooler = await TestPooler.start(postgres!, 10, mode)
+      await using store = await PostgresStore.open(pooler.url)
+      await using other = await PostgresStore.open(pooler.url)
+      let isWoken = false
+      store.onWake(() => (isWoken = true))
+      await other.putIfAbsent(mode, '0')
+      assert.ok(await other.swap({ key: mode, expected: '0', next: '1', changes: [], wakes: true }))
+      assert.deepEqual(await store.get([mode]), ['1'])
+      assert.equal(store.canWake, mode === 'session')
+      assert.equal(await store.isPresent(other.processId), mode === 'session' ? true : undefined)
+      if (mode !== 'session') continue
+      await until('it is woken', () => isWoken)
+      await other.close()
+      await until('it is absent', async () => (await store.isPresent(other.processId)) === false)
+    }
+  },
+)
 
 test('plans from when the table was small do not scan it', { skip }, async () => {
   const url = await createDatabase('growing')

@@ -21,6 +21,10 @@ const RECONNECT_GRACE_MS = 2_000
 const REPEAT_LOG_MS = 60_000
 /** As long as a frozen relay keeps its lock. */
 const ABANDONED_MS = 10_000
+/** After this wait for PostgreSQL the relay is not ready, although its statement has not timed out yet. */
+const UNRESPONSIVE_MS = 5_000
+
+const UNKNOWN: Backlog = { lagSeconds: NaN, failed: NaN }
 
 /** How long a batch waits for a connection before a standby gets its turn, and the longest pause between attempts. */
 export const PRODUCER_DEFAULTS = { queueTimeoutMs: 5_000, reconnectMaxMs: 2_000 } as const
@@ -43,13 +47,14 @@ export interface RelayContext {
 export class Relay {
   /** Whether this relay holds the lock. */
   isActive = false
-  /** NaN while PostgreSQL cannot be read. */
-  backlog: Backlog = { lagSeconds: NaN, failed: NaN }
   publishedCount = 0
   /** The topics whose last publish failed, and when. Their rows wait; those of other topics pass. */
   readonly refusedAt = new Map<string, number>()
   readonly #context: RelayContext
   readonly #stopping = new AbortController()
+  #backlog = UNKNOWN
+  /** When the measurement began that is still running. */
+  #measuringSince = Infinity
   #nsqdSeenAt = -Infinity
   /** nsqd's `--max-defer-timeout`, once it has refused a delay. */
   #maxDelayMs: number | undefined
@@ -102,9 +107,15 @@ export class Relay {
     this.#context = context
   }
 
+  /** NaN while PostgreSQL cannot be read. */
+  get backlog(): Backlog {
+    return this.#isUnresponsive() ? UNKNOWN : this.#backlog
+  }
+
   /** A standby is ready if it could take over. The reason is public, so it has no details. */
   whyNotReady(): string | undefined {
     if (this.#failing.size > 0) return 'PostgreSQL is failing'
+    if (this.#isUnresponsive()) return 'PostgreSQL is not responding'
     if (this.#access?.hides !== undefined) return 'row-level security hides rows'
     if (!this.#hasNsqd()) return 'no nsqd is connected'
     return this.refusedAt.size > 0 ? 'nsqd refuses a topic' : undefined
@@ -150,17 +161,21 @@ export class Relay {
   async #measure(): Promise<number> {
     this.#context.topicCheck.expire()
     this.#hasNsqd()
+    this.#measuringSince = performance.now()
     try {
+      await this.#session.checkLock()
       await this.#table.expectWritable()
       const backlog = await this.#table.backlog()
       const { hides, keeps } = (this.#access = await accessTo(this.#session, this.#table.name))
       if (keeps !== undefined) throw ineffective(keeps, this.#table.name)
       // The rows that can be read are still published.
       if (hides !== undefined) this.warn(hides)
-      this.backlog = hides === undefined ? backlog : { ...backlog, lagSeconds: NaN }
+      this.#backlog = hides === undefined ? backlog : { ...backlog, lagSeconds: NaN }
     } catch (error) {
-      this.backlog = { lagSeconds: NaN, failed: NaN }
+      this.#backlog = UNKNOWN
       throw error
+    } finally {
+      this.#measuringSince = Infinity
     }
     return TICK_MS
   }
@@ -269,6 +284,10 @@ export class Relay {
     await this.#table.remove(this.#unrecorded.published)
     await this.#table.setAside(this.#unrecorded.invalid)
     this.#unrecorded = undefined
+  }
+
+  #isUnresponsive(): boolean {
+    return performance.now() - this.#measuringSince > UNRESPONSIVE_MS
   }
 
   #hasNsqd(): boolean {

@@ -1,8 +1,9 @@
 // Finds what would make the outbox's statements skip rows without an error.
 
-import { policyEffect } from '@tsq/daemon/postgres'
+import { policyEffect, skippedRowsOf } from '@tsq/daemon/postgres'
 
 import { quoted } from '../names.ts'
+import { ineffective, type OutboxDatabaseError } from './database-error.ts'
 import type { OutboxSession } from './session.ts'
 
 const REMEDY = 'give this role a policy FOR ALL USING (true)'
@@ -27,18 +28,26 @@ export async function accessTo(session: OutboxSession, table: string): Promise<A
     let keeps = row!.mayDelete ? undefined : `permission denied to DELETE from ${table}`
     if (!row!.hasPolicies) return { hides, keeps }
     const select = `SELECT FROM ${name} ORDER BY seq LIMIT ${SAMPLE_ROWS}`
-    const { blocksAll, hasSkipped } = await policyEffect(database, select, true)
+    const { blocksAll, hasSkipped } = await policyEffect(database, { text: select }, true)
     if (blocksAll || hasSkipped) hides = `row-level security hides rows of ${table}; ${REMEDY}`
     if (
       keeps === undefined &&
-      (await policyEffect(database, `DELETE FROM ${name}`, false)).blocksAll
+      (await policyEffect(database, { text: `DELETE FROM ${name}` }, false)).blocksAll
     )
       keeps = `row-level security has no policy for DELETE on ${table}; ${REMEDY}`
     return { hides, keeps }
   })
 }
 
-/** The possible causes of a statement that changed fewer rows than it selected. */
-export function skipped(command: string, table: string, count: number): string {
-  return `${command} skipped ${count} of its rows in ${table}, because of row-level security or a trigger; ${REMEDY}`
+/** The error for a statement that changed fewer rows than it selected. */
+export function skipped(command: string, table: string, count: number): OutboxDatabaseError {
+  const text = `${command} skipped ${count} of its rows in ${table}, because of row-level security or a trigger; ${REMEDY}`
+  return ineffective(text, table)
+}
+
+/** Rethrows the error of a statement that moves rows, with the cause if it has skipped some. */
+export function explainSkipped(error: Error, from: string, to: string): never {
+  const rows = skippedRowsOf(error)
+  if (rows === undefined) throw error
+  throw skipped(rows.command, rows.command === 'DELETE' ? from : to, rows.count)
 }

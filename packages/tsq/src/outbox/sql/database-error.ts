@@ -13,13 +13,15 @@ export class OutboxDatabaseError extends Error {
   /** Whether the content of a row is the cause. */
   readonly isBadData: boolean
 
-  constructor(cause: Error & { readonly code?: string }, table: string) {
+  /** @param hasPolicies whether the error may come from a row-level security policy. */
+  constructor(cause: Error & { readonly code?: string }, table: string, hasPolicies = false) {
     const { message } = cause instanceof AggregateError ? (cause.errors[0] as Error) : cause
     const advice = {
       [UNDEFINED_TABLE]: '; run "tsq outbox create" first',
       [UNDEFINED_COLUMN]: `; ${table} is not a table of "tsq outbox create", so choose another --table`,
     }[cause.code ?? '']
-    super(`PostgreSQL: ${message}${advice ?? ''}`, { cause })
+    const policies = hasPolicies ? `; check the row-level security policies of ${table}` : ''
+    super(`PostgreSQL: ${message}${advice ?? policies}`, { cause })
     this.isPermanent = MISCONFIGURED.test(cause.code ?? '')
     this.isBadData = BAD_DATA.test(cause.code ?? '')
   }

@@ -1,9 +1,9 @@
 // The SQL of the operator's commands on rows that were set aside.
 
-import type { Queryable } from '@tsq/daemon/postgres'
+import { failIfSkipped } from '@tsq/daemon/postgres'
 
-import { skipped } from './access.ts'
-import { ineffective, OutboxDatabaseError } from './database-error.ts'
+import { explainSkipped } from './access.ts'
+import { OutboxDatabaseError } from './database-error.ts'
 import { quoted } from '../names.ts'
 import { BODY_SIZE, MESSAGE_COLUMNS } from './schema.ts'
 import type { OutboxSession } from './session.ts'
@@ -21,12 +21,6 @@ export interface FailedRow {
 export interface Selection {
   readonly ids?: readonly string[] | undefined
   readonly topic?: string | undefined
-}
-
-interface Counts {
-  readonly selected: number
-  readonly deleted: number
-  readonly inserted: number
 }
 
 const SELECTED = '($1::text[] IS NULL OR id = ANY($1)) AND ($2::text IS NULL OR topic = $2)'
@@ -74,27 +68,23 @@ export class FailedRows {
   retry(selection: Selection): Promise<number> {
     const insert = `INSERT INTO ${quoted(this.#outbox)} (${MESSAGE_COLUMNS})
       SELECT ${MESSAGE_COLUMNS} FROM deleted ORDER BY seq RETURNING 1`
-    return this.#session.transaction((database) => this.#delete(database, selection, insert))
+    return this.#delete(selection, insert)
   }
 
   drop(selection: Selection): Promise<number> {
-    const all = 'SELECT FROM deleted'
-    return this.#session.transaction((database) => this.#delete(database, selection, all))
+    return this.#delete(selection, 'SELECT FROM deleted')
   }
 
   /** @param next a statement that returns a row for each row of `deleted`. */
-  async #delete(database: Queryable, { ids, topic }: Selection, next: string): Promise<number> {
-    const [row] = await database.query<Counts>({
-      text: `WITH deleted AS (DELETE FROM ${this.#failed} WHERE ${SELECTED} RETURNING *), next AS (${next})
-        SELECT (SELECT count(*) FROM deleted)::int AS deleted, (SELECT count(*) FROM next)::int AS inserted,
-          (SELECT count(*) FROM ${this.#failed} WHERE ${SELECTED})::int AS selected`,
-      values: [ids, topic],
-    })
-    const { selected, deleted, inserted } = row!
-    if (deleted < selected)
-      throw ineffective(skipped('DELETE', this.#name, selected - deleted), this.#name)
-    if (inserted < deleted)
-      throw ineffective(skipped('INSERT', this.#outbox, deleted - inserted), this.#outbox)
-    return deleted
+  async #delete({ ids, topic }: Selection, next: string): Promise<number> {
+    const text = `WITH deleted AS (DELETE FROM ${this.#failed} WHERE ${SELECTED} RETURNING *), next AS (${next}),
+      counts AS (SELECT (SELECT count(*) FROM deleted)::int AS deleted, (SELECT count(*) FROM next) AS inserted,
+        (SELECT count(*) FROM ${this.#failed} WHERE ${SELECTED}) AS selected)
+      SELECT deleted, ${failIfSkipped('DELETE', 'selected - deleted')}, ${failIfSkipped('INSERT', 'deleted - inserted')}
+      FROM counts`
+    const [row] = await this.#session
+      .write<{ deleted: number }>({ text, values: [ids, topic] })
+      .catch((error: Error) => explainSkipped(error, this.#name, this.#outbox))
+    return row!.deleted
   }
 }

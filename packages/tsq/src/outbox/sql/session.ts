@@ -1,7 +1,8 @@
 // The outbox's one connection, and the advisory lock of the active relay.
 //
 // On a direct connection the lock belongs to the session. Through a pooler it belongs to a transaction, which the relay
-// commits and begins again after each batch. Both kinds have the same key, so they exclude each other.
+// commits and begins again after each batch. Both kinds have the same key, so they exclude each other. A pooler in
+// statement mode allows neither, so there a relay is active whenever no other holds the lock.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -11,6 +12,7 @@ import {
   PostgresDatabase,
   type PostgresPool,
   type PostgresTransaction,
+  type Query,
   type Queryable,
 } from '@tsq/daemon/postgres'
 
@@ -24,10 +26,17 @@ const RELAY_SETTINGS = {
   settings: INDEX_PLANS,
   // A frozen relay loses its lock. A running one queries every second.
   sessionSettings: { idle_session_timeout: 10_000 },
+  prefersSession: true,
 }
 /** A relay behind a pooler is without its lock between two transactions, so one look does not show that there is none. */
 const LOOKS = 12
 const LOOK_PAUSE_MS = 15
+/** A transaction keeps a pooler's connection from the application, and the table from a migration. */
+const MAX_HELD_MS = 1_000
+/** PgBouncer's refusal of a transaction, in current and earlier versions. */
+const STATEMENT_MODE = /statement pooling mode|long transactions not allowed/i
+/** The SQLSTATEs of a bad cast, an unset parameter and RAISE, as from a policy that expects a tenant. */
+const FAILED_EXPRESSION = /^(?:22|42704|P0)/
 
 export interface SessionOptions {
   readonly url: string
@@ -43,9 +52,13 @@ export class OutboxSession implements AsyncDisposable {
   readonly #options: SessionOptions
   readonly #pool: PostgresPool
   readonly #oid: string
-  #isLocked = false
+  /** The oid of the table for which this relay is active. It is part of the lock's key. */
+  #locked: number | undefined
+  /** Whether it is active without the lock. */
+  #isUnguarded = false
   /** The transaction that has the lock. */
   #held: PostgresTransaction | undefined
+  #heldSinceMs = 0
   #last: Promise<unknown> = Promise.resolve()
 
   static async open(options: SessionOptions): Promise<OutboxSession> {
@@ -65,7 +78,7 @@ export class OutboxSession implements AsyncDisposable {
       size: 1,
       timeoutMs: TIMEOUT_MS,
       ...(options.onLock && RELAY_SETTINGS),
-      prepare: async () => this.#setLocked(false),
+      prepare: async () => this.#setLocked(undefined),
     })
   }
 
@@ -73,44 +86,51 @@ export class OutboxSession implements AsyncDisposable {
     return this.#pool.isPooled
   }
 
+  /** An SQL condition that is false once a migration has replaced the table, since the new one has another lock. */
+  get isLockedTable(): string {
+    return this.#locked === undefined ? 'true' : `${this.#oid} = ${this.#locked}::oid`
+  }
+
   read<T>(work: (database: Queryable) => Promise<T>): Promise<T> {
     return this.#serialize(() => work(this.#held ?? this.#pool))
   }
 
-  /** For one statement, which is committed when this resolves. */
-  write<T>(work: (database: Queryable) => Promise<T>): Promise<T> {
-    return this.#serialize(() =>
-      this.#held === undefined ? work(this.#pool) : this.#commitAfter(this.#held, work),
-    )
-  }
-
-  /** Commits, unless `work` throws. */
-  transaction<T>(work: (database: Queryable) => Promise<T>): Promise<T> {
-    return this.#serialize(async () =>
-      this.#commitAfter(this.#held ?? (await this.#pool.begin()), work),
-    )
+  /** It is committed when this resolves. */
+  write<Row extends object>(query: Query<Row>): Promise<Row[]> {
+    return this.#serialize(async () => {
+      const rows = await (this.#held ?? this.#pool).query(query)
+      await this.#renew()
+      return rows
+    })
   }
 
   /** Gives a pooler its connection back for a moment. */
-  async renew(): Promise<void> {
-    await this.write(async () => {})
+  renew(): Promise<void> {
+    return this.#serialize(() => this.#renew())
   }
 
   async tryLock(): Promise<void> {
     if (this.isPooled && (await this.hasRelay())) return
-    await this.#serialize(() => this.#lock())
+    await this.#serialize(() =>
+      this.#lock().catch((error: Error) => {
+        if (!STATEMENT_MODE.test(error.message)) throw error
+        return this.#continueUnguarded()
+      }),
+    )
   }
 
-  async unlock(): Promise<void> {
-    await this.#serialize(async () => {
-      const held = this.#held
-      this.#held = undefined
-      if (held !== undefined) await held.commit()
-      else if (this.#isLocked) {
-        const text = `SELECT pg_advisory_unlock(${LOCK_CLASS}, ${this.#oid}::int)`
-        await this.#pool.query({ text })
-      }
-      this.#setLocked(false)
+  unlock(): Promise<void> {
+    return this.#serialize(() => this.#unlock())
+  }
+
+  /** For a relay to call every second, even while a publish waits. Gives up a lock that no longer excludes the others. */
+  checkLock(): Promise<void> {
+    return this.#serialize(async () => {
+      if (this.#locked === undefined) return
+      const rival = this.#isUnguarded ? `AND NOT EXISTS (SELECT FROM ${this.#locks()})` : ''
+      const text = `SELECT WHERE ${this.isLockedTable} ${rival}`
+      if ((await (this.#held ?? this.#pool).query({ text })).length === 0) await this.#unlock()
+      else if (performance.now() - this.#heldSinceMs >= MAX_HELD_MS) await this.#renew()
     })
   }
 
@@ -148,47 +168,69 @@ export class OutboxSession implements AsyncDisposable {
     const transaction = await this.#pool.begin()
     await expectWritable(transaction)
     const take = transaction.isPooled ? 'pg_try_advisory_xact_lock' : 'pg_try_advisory_lock'
-    const text = `SELECT WHERE ${take}(${LOCK_CLASS}, ${this.#oid}::int)`
-    const isLocked = (await transaction.query({ text })).length > 0
-    if (isLocked && transaction.isPooled) this.#held = transaction
+    const [row] = await transaction.query<{ oid: number }>({
+      text: `SELECT ${this.#oid} AS oid WHERE ${take}(${LOCK_CLASS}, ${this.#oid}::int)`,
+    })
+    if (row !== undefined && transaction.isPooled) this.#held = transaction
     else await transaction.commit()
-    this.#setLocked(isLocked)
+    this.#heldSinceMs = performance.now()
+    this.#setLocked(row?.oid)
   }
 
-  async #commitAfter<T>(
-    transaction: PostgresTransaction,
-    work: (database: Queryable) => Promise<T>,
-  ): Promise<T> {
-    const hadLock = transaction === this.#held
+  async #continueUnguarded(): Promise<void> {
+    await expectWritable(this.#pool)
+    const [row] = await this.#pool.query<{ oid: number }>({ text: `SELECT ${this.#oid} AS oid` })
+    this.#options.warn(
+      'a pooler in statement mode cannot hold the lock, so several relays would each publish every row; run only one, or use transaction or session mode',
+    )
+    this.#setLocked(row!.oid)
+    this.#isUnguarded = true
+  }
+
+  async #unlock(): Promise<void> {
+    const held = this.#held
     this.#held = undefined
-    try {
-      const result = await work(transaction)
-      await transaction.commit()
-      // The work is done. The next call meets the same failure, and reports it.
-      if (hadLock) await this.#lock().catch(() => this.#setLocked(false))
-      return result
-    } finally {
-      transaction.abort()
+    if (held !== undefined) await held.commit()
+    else if (this.#locked !== undefined && !this.#isUnguarded) {
+      const text = `SELECT pg_advisory_unlock(${LOCK_CLASS}, ${this.#locked}::oid::int)`
+      await this.#pool.query({ text })
     }
+    this.#setLocked(undefined)
+  }
+
+  async #renew(): Promise<void> {
+    const held = this.#held
+    if (held === undefined) return
+    this.#held = undefined
+    await held.commit()
+    // The work is done. The next call meets the same failure, and reports it.
+    await this.#lock().catch(() => this.#setLocked(undefined))
   }
 
   #serialize<T>(run: () => Promise<T>): Promise<T> {
-    const done = this.#last.then(run).catch((error: Error) => {
+    const done = this.#last.then(run).catch(async (error: Error & { code?: string }) => {
       // A failure closes the connection, and the lock goes with it.
       this.#held?.abort()
       this.#held = undefined
-      this.#setLocked(false)
-      throw error instanceof OutboxDatabaseError
-        ? error
-        : new OutboxDatabaseError(error, this.#options.table)
+      this.#setLocked(undefined)
+      if (error instanceof OutboxDatabaseError) throw error
+      const hasPolicies = FAILED_EXPRESSION.test(error.code ?? '') && (await this.#hasPolicies())
+      throw new OutboxDatabaseError(error, this.#options.table, hasPolicies)
     })
     this.#last = done.catch(() => {})
     return done
   }
 
-  #setLocked(isLocked: boolean): void {
-    if (isLocked === this.#isLocked) return
-    this.#isLocked = isLocked
-    this.#options.onLock?.(isLocked)
+  /** Only for the text of an error, so its own failure does not matter. */
+  async #hasPolicies(): Promise<boolean> {
+    const text = `SELECT WHERE row_security_active(${this.#oid})`
+    return (await this.#pool.query({ text }).catch(() => [])).length > 0
+  }
+
+  #setLocked(oid: number | undefined): void {
+    const [wasLocked, isLocked] = [this.#locked !== undefined, oid !== undefined]
+    this.#locked = oid
+    this.#isUnguarded = false
+    if (isLocked !== wasLocked) this.#options.onLock?.(isLocked)
   }
 }

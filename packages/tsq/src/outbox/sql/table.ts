@@ -1,9 +1,8 @@
 // The SQL of the relay.
 
-import { expectWritable } from '@tsq/daemon/postgres'
+import { expectWritable, failIfSkipped } from '@tsq/daemon/postgres'
 
-import { skipped } from './access.ts'
-import { ineffective } from './database-error.ts'
+import { explainSkipped, skipped } from './access.ts'
 import { quoted } from '../names.ts'
 import { BODY_SIZE, MESSAGE_COLUMNS, schemaSql } from './schema.ts'
 import { LOCK_CLASS, type OutboxSession } from './session.ts'
@@ -67,20 +66,15 @@ export class OutboxTable {
   }
 
   /** Returns false if the outbox existed. One transaction, so a foreign table of this name changes nothing. */
-  create(): Promise<boolean> {
-    return this.#session.transaction(async (database) => {
-      // Without the lock, concurrent creations fail on PostgreSQL's own catalog.
-      const [before] = await database.query<{ isNew: boolean }>({
-        text: `SELECT pg_advisory_xact_lock(${LOCK_CLASS}, 0);
-          SELECT to_regclass('${this.#outbox}') IS NULL AS "isNew"`,
-      })
-      await database.query({
-        text: `${schemaSql(this.name)}
-          SELECT seq, created_at, ${MESSAGE_COLUMNS} FROM ${this.#outbox} LIMIT 0;
-          SELECT seq, reason, ${MESSAGE_COLUMNS} FROM ${this.#failed} LIMIT 0`,
-      })
-      return before!.isNew
+  async create(): Promise<boolean> {
+    // Without the lock, concurrent creations fail on PostgreSQL's own catalog.
+    const [row] = await this.#session.write<{ isNew: boolean }>({
+      text: `SELECT pg_advisory_xact_lock(${LOCK_CLASS}, 0); ${schemaSql(this.name)}
+        SELECT seq, created_at, ${MESSAGE_COLUMNS} FROM ${this.#outbox} LIMIT 0;
+        SELECT seq, reason, ${MESSAGE_COLUMNS} FROM ${this.#failed} LIMIT 0;
+        SELECT xmin = pg_current_xact_id()::xid AS "isNew" FROM pg_class WHERE oid = '${this.#outbox}'::regclass`,
     })
+    return row!.isNew
   }
 
   /** The oldest committed rows. There is no cursor, because a lower `seq` may commit later. */
@@ -117,7 +111,7 @@ export class OutboxTable {
         END;
       END LOOP;
     END $do$`
-    await this.#session.write((database) => database.query({ text }))
+    await this.#session.write({ text })
   }
 
   /** @throws {OutboxDatabaseError} also if a row is still there afterwards. */
@@ -125,9 +119,7 @@ export class OutboxTable {
     if (rows.length === 0) return
     const text = `WITH gone AS (DELETE FROM ${this.#outbox} WHERE ${LISTED} RETURNING 1)
       SELECT count(*)::int AS count FROM gone`
-    const [gone] = await this.#session.write((database) =>
-      database.query<{ count: number }>({ text, values: listOf(rows) }),
-    )
+    const [gone] = await this.#session.write<{ count: number }>({ text, values: listOf(rows) })
     if (gone!.count < rows.length) await this.#expectGone(rows)
   }
 
@@ -135,19 +127,16 @@ export class OutboxTable {
     if (failures.length === 0) return
     const rows = failures.map(({ row }) => row)
     const reasons = failures.map(({ row, reason }) => [row.seq, ascii(reason)])
-    const moved = await this.#session.transaction(async (database) => {
-      const [counts] = await database.query<{ deleted: number; inserted: number }>({
-        text: `WITH deleted AS (DELETE FROM ${this.#outbox} WHERE ${LISTED} RETURNING *),
-          inserted AS (INSERT INTO ${this.#failed} (${MESSAGE_COLUMNS}, reason)
-            SELECT ${MESSAGE_COLUMNS}, $3::jsonb ->> seq::text FROM deleted ORDER BY seq RETURNING 1)
-          SELECT (SELECT count(*) FROM deleted)::int AS deleted, (SELECT count(*) FROM inserted)::int AS inserted`,
-        values: [...listOf(rows), JSON.stringify(Object.fromEntries(reasons))],
-      })
-      const { deleted, inserted } = counts!
-      if (inserted === deleted) return deleted
-      throw ineffective(skipped('INSERT', `${this.name}_failed`, deleted - inserted), this.name)
-    })
-    if (moved < rows.length) await this.#expectGone(rows)
+    const text = `WITH deleted AS (DELETE FROM ${this.#outbox} WHERE ${LISTED} RETURNING *),
+      inserted AS (INSERT INTO ${this.#failed} (${MESSAGE_COLUMNS}, reason)
+        SELECT ${MESSAGE_COLUMNS}, $3::jsonb ->> seq::text FROM deleted ORDER BY seq RETURNING 1)
+      SELECT count, ${failIfSkipped('INSERT', 'count - (SELECT count(*) FROM inserted)')}
+      FROM (SELECT count(*)::int AS count FROM deleted) AS moved`
+    const values = [...listOf(rows), JSON.stringify(Object.fromEntries(reasons))]
+    const [moved] = await this.#session
+      .write<{ count: number }>({ text, values })
+      .catch((error: Error) => explainSkipped(error, this.name, `${this.name}_failed`))
+    if (moved!.count < rows.length) await this.#expectGone(rows)
   }
 
   expectWritable(): Promise<void> {
@@ -187,6 +176,7 @@ export class OutboxTable {
           SELECT seq, ${MESSAGE_COLUMNS}, coalesce(${BODY_SIZE}, 0) + coalesce(octet_length(headers::text), 0) AS size
           FROM ${this.#outbox} WHERE topic <> ALL((SELECT ARRAY[${topics.join()}]::text[])::text[])
             AND (deliver_at > (SELECT ${limit}) AND isfinite(deliver_at)) IS NOT TRUE
+            AND ${this.#session.isLockedTable}
           ORDER BY seq LIMIT ${BATCH_ROWS}) AS oldest
       ) AS sized WHERE before < ${BATCH_BYTES}`
   }
@@ -194,7 +184,7 @@ export class OutboxTable {
   /** Another relay may have deleted the rows that a statement missed. */
   async #expectGone(rows: readonly Row[]): Promise<void> {
     const left = await this.#read(`SELECT FROM ${this.#outbox} WHERE ${LISTED}`, listOf(rows))
-    if (left.length > 0) throw ineffective(skipped('DELETE', this.name, left.length), this.name)
+    if (left.length > 0) throw skipped('DELETE', this.name, left.length)
   }
 
   #read<T extends object>(text: string, values?: unknown[]): Promise<T[]> {

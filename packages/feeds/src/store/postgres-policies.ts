@@ -1,0 +1,55 @@
+// Row-level security on the store's table. A policy that lets no row pass is refused at once. One with a condition
+// may well let all of them pass, so then each statement is checked instead.
+
+import type { Logger } from '@tsq/daemon'
+import { policyEffect, type Query, type Queryable } from '@tsq/daemon/postgres'
+
+const REMEDY = 'give this role a policy FOR ALL USING (true)'
+
+export class Policies {
+  /** Whether a policy had a condition at the last inspection. */
+  haveCondition = false
+  readonly #table: string
+  readonly #logger: Logger
+
+  constructor(table: string, logger: Logger) {
+    this.#table = table
+    this.#logger = logger
+  }
+
+  /** @throws {Error} if a command can affect no row. */
+  async inspect(database: Queryable, areActive: boolean): Promise<void> {
+    const table = this.#table
+    // No key is empty. An INSERT that a policy forbids fails by itself.
+    const probes = {
+      SELECT: `SELECT FROM ${table} WHERE key = ''`,
+      UPDATE: `UPDATE ${table} SET value = '' WHERE key = ''`,
+      DELETE: `DELETE FROM ${table} WHERE key = ''`,
+    }
+    let haveCondition = false
+    for (const [command, text] of areActive ? Object.entries(probes) : []) {
+      const { blocksAll, hasFilter } = await policyEffect(database, { text }, true)
+      if (blocksAll) throw this.restricts(command)
+      haveCondition ||= hasFilter
+    }
+    if (haveCondition && !this.haveCondition) {
+      this.#logger.warn(
+        `STORE: a row-level security policy of ${table} has a condition, so every statement is checked for skipped rows, which is slower; ${REMEDY}`,
+      )
+    }
+    this.haveCondition = haveCondition
+  }
+
+  /** @throws {Error} if a policy hides a row from this read. */
+  async expectVisible(
+    database: Queryable,
+    { text, values }: Pick<Query, 'text' | 'values'>,
+  ): Promise<void> {
+    const { hasSkipped } = await policyEffect(database, { text, values }, true)
+    if (hasSkipped) throw this.restricts('SELECT')
+  }
+
+  restricts(command: string): Error {
+    return new Error(`row-level security restricts ${command} on ${this.#table}; ${REMEDY}`)
+  }
+}
