@@ -71,6 +71,17 @@ test("tsq channel create reports the backlog that a topic's first channel skips"
   assert.match((await channel(nsqd, 'create', 'orders', 'first', 'end'))[1], /; 2 unread skipped/)
 })
 
+test('a copy does not get a limit at which the destination would refuse publishes', async (t) => {
+  const nsqd = await start(t)
+  const topic = nsqd.broker.find('orders')!
+  topic.changeSettings({ max_depth: 1, when_full: 'drop_oldest' }, 'slow' as never)
+  topic.changeSettings({ when_full: 'refuse' }, topic.channel('old' as never).name)
+  const [code, text] = await channel(nsqd, 'copy', 'orders', 'slow', 'old')
+  assert.equal(code, 0, text)
+  assert.match(text, /max_depth of slow is not copied/)
+  assert.deepEqual(topic.settings.view().channels['old'], { when_full: 'refuse' })
+})
+
 test("a copy gets the channel's settings, except a limit that would stop publishes", async (t) => {
   const nsqd = await start(t)
   const topic = nsqd.broker.find('orders')!

@@ -39,10 +39,10 @@ export async function settingsToCopy(
     // A copy often has no consumer. Once it was full, the topic would refuse all publishes.
     const isLimited =
       'max_depth' in values && values['max_depth'] !== 0 && values['max_depth'] !== '0'
-    if (
-      isLimited &&
-      objectIn((await read(source))['settings'], 'settings')['when_full'] === 'refuse'
-    ) {
+    const whenFull = async (): Promise<unknown> =>
+      ofChannel(destination)['when_full'] ??
+      objectIn((await read(source))['settings'], 'settings')['when_full']
+    if (isLimited && (await whenFull()) === 'refuse') {
       operation.warnings.push(
         `max_depth of ${source} is not copied, because a full ${destination} would stop all publishes`,
       )
