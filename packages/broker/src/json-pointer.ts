@@ -27,8 +27,6 @@ const WORDS = ['true', 'false', 'null', 'NaN', 'Infinity', '-Infinity'].map((wor
 const BOM = Buffer.from('\uFEFF')
 const SPACES = new Set(Buffer.from(' \t\n\r'))
 const ESCAPED = new Set(Buffer.from('"\\/bfnrt'))
-/** Longer strings are read a word at a time. */
-const SHORT_STRING_BYTES = 16
 /** Documents nested more deeply are treated as invalid. */
 const MAX_LEVELS = 512
 /** The closing bracket of each level that is open. Shared, since nothing else runs during a search. */
@@ -58,6 +56,10 @@ export class JsonPointer {
 
   /** Sets `start` and `end` to the value in the JSON document `from`…`to` (exclusive). Returns false if it has none. */
   find(bytes: Uint8Array, from: number, to: number): boolean {
+    if (bytes !== viewed) {
+      viewed = bytes
+      view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    }
     const names = this.#names
     let start = 0
     let end = 0
@@ -130,9 +132,14 @@ function isDigit(byte: number | undefined): boolean {
   return byte !== undefined && byte >= DIGIT_0 && byte <= DIGIT_9
 }
 
-function skipSpace(bytes: Uint8Array, from: number, to: number): number {
+/** Most documents have no spaces. This is small enough to be inlined everywhere, unlike the loop. */
+function skipSpace(bytes: Uint8Array, at: number, to: number): number {
+  return at < to && bytes[at]! <= SPACE ? endOfSpace(bytes, at, to) : at
+}
+
+function endOfSpace(bytes: Uint8Array, from: number, to: number): number {
   let at = from
-  while (at < to && bytes[at]! <= SPACE && SPACES.has(bytes[at]!)) at += 1
+  while (at < to && SPACES.has(bytes[at]!)) at += 1
   return at
 }
 
@@ -151,43 +158,53 @@ function isWord(bytes: Uint8Array, at: number, to: number, word: Uint8Array): bo
   return true
 }
 
+/** Whether the string that was read last has an escape. */
+let hasEscape = false
+/** The bytes that are being searched, for reading them as words. Consecutive messages are mostly in the same chunk. */
+let viewed: Uint8Array | undefined
+let view: DataView = new DataView(new ArrayBuffer(0))
+
 /** Where a string ends, closing quote included, whose first character is at `from`; -1 if it is not valid. */
 function endOfString(bytes: Uint8Array, from: number, to: number): number {
-  let at = from
-  while (at < to) {
-    if (at === from + SHORT_STRING_BYTES) at = skipPlainWords(bytes, at, to - 1)
+  hasEscape = false
+  for (let at = skipPlainWords(from, to); at < to;) {
     const byte = bytes[at]!
     at += 1
     if (byte === QUOTE) return at
     if (byte < SPACE) return -1
     if (byte !== BACKSLASH) continue
+    hasEscape = true
     if (at < to && ESCAPED.has(bytes[at]!)) at += 1
     else if (at + 4 < to && bytes[at] === SMALL_U && isHex(bytes, at + 1, at + 5)) at += 5
     else return -1
+    at = skipPlainWords(at, to)
   }
   return -1
 }
 
-/** The bytes that were last read as words. Consecutive messages are mostly in the same chunk. */
-let viewed: Uint8Array | undefined
-let view: DataView = new DataView(new ArrayBuffer(0))
-
-/** Skips four bytes of a string at a time, as long as none of them is a quote, a backslash or a control character. */
-function skipPlainWords(bytes: Uint8Array, from: number, to: number): number {
-  if (bytes !== viewed) {
-    viewed = bytes
-    view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  }
+/** Finds the next quote, backslash or control character in {@link view}, eight bytes at a time. May stop in the last seven. */
+function skipPlainWords(from: number, to: number): number {
   const words = view
   let at = from
-  for (; at + 4 <= to; at += 4) {
-    const word = words.getInt32(at, true)
-    // For bytes below 0x80, subtracting n sets the high bit of the first one that is below n. XOR makes a wanted byte 0.
-    const borrows =
-      (word - 0x20202020) | ((word ^ 0x22222222) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101)
-    if ((borrows & ~word & 0x80808080) !== 0) break
+  for (; at + 8 <= to; at += 8) {
+    const first = specialBytesOf(words.getInt32(at, true))
+    const second = specialBytesOf(words.getInt32(at + 4, true))
+    if ((first | second) === 0) continue
+    const found = first === 0 ? second : first
+    return at + (first === 0 ? 4 : 0) + ((31 - Math.clz32(found & -found)) >> 3)
   }
   return at
+}
+
+/**
+ * Sets the high bit of the first byte of a word that is a quote, a backslash or a control character. Later bytes may be marked too.
+ *
+ * For bytes below 0x80, subtracting n sets the high bit of the first one that is below n. XOR with 2 turns a quote into 0x20 and keeps
+ * control characters below that, so one subtraction finds both. XOR with a backslash turns that into 0.
+ */
+function specialBytesOf(word: number): number {
+  const borrows = ((word ^ 0x02020202) - 0x21212121) | ((word ^ 0x5c5c5c5c) - 0x01010101)
+  return borrows & ~word & 0x80808080
 }
 
 function isHex(bytes: Uint8Array, from: number, to: number): boolean {
@@ -223,14 +240,10 @@ function skipDigits(bytes: Uint8Array, from: number, to: number): number {
   return at
 }
 
-/** Whether the member name at `from`…`to`, without its quotes, equals `name`. */
+/** Whether the member name that was read last, at `from`…`to` without its quotes, equals `name`. */
 function isName(bytes: Uint8Array, from: number, to: number, name: Buffer): boolean {
-  let isSame = to - from === name.length
-  for (let at = from; at < to; at++) {
-    if (bytes[at] === BACKSLASH) return decoded(bytes, from, to) === name.toString()
-    if (isSame && bytes[at] !== name[at - from]) isSame = false
-  }
-  return isSame
+  if (hasEscape) return decoded(bytes, from, to) === name.toString()
+  return to - from === name.length && isWord(bytes, from, to, name)
 }
 
 /** Names with escapes are rare, and have been checked. */
