@@ -138,7 +138,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/channel/order/index/key-index.js',
     text: 'this.#busyKeys.has(this.orderKeyOf(sequence))',
     replacement: 'false',
-    caughtBy: 'packages/broker/test/channel/order/key-order.test.ts',
+    caughtBy: 'packages/broker/test/channel/order/rebuilding.test.ts',
   },
   {
     name: 'acknowledges a cancellation before it is persisted',

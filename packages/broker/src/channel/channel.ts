@@ -125,6 +125,7 @@ export class Channel
       expiry: this.#expiry,
       clock: shared.clock,
       hasConsumers: () => this.subscribers.length > 0,
+      isWithholding: () => host.isWithholding,
       releasedSequence: () => host.releasedSequence,
       onChanged,
     })
@@ -392,7 +393,8 @@ export class Channel
   view(): ChannelView {
     const { log, releasedSequence } = this.#host
     const { window, redelivery, deferral, held, dueTimes } = this.#state
-    return { window, redelivery, deferral, held, log, releasedSequence, dueTimes }
+    const index = this.scheduler?.index
+    return { window, redelivery, deferral, held, index, log, releasedSequence, dueTimes }
   }
 
   /** Frees memory allocated for a burst. */

@@ -16,6 +16,8 @@ export interface ChannelHost<C> {
   readonly idPrefixes: readonly number[]
   /** Messages below may be delivered; fixed while the topic is paused. */
   readonly releasedSequence: number
+  /** Whether it may take long until {@link releasedSequence} moves: the topic is paused or on hold. */
+  readonly isWithholding: boolean
   /** Whether subscribers are being disconnected by a shutdown. */
   readonly isStopping: boolean
   readonly traits: PartTraits

@@ -1,6 +1,6 @@
 // Lists the messages of a channel that are in a certain state. Reads only the channel's window and changes nothing.
 
-import { DEFERRED, DUE, HELD, IN_FLIGHT, WAITING } from '../channel/window/cells.ts'
+import { DEFERRED, HELD, IN_FLIGHT, WAITING } from '../channel/window/cells.ts'
 import { PAGE_SPAN } from '../channel/window/straggler-page.ts'
 import type { Deferral } from '../channel/time/deferral.ts'
 import type { Steps } from '../steps.ts'
@@ -9,6 +9,7 @@ import type { TopicLog } from '../log/topic-log.ts'
 import { TimeHeap } from '../channel/queues.ts'
 import type { Redelivery } from '../channel/delivery/redelivery.ts'
 import type { HeldMessages } from '../channel/order/held-messages.ts'
+import type { KeyIndex } from '../channel/order/index/key-index.ts'
 import type { WindowView } from '../channel/window/window.ts'
 
 export const PEEK_STATES = ['waiting', 'in_flight', 'deferred'] as const
@@ -21,6 +22,8 @@ export interface ChannelView {
   readonly redelivery: Redelivery
   readonly deferral: Pick<Deferral, 'ahead'>
   readonly held: Pick<HeldMessages, 'oldest'>
+  /** Undefined without `order_by` and `fair_by`. */
+  readonly index: KeyIndex | undefined
   readonly log: TopicLog
   /** Messages below may be delivered. */
   readonly releasedSequence: number
@@ -40,12 +43,15 @@ export interface Listed {
 }
 
 const CODES: Record<PeekState, readonly number[]> = {
-  waiting: [WAITING, DUE, HELD],
+  waiting: [WAITING, HELD],
   in_flight: [IN_FLIGHT],
   deferred: [DEFERRED],
 }
 
-/** Lists up to `limit` unsettled messages that are in a state: deferred ones by due time, others oldest first. */
+/**
+ * Lists up to `limit` unsettled messages that are in a state: deferred ones by due time, others oldest first. Leaves out those
+ * that wait for the cursor.
+ */
 export function* listUnsettled(
   view: ChannelView,
   state: PeekState,

@@ -9,8 +9,10 @@ import {
 } from '@tsq/protocol'
 
 import { isWaiting } from '../channel/operations/dropping.ts'
+import { DUE, SETTLED } from '../channel/window/cells.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Steps } from '../steps.ts'
+import { listByKey } from './delivery-order.ts'
 import { type ChannelView, type Listed, listUnsettled, type PeekState } from './listing.ts'
 import { type Found, type FoundFrame, LogReader } from './log-reader.ts'
 
@@ -52,14 +54,18 @@ export interface Peeked {
 const STEPS_AT_ONCE = 512
 /** How many segments are opened per step. */
 const SCANS_AT_ONCE = 4
+/** How many places on disk a request may read from. In the order of delivery, each of 100 messages may be in another. */
+const MAX_SCANS = 128
+/** A message that is further ahead than this is looked up in the segment's index. */
+const MAX_SCANNED_GAP = 64
 /** The maximum number of messages examined, so that no request keeps the node busy. */
 const MAX_STEPS = 100_000
 /** The maximum total size of the bodies in a response. */
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024
 
 /**
- * Shows up to `limit` messages of a channel that are in a state: waiting ones oldest first, with the unread
- * ones last; messages in flight oldest first; deferred ones by due time.
+ * Shows up to `limit` messages of a channel that are in a state: of the waiting ones, redeliveries and then the others in the
+ * order of delivery; messages in flight oldest first; deferred ones by due time.
  *
  * @param clientOf returns the name of the subscriber with this id.
  */
@@ -70,24 +76,42 @@ export function* peekChannel(
   clientOf: (owner: number) => string | undefined,
 ): Steps<Peeked> {
   const request = new PeekRequest(view.log, limits)
-  for (const listed of yield* listUnsettled(view, state, limits.limit)) {
+  const { window } = view
+  const all = yield* state === 'waiting'
+    ? listWaiting(view, limits.limit)
+    : listUnsettled(view, state, limits.limit)
+  for (const listed of all) {
     if (request.isDone) break
-    const found = request.find(listed.sequence)
+    const found = request.jumpTo(listed.sequence)
     if (found.kind === 'frame') request.take(found, listed, clientOf(listed.owner))
     yield* request.pause()
   }
   if (state !== 'waiting') return request.result()
   // Checked for each message, since the channel keeps running between steps.
-  const isFresh = (sequence: number): boolean =>
-    sequence >= view.window.cursor && isWaiting(view.window, sequence, false)
-  yield* request.walk(view.window.cursor, view.releasedSequence, isFresh)
+  const isUnread = (sequence: number, isDeferred: boolean): boolean =>
+    window.stateOf(sequence) === (isDeferred ? DUE : SETTLED) &&
+    isWaiting(window, sequence, isDeferred)
+  yield* request.walk(window.cursor, view.releasedSequence, isUnread)
   return request.result()
+}
+
+/** The waiting messages that go before the unread ones. Those that the key scheduler has not indexed come last, oldest first. */
+function* listWaiting(view: ChannelView, limit: number): Steps<Listed[]> {
+  const { window, index } = view
+  const chosen = index === undefined ? [] : yield* listByKey(window, index, limit)
+  const listed = chosen.map((sequence) => ({
+    ...freshAt(sequence),
+    attempts: window.attemptsOf(sequence),
+  }))
+  if (listed.length === limit) return listed
+  const oldest = yield* listUnsettled(view, 'waiting', limit)
+  return [...listed, ...oldest.filter(({ sequence }) => !chosen.includes(sequence))]
 }
 
 /** Shows the messages that a topic keeps for its first channel. */
 export function* peekTopic(log: TopicLog, limits: PeekLimits): Steps<Peeked> {
   const request = new PeekRequest(log, limits)
-  yield* request.walk(log.firstSequence, log.committedSequence, () => true)
+  yield* request.walk(log.firstSequence, log.committedSequence, (_, isDeferred) => !isDeferred)
   return request.result()
 }
 
@@ -99,9 +123,10 @@ class PeekRequest {
   #steps = 0
   #scansBefore = 0
   #bytes = 0
+  #lastListed = 0
 
   constructor(log: TopicLog, limits: PeekLimits) {
-    this.#reader = new LogReader(log)
+    this.#reader = new LogReader(log, MAX_SCANS)
     this.#limits = limits
   }
 
@@ -123,6 +148,14 @@ class PeekRequest {
     return this.#reader.find(sequence)
   }
 
+  /** Like {@link find}, for messages that may be anywhere in the log. */
+  jumpTo(sequence: number): Found {
+    // The scanner would read everything in between.
+    if (sequence > this.#lastListed + MAX_SCANNED_GAP) this.#reader.resetScanner()
+    this.#lastListed = sequence
+    return this.find(sequence)
+  }
+
   *pause(): Steps<void> {
     const scans = this.#reader.scans - this.#scansBefore
     if (this.#steps % STEPS_AT_ONCE !== 0 && scans < SCANS_AT_ONCE) return
@@ -131,15 +164,19 @@ class PeekRequest {
     yield
   }
 
-  /** Adds messages that were never delivered. Skips deferred ones and those for which `isFresh` returns false. */
-  *walk(from: number, to: number, isFresh: (sequence: number) => boolean): Steps<void> {
+  /** Adds those messages of a range for which `isUnread` returns true. */
+  *walk(
+    from: number,
+    to: number,
+    isUnread: (sequence: number, isDeferred: boolean) => boolean,
+  ): Steps<void> {
     let sequence = from
     while (sequence < to && !this.isDone) {
       const found = this.find(sequence)
       if (found.kind === 'gap') {
         sequence = found.next
       } else {
-        if (!found.isDeferred && isFresh(sequence)) this.take(found, freshAt(sequence), undefined)
+        if (isUnread(sequence, found.isDeferred)) this.take(found, freshAt(sequence), undefined)
         sequence += 1
       }
       yield* this.pause()

@@ -330,16 +330,20 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     if (!this.isExiting) this.fanout.releaseAll()
   }
 
-  get reachableSequence(): number {
+  get isWithholding(): boolean {
     return this.fanout.isPaused || this.fanout.isOnHold
-      ? this.releasedSequence
-      : this.fanout.endSequence
+  }
+
+  get reachableSequence(): number {
+    return this.isWithholding ? this.releasedSequence : this.fanout.endSequence
   }
 
   setPaused(isPaused: boolean): void {
     if (this.fanout.isPaused === isPaused) return
     this.fanout.isPaused = isPaused
     this.fanout.releaseAll()
+    // A delayed publish may be waiting for messages that the topic now withholds.
+    for (const channel of this.channels.values()) this.channelChanged(channel)
     this.saver.saveState()
   }
 

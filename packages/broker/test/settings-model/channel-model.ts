@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict'
 
+import type { Channel } from '../../src/channel/channel.ts'
+
 /**
  * - `pending`: must eventually be delivered.
  * - `optional`: may or may not be delivered. Its publish is unacknowledged, it was settled after the last checkpoint, or
@@ -40,6 +42,11 @@ function precedes(a: ModelMessage, b: ModelMessage): boolean {
   return a.dueMs === b.dueMs ? a.number < b.number : a.dueMs < b.dueMs
 }
 
+/** Whether the topic has yet to release a message to the channel. */
+export function isWithheld(channel: Channel, { sequence }: ModelMessage): boolean {
+  return sequence < Infinity && sequence >= channel.view().releasedSequence
+}
+
 /** The state of one channel, as its consumers and operators can observe it. */
 export class ChannelModel {
   readonly name: string
@@ -56,7 +63,13 @@ export class ChannelModel {
   }
 
   /** Checks and records a delivery. */
-  delivered(number: number, sequence: number, attempts: number, owner: number): ModelMessage {
+  delivered(
+    channel: Channel,
+    number: number,
+    sequence: number,
+    attempts: number,
+    owner: number,
+  ): ModelMessage {
     const message = this.messages.get(number)
     assert.ok(message !== undefined, `${this.name} got ${number}, which was never published`)
     assert.notEqual(message.expectation, 'settled', `${this.name} got ${number} again`)
@@ -66,7 +79,7 @@ export class ChannelModel {
       attempts <= maxAttempts,
       `delivery ${attempts} of ${number}, max_attempts is ${maxAttempts}`,
     )
-    this.#assertOrder(message)
+    this.#assertOrder(channel, message)
     message.expectation = 'in flight'
     message.owner = owner
     message.wasDelivered = true
@@ -75,14 +88,14 @@ export class ChannelModel {
     return message
   }
 
-  #assertOrder(message: ModelMessage): void {
+  #assertOrder(channel: Channel, message: ModelMessage): void {
     const key = message.keys[this.orderBy]
     if (key === undefined) return
     for (const other of this.messages.values()) {
       if (other === message || other.keys[this.orderBy] !== key) continue
       const violation = `${this.name}: ${message.number} was delivered before ${other.number} was settled, both with key ${key}`
       assert.notEqual(other.expectation, 'in flight', violation)
-      if (other.expectation !== 'pending') continue
+      if (other.expectation !== 'pending' || isWithheld(channel, other)) continue
       assert.ok(other.isDelayed || other.number > message.number, violation)
       assert.ok(
         message.wasDelivered || other.wasDelivered || !precedes(other, message),

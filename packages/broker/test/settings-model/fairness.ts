@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 
 import type { Channel } from '../../src/channel/channel.ts'
-import type { ChannelModel, ModelMessage } from './channel-model.ts'
+import { type ChannelModel, isWithheld, type ModelMessage } from './channel-model.ts'
 
 type Key = string | undefined
 
@@ -39,11 +39,12 @@ export function assertNothingWaits(channel: Channel, model: ChannelModel): void 
 }
 
 /** The new messages that certainly wait for nothing but their turn. */
-function deliverable({ settings }: Channel, model: ChannelModel): ModelMessage[] {
-  const { fairBy, orderBy, maxPerKey } = settings
+function deliverable(channel: Channel, model: ChannelModel): ModelMessage[] {
+  const { fairBy, orderBy, maxPerKey } = channel.settings
   const all = [...model.messages.values()].filter(({ expectation }) => expectation !== 'settled')
   return all.filter((message) => {
     if (message.expectation !== 'pending' || message.isDelayed || message.wasDelivered) return false
+    if (isWithheld(channel, message)) return false
     const key = message.keys[orderBy]
     const mayGoFirst = (other: ModelMessage): boolean =>
       other.keys[orderBy] === key && (other.number < message.number || other.isDelayed)

@@ -56,7 +56,7 @@ export class ModelConsumer extends Consumer {
       this.#hooks.beforeDelivery()
       const known = this.model.messages.get(n)
       if (known !== undefined) assertFair(this.channel, this.model, known)
-      const message = this.model.delivered(n, sequence, delivery.attempts, this.id)
+      const message = this.model.delivered(this.channel, n, sequence, delivery.attempts, this.id)
       this.held.set(n, { ...delivery, sequence })
       this.channel.checkpoints.onceSaved(() => {
         if (message.queuePosition === 'delivered') message.queuePosition = 'checkpointed'

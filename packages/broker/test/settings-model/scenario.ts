@@ -5,15 +5,18 @@ import assert from 'node:assert/strict'
 import { Random } from '@tsq/testing'
 
 import type { Channel } from '../../src/channel/channel.ts'
+import { largestKeys } from '../../src/channel/order/largest-keys.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'
 import type { BrokerOptions } from '../../src/options.ts'
+import { doAll } from '../../src/steps.ts'
 import { freshFiles, type PublishTicket } from '../support/manual-broker.ts'
 import type { Delivery } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
-import { type ModelMessage, ChannelModel } from './channel-model.ts'
+import { type ModelMessage, ChannelModel, isWithheld } from './channel-model.ts'
 import { assertNothingWaits } from './fairness.ts'
 import { ModelConsumer } from './model-consumer.ts'
+import { assertPeekIsComplete } from './peeking.ts'
 
 const TOPIC = 't'
 const CHANNELS = ['a', 'b'] as const
@@ -103,6 +106,8 @@ class Scenario {
       [3, () => this.#changeRandomSetting()],
       [2, () => this.#changeFairness()],
       [1, () => this.#pause()],
+      [2, () => this.#pauseTopic()],
+      [2, () => this.#inspect()],
       [1, () => this.#empty()],
       [1, () => this.#restart()],
       [1, () => this.#kill()],
@@ -148,7 +153,7 @@ class Scenario {
     const channel = this.#channel(this.#random.pick(CHANNELS))
     const model = this.#models.get(channel.name as Name)!
     const candidates = [...model.messages.values()].filter(
-      ({ expectation, sequence }) => expectation === 'pending' && sequence < Infinity,
+      (one) => one.expectation === 'pending' && one.sequence < channel.view().releasedSequence,
     )
     if (candidates.length === 0) return
     const message = this.#random.pick(candidates)
@@ -354,6 +359,21 @@ class Scenario {
     this.#broker.t.setChannelPaused(channel, !channel.isPaused)
   }
 
+  #pauseTopic(): void {
+    const { t } = this.#broker
+    const isPaused = !t.isPaused && this.#random.below(2) === 0
+    this.#trace.push(`${isPaused ? 'pause' : 'unpause'} the topic`)
+    t.setPaused(isPaused)
+  }
+
+  /** Reads a channel as an operator does, which must change nothing. */
+  #inspect(): void {
+    const name = this.#random.pick(CHANNELS)
+    this.#trace.push(`inspect ${name}`)
+    assertPeekIsComplete(this.#channel(name))
+    doAll(largestKeys(this.#channel(name), 10))
+  }
+
   #empty(): void {
     const name = this.#random.pick(CHANNELS)
     this.#trace.push(`empty ${name}`)
@@ -361,7 +381,8 @@ class Scenario {
     this.#broker.t.emptyChannel(this.#channel(name))
     const model = this.#models.get(name)!
     for (const message of model.messages.values()) {
-      if (message.expectation !== 'settled') settleAtCheckpoint(this.#channel(name), message)
+      if (message.expectation === 'settled' || isWithheld(this.#channel(name), message)) continue
+      settleAtCheckpoint(this.#channel(name), message)
     }
     for (const consumer of this.#consumers) if (consumer.model === model) consumer.held.clear()
   }
@@ -448,6 +469,7 @@ class Scenario {
   /** Checks that consumers that always finish get every pending message. */
   async #assertAllDelivered(): Promise<void> {
     this.#trace.push('drain all channels')
+    this.#broker.t.setPaused(false)
     for (const name of CHANNELS) {
       this.#changeSettings(name, { max_depth: 0, ttl: 'off', rate: 0 })
       const channel = this.#channel(name)

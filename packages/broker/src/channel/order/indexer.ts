@@ -43,6 +43,8 @@ export interface IndexerContext {
   readonly clock: Clock
   readonly expiry: Expiry
   hasConsumers(): boolean
+  /** See `ChannelHost.isWithholding`. */
+  isWithholding(): boolean
 }
 
 /**
@@ -54,6 +56,8 @@ export interface IndexerContext {
  */
 export class Indexer {
   readonly dueOrder: DueOrder
+  /** If a delayed publish has joined its key while the topic withheld messages, the first of those. */
+  joinedEarlyAt: number | undefined
   readonly #frames: FrameFinder
   readonly #index: KeyIndex
   readonly #state: ChannelState
@@ -128,6 +132,7 @@ export class Indexer {
     this.#earlier.clear()
     this.#arrivals.clear()
     this.dueOrder.clear()
+    this.joinedEarlyAt = undefined
     this.#indexedEnd = 0
     this.#collecting = undefined
     this.#hasCollected = false
@@ -220,11 +225,22 @@ export class Indexer {
     if (fresh < Infinity) return this.#addFresh(fresh)
     if (cursor < released) return this.#moveCursor(released, readyKeys - this.#index.readyKeys)
     this.#budget -= OVERHEAD
-    return (
-      this.dueOrder.count > 0 &&
-      deferral.isComplete &&
-      this.dueOrder.stepBefore(Infinity, Infinity) === 'joined'
-    )
+    return this.dueOrder.count > 0 && deferral.isComplete && this.#joinAtEnd(released)
+  }
+
+  /**
+   * Lets a delayed publish join its key once all released messages are indexed.
+   *
+   * Messages that are not released yet may have been published before its due time, and then go first. If they only wait for
+   * replication, it waits too. A pause may last for days, so then it joins, and the index is built again after the pause.
+   */
+  #joinAtEnd(released: number): boolean {
+    const { log } = this.#state
+    const hasUnreleased = log.countBetween(released, log.committedSequence) > 0
+    if (hasUnreleased && !this.#context.isWithholding()) return false
+    const hasJoined = this.dueOrder.stepBefore(Infinity, Infinity) === 'joined'
+    if (hasJoined && hasUnreleased) this.joinedEarlyAt = released
+    return hasJoined
   }
 
   #inheritNext(): boolean {

@@ -134,10 +134,20 @@ export class KeyScheduler implements Order {
   beforeDelivery(released: number): void {
     this.#released = released
     this.#cursor = this.#state.window.cursor
+    if (this.#indexer.joinedEarlyAt !== undefined) this.#checkEarlyJoins()
     if (this.#reweighFrom < Infinity) this.#reweigh()
     if (this.#unblockFrom < Infinity) this.#unblockSome()
     this.#indexer.beginTurn()
     this.#runIndexer(this.#indexesAll ? MAX_READY_KEYS : 0)
+  }
+
+  /** Messages that the topic has withheld may belong before a delayed publish that joined its key meanwhile. */
+  #checkEarlyJoins(): void {
+    const context = this.#context
+    const indexer = this.#indexer
+    if (context.isWithholding() && context.releasedSequence() === indexer.joinedEarlyAt) return
+    indexer.joinedEarlyAt = undefined
+    if (this.#state.held.delayed.count > 0) this.restart()
   }
 
   /** Indexes ahead with what is left of the turn. Returns whether that has made more messages deliverable. */

@@ -90,9 +90,8 @@ function nameOf(logs: readonly KeyedLog[], hash: KeyHash): string | null | undef
     const sample = fairKey === undefined ? keys.firstOf(id) : lanes.sampleOf(id)
     const found = new LogReader(log).find(sample)
     if (found.kind === 'gap') continue
-    const reader = fairKey ?? orderKey!
-    if (!reader.read(found.bytes, found.start, found.hasHeaders)) return null
-    const { text } = reader
+    const text = (fairKey ?? orderKey!).textOf(found.bytes, found.start, found.hasHeaders)
+    if (text === undefined) return null
     return text.length > MAX_KEY_LENGTH ? `${text.slice(0, MAX_KEY_LENGTH)}…` : text
   }
   return undefined

@@ -151,6 +151,12 @@ export class KeyIndex {
     return this.orderKey === undefined ? 0 : this.entries.keyOf(sequence)
   }
 
+  /** Like {@link orderKeyOf}, for any message. 0 also if its key has no record. */
+  knownKeyOf(sequence: number): number {
+    if (this.#direct.has(sequence)) return this.#direct.recordOf(sequence)
+    return this.entries.stateOf(sequence) === ABSENT ? 0 : this.orderKeyOf(sequence)
+  }
+
   laneOf(sequence: number): number {
     if (this.orderKey === undefined) return this.entries.keyOf(sequence)
     if (this.fairKey !== undefined) return this.entries.secondKeyOf(sequence)

@@ -10,6 +10,9 @@ const ADDED = 4
 const TAKEN = 5
 export const QUEUE_WORDS = 6
 
+/** A listing ends at this many removed messages in a row, so that its cost is bounded. */
+const MAX_SKIPPED = 1_024
+
 /** A FIFO queue of messages in every record of a table, linked through their entries. Its head is never `REMOVED`. */
 export class KeyQueue {
   readonly #records: KeyRecords
@@ -35,6 +38,16 @@ export class KeyQueue {
 
   takenOf(id: number): number {
     return this.#records.get(id, this.#field + TAKEN)
+  }
+
+  /** The messages from the head on. The queue must not change meanwhile. */
+  *messagesOf(id: number): Generator<number, void> {
+    const entries = this.#entries
+    let skipped = 0
+    for (let at = this.headOf(id); at !== 0 && skipped < MAX_SKIPPED; at = entries.nextOf(at)) {
+      skipped = entries.stateOf(at) === REMOVED ? skipped + 1 : 0
+      if (skipped === 0) yield at
+    }
   }
 
   push(id: number, sequence: number): void {

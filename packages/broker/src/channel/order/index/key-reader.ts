@@ -26,22 +26,27 @@ export class KeyReader {
     this.#seed = seed
   }
 
-  /** Returns whether the message, whose frame is at `offset`, has a key. */
+  /** Returns whether the message, whose frame is at `offset`, has a key. Sets {@link hash}. */
   read(bytes: Buffer, offset: number, hasHeaders: boolean): boolean {
-    const start = offset + MESSAGE_BODY_OFFSET
-    const end = offset + frameBytesAt(bytes, offset)
-    const body = hasHeaders ? start + extensionBytesAt(bytes, start) : start
-    const isFound = this.#finder.find(bytes, hasHeaders ? start + HEADERS_AT : start, body, end)
+    const isFound = this.#find(bytes, offset, hasHeaders)
     if (isFound) this.#hashValue(this.#finder.value)
     else this.hash.fill(0)
     return isFound
   }
 
-  /** The key that was read last, without the quotes of a string. */
-  get text(): string {
+  /** A message's key, without the quotes of a string. Leaves {@link hash} alone, which the index may still need. */
+  textOf(frames: Buffer, offset: number, hasHeaders: boolean): string | undefined {
+    if (!this.#find(frames, offset, hasHeaders)) return undefined
     const { bytes, start, end } = this.#finder.value
     const quotes = bytes[start] === QUOTE ? 1 : 0
     return Buffer.from(bytes.subarray(start + quotes, end - quotes)).toString()
+  }
+
+  #find(bytes: Buffer, offset: number, hasHeaders: boolean): boolean {
+    const start = offset + MESSAGE_BODY_OFFSET
+    const end = offset + frameBytesAt(bytes, offset)
+    const body = hasHeaders ? start + extensionBytesAt(bytes, start) : start
+    return this.#finder.find(bytes, hasHeaders ? start + HEADERS_AT : start, body, end)
   }
 
   /** The hash of a JSON string or number. */

@@ -4,7 +4,7 @@ import { MAX_AHEAD } from '../../delivery/redelivery.ts'
 import { type Entries, IN_FIRST, IN_RETRIES, QUEUED } from './entries.ts'
 import { KeyQueue, QUEUE_WORDS } from './key-queue.ts'
 import { FIRST_FIELD, type KeyHash, KeyRecords } from './key-records.ts'
-import { READY_WORDS, ReadyLanes } from './ready-lanes.ts'
+import { READY_WORDS, ReadyLanes, type TurnsView } from './ready-lanes.ts'
 
 /** The newest message that was given to the lane. */
 const NEWEST = FIRST_FIELD + 3 * QUEUE_WORDS
@@ -87,6 +87,26 @@ export class Lanes {
   /** A message with the lane's key, unsettled if possible. */
   sampleOf(id: number): number {
     return this.oldestOf(id) || this.records.getSequence(id, NEWEST)
+  }
+
+  /** The queued messages of a lane, in the order in which {@link next} would choose them. */
+  *messagesOf(id: number): Generator<number, void> {
+    yield* this.#first.messagesOf(id)
+    const main = this.#main.messagesOf(id)
+    let taken = this.#main.takenOf(id)
+    for (const retry of this.#retries.messagesOf(id)) {
+      for (; !this.#entries.hasTurn(retry, taken); taken++) {
+        const next = main.next()
+        if (next.done === true) break
+        yield next.value
+      }
+      yield retry
+    }
+    yield* main
+  }
+
+  get turns(): TurnsView {
+    return this.#ready
   }
 
   /** Returns the lane of a message, which must release its record once it is settled. */

@@ -30,6 +30,11 @@ export class OrderedKeys {
     return this.#behind.headOf(id)
   }
 
+  /** The messages after the first, in order. */
+  followersOf(id: number): Generator<number, void> {
+    return this.#behind.messagesOf(id)
+  }
+
   takenFrom(id: number): number {
     return this.#behind.takenOf(id)
   }

@@ -22,6 +22,14 @@ interface Group {
   pass: number
 }
 
+/** Read-only access to the order of the lanes. */
+export type TurnsView = Pick<ReadyLanes, 'now' | 'groups' | 'isListed' | 'groupOf' | 'lanesOf'>
+
+/** How far a turn advances the virtual time of a group, so that each of its lanes gets turns in proportion to the weight. */
+export function strideOf({ weight, count }: Pick<Group, 'weight' | 'count'>): number {
+  return 1 / (weight * count)
+}
+
 /**
  * Chooses among the lanes that can deliver: the one with the fewest messages in flight for its weight. On a tie, lanes of
  * one weight go in the order in which they were listed, and lanes of different weights get turns in proportion to them.
@@ -44,6 +52,30 @@ export class ReadyLanes {
 
   isListed(id: number): boolean {
     return this.#records.get(id, this.#field + LEVEL) !== 0
+  }
+
+  get now(): number {
+    return this.#now
+  }
+
+  get groups(): readonly Readonly<Pick<Group, 'weight' | 'count' | 'pass'>>[] {
+    return this.#groups
+  }
+
+  /** A lane's index in {@link groups}. */
+  groupOf(id: number): number {
+    return this.#records.get(id, this.#field + GROUP)
+  }
+
+  /** The listed lanes of a group, in the order of their turns. */
+  *lanesOf(group: number): Generator<number, void> {
+    for (const first of this.#groups[group]!.firsts) {
+      for (let id = first; id !== 0;) {
+        yield id
+        id = this.#records.get(id, this.#field + NEXT)
+        if (id === first) break
+      }
+    }
   }
 
   /** For a lane that is not listed. */
@@ -115,7 +147,7 @@ export class ReadyLanes {
     const group = this.#chosen!
     // A group that has been absent does not save up turns.
     this.#now = Math.max(this.#now, group.pass)
-    group.pass = this.#now + 1 / (group.weight * group.count)
+    group.pass = this.#now + strideOf(group)
   }
 
   clear(): void {

@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict'
+
+import type { Channel } from '../../src/channel/channel.ts'
+import { DEAD_LETTERING } from '../../src/channel/window/cells.ts'
+import { peekChannel } from '../../src/peek/peek.ts'
+import { doAll } from '../../src/steps.ts'
+
+const LIMITS = { limit: 100, maxBytes: 100 }
+
+/** Checks that `/peek` lists each waiting message once, whatever state the index is in. */
+export function assertPeekIsComplete(channel: Channel): void {
+  const before = channel.stats()
+  const { messages, complete } = doAll(peekChannel(channel.view(), 'waiting', LIMITS, () => ''))
+  assert.equal(
+    new Set(messages.map(({ id }) => id)).size,
+    messages.length,
+    'peek repeats a message',
+  )
+  assert.deepEqual(channel.stats(), before)
+  const { window } = channel.view()
+  assert.ok(complete)
+  let waiting = before.depth
+  window.forEachUnsettled((_, state) => (waiting -= state === DEAD_LETTERING ? 1 : 0))
+  assert.equal(messages.length, Math.min(waiting, LIMITS.limit), 'peek lists what the depth counts')
+}
