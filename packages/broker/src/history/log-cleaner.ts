@@ -21,6 +21,8 @@ interface CleanerHost {
 /** Deletes the consumed part of a topic's log, except for what is retained as history. */
 export class LogCleaner {
   readonly listed: ListedSegments
+  /** Whether to keep every message, as for a channel that has read none. */
+  keepsAll = false
   readonly #topic: CleanerHost
   /** Where history and the deduplication window began when messages were last deleted. */
   #retainedSequence = 0
@@ -34,7 +36,8 @@ export class LogCleaner {
 
   /** The cursor of the slowest channel, or the released sequence if that is lower. */
   get #end(): number {
-    const { channels, isEphemeral, releasedSequence } = this.#topic
+    const { channels, isEphemeral, log, releasedSequence } = this.#topic
+    if (this.keepsAll) return Math.min(log.firstSequence, releasedSequence)
     let end = releasedSequence
     for (const channel of channels.values()) {
       if (!channel.isEphemeral || isEphemeral) end = Math.min(end, channel.cursor)
@@ -73,6 +76,7 @@ export class LogCleaner {
 
   /** Compaction must not touch messages from here on: history, the deduplication window, and unreleased messages. */
   get compactableEnd(): number {
+    if (this.keepsAll) return this.#end
     const { deadLetterHolds, releasedSequence, retention } = this.#topic
     let end = retention.startOf(this.#end)
     // Segments that a channel has not passed yet may become history.

@@ -17,7 +17,7 @@ import { Marks } from '../publishing/marks.ts'
 import type { DeadLetterTopic, Hold } from '../dead/dead-letters.ts'
 import { deadTopicName } from '../dead/format.ts'
 import { keepLostRetention, type LastRetention, retentionOf } from '../history/last-retention.ts'
-import { moveTo, type ResolvedPosition } from '../history/positions.ts'
+import { moveTo, ResolvedPosition } from '../history/positions.ts'
 import { LogCleaner } from '../history/log-cleaner.ts'
 import { Retention } from '../history/retention.ts'
 import { TopicLog } from '../log/topic-log.ts'
@@ -82,6 +82,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   readonly #host: PartHost
   readonly #idPrefix: number
   readonly #owner: PartOwner | undefined
+  /** While messages are kept for late channels: the channels that have had them. */
+  #earlyChannels: Set<ChannelName> | undefined
   #isDisconnecting = false
   #isHandingOver = false
 
@@ -209,6 +211,9 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     const known = this.channels.get(name)
     if (known !== undefined) return known
     if (start !== undefined) this.fanout.releaseTo(this.reachableSequence)
+    const hasMissed = this.releasedSequence > this.log.firstSequence
+    const isLate = hasMissed && !isEphemeralName(name) && this.#earlyChannels?.has(name) === false
+    this.#earlyChannels?.add(name)
     const channel = this.#makeChannel(name, this.releasedSequence)
     channel.checkpoints.isUnsaved = true
     this.#owner?.channelCreated(channel)
@@ -216,8 +221,17 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.fanout.releaseAll()
     // Before it is saved: nothing would repeat the seek after a crash.
     if (start !== undefined) moveTo(start, this, channel)
+    else if (isLate) moveTo(new ResolvedPosition(new Map([[this, 0]])), this, channel)
     this.saver.addChannel(channel)
     return channel
+  }
+
+  /** While set, no message is deleted, and a durable channel that is created for the first time begins with the oldest one. */
+  keepForLateChannels(keeps: boolean): void {
+    if (keeps === this.cleaner.keepsAll) return
+    this.cleaner.keepsAll = keeps
+    this.#earlyChannels = keeps ? new Set(this.channels.keys()) : undefined
+    if (!keeps && !this.isExiting && !this.isStopping) this.deleteUnneeded()
   }
 
   /** Creates a channel in the whole topic unless it exists. */

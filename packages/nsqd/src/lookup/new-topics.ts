@@ -1,11 +1,16 @@
 import type { Clock, Topic } from '@tsq/broker'
 import type { GossipMember } from '@tsq/clusterinfo/gossip'
-import { type ChannelName, parseChannelName } from '@tsq/protocol'
+import { type ChannelName, formatDuration, parseChannelName } from '@tsq/protocol'
 
 /** The most channels that a new topic gets, however many an nsqlookupd returns. */
 const MAX_CHANNELS = 1_000
 /** How long gossip takes to report a channel that another node has just created. */
 const GOSSIP_DELAY_MS = 50
+/** The pause between queries that no nsqlookupd responds to. It doubles. */
+const RETRY_MS = { first: 500, last: 15_000 }
+/** A topic stops keeping its messages for unknown channels at either limit. */
+const MAX_KEPT_MS = 600_000
+const MAX_KEPT_BYTES = 1024 ** 3
 
 export interface NewTopicsOptions {
   readonly clock: Clock
@@ -25,7 +30,8 @@ export interface NewTopicsOptions {
 /**
  * Creates the channels that a new topic has on other nodes, so that they get its messages even before a consumer connects here.
  *
- * The topic holds its messages back during the query.
+ * The topic holds its messages back during the first query. If that gets no response, the channels are unknown rather than absent. The
+ * topic then delivers to those that it has, and keeps its messages for the others while the query is repeated.
  */
 export class NewTopics {
   readonly #options: NewTopicsOptions
@@ -49,9 +55,13 @@ export class NewTopics {
         this.#askLookupds(topic, signal),
         this.#askMembers(topic, signal),
       ])
-      if (!isKnown) topic.logger.error('no nsqlookupd has responded; starting without channels')
+      if (isKnown || topic.own.isEphemeral || !this.#isWanted(topic)) return
+      topic.own.keepForLateChannels(true)
+      topic.release()
+      await this.#askUntilKnown(topic)
     } finally {
       this.#deleted.delete(topic)
+      topic.own.keepForLateChannels(false)
       topic.release()
     }
   }
@@ -59,6 +69,11 @@ export class NewTopics {
   #timeout(): AbortSignal {
     const { requestTimeoutMs, signal } = this.#options
     return AbortSignal.any([AbortSignal.timeout(Math.ceil(requestTimeoutMs)), signal])
+  }
+
+  /** A partitioned topic gets its channels from the catalog alone. */
+  #isWanted(topic: Topic): boolean {
+    return !topic.isExiting && topic.router === undefined && !this.#options.signal.aborted
   }
 
   async #askMembers(topic: Topic, signal: AbortSignal): Promise<void> {
@@ -71,6 +86,23 @@ export class NewTopics {
 
   #askLookupds(topic: Topic, signal: AbortSignal): Promise<boolean> {
     return this.#options.query(topic, signal, (names) => this.#createEach(topic, names))
+  }
+
+  async #askUntilKnown(topic: Topic): Promise<void> {
+    const { clock, signal } = this.#options
+    const startMs = clock.now()
+    topic.logger.warn(
+      `no nsqlookupd has responded; keeping all messages for the channels of other nodes, for up to ${formatDuration(MAX_KEPT_MS)}`,
+    )
+    for (let ms = RETRY_MS.first; ; ms = Math.min(2 * ms, RETRY_MS.last)) {
+      await this.#sleep(ms, signal)
+      if (!this.#isWanted(topic) || (await this.#askLookupds(topic, this.#timeout()))) return
+      if (clock.now() - startMs >= MAX_KEPT_MS || topic.stats().messageBytes >= MAX_KEPT_BYTES)
+        break
+    }
+    topic.logger.error(
+      'no nsqlookupd has responded; channels that only other nodes have will miss the messages that are consumed here',
+    )
   }
 
   async #sleep(ms: number, signal: AbortSignal): Promise<void> {

@@ -319,6 +319,24 @@ void suite('channels that a new topic has elsewhere', () => {
     assert.equal((await consumer.next()).text, 'first')
   })
 
+  void test('get every message if no nsqlookupd responds until that has been consumed', (t) =>
+    withLookupds(t, 1, async (nsqd, lookupd) => {
+      lookupd.channels = { orders: ['listed', 'subscribed', 'deleted'] }
+      lookupd.onHttp = (_, response) => response.writeHead(500).end()
+      using consumer = await Client.open(nsqd.tcpAddress)
+      consumer.send('SUB orders mine\nRDY 1\n')
+      assert.equal(await consumer.response(), 'OK')
+      await publish(nsqd, 'orders', 'first')
+      assert.equal((await consumer.next()).text, 'first')
+      for (const verb of ['create', 'delete'])
+        await post(nsqd, `/channel/${verb}?topic=orders&channel=deleted`)
+      await post(nsqd, '/channel/create?topic=orders&channel=subscribed')
+      lookupd.onHttp = undefined
+      await until('the listed channel', () => 'listed' in depths(nsqd, 'orders'))
+      await post(nsqd, '/channel/create?topic=orders&channel=new')
+      assert.deepEqual(depths(nsqd, 'orders'), { '': 0, mine: 0, subscribed: 1, listed: 1, new: 0 })
+    }))
+
   void test('are not recreated if they are deleted before the response arrives', (t) =>
     withLookupds(t, 1, async (nsqd, lookupd) => {
       let respond: (() => void) | undefined
