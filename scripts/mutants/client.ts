@@ -58,12 +58,15 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     'beforeSuccess: 11',
     'beforeSuccess: 1',
   ),
-  simulated(
-    'keeps splitting a batch in an outage',
-    'consumer/handling/batch-splitter',
-    'beforeSuccess: 11',
-    'beforeSuccess: 99',
-  ),
+  {
+    ...simulated(
+      'keeps splitting a batch in an outage',
+      'consumer/handling/batch-splitter',
+      'beforeSuccess: 11',
+      'beforeSuccess: 99',
+    ),
+    caughtBy: 'packages/tsq/test/client/batches.test.ts',
+  },
   simulated(
     "delays a loop's error",
     'consumer/shutdown',
@@ -132,12 +135,15 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     'one.sendAutoResponse(error)',
     'message.sendAutoResponse(error)',
   ),
-  simulated(
-    'deadlocks when a batch handler calls close()',
-    'consumer/shutdown',
-    'own.add(message);',
-    ';',
-  ),
+  {
+    ...simulated(
+      'deadlocks when a batch handler calls close()',
+      'consumer/shutdown',
+      'own.add(message);',
+      ';',
+    ),
+    caughtBy: 'packages/client/test/consumer/closing-handler.test.ts',
+  },
   simulated(
     'finishes a rejected message instead of dead-lettering it',
     'consumer/message',

@@ -406,6 +406,7 @@ export class Consumer<Data = unknown>
       handlers: this.#handlers,
       stream: this.#stream,
       timeoutMs: this.#options.closeTimeoutMs,
+      onWarning: (text) => this.#reporter.warnOnce(text),
       onClosed: () => {
         this.#stream?.identity.onExit()
         this.#reporter.emit('close')

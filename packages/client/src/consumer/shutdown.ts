@@ -3,7 +3,8 @@
 // 1. Stop connecting and send CLS everywhere.
 // 2. Return the messages that no handler has seen.
 // 3. Wait up to closeTimeoutMs for running handlers and started messages. Each connection closes after its last
-// response.
+// response. If only handlers that have called close() are left by then, they may be waiting for it: resolve their calls,
+// and give them a second to respond.
 // 4. Abort the signals of the remaining messages. Close their connections once nsqd has confirmed CLS or after a second.
 
 import { startTimeout } from '../timers.ts'
@@ -20,6 +21,12 @@ const LEAVE_GRACE_MS = 500
 const FIRST_LEAVE_GRACE_MS = 5_000
 /** How often `close()` checks whether the handler that has called it is now awaiting it. */
 const CALLER_CHECK_MS = 20
+/** How long such a handler has to respond, once its call has resolved at the timeout. */
+const CALLER_GRACE_MS = 1_000
+/** A shorter wait is not worth a warning. */
+const ADVICE_AFTER_MS = 1_000
+const ADVICE =
+  'A handler or a loop that awaits close() waits for itself, unless it calls close({ except: message })'
 
 export interface ShutdownParts {
   readonly subscriptions: Subscriptions
@@ -27,6 +34,7 @@ export interface ShutdownParts {
   readonly handlers: Handlers | undefined
   readonly stream: MessageStream | undefined
   readonly timeoutMs: number
+  onWarning(text: string): void
   onClosed(): void
 }
 
@@ -42,6 +50,10 @@ export class Shutdown {
   readonly #waiters = new Set<Waiter>()
   /** The handlers that are awaiting `close()`. */
   readonly #callers = new Set<Caller>()
+  /** The handlers that have called `close()`, whether they await it or not. */
+  readonly #suspects = new Set<Caller>()
+  /** Whether the timeout has passed with only those left. */
+  #isOverdue = false
   /** The current message of a loop that has exited without settling it. */
   #leftBehind: Message | undefined
   #isRequested = false
@@ -59,14 +71,25 @@ export class Shutdown {
     handlers?.stop()
     deliveries.returnUnread()
     const isDisconnected = (): boolean => subscriptions.size === 0
-    await this.#until(
-      () =>
-        isDisconnected() &&
-        !handlers?.running &&
-        stream?.unsettled === undefined &&
-        deliveries.lost.size === 0,
-      timeoutMs,
-    )
+    const isIdle = (): boolean =>
+      isDisconnected() &&
+      !handlers?.running &&
+      stream?.unsettled === undefined &&
+      deliveries.lost.size === 0
+    await this.#until(isIdle, timeoutMs)
+    if (this.#areOthersDone(this.#suspects)) {
+      this.#isOverdue = true
+      this.onProgress()
+      await this.#until(isIdle, CALLER_GRACE_MS)
+    } else if (
+      this.#isRequested &&
+      timeoutMs > ADVICE_AFTER_MS &&
+      (handlers?.running || stream?.unsettled)
+    ) {
+      this.#parts.onWarning(
+        `close() has stopped waiting for unfinished work after ${timeoutMs} ms (closeTimeoutMs). ${ADVICE}`,
+      )
+    }
     subscriptions.abandon()
     deliveries.checkSignals()
     await this.#until(isDisconnected, DISCONNECT_TIMEOUT_MS)
@@ -91,20 +114,32 @@ export class Shutdown {
    */
   async doneExcept(caller: Caller): Promise<void> {
     const callers = this.#callers
-    const isDone = (): boolean => this.#isClosed || (callers.has(caller) && this.#areOthersDone())
+    const isDone = (): boolean =>
+      this.#isClosed || this.#isOverdue || (callers.has(caller) && this.#areOthersDone(callers))
+    this.#suspects.add(caller)
+    let heldChecks = 0
     do {
       await this.#until(isDone, CALLER_CHECK_MS)
       if (caller.isAwaiting()) callers.add(caller)
       else callers.delete(caller)
+      const isHeld = !callers.has(caller) && this.#areOthersDone(this.#suspects)
+      if (isHeld && ++heldChecks === ADVICE_AFTER_MS / CALLER_CHECK_MS) this.#adviseCaller()
     } while (!isDone())
     this.onProgress()
     this.#parts.subscriptions.flush()
   }
 
+  #adviseCaller(): void {
+    const { timeoutMs } = this.#parts
+    this.#parts.onWarning(
+      `close() is waiting up to ${timeoutMs} ms (closeTimeoutMs) for the handler that has called it. ${ADVICE}`,
+    )
+  }
+
   /** False if the callers are done too, since the consumer then closes without waiting. */
-  #areOthersDone(): boolean {
+  #areOthersDone(callers: ReadonlySet<Caller>): boolean {
     const { subscriptions, deliveries, handlers, stream } = this.#parts
-    const own = new Set([...this.#callers].map(({ message }) => message))
+    const own = new Set([...callers].map(({ message }) => message))
     const work = handlers?.work ?? []
     if (!work.every((messages) => messages.some((one) => own.has(one)))) return false
     for (const message of work.flat()) own.add(message)
