@@ -32,11 +32,12 @@ export abstract class NsqError extends Error {
   }
 }
 
-/** Returns what was thrown as an `Error`. */
+/** Returns what was thrown as an `Error`. Some libraries throw plain objects, and under Jest Node's errors are of another realm. */
 export function asError(thrown: unknown): Error {
   if (thrown instanceof Error) return thrown
   try {
-    return new Error(String(thrown), { cause: thrown })
+    const { message } = Object(thrown) as { message?: unknown }
+    return new Error(typeof message === 'string' ? message : String(thrown), { cause: thrown })
   } catch {
     return new Error('a value that cannot be converted to text was thrown', { cause: thrown })
   }

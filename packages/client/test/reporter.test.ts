@@ -119,5 +119,10 @@ void test('an unknown publish option is reported once, and a string is not a bat
   await producer.publish('t', 'x', misspelt)
   await producer.publishMany('t', ['x'], misspelt)
   assert.match(warnings.join('\n'), /^unknown publish option "delay" is ignored; .*delayMs.*$/)
+  await producer.publish('t', 'x', { ...misspelt, jobId: 'j', attempts: 3 } as object)
+  assert.deepEqual(
+    warnings.map((text) => /"(\w+)"/.exec(text)![1]),
+    ['delay', 'jobId', 'attempts'],
+  )
   await assert.rejects(producer.publishMany('t', 'abc' as never), { code: 'ERR_BODY_TYPE' })
 })

@@ -228,7 +228,11 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
       )
       return
     }
-    const text = `message ${message.id} was requeued for ${delayMs} ms, but is due in ${limitMs} ms; raise --max-req-timeout of ${address}`
+    const advice =
+      delayMs > Date.now() / 2
+        ? 'requeue() takes a delay, not a time'
+        : `raise --max-req-timeout of ${address}`
+    const text = `message ${message.id} was requeued for ${delayMs} ms, but is due in ${limitMs} ms; ${advice}`
     this.#events.onError(new ArgumentError('ERR_DELAY', text))
   }
 

@@ -46,16 +46,16 @@ const KNOWN: Readonly<Record<keyof PublishOptions, true>> = {
   headers: true,
 }
 
-let hasWarned = false
+const MAX_WARNINGS = 10
+const warned = new Set<string>()
 
-/** Warns once per process. It does not throw, because existing programs may pass objects with other fields. */
+/** Warns once per process for each name. It does not throw, because existing programs may pass objects with other fields. */
 export function warnOfUnknownOptions(options: object): void {
-  if (hasWarned) return
+  if (warned.size >= MAX_WARNINGS) return
   for (const name in options) {
-    if (Object.hasOwn(KNOWN, name)) continue
-    hasWarned = true
+    if (Object.hasOwn(KNOWN, name) || warned.has(name) || warned.size >= MAX_WARNINGS) continue
+    warned.add(name)
     const text = `unknown publish option ${JSON.stringify(name)} is ignored; the options are ${Object.keys(KNOWN).join(', ')} (printed once)`
     process.emitWarning(text, { type: 'TsqWarning' })
-    return
   }
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { runInNewContext } from 'node:vm'
 
 import { until } from '@tsq/testing'
 import { z } from 'zod'
@@ -29,7 +30,42 @@ test('a dead letter names the causes of its error, and nothing else of other obj
       'TypeError: fetch failed\ncaused by AggregateError\ncaused by Error: refused at ::1\ncaused by Error: refused at 1.2.3.4',
       'Error: query failed: down\ncaused by no route',
       'Error: again',
-      'Error: [object Object]\ncaused by plain',
+      'Error: plain',
+    ],
+  )
+})
+
+test('a dead letter keeps causes that are short, have only a code, follow a long text or are of another realm', async () => {
+  await using fixture = await openFixture(ONE_ATTEMPT)
+  const foreign: unknown = runInNewContext('new Error("outer", { cause: new RangeError("inner") })')
+  const circular: Record<string, unknown> = { message: 'declined' }
+  circular['self'] = circular
+  const thrown = [
+    new Error('saving failed', { cause: new RangeError('failed') }),
+    new Error('no socket', { cause: { code: 'ECONNRESET', password: 'secret' } }),
+    Object.assign(new Error(''), { code: 'EPIPE' }),
+    new Error('é'.repeat(3_000), { cause: new Error('root') }),
+    foreign,
+  ]
+  const reasons = [...thrown, foreign, circular]
+  await fixture.producer.publishManyJson('orders', [...reasons.keys()])
+  fixture.consumer<number>().run((message) => {
+    if (message.data < thrown.length) throw thrown[message.data]
+    message.deadLetter(reasons[message.data])
+  })
+  const letters = (await fixture.deadLetters(reasons.length)).toSorted(
+    (a, b) => Number(a[0]) - Number(b[0]),
+  )
+  assert.deepEqual(
+    letters.map(([, , error]) => String(error).replace(/é{400,}/, 'é')),
+    [
+      'Error: saving failed\ncaused by RangeError: failed',
+      'Error: no socket\ncaused by ECONNRESET',
+      'Error: EPIPE',
+      'Error: é…\ncaused by Error: root',
+      'Error: outer\ncaused by RangeError: inner',
+      'Error: outer\ncaused by RangeError: inner',
+      'declined',
     ],
   )
 })
@@ -66,6 +102,18 @@ test('a requeue delay that nsqd shortens is reported, with the flag to raise', a
     ['ERR_DELAY'],
   )
   assert.match(errors[0]!.message, /86400000 ms, but is due in 7200000 ms; raise --max-req-timeout/)
+})
+
+test('a time given as a requeue delay is reported as that', async () => {
+  await using fixture = await openFixture()
+  await fixture.producer.publish('orders', 'x')
+  const error = await new Promise<Error>((resolve) =>
+    fixture
+      .consumer()
+      .on('error', resolve)
+      .run((message) => message.requeue(Date.now() + 5_000)),
+  )
+  assert.match(error.message, /takes a delay, not a time$/)
 })
 
 test('publishJsonForId validates its value and resolves with the id', async () => {
