@@ -258,10 +258,17 @@ export class Admin implements Disposable {
    * What has become of a message in each channel of its topic.
    *
    * @param id as from `publishForId`, or `message.id`.
+   * @param options `channel` limits the search to that one, so that the permission for it is enough.
    * @throws {AdminError} `MESSAGE_NOT_FOUND` if no nsqd knows the id.
    */
-  findMessage(topic: string, id: string): Promise<TotalResult<MessageStatus>> {
-    return this.#run({ topic, id }, [], (op) => findMessage(op, topic, id))
+  findMessage(
+    topic: string,
+    id: string,
+    options: { readonly channel?: string | undefined } = {},
+  ): Promise<TotalResult<MessageStatus>> {
+    return this.#run({ topic, id, options }, ['channel'], (op) =>
+      findMessage(op, topic, id, options.channel),
+    )
   }
 
   /** Removes a message from every channel in which it is waiting or deferred. */

@@ -127,11 +127,19 @@ function checkPermission(grant: Grant, { query }: HttpRequest, needed?: RoutePer
   if (needed === undefined || topic === undefined) return
   const channel = needed === 'subscribe' ? (query.get('channel') ?? '') : ''
   if (grant.allows(needed, topic, channel)) return
-  const detail =
-    needed === 'manage' && grant.allows('publish', topic, '')
-      ? 'this needs the permission "manage"'
-      : undefined
-  throw new HttpError(403, 'UNAUTHORIZED', {}, detail)
+  throw new HttpError(403, 'UNAUTHORIZED', {}, adviceFor(grant, needed, topic, channel))
+}
+
+function adviceFor(
+  grant: Grant,
+  needed: RoutePermission,
+  topic: string,
+  channel: string,
+): string | undefined {
+  if (needed === 'manage' && grant.allows('publish', topic, ''))
+    return 'this needs the permission "manage"'
+  if (needed !== 'subscribe' || channel !== '') return undefined
+  return 'name a channel, or have the permission "subscribe" for all channels'
 }
 
 function unauthorized(code: string): HttpError {

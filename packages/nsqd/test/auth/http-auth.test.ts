@@ -95,7 +95,9 @@ void suite('HTTP with --http-auth', () => {
     for (const [line, status] of cases) {
       const response = await call(nsqd, line, bearer('good'))
       assert.equal(response.status, status, line)
-      if (status === 403) assert.equal(response.text, '{"message":"UNAUTHORIZED"}')
+      if (line === 'GET /peek?topic=in')
+        assert.match(response.text, /"UNAUTHORIZED".*name a channel/)
+      else if (status === 403) assert.equal(response.text, '{"message":"UNAUTHORIZED"}')
     }
   })
 

@@ -1,11 +1,22 @@
 import type { MessageInChannel, MessageStatus } from '@tsq/clusterinfo/admin'
+import { text } from '@tsq/daemon'
 import { argument, defineVerb } from '@tsq/daemon/command'
 
 import { counted } from '../output.ts'
+import { withoutDefault } from '../selector.ts'
 import { clusterOptions, onCluster, topicArgs } from './nodes.ts'
 
 export const find = defineVerb({
-  options: clusterOptions,
+  options: {
+    channel: withoutDefault(
+      text({
+        flag: 'channel',
+        default: '',
+        doc: 'look in this channel only, so that the permission for it is enough',
+      }),
+    ),
+    ...clusterOptions,
+  },
   args: { ...topicArgs, id: argument('the message id, as returned by POST /pub?answer=id') },
   examples: ['orders 18a423ccc1669000'],
   notes: [
@@ -14,7 +25,8 @@ export const find = defineVerb({
   run: (call) =>
     onCluster(
       call,
-      (admin) => admin.findMessage(call.args.topic, call.args.id),
+      (admin) =>
+        admin.findMessage(call.args.topic, call.args.id, { channel: call.options.channel }),
       ({ nodes }) => nodes.flatMap(linesOf),
     ),
 })

@@ -41,6 +41,15 @@ test('findMessage follows a message through every state, in each channel', async
   assert.deepEqual([why, error], ['rejected', 'no such customer'])
 
   await reaches('waiting', 0, 1)
+  const { channels } = await admin.findMessage('orders', id, { channel: 'mail' })
+  assert.deepEqual(
+    channels.map(({ channel }) => channel),
+    ['mail'],
+  )
+  await assert.rejects(
+    admin.findMessage('orders', id, { channel: 'mial' }),
+    /channel does not exist/,
+  )
   fixture.consumer({ channel: 'mail' }).run(() => {})
   await reaches('finished', undefined, 1)
   await reaches('dead', 2)

@@ -75,19 +75,21 @@ export async function findMessage(
   operation: Operation,
   topic: string,
   id: string,
+  channel: string | undefined,
 ): Promise<TotalResult<MessageStatus>> {
   if (!/^[0-9a-f]{16}$/.test(id)) invalid('id must be 16 hexadecimal digits')
   operation.absentCodes.add('MESSAGE_NOT_FOUND')
   const having = await operation.topicNodes(topic)
   const able = await operation.supporting(having, 'find_message', 'finding a message')
-  const nodes = await operation.read(able, '/message', { topic, id }, (json) => ({
+  const params = { topic, id, ...(channel === undefined ? {} : { channel }) }
+  const nodes = await operation.read(able, '/message', params, (json) => ({
     stored: flagIn(json, 'stored'),
     channels: listIn(json, 'channels').map((one) => inChannel(objectIn(one, 'a channel'))),
   }))
   const unseen = nodes.length === 0 ? await unseenPartitions(operation, able, topic) : undefined
   const reason =
     unseen === undefined
-      ? ': the id is of another topic, or nsqd has forgotten it'
+      ? `: ${channel === undefined ? '' : 'the channel does not exist, '}the id is of another topic, or nsqd has forgotten it`
       : `, but ${unseen}`
   operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', `no nsqd knows message ${id}${reason}`)
   if (nodes.length > 1) operation.warnings.push(`${nodes.length} nodes know a message ${id}`)
