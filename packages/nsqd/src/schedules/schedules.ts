@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 
 import type { TopicName } from '@tsq/protocol'
 
+import { Deadline } from '../cluster/deadline.ts'
 import { checkName, type Definition, hasSameTiming, parseDefinition } from './definition.ts'
 import { doubtsOf } from './doubts.ts'
 import { changed, SCHEDULES, type ScheduleEntry } from './entry.ts'
@@ -15,6 +16,8 @@ const MAX_SCHEDULES = 1_000
 const MAX_REQUESTS = 100
 /** How long a request for a manual run waits for its message. */
 const RUN_WAIT_MS = 5_000
+/** How long `set` is repeated in a cluster. The first one creates the store, which then has to elect a leader. */
+const SET_WAIT_MS = 6_000
 
 export interface SchedulesContext extends RunContext {
   /** Whether the schedules belong to a cluster, and not to this node. */
@@ -23,6 +26,7 @@ export interface SchedulesContext extends RunContext {
   readonly configured: ReadonlyMap<string, Definition>
   readonly maxMsgSize: number
   readonly maxSleepMs: number
+  readonly signal: AbortSignal
 }
 
 /** Selects a schedule. With `topic`, only if it publishes to that. */
@@ -116,13 +120,19 @@ export class Schedules {
     selector: Selector,
     given: Readonly<Record<string, unknown>>,
   ): Promise<ScheduleView & { readonly changed: boolean }> {
-    const { configured, maxMsgSize, clock } = this.#context
+    const { configured, maxMsgSize, clock, signal } = this.#context
     const { name } = selector
     checkName(name)
     const definition = parseDefinition(given, maxMsgSize, clock.wallMs())
     const isConfigured = configured.has(name)
     if (isConfigured && !isDeepStrictEqual(definition, configured.get(name))) throw inFile(name)
-    const isChanged = await this.define(selector, definition, isConfigured)
+    const define = (): Promise<boolean> => this.define(selector, definition, isConfigured)
+    const isChanged = await (this.isShared
+      ? new Deadline(clock, SET_WAIT_MS, signal).retry(
+          define,
+          (error) => error instanceof ScheduleError,
+        )
+      : define())
     return { ...this.#view({ name }), changed: isChanged }
   }
 

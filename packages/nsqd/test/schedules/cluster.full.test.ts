@@ -64,6 +64,21 @@ test('a request that precedes the start of the schedules is served', async () =>
   assert.deepEqual(await cluster.timeline.wait(schedules.list()), [])
 })
 
+test('every instance can set the first schedule while its store is still being created', async (t) => {
+  const cluster = await startWithSchedules(SEED)
+  const { timeline } = cluster
+  const put = t.mock.method(cluster.nats.schedules, 'put', () => {
+    throw new Error('no responders')
+  })
+  const setting = Promise.all(cluster.nodes.map((node) => schedulesOf(node).set(JOB, GIVEN)))
+  setting.catch(() => undefined)
+  await timeline.pass(3_000)
+  assert.ok(put.mock.callCount() > 0)
+  put.mock.restore()
+  const results = await timeline.wait(setting)
+  assert.equal(results.filter(({ changed }) => changed).length, 1)
+})
+
 test('any node pauses, runs and deletes it', async () => {
   const cluster = await startWithSchedules(SEED)
   const { timeline } = cluster

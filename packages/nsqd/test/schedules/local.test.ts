@@ -3,7 +3,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { type BrokerOptions, ManualClock, type MemoryFiles } from '@tsq/broker'
+import {
+  type BrokerOptions,
+  decodeChecked,
+  encodeChecked,
+  ManualClock,
+  type MemoryFiles,
+  SCHEDULES_FOLDER,
+} from '@tsq/broker'
 import { FaultyFiles, MemoryBroker, noSpace } from '@tsq/broker/testing'
 
 import { parseDefinition } from '../../src/schedules/definition.ts'
@@ -251,6 +258,23 @@ for (const remedy of ['pause and unpause', 'delete and set']) {
     assert.deepEqual(node.stored(), ['12:00', '13:00', '14:00'])
   })
 }
+
+test('an ambiguous definition that an earlier release has stored can be set again', async () => {
+  const node = await Node.start()
+  const given = { cron: '0 2 * * ? *', zone: 'BST' }
+  await node.set({ cron: '0 2 * * *', zone: 'Asia/Dhaka' })
+  const file = `/data/${SCHEDULES_FOLDER}/job.json`
+  const stored = decodeChecked(node.disk.readWhole(file)!) as { definition: object }
+  node.disk.replace(
+    file,
+    encodeChecked({ ...stored, definition: { ...stored.definition, ...given } }),
+    true,
+  )
+  const again = await node.restart(0)
+  assert.equal((await again.set(given)).changed, false)
+  assert.equal((await again.set({ ...given, body: 'new' })).changed, true)
+  await assert.rejects(again.set({ ...given, zone: 'IST' }), { code: 'INVALID_SCHEDULE' })
+})
 
 test('an ambiguous definition is refused if it is new, and otherwise runs with a warning', async () => {
   const node = await Node.start()
