@@ -44,6 +44,7 @@ export interface Resource {
     readonly annotations?: Readonly<Record<string, string>>
   }
   readonly data?: Readonly<Record<string, string>>
+  readonly stringData?: Readonly<Record<string, string>>
   readonly spec: {
     readonly containers?: readonly [PodContainer]
     readonly replicas?: number

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 
-import { resolveOptions } from '@tsq/daemon'
+import { parseToml, resolveOptions } from '@tsq/daemon'
 import { nsqdOptions, nsqdRules } from '@tsq/nsqd'
 import { VERSION } from '@tsq/protocol'
 
@@ -119,6 +119,35 @@ test('with users, nsqd requires them, and the web UI and Prometheus log in', wit
   ]) {
     assert.ok(text.includes(expected), expected)
   }
+})
+
+test("the chart's users get publish_only, unless they are to manage a topic", withHelm, () => {
+  const passwordHash =
+    'scrypt$16384$8$1$5B_V77RyDRKEZuxXHPUPeQ$7ESliWG3BugkC_6UJE1f2vg40_ZCfibFUw0SYRmKKUo'
+  const subscribeTo = [{ topic: 'invoices', channels: ['shop'] }]
+  const users = [
+    { name: 'shop', passwordHash, publishTo: ['orders\\..*'], subscribeTo },
+    { name: 'ui', passwordHash, manage: ['.*'] },
+    { name: 'prometheus', passwordHash },
+  ]
+  const values = [`--set-json=auth.users=${JSON.stringify(users)}`, '--set=auth.nsqadminSecret=ui']
+  const resources = render('tsq', ...values)
+  const { metadata, stringData } = resources.find(({ kind }) => kind === 'Secret')!
+  const text = JSON.stringify(resources)
+  assert.ok(text.includes(`"secretName":"${metadata.name}"`) && text.includes('"--http-auth"'))
+  const tables = parseToml(stringData!['users.toml']!)['users'] as { authorizations: object[] }[]
+  assert.deepEqual(JSON.parse(JSON.stringify(tables.map(({ authorizations }) => authorizations))), [
+    [
+      { topic: 'orders\\..*', permissions: ['publish_only'] },
+      { ...subscribeTo[0], permissions: ['subscribe'] },
+    ],
+    [{ topic: '.*', channels: ['.*'], permissions: ['manage', 'subscribe'] }],
+    [],
+  ])
+  assert.throws(
+    () => renderYaml('tsq', ...values, '--set=auth.usersSecret=u'),
+    /either auth.users or/,
+  )
 })
 
 test('Compose accepts both files, and what they mount exists', { skip: composeMissing() }, () => {

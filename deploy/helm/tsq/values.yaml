@@ -30,14 +30,20 @@ nsqd:
   # Secrets to mount, each at /etc/tsq/secrets/<name>. Refer to their files in config or extraArgs.
   secrets: []
 
-# Logins. Each value names an existing Secret.
+# Logins. With users or usersSecret, clients need a password. A change of the users needs no restart.
 auth:
-  # Its key users.toml has nsqd's [[users]]. With it, clients need a password. A change needs no restart.
-  # Give applications permissions = ["publish_only"]: "publish" and "manage" can also delete a topic.
+  # Topics and channels are patterns. "publishTo" allows no discarding; only "manage" does. For example:
+  #   - name: shop
+  #     passwordHash: scrypt$16384$8$1$...   # from "tsq hash-password"
+  #     publishTo: [orders]
+  #     subscribeTo: [{ topic: invoices, channels: [shop] }]
+  #     manage: []
+  users: []
+  # Instead: an existing Secret whose key users.toml has nsqd's [[users]]. Give applications permissions = ["publish_only"].
   usersSecret: ''
   # Whether the HTTP API needs a password too.
   http: true
-  # Its key "secret" has name:password of the user that the web UI logs in as.
+  # An existing Secret whose key "secret" has name:password of the user that the web UI logs in as.
   nsqadminSecret: ''
   # The same for Prometheus.
   monitoringSecret: ''

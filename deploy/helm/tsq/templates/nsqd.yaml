@@ -6,12 +6,16 @@
 {{- end -}}
 {{- /* An upgrade with --reuse-values has no defaults for newer values. */ -}}
 {{- $auth := .Values.auth | default dict -}}
-{{- $httpAuth := and $auth.usersSecret (dig "http" true $auth) -}}
+{{- if and $auth.users $auth.usersSecret }}
+{{- fail "set either auth.users or auth.usersSecret" }}
+{{- end -}}
+{{- $usersSecret := ternary $auth.usersSecret (include "tsq.name" (list . "nsqd-users")) (empty $auth.users) -}}
+{{- $httpAuth := and $usersSecret (dig "http" true $auth) -}}
 {{- if and $httpAuth .Values.nsqadmin.enabled (not $auth.nsqadminSecret) }}
-{{- fail "with auth.usersSecret, the web UI needs auth.nsqadminSecret" }}
+{{- fail "with users, the web UI needs auth.nsqadminSecret" }}
 {{- end -}}
 {{- if and $httpAuth .Values.monitoring.enabled (not $auth.monitoringSecret) }}
-{{- fail "with auth.usersSecret, monitoring needs auth.monitoringSecret" }}
+{{- fail "with users, monitoring needs auth.monitoringSecret" }}
 {{- end -}}
 apiVersion: v1
 kind: ConfigMap
@@ -67,7 +71,7 @@ spec:
             - --replicate-monitor={{ include "tsq.natsServers" (list . "" 8222) }}
             {{- end }}
             {{- end }}
-            {{- if $auth.usersSecret }}
+            {{- if $usersSecret }}
             - --auth-users-file=/etc/tsq/users/users.toml
             {{- end }}
             {{- if $httpAuth }}
@@ -113,13 +117,13 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: config, mountPath: /etc/tsq/config, readOnly: true }
-            {{- if $auth.usersSecret }}
+            {{- if $usersSecret }}
             - { name: users, mountPath: /etc/tsq/users, readOnly: true }
             {{- end }}
             {{- include "tsq.secretMounts" .Values.nsqd | nindent 12 }}
       volumes:
         - { name: config, configMap: { name: {{ $name }} } }
-        {{- with $auth.usersSecret }}
+        {{- with $usersSecret }}
         - { name: users, secret: { secretName: {{ quote . }} } }
         {{- end }}
         {{- include "tsq.secretVolumes" .Values.nsqd | nindent 8 }}
