@@ -1,12 +1,12 @@
 import { directoryRoutes, type GossipMember } from '@tsq/clusterinfo/gossip'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import { flagParam } from '../http/params.ts'
+import { paramsOf } from '../http/params.ts'
 
 type Gossip = Pick<GossipMember, 'change' | 'directory' | 'tombstones'>
 
 /** As on an nsqlookupd, deleting a name that this node lacks removes it from the cluster-wide registry. */
-const DELETING = ['/topic/delete', '/channel/delete']
+const DELETING = ['/topic/delete', '/channel/delete'] as const
 
 /**
  * Adapts the routes for a node that also serves the nsqlookupd API. nsqadmin then sends both the nsqlookupd and the nsqd
@@ -14,7 +14,9 @@ const DELETING = ['/topic/delete', '/channel/delete']
  */
 export function withLookupDeletes(routes: readonly Route[], gossip: Gossip): Route[] {
   return routes.map((route) => {
-    if (!DELETING.includes(route.path)) return route
+    const path = DELETING.find((one) => one === route.path)
+    if (path === undefined) return route
+    const params = paramsOf(`POST ${path}`)
     return {
       ...route,
       handle: (request) => {
@@ -22,7 +24,7 @@ export function withLookupDeletes(routes: readonly Route[], gossip: Gossip): Rou
           return route.handle(request)
         } catch (error) {
           if (!(error instanceof HttpError) || error.status !== 404) throw error
-          if (flagParam(request, 'dry_run')) throw error
+          if (params.dry_run(request)) throw error
           forget(request, gossip)
           return undefined
         }
@@ -33,15 +35,11 @@ export function withLookupDeletes(routes: readonly Route[], gossip: Gossip): Rou
 
 /** The nsqlookupd routes. They are exempt from `--http-auth`, since few clients send a secret with lookups. */
 export function lookupRoutes({ directory, tombstones }: Gossip): Route[] {
+  const { topic, node, relayed } = paramsOf('POST /topic/tombstone')
   const tombstone: Route = {
     method: 'POST',
     path: '/topic/tombstone',
-    handle: ({ query }) => {
-      for (const name of ['topic', 'node']) {
-        if (!query.has(name)) throw new HttpError(400, `MISSING_ARG_${name.toUpperCase()}`)
-      }
-      return tombstones.add(query.get('topic')!, query.get('node')!, !query.has('relayed'))
-    },
+    handle: (request) => tombstones.add(topic(request), node(request), !relayed(request)),
   }
   return [...directoryRoutes(directory), tombstone]
 }

@@ -1,19 +1,20 @@
-import { type Channel, type PeekLimits, PublishFailure, type Topic } from '@tsq/broker'
-import { HttpError, type HttpRequest } from '@tsq/daemon'
-import {
-  type ChannelName,
-  parseBoolean,
-  parseChannelName,
-  parseCount,
-  parseSize,
-  parseTopicName,
-  type TopicName,
-} from '@tsq/protocol'
+import { type Channel, PublishFailure, type Topic } from '@tsq/broker'
+import { HttpError } from '@tsq/daemon'
+import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import type { HttpHost } from './host.ts'
-import { BODY_BYTES, LIST_LIMIT, type Range } from './spec/parameters.ts'
+import { ENDPOINTS, type Table } from './spec/endpoints.ts'
+import { type Readers, readersOf } from './spec/parameter.ts'
 
-const REQUEST_ID = /^[\w-]{1,64}$/
+type RouteName = { [Section in keyof Table]: keyof Table[Section] }[keyof Table]
+type EndpointAt<Name> = {
+  [Section in keyof Table]: Name extends keyof Table[Section] ? Table[Section][Name] : never
+}[keyof Table]
+
+/** The readers of the parameters that the table declares for a route. A handler gets its arguments only from these. */
+export function paramsOf<Name extends RouteName>(route: Name): Readers<EndpointAt<Name>> {
+  return readersOf(ENDPOINTS.get(route)!) as Readers<EndpointAt<Name>>
+}
 
 /** What the admin routes need. The embedded broker has it too. */
 export type AdminHost = Pick<HttpHost, 'broker' | 'slicer'> & Partial<Pick<HttpHost, 'replication'>>
@@ -39,79 +40,4 @@ export function channelOf(topic: Topic, name: ChannelName): Channel {
   const channel = topic.channels.get(name)
   if (channel === undefined) throw new HttpError(404, 'CHANNEL_NOT_FOUND')
   return channel
-}
-
-/** @throws {HttpError} 400 `MISSING_ARG_TOPIC` or `INVALID_TOPIC` */
-export function topicParam(request: HttpRequest): TopicName {
-  const name = parseTopicName(anyTopicParam(request))
-  if (name === undefined) throw new HttpError(400, 'INVALID_TOPIC')
-  return name
-}
-
-/** @throws {HttpError} 400 */
-export function requestIdParam({ query }: HttpRequest): string | undefined {
-  const id = query.get('request_id')
-  if (id === undefined || REQUEST_ID.test(id)) return id
-  throw invalidArg('request_id', '1 to 64 letters, digits, "-" or "_"')
-}
-
-/** The topic name as given. It is not checked, since an invalid one is simply not found. */
-export function anyTopicParam(request: HttpRequest): string {
-  const text = request.query.get('topic')
-  if (text === undefined) throw new HttpError(400, 'MISSING_ARG_TOPIC')
-  return text
-}
-
-/** @throws {HttpError} 400, with the texts of the channel endpoints */
-export function topicChannelParams(request: HttpRequest): {
-  topicName: TopicName
-  channelName: ChannelName
-} {
-  const topicName = parseTopicName(anyTopicParam(request))
-  if (topicName === undefined) throw new HttpError(400, 'INVALID_ARG_TOPIC')
-  const channelText = request.query.get('channel')
-  if (channelText === undefined) throw new HttpError(400, 'MISSING_ARG_CHANNEL')
-  const channelName = parseChannelName(channelText)
-  if (channelName === undefined) throw new HttpError(400, 'INVALID_ARG_CHANNEL')
-  return { topicName, channelName }
-}
-
-/** Reads a boolean like Go. Values it does not recognise mean the default. */
-export function booleanParam(text: string | undefined, byDefault: boolean): boolean {
-  if (text === 'true' || text === '1') return true
-  if (text === 'false' || text === '0') return false
-  return byDefault
-}
-
-/** False if absent. Unlike NSQ's booleans, a value that is not understood is refused. @throws {HttpError} 400 */
-export function flagParam({ query }: HttpRequest, name: string): boolean {
-  const value = parseBoolean(query.get(name) ?? 'false')
-  if (value === undefined) throw invalidArg(name, 'true or false')
-  return value
-}
-
-/** A number from 1 to the maximum. Only a read takes an empty value for the default. @throws {HttpError} 400 */
-export function numberParam(
-  { query, method }: HttpRequest,
-  name: string,
-  range: Range,
-  parse = parseCount,
-): number {
-  const text = query.get(name)
-  if (text === undefined || (text === '' && method === 'GET')) return range.default
-  const value = parse(text) ?? 0
-  if (value < 1 || value > range.maximum) throw invalidArg(name, `from 1 to ${range.maximum}`)
-  return value
-}
-
-/** `limit` and `max_bytes` of a route that lists messages. */
-export function listingParams(request: HttpRequest): PeekLimits {
-  return {
-    limit: numberParam(request, 'limit', LIST_LIMIT),
-    maxBytes: numberParam(request, 'max_bytes', BODY_BYTES, parseSize),
-  }
-}
-
-export function invalidArg(name: string, expected: string): HttpError {
-  return new HttpError(400, `INVALID_ARG_${name.toUpperCase()}`, {}, `${name} must be ${expected}`)
 }

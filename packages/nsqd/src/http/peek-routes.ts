@@ -1,10 +1,8 @@
 import {
   type Channel,
-  PEEK_STATES,
   peekChannel,
   type Peeked,
   type PeekLimits,
-  type PeekState,
   peekTopic,
   type Steps,
   type Topic,
@@ -12,10 +10,13 @@ import {
 import { goJson, HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
 
 import type { HttpHost } from './host.ts'
-import { channelOf, listingParams, topicChannelParams, topicOf, topicParam } from './params.ts'
+import { channelOf, paramsOf, topicOf } from './params.ts'
+import { missingArg } from './spec/parameter.ts'
 
 /** How many requests may run at once. Each may read from disk. */
 const MAX_CONCURRENT = 4
+
+const params = paramsOf('GET /peek')
 
 /** `GET /peek`: shows messages without consuming them. */
 export function peekRoutes(nsqd: HttpHost): Route[] {
@@ -53,8 +54,8 @@ export function messagesReply({
 
 async function peekMessages(nsqd: HttpHost, request: HttpRequest): Promise<Peeked> {
   const { topic, channel } = targetOf(nsqd, request)
-  const state = stateParam(request)
-  const limits = listingParams(request)
+  const state = params.state(request)
+  const limits = { limit: params.limit(request), maxBytes: params.max_bytes(request) }
   if (channel === undefined) {
     if (state !== 'waiting') return { messages: [], complete: true }
     const parts = topic.partsOldestFirst
@@ -90,21 +91,11 @@ function targetOf(
   nsqd: HttpHost,
   request: HttpRequest,
 ): { readonly topic: Topic; readonly channel: Channel | undefined } {
-  if (!request.query.get('channel')) {
-    const topic = topicOf(nsqd, topicParam(request))
-    if (topic.channels.size > 0) throw new HttpError(400, 'MISSING_ARG_CHANNEL')
-    return { topic, channel: undefined }
-  }
-  const { topicName, channelName } = topicChannelParams(request)
+  const topicName = params.topic(request)
+  const channelName = params.channel(request)
   const topic = topicOf(nsqd, topicName)
-  return { topic, channel: channelOf(topic, channelName) }
-}
-
-function stateParam({ query }: HttpRequest): PeekState {
-  const text = query.get('state') || 'waiting'
-  const state = PEEK_STATES.find((known) => known === text)
-  if (state === undefined) throw new HttpError(400, 'INVALID_ARG_STATE')
-  return state
+  if (channelName === undefined && topic.channels.size > 0) throw missingArg('channel')
+  return { topic, channel: channelName && channelOf(topic, channelName) }
 }
 
 export function clientName(nsqd: Pick<HttpHost, 'statsSource'>, owner: number): string | undefined {

@@ -10,6 +10,7 @@ import type { HttpHost } from './host.ts'
 import { peekRoutes } from './peek-routes.ts'
 import { publishRoutes } from './publish/publish-routes.ts'
 import { inputOf, strict } from './spec/strict.ts'
+import { warnOfUnused } from './spec/unused.ts'
 import { statusRoutes } from './status-routes.ts'
 import { oncePerRequestId } from './middleware/repeats.ts'
 import { withTombstones } from './middleware/tombstones.ts'
@@ -28,7 +29,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     ...adminRoutes(nsqd).map((route) => oncePerRequestId(withTombstones(route, nsqd))),
     ...scheduleRoutes(nsqd).map(oncePerRequestId),
     ...configRoutes(nsqd),
-  ].map((route) => strict(ignored.watch(route, inputOf(route))))
+  ].map((route) => strict(ignored.watch(warnOfUnused(route, nsqd.logger), inputOf(route))))
 }
 
 function drainRoute(nsqd: HttpHost): Route {

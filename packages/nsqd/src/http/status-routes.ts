@@ -7,7 +7,7 @@ import { statsSnapshot } from '../stats/snapshot.ts'
 import { statsText } from '../stats/text.ts'
 import { NSQ_VERSION } from '../version.ts'
 import type { HttpHost } from './host.ts'
-import { booleanParam } from './params.ts'
+import { paramsOf } from './params.ts'
 
 const NS_PER_MS = 1_000_000
 /** The extensions to NSQ that `/info` advertises, so that clients can detect them. */
@@ -79,17 +79,18 @@ function whyNotReady({ broker, replication, isStopping }: HttpHost): string | un
 export function statsRoute(
   nsqd: Pick<HttpHost, 'slicer' | 'startedAt' | 'statsSource' | 'versionText'>,
 ): Route {
+  const params = paramsOf('GET /stats')
   return {
     method: 'GET',
     path: '/stats',
-    handle: async ({ query }) => {
+    handle: async (request) => {
       const stats = statsSnapshot(nsqd.statsSource(), {
-        topic: query.get('topic') || undefined,
-        channel: query.get('channel') || undefined,
-        includeClients: booleanParam(query.get('include_clients'), true),
-        includeMemory: booleanParam(query.get('include_mem'), true),
+        topic: params.topic(request),
+        channel: params.channel(request),
+        includeClients: params.include_clients(request),
+        includeMemory: params.include_mem(request),
       })
-      const isJson = query.get('format') === 'json'
+      const isJson = params.format(request)
       const text = isJson
         ? jsonInSteps(stats)
         : statsText(stats, nsqd.versionText, nsqd.startedAt, Date.now())

@@ -4,28 +4,32 @@ import type { HttpRequest, Route } from '@tsq/daemon'
 import type { Change } from '../../cluster/catalog/changes.ts'
 import { countUnfinished } from '../../unfinished.ts'
 import { changeTopic, isApplied } from './cluster-changes.ts'
-import { type AdminHost, channelOf, flagParam, topicChannelParams, topicOf } from '../params.ts'
+import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 
 export function channelRoutes(nsqd: AdminHost): Route[] {
   const onChannel = (
-    action: string,
+    action: 'delete' | 'empty' | 'pause' | 'unpause',
     change: Extract<Change, { kind: 'delete' | 'empty' | 'pause' }>,
     handle: (topic: Topic, channel: Channel) => Promise<void> | void,
-  ): Route => ({
-    method: 'POST',
-    path: `/channel/${action}`,
-    handle: (request: HttpRequest) => {
-      if (isApplied(nsqd, request, change)) return undefined
-      const { topicName, channelName } = topicChannelParams(request)
-      const topic = topicOf(nsqd, topicName)
-      const channel = channelOf(topic, channelName)
-      return flagParam(request, 'dry_run')
-        ? { messages: countUnfinished(channel) }
-        : changeTopic(nsqd, request, { ...change, channel: channelName }, () =>
-            handle(topic, channel),
-          )
-    },
-  })
+  ): Route => {
+    const params = paramsOf(`POST /channel/${action}`)
+    return {
+      method: 'POST',
+      path: `/channel/${action}`,
+      handle: (request: HttpRequest) => {
+        if (isApplied(nsqd, request, change)) return undefined
+        const topicName = params.topic(request)
+        const channelName = params.channel(request)
+        const topic = topicOf(nsqd, topicName)
+        const channel = channelOf(topic, channelName)
+        return 'dry_run' in params && params.dry_run(request)
+          ? { messages: countUnfinished(channel) }
+          : changeTopic(nsqd, request, { ...change, channel: channelName }, () =>
+              handle(topic, channel),
+            )
+      },
+    }
+  }
   return [
     onChannel('delete', { kind: 'delete' }, (topic, channel) => {
       topic.deleteChannel(channel.name)

@@ -4,18 +4,15 @@ import { createHash } from 'node:crypto'
 
 import type { Topic } from '@tsq/broker'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
-import {
-  type ChannelName,
-  formatDuration,
-  isEphemeralName,
-  parseDuration,
-  parseTopicName,
-} from '@tsq/protocol'
+import { type ChannelName, isEphemeralName, parseTopicName } from '@tsq/protocol'
 
 import { type Change, ChangeRefused, hasApplied } from '../../cluster/catalog/changes.ts'
-import { PAUSE_MS, ResizeFailed } from '../../cluster/resizer.ts'
-import { type AdminHost, flagParam, invalidArg, requestIdParam } from '../params.ts'
+import { ResizeFailed } from '../../cluster/resizer.ts'
+import type { AdminHost } from '../params.ts'
+import { readersOf } from '../spec/parameter.ts'
+import { inCluster, maxPause } from '../spec/parameters.ts'
 
+const params = readersOf({ optional: { ...inCluster, max_pause: maxPause } })
 const confirmed = new WeakSet<HttpRequest>()
 
 /**
@@ -32,9 +29,12 @@ export function changeTopic(
   const { broker, replication } = nsqd
   const coordinator = replication?.coordinator
   const topic = parseTopicName(request.query.get('topic') ?? '')
-  const wantsCluster = flagParam(request, 'cluster')
+  const wantsCluster = params.cluster(request)
   const requestId = changeIdOf(request, change)
-  const options = { requestId, maxPauseMs: change.kind === 'set' ? pauseParam(request) : undefined }
+  const options = {
+    requestId,
+    maxPauseMs: change.kind === 'set' ? params.max_pause(request) : undefined,
+  }
   const existing = topic && broker.find(topic)
   if (existing !== undefined && !needsNoCatalog(change))
     checkCatalog(nsqd, existing, change.channel)
@@ -44,9 +44,9 @@ export function changeTopic(
     (change.kind === 'set' && Boolean(change.values['partitions']))
   // The positions of an unpartitioned topic's channels belong to each node.
   const isPosition = change.kind === 'empty' || change.kind === 'seek'
-  const isShared = wantsCluster && !isPosition && replication!.isReplicated(topic)
+  const isShared = wantsCluster === true && !isPosition && replication!.isReplicated(topic)
   if (!(isPartitioned || isShared) || isEphemeralName(change.channel ?? '')) return locally()
-  if (request.query.has('cluster') && !wantsCluster && (isPosition || change.kind === 'delete')) {
+  if (wantsCluster === false && (isPosition || change.kind === 'delete')) {
     const reason = 'the topic is partitioned, so this would affect all nodes'
     throw new HttpError(
       400,
@@ -125,22 +125,9 @@ export function isFromNsqadmin({ headers }: HttpRequest): boolean {
   return isGo && headers.accept === 'application/vnd.nsq; version=1.0'
 }
 
-/** @throws {HttpError} 400 */
-function pauseParam({ query }: HttpRequest): number | undefined {
-  const text = query.get('max_pause')
-  if (text === undefined) return undefined
-  const ms = parseDuration(text) ?? 0
-  const { minimum, maximum } = PAUSE_MS
-  if (ms >= minimum && ms <= maximum) return ms
-  throw invalidArg(
-    'max_pause',
-    `a duration from ${formatDuration(minimum)} to ${formatDuration(maximum)}`,
-  )
-}
-
 /** The request's id with a fingerprint of what it asks for, which is the same on every node and at any time. @throws {HttpError} 400 */
 function changeIdOf(request: HttpRequest, change: Change): string | undefined {
-  const id = requestIdParam(request)
+  const id = params.request_id(request)
   if (id === undefined) return undefined
   const what = [
     change.kind,

@@ -2,30 +2,24 @@ import {
   cancelMessage,
   deadTopicName,
   type DeadLetterSelector,
-  expectedWhere,
-  parseFailure,
-  parseWhere,
   DeadLetterQueue,
   PublishFailure,
   type Taken,
   type Topic,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
+import type { ChannelName } from '@tsq/protocol'
 
-import {
-  type AdminHost,
-  channelOf,
-  flagParam,
-  invalidArg,
-  listingParams,
-  numberParam,
-  topicChannelParams,
-  topicOf,
-  topicParam,
-} from '../params.ts'
+import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 import { messagesReply } from '../peek-routes.ts'
-import { SETTLE_LIMIT } from '../spec/parameters.ts'
 import { withSaveTimeout } from './save-timeout.ts'
+
+const listing = paramsOf('GET /dead/list')
+const returning = paramsOf('POST /dead/return')
+const dropping = paramsOf('POST /dead/drop')
+const cancelling = paramsOf('POST /message/cancel')
+
+type FilterParams = Omit<typeof listing, 'limit' | 'max_bytes'>
 
 /** Routes that list, return and drop dead letters, and cancel messages. */
 export function deadRoutes(nsqd: AdminHost): Route[] {
@@ -34,9 +28,9 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       method: 'GET',
       path: '/dead/list',
       handle: async (request) => {
-        const { queue } = queueOf(request)
-        const limits = listingParams(request)
-        const selector = selectorIn(request)
+        const { queue } = queueOf(request, listing)
+        const limits = { limit: listing.limit(request), maxBytes: listing.max_bytes(request) }
+        const selector = selectorIn(request, listing)
         return messagesReply((await queue?.list(selector, limits)) ?? { messages: [], left: 0 })
       },
     },
@@ -44,10 +38,10 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       method: 'POST',
       path: '/dead/return',
       handle: async (request) => {
-        const { topic } = queueOf(request)
-        const { name } = channelOf(topic, topicChannelParams(request).channelName)
+        const { topic, channelName } = queueOf(request, returning)
+        const { name } = channelOf(topic, channelName)
         try {
-          const { count, ...rest } = await settle(request, (queue, selector, limit) =>
+          const { count, ...rest } = await settle(request, returning, (queue, selector, limit) =>
             queue.return(topic, name, selector, limit),
           )
           return { returned: count, ...rest }
@@ -60,7 +54,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       method: 'POST',
       path: '/dead/drop',
       handle: async (request) => {
-        const { count, ...rest } = await settle(request, (queue, selector, limit) =>
+        const { count, ...rest } = await settle(request, dropping, (queue, selector, limit) =>
           queue.drop(selector, limit),
         )
         return { dropped: count, ...rest }
@@ -70,12 +64,10 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       method: 'POST',
       path: '/message/cancel',
       handle: async (request) => {
-        const topic = topicOf(nsqd, topicParam(request))
-        const id = request.query.get('id')
-        if (id === undefined) throw new HttpError(400, 'MISSING_ARG_ID')
+        const topic = topicOf(nsqd, cancelling.topic(request))
         const outcome = await withSaveTimeout(
           nsqd,
-          cancelMessage(topic, id, flagParam(request, 'dry_run')),
+          cancelMessage(topic, cancelling.id(request), cancelling.dry_run(request)),
         )
         if (outcome === undefined) throw new HttpError(404, 'MESSAGE_NOT_FOUND')
         return outcome
@@ -85,16 +77,14 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
 
   async function settle(
     request: HttpRequest,
+    params: typeof returning,
     take: (queue: DeadLetterQueue, selector: DeadLetterSelector, limit: number) => Promise<Taken>,
   ): Promise<Taken> {
-    const { queue } = queueOf(request)
-    const selector = selectorIn(request)
-    const limit = numberParam(request, 'limit', SETTLE_LIMIT)
-    const after = request.query.get('after')
-    if (after !== undefined && !/^[0-9a-f]{16}$/.test(after)) {
-      throw invalidArg('after', 'the "last" of the previous response')
-    }
-    const isDryRun = flagParam(request, 'dry_run')
+    const { queue } = queueOf(request, params)
+    const selector = selectorIn(request, params)
+    const limit = params.limit(request)
+    const after = params.after(request)
+    const isDryRun = params.dry_run(request)
     if (queue === undefined) return { count: 0, left: 0 }
     if (!isDryRun) return withSaveTimeout(nsqd, take(queue, { ...selector, after }, limit))
     const { left: matching } = await queue.list(selector, { limit: 0, maxBytes: 0 })
@@ -103,38 +93,24 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
   }
 
   /** `queue` is undefined until the channel has had a dead letter. */
-  function queueOf(request: HttpRequest): { topic: Topic; queue: DeadLetterQueue | undefined } {
-    const { topicName, channelName } = topicChannelParams(request)
+  function queueOf(
+    request: HttpRequest,
+    params: FilterParams,
+  ): { topic: Topic; channelName: ChannelName; queue: DeadLetterQueue | undefined } {
+    const topicName = params.topic(request)
+    const channelName = params.channel(request)
     const topic = topicOf(nsqd, topicName)
     const dead = nsqd.broker.find(deadTopicName(topicName, channelName) ?? '')
     // Dead letters can outlive their channel, so respond with 404 only if both are missing.
     if (dead === undefined) channelOf(topic, channelName)
-    return { topic, queue: dead && new DeadLetterQueue(dead, (steps) => nsqd.slicer.run(steps)) }
+    return {
+      topic,
+      channelName,
+      queue: dead && new DeadLetterQueue(dead, (steps) => nsqd.slicer.run(steps)),
+    }
   }
 }
 
-function selectorIn({ query }: HttpRequest): DeadLetterSelector {
-  const id = query.get('id')
-  const where = query.get('where')
-  const why = query.get('why')
-  const selector = {
-    ids:
-      id === undefined
-        ? undefined
-        : new Set(
-            id
-              .split(',')
-              .map((one) => one.trim())
-              .filter((one) => one !== ''),
-          ),
-    where: where === undefined ? undefined : parseWhere(where),
-    why: why === undefined ? undefined : parseFailure(why),
-  }
-  if (selector.ids?.size === 0) throw invalidArg('id', 'one or more message ids')
-  if (where !== undefined && selector.where === undefined) {
-    throw invalidArg('where', expectedWhere(where))
-  }
-  if (why !== undefined && selector.why === undefined)
-    throw invalidArg('why', '"requeued", "rejected", "timed out" or "connection lost"')
-  return selector
+function selectorIn(request: HttpRequest, { id, where, why }: FilterParams): DeadLetterSelector {
+  return { ids: id(request), where: where(request), why: why(request) }
 }

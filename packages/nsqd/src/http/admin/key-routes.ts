@@ -1,8 +1,7 @@
 import { type Channel, type Clock, largestKeys } from '@tsq/broker'
 import type { Route } from '@tsq/daemon'
 
-import { type AdminHost, channelOf, numberParam, topicChannelParams, topicOf } from '../params.ts'
-import { LIST_LIMIT } from '../spec/parameters.ts'
+import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 
 const POLL_MS = 10
 /** After this long, the response covers the part of the backlog that has been indexed. */
@@ -10,13 +9,15 @@ const MAX_WAIT_MS = 1_000
 
 /** `GET /channel/keys`: the keys with the largest backlog. */
 export function keyRoutes(nsqd: AdminHost): Route[] {
+  const params = paramsOf('GET /channel/keys')
   return [
     {
       method: 'GET',
       path: '/channel/keys',
       handle: async (request) => {
-        const { topicName, channelName } = topicChannelParams(request)
-        const limit = numberParam(request, 'limit', LIST_LIMIT)
+        const topicName = params.topic(request)
+        const channelName = params.channel(request)
+        const limit = params.limit(request)
         const channel = channelOf(topicOf(nsqd, topicName), channelName)
         await indexBacklog(channel, nsqd.broker.clock)
         const keys = await nsqd.slicer.run(largestKeys(channel, limit))

@@ -2,24 +2,23 @@ import { DeadLetterQueue, deadTopicName, locateMessage, type Whereabouts } from 
 import { HttpError, type Route } from '@tsq/daemon'
 
 import type { HttpHost } from '../host.ts'
-import { channelOf, invalidArg, topicChannelParams, topicOf, topicParam } from '../params.ts'
+import { channelOf, paramsOf, topicOf } from '../params.ts'
 import { clientName } from '../peek-routes.ts'
 
 type MessageHost = Pick<HttpHost, 'broker' | 'slicer' | 'statsSource'>
 
 /** `GET /message`: what has become of a message in each channel. */
 export function messageRoute(host: MessageHost): Route {
+  const params = paramsOf('GET /message')
   return {
     method: 'GET',
     path: '/message',
     handle: async (request) => {
-      const topic = topicOf(host, topicParam(request))
-      const id = request.query.get('id')
-      if (id === undefined) throw new HttpError(400, 'MISSING_ARG_ID')
-      if (!/^[0-9a-f]{16}$/.test(id)) throw invalidArg('id', '16 hexadecimal digits')
-      const names = request.query.has('channel')
-        ? [channelOf(topic, topicChannelParams(request).channelName).name]
-        : [...topic.channels.keys()].toSorted()
+      const topic = topicOf(host, params.topic(request))
+      const id = params.id(request)
+      const only = params.channel(request)
+      const names =
+        only === undefined ? [...topic.channels.keys()].toSorted() : [channelOf(topic, only).name]
       // First, since a message moves from its channel to the dead letters and so cannot be missed in between.
       const located = locateMessage(topic, id, host.broker.clock.wallMs())
       const channels: object[] = []

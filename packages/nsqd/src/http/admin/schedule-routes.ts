@@ -6,11 +6,16 @@ import type { Schedules, Selector } from '../../schedules/schedules.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import type { ScheduleView } from '../../schedules/view.ts'
 import { mayManage } from '../middleware/require-auth.ts'
-import { topicParam } from '../params.ts'
+import { paramsOf } from '../params.ts'
+import { missingArg } from '../spec/parameter.ts'
 
 /** Room for the largest body, escaped. */
 const MAX_DEFINITION_BYTES = 128 * 1024
 const STATUS = { INVALID_SCHEDULE: 400, SCHEDULE_NOT_FOUND: 404, SCHEDULE_CONFLICT: 409 } as const
+
+const listing = paramsOf('GET /schedules')
+const showing = paramsOf('GET /schedule')
+const setting = paramsOf('PUT /schedule')
 
 export interface ScheduleHost {
   readonly schedules: ScheduleService
@@ -42,10 +47,24 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
     }
   }
 
-  function selectorOf(request: HttpRequest): Selector {
-    const name = request.query.get('name')
-    if (name === undefined) throw new HttpError(400, 'MISSING_ARG_NAME')
-    return { name, topic: httpAuth || request.query.has('topic') ? topicParam(request) : undefined }
+  function onSchedule(
+    method: 'GET' | 'POST',
+    path: string,
+    params: typeof showing,
+    handle: (schedules: Schedules, selector: Selector) => Promise<object | void>,
+  ): Route {
+    return route(method, path, (schedules, request) => {
+      const selector = { name: params.name(request), topic: params.topic(request) }
+      if (httpAuth && selector.topic === undefined) throw missingArg('topic')
+      return handle(schedules, selector)
+    })
+  }
+
+  function action(
+    name: 'pause' | 'unpause' | 'run' | 'delete',
+    handle: (schedules: Schedules, selector: Selector) => Promise<object | void>,
+  ): Route {
+    return onSchedule('POST', `/schedule/${name}`, paramsOf(`POST /schedule/${name}`), handle)
   }
 
   function* viewsOf(makers: readonly (() => ScheduleView)[]): Steps<ScheduleView[]> {
@@ -58,14 +77,14 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
   }
 
   return [
-    route('GET', '/schedules', async (schedules, { query }) => ({
+    route('GET', '/schedules', async (schedules, request) => ({
       cluster: schedules.isShared,
-      schedules: await host.slicer.run(viewsOf(await schedules.list(query.get('name')))),
+      schedules: await host.slicer.run(viewsOf(await schedules.list(listing.name(request)))),
     })),
-    route('GET', '/schedule', (schedules, request) => schedules.get(selectorOf(request))),
+    onSchedule('GET', '/schedule', showing, (schedules, selector) => schedules.get(selector)),
     route('PUT', '/schedule', async (schedules, request) => {
-      const { name } = selectorOf(request)
-      const topic = topicParam(request)
+      const name = setting.name(request)
+      const topic = setting.topic(request)
       const given = fieldsOf(request)
       if ((given['topic'] ?? topic) !== topic) {
         throw new ScheduleError('INVALID_SCHEDULE', 'the query and the body name different topics')
@@ -75,12 +94,10 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
       const replaceable = before !== undefined && mayManage(request, before) ? before : topic
       return schedules.set({ name, topic: replaceable }, { ...given, topic })
     }),
-    route('POST', '/schedule/pause', (all, request) => all.setPaused(selectorOf(request), true)),
-    route('POST', '/schedule/unpause', (all, request) => all.setPaused(selectorOf(request), false)),
-    route('POST', '/schedule/run', (schedules, request) => schedules.run(selectorOf(request))),
-    route('POST', '/schedule/delete', (schedules, request) =>
-      schedules.delete(selectorOf(request)),
-    ),
+    action('pause', (schedules, selector) => schedules.setPaused(selector, true)),
+    action('unpause', (schedules, selector) => schedules.setPaused(selector, false)),
+    action('run', (schedules, selector) => schedules.run(selector)),
+    action('delete', (schedules, selector) => schedules.delete(selector)),
   ]
 }
 

@@ -2,9 +2,6 @@ import {
   checkRoomFrom,
   exceptIds,
   resolvePosition,
-  ID_RANGES,
-  parsePosition,
-  POSITION_SYNTAX,
   type Position,
   replayedIds,
   type ResolvedPosition,
@@ -19,14 +16,11 @@ import type { ChannelName } from '@tsq/protocol'
 import { seekOf } from '../../cluster/catalog/apply.ts'
 import { changeTopic, checkCatalog, isConfirmedByShards } from './cluster-changes.ts'
 import { withSaveTimeout } from './save-timeout.ts'
-import {
-  type AdminHost,
-  channelOf,
-  flagParam,
-  invalidArg,
-  topicChannelParams,
-  topicOf,
-} from '../params.ts'
+import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
+import { invalidArg } from '../spec/parameter.ts'
+
+const creating = paramsOf('POST /channel/create')
+const seeking = paramsOf('POST /channel/seek')
 
 /** `/channel/create`, which can start at an earlier position, and `/channel/seek`, which moves an existing channel. */
 export function seekRoutes(nsqd: AdminHost): Route[] {
@@ -35,28 +29,31 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
       method: 'POST',
       path: '/channel/create',
       handle: async (request) => {
-        const { topicName, channelName } = topicChannelParams(request)
+        const topicName = creating.topic(request)
+        const channelName = creating.channel(request)
         const topic = topicOf(nsqd, topicName)
         const refusal = topic.refusalOfChannel(channelName)
         if (refusal !== undefined) throw new HttpError(503, 'NOT_REPLICATED', {}, refusal)
+        const from = creating.from(request)?.(nsqd.broker.clock.wallMs())
         // Behaves like nsqd 1.3.0, which has no `from`.
-        if (!request.query.has('from') || topic.channels.has(channelName)) {
-          if (request.query.has('from')) positionParam(request, 'from')
-          if (flagParam(request, 'dry_run')) return undefined
+        if (from === undefined || topic.channels.has(channelName)) {
+          if (creating.dry_run(request)) return undefined
           const change = { kind: 'create', channel: channelName } as const
           return changeTopic(nsqd, request, change, () => void topic.channel(channelName))
         }
-        return moveTo(request, topic, channelName, 'from')
+        return moveTo(request, topic, channelName, 'from', from)
       },
     },
     {
       method: 'POST',
       path: '/channel/seek',
       handle: async (request) => {
-        const { topicName, channelName } = topicChannelParams(request)
+        const topicName = seeking.topic(request)
+        const channelName = seeking.channel(request)
         const topic = topicOf(nsqd, topicName)
         channelOf(topic, channelName)
-        return moveTo(request, topic, channelName, 'to')
+        const to = seeking.to(request)(nsqd.broker.clock.wallMs())
+        return moveTo(request, topic, channelName, 'to', to)
       },
     },
   ]
@@ -66,13 +63,12 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     topic: Topic,
     name: ChannelName,
     param: 'from' | 'to',
+    position: Position,
   ): Promise<(SeekPreview & { replayed?: string[] }) | undefined> {
-    const isDryRun = flagParam(request, 'dry_run')
-    const keepsUnread = flagParam(request, 'keep_unread')
-    const position = positionParam(request, param)
-    const except = request.query.get('except')
-    if (except !== undefined && !ID_RANGES.test(except))
-      throw invalidArg('except', 'ranges of message ids')
+    const params = param === 'to' ? seeking : creating
+    const isDryRun = params.dry_run(request)
+    const keepsUnread = param === 'to' && seeking.keep_unread(request)
+    const except = params.except(request)
     if (keepsUnread && position.kind === 'channel')
       throw invalidArg('keep_unread', 'false when the position is another channel')
     const found = await nsqd.slicer.run(resolvePosition(topic, position))
@@ -107,12 +103,6 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     else await changeTopic(nsqd, request, param === 'to' ? seek : create, locally)
     if (!isConfirmedByShards(request)) await withSaveTimeout(nsqd, topic.channelSaved(name))
     return view
-  }
-
-  function positionParam({ query }: HttpRequest, name: string): Position {
-    const position = parsePosition(query.get(name) ?? '', nsqd.broker.clock.wallMs())
-    if (position === undefined) throw invalidArg(name, POSITION_SYNTAX)
-    return position
   }
 }
 

@@ -7,19 +7,22 @@ import {
   type RawValue,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import { type ChannelName, parseChannelName } from '@tsq/protocol'
+import type { ChannelName } from '@tsq/protocol'
 import { typographyHint } from '@tsq/protocol/values'
 
 import { channelIn, settingsOf } from '../../cluster/catalog/entry.ts'
 import { missingPartitions } from '../../cluster/missing-partitions.ts'
 import { settingProblems } from '../../options/topics.ts'
 import { changeTopic } from './cluster-changes.ts'
-import { type AdminHost, channelOf, flagParam, openTopic, topicOf, topicParam } from '../params.ts'
+import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'
 
 const MAX_BODY_BYTES = 64 * 1024
 const FAIRNESS = ['fair_by', 'max_per_key', 'fair_weights']
 const NOT_IN_CATALOG =
   'the change is not in the catalog, so other and future nodes lack it (tsq: --whole-cluster)'
+
+const showing = paramsOf('GET /topic/settings')
+const changing = paramsOf('PUT /topic/settings')
 
 type Values = Readonly<Record<string, RawValue>>
 
@@ -32,8 +35,9 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       method: 'GET',
       path,
       handle: (request) => {
-        const topic = topicOf(nsqd, topicParam(request))
-        const view = settingsView(topic, channelParam(request, topic))
+        const topic = topicOf(nsqd, showing.topic(request))
+        const channel = showing.channel(request)
+        const view = settingsView(topic, channel && channelOf(topic, channel).name)
         const missing = missingPartitions(broker, topic)
         return missing === undefined ? view : { ...view, warnings: [...view.warnings, missing] }
       },
@@ -44,13 +48,14 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       maxBodyBytes: MAX_BODY_BYTES,
       handle: async (request) => {
         const given = settingsIn(request.body)
-        const isForChannel = request.query.has('channel')
+        const channel = changing.channel(request)
+        const isForChannel = channel !== undefined
         const values = check(given, isForChannel ? 'channel' : 'topic')
-        if (values['partitions']) checkPartitionable(topicParam(request))
+        if (values['partitions']) checkPartitionable(changing.topic(request))
         // After validation, so that a refused change does not create the topic.
-        const name = topicParam(request)
+        const name = changing.topic(request)
         const topic = isForChannel ? topicOf(nsqd, name) : openTopic(nsqd, name)
-        const channel = channelParam(request, topic)
+        if (isForChannel) channelOf(topic, channel)
         await changeTopic(nsqd, request, { kind: 'set', channel, values }, () =>
           change(topic, withCatalogValues(request, values, channel), channel),
         )
@@ -59,7 +64,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         for (const text of warnings) topic.logger.warn(scope + text)
         if (values['partitions'])
           warnings.push(...backlogWarning(topic, nsqd.replication!.coordinator!.peers.self.address))
-        const isLocal = request.query.has('cluster') && !flagParam(request, 'cluster')
+        const isLocal = changing.cluster(request) === false
         if (isLocal && topic.isReplicated && topic.router === undefined)
           warnings.push(NOT_IN_CATALOG)
         return { ...settingsView(topic, channel), warnings }
@@ -106,9 +111,9 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
 
   /** Removing this node's override brings back the cluster's value. */
   function withCatalogValues(request: HttpRequest, values: Values, channel?: ChannelName): Values {
-    const entry = nsqd.replication?.coordinator?.catalog.get(topicParam(request))
+    const entry = nsqd.replication?.coordinator?.catalog.get(changing.topic(request))
     const scope = channel === undefined ? entry : channelIn(entry, channel)
-    if (scope === undefined || flagParam(request, 'cluster')) return values
+    if (scope === undefined || changing.cluster(request) === true) return values
     const shared = settingsOf(scope)
     return Object.fromEntries(
       Object.entries(values).map(([name, value]) => [name, value ?? shared[name] ?? null]),
@@ -150,15 +155,6 @@ function settingsView(
   const state =
     damageReport === undefined ? { warnings: [] } : { damaged: true, warnings: [damageReport] }
   return { ...settings.view(channel), ...state }
-}
-
-/** Undefined for the topic itself. */
-function channelParam({ query }: HttpRequest, topic: Topic): ChannelName | undefined {
-  const text = query.get('channel')
-  if (text === undefined) return undefined
-  const name = parseChannelName(text)
-  if (name === undefined) throw new HttpError(400, 'INVALID_ARG_CHANNEL')
-  return channelOf(topic, name).name
 }
 
 function settingsIn(body: Buffer): Readonly<Record<string, unknown>> {

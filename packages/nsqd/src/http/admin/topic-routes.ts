@@ -2,42 +2,40 @@ import type { Route } from '@tsq/daemon'
 
 import { countAllUnfinished } from '../../unfinished.ts'
 import { changeTopic, isApplied } from './cluster-changes.ts'
-import {
-  type AdminHost,
-  anyTopicParam,
-  flagParam,
-  openTopic,
-  topicOf,
-  topicParam,
-} from '../params.ts'
+import { type AdminHost, openTopic, paramsOf, topicOf } from '../params.ts'
 
 export function topicRoutes(nsqd: AdminHost): Route[] {
   const { broker } = nsqd
+  const creating = paramsOf('POST /topic/create')
+  const deleting = paramsOf('POST /topic/delete')
+  const emptying = paramsOf('POST /topic/empty')
 
   return [
     post('/topic/create', (request) => {
-      const name = topicParam(request)
+      const name = creating.topic(request)
       return changeTopic(nsqd, request, { kind: 'create' }, () => void openTopic(nsqd, name))
     }),
     post('/topic/delete', (request) => {
       if (isApplied(nsqd, request, { kind: 'delete' })) return undefined
-      const topic = topicOf(nsqd, anyTopicParam(request))
-      if (!flagParam(request, 'dry_run')) {
+      const topic = topicOf(nsqd, deleting.topic(request))
+      if (!deleting.dry_run(request)) {
         return changeTopic(nsqd, request, { kind: 'delete' }, () => void broker.delete(topic.name))
       }
       return { messages: topic.stats().depth + countAllUnfinished(topic) }
     }),
     post('/topic/empty', (request) => {
-      const topic = topicOf(nsqd, topicParam(request))
-      if (flagParam(request, 'dry_run')) return { messages: topic.stats().depth }
+      const topic = topicOf(nsqd, emptying.topic(request))
+      if (emptying.dry_run(request)) return { messages: topic.stats().depth }
       return changeTopic(nsqd, request, { kind: 'empty' }, () => topic.empty())
     }),
-    ...[true, false].map((paused) =>
-      post(paused ? '/topic/pause' : '/topic/unpause', (request) => {
-        const topic = topicOf(nsqd, anyTopicParam(request))
+    ...(['pause', 'unpause'] as const).map((action) => {
+      const params = paramsOf(`POST /topic/${action}`)
+      const paused = action === 'pause'
+      return post(`/topic/${action}`, (request) => {
+        const topic = topicOf(nsqd, params.topic(request))
         return changeTopic(nsqd, request, { kind: 'pause', paused }, () => topic.setPaused(paused))
-      }),
-    ),
+      })
+    }),
   ]
 }
 

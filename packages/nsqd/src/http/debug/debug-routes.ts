@@ -1,16 +1,13 @@
 // Go's /debug/pprof, as far as Node has equivalent profiles.
 
-import { HttpError, HttpReply, maskSecrets, parseGoInteger, type Route } from '@tsq/daemon'
-import { quoteBytes } from '@tsq/protocol'
+import { HttpError, HttpReply, maskSecrets, type Route } from '@tsq/daemon'
 
 import { collectGarbage, cpuProfile, heapSnapshot, activeResources } from './profiles.ts'
 import { StallWatch } from './stalls.ts'
-import { PROFILE_SECONDS } from '../spec/parameters.ts'
+import { paramsOf } from '../params.ts'
 
-const { default: DEFAULT_SECONDS, maximum: MAX_SECONDS } = PROFILE_SECONDS
 const MS_PER_SECOND = 1_000
 const NS_PER_MS = 1e6
-const MAX_INT64 = 2n ** 63n - 1n
 
 const PAGES = [
   [
@@ -25,6 +22,7 @@ const PAGES = [
 
 export function debugRoutes(): Route[] {
   const stalls = new StallWatch()
+  const { rate } = paramsOf('PUT /debug/setblockrate')
   return [
     page(
       '/debug/pprof/',
@@ -37,7 +35,7 @@ export function debugRoutes(): Route[] {
     {
       method: 'PUT',
       path: '/debug/setblockrate',
-      handle: ({ query }) => stalls.watch(readRate(query.get('rate') ?? '') / NS_PER_MS),
+      handle: (request) => stalls.watch(rate(request) / NS_PER_MS),
       plain: true,
     },
     {
@@ -59,6 +57,7 @@ function page(path: string, handle: Route['handle']): Route {
 }
 
 function profileRoutes(): Route[] {
+  const { seconds } = paramsOf('GET /debug/pprof/profile')
   let isBusy = false
   /** Makes one profile at a time, since each takes a lot of work. */
   const exclusively = async (make: () => Promise<Buffer>, name: string): Promise<HttpReply> => {
@@ -73,31 +72,12 @@ function profileRoutes(): Route[] {
     }
   }
   return [
-    page('/debug/pprof/profile', ({ query }) => {
-      const given = query.get('seconds')
-      const seconds = given === undefined ? DEFAULT_SECONDS : parseGoInteger(given)
-      if (typeof seconds !== 'number' || seconds < 1 || seconds > MAX_SECONDS) {
-        throw new HttpError(400, `seconds must be 1 to ${MAX_SECONDS}`)
-      }
-      return exclusively(() => cpuProfile(seconds * MS_PER_SECOND), 'nsqd.cpuprofile')
+    page('/debug/pprof/profile', (request) => {
+      const ms = seconds(request) * MS_PER_SECOND
+      return exclusively(() => cpuProfile(ms), 'nsqd.cpuprofile')
     }),
     page('/debug/pprof/heap', () => exclusively(heapSnapshot, 'nsqd.heapsnapshot')),
   ]
-}
-
-/**
- * Reads a sampling rate in nanoseconds; 0 or less for none.
- *
- * @throws {HttpError} with the error text of nsqd 1.3.0.
- */
-function readRate(text: string): number {
-  const isNumber = /^[+-]?[0-9]+$/.test(text)
-  const rate = isNumber ? BigInt(text.replace('+', '')) : 0n
-  const isInRange = rate <= MAX_INT64 && rate >= -MAX_INT64 - 1n
-  if (isNumber && isInRange) return Number(rate)
-  const why = isNumber ? 'value out of range' : 'invalid syntax'
-  const quoted = quoteBytes(Buffer.from(text))
-  throw new HttpError(400, `invalid block rate : strconv.Atoi: parsing ${quoted}: ${why}`)
 }
 
 function describe({ count, latest }: StallWatch): string {

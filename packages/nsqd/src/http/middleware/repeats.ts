@@ -1,6 +1,9 @@
 import type { Route } from '@tsq/daemon'
 
-import { flagParam, requestIdParam } from '../params.ts'
+import { readersOf } from '../spec/parameter.ts'
+import { dryRun, requestId } from '../spec/parameters.ts'
+
+const params = readersOf({ optional: { ...dryRun, ...requestId } })
 
 /** The routes whose repetition would do more, such as discard the messages that were published in between. */
 const PATHS = [
@@ -26,7 +29,7 @@ export function oncePerRequestId(route: Route): Route {
   return {
     ...route,
     handle: (request) => {
-      if (requestIdParam(request) === undefined || flagParam(request, 'dry_run'))
+      if (params.request_id(request) === undefined || params.dry_run(request))
         return route.handle(request)
       const query = new URLSearchParams(/\?(.*)/.exec(request.url)?.[1])
       query.sort()

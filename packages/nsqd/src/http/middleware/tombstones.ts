@@ -7,7 +7,9 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { AmbiguousDeletion, type Departure } from '../../cluster/departure.ts'
 import { isFromNsqadmin } from '../admin/cluster-changes.ts'
 import type { HttpHost } from '../host.ts'
-import { flagParam } from '../params.ts'
+import { paramsOf } from '../params.ts'
+
+const params = paramsOf('POST /topic/delete')
 
 const ADVICE = 'Add cluster=true to delete the topic on all nodes, or tombstone=true to keep it'
 const MAY_BE_LOST =
@@ -29,7 +31,7 @@ export function withTombstones(route: Route, nsqd: TombstoneHost): Route {
     departure: Departure,
   ): Promise<boolean> {
     const { name } = topic
-    const isKnown = flagParam(request, 'tombstone') || nsqd.gossip?.tombstones.take(name) === true
+    const isKnown = params.tombstone(request) || nsqd.gossip?.tombstones.take(name) === true
     const found = isKnown ? undefined : await nsqd.lookupds.registrationsOf(topic)
     if (found === undefined || found.registrations.includes('tombstoned')) {
       departure.standDown(name)
@@ -56,10 +58,10 @@ export function withTombstones(route: Route, nsqd: TombstoneHost): Route {
       const name = request.query.get('topic') ?? ''
       const topic = nsqd.broker.find(name)
       const coordinator = nsqd.replication?.coordinator
-      const isExplicit = request.query.has('cluster') && !flagParam(request, 'tombstone')
+      const isExplicit = !params.tombstone(request) && params.cluster(request) !== undefined
       if (topic === undefined || coordinator?.catalog.get(name)?.layout === undefined)
         return route.handle(request)
-      if (isExplicit || flagParam(request, 'dry_run')) return route.handle(request)
+      if (isExplicit || params.dry_run(request)) return route.handle(request)
       return isDeletion(request, topic, coordinator.departure).then(
         // Another node may have deleted it meanwhile.
         (deletes) => (deletes && !topic.isExiting ? route.handle(request) : undefined),

@@ -6,7 +6,6 @@ import {
   HeaderError,
   HeaderFinder,
   HEADERS_LENGTH_BYTES,
-  parseDuration,
   readUint32,
   withHeaders,
 } from '@tsq/protocol'
@@ -14,11 +13,18 @@ import {
 import type { NsqdOptions } from '../../options/options.ts'
 import { checkExtMessage, publishExtMessage } from '../../session/ext-message.ts'
 import { SIZE_BYTES } from '../../session/input.ts'
+import type { Reader } from '../spec/parameter.ts'
 import type { Batch } from './mpub-body.ts'
 
 /** The prefix of HTTP headers that become message headers. */
 const PREFIX = 'x-nsqext-'
 const TRACE_CONTEXT = new Set(['traceparent', 'tracestate', 'baggage'])
+
+/** A query parameter that becomes a message header. */
+export interface HeaderParameter {
+  readonly header: string
+  readonly read: Reader<string | undefined>
+}
 
 /**
  * Adds a request's headers to its content. Undefined if there are none. The trace context is left out if it does not fit,
@@ -28,7 +34,7 @@ const TRACE_CONTEXT = new Set(['traceparent', 'tracestate', 'baggage'])
  */
 export function withHeadersOf<Content, Extended>(
   request: HttpRequest,
-  parameters: readonly ('key' | 'id' | 'ttl')[],
+  parameters: readonly HeaderParameter[],
   keepsTrace: boolean,
   content: Content,
   options: NsqdOptions,
@@ -47,12 +53,11 @@ export function withHeadersOf<Content, Extended>(
  * Builds the message headers, as JSON, from a request's `x-nsqext-` headers and query parameters. Undefined if there are
  * none.
  *
- * @param parameters query parameters to copy; `name` becomes the header `##name`.
  * @param keepsTrace whether to copy the W3C trace context headers too.
  */
 function headersFor(
   request: HttpRequest,
-  parameters: readonly ('key' | 'id' | 'ttl')[],
+  parameters: readonly HeaderParameter[],
   keepsTrace: boolean,
 ): Buffer | undefined {
   const entries: [name: string, value: string][] = []
@@ -61,9 +66,9 @@ function headersFor(
     if (name.startsWith(PREFIX)) entries.push([name.slice(PREFIX.length), textOf(headers[name])])
     else if (keepsTrace && TRACE_CONTEXT.has(name)) entries.push([name, textOf(headers[name])])
   }
-  for (const name of parameters) {
-    const value = request.query.get(name)
-    if (value !== undefined) entries.push([`##${name}`, name === 'ttl' ? inMs(value) : value])
+  for (const { header, read } of parameters) {
+    const value = read(request)
+    if (value !== undefined) entries.push([header, value])
   }
   return entries.length === 0 ? undefined : Buffer.from(JSON.stringify(Object.fromEntries(entries)))
 }
@@ -71,12 +76,6 @@ function headersFor(
 /** Node.js decodes header bytes as Latin-1. */
 function textOf(value: string | readonly string[] | undefined): string {
   return Buffer.from([value ?? ''].flat().join(', '), 'latin1').toString()
-}
-
-/** Converts a duration such as `30s` to milliseconds. Anything else is passed on, for the header validation to check. */
-function inMs(text: string): string {
-  const ms = parseDuration(text)
-  return ms === undefined ? text : String(Math.round(ms))
 }
 
 /**
@@ -124,7 +123,13 @@ export class ExtBatch {
   }
 
   /** Publishes the batch's messages between the offsets `start` and `end`. See `Intake.publishMany`. */
-  publish(topic: Publisher, start: number, end: number, isContinued: boolean): number {
+  publish(
+    topic: Publisher,
+    start: number,
+    end: number,
+    delayMs: number,
+    isContinued: boolean,
+  ): number {
     const message = this.#message
     let from = Infinity
     for (let at = start; at < end;) {
@@ -132,7 +137,7 @@ export class ExtBatch {
       at = body + readUint32(this.#source, at)
       this.#source.copy(message, this.#headBytes, body, at)
       const messageEnd = this.#headBytes + at - body
-      from = Math.min(from, publishExtMessage(topic, message, 0, messageEnd, 0, isContinued))
+      from = Math.min(from, publishExtMessage(topic, message, 0, messageEnd, delayMs, isContinued))
     }
     return from
   }

@@ -7,21 +7,30 @@ import {
   TopicFull,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import { parseDuration, type TopicName } from '@tsq/protocol'
+import { type ChannelName, readUint32, type TopicName } from '@tsq/protocol'
 
 import { maxDeferMs } from '../../options/defer-limit.ts'
 import type { NsqdOptions } from '../../options/options.ts'
 import { publishExtMessage } from '../../session/ext-message.ts'
 import { SIZE_BYTES } from '../../session/input.ts'
 import { MAX_PUBLISHED_AT_ONCE, skipMessages } from '../../session/mpub-walk.ts'
-import { ExtBatch, extMessage, withHeadersOf } from './headers.ts'
+import { ExtBatch, extMessage, type HeaderParameter, withHeadersOf } from './headers.ts'
 import type { HttpHost } from '../host.ts'
 import { type Batch, checkBinary, splitLines } from './mpub-body.ts'
-import { channelOf, topicChannelParams, topicOf, topicParam } from '../params.ts'
+import { channelOf, paramsOf, topicOf } from '../params.ts'
 import { PublishWarnings } from './publish-warnings.ts'
 
-const PUB_HEADERS = ['key', 'id', 'ttl'] as const
-const DECIMAL = /^[+-]?\d+$/
+const pub = paramsOf('POST /pub')
+const mpub = paramsOf('POST /mpub')
+const PUB_HEADERS: readonly HeaderParameter[] = [
+  { header: '##key', read: pub.key },
+  { header: '##id', read: pub.id },
+  { header: '##ttl', read: pub.ttl },
+]
+const MPUB_HEADERS: readonly HeaderParameter[] = [
+  { header: '##key', read: mpub.key },
+  { header: '##ttl', read: mpub.ttl },
+]
 /** A batch of up to this many bytes is published at once, a larger one in time slices. */
 const SHORT_BYTES = 64 * 1024
 
@@ -39,14 +48,16 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
       handle: (request) => {
         const { body } = request
         if (body.length === 0) throw new HttpError(400, 'MSG_EMPTY')
-        const name = topicParam(request)
+        const name = pub.topic(request)
         warnings.checkTtl(request, name)
-        const delayMs = readDelay(request.query.get('defer'), options)
+        const delayMs = pub.defer(request)
+        if (!isAllowedDelay(delayMs, options)) throw invalidDelay(delayMs, options)
         const keepsTrace = nsqd.broker.keepsTraces(name)
         const extended = withHeadersOf(request, PUB_HEADERS, keepsTrace, body, options, extMessage)
-        if (request.query.has('channel')) {
+        const channel = pub.channel(request)
+        if (channel !== undefined) {
           if (delayMs > 0) throw new HttpError(400, 'INVALID_DEFER')
-          return publishToChannel(nsqd, request, extended)
+          return publishToChannel(nsqd, request, name, channel, extended)
         }
         const topic = topicFor(nsqd, name)
         const next = topic.endSequence
@@ -56,7 +67,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
             : publishExtMessage(topic, extended, 0, extended.length, delayMs),
         )
         // A duplicate has no id of its own.
-        const hasId = topic.endSequence > next && isIdWanted(request)
+        const hasId = topic.endSequence > next && pub.answer(request)
         return acknowledged(nsqd, topic, from, hasId ? next : undefined)
       },
     },
@@ -68,12 +79,14 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
       maxBodyBytes: options.maxBodySize,
       bodyTooBig: { status: 413, message: 'BODY_TOO_BIG' },
       handle: (request) => {
-        const name = topicParam(request)
+        const name = mpub.topic(request)
         warnings.checkTtl(request, name)
         warnings.checkBatch(request, name)
-        const binary = request.query.get('binary')
-        const isText = binary === undefined || binary === 'false' || binary === '0'
-        const publishing = publishBody(nsqd, name, request, isText)
+        const delayMs = mpub.defer(request)
+        // NSQ and earlier releases accept a batch with any `defer`.
+        const isAllowed = isAllowedDelay(delayMs, options)
+        if (!isAllowed) warnings.onInvalidDelay(name)
+        const publishing = publishBody(nsqd, name, request, isAllowed ? delayMs : 0)
         return request.body.length > SHORT_BYTES
           ? nsqd.slicer.run(publishing).then((outcome) => outcome)
           : doAll(publishing)
@@ -82,17 +95,14 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
   ]
 }
 
-function isIdWanted({ query }: HttpRequest): boolean {
-  return query.get('answer') === 'id'
-}
-
 /** Publishes a message to a single channel of the topic. */
 function publishToChannel(
   nsqd: HttpHost,
   request: HttpRequest,
+  topicName: TopicName,
+  channelName: ChannelName,
   extended: Buffer | undefined,
 ): Promise<string> {
-  const { topicName, channelName } = topicChannelParams(request)
   const known = topicOf(nsqd, topicName)
   channelOf(known, channelName)
   const topic = orRefuse(nsqd, topicName, () => known.openPublisher())
@@ -100,17 +110,17 @@ function publishToChannel(
   const sequence = orRefuse(nsqd, topicName, () =>
     topic.intake.publishFor(channelName, message, extended !== undefined),
   )
-  return acknowledged(nsqd, topic, sequence, isIdWanted(request) ? sequence : undefined)
+  return acknowledged(nsqd, topic, sequence, pub.answer(request) ? sequence : undefined)
 }
 
-function readDelay(text: string | undefined, options: NsqdOptions): number {
-  if (text === undefined) return 0
-  const value = DECIMAL.test(text) ? Number(text) : Math.floor(parseDuration(text) ?? -1)
-  if (!(value >= 0)) throw new HttpError(400, 'INVALID_DEFER')
-  const limitMs = maxDeferMs(options)
-  if (value <= limitMs) return value
-  const detail = `the delay exceeds ${Math.floor(limitMs)} ms (see nsqd's --max-defer-timeout, which defaults to --max-req-timeout)`
-  throw new HttpError(400, 'INVALID_DEFER', {}, detail)
+function isAllowedDelay(delayMs: number, options: NsqdOptions): boolean {
+  return delayMs === 0 || delayMs <= maxDeferMs(options)
+}
+
+function invalidDelay(delayMs: number, options: NsqdOptions): HttpError {
+  if (Number.isNaN(delayMs)) return new HttpError(400, 'INVALID_DEFER')
+  const detail = `the delay exceeds ${Math.floor(maxDeferMs(options))} ms (see nsqd's --max-defer-timeout, which defaults to --max-req-timeout)`
+  return new HttpError(400, 'INVALID_DEFER', {}, detail)
 }
 
 /** Creates the topic if necessary. If that fails on disk, the publish is refused. */
@@ -146,18 +156,18 @@ function* publishBody(
   nsqd: HttpHost,
   name: TopicName,
   request: HttpRequest,
-  isText: boolean,
+  delayMs: number,
 ): Steps<string | Promise<string>> {
   const { options } = nsqd
-  const { body, query } = request
-  // Earlier releases ignored `key`, so an empty one stays harmless.
-  const parameters = query.get('key') ? (['key', 'ttl'] as const) : (['ttl'] as const)
-  const batch = isText ? yield* splitLines(body, options.maxMsgSize) : checkBinary(body, options)
+  const { body } = request
+  const batch = mpub.binary(request)
+    ? checkBinary(body, options)
+    : yield* splitLines(body, options.maxMsgSize)
   const keepsTrace = nsqd.broker.keepsTraces(name)
-  const extended = withHeadersOf(request, parameters, keepsTrace, batch, options, extBatch)
+  const extended = withHeadersOf(request, MPUB_HEADERS, keepsTrace, batch, options, extBatch)
   const topic = topicFor(nsqd, name)
   if (batch.count === 0) return 'OK'
-  const from = yield* publishBatch(nsqd, topic, batch, extended)
+  const from = yield* publishBatch(nsqd, topic, batch, extended, delayMs)
   return acknowledged(nsqd, topic, from)
 }
 
@@ -170,6 +180,7 @@ function* publishBatch(
   topic: Publisher,
   { source, start, count }: Batch,
   extended: ExtBatch | undefined,
+  delayMs: number,
 ): Steps<number> {
   let lowest = Infinity
   let at = start
@@ -179,16 +190,33 @@ function* publishBatch(
     at = skipMessages(source, first, stepCount)
     const bodyBytes = at - first - stepCount * SIZE_BYTES
     const isContinued = left < count
-    const from = orRefuse(nsqd, topic.name, () =>
-      extended === undefined
-        ? topic.intake.publishMany(source, first, stepCount, bodyBytes, isContinued)
-        : extended.publish(topic, first, at, isContinued),
-    )
+    const from = orRefuse(nsqd, topic.name, () => {
+      if (extended !== undefined) return extended.publish(topic, first, at, delayMs, isContinued)
+      if (delayMs > 0)
+        return publishDeferred(topic, source.subarray(first, at), delayMs, isContinued)
+      return topic.intake.publishMany(source, first, stepCount, bodyBytes, isContinued)
+    })
     lowest = Math.min(lowest, from)
     left -= stepCount
     if (left > 0) yield
   }
   return lowest
+}
+
+/** @param messages size(int32) and body each. */
+function publishDeferred(
+  topic: Publisher,
+  messages: Buffer,
+  delayMs: number,
+  isContinued: boolean,
+): number {
+  let from = Infinity
+  for (let at = 0; at < messages.length;) {
+    const body = at + SIZE_BYTES
+    at = body + readUint32(messages, at)
+    from = Math.min(from, topic.intake.publish(messages, body, at, delayMs, isContinued))
+  }
+  return from
 }
 
 function extBatch(headers: Buffer, batch: Batch, options: NsqdOptions): ExtBatch {

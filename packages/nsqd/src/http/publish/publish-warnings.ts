@@ -1,8 +1,13 @@
 import type { HttpRequest, Logger } from '@tsq/daemon'
 import { formatDuration, type TopicName } from '@tsq/protocol'
 
-/** NSQ ignores `defer` on /mpub too, and programs may depend on that. */
-export const PUB_ONLY = ['defer', 'id', 'channel', 'answer']
+/** The parameters of /pub that /mpub ignores, and why. Programs that send them have always had their batches accepted. */
+export const PUB_ONLY: Readonly<Record<string, string>> = {
+  id: 'one id for a batch would make its messages duplicates',
+  channel: 'a batch goes to every channel',
+  answer: 'the response to a batch is always OK',
+}
+const PUB_ONLY_NAMES = Object.keys(PUB_ONLY)
 
 /** Logs parameters that may not do what the publisher meant, each once per process. The response must stay `OK`. */
 export class PublishWarnings {
@@ -21,9 +26,16 @@ export class PublishWarnings {
   }
 
   checkBatch({ query }: HttpRequest, topic: TopicName): void {
-    for (const name of PUB_ONLY) {
-      if (query.has(name)) this.#warn(name, topic, `/mpub ignores the parameter ${name}; use /pub`)
+    for (const name of PUB_ONLY_NAMES) {
+      if (!query.has(name)) continue
+      this.#warn(name, topic, `/mpub ignores the parameter ${name}: ${PUB_ONLY[name]}; use /pub`)
     }
+  }
+
+  onInvalidDelay(topic: TopicName): void {
+    const text =
+      '/mpub ignores a defer that is invalid or exceeds --max-defer-timeout, and delivers at once'
+    this.#warn('defer', topic, text)
   }
 
   #warn(parameter: string, topic: TopicName, text: string): void {

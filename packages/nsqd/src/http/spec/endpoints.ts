@@ -1,43 +1,57 @@
-// The table of nsqd's HTTP routes. Permissions, the check for unsupported parameters, the OpenAPI document and the
-// reference page all come from it.
-
-import { PEEK_STATES } from '@tsq/broker'
+// The table of nsqd's HTTP routes. Permissions, the parsing of parameters, the check for unsupported ones, the OpenAPI
+// document and the reference page all come from it.
 
 import type { RoutePermission } from '../../auth/grant.ts'
 import {
-  anyTopic,
-  channel,
+  anyText,
   count,
+  type Declared,
+  described,
+  flag,
+  goBoolean,
+  matching,
+  textIfAny,
+} from './parameter.ts'
+import {
+  anyTopic,
+  blockRate,
+  channel,
   deadFilter,
+  defer,
   dryRun,
   except,
   inCluster,
-  requestId,
   LIST_LIMIT,
   listing,
+  maxPause,
+  MESSAGE_ID,
   option,
+  peekedChannel,
+  peekedTopic,
   position,
-  PROFILE_SECONDS,
+  requestId,
+  requiredPosition,
   schedule,
+  seconds,
   SETTLE_LIMIT,
+  state,
   topic,
+  topicOfChannel,
   ttl,
+  word,
 } from './parameters.ts'
-import { boolean, integer, type Schema, type SchemaName, text } from './schemas.ts'
+import { boolean, type SchemaName, text } from './schemas.ts'
 
-type Parameters = Readonly<Record<string, Schema>>
 /** A JSON schema's name, or a media type. */
 export type Content = SchemaName | `${string}/${string}`
 
-export interface Endpoint {
+export interface Endpoint extends Declared {
   readonly summary: string
   readonly notes?: string
   /** What `--http-auth` requires, for the topic or channel unless it is `operate`. Without it any valid secret will do. */
   readonly permission?: RoutePermission | 'none'
   /** Whether it discards messages of a whole topic. nsqd logs a warning if only the permission `publish` allows that. */
   readonly discards?: true
-  readonly required?: Parameters
-  readonly optional?: Parameters
   /** Which unlisted parameters are refused. NSQ ignores them all, so its routes refuse only selectors or a dry run. */
   readonly refuses?: 'all' | 'selectors' | 'dry_run'
   readonly body?: Content
@@ -59,7 +73,7 @@ const NO_CHANNEL = { 404: 'TOPIC_NOT_FOUND CHANNEL_NOT_FOUND' }
 const NOT_REPLICATED = { 503: 'NOT_REPLICATED' }
 const PUBLISH_REFUSED = { 503: 'TOPIC_FULL NOT_REPLICATED EXITING' }
 
-const key = text('Ordering key.')
+const topicAndChannel = { topic: topicOfChannel, channel }
 const onTopic = {
   permission: 'manage',
   required: { topic },
@@ -67,9 +81,14 @@ const onTopic = {
   refuses: 'selectors',
   errors: { ...NO_TOPIC, ...NOT_REPLICATED },
 } as const
+const pausing = {
+  ...onTopic,
+  required: { topic: { ...anyTopic, schema: topic.schema } },
+  refuses: 'dry_run',
+} as const
 const onChannel = {
   permission: 'subscribe',
-  required: { topic, channel },
+  required: topicAndChannel,
   optional: inCluster,
   refuses: 'selectors',
   errors: { ...NO_CHANNEL, ...NOT_REPLICATED },
@@ -91,12 +110,11 @@ const settling = {
   optional: {
     ...deadFilter,
     limit: count('Maximum number, oldest first.', SETTLE_LIMIT),
-    after: {
-      ...text(
-        'The `last` of the previous response. The search continues there, and `left` is only a lower bound.',
-      ),
-      pattern: '^[0-9a-f]{16}$',
-    },
+    after: matching(
+      'The `last` of the previous response. The search continues there, and `left` is only a lower bound.',
+      MESSAGE_ID,
+      'the "last" of the previous response',
+    ),
     ...dryRun,
     ...requestId,
   },
@@ -107,7 +125,7 @@ const onSchedule = {
   permission: 'manage',
   required: { name: schedule },
   optional: {
-    topic: { ...topic, description: "The schedule's topic. Required with `--http-auth`." },
+    topic: described(topic, "The schedule's topic. Required with `--http-auth`."),
   },
   refuses: 'all',
   returns: ['Schedule'],
@@ -117,8 +135,9 @@ const plainText = { returns: [TEXT], plain: true } as const
 const profile = { returns: [BYTES], plain: true, errors: { 409: 'PROFILE_RUNNING' } } as const
 const gossip = { notes: 'Only with `--gossip-address`.', permission: 'none' } as const
 
-/** Routes by section of the reference page, then by method and path. */
-export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>>>> = {
+type Sections = Readonly<Record<string, Readonly<Record<string, Endpoint>>>>
+
+const TABLE = {
   Messages: {
     'POST /pub': {
       summary: 'Publish one message',
@@ -127,14 +146,15 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       permission: 'publish',
       required: { topic },
       optional: {
-        defer: text(
-          'Delay, in milliseconds or as a duration (`30s`), up to `--max-defer-timeout`.',
-        ),
-        key,
-        id: text('Deduplication id.'),
+        defer,
+        key: anyText('Ordering key.'),
+        id: anyText('Deduplication id.'),
         ttl,
-        channel: { ...channel, description: 'Deliver to this channel only. Not with `defer`.' },
-        answer: text('`id` responds with the message id instead of `OK`, except for a duplicate.'),
+        channel: described(channel, 'Deliver to this channel only. Not with `defer`.'),
+        answer: word(
+          '`id` responds with the message id instead of `OK`, except for a duplicate.',
+          'id',
+        ),
       },
       body: BYTES,
       returns: [TEXT],
@@ -148,15 +168,20 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'POST /mpub': {
       summary: 'Publish a batch',
       notes:
-        'The body has one message per line. Empty lines are skipped. `key` and `ttl` apply to every message. The other parameters of `/pub` are ignored, with a warning in the log.',
+        'The body has one message per line. Empty lines are skipped. `defer`, `key` and `ttl` apply to every message. The other parameters of `/pub` are ignored, with a warning in the log, and so is a `defer` that `/pub` would refuse.',
       isBodyOptional: true,
       permission: 'publish',
       required: { topic },
       optional: {
-        binary: text(
-          'Unless `false` or `0`: the body is a count, then a size before each message, all big-endian int32.',
+        binary: goBoolean(
+          text(
+            'Unless `false` or `0`: the body is a count, then a size before each message, all big-endian int32.',
+          ),
+          false,
         ),
-        key,
+        defer,
+        // Earlier releases ignored it, so an empty one stays harmless.
+        key: textIfAny('Ordering key.'),
         ttl,
       },
       body: BYTES,
@@ -170,23 +195,15 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'GET /peek': {
       summary: 'Show messages without consuming them',
       permission: 'subscribe',
-      required: { topic },
-      optional: {
-        channel: text('Channel name. Required if the topic has channels.'),
-        state: {
-          ...text('Which messages. Empty means the default.'),
-          enum: [...PEEK_STATES, ''],
-          default: 'waiting',
-        },
-        ...listing,
-      },
+      required: { topic: peekedTopic },
+      optional: { channel: peekedChannel, state, ...listing },
       returns: ['Peeked'],
       errors: { ...NO_CHANNEL, 503: 'TOO_MANY_PEEKS' },
     },
     'GET /message': {
       summary: 'Show what has become of a message in each channel',
       permission: 'subscribe',
-      required: { topic, id: { ...text('Message id.'), pattern: '^[0-9a-f]{16}$' } },
+      required: { topic, id: matching('Message id.', MESSAGE_ID, '16 hexadecimal digits') },
       optional: { channel },
       refuses: 'all',
       returns: ['MessageStatus'],
@@ -196,7 +213,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       summary: 'Remove a waiting or deferred message from every channel',
       permission: 'manage',
       discards: true,
-      required: { topic, id: text('Message id.') },
+      required: { topic, id: anyText('Message id.') },
       optional: dryRun,
       refuses: 'all',
       returns: ['Cancelled'],
@@ -216,12 +233,12 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       notes:
         'With gossip, deleting an unknown topic or channel succeeds. A node that is tombstoned for a partitioned topic deletes nothing and hands its partitions over, unless the request has `cluster=true`. If it cannot tell whether it is tombstoned, it responds with 503 and changes nothing; `cluster=true` and `tombstone=true` leave no doubt.',
       ...onTopic,
-      required: anyTopic,
+      required: { topic: anyTopic },
       ...discarding,
       discards: true,
       optional: {
         ...discarding.optional,
-        tombstone: boolean('Act as a tombstoned node, without asking nsqlookupd.'),
+        tombstone: flag('Act as a tombstoned node, without asking nsqlookupd.'),
       },
       errors: { ...NO_TOPIC, 503: 'NOT_REPLICATED AMBIGUOUS_DELETE' },
     },
@@ -233,15 +250,14 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     },
     'POST /topic/pause': {
       summary: 'Hold new messages back from the channels',
-      ...onTopic,
-      refuses: 'dry_run',
+      ...pausing,
     },
-    'POST /topic/unpause': { summary: 'Resume a topic', ...onTopic, refuses: 'dry_run' },
+    'POST /topic/unpause': { summary: 'Resume a topic', ...pausing },
     'GET /channel/keys': {
       summary: 'List the keys of a channel that have the most messages waiting',
       notes: 'The keys are those of `fair_by`, or without it of `order_by`.',
       permission: 'subscribe',
-      required: { topic, channel },
+      required: topicAndChannel,
       optional: { limit: count('Maximum number of keys.', LIST_LIMIT) },
       returns: ['Keys'],
       errors: NO_CHANNEL,
@@ -260,9 +276,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       ...onTopic,
       optional: {
         channel,
-        max_pause: text(
-          'How long a change of `partitions` may pause publishes, from `1s` to `1h`; `5s` by default.',
-        ),
+        max_pause: maxPause,
         ...inCluster,
       },
       refuses: 'all',
@@ -279,9 +293,15 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
   Channels: {
     'POST /channel/create': {
       summary: 'Create a channel',
-      notes: 'An existing channel is not moved, and the response is then empty.',
+      notes:
+        'An existing channel is not moved, and the response is then empty. Unless the topic is partitioned, `from` creates the channel on this node only, whatever `cluster` says.',
       ...positioning,
-      optional: { from: position, except, ...dryRun, ...inCluster },
+      optional: {
+        from: position,
+        except: { ...except, onlyWith: 'from' },
+        ...dryRun,
+        ...inCluster,
+      },
       returnsWith: ['from', 'Position'],
     },
     'POST /channel/delete': { summary: 'Delete a channel', ...onChannel, ...discarding },
@@ -294,11 +314,12 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'POST /channel/unpause': { summary: 'Resume delivery', ...onChannel, refuses: 'dry_run' },
     'POST /channel/seek': {
       summary: 'Restart a channel at a position',
-      notes: 'Unfinished messages before the position are discarded and counted in `skipped`.',
+      notes:
+        'Unfinished messages before the position are discarded and counted in `skipped`. `cluster` matters only for a partitioned topic.',
       ...positioning,
-      required: { topic, channel, to: position },
+      required: { ...topicAndChannel, to: requiredPosition },
       optional: {
-        keep_unread: boolean('Keep those messages. Not with `to=channel:name`.'),
+        keep_unread: flag('Keep those messages. Not with `to=channel:name`.'),
         except,
         ...dryRun,
         ...inCluster,
@@ -311,7 +332,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'GET /dead/list': {
       summary: 'List dead letters, oldest first',
       permission: 'subscribe',
-      required: { topic, channel },
+      required: topicAndChannel,
       optional: { ...deadFilter, ...listing },
       returns: ['DeadLetters'],
       errors: NO_CHANNEL,
@@ -380,11 +401,11 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'GET /stats': {
       summary: 'Show depths, counters and clients',
       optional: {
-        format: text('`json` for JSON; otherwise text.'),
-        topic: text('Only this topic.'),
-        channel: text('Only channels of this name.'),
-        include_clients: text('`false` or `0` omits clients.'),
-        include_mem: text('`false` or `0` omits memory and disk use.'),
+        format: word('`json` for JSON; otherwise text.', 'json', 'text'),
+        topic: textIfAny('Only this topic.'),
+        channel: textIfAny('Only channels of this name.'),
+        include_clients: goBoolean(text('`false` or `0` omits clients.'), true),
+        include_mem: goBoolean(text('`false` or `0` omits memory and disk use.'), true),
       },
       returns: ['Stats', TEXT],
     },
@@ -398,7 +419,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'GET /config/:opt': {
       summary: 'Show an option',
       notes: 'A string is returned as plain text, which may be empty, and any other value as JSON.',
-      required: option,
+      required: { opt: option() },
       returns: ['*/*'],
       errors: { 400: 'INVALID_OPTION' },
     },
@@ -406,7 +427,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
       summary: 'Change an option until nsqd stops',
       permission: 'operate',
       notes: 'The body is a log level or a JSON array of addresses.',
-      required: { opt: { ...option.opt, enum: ['log_level', 'nsqlookupd_tcp_addresses'] } },
+      required: { opt: option(['log_level', 'nsqlookupd_tcp_addresses']) },
       refuses: 'dry_run',
       body: TEXT,
       returns: ['application/json'],
@@ -417,7 +438,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'GET /lookup': {
       summary: 'List the nodes that have a topic',
       ...gossip,
-      required: anyTopic,
+      required: { topic: anyTopic },
       returns: ['Lookup'],
       errors: NO_TOPIC,
     },
@@ -426,15 +447,15 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'GET /channels': {
       summary: "List a topic's channels",
       ...gossip,
-      required: anyTopic,
+      required: { topic: anyTopic },
       returns: ['Channels'],
     },
     'POST /topic/tombstone': {
       summary: 'Tell a node that the next `/topic/delete` is meant for it alone',
       ...gossip,
       notes: `${gossip.notes} It matters for partitioned topics only, and hides no node from lookups.`,
-      required: { ...anyTopic, node: text('HTTP address of an nsqd.') },
-      optional: { relayed: boolean('Set by a node that passes the request on.') },
+      required: { topic: anyTopic, node: anyText('HTTP address of an nsqd.') },
+      optional: { relayed: goBoolean(boolean('Set by a node that passes the request on.'), false) },
       errors: { 503: 'NOT_RELAYED' },
     },
   },
@@ -449,7 +470,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'GET /debug/pprof/profile': {
       summary: 'Record a V8 CPU profile',
       permission: 'operate',
-      optional: { seconds: count('Duration.', PROFILE_SECONDS) },
+      optional: { seconds },
       ...profile,
     },
     'GET /debug/pprof/heap': {
@@ -475,14 +496,17 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Endpoint>
     'PUT /debug/setblockrate': {
       summary: 'Set the threshold for recording a stall',
       permission: 'operate',
-      required: {
-        rate: { ...integer('Nanoseconds; 0 or less stops recording.'), format: 'int64' },
-      },
+      required: { rate: blockRate },
       plain: true,
     },
     'POST /debug/freememory': { summary: 'Run the garbage collector', permission: 'operate' },
   },
-}
+} satisfies Sections
+
+export type Table = typeof TABLE
+
+/** Routes by section of the reference page, then by method and path. */
+export const SECTIONS: Sections = TABLE
 
 export const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map(
   Object.values(SECTIONS).flatMap((section) => Object.entries(section)),

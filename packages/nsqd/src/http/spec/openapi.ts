@@ -68,7 +68,12 @@ export function codeList(codes: string): string {
 function operation(path: string, endpoint: Endpoint): object {
   const { summary, notes, permission, required = {}, optional = {}, body } = endpoint
   const parameters = Object.entries({ ...required, ...optional }).map(
-    ([name, { description, ...schema }]) => ({
+    ([
+      name,
+      {
+        schema: { description, ...schema },
+      },
+    ]) => ({
       name,
       in: path.includes(`:${name}`) ? 'path' : 'query',
       required: name in required,

@@ -1,69 +1,243 @@
-// Query parameters that several routes share, and the limits of numeric ones.
+// The parameters that several routes share, or whose parser takes more than a line.
 
-import { ID_RANGES, POSITION_SYNTAX, WHERE } from '@tsq/broker'
+import {
+  type DeadLetterSelector,
+  expectedWhere,
+  ID_RANGES,
+  parseFailure,
+  parsePosition,
+  parseWhere,
+  PEEK_STATES,
+  type PeekState,
+  type Position,
+  POSITION_SYNTAX,
+  WHERE,
+} from '@tsq/broker'
+import { HttpError, parseGoInteger } from '@tsq/daemon'
+import {
+  type ChannelName,
+  formatDuration,
+  parseChannelName,
+  parseDuration,
+  parseSize,
+  parseTopicName,
+  quoteBytes,
+  type TopicName,
+} from '@tsq/protocol'
 
+import { PAUSE_MS } from '../../cluster/resizer.ts'
 import { CONFIG_KEYS } from '../config-routes.ts'
-import { boolean, integer, type Schema, text } from './schemas.ts'
-
-export interface Range {
-  readonly default: number
-  readonly maximum: number
-}
+import {
+  anyText,
+  checked,
+  count,
+  type Defaulted,
+  flag,
+  invalidArg,
+  matching,
+  type Parameter,
+  type Range,
+  yesOrNo,
+} from './parameter.ts'
+import { integer, text } from './schemas.ts'
 
 export const LIST_LIMIT: Range = { default: 10, maximum: 100 }
 export const SETTLE_LIMIT: Range = { default: 1_000, maximum: 100_000 }
-export const BODY_BYTES: Range = { default: 4 * 1024, maximum: 1024 * 1024 }
-export const PROFILE_SECONDS: Range = { default: 30, maximum: 300 }
+const BODY_BYTES: Range = { default: 4 * 1024, maximum: 1024 * 1024 }
+const PROFILE_SECONDS: Range = { default: 30, maximum: 300 }
 
+export const MESSAGE_ID = /^[0-9a-f]{16}$/
 const NAME = { pattern: '^[.a-zA-Z0-9_-]+(#ephemeral)?$', maxLength: 64 }
+const DECIMAL = /^[+-]?\d+$/
+const MAX_INT64 = 2n ** 63n - 1n
 
-export const count = (description: string, range: Range): Schema => ({
-  ...integer(description),
-  minimum: 1,
-  ...range,
-})
-export const topic = { ...text('Topic name.'), ...NAME, examples: ['orders'] }
-export const channel = { ...text('Channel name.'), ...NAME, examples: ['billing'] }
-export const position = {
-  ...text(`Position: ${POSITION_SYNTAX}.`),
-  minLength: 1,
-  examples: ['beginning', '2h'],
+function refuse(code: string): never {
+  throw new HttpError(400, code)
 }
-export const ttl = text('Time to live, as a duration (`1d`) or in milliseconds.')
-export const dryRun = { dry_run: boolean('Report the effect and change nothing.') }
-export const requestId = {
-  request_id: {
-    ...text('Makes a change count once, if it is repeated or sent to several nodes.'),
-    pattern: '^[a-zA-Z0-9_-]{1,64}$',
+
+// --- names
+
+export const topic: Parameter<TopicName> = {
+  schema: { ...text('Topic name.'), ...NAME, examples: ['orders'] },
+  parse: (given) => parseTopicName(given) ?? refuse('INVALID_TOPIC'),
+}
+/** NSQ's routes for channels have another error code. */
+export const topicOfChannel: Parameter<TopicName> = {
+  schema: topic.schema,
+  parse: (given) => parseTopicName(given) ?? refuse('INVALID_ARG_TOPIC'),
+}
+/** Not checked, since an invalid name is simply not found. */
+export const anyTopic = anyText('Topic name.')
+export const channel: Parameter<ChannelName> = {
+  schema: { ...text('Channel name.'), ...NAME, examples: ['billing'] },
+  parse: (given) => parseChannelName(given) ?? refuse('INVALID_ARG_CHANNEL'),
+}
+export const schedule: Parameter<string> = {
+  schema: { ...text('Schedule name.'), ...NAME, examples: ['nightly'] },
+  parse: (given) => given,
+}
+export const option = (keys = CONFIG_KEYS): Parameter<string> => ({
+  schema: { ...text('A key of the configuration file.'), enum: keys },
+  parse: (given) => given,
+})
+
+// --- publishing
+
+/** In milliseconds. NaN if it is invalid, since the routes differ in what they do then. */
+export const defer: Defaulted<number> = {
+  schema: text('Delay, in milliseconds or as a duration (`30s`), up to `--max-defer-timeout`.'),
+  parse: (given) => {
+    const ms = DECIMAL.test(given) ? Number(given) : Math.floor(parseDuration(given) ?? -1)
+    return ms >= 0 ? ms : Number.NaN
+  },
+  absent: () => 0,
+}
+/** The value of the header. Anything but a duration is passed on, for the header validation to check. */
+export const ttl: Parameter<string> = {
+  schema: text('Time to live, as a duration (`1d`) or in milliseconds.'),
+  parse: (given) => {
+    const ms = parseDuration(given)
+    return ms === undefined ? given : String(Math.round(ms))
   },
 }
+/** True for this word. Any other value is the same as none. */
+export const word = (
+  description: string,
+  value: string,
+  ...others: string[]
+): Defaulted<boolean> => ({
+  schema: text(description),
+  parse: (given) => given === value,
+  absent: () => false,
+  understood: [value, ...others],
+})
+
+// --- changes
+
+export const dryRun = { dry_run: flag('Report the effect and change nothing.') }
+export const requestId = {
+  request_id: matching(
+    'Makes a change count once, if it is repeated or sent to several nodes.',
+    /^[a-zA-Z0-9_-]{1,64}$/,
+    '1 to 64 letters, digits, "-" or "_"',
+  ),
+}
 export const inCluster = {
-  cluster: boolean(
+  cluster: yesOrNo(
     'Record the change in the catalog, so that it reaches every replicated node. Implied for a partitioned topic, which refuses to discard with `false`.',
   ),
   ...requestId,
 }
-export const except = {
-  ...text(
-    "The `replayed` ranges from other nodes' responses, comma-separated. An adopted backlog omits them.",
+export const maxPause = checked(
+  text(
+    'How long a change of `partitions` may pause publishes, from `1s` to `1h`; `5s` by default.',
   ),
-  pattern: ID_RANGES.source,
+  (given) => {
+    const ms = parseDuration(given) ?? 0
+    return ms >= PAUSE_MS.minimum && ms <= PAUSE_MS.maximum ? ms : undefined
+  },
+  () =>
+    `a duration from ${formatDuration(PAUSE_MS.minimum)} to ${formatDuration(PAUSE_MS.maximum)}`,
+)
+
+// --- positions
+
+/** A position may be relative to the broker's clock. @throws {HttpError} 400 */
+export type PositionAt = (nowMs: number) => Position
+
+export const position: Parameter<PositionAt> = {
+  schema: { ...text(`Position: ${POSITION_SYNTAX}.`), minLength: 1, examples: ['beginning', '2h'] },
+  parse: (given, name) => (nowMs) => parsePosition(given, nowMs) ?? noPosition(name),
 }
+export const requiredPosition: Defaulted<PositionAt> = { ...position, absent: noPosition }
+
+function noPosition(name: string): never {
+  throw invalidArg(name, POSITION_SYNTAX)
+}
+
+export const except = matching(
+  "The `replayed` ranges from other nodes' responses, comma-separated. An adopted backlog omits them.",
+  ID_RANGES,
+  'ranges of message ids',
+)
+
+// --- listing messages
+
 export const listing = {
   limit: count('Maximum number of messages.', LIST_LIMIT),
-  max_bytes: count('Bodies are truncated to this size.', BODY_BYTES),
+  max_bytes: count('Bodies are truncated to this size.', BODY_BYTES, parseSize),
 }
-export const deadFilter = {
-  id: {
-    ...text('Comma-separated ids of dead letters or of their original messages.'),
-    minLength: 1,
+export const peekedTopic: Parameter<TopicName> = {
+  schema: topic.schema,
+  parse: (given, name, request) =>
+    (request.query.get('channel') ? topicOfChannel : topic).parse(given, name, request),
+}
+export const peekedChannel: Parameter<ChannelName | undefined> = {
+  schema: text('Channel name. Required if the topic has channels.'),
+  parse: (given, name, request) => (given === '' ? undefined : channel.parse(given, name, request)),
+}
+export const state: Defaulted<PeekState> = {
+  schema: {
+    ...text('Which messages. Empty means the default.'),
+    enum: [...PEEK_STATES, ''],
+    default: 'waiting',
   },
-  where: { ...text(`A value in the body: \`${WHERE}\`.`), pattern: '^json:/.*=' },
-  why: {
-    ...text('How the last delivery failed.'),
-    enum: ['requeued', 'rejected', 'timed out', 'connection lost'],
+  parse: (given) =>
+    PEEK_STATES.find((known) => known === (given || 'waiting')) ?? refuse('INVALID_ARG_STATE'),
+  absent: () => 'waiting',
+}
+export const deadFilter: {
+  readonly id: Parameter<DeadLetterSelector['ids']>
+  readonly where: Parameter<DeadLetterSelector['where']>
+  readonly why: Parameter<DeadLetterSelector['why']>
+} = {
+  id: checked(
+    { ...text('Comma-separated ids of dead letters or of their original messages.'), minLength: 1 },
+    (given) => {
+      const ids = given.split(',').flatMap((one) => one.trim() || [])
+      return ids.length === 0 ? undefined : new Set(ids)
+    },
+    'one or more message ids',
+  ),
+  where: checked(
+    { ...text(`A value in the body: \`${WHERE}\`.`), pattern: '^json:/.*=' },
+    parseWhere,
+    expectedWhere,
+  ),
+  why: checked(
+    {
+      ...text('How the last delivery failed.'),
+      enum: ['requeued', 'rejected', 'timed out', 'connection lost'],
+    },
+    parseFailure,
+    '"requeued", "rejected", "timed out" or "connection lost"',
+  ),
+}
+
+// --- debugging
+
+export const seconds: Defaulted<number> = {
+  ...count('Duration.', PROFILE_SECONDS),
+  parse: (given) => {
+    const value = parseGoInteger(given)
+    const { maximum } = PROFILE_SECONDS
+    const isValid = typeof value === 'number' && value >= 1 && value <= maximum
+    return isValid ? value : refuse(`seconds must be 1 to ${maximum}`)
   },
 }
-export const option = { opt: { ...text('A key of the configuration file.'), enum: CONFIG_KEYS } }
-export const schedule = { ...text('Schedule name.'), ...NAME, examples: ['nightly'] }
-export const anyTopic = { topic: text('Topic name.') }
+export const blockRate: Defaulted<number> = {
+  schema: { ...integer('Nanoseconds; 0 or less stops recording.'), format: 'int64' },
+  parse: parseBlockRate,
+  absent: () => parseBlockRate(''),
+}
+
+/** @throws {HttpError} with the error text of nsqd 1.3.0. */
+function parseBlockRate(given: string): number {
+  const isNumber = DECIMAL.test(given)
+  const rate = isNumber ? BigInt(given.replace('+', '')) : 0n
+  const isInRange = rate <= MAX_INT64 && rate >= -MAX_INT64 - 1n
+  if (isNumber && isInRange) return Number(rate)
+  const why = isNumber ? 'value out of range' : 'invalid syntax'
+  const quoted = quoteBytes(Buffer.from(given))
+  return refuse(`invalid block rate : strconv.Atoi: parsing ${quoted}: ${why}`)
+}

@@ -60,6 +60,9 @@ function describe(endpoint: Endpoint): string[] {
   const codes = Object.entries(errors)
     .map(([status, list]) => `${status} ${codeList(list)}`)
     .join('; ')
+  const schemas = Object.entries({ ...required, ...optional }).map(
+    ([name, { schema }]) => [name, schema] as const,
+  )
   const facts = [
     body && `- Body: ${link(body)}`,
     `- Response: ${returns?.map(link).join(' or ') ?? 'empty'}${extra}`,
@@ -68,7 +71,7 @@ function describe(endpoint: Endpoint): string[] {
   ]
   return [
     `${summary}. ${notes}`,
-    fieldTable('Parameter', { ...required, ...optional }, Object.keys(required)),
+    fieldTable('Parameter', Object.fromEntries(schemas), Object.keys(required)),
     facts.filter(Boolean).join('\n'),
   ]
 }

@@ -13,22 +13,17 @@ import { type Endpoint, endpointOf } from './endpoints.ts'
 
 const MAX_NAME_SHOWN = 64
 
-const GO_BOOLEANS = ['true', 'false', '1', '0']
-/** Parameters whose other values are not refused. */
-const VALUES = {
-  answer: ['id'],
-  binary: GO_BOOLEANS,
-  format: ['json', 'text'],
-  include_clients: GO_BOOLEANS,
-  include_mem: GO_BOOLEANS,
-}
-
 export function inputOf(route: Route): RouteInput {
   const { required, optional, body } = endpointOf(route)
-  const query = Object.keys({ ...required, ...optional })
+  const parameters = { ...required, ...optional }
+  const query = Object.keys(parameters)
+  const values: Record<string, readonly string[]> = {}
+  for (const [name, { understood }] of Object.entries(parameters)) {
+    if (understood !== undefined) values[name] = understood
+  }
   // These have a warning of their own.
-  if (route.path === '/mpub') query.push(...PUB_ONLY)
-  return { query, values: VALUES, ...(body !== undefined && { body: 'any' }) }
+  if (route.path === '/mpub') query.push(...Object.keys(PUB_ONLY))
+  return { query, values, ...(body !== undefined && { body: 'any' }) }
 }
 
 export function strict(route: Route): Route {

@@ -117,7 +117,7 @@ void test('/pub with defer delivers later', async (t) => {
 
 void test('text /mpub publishes one message per line, and skips empty lines', async (t) => {
   const nsqd = await start(t)
-  for (const flag of ['', '&binary=false', '&binary=0', '&defer=60000']) {
+  for (const flag of ['', '&binary=false', '&binary=0', '&defer=0']) {
     const body = '\none\r\n\ntwo'
     const response = await call(nsqd.httpAddress, 'POST', `/mpub?topic=t${flag}`, body)
     assert.deepEqual([response.status, response.body], [200, 'OK'])
@@ -221,7 +221,7 @@ test('a ttl without a unit and the parameters that /mpub ignores are logged once
     lines.flatMap((line) => /TOPIC\(t\): (.*) \(logged once\)/.exec(line)?.[1] ?? []),
     [
       'ttl=3600 has no unit and is read as milliseconds: 3.6s',
-      '/mpub ignores the parameter id; use /pub',
+      '/mpub ignores the parameter id: one id for a batch would make its messages duplicates; use /pub',
     ],
   )
 })
@@ -235,6 +235,33 @@ test('/mpub applies key to every message', async (t) => {
     messages.map(({ headers }: { headers?: Record<string, string> }) => headers?.['##key']),
     ['k', 'k', undefined, undefined],
   )
+})
+
+test('/mpub defers every message, and still accepts a delay that /pub refuses', async (t) => {
+  const lines: string[] = []
+  const nsqd = await runNsqd(t, {}, (line) => lines.push(line))
+  await call(nsqd.httpAddress, 'POST', '/topic/create?topic=t')
+  await call(nsqd.httpAddress, 'POST', '/channel/create?topic=t&channel=c')
+  const batches = {
+    'defer=10m': 'a\nbc',
+    'defer=1200000&key=k': 'd\ne',
+    'defer=2h': 'f',
+    'defer=x': 'g',
+    'defer=0': 'h',
+  }
+  const startMs = Date.now()
+  for (const [query, body] of Object.entries(batches))
+    assert.equal((await call(nsqd.httpAddress, 'POST', `/mpub?topic=t&${query}`, body)).body, 'OK')
+  const peek = async (state: string): Promise<string[]> => {
+    const { body } = await call(nsqd.httpAddress, 'GET', `/peek?topic=t&channel=c&state=${state}`)
+    return JSON.parse(body).messages.map(
+      ({ body_base64, due = startMs }: { body_base64: string; due?: number }) =>
+        `${atob(body_base64)} ${Math.round((due - startMs) / 600_000) * 10}`,
+    )
+  }
+  assert.deepEqual((await peek('deferred')).toSorted(), ['a 10', 'bc 10', 'd 20', 'e 20'])
+  assert.deepEqual(await peek('waiting'), ['f 0', 'g 0', 'h 0'])
+  assert.equal(lines.filter((line) => line.includes('/mpub ignores a defer')).length, 1)
 })
 
 test('a trace context that does not fit is left out', async (t) => {

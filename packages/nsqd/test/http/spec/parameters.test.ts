@@ -1,0 +1,119 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { callRoute, HttpError } from '@tsq/daemon'
+
+import { lookupRoutes } from '../../../src/gossip/routes.ts'
+import { nsqdRoutes } from '../../../src/http/routes.ts'
+import { endpointOf } from '../../../src/http/spec/endpoints.ts'
+import { call, post } from '../../support/http.ts'
+import { runNsqd } from '../../support/nsqd.ts'
+
+const ID = '0'.repeat(16)
+/** With these, no route ends before it has reached each of its parameters. */
+const VALUES: Record<string, string> = {
+  topic: 't',
+  channel: 'c',
+  name: 's',
+  node: 'n',
+  id: ID,
+  after: ID,
+  except: `${ID}-${ID}`,
+  key: 'k',
+  ttl: '1h',
+  defer: '0',
+  answer: 'id',
+  binary: 'false',
+  state: 'waiting',
+  limit: '1',
+  max_bytes: '1',
+  where: 'json:/a=1',
+  why: 'rejected',
+  dry_run: 'false',
+  cluster: 'false',
+  request_id: 'r',
+  tombstone: 'false',
+  max_pause: '5s',
+  from: 'beginning',
+  to: 'beginning',
+  keep_unread: 'false',
+  format: 'json',
+  include_clients: '0',
+  include_mem: '0',
+  relayed: 'true',
+  seconds: '1',
+  rate: '0',
+}
+/** `opt` is part of the path, and the other two routes are nsqlookupd's own. */
+const NOT_FROM_THE_TABLE = ['/config/:opt', '/lookup', '/channels']
+
+test('every declared parameter is read through its parser in the table', async (t) => {
+  const nsqd = await runNsqd(t, { debugEndpoints: true })
+  const gossip = { tombstones: { add: () => {} } } as never
+  const unread: string[] = []
+  let checked = 0
+  for (const route of [...nsqdRoutes(nsqd), ...lookupRoutes(gossip)]) {
+    if (NOT_FROM_THE_TABLE.includes(route.path)) continue
+    const { required, optional, body } = endpointOf(route)
+    const parameters = Object.entries({ ...required, ...optional })
+    for (const [name, parameter] of parameters) {
+      await post(nsqd, '/topic/create?topic=t')
+      await post(nsqd, '/channel/create?topic=t&channel=c')
+      const query = new URLSearchParams(
+        parameters.map(([one]) => [one, VALUES[one]!] as [string, string]),
+      )
+      if (route.path === '/channel/create') query.set('channel', `new${checked}`)
+      // A position belongs to one node, unless the topic is partitioned.
+      if (name === 'cluster' || name === 'request_id') query.delete('from')
+      if (name === 'cluster' && route.path === '/channel/seek') continue
+      const parse = t.mock.method(parameter, 'parse', () => {
+        throw new HttpError(418, name)
+      })
+      const target = `${route.path}?${query}`
+      const { status } = await callRoute([route], route.method, target, body && '{}')
+      parse.mock.restore()
+      if (status !== 418) unread.push(`${route.method} ${route.path} ${name}`)
+      checked++
+    }
+  }
+  assert.deepEqual(unread, [])
+  assert.ok(checked > 100)
+})
+
+test('a parameter that a successful request has not used is logged once', async (t) => {
+  const lines: string[] = []
+  const nsqd = await runNsqd(t, {}, (line) => lines.push(line))
+  for (const target of [
+    '/topic/create?topic=t&cluster=true',
+    `/channel/create?topic=t&channel=c&except=${ID}-${ID}`,
+    '/topic/empty?topic=t&dry_run=true&cluster=maybe',
+    '/topic/empty?topic=t&dry_run=true&cluster=perhaps',
+  ]) {
+    await post(nsqd, target)
+  }
+  assert.equal(
+    (await call(nsqd.httpAddress, 'POST', '/topic/pause?topic=t&cluster=maybe')).status,
+    400,
+  )
+  assert.deepEqual(
+    lines.flatMap((line) => /HTTP: (POST .*) \(logged once\)/.exec(line)?.[1] ?? []),
+    [
+      'POST /channel/create: parameter "except" is ignored without from',
+      'POST /topic/empty: parameter "cluster" is ignored here, and its value is invalid',
+    ],
+  )
+})
+
+test('a tombstone is passed on unless it was relayed', async () => {
+  const mayRelay: boolean[] = []
+  const tombstones = {
+    add: (_topic: string, _node: string, may: boolean) => void mayRelay.push(may),
+  }
+  for (const query of ['', '&relayed=false', '&relayed=true'])
+    await callRoute(
+      lookupRoutes({ tombstones } as never),
+      'POST',
+      `/topic/tombstone?topic=t&node=n${query}`,
+    )
+  assert.deepEqual(mayRelay, [true, true, false])
+})
