@@ -39,7 +39,7 @@ void describe('a wait for close that cannot be traced', { concurrency: true }, (
       await using fake = await FakeNsqd.start()
       const consumer = consumerOf(fake, { closeTimeoutMs: 300 })
       void deliver(fake, 1)
-      if (kind === 'handler') consumer.run(async () => void (await untraceable(consumer.close())))
+      if (kind === 'handler') consumer.run(() => untraceable(consumer.close()))
       else {
         for await (const message of consumer) {
           await untraceable(consumer.close())

@@ -69,7 +69,7 @@ test('every declared parameter is read through its parser in the table', async (
       const parse = t.mock.method(parameter, 'parse', () => {
         throw new HttpError(418, name)
       })
-      const target = `${route.path}?${query}`
+      const target = `${route.path}?${query.toString()}`
       const { status } = await callRoute([route], route.method, target, body && '{}')
       parse.mock.restore()
       if (status !== 418) unread.push(`${route.method} ${route.path} ${name}`)
