@@ -16,19 +16,19 @@ import { counted } from '../show/units.ts'
 import type { View } from '../show/view.ts'
 import type { Sniffing } from './main.ts'
 import type { Printer } from './printer.ts'
-import type { Request } from './request.ts'
+import { type Request, showsBodies } from './request.ts'
 import { terminalOf } from './views.ts'
 
 /** A compressed body must be whole to be shown. */
 const SHOWN_BODY_BYTES = 1 << 20
 
 export function httpSniffing(request: Request<ExchangeFilter>, printer: Printer): Sniffing {
-  const { verb, filter, values } = request
+  const { filter, values } = request
   const routeOf = routesWith(values.routes)
-  const view = viewFor(request, routeOf, printer)
+  const masking = new Masking(values)
+  const view = viewFor(request, routeOf, masking, printer)
   const measured = new Routes(routeOf)
-  const showsBodies = (verb === 'lines' || verb === 'conn') && values.maxShownBytes > 0
-  const shownBytes = showsBodies ? Math.min(SHOWN_BODY_BYTES, values.maxBodyBytes) : 0
+  const shownBytes = showsBodies(request) ? Math.min(SHOWN_BODY_BYTES, values.maxBodyBytes) : 0
   let hasMatch = false
   return {
     view,
@@ -44,7 +44,8 @@ export function httpSniffing(request: Request<ExchangeFilter>, printer: Printer)
     metrics: () => routeMetrics(measured),
     hints(pipeline) {
       if (pipeline.account.messages === 0) return [`no requests: ${pipeline.whyNoMessages()}`]
-      return hasMatch ? [] : [`no exchange matches the filter ${filter!.text}`]
+      if (!hasMatch) return [`no exchange matches the filter ${filter!.text}`]
+      return showsBodies(request) ? masking.report : []
     },
   }
 }
@@ -52,6 +53,7 @@ export function httpSniffing(request: Request<ExchangeFilter>, printer: Printer)
 function viewFor(
   { verb, subject, values }: Request<ExchangeFilter>,
   routeOf: RouteOf,
+  masking: Masking,
   printer: Printer,
 ): View<Exchange> {
   const paint = painterFor()
@@ -80,7 +82,6 @@ function viewFor(
         }),
     }
   }
-  const masking = new Masking(values)
   const number = Number(subject.replace('#', ''))
   return {
     event(given) {

@@ -1,11 +1,12 @@
 // `tsq sniff` for NSQ's traffic.
 
+import { Redaction } from '../fields/redaction.ts'
 import { trafficMetrics } from '../measure/prometheus.ts'
 import { Traffic } from '../measure/traffic.ts'
 import { type NsqEvent, UNKNOWN } from '../nsq/event.ts'
 import type { Sniffing } from './main.ts'
 import type { Printer } from './printer.ts'
-import type { Request } from './request.ts'
+import { type Request, showsBodies } from './request.ts'
 import { viewFor } from './views.ts'
 
 /** How much of a body is kept when a filter or `--redact` inspects it. */
@@ -15,7 +16,8 @@ const UNNAMED =
 
 export function nsqSniffing(request: Request, printer: Printer): Sniffing {
   const { values, filter } = request
-  const view = viewFor(request, printer)
+  const redaction = new Redaction(values.redacted)
+  const view = viewFor(request, printer, redaction)
   const measured = values.metricsAddress === '' ? undefined : new Traffic()
   let hasMatch = false
   let hasUnnamed = false
@@ -34,7 +36,10 @@ export function nsqSniffing(request: Request, printer: Printer): Sniffing {
       const unnamed = hasUnnamed ? [UNNAMED] : []
       if (pipeline.account.messages === 0)
         return [`no messages: ${pipeline.whyNoMessages()}`, ...unnamed]
-      return hasMatch ? unnamed : [`no event matches the filter ${filter!.text}`, ...unnamed]
+      const missed = showsBodies(request) ? redaction.warnings : []
+      return hasMatch
+        ? [...unnamed, ...missed]
+        : [`no event matches the filter ${filter!.text}`, ...unnamed]
     },
   }
 }

@@ -20,6 +20,12 @@ export const httpOptions = defineOptions({
     group: HTTP,
     doc: 'do not mask Authorization, Proxy-Authorization, Cookie and Set-Cookie',
   }),
+  redactsSecrets: boolean({
+    flag: 'redact-secrets',
+    default: false,
+    group: HTTP,
+    doc: 'mask fields, parameters and headers with the usual names of secrets, such as password, access_token and X-Api-Key',
+  }),
   redactedHeaders: textList({
     flag: 'redact-header',
     group: HTTP,
@@ -78,7 +84,7 @@ export const sniffOptions = defineOptions({
   redacted: textList({
     flag: 'redact',
     group: OUTPUT,
-    doc: 'mask a field of JSON bodies, such as customer.name. Bodies that are not JSON are then masked entirely. With --protocol=http it also masks the query parameter of that name',
+    doc: "mask a field of JSON bodies, such as customer.name, 'keys[].token' or '**.password'. With --protocol=http it also masks that field of forms and queries. Other bodies are then masked entirely",
   }),
   ...httpOptions,
 })

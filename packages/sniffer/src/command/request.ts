@@ -51,3 +51,7 @@ export function filterFrom<F>(
 function isFile(word: string): boolean {
   return word === '-' || existsSync(word) || !/[\s=<>!~()]/.test(word)
 }
+
+export function showsBodies({ verb, values }: Pick<Request, 'verb' | 'values'>): boolean {
+  return verb !== 'summary' && verb !== 'top' && values.maxShownBytes > 0
+}

@@ -43,7 +43,7 @@ export const sniff = defineVerb({
 
 export const sniffSummary = defineVerb({
   ...shared,
-  ignored: ['maxShownBytes', 'redacted', 'keepsCredentials', 'redactedHeaders'],
+  ignored: ['maxShownBytes', 'redacted', 'redactsSecrets', 'keepsCredentials', 'redactedHeaders'],
   examples: ['--for=30s', 'nsq.pcap --html', '--protocol=http web.pcap'],
   notes: [
     'It also lists the most redelivered messages. `RDY full` is the share of time in which consumers were at their RDY limit, so that the channel waited for its handlers.',
@@ -54,7 +54,15 @@ export const sniffSummary = defineVerb({
 
 export const sniffTop = defineVerb({
   ...shared,
-  ignored: ['html', 'json', 'maxShownBytes', 'redacted', 'keepsCredentials', 'redactedHeaders'],
+  ignored: [
+    'html',
+    'json',
+    'maxShownBytes',
+    'redacted',
+    'redactsSecrets',
+    'keepsCredentials',
+    'redactedHeaders',
+  ],
   examples: ['-i eth0'],
   run: (invocation) => show('top', invocation),
 })

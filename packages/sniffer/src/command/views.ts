@@ -1,5 +1,6 @@
 import { currentIo, painterFor } from '@tsq/daemon/command'
 
+import type { Redaction } from '../fields/redaction.ts'
 import { EventLines } from '../show/event-line.ts'
 import { FilteredView, LinesView } from '../show/lines-view.ts'
 import { HtmlView } from '../show/html-view.ts'
@@ -11,10 +12,14 @@ import type { View } from '../show/view.ts'
 import type { Printer } from './printer.ts'
 import type { Request } from './request.ts'
 
-export function viewFor({ verb, subject, values }: Request, printer: Printer): View {
+export function viewFor(
+  { verb, subject, values }: Request,
+  printer: Printer,
+  redaction: Redaction,
+): View {
   if (verb === 'summary' && values.html) return new HtmlView(printer.line)
   if (verb === 'summary') return new SummaryView(printer.line, painterFor(), values.json)
-  const bodies = { maxBytes: values.maxShownBytes, redacted: values.redacted }
+  const bodies = { maxBytes: values.maxShownBytes, redaction }
   if (verb === 'trace' && !values.json) {
     return new TraceView(subject, printer.line, new EventLines(painterFor(), bodies))
   }

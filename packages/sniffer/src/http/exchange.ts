@@ -4,6 +4,9 @@
 
 export type Header = readonly [name: string, value: string]
 
+/** The place of a field in its message, and a keyed hash of its value: see fingerprints.ts. */
+export type Fingerprint = readonly [place: string, hash: string]
+
 /**
  * Why a body is not whole.
  *
@@ -48,6 +51,8 @@ export interface Content {
   readonly flaw: Flaw | undefined
   /** The lower-case names of headers and trailers whose values are masked, and the two constants above. */
   readonly masked: readonly string[]
+  /** Of masked values, and of those in clear text that may be masked elsewhere. */
+  readonly fingerprints?: readonly Fingerprint[]
   readonly endedAt: number
 }
 
@@ -111,6 +116,13 @@ export function queryOf({ target }: RequestHead): string {
 /** From the last byte of the request to the last byte of the response; NaN without a response. */
 export function latencyOf({ request, response }: Exchange): number {
   return response === undefined ? Number.NaN : Math.max(0, response.endedAt - request.endedAt)
+}
+
+const READING: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'QUERY'])
+
+/** Whether the method may change the server's state. */
+export function isWriting(method: string): boolean {
+  return !READING.has(method)
 }
 
 /** Whether the final response is still to come. */

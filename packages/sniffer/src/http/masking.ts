@@ -1,127 +1,323 @@
 // Removes credentials and chosen fields from exchanges before they are shown or stored.
 
-import { fieldsIn, MASK, redact } from '../show/shown-body.ts'
+import { type EditedBody, FieldEditor, withBody } from '../fields/editor.ts'
+import type { Field } from '../fields/field.ts'
+import { isSecret, isSecretName, SECRET_HINT } from '../fields/names.ts'
+import { detached } from '../fields/recent-map.ts'
+import { MASK, Redaction } from '../fields/redaction.ts'
+import { whole } from '../show/units.ts'
 import { decodedBody } from './content.ts'
 import {
   type Exchange,
+  FIELD_BYTES,
+  type Fingerprint,
   type Header,
+  headerOf,
   type HttpMessage,
-  type HttpRequest,
+  isWriting,
   MASKED_BODY,
   MASKED_QUERY,
-  queryOf,
 } from './exchange.ts'
+import { Fingerprints } from './fingerprints.ts'
+import { type RouteOf, routesWith } from './route.ts'
 
 const CREDENTIALS = ['authorization', 'proxy-authorization', 'cookie', 'set-cookie']
+/** Headers that hold no secret, which saves looking at most of them. */
+const PLAIN_HEADER =
+  /^(?:accept|content-(?!location)|sec-|cache-control$|connection$|date$|host$|server$|user-agent$|vary$)/
+/** Without a query, and without a segment that is long enough for a token. */
+const PLAIN_PATH = /^(?:\/[^/?#@]{0,15})+$/
 /** The `user:password` of an absolute URL. */
 const USER_INFO = /^(https?:\/\/)[^/?]*@/i
-/** The query or the fragment of a URL, as in Referer, Location and Link. */
-const URL_PARAMETERS = /(?<=[?#])[^\s#>"]+/g
-
-/** Precedes `credentialCount` in a report. */
-export const MASKED_CREDENTIALS =
-  'exchanges with masked Authorization or cookies (--keep-credentials keeps them)'
+/** Not searched for secrets: code and media. */
+const ASSET = /script|css|^(?:image|font|audio|video)\//i
+/** `name=`, `"name":` or `<name>`, in a text that could not be parsed. */
+const NAME_IN_TEXT = /(?<![\w-])[\w-]{2,64}(?=\\?["']?\s{0,9}[:=>])|(?<=name=")[^"]{2,64}/g
+/** Without a flag that masks fields, larger bodies are not searched for the warning. */
+const MAX_SEARCHED_BYTES = 256 << 10
+const MAX_CLEAR_FINGERPRINTS = 32
+const MAX_NAMES = 10
+const MAX_KNOWN_CHARS = 1 << 20
 
 export interface MaskingOptions {
   /** Whether Authorization and cookies are left as they are. */
   readonly keepsCredentials: boolean
   /** Further headers to mask. */
   readonly redactedHeaders: readonly string[]
-  /** Fields of JSON bodies, and query parameters. */
+  /** Paths of fields in bodies and queries. */
   readonly redacted: readonly string[]
+  /** Whether fields and headers with the usual names of secrets are masked. */
+  readonly redactsSecrets?: boolean
+  readonly routes?: readonly string[]
+}
+
+type Writable<T> = { -readonly [K in keyof T]: T[K] }
+
+/** What is known while one message is masked. */
+interface Pass {
+  readonly route: string
+  /** Whether it is the response to a write, such as a login. */
+  readonly mayIssueTokens: boolean
+  readonly fingerprints: Fingerprint[]
+  /** Set while the fields of a header are visited that is masked whole. */
+  isAllMasked: boolean
 }
 
 export class Masking {
   /** The exchanges in which it has masked credentials. */
   credentialCount = 0
+  readonly #options: MaskingOptions
   readonly #headers: ReadonlySet<string>
-  readonly #fields: readonly string[]
-  readonly #keepsCredentials: boolean
+  readonly #unusedHeaders: Set<string>
+  readonly #redaction: Redaction
+  readonly #routeOf: RouteOf
+  readonly #isStored: boolean
+  readonly #fingerprints = new Fingerprints((name) => note(this.#leaks, name))
+  /** The names of fields that look like secrets and were kept, and of those that repeat a masked value. */
+  readonly #clearNames = new Set<string>()
+  readonly #leaks = new Set<string>()
+  /** Those that were masked because they look like secrets. */
+  readonly #maskedNames = new Set<string>()
+  /** The fingerprints of recent Cookie headers, which a client repeats in every request. */
+  readonly #cookies = new Map<string, readonly Fingerprint[]>()
+  #cookieChars = 0
+  #wholeBodies = 0
   #hasSeenCredentials = false
 
-  constructor({ keepsCredentials, redactedHeaders, redacted }: MaskingOptions) {
+  /** @param isStored whether the exchanges may be replayed, which needs fingerprints, rather than only shown */
+  constructor(options: MaskingOptions, { isStored = false } = {}) {
+    const { keepsCredentials, redactedHeaders, redacted, redactsSecrets = false } = options
     const named = redactedHeaders.flatMap((names) => names.toLowerCase().split(','))
-    this.#headers = new Set([
-      ...(keepsCredentials ? [] : CREDENTIALS),
-      ...named.map((name) => name.trim()),
-    ])
-    this.#fields = fieldsIn(redacted)
-    this.#keepsCredentials = keepsCredentials
+    this.#options = { keepsCredentials, redactedHeaders, redacted, redactsSecrets }
+    this.#unusedHeaders = new Set(named.map((name) => name.trim()))
+    this.#headers = new Set([...(keepsCredentials ? [] : CREDENTIALS), ...this.#unusedHeaders])
+    this.#redaction = new Redaction(redacted)
+    this.#routeOf = routesWith(options.routes)
+    this.#isStored = isStored
+  }
+
+  /** What was masked, and what was not although the user may think so. One line each. */
+  get report(): string[] {
+    const counts = {
+      'exchanges with masked Authorization or cookies (--keep-credentials keeps them)': this
+        .#isStored
+        ? this.credentialCount
+        : 0,
+      'bodies masked entirely because their fields cannot be located': this.#wholeBodies,
+    }
+    const names = {
+      'fields masked by --redact-secrets': this.#maskedNames,
+      'passwords or other secrets are in clear text (--redact-secrets masks them)':
+        this.#clearNames,
+      'values that are masked elsewhere are in clear text (--redact masks a field)': new Set(
+        [...this.#leaks].filter((name) => !this.#clearNames.has(name)),
+      ),
+    }
+    return [
+      ...Object.entries(counts).flatMap(([text, n]) => (n > 0 ? [`${text}: ${whole(n)}`] : [])),
+      ...this.#redaction.warnings,
+      ...[...this.#unusedHeaders].map((name) => `--redact-header=${name} matched no header`),
+      ...Object.entries(names).flatMap(([text, set]) =>
+        set.size > 0 ? [`${text}: ${[...set].join(', ')}`] : [],
+      ),
+    ]
   }
 
   apply({ connection, request, response }: Exchange): Exchange {
     this.#hasSeenCredentials = false
+    const route = this.#redaction.isEmpty ? '' : this.#routeOf(request)
     const masked = {
       connection,
-      request: this.#maskUserInfo(this.#maskQuery(this.#mask(request))),
-      response: response && this.#mask(response),
+      request: this.#mask(request, route, false),
+      response: response && this.#mask(response, route, isWriting(request.method)),
     }
     if (this.#hasSeenCredentials) this.credentialCount += 1
     return masked
   }
 
-  #mask<M extends HttpMessage>(given: M): M {
-    const message = this.#maskBody(given)
-    const isSecret = (header: Header): boolean => this.#shownValue(header) !== header[1]
-    if (!message.headers.some(isSecret) && !message.trailers.some(isSecret)) return message
-    const names = new Set(message.masked)
+  #mask<M extends HttpMessage & { readonly target?: string }>(
+    given: M,
+    route: string,
+    mayIssueTokens: boolean,
+  ): M {
+    const pass: Pass = { route, mayIssueTokens, fingerprints: [], isAllMasked: false }
+    const editor = new FieldEditor((field) => this.#visit(field, pass))
+    const names: string[] = []
     const mask = (header: Header): Header => {
-      if (!isSecret(header)) return header
-      const name = nameOf(header)
-      names.add(name)
-      this.#hasSeenCredentials ||= CREDENTIALS.includes(name)
-      return [header[0], this.#shownValue(header)]
+      const value = this.#headerValue(header, editor, pass)
+      if (value === header[1]) return header
+      names.push(nameOf(header))
+      return [header[0], value]
     }
-    const headers = message.headers.map(mask)
-    const trailers = message.trailers.map(mask)
-    return { ...message, headers, trailers, masked: [...names] }
+    // Headers come first, so that a session is known when the target or the body repeats it.
+    const message: Writable<HttpMessage> & { target?: string } = { ...given }
+    message.headers = given.headers.map(mask)
+    if (given.trailers.length > 0) message.trailers = given.trailers.map(mask)
+    if (given.target !== undefined && !PLAIN_PATH.test(given.target)) {
+      const target = editor.url(given.target, 'target')
+      if (target !== given.target) names.push(MASKED_QUERY)
+      message.target = this.#withoutUserInfo(target)
+    }
+    const body = this.#maskedBody(given, editor, pass)
+    if (body !== undefined) {
+      Object.assign(message, withBody(message, body))
+      if (given.flaw === undefined) message.bodyBytes = body.length
+      names.unshift(MASKED_BODY)
+    }
+    if (names.length > 0) message.masked = [...new Set([...given.masked, ...names])]
+    if (this.#isStored && pass.fingerprints.length > 0) {
+      const earlier = given.fingerprints
+      message.fingerprints = earlier
+        ? [...new Map([...pass.fingerprints, ...earlier])]
+        : pass.fingerprints
+    }
+    return message as M
   }
 
-  #shownValue(header: Header): string {
-    if (this.#headers.has(nameOf(header))) return MASK
-    if (this.#fields.length === 0) return header[1]
-    return header[1].replace(URL_PARAMETERS, (query) => this.#maskParameters(query))
+  #headerValue(header: Header, editor: FieldEditor, pass: Pass): string {
+    const name = nameOf(header)
+    const isCredential = CREDENTIALS.includes(name)
+    const isChosen =
+      this.#headers.has(name) ||
+      (this.#options.redactsSecrets === true && !isCredential && isSecretName(name))
+    if (!isChosen) {
+      const isPlain =
+        isCredential ||
+        PLAIN_HEADER.test(name) ||
+        (name === 'referer' && PLAIN_PATH.test(header[1].replace(/^https?:\/\/[^/?#]*/, '')))
+      return isPlain ? header[1] : editor.header(header)[1]
+    }
+    this.#unusedHeaders.delete(name)
+    if (header[1] === MASK) return MASK
+    this.#hasSeenCredentials ||= isCredential
+    const known = name === 'cookie' ? this.#cookies.get(header[1]) : undefined
+    if (known !== undefined) {
+      pass.fingerprints.push(...known)
+      return MASK
+    }
+    const from = pass.fingerprints.length
+    pass.isAllMasked = true
+    editor.header(header)
+    pass.isAllMasked = false
+    if (name === 'cookie') this.#rememberCookies(header[1], pass.fingerprints.slice(from))
+    return MASK
   }
 
-  /** A body that is not JSON, or not whole, is masked entirely, since the fields cannot be located in it. */
-  #maskBody<M extends HttpMessage>(message: M): M {
-    if (this.#fields.length === 0 || message.body.length === 0) return message
-    const plain = message.flaw === undefined ? decodedBody(message) : undefined
-    const text = plain && redact(plain, this.#fields)
-    if (text !== undefined && text === redact(plain!, [])) return message
-    const body = Buffer.from(text ?? MASK)
-    const headers = message.headers.flatMap(([name, value]): Header[] => {
-      if (/^content-encoding$/i.test(name)) return []
-      return [[name, /^content-length$/i.test(name) ? String(body.length) : value]]
-    })
-    const bodyBytes = message.flaw === undefined ? body.length : message.bodyBytes
-    return { ...message, headers, body, bodyBytes, masked: [...message.masked, MASKED_BODY] }
+  #rememberCookies(value: string, fingerprints: readonly Fingerprint[]): void {
+    if (this.#cookieChars > MAX_KNOWN_CHARS) {
+      this.#cookies.clear()
+      this.#cookieChars = 0
+    }
+    this.#cookies.set(detached(value), fingerprints)
+    this.#cookieChars += value.length + FIELD_BYTES * (1 + fingerprints.length)
   }
 
-  #maskQuery(request: HttpRequest): HttpRequest {
-    if (this.#fields.length === 0) return request
-    const query = queryOf(request)
-    const shown = this.#maskParameters(query)
-    if (shown === query) return request
-    const target = request.target.slice(0, -query.length) + shown
-    return { ...request, target, masked: [...request.masked, MASKED_QUERY] }
+  #visit(field: Field, pass: Pass): string | undefined {
+    const { keepsCredentials, redactsSecrets } = this.#options
+    const isChosen = pass.isAllMasked || this.#isChosen(field, pass.route)
+    if (field.value === MASK) return undefined
+    const looksSecret = !isChosen && isSecret(field)
+    if (
+      isChosen ||
+      (redactsSecrets && (looksSecret || this.#fingerprints.isMaskedElsewhere(field)))
+    ) {
+      if (looksSecret) note(this.#maskedNames, field.name)
+      const fingerprint = field.type === 'number' ? undefined : this.#fingerprints.ofMasked(field)
+      if (fingerprint !== undefined) pass.fingerprints.push([field.place, fingerprint])
+      return MASK
+    }
+    if (!this.#isStored || field.value === '') return undefined
+    if (looksSecret) note(this.#clearNames, field.name)
+    const masksNothing = keepsCredentials && this.#redaction.isEmpty && this.#headers.size === 0
+    if (masksNothing && !redactsSecrets) return undefined
+    // With `--redact`, a page is masked entirely, and only fingerprints connect its hidden fields with a form.
+    const mayBeToken =
+      (pass.mayIssueTokens && field.kind === 'json' && field.value.length >= 16) ||
+      (!this.#redaction.isEmpty && (field.kind === 'hidden' || field.kind === 'form'))
+    if (!looksSecret && pass.fingerprints.length >= MAX_CLEAR_FINGERPRINTS) return undefined
+    const fingerprint = this.#fingerprints.ofClear(field, mayBeToken)
+    if (fingerprint !== undefined) pass.fingerprints.push([field.place, fingerprint])
+    return undefined
   }
 
-  #maskParameters(query: string): string {
-    const parameters = query.split('&').map((parameter) => {
-      const [name = ''] = new URLSearchParams(parameter).keys()
-      return this.#fields.includes(name) ? `${parameter.split('=', 1)[0]}=${MASK}` : parameter
-    })
-    return parameters.join('&')
+  #isChosen({ kind, name, path }: Field, route: string): boolean {
+    if (this.#redaction.isEmpty) return false
+    if (kind === 'json') return this.#redaction.covers(path, route)
+    const isParameter = kind === 'query' || kind === 'form' || kind === 'hidden' || kind === 'input'
+    return isParameter && this.#redaction.coversParameter(name, path, route)
   }
 
-  #maskUserInfo(request: HttpRequest): HttpRequest {
-    if (this.#keepsCredentials) return request
-    const target = request.target.replace(USER_INFO, `$1${MASK}@`)
-    if (target === request.target) return request
-    this.#hasSeenCredentials = true
-    return { ...request, target }
+  /** Returns undefined if the body stays as it is. */
+  #maskedBody(message: HttpMessage, editor: FieldEditor, pass: Pass): Buffer | undefined {
+    const { body, flaw, headers } = message
+    if (body.length === 0 || (body.length === MASK.length && body.toString() === MASK))
+      return undefined
+    if (!this.#redaction.isEmpty) {
+      const edited = flaw === undefined ? editor.body(message) : undefined
+      if (edited?.format === 'fields') return edited.body
+      // A chosen field could be anywhere in it. The place of a link has the link's text.
+      const kept = pass.fingerprints.filter(([place]) =>
+        /^(?:cookie|header|target|hidden \S+$)/.test(place),
+      )
+      pass.fingerprints.splice(0, Infinity, ...kept)
+      return this.#maskAll()
+    }
+    const { redactsSecrets } = this.#options
+    if (!redactsSecrets && (!this.#isStored || body.length > MAX_SEARCHED_BYTES)) return undefined
+    if (ASSET.test(headerOf(headers, 'content-type') ?? '')) return undefined
+    const plain = decodedBody(message)
+    if (plain === undefined) return redactsSecrets ? this.#maskAll() : undefined
+    const text = plain.toString('latin1')
+    if (!redactsSecrets && !pass.mayIssueTokens && !SECRET_HINT.test(text)) return undefined
+    const edited = editor.body(withBody(message, plain))
+    const name = unlocatedSecret(edited, text)
+    if (name === undefined)
+      return redactsSecrets ? this.#withoutRepeats(edited.body, text, pass) : undefined
+    if (redactsSecrets) return this.#maskAll()
+    note(this.#clearNames, name)
+    return undefined
   }
+
+  /** A masked value may also stand in running text, or in that of a link, which is part of the link's place. */
+  #withoutRepeats(
+    edited: Buffer | undefined,
+    original: string,
+    { fingerprints }: Pass,
+  ): Buffer | undefined {
+    const text = edited?.toString('latin1') ?? original
+    const masked = this.#fingerprints.maskRepeats(text)
+    if (masked === text) return edited
+    for (const [i, [place, hash]] of fingerprints.entries())
+      fingerprints[i] = [this.#fingerprints.maskRepeats(place), hash]
+    return Buffer.from(masked, 'latin1')
+  }
+
+  #maskAll(): Buffer {
+    this.#wholeBodies += 1
+    return Buffer.from(MASK)
+  }
+
+  #withoutUserInfo(target: string): string {
+    if (this.#options.keepsCredentials) return target
+    const masked = target.replace(USER_INFO, `$1${MASK}@`)
+    this.#hasSeenCredentials ||= masked !== target
+    return masked
+  }
+}
+
+/** The name of a secret in a body whose fields are unknown, such as XML or truncated JSON. */
+function unlocatedSecret({ format, body }: EditedBody, original: string): string | undefined {
+  if (format === 'fields' || format === 'html') return undefined
+  const text = body?.toString('latin1') ?? original
+  for (const { 0: name, index } of text.matchAll(NAME_IN_TEXT)) {
+    if (isSecretName(name) && !text.startsWith(`":"${MASK}"`, index + name.length)) return name
+  }
+  return undefined
+}
+
+function note(names: Set<string>, name: string): void {
+  if (!names.has(name))
+    names.add(names.size < MAX_NAMES ? detached(name.slice(0, 64)) : 'and others')
 }
 
 /** Some servers accept white space before the colon. */

@@ -144,7 +144,7 @@ export function ignoreOtherProtocol(
   protocol: Protocol,
   ignore: (names: readonly string[], when: string) => void,
 ): void {
-  const http = ['maxBodyBytes', 'keepsCredentials', 'redactedHeaders', 'routes']
+  const http = ['maxBodyBytes', 'keepsCredentials', 'redactsSecrets', 'redactedHeaders', 'routes']
   if (protocol === 'nsq') ignore(http, 'without --protocol=http')
   else ignore(['nsqdHttpAddresses'], 'with --protocol=http')
 }

@@ -29,6 +29,8 @@ const US_PER_MS = 1_000
 const TICK_MS = 100
 /** tcpdump buffers packets for up to a second, and discards them when it is stopped. */
 const LAST_PACKETS_MS = 1_200
+/** How long a stopped capture waits for a consumer that is behind. */
+const MAX_CATCH_UP_MS = 30_000
 /**
  * A pipe's clock may be another machine's, so its time is the last packet's plus the silence since. That starts after a
  * delay and stops early: a stalled pipe must not cause holes and timeouts.
@@ -72,6 +74,7 @@ export class Pipeline {
   #source: CaptureSetup['source'] = 'files'
   #live: LiveCapture | undefined
   #isStream = false
+  #hasEnded = false
   /** Whether part of the input could not be read, or the capture program exited by itself. */
   #hasFailed = false
   #lastPieceMs = 0
@@ -106,8 +109,26 @@ export class Pipeline {
 
   /** Ends the input. A stream is first given time to deliver what was already captured. */
   stop(): void {
-    if (this.#isStream) setTimeout(() => this.abort(), LAST_PACKETS_MS).unref()
+    const stoppedMs = Date.now()
+    if (this.#isStream) setTimeout(() => this.#abortOnceRead(stoppedMs), LAST_PACKETS_MS).unref()
     else this.abort()
+  }
+
+  /** While the consumer is behind, packets wait in the kernel or the pipe, and ending the input would discard them. */
+  #abortOnceRead(stoppedMs: number): void {
+    if (this.#stop.signal.aborted || this.#hasEnded) return
+    const isWaiting = this.#waiting !== undefined
+    const isQuiet = !isWaiting && performance.now() - this.#lastPieceMs >= LAST_PACKETS_MS
+    const hasReadAll = isQuiet || this.#sniffer.packets.lastAt >= stoppedMs * US_PER_MS
+    const isOver = Date.now() - stoppedMs > MAX_CATCH_UP_MS
+    // The packets of a pipe may have any time, so it is not known when they have caught up.
+    if (this.#source === 'live' && !hasReadAll && !isOver) {
+      setTimeout(() => this.#abortOnceRead(stoppedMs), TICK_MS).unref()
+      return
+    }
+    if (!hasReadAll && (isOver || isWaiting))
+      this.account.addProblem('stopped before everything that was captured had been read')
+    this.abort()
   }
 
   /** Ends the input at once. */
@@ -181,6 +202,7 @@ export class Pipeline {
       await read()
     } finally {
       clearInterval(timer)
+      this.#hasEnded = true
     }
     this.#sniffer.end()
     for (const text of packetProblems(this.#sniffer, this.totals.lost, values.protocol))

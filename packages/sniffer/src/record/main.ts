@@ -56,8 +56,8 @@ export const record = defineVerb({
   ],
   notes: [
     "It captures like [tsq sniff](tsq-sniff.md) and records PUB, MPUB, DPUB, their forms with headers, and HTTP publishes, together with nsqd's responses.",
-    'With `--protocol=http` it records the [requests and responses of any HTTP/1.x server](../../guides/traffic/http.md). Authorization and cookies are masked unless `--keep-credentials` is given.',
-    'Recordings contain message bodies, so only their owner can read the files. `--redact` masks a field before anything is written. AUTH secrets are never recorded.',
+    'With `--protocol=http` it records the [requests and responses of any HTTP/1.x server](../../guides/traffic/http.md). Authorization and cookies are masked unless `--keep-credentials` is given, and `--redact-secrets` masks passwords, tokens and keys too.',
+    'Recordings contain message bodies, so only their owner can read the files. Under `sudo`, that is the user who ran it. `--redact` masks a field before anything is written. AUTH secrets are never recorded.',
     'The file is flushed every second or after 1 MiB. The command ends with an [account of the capture](../../guides/traffic/capturing.md). Any loss is also noted in the recording, and `tsq replay` reports it.',
   ],
   run({ options: values, args, ignore, warn }) {
@@ -170,6 +170,7 @@ function nsqRecording({ values, write, ...options }: Setup<Filter>): Recording {
         `${counted(messages, 'message')}, ${size(bytes)}, in ${paths.join(' ')}`,
         refused > 0 && `publishes refused by nsqd: ${whole(refused)}`,
         unanswered > 0 && `publishes whose response was not captured: ${whole(unanswered)}`,
+        ...(messages > 0 ? recorder.redaction.warnings : []),
         messages === 0 && `no messages: ${whyNoPublishes(recorder, pipeline)}`,
       ].filter((line) => line !== false)
     },
@@ -178,7 +179,10 @@ function nsqRecording({ values, write, ...options }: Setup<Filter>): Recording {
 
 function httpRecording({ values, write, ...options }: Setup<ExchangeFilter>): Recording {
   const writer = exchangeWriter(formatOf(values.output), write)
-  return new ExchangeRecorder(writer, { ...options, masking: new Masking(values) })
+  return new ExchangeRecorder(writer, {
+    ...options,
+    masking: new Masking(values, { isStored: true }),
+  })
 }
 
 function sourceOf(files: readonly string[], values: RecordValues): string {

@@ -1,10 +1,11 @@
 // Hot: every event of a capture passes through here.
 
 import type { CaptureAccount } from '../account.ts'
+import { MASK, Redaction } from '../fields/redaction.ts'
 import type { Filter } from '../filter/filter.ts'
 import type { CommandName } from '../nsq/command-names.ts'
 import type { NsqEvent } from '../nsq/event.ts'
-import { MASK, redact } from '../show/shown-body.ts'
+import { redact } from '../show/shown-body.ts'
 import { addressOf } from '../tcp/address.ts'
 import { BlockWriter } from './format/block-writer.ts'
 import type { RecordedConnection } from './format/recorded.ts'
@@ -66,9 +67,9 @@ export class Recorder {
   }
   /** Whether the size limit was reached. */
   isFull = false
+  readonly redaction: Redaction
   readonly #blocks: BlockWriter
   readonly #options: RecorderOptions
-  readonly #redacted: readonly string[]
   #event!: NsqEvent
   #lastAt = 0
 
@@ -76,7 +77,7 @@ export class Recorder {
   constructor(onBlock: (block: Buffer) => void, options: RecorderOptions = {}) {
     this.#blocks = new BlockWriter(onBlock, () => this.#describeConnection())
     this.#options = options
-    this.#redacted = options.redacted ?? []
+    this.redaction = new Redaction(options.redacted ?? [])
   }
 
   readonly event = (event: NsqEvent): void => {
@@ -133,7 +134,7 @@ export class Recorder {
       return
     }
     this.#event = event
-    const masked = this.#redacted.length === 0 ? undefined : this.#redact(command, event.body)
+    const masked = this.redaction.isEmpty ? undefined : this.#redact(command, event.body)
     if (this.#options.limit !== undefined && !this.#admits(masked?.length ?? event.bytes)) return
     counts.publishes += 1
     counts.unanswered += 1
@@ -184,7 +185,7 @@ export class Recorder {
     if (messages === undefined) return Buffer.from(MASK)
     const masked = messages.map((message) => ({
       ...message,
-      body: Buffer.from(redact(message.body, this.#redacted) ?? MASK),
+      body: Buffer.from(redact(message.body, this.redaction) ?? MASK),
     }))
     return bodyOf(command, masked)
   }

@@ -1,7 +1,8 @@
-import { closeSync, existsSync, openSync, rmSync, writeSync } from 'node:fs'
+import { closeSync, existsSync, fchownSync, openSync, rmSync, writeSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
 
 import { strftime } from '@tsq/daemon'
+import { currentIo } from '@tsq/daemon/command'
 
 import { encodeFileHeader, type RecordingHeader } from './format/format.ts'
 
@@ -81,6 +82,7 @@ export class RecordingFile {
     const wanted = this.paths.length === 0 ? named : this.#freeName(named)
     // Owner only: the file contains message bodies.
     this.#file = openSync(wanted, 'wx', 0o600)
+    giveToInvoker(this.#file)
     this.paths.push(wanted)
     this.#bytes = 0
     this.#beganMs = started.getTime()
@@ -109,6 +111,18 @@ export class RecordingFile {
     for (let at = 0; at < written.length;) at += writeSync(this.#file!, written, at)
     this.#bytes += written.length
     this.totalBytes += written.length
+  }
+}
+
+/** Under sudo, the file belongs to the user who ran it, who could not read it otherwise. */
+function giveToInvoker(file: number): void {
+  const { SUDO_UID: user = '', SUDO_GID: group = '' } = currentIo().env
+  if (process.geteuid?.() !== 0 || !/^\d+$/.test(user)) return
+  try {
+    fchownSync(file, Number(user), /^\d+$/.test(group) ? Number(group) : -1)
+  } catch (error) {
+    // Some file systems have no owners, and the recording is good without.
+    currentIo().stderr.write(`the recording stays root's: ${(error as Error).message}\n`)
   }
 }
 

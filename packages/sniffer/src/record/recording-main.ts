@@ -56,14 +56,22 @@ const options = defineOptions({
 const args = {
   file: repeated(
     argument(
-      'recordings, captures, .gor files or output of "tsq recording cat"; - for standard input',
+      'recordings, captures, .gor or .har files, or output of "tsq recording cat"; - for standard input',
     ),
   ),
 }
 const reading = {
   options,
   args,
-  ignored: ['output', 'skipMs', 'lengthMs', 'keepsCredentials', 'redactedHeaders', 'redacted'],
+  ignored: [
+    'output',
+    'skipMs',
+    'lengthMs',
+    'keepsCredentials',
+    'redactsSecrets',
+    'redactedHeaders',
+    'redacted',
+  ],
   examples: ['monday.tsqrec'],
 } as const
 type Input = Invocation<typeof options, typeof args>

@@ -35,7 +35,7 @@ export function defineReplay<Given>(flags: ClientFlags<Given>): Verb {
       'monday.tsqrec --to=staging:4150 --speed=10',
       '--live --to=staging:4150 --sample=10% --sample-key=body.json.user',
       `monday.tsqrec --to=staging:4150 --middleware='python3 scrub.py'`,
-      `shop.tsqrec --to=http://staging:8080 --compare --ignore='**.updated_at' --html=report.html`,
+      `shop.tsqrec --to=http://staging:8080 --correlate --compare --ignore='**.updated_at' --html=report.html`,
     ],
     notes: [
       'Each publish is scheduled relative to the start of the replay, so delays do not accumulate. While a target is down, publishes are retried; those that may have arrived before count as `maybe twice`. The exit code is 0 only if every publish was acknowledged and, with `--strict`, the [input is complete](../../guides/traffic/capturing.md).',
@@ -86,6 +86,8 @@ function problemOf(values: ReplayValues, words: readonly string[]): string | und
   if (values.middleware !== '' && state !== '') {
     return '--state cannot be used with --middleware, whose output may differ between runs'
   }
+  if (values.feedsResponses && values.middleware === '')
+    return '--middleware-responses needs --middleware'
   if (values.targetApis.length > 0 && values.targetApis.length !== targets.length)
     return '--to-http needs one address for each --to'
   const targetKinds = Number(targets.length > 0) + Number(lookupdHttpAddresses.length > 0)
@@ -112,7 +114,8 @@ function httpProblemOf(values: ReplayValues): string | undefined {
   return isKeyValid ? undefined : `for HTTP, --sample-key must be one of ${REQUEST_KEYS}`
 }
 
-function nsqProblemOf({ isCompared, sampleKey }: ReplayValues): string | undefined {
+function nsqProblemOf({ isCompared, isCorrelated, sampleKey }: ReplayValues): string | undefined {
+  if (isCorrelated) return '--correlate needs HTTP traffic; for a capture, add --protocol=http'
   if (isCompared) return '--compare needs HTTP traffic; for a capture, add --protocol=http'
   const isKeyValid = sampleKey === '' || keyReaderFor(sampleKey) !== undefined
   return isKeyValid ? undefined : `--sample-key must be one of ${SAMPLE_KEYS}`

@@ -9,7 +9,11 @@ export interface LineFormat<T> {
     pieces: AsyncIterable<Buffer>,
     warn: (text: string) => void,
   ) => AsyncIterable<readonly T[]>
+  /** Whether the program can read the targets' responses from file descriptor 3. */
+  readonly hasFeedback?: boolean
 }
+
+const MAX_UNREAD_BYTES = 64 << 20
 
 type Batches<T> = AsyncGenerator<readonly T[]>
 type Child = ChildProcessByStdio<Writable, Readable, null>
@@ -24,6 +28,8 @@ export class Middleware<T> implements Disposable {
   readonly #timeoutMs: number
   readonly #warn: (text: string) => void
   #child: Child | undefined
+  #feedback: Writable | undefined
+  #exited: Promise<string | number | null> = Promise.resolve(0)
   #isAborted = false
   /** The program is given up on while both hold: it has input to work on, and its output is awaited. */
   #hasWork = false
@@ -46,11 +52,19 @@ export class Middleware<T> implements Disposable {
 
   /** Starts the program. @throws {Error} if it fails, stalls or prints an invalid line */
   async *apply(input: Batches<T>): Batches<T> {
+    const { hasFeedback = false } = this.#format
+    let isWhole = false
     // In a process group of its own, so that Ctrl-C lets it finish its input.
     const child = spawn(this.#command, {
       shell: true,
       detached: true,
-      stdio: ['pipe', 'pipe', 'inherit'],
+      stdio: ['pipe', 'pipe', 'inherit', ...(hasFeedback ? (['pipe'] as const) : [])],
+    }) as Child
+    this.#feedback = (child.stdio[3] as Writable | undefined)?.on('error', () => {})
+    this.#exited = new Promise((resolve) => {
+      child.once(hasFeedback ? 'exit' : 'close', (code: number | null, signal: string | null) =>
+        resolve(signal ?? code),
+      )
     })
     this.#child = child
     this.#hasWork = false
@@ -63,14 +77,39 @@ export class Middleware<T> implements Disposable {
         this.received += run.length
         yield run
       }
+      isWhole = true
     } catch (error) {
       if (this.#isAborted) return
       throw (
         this.#failure ?? new Error(`--middleware: ${(error as Error).message}`, { cause: error })
       )
     } finally {
-      this.#kill()
+      if (!hasFeedback || !isWhole) this.#kill()
     }
+  }
+
+  /** Writes a line to file descriptor 3. */
+  feedBack(line: string): void {
+    const feedback = this.#feedback
+    if (feedback?.writable !== true) return
+    feedback.write(`${line}\n`)
+    this.#watch({})
+    if (feedback.writableLength > MAX_UNREAD_BYTES)
+      this.#fail(
+        new Error('--middleware: the program does not read the responses on file descriptor 3'),
+      )
+  }
+
+  /** Call it after the last response of a round. @throws {Error} if the program then fails or stalls */
+  async endFeedback(): Promise<void> {
+    if (this.#feedback === undefined || this.#isAborted) return
+    this.#feedback.end()
+    this.#watch({ hasWork: true, isAwaited: true })
+    const status = await this.#exited
+    this.#kill()
+    if (this.#failure !== undefined) throw this.#failure
+    if (status !== 0 && !this.#isAborted)
+      throw new Error(`--middleware: "${this.#command}" exited with ${status}`)
   }
 
   /** Ends the program and its output. */
@@ -84,17 +123,16 @@ export class Middleware<T> implements Disposable {
   }
 
   async *#output(child: Child): AsyncGenerator<Buffer> {
-    const exited = new Promise<string | number | null>((resolve) => {
-      child.once('close', (code, signal) => resolve(signal ?? code))
-    })
     this.#watch({ isAwaited: true })
     for await (const piece of child.stdout as AsyncIterable<Buffer>) {
       this.#watch({ isAwaited: false })
       yield piece
       this.#watch({ isAwaited: true })
     }
-    this.#watch({ hasWork: true })
-    const status = await exited
+    // With feedback, the program may still be reading responses.
+    const awaitsExit = this.#feedback === undefined
+    this.#watch({ hasWork: true, isAwaited: awaitsExit })
+    const status = awaitsExit ? await this.#exited : 0
     if (this.#failure !== undefined) throw this.#failure
     if (status !== 0) throw new Error(`"${this.#command}" exited with ${status}`)
   }
@@ -135,6 +173,7 @@ export class Middleware<T> implements Disposable {
     if (child === undefined) return
     child.stdin.destroy()
     child.stdout.destroy()
+    this.#feedback?.destroy()
     if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return
     if (process.platform === 'win32') child.kill()
     else process.kill(-child.pid, 'SIGKILL')

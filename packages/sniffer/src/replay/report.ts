@@ -9,7 +9,6 @@ import { counted, duration, size, whole } from '../show/units.ts'
 import type { Account, Tally } from './nsq/account.ts'
 import type { RecordedClock } from './clock.ts'
 
-export const PROGRESS_EVERY_MS = 5_000
 /** Precedes an error that a dry run foresees. */
 export const WOULD_FAIL = 'without --dry-run this would fail: '
 

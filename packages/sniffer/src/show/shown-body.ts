@@ -1,17 +1,16 @@
 // Truncates, decodes and redacts message bodies for display.
 
 import { readUint32 } from '@tsq/protocol'
-import { isJsonObject, parseJson, stringifyJson } from '@tsq/daemon/json'
+import { parseJson, stringifyJson } from '@tsq/daemon/json'
 
+import type { Redaction } from '../fields/redaction.ts'
 import type { NsqEvent } from '../nsq/event.ts'
-
-export const MASK = '***'
 
 export interface BodyOptions {
   /** How much of a body is shown; 0 for nothing. */
   readonly maxBytes: number
-  /** Fields of JSON bodies whose values are hidden, such as `customer.name`. */
-  readonly redacted: readonly string[]
+  /** The fields of JSON bodies whose values are hidden. */
+  readonly redaction?: Redaction
 }
 
 export interface ShownBodies {
@@ -27,14 +26,14 @@ const NONE: ShownBodies = { bodies: [], isHex: false, isCut: false }
 const decoder = new TextDecoder('utf-8', { fatal: true })
 
 export function shownBodies(event: NsqEvent, options: BodyOptions): ShownBodies {
-  const { maxBytes, redacted } = options
+  const { maxBytes, redaction } = options
   if (maxBytes === 0 || event.end === event.start) return NONE
   const isAllThere = event.isWhole && event.end - event.start >= event.bytes
   const isBatch = event.command === 'MPUB'
   const all = isBatch ? bodiesIn(event.body) : [event.body]
-  if (redacted.length > 0) {
+  if (redaction?.isEmpty === false) {
     // An incomplete body cannot be redacted, so it is not shown.
-    const masked = isAllThere ? all.map((body) => redact(body, redacted)) : []
+    const masked = isAllThere ? all.map((body) => redact(body, redaction)) : []
     if (masked.includes(undefined)) return NONE
     return cut(masked as string[], maxBytes, !isAllThere)
   }
@@ -83,31 +82,11 @@ export function textIn(bytes: Uint8Array, isCut: boolean): string | undefined {
   return undefined
 }
 
-/** A value of `--redact` with commas may be a list or the name of one field, so both are masked. */
-export function fieldsIn(given: readonly string[]): readonly string[] {
-  if (!given.some((text) => text.includes(','))) return given
-  const listed = given.flatMap((text) => text.split(',').map((field) => field.trim()))
-  return [...new Set([...given, ...listed.filter((field) => field !== '')])]
-}
-
 /** Returns undefined if the body is not JSON, since the fields cannot be located then. */
-export function redact(body: Uint8Array, paths: readonly string[]): string | undefined {
+export function redact(body: Uint8Array, redaction: Redaction): string | undefined {
   try {
-    const value = parseJson(decoder.decode(body))
-    for (const path of fieldsIn(paths)) mask(value, path.split('.'))
-    return stringifyJson(value)
+    return stringifyJson(redaction.mask(parseJson(decoder.decode(body))))
   } catch {
     return undefined
   }
-}
-
-/** Masks a field, descending into every element of the arrays on its path. */
-function mask(value: unknown, [field = '', ...rest]: readonly string[]): void {
-  if (Array.isArray(value)) {
-    for (const one of value) mask(one, [field, ...rest])
-    return
-  }
-  if (!isJsonObject(value) || !Object.hasOwn(value, field)) return
-  if (rest.length === 0) value[field] = MASK
-  else mask(value[field], rest)
 }

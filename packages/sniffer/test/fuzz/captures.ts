@@ -8,6 +8,7 @@ import { Random, runInParts } from '@tsq/testing'
 
 import { CaptureError } from '../../src/capture/capture-error.ts'
 import type { NsqEvent } from '../../src/nsq/event.ts'
+import { Redaction } from '../../src/fields/redaction.ts'
 import { LinesView } from '../../src/show/lines-view.ts'
 import { SummaryView } from '../../src/show/summary/summary-view.ts'
 import type { View } from '../../src/show/view.ts'
@@ -70,7 +71,7 @@ function anyView(random: Random): View {
     () => new SummaryView(write, plain),
     () => new SummaryView(write, plain, true),
     () => LinesView.asText(write, plain, BODIES),
-    () => LinesView.asJson(write, { maxBytes: 50, redacted: ['name'] }),
+    () => LinesView.asJson(write, { maxBytes: 50, redaction: new Redaction(['name']) }),
   ])()
 }
 

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 
 import { sized } from '@tsq/testing'
 
+import { Redaction } from '../../src/fields/redaction.ts'
 import { duration, size, whole } from '../../src/show/units.ts'
 import { Conversation } from '../support/conversation.ts'
 import { pcap } from '../support/files.ts'
@@ -86,7 +87,7 @@ test('a UTF-8 body is shown as text and truncated between characters; others as 
 })
 
 test('fields are redacted at any depth, and a body that is not JSON is hidden entirely', () => {
-  const redacted = { ...BODIES, redacted: ['card', 'people.name'] }
+  const redacted = { ...BODIES, redaction: new Redaction(['card', 'people.name']) }
   const json = JSON.stringify({ card: 4711, people: [{ name: 'ann', age: 7 }], n: 1 })
   const { text } = shownBodyOf(json, redacted)
   assert.equal(text, '{"card":"***","people":[{"name":"***","age":7}],"n":1}')

@@ -6,7 +6,7 @@ import type { View } from '../../src/show/view.ts'
 import { Sniffer } from '../../src/sniffer.ts'
 import { PORTS } from './collected.ts'
 
-export const BODIES: BodyOptions = { maxBytes: 256, redacted: [] }
+export const BODIES: BodyOptions = { maxBytes: 256 }
 
 /** Shows a capture. */
 export function show(file: Buffer, view: View): void {

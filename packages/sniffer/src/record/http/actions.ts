@@ -4,7 +4,7 @@ import { currentIo, print, tableLines } from '@tsq/daemon/command'
 
 import type { HttpValues } from '../../command/options.ts'
 import { Printer } from '../../command/printer.ts'
-import { MASKED_CREDENTIALS, Masking } from '../../http/masking.ts'
+import { Masking } from '../../http/masking.ts'
 import { routesWith } from '../../http/route.ts'
 import { Routes } from '../../measure/routes.ts'
 import { ExchangeClock, isInWindow } from '../../replay/clock.ts'
@@ -12,7 +12,7 @@ import type { Exchanges } from '../../replay/source/exchange-order.ts'
 import type { ExchangeSource } from '../../replay/source/exchange-source.ts'
 import { routeColumns, routeJson } from '../../show/http/route-table.ts'
 import { safe, safeJson } from '../../show/safe-text.ts'
-import { counted, duration, whole } from '../../show/units.ts'
+import { counted, duration } from '../../show/units.ts'
 import { RecordingFile } from '../recording-file.ts'
 import { exchangeLine } from './exchange-json.ts'
 import { exchangeWriter, formatOf } from './exchange-writer.ts'
@@ -35,12 +35,12 @@ export interface ExchangeInput {
 
 export async function catExchanges({ exchanges, values, warn }: ExchangeInput): Promise<void> {
   const printer = new Printer(currentIo().stdout)
-  const masking = new Masking(values)
+  const masking = new Masking(values, { isStored: true })
   for await (const batch of exchanges) {
     for (const exchange of batch) printer.line(safeJson(exchangeLine(masking.apply(exchange))))
     await printer.flush()
   }
-  reportMasking(masking, warn)
+  for (const line of masking.report) warn(line)
 }
 
 export async function describeExchanges(
@@ -83,7 +83,7 @@ export async function copyExchanges(input: ExchangeInput): Promise<void> {
     maxAgeMs: 0,
   })
   const writer = exchangeWriter(format, file.write)
-  const masking = new Masking(values)
+  const masking = new Masking(values, { isStored: true })
   const clock = new ExchangeClock()
   try {
     for await (const batch of exchanges) {
@@ -101,12 +101,8 @@ export async function copyExchanges(input: ExchangeInput): Promise<void> {
     file.close()
   }
   warn(`wrote ${counted(writer.count, 'exchange')} to ${file.paths[0]}`)
-  reportMasking(masking, warn)
+  if (writer.count > 0) for (const line of masking.report) warn(line)
   for (const loss of writer.losses) source.addLoss(loss)
   if (writer.count === 0 && writer.losses.length === 0 && clock.hasBegun)
     warn('no requests: none is within --skip and --for')
-}
-
-function reportMasking({ credentialCount }: Masking, warn: (text: string) => void): void {
-  if (credentialCount > 0) warn(`${MASKED_CREDENTIALS}: ${whole(credentialCount)}`)
 }

@@ -5,6 +5,7 @@ import { textOf } from '../../http/content.ts'
 import {
   type Content,
   type Exchange,
+  type Fingerprint,
   FLAWS,
   type Head,
   type Header,
@@ -83,7 +84,8 @@ const unknownIn = (of: unknown, known: string, prefix: string): string[] =>
 
 /** The fields of a line that {@link exchangeFromLine} ignores. */
 export function unknownFields(fields: Fields): string[] {
-  const message = 't duration_ns version headers trailers body base64 bytes incomplete masked'
+  const message =
+    't duration_ns version headers trailers body base64 bytes incomplete masked fingerprints'
   return [
     ...unknownIn(fields, 'conn client server server_aliases tls request response', ''),
     ...unknownIn(fields['request'], `${message} method target`, 'request.'),
@@ -106,6 +108,7 @@ function headsOf(
     incomplete: message.flaw,
     bytes: message.flaw === undefined ? undefined : message.bodyBytes,
     masked: unlessEmpty(message.masked),
+    fingerprints: message.fingerprints,
     ...bodyFields(message.body),
   })
   return {
@@ -127,7 +130,8 @@ function messageFrom(fields: Fields, body = bodyIn(fields)): Head & Content {
     throw new Error(`"incomplete" must be one of ${FLAWS.join(', ')}`)
   // A double can hold microseconds but not nanoseconds.
   const beganAt = Number(t.slice(0, -3))
-  return {
+  const fingerprints = fingerprintsIn(fields['fingerprints'])
+  const message: Head & Content = {
     version: textIn(fields, 'version', /^\d\.\d$/, '1.1'),
     headers: headersIn(fields, 'headers'),
     trailers: headersIn(fields, 'trailers'),
@@ -138,6 +142,18 @@ function messageFrom(fields: Fields, body = bodyIn(fields)): Head & Content {
     beganAt,
     endedAt: beganAt + (typeof durationNs === 'number' ? Math.round(durationNs / 1_000) : 0),
   }
+  return fingerprints === undefined ? message : Object.assign(message, { fingerprints })
+}
+
+/** @throws {Error} if the value is neither absent nor a list of fingerprints */
+export function fingerprintsIn(list: unknown): readonly Fingerprint[] | undefined {
+  if (list === undefined || list === null) return undefined
+  if (Array.isArray(list) && list.every(isFingerprint)) return list
+  throw new Error('"fingerprints" must be a list of [place, hash]')
+}
+
+function isFingerprint(one: unknown): one is Fingerprint {
+  return Array.isArray(one) && typeof one[0] === 'string' && typeof one[1] === 'string'
 }
 
 function bodyIn(fields: Fields): Buffer {

@@ -1,7 +1,7 @@
 import type { CaptureAccount } from '../../account.ts'
 import type { ExchangeFilter } from '../../filter/exchange-filter.ts'
 import type { Exchange } from '../../http/exchange.ts'
-import { MASKED_CREDENTIALS, type Masking } from '../../http/masking.ts'
+import type { Masking } from '../../http/masking.ts'
 import { lossesIn } from '../../pipeline/account-report.ts'
 import type { Pipeline } from '../../pipeline/pipeline.ts'
 import { counted, size, whole } from '../../show/units.ts'
@@ -71,12 +71,11 @@ export class ExchangeRecorder {
     const counts = {
       'requests whose response was not captured': this.#unanswered,
       'incomplete requests, which cannot be replayed': this.#incompleteRequests,
-      [MASKED_CREDENTIALS]: this.#options.masking.credentialCount,
     }
     return [
       `${counted(count, 'exchange')}, ${size(this.#bodyBytes)} of bodies, in ${paths.join(' ')}`,
       ...Object.entries(counts).flatMap(([text, n]) => (n > 0 ? [`${text}: ${whole(n)}`] : [])),
-      ...(count > 0 ? [] : [`no requests: ${this.#whyEmpty(pipeline)}`]),
+      ...(count > 0 ? this.#options.masking.report : [`no requests: ${this.#whyEmpty(pipeline)}`]),
     ]
   }
 

@@ -20,7 +20,7 @@ export const CONNECTION_DIGITS = 16
 const FRAMING = /^(?:content-length|transfer-encoding)$/i
 
 export function isGor(start: Buffer): boolean {
-  return /^[123] \w/.test(start.toString('latin1', 0, 3))
+  return /^\s*[123] \w/.test(start.toString('utf8', 0, 8))
 }
 
 /**

@@ -100,11 +100,14 @@ const named = ([name, value]: Header): object => ({
   value: readable(value),
 })
 
-function commonOf({ version, headers, trailers, bodyBytes, flaw }: HttpMessage): object {
+function commonOf(message: HttpMessage): object {
+  const { version, headers, trailers, bodyBytes, flaw, masked, fingerprints } = message
   return {
     httpVersion: `HTTP/${version}`,
     headers: headers.map(named),
     _trailers: trailers.length === 0 ? undefined : trailers.map(named),
+    _masked: masked.length === 0 ? undefined : masked,
+    _fingerprints: fingerprints,
     headersSize: UNKNOWN,
     bodySize: bodyBytes,
     comment: flaw && `the body is incomplete: ${flaw}`,

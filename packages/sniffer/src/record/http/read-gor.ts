@@ -1,5 +1,6 @@
 // Reads goreplay's files: see gor.ts.
 
+import { MASK } from '../../fields/redaction.ts'
 import {
   type Content,
   type Exchange,
@@ -9,14 +10,14 @@ import {
   type HttpConnection,
   type HttpRequest,
   isInterim,
+  MASKED_BODY,
   type ResponseHead,
 } from '../../http/exchange.ts'
 import { type Grammar, REQUESTS, RESPONSES } from '../../http/grammar.ts'
 import { MessageReader } from '../../http/message-reader.ts'
-import { MASK } from '../../show/shown-body.ts'
 import { counted } from '../../show/units.ts'
-import { splitPieces } from '../format/split-pieces.ts'
-import { CONNECTION_DIGITS, META_LINE, SEPARATOR } from './gor.ts'
+import { CONNECTION_DIGITS, META_LINE } from './gor.ts'
+import { GorRecords } from './gor-records.ts'
 
 const MAX_META_BYTES = 256
 /** goreplay records no responses by default, so a message waits for its counterpart only this long. */
@@ -26,6 +27,8 @@ const RECORD_BYTES = 500
 /** A connection that reappears after this many others gets a new number. */
 const MAX_CONNECTIONS = 100_000
 const BATCH_SIZE = 256
+/** The format cannot say what is masked. */
+const MASKED_FIELD = /^\*{3}$|[:=[,]"\*{3}"|=\*{3}(?:&|$)/
 
 interface GorRecord {
   readonly kind: string
@@ -46,7 +49,8 @@ export async function* readGor(
   onLoss: (text: string) => void,
 ): AsyncGenerator<Exchange[]> {
   const pairs = new GorPairs()
-  for await (const parts of splitPieces(pieces, SEPARATOR, 'record')) {
+  const records = new GorRecords()
+  for await (const parts of records.of(pieces)) {
     for (const part of parts) {
       if (part.length > 0) pairs.add(part)
       if (pairs.ready.length >= BATCH_SIZE) yield pairs.ready.splice(0)
@@ -57,6 +61,10 @@ export async function* readGor(
   yield pairs.ready
   if (pairs.invalid > 0)
     onLoss(`${counted(pairs.invalid, 'record')} cut short or not valid HTTP/1.x`)
+  if (records.unrestored > 0) {
+    const bodies = counted(records.unrestored, 'message')
+    onLoss(`the line ends were changed to CRLF, and the body of ${bodies} cannot be restored`)
+  }
   if (pairs.unpaired > 0) onLoss(`${counted(pairs.unpaired, 'response')} without a request skipped`)
 }
 
@@ -144,6 +152,8 @@ class GorPairs {
     const onMessage = (message: H & Content): void => {
       const masked = message.headers.filter(([, value]) => value === MASK)
       const names = new Set(masked.map(([name]) => name.toLowerCase()))
+      if (message.body.includes(MASK) && MASKED_FIELD.test(message.body.toString('latin1')))
+        names.add(MASKED_BODY)
       messages.push(Object.assign(message, { endedAt, masked: [...names] }))
     }
     const reader = new MessageReader(grammar, { onHead, onMessage, onLoss: () => {} }, Infinity)

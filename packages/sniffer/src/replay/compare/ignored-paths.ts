@@ -1,41 +1,56 @@
-// `--ignore`: the paths in JSON bodies that may differ.
+// `--ignore` and `--ignore-absent`: the fields that may differ.
 
-/** A key of an object, or an index of an array. */
-export type Step = string | number
+import { covers, parseRules, type PathRule, type Step } from '../../fields/paths.ts'
 
-/** A route such as `GET /orders/:id`, and what follows it. */
-const SCOPED = /^([A-Z]+ \/\S*)\s+(.+)$/
-/** `.key`, `["key"]`, `[0]`, `[*]` or `[]`; `..` is JSONPath's any depth. */
-const STEP = /\.(?=\.)|\.?\[(?:("(?:[^"\\]|\\.)*")|(\d+)|\*?)\]|\.([^.[\]]+)/y
-const ANY = Symbol('one step')
-const ANY_DEPTH = Symbol('any number of steps')
-
-type Pattern = readonly (string | typeof ANY | typeof ANY_DEPTH)[]
-
-interface Rule {
-  readonly text: string
-  readonly route: string | undefined
-  readonly pattern: Pattern
+interface Rule extends PathRule {
+  readonly allowsAbsence: boolean
 }
 
 export class IgnoredPaths {
   readonly #rules: readonly Rule[]
   readonly #used = new Set<Rule>()
 
-  /** @param texts valid for `ignoredPathProblem` */
-  constructor(texts: readonly string[]) {
-    this.#rules = texts.flatMap((text) => parseRules(text)!)
+  /** Both lists must be valid for `ignoredPathProblem`. */
+  constructor(values: readonly string[], absences: readonly string[] = []) {
+    this.#rules = [values, absences].flatMap((texts, i) =>
+      texts
+        .flatMap((text) => parseRules(text)!)
+        .map((rule) => ({ ...rule, allowsAbsence: i === 1 })),
+    )
   }
 
-  /** The paths that have hidden no difference. */
+  /** One sentence for each path that has hidden no difference. */
   get unused(): string[] {
-    return this.#rules.filter((rule) => !this.#used.has(rule)).map(({ text }) => text)
+    return this.#rules
+      .filter((rule) => !this.#used.has(rule))
+      .map(
+        ({ text, allowsAbsence }) =>
+          `--ignore${allowsAbsence ? '-absent' : ''} hid no difference: ${text}`,
+      )
   }
 
-  /** Whether a difference at this path, or inside what a rule names, is ignored. */
-  covers(route: string, path: readonly Step[]): boolean {
-    const rules = this.#rules.filter(
-      (rule) => (rule.route ?? route) === route && matches(rule.pattern, 0, path, 0),
+  /**
+   * Whether a difference at this path is ignored. Inside a field that a rule names, every difference is.
+   *
+   * @param isAbsent whether the target's response lacks the field
+   */
+  covers(route: string, path: readonly Step[], isAbsent = false): boolean {
+    return this.#covers(this.#rules, route, path, isAbsent)
+  }
+
+  /** For a path such as `header.location`. Only a rule that spells out its first step applies: `$` is the body. */
+  coversOutsideBody(route: string, path: readonly Step[], isAbsent = false): boolean {
+    const rules = this.#rules.filter(({ pattern }) => pattern[0] === path[0] && pattern.length > 1)
+    return this.#covers(rules, route, path, isAbsent)
+  }
+
+  #covers(all: readonly Rule[], route: string, path: readonly Step[], isAbsent: boolean): boolean {
+    // A shorter array is another value of the array.
+    const required = isAbsent && typeof path.at(-1) === 'string' ? path.slice(0, -1) : path
+    const rules = all.filter(
+      (rule) =>
+        (rule.route ?? route) === route &&
+        covers(rule.pattern, rule.allowsAbsence ? path : required),
     )
     for (const rule of rules) this.#used.add(rule)
     return rules.length > 0
@@ -46,55 +61,4 @@ export function ignoredPathProblem(text: string): string | undefined {
   return parseRules(text) === undefined
     ? `${text} must be a path such as meta.time, items[].id or **.updated_at`
     : undefined
-}
-
-/** Writes a path as `--ignore` reads it. @param hasIndexes false for `[]`, which stands for any index */
-export function pathText(path: readonly Step[], hasIndexes: boolean): string {
-  const steps = path.map((step) => {
-    if (typeof step === 'number') return hasIndexes ? `[${step}]` : '[]'
-    return /^[\p{L}\p{N}_@$:-]+$/u.test(step) ? `.${step}` : `[${JSON.stringify(step)}]`
-  })
-  return `$${steps.join('')}`
-}
-
-/** Paths may be separated by commas, unless a key is quoted. */
-function parseRules(given: string): Rule[] | undefined {
-  const [, route, list = given] = SCOPED.exec(given.trim()) ?? []
-  const rules: Rule[] = []
-  for (const path of list.includes('"') ? [list] : list.split(',')) {
-    const pattern = parsePattern(path.trim())
-    if (pattern === undefined) return undefined
-    rules.push({ text: `${route ?? ''} ${path.trim()}`.trim(), route, pattern })
-  }
-  return rules
-}
-
-function parsePattern(given: string): Pattern | undefined {
-  if (given === '' || /^(?:[A-Z]+ )?\//.test(given)) return undefined
-  const rest = given.replace(/^(?:\$|(?:response\.)?body\.json)(?=$|[.[])/, '')
-  const path = rest === '' || /^[.[]/.test(rest) ? rest : `.${rest}`
-  const pattern: Pattern[number][] = []
-  for (STEP.lastIndex = 0; STEP.lastIndex < path.length;) {
-    const [all, quoted, index, key] = STEP.exec(path) ?? []
-    if (all === undefined) return undefined
-    if (all === '.' || key === '**') pattern.push(ANY_DEPTH)
-    else if (quoted === undefined) pattern.push(key === '*' ? ANY : (key ?? index ?? ANY))
-    else {
-      try {
-        pattern.push(JSON.parse(quoted) as string)
-      } catch {
-        return undefined
-      }
-    }
-  }
-  return pattern
-}
-
-function matches(pattern: Pattern, at: number, path: readonly Step[], from: number): boolean {
-  const part = pattern[at]
-  if (part === undefined) return true
-  if (part === ANY_DEPTH && matches(pattern, at + 1, path, from)) return true
-  if (from === path.length) return false
-  if (part === ANY_DEPTH) return matches(pattern, at, path, from + 1)
-  return (part === ANY || part === String(path[from])) && matches(pattern, at + 1, path, from + 1)
 }

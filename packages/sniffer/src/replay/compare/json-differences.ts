@@ -1,6 +1,6 @@
 import { compareNumber, isJsonObject, isLosslessNumber } from '@tsq/daemon/json'
 
-import type { Step } from './ignored-paths.ts'
+import type { Step } from '../../fields/paths.ts'
 
 /** @param path is borrowed for the call. An absent value is undefined. */
 export type OnDifference = (path: readonly Step[], recorded: unknown, replayed: unknown) => void

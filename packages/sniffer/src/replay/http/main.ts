@@ -7,10 +7,12 @@ import { currentIo, painterFor, UsageError } from '@tsq/daemon/command'
 
 import { onSignals } from '../../pipeline/signals.ts'
 import { Comparer } from '../compare/comparer.ts'
+import { CorrelationTally } from '../correlate/tally.ts'
 import { dropAfterMsOf, LIVE_DELAY_MS, type ReplayValues } from '../options.ts'
-import { PROGRESS_EVERY_MS, plannedTime } from '../report.ts'
-import { ThreadSleeper, TimerSleeper } from '../sleeper.ts'
+import { plannedTime, WOULD_FAIL } from '../report.ts'
+import { ReplayRun } from '../run.ts'
 import { HttpInput, REPLAY_HEADER } from './input.ts'
+import { DEFAULT_TIMEOUT_MS } from './options.ts'
 import { Planner } from './planner.ts'
 import { HttpReplayer } from './replayer.ts'
 import {
@@ -29,6 +31,7 @@ interface Replay {
   readonly targets: readonly HttpTarget[]
   readonly planner: Planner
   readonly input: HttpInput
+  readonly files: readonly string[]
   readonly warn: (text: string) => void
 }
 
@@ -45,11 +48,11 @@ export async function replayHttp(
   await refuseOverwriting(values.html, files)
   const guard = values.isSameCluster ? undefined : await HttpGuard.of(targets)
   await using input = new HttpInput(values, files, guard, warn)
-  const replay = { values, targets, planner, input, warn }
+  const replay = { values, targets, planner, input, files, warn }
   return await (values.isDryRun ? dryRun(replay) : play(replay))
 }
 
-async function dryRun({ values, targets, planner, input }: Replay): Promise<boolean> {
+async function dryRun({ values, targets, planner, input, warn }: Replay): Promise<boolean> {
   let isInterrupted = false
   using _ = onSignals(() => {
     isInterrupted = true
@@ -61,89 +64,118 @@ async function dryRun({ values, targets, planner, input }: Replay): Promise<bool
     let endMs = 0
     planner.restart()
     for await (const batch of input.open()) {
-      for (const plan of batch.flatMap((exchange) => planner.plan(exchange) ?? [])) {
+      for (const exchange of batch) {
+        const plan = planner.plan(exchange)
+        if (values.feedsResponses) input.feedBack(exchange)
+        if (plan === undefined) continue
         endMs = Math.max(endMs, plan.dueMs)
         for (const target of targets.length > 0 ? plan.targets : ['']) results.addPlan(plan, target)
       }
     }
+    await input.middleware?.endFeedback()
     totalMs += endMs
     if (isInterrupted) break
   }
   currentIo().stdout.write(httpForecast(planner, results, plannedTime(values.speed, totalMs)))
-  return (await input.report(planner.counts)) && !(values.isStrict && planner.counts.unsendable > 0)
+  const { recorded, requests, answered, unsendable } = planner.counts
+  const refusal = answered === 0 && requests > 0 ? withoutResponses(values) : undefined
+  if (refusal !== undefined) warn(WOULD_FAIL + refusal)
+  return (await input.report(recorded, requests)) && !(values.isStrict && unsendable > 0)
 }
 
-/** Reads the files once before anything is sent, which also lets the guard see all of them. */
-async function announce({ values, targets, input, warn }: Replay): Promise<void> {
+/** Why traffic without responses cannot be replayed with these flags, if so. */
+function withoutResponses({ isCompared, isCorrelated }: ReplayValues): string | undefined {
+  const advice = 'goreplay records them only with --input-raw-track-response'
+  if (isCompared) return `--compare found no recorded response to compare; ${advice}`
+  return isCorrelated ? `--correlate found no recorded response to follow; ${advice}` : undefined
+}
+
+/** Reads the files once before anything is sent, so that every refusal comes before the first request. */
+async function announce(replay: Replay, comparer: Comparer | undefined): Promise<void> {
+  const { values, targets, input, warn } = replay
   const to = [...new Set(targets.map(({ address }) => address))].join(', ')
   if (!input.canReread) {
     warn(`sending requests to ${to}, writing ones too; they cannot be counted in advance`)
     return
   }
-  const planner = new Planner(values, targets)
-  for await (const batch of input.openBeforeMiddleware())
-    for (const exchange of batch) planner.plan(exchange)
+  const planner = new Planner(values, targets, { onlyCounts: true })
+  for await (const batch of input.openBeforeMiddleware()) {
+    for (const exchange of batch) {
+      planner.plan(exchange)
+      comparer?.concealer.learn(exchange)
+    }
+  }
   const { rounds, middleware } = values
+  const { counts } = planner
+  const refusal =
+    counts.answered === 0 && counts.requests > 0 ? withoutResponses(values) : undefined
+  if (refusal !== undefined && !(await middlewareAddsResponses(replay))) throw new Error(refusal)
   const caveat = middleware === '' ? '' : ', unless --middleware changes that'
-  warn(`sending to ${to}: ${requestsLine(planner.counts, rounds)}${caveat}`)
-  if (middleware === '') for (const line of changeLines(planner.counts, rounds)) warn(line)
+  warn(`sending to ${to}: ${requestsLine(counts, rounds)}${caveat}`)
+  if (middleware === '') for (const line of changeLines(counts, rounds)) warn(line)
+}
+
+async function middlewareAddsResponses({ values, files }: Replay): Promise<boolean> {
+  if (values.middleware === '') return false
+  await using input = new HttpInput(values, files, undefined, () => {})
+  for await (const batch of input.open()) {
+    if (batch.some(({ response }) => response !== undefined)) return true
+    if (values.feedsResponses) for (const exchange of batch) input.feedBack(exchange)
+  }
+  return false
 }
 
 async function play(replay: Replay): Promise<boolean> {
   const { values, targets, planner, input, warn } = replay
-  const { isLive, isCompared, order, rootCaFile } = values
+  const { isLive, isCompared, isCorrelated, feedsResponses, order, rootCaFile } = values
   const trust = loadClientTls({ rootCa: { flag: 'tls-root-ca-file', file: rootCaFile } })
-  await announce(replay)
-  await Promise.all(targets.map(reachHttp))
+  const tls = { ...trust, rejectUnauthorized: !values.isInsecure }
+  const comparer = isCompared ? new Comparer(values, planner.supplied.secrets) : undefined
+  await announce(replay, comparer)
+  // With any other --host, the name on the certificate depends on the request.
+  const hasOwnName = values.host === 'target' && values.headerRules.length === 0
+  await Promise.all(targets.map((target) => reachHttp(target, hasOwnName ? tls : undefined)))
   // The report quotes recorded responses, so it is as private as a recording.
   await using html = values.html === '' ? undefined : await open(values.html, 'w', 0o600)
-  const results = new Results(targets.length > 1, isCompared ? new Comparer(values) : undefined)
-  const sleeper = values.isPrecise ? new ThreadSleeper() : new TimerSleeper()
-  let fatal: string | undefined
+  const results = new Results(
+    targets.length > 1,
+    comparer,
+    isCorrelated ? new CorrelationTally() : undefined,
+  )
+  await using run = new ReplayRun(values, input, warn)
   const replayer = new HttpReplayer({
     targets,
     planner,
     results,
-    sleeper,
+    sleeper: run.sleeper,
     rounds: values.rounds,
+    speed: values.speed,
     isCausal: order === 'auto' ? isCompared : order === 'causal',
     liveDelayMs: isLive ? LIVE_DELAY_MS : undefined,
     maxConnections: values.maxConnections,
     timeoutMs: values.timeoutMs,
+    extendsTimeout: values.timeoutMs === DEFAULT_TIMEOUT_MS,
     giveUpAfterMs: values.giveUpAfterMs,
     dropAfterMs: dropAfterMsOf(values),
-    keptBytes: isCompared ? values.maxBodyBytes : undefined,
-    tls: { ...trust, rejectUnauthorized: !values.isInsecure },
-    onFatal: (reason) => {
-      fatal ??= reason
-      input.abort()
-    },
-  })
-  using _ = onSignals((count) => {
-    if (count === 1 && isLive) {
-      warn('stopping the capture and sending the rest; press Ctrl-C again to quit')
-      input.stop()
-      return
-    }
-    if (count === 1) warn('waiting for outstanding responses; press Ctrl-C again to quit')
-    if (count === 1) replayer.stop()
-    else replayer.giveUp()
-    input.abort()
+    keptBytes: isCompared || isCorrelated || feedsResponses ? values.maxBodyBytes : undefined,
+    tls,
+    feedBack: feedsResponses ? input.feedBack : undefined,
+    afterRound: () => input.middleware?.endFeedback(),
+    onFatal: run.onFatal,
   })
   const outcome = { planner, results, isTimed: values.speed !== Infinity }
-  const timer = setInterval(() => warn(httpProgress(outcome, replayer.open)), PROGRESS_EVERY_MS)
   try {
-    await replayer.run(() => input.open())
+    await run.play({
+      replayer,
+      run: () => replayer.run(() => input.open()),
+      progress: () => httpProgress(outcome, replayer.open),
+      report: () => (planner.counts.recorded > 0 ? httpReport(outcome, painterFor()) : ''),
+    })
   } finally {
-    clearInterval(timer)
-    await sleeper.close()
-    // Also after an error: the user must know what the targets have already.
-    if (planner.counts.recorded > 0) currentIo().stdout.write(httpReport(outcome, painterFor()))
     await html?.writeFile(httpReportHtml(outcome))
   }
-  if (fatal !== undefined) throw new Error(fatal)
-  const isInputGood = await input.report(planner.counts)
-  const { total, counts, comparer } = results
+  const isInputGood = await input.report(planner.counts.recorded, planner.counts.requests)
+  const { total, counts } = results
   if (comparer?.compared === 0) throw new Error('--compare found no recorded response to compare')
   const isExact = counts.dropped + planner.counts.unsendable === 0
   const isDone = !replayer.isStopped && total.failed + total.differing === 0

@@ -6,6 +6,8 @@ import { httpOptions } from '../../command/options.ts'
 import { HTTP } from '../../pipeline/options.ts'
 import { ignoredPathProblem } from '../compare/ignored-paths.ts'
 import { headerProblem, nameProblem } from './rewriter.ts'
+import { parseHeaderRule, parseParameter, problemIn, Substitution } from './rules.ts'
+import { parseSetting } from './supplied-fields.ts'
 
 const COMPARE = 'Comparing HTTP responses'
 
@@ -17,7 +19,7 @@ export const compareOptions = defineOptions({
   comparedHeaders: textList({
     flag: 'compare-header',
     group: COMPARE,
-    doc: 'response header to compare besides Content-Type, such as Cache-Control',
+    doc: 'response header to compare besides Content-Type and the Location of a redirect, such as Cache-Control',
     check: firstProblem(nameProblem),
   }),
   comparedBodies: choice({
@@ -25,17 +27,43 @@ export const compareOptions = defineOptions({
     choices: ['json', 'all', 'none'],
     default: 'json',
     group: COMPARE,
-    doc: 'which bodies to compare; all compares those that are not JSON byte by byte',
+    doc: 'which bodies to compare: json includes lines and events of JSON, and all compares the others byte by byte',
   }),
   ignoredPaths: textList({
     flag: 'ignore',
     group: COMPARE,
-    doc: "path in JSON bodies that may differ, such as meta.time, 'items[].id' or '**.updated_at'. With a route before it, such as 'GET /orders/:id total', it applies only there",
+    doc: "field whose value may differ, such as meta.time, 'items[].id', '**.updated_at' or header.location. With a route before it, such as 'GET /orders/:id total', it applies only there",
+    check: firstProblem(ignoredPathProblem),
+  }),
+  absentPaths: textList({
+    flag: 'ignore-absent',
+    group: COMPARE,
+    doc: 'like --ignore, but the field may also be missing from the response',
     check: firstProblem(ignoredPathProblem),
   }),
 })
 
+export const DEFAULT_TIMEOUT_MS = 30_000
+
 export const httpReplayOptions = defineOptions({
+  isCorrelated: boolean({
+    flag: 'correlate',
+    default: false,
+    group: HTTP,
+    doc: "follow the target's state: where its response has another cookie, id or token than the recorded one, send its value in later requests",
+  }),
+  credentialsFile: text({
+    flag: 'credentials',
+    default: '',
+    group: HTTP,
+    doc: 'JSON file of test accounts, such as [{"username": "anna", "password": "test"}]. A request gets its masked fields from the account that agrees with its other fields',
+  }),
+  setFields: textList({
+    flag: 'set-field',
+    group: HTTP,
+    doc: 'replace a field wherever a form, a query or a JSON body has it, such as password=test. It takes the paths of --ignore',
+    check: problemIn(parseSetting),
+  }),
   host: text({
     flag: 'host',
     default: 'target',
@@ -56,6 +84,40 @@ export const httpReplayOptions = defineOptions({
     doc: 'remove a request header, such as Cookie',
     check: firstProblem(nameProblem),
   }),
+  headerRules: textList({
+    flag: 'rewrite-header',
+    group: HTTP,
+    doc: "change a request header by regular expression, such as 'X-Tenant: (.*)-prod,$1-test'",
+    check: problemIn(parseHeaderRule),
+  }),
+  urlRules: textList({
+    flag: 'rewrite-url',
+    group: HTTP,
+    doc: "change the path and query by regular expression, such as '^/v1/(.*):/v2/$1' or 's#^/v1/#/v2/#'. The first rule that matches applies",
+    check: problemIn((rule) => new Substitution(rule, ':')),
+  }),
+  setParameters: textList({
+    flag: 'set-param',
+    group: HTTP,
+    doc: 'add or replace a query parameter, such as api_key=test',
+    check: problemIn(parseParameter),
+  }),
+  clientHeader: text({
+    flag: 'client-address-header',
+    default: '',
+    group: HTTP,
+    doc: "send the recorded client's IP address in this header, such as X-Real-IP",
+    check: (name) =>
+      /^[\w-]*$/.test(name) && headerProblem(`${name || 'X'}: 1`) === undefined
+        ? undefined
+        : 'must be the name of a header',
+  }),
+  feedsResponses: boolean({
+    flag: 'middleware-responses',
+    default: false,
+    group: HTTP,
+    doc: "write each exchange, with the target's response in its field replayed, to file descriptor 3 of --middleware",
+  }),
   order: choice({
     flag: 'order',
     choices: ['auto', 'connection', 'causal'],
@@ -65,10 +127,10 @@ export const httpReplayOptions = defineOptions({
   }),
   timeoutMs: duration({
     flag: 'timeout',
-    default: 30_000,
+    default: DEFAULT_TIMEOUT_MS,
     min: 1,
     group: HTTP,
-    doc: 'how long to wait for a whole response',
+    doc: 'how long to wait for a whole response. The default grows by the recorded latency where that was longer',
   }),
   rootCaFile: text({
     flag: 'tls-root-ca-file',

@@ -2,16 +2,23 @@
 
 import { filterFrom } from '../../command/request.ts'
 import { compileExchangeFilter, type ExchangeFilter } from '../../filter/exchange-filter.ts'
-import { type Exchange, MASKED_BODY, MASKED_QUERY } from '../../http/exchange.ts'
+import { MASK } from '../../fields/redaction.ts'
+import {
+  type Exchange,
+  type HttpRequest,
+  isWriting,
+  MASKED_BODY,
+  MASKED_QUERY,
+} from '../../http/exchange.ts'
 import { type RouteOf, routesWith } from '../../http/route.ts'
-import { MASK } from '../../show/shown-body.ts'
 import { ExchangeClock, isInWindow } from '../clock.ts'
 import { type ReplayValues, scheduleOptionsOf } from '../options.ts'
 import { isKeySampled, shareOf } from '../sampling.ts'
 import { Schedule } from '../schedule.ts'
 import { targetsFor } from '../target/targets.ts'
-import { isWriting, Rewriter, type Rewritten, UNSENDABLE } from './rewriter.ts'
+import { Rewriter, type Rewritten, UNSENDABLE } from './rewriter.ts'
 import { type RequestKey, requestKeyFor } from './sample-key.ts'
+import { SuppliedFields } from './supplied-fields.ts'
 import type { HttpTarget } from './targets.ts'
 
 export interface Plan {
@@ -33,6 +40,8 @@ export class PlanCounts {
   recorded = 0
   leftOut = 0
   requests = 0
+  /** Those that have a recorded response. */
+  answered = 0
   /** By method. */
   readonly writing = new Map<string, number>()
   /** Among those left out, by the end of the sentence "left out because". */
@@ -48,17 +57,23 @@ export class PlanCounts {
 export class Planner {
   readonly counts = new PlanCounts()
   clock = new ExchangeClock()
+  readonly supplied: SuppliedFields
   readonly #values: ReplayValues
   readonly #targets: readonly HttpTarget[]
   readonly #routeOf: RouteOf
   readonly #filter: ExchangeFilter | undefined
   readonly #keyOf: RequestKey | undefined
   readonly #rewriter: Rewriter
+  readonly #needsRoutes: boolean
   #schedule: Schedule
   #index = 0
 
-  /** @throws {UsageError} if the filter is invalid */
-  constructor(values: ReplayValues, targets: readonly HttpTarget[]) {
+  /**
+   * @param onlyCounts leaves out the routes of the plans, unless a flag needs them
+   * @throws {UsageError} if the filter is invalid
+   */
+  constructor(values: ReplayValues, targets: readonly HttpTarget[], { onlyCounts = false } = {}) {
+    this.#needsRoutes = !onlyCounts || values.setFields.length > 0
     // Property access on the options object is too slow to repeat for every request.
     this.#values = { ...values }
     this.#targets = targets
@@ -68,7 +83,36 @@ export class Planner {
     )
     this.#keyOf = requestKeyFor(values.sampleKey)
     this.#rewriter = new Rewriter(values)
+    this.supplied = new SuppliedFields(values.setFields, values.credentialsFile)
     this.#schedule = new Schedule(scheduleOptionsOf(values), 0)
+  }
+
+  /** One sentence for each flag that had no effect. */
+  get unused(): string[] {
+    return [...this.#rewriter.unused, ...this.supplied.unused]
+  }
+
+  /** @param correlated the exchange's request with a target's values */
+  rewrite(
+    exchange: Exchange,
+    route: string,
+    correlated?: HttpRequest,
+  ): ReturnType<Rewriter['apply']> {
+    const { supplied } = this
+    const request = correlated ?? exchange.request
+    return this.#rewriter.apply(
+      exchange,
+      supplied.isEmpty ? request : supplied.apply(request, route, exchange.request),
+    )
+  }
+
+  /** Counts what a request lacks as it is sent. */
+  countMasked({ request: { masked } }: Exchange, request: Rewritten, copies = 1): void {
+    const { counts } = this
+    if (request.lacksCredentials) counts.withoutCredentials += copies
+    const isInBody = masked.includes(MASKED_BODY) && request.body.includes(MASK)
+    if (isInBody || (masked.includes(MASKED_QUERY) && request.path.includes(MASK)))
+      counts.withMaskedFields += copies
   }
 
   /** Begins a round of `--loop`. */
@@ -87,7 +131,8 @@ export class Planner {
     const endedUs = beganUs + Math.max(0, endedAt - recorded.beganAt)
     this.counts.recorded += 1
     if (!this.#selects(exchange, beganUs)) return this.#leaveOut()
-    const request = this.#rewriter.apply(exchange)
+    const route = this.#needsRoutes ? this.#routeOf(recorded) : ''
+    const request = this.rewrite(exchange, route)
     if (typeof request === 'string') {
       this.counts.unsendable += 1
       return this.#leaveOut(UNSENDABLE[request])
@@ -105,7 +150,6 @@ export class Planner {
       return this.#leaveOut('no --to maps their server')
     // Live exchanges arrive as they end.
     const dueMs = this.#schedule.dueMs(isLive ? endedUs : beganUs, request.body.length)
-    const route = this.#routeOf(recorded)
     const plan = {
       exchange,
       request,
@@ -140,13 +184,13 @@ export class Planner {
 
   #count(plan: Plan): void {
     const { counts } = this
-    const { masked, trailers, method, version } = plan.exchange.request
+    const { trailers, method, version } = plan.exchange.request
     const copies = Math.max(1, plan.targets.length)
     counts.requests += copies
     if (plan.isWriting) increase(counts.writing, methodGroupOf(method), copies)
-    if (plan.request.lacksCredentials) counts.withoutCredentials += copies
-    if (masked.includes(MASKED_BODY) || masked.includes(MASKED_QUERY))
-      counts.withMaskedFields += copies
+    if (plan.exchange.response !== undefined) counts.answered += copies
+    // With correlation, that is known only when it is sent.
+    if (!this.#values.isCorrelated) this.countMasked(plan.exchange, plan.request, copies)
     if (trailers.length > 0) counts.withoutTrailers += copies
     if (version !== '1.1') counts.asNewerVersion += copies
     if (this.#schedule.isOutOfOrder && !this.#values.isLive) counts.outOfOrder += 1

@@ -2,11 +2,14 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
-import { weightOf } from '../../http/exchange.ts'
+import { type Exchange, weightOf } from '../../http/exchange.ts'
+import type { Site } from '../compare/location.ts'
+import { Correlator } from '../correlate/correlator.ts'
 import type { Sleeper } from '../sleeper.ts'
 import type { Exchanges } from '../source/exchange-order.ts'
 import type { Plan, Planner } from './planner.ts'
 import type { Results } from './results.ts'
+import { hostAt, type Rewritten } from './rewriter.ts'
 import { type Job, type Result, Sender, type SenderOptions } from './sender.ts'
 import type { HttpTarget } from './targets.ts'
 
@@ -16,7 +19,10 @@ const MAX_OPEN_BYTES = 64 << 20
 /** Requests handed over before yielding to the event loop, so that responses are read. */
 const BURST = 256
 
-export interface HttpReplayOptions extends Omit<SenderOptions, 'onSent' | 'onResult'> {
+export interface HttpReplayOptions extends Omit<
+  SenderOptions,
+  'delays' | 'prepare' | 'onSent' | 'onResult'
+> {
   readonly targets: readonly HttpTarget[]
   readonly planner: Planner
   readonly results: Results
@@ -26,11 +32,18 @@ export interface HttpReplayOptions extends Omit<SenderOptions, 'onSent' | 'onRes
   readonly isCausal: boolean
   /** The delay of a live replay. Undefined for a recording, which is timed from the start of the replay. */
   readonly liveDelayMs: number | undefined
+  /** Called for each result, and without a target for a request that is left out. */
+  readonly feedBack: ((exchange: Exchange, target?: string, result?: Result) => void) | undefined
+  /** Called when every request of a round has its result. */
+  readonly afterRound: () => Promise<void> | undefined
 }
 
 export class HttpReplayer {
   readonly #options: HttpReplayOptions
   readonly #senders = new Map<string, Sender>()
+  readonly #targets = new Map<string, HttpTarget>()
+  /** By target, with `--correlate`. */
+  readonly #correlators = new Map<string, Correlator>()
   readonly #stop = new AbortController()
   readonly #reads = new Set<Job>()
   readonly #writes = new Set<Job>()
@@ -40,6 +53,9 @@ export class HttpReplayer {
   constructor(options: HttpReplayOptions) {
     this.#options = options
     const handlers = {
+      delays: ({ target, step }: Job, wake: () => void): boolean =>
+        this.#correlators.get(target)!.delays(step!, wake),
+      prepare: (job: Job): Rewritten | string => this.#prepare(job),
       onSent: (lateMs: number): void => options.results.sent(lateMs * 1_000),
       onResult: (job: Job, result: Result): void => this.#end(job, result),
       onFatal: (reason: string): void => {
@@ -49,6 +65,7 @@ export class HttpReplayer {
     }
     for (const target of options.targets) {
       if (this.#senders.has(target.address)) continue
+      this.#targets.set(target.address, target)
       this.#senders.set(target.address, new Sender(target, { ...options, ...handlers }))
     }
   }
@@ -81,11 +98,17 @@ export class HttpReplayer {
     try {
       for (let round = 0; round < rounds && !this.isStopped; round++) {
         planner.restart()
+        const { correlation } = results
+        if (correlation !== undefined)
+          for (const address of this.#targets.keys())
+            this.#correlators.set(address, new Correlator(correlation))
         await this.#play(open())
         while (this.open > 0) await this.#nextResult()
+        await this.#options.afterRound()
       }
     } finally {
       while (this.open > 0) await this.#nextResult()
+      results.settle()
       results.tookMs = performance.now() - beganMs
       await this.#close()
     }
@@ -99,7 +122,10 @@ export class HttpReplayer {
       for (const exchange of batch) {
         if (this.isStopped) return
         const plan = planner.plan(exchange)
-        if (plan === undefined) continue
+        if (plan === undefined) {
+          this.#options.feedBack?.(exchange)
+          continue
+        }
         startMs ??= this.#startOf(plan)
         const dueMs = startMs + plan.dueMs
         if (dueMs - performance.now() > sleeper.minMs) await sleeper.until(dueMs, this.#stop.signal)
@@ -108,7 +134,10 @@ export class HttpReplayer {
           while (this.#reads.has(job) || this.#writes.has(job)) await this.#nextResult()
         }
         while (this.open >= MAX_OPEN || this.#openBytes >= MAX_OPEN_BYTES) await this.#nextResult()
-        for (const target of plan.targets) this.#send({ plan, target, dueMs, next: undefined })
+        for (const target of plan.targets) {
+          const step = this.#correlators.get(target)?.plan(plan)
+          this.#send({ plan, target, step, dueMs, next: undefined })
+        }
       }
     }
   }
@@ -133,12 +162,37 @@ export class HttpReplayer {
     this.#senders.get(job.target)!.send(job)
   }
 
+  #prepare({ plan: { exchange, route }, target, step }: Job): Rewritten | string {
+    const { planner } = this.#options
+    const request = planner.rewrite(exchange, route, this.#correlators.get(target)!.request(step!))
+    if (typeof request === 'string') return 'a value of the target is not valid in a header'
+    planner.countMasked(exchange, request)
+    return request
+  }
+
   #end(job: Job, result: Result): void {
     this.#setOf(job).delete(job)
     this.#openBytes -= bytesOf(job)
-    this.#options.results.add(job, result)
+    const { results, feedBack } = this.#options
+    const { plan, step, target } = job
+    const pair =
+      step &&
+      this.#correlators
+        .get(target)!
+        .finish(step, result.kind === 'answered' ? result.reply : undefined)
+    results.add(
+      job,
+      result,
+      results.comparer?.compare(plan.exchange, plan.route, result, this.#siteOf(job), pair),
+    )
+    feedBack?.(plan.exchange, target, result)
     this.#wake?.()
     this.#wake = undefined
+  }
+
+  #siteOf({ plan, target: address }: Job): Site {
+    const target = this.#targets.get(address)!
+    return { hosts: [hostAt(plan.request, target)], prefix: target.prefix }
   }
 
   #setOf({ plan }: Job): Set<Job> {

@@ -32,7 +32,10 @@ export function requestsLine({ requests, writing }: PlanCounts, rounds = 1): str
 export function changeLines(counts: PlanCounts, rounds = 1): string[] {
   const changes: readonly (readonly [string, number])[] = [
     ['without their masked headers (--set-header supplies others)', counts.withoutCredentials],
-    ['with *** in place of masked fields', counts.withMaskedFields],
+    [
+      'with *** in place of masked fields (--credentials and --set-field supply values)',
+      counts.withMaskedFields,
+    ],
     ['without their trailers', counts.withoutTrailers],
     ['as HTTP/1.1 instead of 1.0', counts.asNewerVersion],
   ]
@@ -161,12 +164,13 @@ function exampleOf({ request, at, group, place }: Finding): string {
   return safe(`${request} at ${time}${where}`)
 }
 
-function planLines({ counts, clock }: Planner): string[] {
+function planLines({ counts, clock, unused }: Planner): string[] {
   const { recorded, leftOut, reasons, outOfOrder } = counts
   return [
     `${whole(recorded)} recorded, ${whole(leftOut)} left out`,
     ...[...reasons].map(([why, count]) => `left out because ${why}: ${whole(count)}`),
     ...changeLines(counts),
+    ...unused.map((line) => safe(line)),
     ...clockLines(clock, outOfOrder),
   ]
 }
@@ -180,13 +184,14 @@ function summaryLines({ planner, results, isTimed }: Outcome): string[] {
     ...(isTimed && lateness.count > 0 ? [latenessLine(lateness)] : []),
     ...(counts.dropped > 0 ? [`dropped as too late: ${whole(counts.dropped)}`] : []),
     ...[...errors].map(([what, count]) => `${safe(what)}: ${whole(count)}`),
+    ...(results.correlation?.lines ?? []).map((line) => safe(line)),
   ]
   if (comparer === undefined) return lines
   const { compared, omissions, ignored } = comparer
   return [
     ...lines,
     ...[...omissions].map(([what, count]) => `${what}: ${whole(count)}`),
-    ...ignored.unused.map((path) => `--ignore hid no difference: ${safe(path)}`),
+    ...ignored.unused.map((line) => safe(line)),
     `${counted(compared, 'response')} compared, ${whole(total.differing)} different`,
   ]
 }

@@ -1,8 +1,11 @@
 // Accounts for every request of an HTTP replay, by route.
 
+import { detached } from '../../fields/recent-map.ts'
 import { latencyOf, pathAndQueryOf, readable } from '../../http/exchange.ts'
 import { Durations } from '../../measure/durations.ts'
-import type { Comparer, Difference } from '../compare/comparer.ts'
+import type { Comparer } from '../compare/comparer.ts'
+import type { Difference } from '../compare/difference.ts'
+import type { CorrelationTally } from '../correlate/tally.ts'
 import { increase, type Plan } from './planner.ts'
 import type { Job, Result } from './sender.ts'
 
@@ -11,6 +14,16 @@ const MAX_ROUTES = 1_000
 const MAX_FINDINGS = 20
 const MAX_ERRORS = 20
 const MAX_EXAMPLE_CHARS = 200
+/** Differences that later requests may yet explain. Beyond this, the oldest are decided. */
+const MAX_UNDECIDED = 10_000
+
+type Example = Pick<Finding, 'request' | 'at'>
+
+interface Undecided {
+  readonly route: RouteResults
+  readonly differences: readonly Difference[]
+  readonly example: Example
+}
 
 /** The responses of a route that differ at the same path, with the first of them. */
 export interface Finding extends Difference {
@@ -45,14 +58,18 @@ export class Results {
   /** Counts by what went wrong. */
   readonly errors = new Map<string, number>()
   readonly comparer: Comparer | undefined
+  readonly correlation: CorrelationTally | undefined
   /** How much later than planned requests were sent, in microseconds. */
   readonly lateness = new Durations()
   lateNow = 0
   tookMs = 0
   readonly #hasSeveralTargets: boolean
   readonly #routes = new Map<string, RouteResults>()
+  readonly #undecided: Undecided[] = []
+  #undecidedCount = 0
 
-  constructor(hasSeveralTargets: boolean, comparer?: Comparer) {
+  constructor(hasSeveralTargets: boolean, comparer?: Comparer, correlation?: CorrelationTally) {
+    this.correlation = correlation
     this.#hasSeveralTargets = hasSeveralTargets
     this.comparer = comparer
   }
@@ -80,13 +97,11 @@ export class Results {
     return route
   }
 
-  add({ plan, target }: Job, result: Result): void {
+  add({ plan, target }: Job, result: Result, differences?: readonly Difference[]): void {
     this.counts[result.kind] += 1
     if (result.kind === 'dropped') return
     const route = this.addPlan(plan, target)
-    const differences = this.comparer?.compare(plan.exchange, plan.route, result) ?? []
     for (const one of [route, this.total]) {
-      if (differences.length > 0) one.differing += 1
       if (result.kind !== 'answered') one.failed += 1
       else {
         if (result.reply.status >= 500) one.serverErrors += 1
@@ -94,11 +109,41 @@ export class Results {
         one.replayed.recordUs(result.reply.latencyUs)
       }
     }
-    addFindings(route.findings, differences, plan)
+    if (differences !== undefined && differences.length > 0)
+      this.#addDifferences({ route, differences, example: exampleOf(plan) })
     if (result.kind === 'answered') return
     const what = result.kind === 'unsent' ? 'not sent' : 'sent without a response, and not retried'
     const isListed = this.errors.size < MAX_ERRORS || this.errors.has(`${what} (${result.error})`)
     increase(this.errors, `${what} (${isListed ? result.error : 'other errors'})`, 1)
+  }
+
+  /** Decides the differences that depend on later requests, oldest first, until only this many are left. */
+  settle(left = 0): void {
+    let count = 0
+    for (; this.#undecidedCount > left; count++) {
+      this.#undecidedCount -= this.#undecided[count]!.differences.length
+      this.#decide(this.#undecided[count]!)
+    }
+    this.#undecided.splice(0, count)
+  }
+
+  #addDifferences(one: Undecided): void {
+    if (one.differences.every(({ holds }) => holds === undefined)) this.#decide(one)
+    else {
+      this.#undecided.push(one)
+      this.#undecidedCount += one.differences.length
+      if (this.#undecidedCount > MAX_UNDECIDED) this.settle(0.9 * MAX_UNDECIDED)
+    }
+  }
+
+  #decide({ route, differences, example }: Undecided): void {
+    const groups = new Map<string, Difference>()
+    for (const one of differences)
+      if (one.holds?.() !== false && !groups.has(one.group)) groups.set(one.group, one)
+    if (groups.size === 0) return
+    route.differing += 1
+    this.total.differing += 1
+    addFindings(route.findings, groups.values(), example)
   }
 
   #routeOf(given: string): RouteResults {
@@ -110,10 +155,15 @@ export class Results {
   }
 }
 
+function exampleOf({ exchange: { request } }: Plan): Example {
+  const line = `${request.method} ${readable(pathAndQueryOf(request))}`
+  return { request: detached(line.slice(0, MAX_EXAMPLE_CHARS)), at: request.beganAt }
+}
+
 function addFindings(
   findings: Map<string, Finding>,
-  differences: readonly Difference[],
-  { exchange: { request } }: Plan,
+  differences: Iterable<Difference>,
+  example: Example,
 ): void {
   let hasOther = false
   for (const difference of differences) {
@@ -123,10 +173,6 @@ function addFindings(
     const group = isListed ? difference.group : '(other differences)'
     const known = findings.get(group)
     if (known !== undefined) known.count += 1
-    else {
-      const line = `${request.method} ${readable(pathAndQueryOf(request))}`
-      const example = { request: line.slice(0, MAX_EXAMPLE_CHARS), at: request.beganAt }
-      findings.set(group, { ...difference, group, count: 1, ...example })
-    }
+    else findings.set(group, { ...difference, group, count: 1, ...example })
   }
 }

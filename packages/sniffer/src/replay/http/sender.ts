@@ -4,15 +4,17 @@ import type { ConnectionOptions } from 'node:tls'
 
 import { buildConnector, Client, type Dispatcher } from 'undici'
 
-import { hasBody, type Header } from '../../http/exchange.ts'
+import { hasBody, type Header, latencyOf } from '../../http/exchange.ts'
+import type { Step } from '../correlate/correlator.ts'
 import type { Plan } from './planner.ts'
-import type { HttpTarget } from './targets.ts'
+import { headersAt, type Rewritten } from './rewriter.ts'
+import { StreamEnd } from './stream-end.ts'
+import { type HttpTarget, reasonOf, tlsAdviceFor } from './targets.ts'
 
 const RETRY_MS = 100
 const SWEEP_MS = 100
 const MAX_HEAD_BYTES = 1 << 20
 const EMPTY = Buffer.alloc(0)
-const TLS_ADVICE = 'for a private CA, add --tls-root-ca-file=FILE'
 
 export interface Reply {
   readonly status: number
@@ -35,6 +37,8 @@ export type Result =
 export interface Job {
   readonly plan: Plan
   readonly target: string
+  /** Set with `--correlate`. */
+  readonly step: Step | undefined
   /** On the clock of `performance.now()`. */
   readonly dueMs: number
   /** The next one of its recorded connection. */
@@ -44,11 +48,18 @@ export interface Job {
 export interface SenderOptions {
   readonly maxConnections: number
   readonly timeoutMs: number
+  /** Whether a response whose recorded latency is above the timeout gets that much longer. */
+  readonly extendsTimeout: boolean
+  readonly speed: number
   readonly giveUpAfterMs: number
   readonly dropAfterMs: number
   /** How much of each response body to keep; undefined to keep no headers either. */
   readonly keptBytes: number | undefined
   readonly tls: ConnectionOptions
+  /** For a job with a step. Whether it must wait for a response, in which case `wake` is called later. */
+  readonly delays: (job: Job, wake: () => void) => boolean
+  /** For a job with a step that need not wait. Returns the request to send, or why there is none. */
+  readonly prepare: (job: Job) => Rewritten | string
   readonly onSent: (lateMs: number) => void
   /** Called once for each job. */
   readonly onResult: (job: Job, result: Result) => void
@@ -70,6 +81,8 @@ export class Sender {
   readonly #attempts = new Set<Attempt>()
   readonly #sweeper = setInterval(() => this.#sweep(), SWEEP_MS)
   #isStopped = false
+  #hasAnswered = false
+  #answeredMs = 0
 
   constructor(target: HttpTarget, options: SenderOptions) {
     this.#target = target
@@ -85,6 +98,11 @@ export class Sender {
       tail.next = job
       return
     }
+    this.#admit(job)
+  }
+
+  /** For a job whose turn it is on its connection. */
+  #admit(job: Job): void {
     const client = this.#idle.pop() ?? this.#newClient()
     if (client === undefined) this.#ready.add(job)
     else this.#start(job, client)
@@ -122,20 +140,32 @@ export class Sender {
       const nowMs = performance.now()
       if (this.#isStopped) job = this.#finish(job, { kind: 'unsent', error: 'the replay stopped' })
       else if (nowMs - job.dueMs > dropAfterMs) job = this.#finish(job, { kind: 'dropped' })
+      else if (job.step !== undefined && this.#isDelayed(job)) job = this.#takeReady()
       else {
-        this.#dispatch(job, client, nowMs + this.#options.giveUpAfterMs)
-        return
+        const request = job.step === undefined ? job.plan.request : this.#options.prepare(job)
+        if (typeof request === 'string') job = this.#finish(job, { kind: 'unsent', error: request })
+        else {
+          this.#dispatch(job, request, client, nowMs + this.#options.giveUpAfterMs)
+          return
+        }
       }
     }
     this.#idle.push(client)
   }
 
-  #dispatch(job: Job, client: Client, giveUpAtMs: number): void {
-    const { method, path, headers, body } = job.plan.request
+  /** A job that waits holds no client, because the one that it waits for may need it. */
+  #isDelayed(job: Job): boolean {
+    return this.#options.delays(job, () => this.#admit(job))
+  }
+
+  #dispatch(job: Job, request: Rewritten, client: Client, giveUpAtMs: number): void {
+    const { method, path, body } = request
+    const headers = headersAt(request, this.#target)
     const attempt: Attempt = new Attempt(job, this.#options, (result, error) => {
       this.#attempts.delete(attempt)
+      this.#hasAnswered = true
       if (result.kind === 'unsent' && this.#mayRetry(error!, giveUpAtMs))
-        setTimeout(() => this.#retry(job, client, giveUpAtMs), RETRY_MS)
+        setTimeout(() => this.#retry(job, request, client, giveUpAtMs), RETRY_MS)
       // undici is still cleaning up after an error, and would fail the next request with it.
       else if (error !== undefined)
         setImmediate(() => this.#start(this.#finish(job, result), client))
@@ -145,19 +175,18 @@ export class Sender {
     client.dispatch({ method, path: this.#target.prefix + path, headers, body }, attempt)
   }
 
-  #retry(job: Job, client: Client, giveUpAtMs: number): void {
+  #retry(job: Job, request: Rewritten, client: Client, giveUpAtMs: number): void {
     const isLate = performance.now() - job.dueMs > this.#options.dropAfterMs
     if (this.#isStopped || isLate) this.#start(job, client)
-    else this.#dispatch(job, client, giveUpAtMs)
+    else this.#dispatch(job, request, client, giveUpAtMs)
   }
 
   /** For a request of which nothing was written. */
   #mayRetry(error: NodeJS.ErrnoException, giveUpAtMs: number): boolean {
     const { code = '' } = error
     if (this.#isStopped || code === 'UND_ERR_INVALID_ARG') return false
-    const isTls = /CERT|SSL|TLS|SIGNATURE/.test(code)
-    if (!isTls && performance.now() < giveUpAtMs) return true
-    const advice = isTls ? (/SSL/.test(code) ? 'does it speak TLS?' : TLS_ADVICE) : undefined
+    const advice = tlsAdviceFor(error)
+    if (advice === undefined && performance.now() < giveUpAtMs) return true
     const problem = `cannot connect to ${this.#target.address}: ${reasonOf(error)}`
     this.#options.onFatal(`${problem}; ${advice ?? 'see --give-up-after'}`)
     return false
@@ -170,14 +199,20 @@ export class Sender {
     this.#options.onResult(job, result)
     if (this.#ready.size === 0) return next
     if (next !== undefined) this.#ready.add(next)
+    return this.#takeReady()
+  }
+
+  #takeReady(): Job | undefined {
     const [first] = this.#ready
-    this.#ready.delete(first!)
+    if (first !== undefined) this.#ready.delete(first)
     return first
   }
 
   #sweep(): void {
-    const writtenBeforeMs = performance.now() - this.#options.timeoutMs
-    for (const attempt of this.#attempts) attempt.timeOut(writtenBeforeMs)
+    const nowMs = performance.now()
+    if (this.#hasAnswered) this.#answeredMs = nowMs
+    this.#hasAnswered = false
+    for (const attempt of this.#attempts) attempt.checkTime(nowMs, nowMs - this.#answeredMs)
   }
 }
 
@@ -192,6 +227,11 @@ class Attempt implements Dispatcher.DispatchHandler {
   readonly #headers: Header[] = []
   readonly #chunks: Buffer[] = []
   #bytes = 0
+  #keptBytes = 0
+  #headMs = 0
+  /** Set for a stream, from its head on. */
+  #streamEnd: StreamEnd | undefined
+  #isLeft = false
 
   constructor(job: Job, options: SenderOptions, onEnd: (result: Result, error?: Error) => void) {
     this.#job = job
@@ -199,8 +239,23 @@ class Attempt implements Dispatcher.DispatchHandler {
     this.#onEnd = onEnd
   }
 
-  timeOut(writtenBeforeMs: number): void {
-    if (this.#writtenMs < writtenBeforeMs) this.#abort!(new Error('no whole response in --timeout'))
+  /** @param quietMs since the target answered any request */
+  checkTime(nowMs: number, quietMs: number): void {
+    const { timeoutMs, extendsTimeout } = this.#options
+    if (this.#streamEnd !== undefined) {
+      this.#isLeft = this.#streamEnd.isDue(nowMs - this.#headMs, quietMs, timeoutMs)
+      if (this.#isLeft) this.#abort!(new Error('the recorded stream ended here'))
+      return
+    }
+    if (nowMs - this.#writtenMs <= timeoutMs) return
+    const recordedMs = latencyOf(this.#job.plan.exchange) / 1_000
+    if (
+      extendsTimeout &&
+      recordedMs > timeoutMs &&
+      nowMs - this.#writtenMs <= timeoutMs + recordedMs
+    )
+      return
+    this.#abort!(new Error('no whole response in --timeout'))
   }
 
   onConnect(abort: (error: Error) => void): void {
@@ -217,7 +272,13 @@ class Attempt implements Dispatcher.DispatchHandler {
   onHeaders(status: number, raw: Buffer[]): boolean {
     if (status < 200) return true
     this.#status = status
-    if (this.#options.keptBytes === undefined) return true
+    const { exchange } = this.#job.plan
+    const { keptBytes, speed } = this.#options
+    if (status === exchange.response?.status) this.#streamEnd = StreamEnd.of(exchange, speed)
+    if (this.#streamEnd !== undefined) this.#headMs = performance.now()
+    if (keptBytes === undefined) return true
+    // The recording may have been made with a larger --max-body.
+    this.#keptBytes = Math.max(keptBytes, 2 * (exchange.response?.body.length ?? 0))
     for (let i = 0; i < raw.length; i += 2)
       this.#headers.push([raw[i]!.toString('latin1'), raw[i + 1]!.toString('latin1').trim()])
     return true
@@ -225,12 +286,13 @@ class Attempt implements Dispatcher.DispatchHandler {
 
   onData(chunk: Buffer): boolean {
     this.#bytes += chunk.length
-    if (this.#bytes <= (this.#options.keptBytes ?? 0)) this.#chunks.push(chunk)
+    if (this.#bytes <= this.#keptBytes) this.#chunks.push(chunk)
+    this.#streamEnd?.add(chunk)
     return true
   }
 
   onComplete(): void {
-    this.#onEnd(this.#answered(this.#bytes <= (this.#options.keptBytes ?? 0)))
+    this.#onEnd(this.#answered(this.#bytes <= this.#keptBytes))
   }
 
   onError(error: Error): void {
@@ -239,7 +301,7 @@ class Attempt implements Dispatcher.DispatchHandler {
     if (this.#status !== 0 && !hasBody(this.#job.plan.request.method, this.#status))
       this.#onEnd(this.#answered(true), error)
     // The recorded response did not end either, as with an event stream.
-    else if (this.#status !== 0 && (flaw === 'partial' || flaw === 'aborted'))
+    else if (this.#status !== 0 && (this.#isLeft || flaw === 'partial' || flaw === 'aborted'))
       this.#onEnd(this.#answered(false), error)
     else {
       const kind = this.#abort === undefined ? 'unsent' : 'unanswered'
@@ -253,9 +315,4 @@ class Attempt implements Dispatcher.DispatchHandler {
     const reply = { status: this.#status, headers: this.#headers, body, isWhole, latencyUs }
     return { kind: 'answered', reply }
   }
-}
-
-/** OpenSSL's `reason` is its message without the source location. An AggregateError has only a code. */
-function reasonOf({ reason, message, code }: NodeJS.ErrnoException & { reason?: string }): string {
-  return reason ?? (message || String(code))
 }

@@ -1,7 +1,8 @@
 // The servers that an HTTP replay sends to, and the guard that keeps it from the recorded one.
 
 import { once } from 'node:events'
-import { connect } from 'node:net'
+import { connect, isIP } from 'node:net'
+import { connect as connectTls, type ConnectionOptions } from 'node:tls'
 
 import { type Exchange, hostOf } from '../../http/exchange.ts'
 import { externalAddresses, isOwnHost } from '../../record/this-machine.ts'
@@ -45,18 +46,49 @@ export function parseHttpTarget(text: string): HttpTarget {
   return { address: origin + prefix, from, origin, prefix, host, port }
 }
 
-/** @throws {Error} unless the target accepts a connection. No request is sent. */
-export async function reachHttp({ address, host, port }: HttpTarget): Promise<void> {
-  const socket = connect({ host, port })
+/**
+ * @param tls also checks the certificate of an https target
+ * @throws {Error} unless the target accepts a connection. No request is sent.
+ */
+export async function reachHttp(
+  { address, host, port }: HttpTarget,
+  tls?: ConnectionOptions,
+): Promise<void> {
+  const isTls = tls !== undefined && address.startsWith('https:')
+  const socket = isTls
+    ? connectTls({ ...tls, host, port, servername: isIP(host) === 0 ? host : '' })
+    : connect({ host, port })
   try {
-    await once(socket, 'connect', { signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS) })
-  } catch (error) {
-    const { code, name, message } = error as NodeJS.ErrnoException
-    const reason = name === 'AbortError' ? 'timed out' : message || code
-    throw new Error(`cannot connect to ${address}: ${reason}`, { cause: error })
+    await once(socket, isTls ? 'secureConnect' : 'connect', {
+      signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS),
+    })
+  } catch (caught) {
+    const error = caught as NodeJS.ErrnoException
+    const reason = error.name === 'AbortError' ? 'timed out' : reasonOf(error)
+    const advice = tlsAdviceFor(error)
+    throw new Error(`cannot connect to ${address}: ${reason}${advice ? `; ${advice}` : ''}`, {
+      cause: caught,
+    })
   } finally {
     socket.destroy()
   }
+}
+
+/** Returns undefined unless TLS has failed. */
+export function tlsAdviceFor({ code = '' }: NodeJS.ErrnoException): string | undefined {
+  if (/SSL/.test(code)) return 'does it speak TLS?'
+  return /CERT|TLS|SIGNATURE/.test(code)
+    ? 'for a private CA, add --tls-root-ca-file=FILE'
+    : undefined
+}
+
+/** OpenSSL's `reason` is its message without the source location. An AggregateError has only a code. */
+export function reasonOf({
+  reason,
+  message,
+  code,
+}: NodeJS.ErrnoException & { reason?: string }): string {
+  return reason ?? (message || String(code))
 }
 
 interface Resolved extends HttpTarget {

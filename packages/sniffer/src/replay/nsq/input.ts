@@ -1,10 +1,11 @@
-// What a replay publishes: its source, after the guard and the middleware.
+// The publishes that a replay sends.
 
 import type { RecordedConnection } from '../../record/format/recorded.ts'
 import { publishLine } from '../../record/publish-line.ts'
 import { readLines } from '../../record/read-lines.ts'
 import { whole } from '../../show/units.ts'
-import { type LineFormat, Middleware } from '../middleware.ts'
+import { ReplayInput, sourceOptionsOf, type Words } from '../input.ts'
+import type { LineFormat } from '../middleware.ts'
 import type { ReplayValues } from '../options.ts'
 import { WOULD_FAIL } from '../report.ts'
 import { KeySampler } from '../sampling.ts'
@@ -30,84 +31,58 @@ export const PUBLISH_LINES: LineFormat<PublishOutcome> = {
   read: (pieces, warn) => inOrder(readLines(pieces, warn), { ahead: 0 }),
 }
 
-export class ReplayInput implements AsyncDisposable {
+export class PublishInput extends ReplayInput<PublishOutcome, Source> {
   readonly sampler: KeySampler | undefined
-  readonly #values: ReplayValues
-  readonly #files: readonly string[]
-  readonly #warn: (text: string) => void
-  readonly #source: Source
-  readonly #middleware: Middleware<PublishOutcome> | undefined
-  /** Live publishes that were skipped because they went to a target. */
-  #guarded = 0
+  protected readonly words: Words = {
+    item: 'publish',
+    items: 'publishes',
+    sent: 'messages',
+    guarded: 'publishes skipped because they went to a target',
+    allGuarded: 'all publishes went to a target',
+  }
+  readonly #guard: Guard | undefined
   #isRefused = false
 
-  constructor(values: ReplayValues, files: readonly string[], warn: (text: string) => void) {
-    const { isLive, skipMs, lengthMs, sample, sampleKey, middleware, giveUpAfterMs } = values
-    this.#values = values
-    this.#files = files
-    this.#warn = warn
-    const forMs = isLive && lengthMs > 0 ? skipMs + lengthMs : 0
+  constructor(
+    values: ReplayValues,
+    files: readonly string[],
+    guard: Guard | undefined,
+    warn: (text: string) => void,
+  ) {
+    const { isLive, sample, sampleKey } = values
     const ownClientId = isLive ? OWN_CLIENT_ID : undefined
-    this.#source = new Source({ command: 'tsq replay', values, warn, forMs, ownClientId })
-    if (middleware !== '')
-      this.#middleware = new Middleware(middleware, PUBLISH_LINES, giveUpAfterMs, warn)
+    super(
+      values,
+      files,
+      warn,
+      new Source({ ...sourceOptionsOf(values, warn), ownClientId }),
+      PUBLISH_LINES,
+    )
+    this.#guard = guard
     if (sampleKey !== '') this.sampler = new KeySampler(sampleKey, sample)
   }
 
   /** See {@link Source.usesOldNumbering}. Call it before `open`. */
   useOldNumbering(): void {
-    this.#source.usesOldNumbering = true
-    this.#warn(
+    this.source.usesOldNumbering = true
+    this.warn(
       '--state is from an earlier version; if a connection began before the capture, a few of its publishes may be repeated',
     )
   }
 
-  /** Starts from the beginning. */
-  open(guard?: Guard): Publishes {
-    const values = this.#values
-    const all = values.isLive ? this.#source.capture(values) : this.#source.read(this.#files)
-    const allowed = guard === undefined ? all : this.#check(all, guard)
-    return this.#middleware?.apply(allowed) ?? allowed
+  openBeforeMiddleware(): Publishes {
+    const { values, source } = this
+    const all = values.isLive ? source.capture(values) : source.read(this.files)
+    return this.#guard === undefined ? all : this.#check(all, this.#guard)
   }
 
-  /** Ends a live capture. What was captured is still published. */
-  stop(): void {
-    this.#source.stop()
-  }
-
-  abort(): void {
-    this.#middleware?.abort()
-    this.#source.abort()
-  }
-
-  /**
-   * Prints what became of the input. Returns false if the command must fail.
-   *
-   * @param recorded how many publishes it yielded @param messages how many messages were chosen from these
-   */
-  report(recorded: number, messages: number): Promise<boolean> {
-    const warn = this.#warn
-    const { sent = 0, received = 0 } = this.#middleware ?? {}
+  protected override notes(): string[] {
     const { withoutKey = 0 } = this.sampler ?? {}
-    if (sent > 0) warn(`--middleware: ${whole(sent)} publishes in, ${whole(received)} out`)
-    if (withoutKey > 0) warn(`messages without the --sample-key: ${whole(withoutKey)}`)
-    if (this.#guarded > 0)
-      warn(`publishes skipped because they went to a target: ${whole(this.#guarded)}`)
-    if (messages === 0) warn(`no messages: ${this.#whyEmpty(recorded, sent)}`)
-    return this.#source.report()
+    return withoutKey > 0 ? [`messages without the --sample-key: ${whole(withoutKey)}`] : []
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.abort()
-    await this.#source[Symbol.asyncDispose]()
-  }
-
-  #whyEmpty(recorded: number, sentToMiddleware: number): string {
-    if (recorded === 0 && sentToMiddleware > 0) return '--middleware printed no publish'
-    if (recorded === 0 && this.#guarded > 0)
-      return 'all publishes went to a target; see --same-cluster'
-    if (recorded === 0) return this.#source.whyEmpty()
-    const values = this.#values
+  protected whyAllLeftOut(): string {
+    const { values } = this
     const flags = Object.entries(SELECTING)
       .filter(([name]) => Boolean(values[name as keyof typeof SELECTING]))
       .map(([, flag]) => flag)
@@ -138,18 +113,18 @@ export class ReplayInput implements AsyncDisposable {
       const problem = `the traffic was recorded from ${source}, which would get its messages again`
       const advice =
         'if that is intended, or this is another nsqd at the same address, add --same-cluster'
-      if (this.#values.isDryRun) {
-        if (!this.#isRefused) this.#warn(`${WOULD_FAIL}${problem}; ${advice}`)
+      if (this.values.isDryRun) {
+        if (!this.#isRefused) this.warn(`${WOULD_FAIL}${problem}; ${advice}`)
         this.#isRefused = true
         yield run
         continue
       }
-      if (!this.#values.isLive) throw new Error(`${problem}; ${advice}`)
+      if (!this.values.isLive) throw new Error(`${problem}; ${advice}`)
       // Other clients may publish to a target too.
-      if (this.#guarded === 0)
-        this.#warn(`skipping publishes to ${source}, which is a target; see --same-cluster`)
+      if (this.guarded === 0)
+        this.warn(`skipping publishes to ${source}, which is a target; see --same-cluster`)
       const allowed = run.filter(isAllowed)
-      this.#guarded += run.length - allowed.length
+      this.guarded += run.length - allowed.length
       yield allowed
     }
   }

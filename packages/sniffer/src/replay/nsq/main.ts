@@ -2,15 +2,12 @@
 
 import path from 'node:path'
 
-import { currentIo } from '@tsq/daemon/command'
-
-import { onSignals } from '../../pipeline/signals.ts'
-import { ReplayInput } from './input.ts'
+import { PublishInput } from './input.ts'
 import { dropAfterMsOf, LIVE_DELAY_MS, type ReplayValues, scheduleOptionsOf } from '../options.ts'
 import { Replayer } from './replayer.ts'
-import { forecast, progress, PROGRESS_EVERY_MS, report, WOULD_FAIL } from '../report.ts'
+import { forecast, progress, report, WOULD_FAIL } from '../report.ts'
 import { topicSelector } from './selection.ts'
-import { ThreadSleeper, TimerSleeper } from '../sleeper.ts'
+import { ReplayRun } from '../run.ts'
 import { Source } from '../source/source.ts'
 import { StateFile } from './state-file.ts'
 import { Guard } from '../target/guard.ts'
@@ -35,7 +32,6 @@ export async function replayPublishes(
     return undefined
   }
   const topicFor = topicSelector(values)
-  await using input = new ReplayInput(values, files, warn)
   const found = lookupds.length > 0 ? await nsqdsOf(lookupds).catch(warnIfDryRun) : undefined
   const targets = [...(found?.keys() ?? values.targets)].map(parseTarget)
   const apis = new Map(
@@ -46,13 +42,13 @@ export async function replayPublishes(
   )
   if (!isDryRun) await Promise.all(targets.map(({ address }) => reach(address, client)))
   const guard = values.isSameCluster ? undefined : new Guard(targets.map(({ address }) => address))
+  await using input = new PublishInput(values, files, guard, warn)
   const transform =
     values.transform === '' ? undefined : await loadTransform(values.transform).catch(warnIfDryRun)
   using state =
     values.state === '' ? undefined : await openState(values, files, targets).catch(warnIfDryRun)
   if (state?.isOld === true) input.useOldNumbering()
-  const sleeper = values.isPrecise ? new ThreadSleeper() : new TimerSleeper()
-  let fatal: string | undefined
+  await using run = new ReplayRun(values, input, warn)
   const replayer = new Replayer({
     ...scheduleOptionsOf(values),
     targets: targets.length > 0 ? targets : [ANY_TARGET],
@@ -70,43 +66,21 @@ export async function replayPublishes(
     sampler: input.sampler,
     topicFor,
     liveDelayMs: isLive ? LIVE_DELAY_MS : undefined,
-    sleeper,
+    sleeper: run.sleeper,
     state,
-    onFatal: (reason) => {
-      fatal ??= reason
-      input.abort()
-    },
-  })
-  using _ = onSignals((count) => {
-    if (count === 1 && isLive) {
-      warn('stopping the capture and publishing the rest; press Ctrl-C again to quit')
-      input.stop()
-      return
-    }
-    if (count === 1 && !isDryRun)
-      warn('waiting for outstanding responses; press Ctrl-C again to quit')
-    if (count === 1) replayer.stop()
-    else replayer.giveUp()
-    input.abort()
+    onFatal: run.onFatal,
   })
   const { account } = replayer
   const isTimed = values.speed !== Infinity
-  const text = (): string => (isDryRun ? forecast(account, values.speed) : report(account, isTimed))
-  const timer = isDryRun
-    ? undefined
-    : setInterval(() => warn(progress(account, isTimed)), PROGRESS_EVERY_MS)
-  try {
-    await replayer.run(() => input.open(guard))
-  } catch (error) {
-    // The user must know what the targets have already.
-    if (account.total.due > 0) currentIo().stdout.write(text())
-    throw error
-  } finally {
-    clearInterval(timer)
-    await sleeper.close()
-  }
-  currentIo().stdout.write(text())
-  if (fatal !== undefined) throw new Error(fatal)
+  await run.play({
+    replayer,
+    run: () => replayer.run(() => input.open()),
+    progress: () => progress(account, isTimed),
+    report(hasFailed) {
+      if (hasFailed && account.total.due === 0) return ''
+      return isDryRun ? forecast(account, values.speed) : report(account, isTimed)
+    },
+  })
   const { due, acked, dropped, messages } = account.total
   const isInputGood = await input.report(account.recorded, messages + dropped)
   const isExact = dropped + account.malformed === 0

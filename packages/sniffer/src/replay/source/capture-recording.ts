@@ -18,12 +18,12 @@ export class CaptureRecording implements Capture {
   readonly recorder: Recorder
   /** Resolves when the pipeline has ended, so that its account is final. */
   ended: Promise<void> = Promise.resolve()
-  readonly #stream = new PassThrough({ highWaterMark: AHEAD_BYTES })
+  readonly #stream: PassThrough
   readonly #closed = new AbortController()
 
   /** @param hosts see `RecorderOptions` */
-  constructor(options: SourceOptions, hosts?: readonly string[]) {
-    const stream = this.#stream
+  constructor(options: SourceOptions, hosts?: readonly string[], aheadBytes = AHEAD_BYTES) {
+    const stream = (this.#stream = new PassThrough({ highWaterMark: aheadBytes }))
     this.recorder = new Recorder((block) => void stream.write(Buffer.from(block)), { hosts })
     this.pipeline = new Pipeline({
       ...options,

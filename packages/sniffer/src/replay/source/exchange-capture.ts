@@ -23,14 +23,17 @@ export class ExchangeCapture implements Capture {
   #wakePipeline = (): void => {}
   #taken: Promise<void> | undefined
 
-  /** @param hosts the external addresses of the machine that captures, if it is this one */
-  constructor(options: SourceOptions, hosts: readonly string[] = []) {
+  /**
+   * @param hosts the external addresses of the machine that captures, if it is this one
+   * @param aheadBytes the capture waits when its reader is further behind
+   */
+  constructor(options: SourceOptions, hosts: readonly string[] = [], aheadBytes = 0) {
     this.pipeline = new Pipeline({
       ...options,
       keptBytes: options.values.maxBodyBytes,
       listener: { onExchange: (exchange) => this.#add(withHosts(exchange, hosts)) },
       onProgress: () => {
-        if (this.#ready.length === 0 || this.#isClosed) return undefined
+        if (this.#readyBytes <= aheadBytes || this.#isClosed) return undefined
         return (this.#taken ??= new Promise((resolve) => (this.#wakePipeline = resolve)))
       },
     })

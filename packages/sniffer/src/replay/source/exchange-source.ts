@@ -1,4 +1,4 @@
-// The HTTP exchanges in recordings, goreplay's files, lines of JSON, captures or live traffic.
+// The HTTP exchanges in recordings, goreplay's files, HAR, lines of JSON, captures or live traffic.
 
 import { Readable } from 'node:stream'
 
@@ -15,11 +15,18 @@ import {
 } from '../../record/http/exchange-json.ts'
 import { isGor } from '../../record/http/gor.ts'
 import { readGor } from '../../record/http/read-gor.ts'
+import { isHar, readHar } from '../../record/http/read-har.ts'
 import { isJsonLines, readJsonLines } from '../../record/read-lines.ts'
 import { externalAddresses } from '../../record/this-machine.ts'
 import { ExchangeCapture } from './exchange-capture.ts'
 import { type Exchanges, inRequestOrder, mergeExchanges } from './exchange-order.ts'
-import { InputSource, QUIET_MS, type SourceOptions, type StoredFile } from './input-source.ts'
+import {
+  InputSource,
+  LIVE_AHEAD_BYTES,
+  QUIET_MS,
+  type SourceOptions,
+  type StoredFile,
+} from './input-source.ts'
 
 /** Enough for the protocol in the header of a recording, or for the first fields of a line. */
 const PEEKED_BYTES = 16_384
@@ -34,7 +41,8 @@ export class ExchangeSource extends InputSource<ExchangeCapture> {
     for (const input of await Input.openAll(paths)) {
       if (!input.canReopen) continue
       const start = await input.start(PEEKED_BYTES).catch(() => Buffer.alloc(0))
-      if (isGor(start) || (await isHttpRecording(start)) || isHttpLine(start)) return true
+      if (isGor(start) || isHar(start) || (await isHttpRecording(start)) || isHttpLine(start))
+        return true
     }
     return false
   }
@@ -55,7 +63,9 @@ export class ExchangeSource extends InputSource<ExchangeCapture> {
 
   /** Captures until `stop`, and yields each exchange as soon as it has ended. */
   capture(request: LiveRequest): Exchanges {
-    const captured = this.addCapture(new ExchangeCapture(this.options, externalAddresses()))
+    const captured = this.addCapture(
+      new ExchangeCapture(this.options, externalAddresses(), LIVE_AHEAD_BYTES),
+    )
     return captured.exchanges((pipeline) => pipeline.readLive(request))
   }
 
@@ -68,6 +78,7 @@ export class ExchangeSource extends InputSource<ExchangeCapture> {
   #exchangesIn({ input, start }: StoredFile): Exchanges {
     return this.readFile(input, (pieces, warn) => {
       if (isRecording(start)) return this.#readRecording(input, pieces)
+      if (isHar(start)) return readHar(pieces, warn)
       if (isJsonLines(start)) return readJsonLines(pieces, exchangeFromLine, ignoredIn, warn)
       return readGor(pieces, (text) => this.addLoss(`${input.path}: ${text}`))
     })

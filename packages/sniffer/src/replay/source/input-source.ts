@@ -12,7 +12,9 @@ import { isJsonLines } from '../../record/read-lines.ts'
 import { counted, whole } from '../../show/units.ts'
 
 /** Enough to tell the formats apart. */
-export const START_BYTES = 8
+export const START_BYTES = 32
+/** A live replay is three seconds behind its capture, which must not wait for it. */
+export const LIVE_AHEAD_BYTES = 64 << 20
 /** Further notes are only counted. */
 const MAX_NOTES = 20
 /** When a pipe has been silent for this long, nothing waits for what may still come. */
@@ -27,7 +29,7 @@ export interface Capture {
   close(): void
 }
 
-/** A recording, a file of goreplay, or lines of JSON. */
+/** A recording, a file of goreplay, HAR, or lines of JSON. */
 export interface StoredFile {
   readonly input: Input
   /** Its first bytes. */
@@ -84,6 +86,9 @@ export abstract class InputSource<C extends Capture> implements AsyncDisposable 
       ...this.#reported.flatMap(({ pipeline }) => lossesIn(pipeline.account, protocol)),
     ]
   }
+
+  /** Why it has no traffic. */
+  abstract whyEmpty(): string
 
   /** Adds a note, as if a recording had it. */
   addLoss(text: string): void {

@@ -6,11 +6,19 @@ import type { RecordingHeader } from '../../record/format/format.ts'
 import { isRecording, readRecording } from '../../record/format/read-recording.ts'
 import type { Recorded } from '../../record/format/recorded.ts'
 import { isGor } from '../../record/http/gor.ts'
+import { isHar } from '../../record/http/read-har.ts'
 import { whyNoPublishes } from '../../record/no-publishes.ts'
 import { NEEDS_HTTP, readLines } from '../../record/read-lines.ts'
 import { externalAddresses } from '../../record/this-machine.ts'
 import { CaptureRecording } from './capture-recording.ts'
-import { InputSource, isStored, QUIET_MS, START_BYTES, type StoredFile } from './input-source.ts'
+import {
+  InputSource,
+  isStored,
+  LIVE_AHEAD_BYTES,
+  QUIET_MS,
+  START_BYTES,
+  type StoredFile,
+} from './input-source.ts'
 import { inOrder, type Publishes, mergeByTime } from './ordered.ts'
 
 export class Source extends InputSource<CaptureRecording> {
@@ -38,7 +46,7 @@ export class Source extends InputSource<CaptureRecording> {
 
   /** Captures publishes until `stop`, except this program's own. */
   async *capture(request: LiveValues): Publishes {
-    const captured = this.#capture(externalAddresses())
+    const captured = this.#capture(externalAddresses(), LIVE_AHEAD_BYTES)
     const records = captured.records((pipeline) => pipeline.readLive(request))
     const { ownClientId } = this.options
     for await (const run of inOrder(records, { ahead: 0 })) {
@@ -55,7 +63,7 @@ export class Source extends InputSource<CaptureRecording> {
 
   #publishesIn({ input, start, index }: StoredFile): Publishes {
     const records = this.readFile(input, (pieces, warn) => {
-      if (isGor(start)) throw new Error(NEEDS_HTTP)
+      if (isGor(start) || isHar(start)) throw new Error(NEEDS_HTTP)
       return isRecording(start) ? readRecording(pieces, refuseHttp) : readLines(pieces, warn)
     })
     const onOther = (record: Recorded): void => this.note(input, record)
@@ -69,9 +77,9 @@ export class Source extends InputSource<CaptureRecording> {
     return inOrder(records, { source: this.inputs.indexOf(inputs[0]!), quietMs })
   }
 
-  #capture(hosts?: readonly string[]): CaptureRecording {
+  #capture(hosts?: readonly string[], aheadBytes?: number): CaptureRecording {
     const options = { ...this.options, keepsNatCopies: this.usesOldNumbering }
-    return this.addCapture(new CaptureRecording(options, hosts))
+    return this.addCapture(new CaptureRecording(options, hosts, aheadBytes))
   }
 }
 

@@ -68,7 +68,10 @@ test('different values are reported, and ignoring the reported paths hides them'
       const groups = compare({ body: one }, { body: Buffer.from(other) }).map(({ group }) => group)
       fc.pre(!groups.some((group) => group.endsWith('…')))
       assert.equal(groups.length === 0, one === other)
-      assert.deepEqual(inBodies(one, other, ...groups), [])
+      assert.deepEqual(
+        shown({ body: one }, { body: Buffer.from(other) }, { absentPaths: groups }),
+        [],
+      )
     }),
   )
 })
@@ -99,4 +102,64 @@ test('other bodies are compared on request, and shown from where they differ', (
   const sides = [{ body: page('a') }, { body: Buffer.from(page('b')) }] as const
   assert.deepEqual(shown(...sides), [])
   assert.match(shown(...sides, { comparedBodies: 'all' })[0]!, /^body …x{30}a …x{30}b$/)
+})
+
+test('--ignore hides a value but not its absence, which --ignore-absent does', () => {
+  const sides = [
+    { body: '{"id":1,"meta":{"a":1},"list":[1]}' },
+    { body: Buffer.from('{"meta":{},"list":[],"new":1}') },
+  ] as const
+  const ignoredPaths = ['**.id,meta,list[],new']
+  assert.deepEqual(shown(...sides, { ignoredPaths }), ['$.id 1 (absent)'])
+  assert.deepEqual(shown(...sides, { ignoredPaths, absentPaths: ['id'] }), [])
+})
+
+const redirected = (one: string, other: string, ...ignoredPaths: string[]) =>
+  compare(
+    { status: 302, headers: [['Location', one]] },
+    { status: 302, headers: [['location', other]] },
+    { ignoredPaths },
+  ).map(({ group }) => group)
+
+test('a redirect must go to the same place', () => {
+  assert.deepEqual(redirected('http://shop/b?x=1&y=***', 'b?y=2&x=1'), [])
+  for (const other of ['/c', 'http://other/b', '/b/', '/b#top'])
+    assert.deepEqual(redirected('/b', other, '$', '**.location'), ['header location'], other)
+  assert.deepEqual(redirected('/b?s=1&n=1', '/b?s=2&n=2', 'header.location.s'), [
+    'header location.n',
+  ])
+  assert.deepEqual(redirected('/b', '/c', 'GET /a header.location'), [])
+})
+
+function inStreams(type: string, recorded: object, replayed: string, ...ignoredPaths: string[]) {
+  const headers: Header[] = [['Content-Type', type]]
+  return shown({ headers, ...recorded }, { headers, body: Buffer.from(replayed) }, { ignoredPaths })
+}
+
+test('lines of JSON and events are compared one by one', () => {
+  const lines = { body: '{"a":1,"t":1}\n{"a":2,"t":1}\n' }
+  for (const type of ['application/x-ndjson', 'application/json', 'text/plain']) {
+    assert.deepEqual(inStreams(type, lines, '{"a":1,"t":2}\n{"a":3,"t":2}', 't'), [
+      '$.a of line 2 2 3',
+    ])
+    assert.deepEqual(inStreams(type, lines, '{"a":1,"t":1}\n'), ['number of lines 2 1'])
+  }
+  const events = { body: ': hi\n\ndata: {"a":1}\n\ndata: cu', incomplete: 'aborted' }
+  const type = 'text/event-stream'
+  assert.deepEqual(inStreams(type, events, 'id: 9\ndata: {"a":1}\n\ndata: more\n\n'), [])
+  assert.deepEqual(inStreams(type, events, 'data: {"a":2}\n\n'), ['$.data.a of event 1 1 2'])
+  assert.deepEqual(inStreams(type, events, ''), ['number of events 1 0'])
+})
+
+test("what the recording masks is masked in the target's responses too", () => {
+  const recorded = { body: '{"user":{"iban":"***"}}', masked: [':body'] }
+  for (const body of [
+    '{"user":[{"iban":"SECRET"}]}',
+    '{"iban":"SECRET"}',
+    'iban SECRET',
+    '{"token":"SECRET"}',
+  ]) {
+    const text = shown(recorded, { body: Buffer.from(body) }).join()
+    assert.ok(text !== '' && !text.includes('SECRET'), text)
+  }
 })

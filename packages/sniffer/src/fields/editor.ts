@@ -1,0 +1,274 @@
+// Visits the fields of one HTTP message, and replaces those for which the visitor has another value.
+
+import { isJsonObject, isLosslessNumber, parseJson, stringifyJson } from '@tsq/daemon/json'
+
+import { decodedBody, textOf } from '../http/content.ts'
+import { type Header, headerOf, type HttpMessage } from '../http/exchange.ts'
+import { type Field, pathOfName, percentDecoded, percentEncoded, type Visit } from './field.ts'
+import { editHtml } from './html.ts'
+import { editMultipart } from './multipart.ts'
+import { isIdLike, isUrl } from './names.ts'
+import { nameOf, pathText, type Step } from './paths.ts'
+
+/** The query or the fragment of a URL, as in a Link header. */
+const URL_PARAMETERS = /(?<=[?#])[^\s#>"]+/g
+const URL_PARTS = /^((?:[a-z]+:)?\/\/[^/?#]*)?([^?#]*)(.*)$/is
+const URL_HEADERS: ReadonlySet<string> = new Set(['location', 'content-location', 'referer'])
+const SCHEME = /^(?:Bearer|Basic|Token|JWT|DPoP|Api-?Key) +/i
+const FORM = /^[^\s<>{}"=&]*(?:=[^&]*)?$/
+const JSON_NUMBER = /^-?(?:0|[1-9]\d*)$/
+/** URLs and JSON inside values are followed this deep. */
+const MAX_NESTING = 4
+
+export type Message = Pick<HttpMessage, 'headers' | 'body'>
+
+export interface EditedBody {
+  /** `fields` is JSON, lines or events of JSON, or a form: all of its content was visited by name. */
+  readonly format: 'fields' | 'html' | 'text' | 'opaque'
+  /** Decompressed; undefined if nothing was replaced. */
+  readonly body: Buffer | undefined
+}
+
+export class FieldEditor {
+  readonly #visit: Visit
+  readonly #places = new Map<string, number>()
+  #changes = 0
+  #nesting = 0
+  #within: readonly Step[] | undefined
+
+  constructor(visit: Visit) {
+    this.#visit = visit
+  }
+
+  /** @param outer the place of the URL itself */
+  url(url: string, outer: string): string {
+    const [, origin = '', path = '', rest = ''] = URL_PARTS.exec(url)!
+    const parts = path.split('/').map((part) => /^(.*?)(\.[a-z]{2,5})?$/s.exec(part)!)
+    // An id corresponds only to one in a path that is otherwise the same.
+    const isId = parts.map(([, stem]) => stem === '***' || isIdLike(percentDecoded(stem!)))
+    const shape = parts.map(([all], i) => (isId[i] ? '*' : all)).join('/')
+    const segments = parts.map(([all, stem = '', ending = ''], i) => {
+      if (stem === '') return all
+      const name = parts[i - 1]?.[0] ?? ''
+      const place = this.#unique(`${outer} ${shape} ${i}`)
+      const value = percentDecoded(stem)
+      const changed = this.#field({ kind: 'segment', place, name, path: [name], value })
+      return changed === undefined ? all : percentEncoded(changed) + ending
+    })
+    const tail = rest.replace(/[^?#][^#]*/g, (query) => this.#parameters(query, `${outer} ?`))
+    return origin + segments.join('/') + tail
+  }
+
+  header([given, value]: Header): Header {
+    const name = given.trimEnd().toLowerCase()
+    const outer = `header ${name}`
+    if (name === 'cookie') return [given, value.replace(/[^;]+/g, (one) => this.#cookie(one))]
+    if (name === 'set-cookie') return [given, value.replace(/^[^;]+/, (one) => this.#cookie(one))]
+    const [scheme = ''] = SCHEME.exec(value) ?? []
+    const place = this.#unique(`${outer} ${scheme}`.trimEnd())
+    const credential = value.slice(scheme.length)
+    const changed = this.#field({ kind: 'header', place, name, path: [name], value: credential })
+    if (changed !== undefined) return [given, scheme + changed]
+    if (URL_HEADERS.has(name)) return [given, this.url(value, outer)]
+    return [given, value.replace(URL_PARAMETERS, (query) => this.#parameters(query, `${outer} ?`))]
+  }
+
+  body(message: Message): EditedBody {
+    const plain = decodedBody(message)
+    if (plain === undefined) return { format: 'opaque', body: undefined }
+    const before = this.#changes
+    const edited = (format: EditedBody['format'], text: string, as?: 'latin1'): EditedBody => ({
+      format,
+      body: this.#changes === before ? undefined : Buffer.from(text, as),
+    })
+    const type = headerOf(message.headers, 'content-type') ?? ''
+    const text = textOf(plain)?.replace(/^\uFEFF/, '')
+    try {
+      const json = text === undefined ? undefined : (this.#jsonText(text, '') ?? this.#lines(text))
+      if (json !== undefined) return edited('fields', json)
+    } catch (error) {
+      if (error instanceof RangeError) return { format: 'opaque', body: undefined }
+      throw error
+    }
+    if (/urlencoded|multipart\/form-data/i.test(type)) {
+      const form = this.#form(plain.toString('latin1'), type)
+      if (form !== undefined) return edited('fields', form, 'latin1')
+    }
+    if (/html/i.test(type)) {
+      const page = this.#page(text ?? plain.toString('latin1'))
+      return edited('html', page, text === undefined ? 'latin1' : undefined)
+    }
+    if (text === undefined) return { format: 'opaque', body: undefined }
+    if (/event-stream/i.test(type)) return edited('text', this.#events(text))
+    const whole = this.#field({ kind: 'text', place: 'body', name: '', path: [], value: text })
+    return edited('text', whole ?? text)
+  }
+
+  #field(field: Field): string | undefined {
+    const value = this.#visit(
+      this.#within === undefined ? field : { ...field, within: this.#within },
+    )
+    if (value !== undefined) this.#changes += 1
+    return value
+  }
+
+  /** Visits a field, and then those inside its value if that is a URL or JSON. */
+  #nested(field: Field): string | undefined {
+    const { value, place } = field
+    const replaced = this.#field(field)
+    if (replaced !== undefined || this.#nesting === MAX_NESTING) return replaced
+    const before = this.#changes
+    let inner: string | undefined
+    const within = this.#within
+    if (field.kind === 'json') this.#within = field.path
+    this.#nesting += 1
+    if (isUrl(value)) inner = this.#textUrl(value, place)
+    else if (/^\s*[{[]/.test(value)) inner = this.#jsonText(value, `${place} `, [...field.path])
+    this.#nesting -= 1
+    this.#within = within
+    return this.#changes === before ? undefined : inner
+  }
+
+  #textUrl(url: string, outer: string): string {
+    return Buffer.from(this.url(Buffer.from(url).toString('latin1'), outer), 'latin1').toString()
+  }
+
+  #unique(place: string): string {
+    const count = (this.#places.get(place) ?? 0) + 1
+    this.#places.set(place, count)
+    return count === 1 ? place : `${place}#${count}`
+  }
+
+  #cookie(pair: string): string {
+    const at = pair.indexOf('=') + 1
+    // Without a name, or with base64's padding as its only `=`, all of it may be the secret.
+    if (at === 0 || /^=*\s*$/.test(pair.slice(at))) return pair
+    const name = pair.slice(0, at - 1).trim()
+    const place = this.#unique(`cookie ${name}`)
+    const value = pair.slice(at).trim()
+    const changed = this.#field({ kind: 'cookie', place, name, path: [name], value })
+    return changed === undefined ? pair : pair.slice(0, at) + changed
+  }
+
+  #parameters(query: string, outer: string, kind: 'query' | 'form' = 'query'): string {
+    return query.replace(/[^&]+/g, (parameter) => {
+      const [key = ''] = parameter.split('=', 1)
+      const [name, value] = [key, parameter.slice(key.length + 1)].map((part) =>
+        percentDecoded(part.replaceAll('+', ' ')),
+      ) as [string, string]
+      const place = this.#unique(outer + name)
+      const changed = this.#nested({ kind, place, name, path: pathOfName(name), value })
+      return changed === undefined ? parameter : `${key}=${percentEncoded(changed)}`
+    })
+  }
+
+  #form(body: string, type: string): string | undefined {
+    if (/urlencoded/i.test(type)) {
+      const isForm = body.split('&').every((parameter) => FORM.test(parameter))
+      return isForm ? this.#parameters(body, 'form ', 'form') : undefined
+    }
+    return editMultipart(body, type, (name, value) => {
+      const place = this.#unique(`form ${name}`)
+      return this.#nested({ kind: 'form', place, name, path: pathOfName(name), value })
+    })
+  }
+
+  #page(html: string): string {
+    return editHtml(html, {
+      input: (name, value, isHidden, action) => {
+        const kind = isHidden ? 'hidden' : 'input'
+        const place = this.#unique(`${kind} ${name}`)
+        return this.#nested({ kind, place, name, path: pathOfName(name), value, action })
+      },
+      url: (label, url) => {
+        const before = this.#changes
+        const edited = url.startsWith('data:') ? url : this.#textUrl(url, `link ${label}`)
+        return this.#changes === before ? undefined : edited
+      },
+    })
+  }
+
+  /** Returns undefined unless every line is a JSON object or array. */
+  #lines(text: string): string | undefined {
+    if (!/^\s*[{[]/.test(text)) return undefined
+    const lines = text.split('\n')
+    if (!lines.every((line) => line.trim() === '' || typeof parsed(line) === 'object'))
+      return undefined
+    return lines.map((line, i) => this.#jsonText(line, `line ${i + 1} `) ?? line).join('\n')
+  }
+
+  #events(text: string): string {
+    let count = 0
+    return text.replace(
+      /(?<=^data: ?)[{[].*/gm,
+      (data) => this.#jsonText(data, `event ${++count} `) ?? data,
+    )
+  }
+
+  /** Returns undefined unless the text is JSON. */
+  #jsonText(text: string, outer: string, path: Step[] = []): string | undefined {
+    const value = parsed(text)
+    if (value === undefined) return undefined
+    const before = this.#changes
+    const edited = this.#json(value, outer, path)
+    return this.#changes === before ? text : stringifyJson(edited)
+  }
+
+  #json(value: unknown, outer: string, path: readonly Step[]): unknown {
+    const isNumber = typeof value === 'number' || isLosslessNumber(value)
+    const type = isNumber ? 'number' : typeof value === 'string' ? 'string' : 'other'
+    const changed = this.#nested({
+      kind: 'json',
+      place: outer + pathText(path, true),
+      name: nameOf(path),
+      path,
+      value: type === 'other' ? '' : String(value),
+      type,
+    })
+    if (changed !== undefined)
+      return isNumber && JSON_NUMBER.test(changed) ? parseJson(changed) : changed
+    if (!Array.isArray(value) && !isJsonObject(value)) return value
+    const fields = value as Record<Step, unknown>
+    for (const step of Array.isArray(value) ? value.keys() : Object.keys(value))
+      fields[step] = this.#json(fields[step], outer, [...path, step])
+    return value
+  }
+}
+
+/** The message with another body, which is not compressed. */
+export function withBody<M extends Message>(message: M, body: Buffer | undefined): M {
+  if (body === undefined) return message
+  const headers = message.headers.flatMap(([name, value]): Header[] => {
+    if (/^content-encoding$/i.test(name)) return []
+    return [[name, /^content-length$/i.test(name) ? String(body.length) : value]]
+  })
+  return { ...message, headers, body }
+}
+
+/** Visits the target of a request, and the headers and the body of any message. */
+export function editMessage<M extends Message & { readonly target?: string }>(
+  message: M,
+  visit: Visit,
+): M {
+  const editor = new FieldEditor(visit)
+  const target =
+    message.target === undefined ? {} : { target: editor.url(message.target, 'target') }
+  const headers = message.headers.map((header) => editor.header(header))
+  const body = message.body.length === 0 ? undefined : editor.body(message).body
+  return withBody({ ...message, ...target, headers }, body)
+}
+
+export function fieldsOf(message: Message & { readonly target?: string }): Field[] {
+  const fields: Field[] = []
+  editMessage(message, (field) => void (field.value !== '' && fields.push(field)))
+  return fields
+}
+
+/** Undefined if it is not JSON. */
+function parsed(text: string): unknown {
+  try {
+    return /^\s*[{["\dtfn-]/.test(text) ? parseJson(text) : undefined
+  } catch {
+    return undefined
+  }
+}

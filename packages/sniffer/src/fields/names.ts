@@ -1,0 +1,71 @@
+// What the name and the look of a value say about it.
+
+import type { Field } from './field.ts'
+import { nameOf } from './paths.ts'
+
+const PASSWORD =
+  /(?:pass(?:word|wd|phrase|code)|(?:^|_)(?:pass|pwd|pw|pin|otp|totp|cvv|cvc|ssn)|card_?number)(?:_?(?:\d|confirm(?:ation)?|again|repeat|hash|new|old))?$/
+const TOKEN =
+  /(?:token|secret|(?:api|access|secret|private|auth|session|subscription)_?key|sess(?:ion)?_?id|authorization|(?:^|_)(?:jwt|[cx]srf|sid|session|auth|credential|signature|nonce|code_verifier))$/
+/** Every string inside such a field is a secret. */
+const SECRETS =
+  /(?:^|_)(?:tokens|secrets|credentials|passwords|api_?keys|(?:recovery|backup)_codes)$/
+const JWT = /^eyJ[\w-]+\.[\w-]+\.[\w-]*$/
+const DATE = /^\d{4}-\d\d-\d\d(?:$|[T_ ])/
+const MAX_TOKEN_CHARS = 8_192
+
+/** A text without this has no field that {@link isSecret}. */
+export const SECRET_HINT =
+  /pass|pw|token|secret|key|sess|auth|jwt|[cx]srf|sid|credential|signature|nonce|code|pin|otp|cv[vc]|ssn|card|eyJ/i
+
+/** `X-Api-Key` and `apiKey` become `x_api_key` and `api_key`. */
+export function snakeCase(name: string): string {
+  return name
+    .replace(/([a-z\d])([A-Z])/g, '$1_$2')
+    .replace(/[^\p{L}\p{N}]+/gu, '_')
+    .toLowerCase()
+}
+
+/** A secret that a person knows. No response supplies it, and it can be guessed. */
+export function isPassword({ path }: Field): boolean {
+  return PASSWORD.test(snakeCase(nameOf(path)))
+}
+
+export function isSecretName(name: string): boolean {
+  if (!SECRET_HINT.test(name)) return false
+  const words = snakeCase(name)
+  return TOKEN.test(words) || PASSWORD.test(words) || SECRETS.test(words)
+}
+
+/** Whether it has one of the usual names of secrets, or is a JSON Web Token. */
+export function isSecret(field: Field): boolean {
+  const { kind, path, value, type } = field
+  if (value === '' || kind === 'text') return false
+  if (JWT.test(value)) return true
+  if (kind === 'segment') return false
+  if (type === 'number') return isPassword(field)
+  // OAuth's authorization code has a name that many harmless fields have too.
+  if (field.name === 'code' && kind !== 'json') return value.length >= 16 && isDistinctive(value)
+  if (isSecretName(nameOf(path))) return true
+  const parent = path.at(-2)
+  return typeof parent === 'string' && SECRETS.test(snakeCase(parent))
+}
+
+/** Whether a value is so unlike a word, a number or a date that it means the same wherever it occurs. */
+export function isDistinctive(value: string): boolean {
+  if (value.length < 8 || value.length > MAX_TOKEN_CHARS) return false
+  if (!/^[\w+/=.:~|%$!*-]+$/.test(value) || DATE.test(value) || isUrl(value)) return false
+  if (/\d/.test(value)) return /[a-z]/i.test(value) || /^\d{15,}$/.test(value)
+  return value.length >= 16 && (value.match(/[a-z][A-Z]/g)?.length ?? 0) >= 2
+}
+
+/** Whether a segment of a path looks like an id. */
+export function isIdLike(value: string): boolean {
+  return (/^(?!v\d+$)[\w-]+$/.test(value) && /\d/.test(value)) || isDistinctive(value)
+}
+
+/** An absolute URL, or a path. Base64 can begin with a slash too. */
+export function isUrl(value: string): boolean {
+  if (!/^(?:https?:\/\/|\/)\S*$/i.test(value)) return false
+  return !/^\/(?=.*[A-Z])(?=.*\d)[A-Za-z\d+/]{19,}={0,2}$/.test(value)
+}

@@ -1,0 +1,86 @@
+// Fingerprints show which masked values were equal, so that `--correlate` can follow a session that the recording does
+// not contain. They are keyed hashes, and the key never leaves this process, so no guess can be checked against one.
+
+import { createHmac, randomBytes } from 'node:crypto'
+
+import { type Field, percentDecoded } from '../fields/field.ts'
+import { isDistinctive, isPassword, isSecret, isSecretName } from '../fields/names.ts'
+import { detached, RecentMap } from '../fields/recent-map.ts'
+import { MASK } from '../fields/redaction.ts'
+
+const REMEMBERED_BYTES = 8 << 20
+const FINGERPRINT_CHARS = 16
+const TOKEN = /[\w-][\w.-]{14,}[\w-]/g
+
+interface Seen {
+  readonly fingerprint: string
+  /** Whether it was masked as a session or another secret, rather than as any cookie. */
+  isSecret: boolean
+  /** The name of a field that has it unmasked. */
+  clearIn: string | undefined
+}
+
+export class Fingerprints {
+  readonly #key = randomBytes(32)
+  readonly #seen = new RecentMap<Seen>(REMEMBERED_BYTES)
+  readonly #onLeak: (name: string) => void
+
+  /** @param onLeak called with a field that has in clear text what is masked elsewhere */
+  constructor(onLeak: (name: string) => void) {
+    this.#onLeak = onLeak
+  }
+
+  /** Undefined for a password: which users have the same one is a secret too. */
+  ofMasked(field: Field): string | undefined {
+    if (field.value === '' || isPassword(field) || / basic$/i.test(field.place)) return undefined
+    const seen = this.#see(field)
+    const isSession =
+      field.kind !== 'cookie' || isSecretName(field.name) || /sess/i.test(field.name)
+    seen.isSecret ||= isSession && isDistinctive(valueOf(field))
+    if (seen.isSecret && seen.clearIn !== undefined) this.#onLeak(seen.clearIn)
+    return seen.fingerprint
+  }
+
+  /** Whether the value of this field was masked as a secret elsewhere. */
+  isMaskedElsewhere({ value }: Field): boolean {
+    return value.length >= 8 && this.#seen.get(value)?.isSecret === true
+  }
+
+  /** Masks such values wherever a text has them. */
+  maskRepeats(text: string): string {
+    return text.replace(TOKEN, (value) => (this.#seen.get(value)?.isSecret === true ? MASK : value))
+  }
+
+  /**
+   * A field that stays in clear text needs one only if its value is masked elsewhere, or may be later.
+   *
+   * @param mayBeToken whether a distinctive value in its place is often a credential
+   */
+  ofClear(field: Field, mayBeToken: boolean): string | undefined {
+    const { value, name, kind } = field
+    if (kind === 'text' || isPassword(field)) return undefined
+    const isWanted =
+      isSecret(field) ||
+      (isDistinctive(value) && (mayBeToken || this.#seen.get(value) !== undefined))
+    if (!isWanted) return undefined
+    const seen = this.#see(field)
+    seen.clearIn ??= kind === 'segment' ? 'the path of a URL' : detached(name)
+    if (seen.isSecret) this.#onLeak(seen.clearIn)
+    return seen.fingerprint
+  }
+
+  #see(field: Field): Seen {
+    const value = valueOf(field)
+    let seen = this.#seen.get(value)
+    if (seen !== undefined) return seen
+    const hash = createHmac('sha256', this.#key).update(value).digest('base64url')
+    seen = { fingerprint: hash.slice(0, FINGERPRINT_CHARS), isSecret: false, clearIn: undefined }
+    this.#seen.set(value, seen)
+    return seen
+  }
+}
+
+/** A script that copies a cookie into a header decodes it. */
+export function valueOf({ kind, value }: Field): string {
+  return kind === 'cookie' ? percentDecoded(value.replace(/^"(.*)"$/, '$1')) : value
+}

@@ -1,0 +1,147 @@
+// Decides when two fields hold the same thing. They do if they have a key in common.
+//
+// A distinctive value is its own key. A short one, such as 17, has a key only together with what it identifies: order 17
+// is the same in `/orders/17` and `"order_id": 17`, and has nothing to do with `/products/17` or `"quantity": 17`.
+
+import type { Field } from '../../fields/field.ts'
+import { isDistinctive, isIdLike, isSecret, isUrl, snakeCase } from '../../fields/names.ts'
+import { MASK } from '../../fields/redaction.ts'
+import { valueOf } from '../../http/fingerprints.ts'
+
+const ID_NAME = /^_?(?:(.+)_)?(?:ids?|pk|uuid|guid|slug|ref|number)$|^_?selected(?:_action)?$/
+const SHORT_ID = /^(?!0$)[\w-]{1,64}$/
+/** Keys that wrap a response without naming it. */
+const WRAPPER = /^(?:data|results?|payload|rows|records|content|list|node|edges|attributes)$/
+/** Segments that say what is done rather than to what. */
+const VERB = /^(?:new|add|create|edit|change|update|save|delete|remove|list|search|show|view|get)$/
+/** Numbers under these names count something. */
+const MEASURE = /^(?:page|step|error|status|version|level|stage|year|month|day|week)s?$/
+/** As the name of a field, these are too ambiguous to stand for an id. */
+const AMBIGUOUS =
+  /^(?:order|count|size|limit|offset|position|rank|rating|score|quantity|amount|price|total|like|vote|point|star|seat|item|guest|room|view|comment)s?$/
+const VALIDATORS: Readonly<Record<string, string>> = {
+  etag: 'etag',
+  'if-match': 'etag',
+  'if-none-match': 'etag',
+  'last-modified': 'modified',
+  'if-modified-since': 'modified',
+  'if-unmodified-since': 'modified',
+}
+const MAX_HIDDEN_CHARS = 256 << 10
+
+export interface Key {
+  readonly text: string
+  /**
+   * - `renewed`: each response that has the value gives it anew, as with a cookie or a CSRF token.
+   * - `distinctive`, `short`: it names one thing, and the first response that has it decides.
+   */
+  readonly kind: 'renewed' | 'distinctive' | 'short'
+  /** Whether its value is the cookie as it is sent, rather than decoded. */
+  readonly isRaw?: boolean
+  /** Whether it may find a value, but is too weak a sign to learn one from. */
+  readonly isWeak?: boolean
+}
+
+export const keyOfToken = (token: string): string => `value ${token}`
+
+/** The keys of the fields in one exchange. */
+export class Keys {
+  readonly #path: string
+  /** What the request is about: the last noun in its path. */
+  readonly #subject: string
+
+  /** @param path of the request */
+  constructor(path: string) {
+    const segments = path.split('/').map((segment) => segment.replace(/\.[a-z]{2,5}$/, ''))
+    const noun = segments.findLast((one) => one !== '' && !isIdLike(one) && !VERB.test(one))
+    this.#path = path
+    this.#subject = stemOf(noun ?? '')
+  }
+
+  /** The more specific ones come first. */
+  of(field: Field, fingerprint?: string): Key[] {
+    const { kind, name } = field
+    const value = valueOf(field)
+    const isMasked = value === MASK
+    if (value === '' || kind === 'text' || kind === 'input') return []
+    if (isMasked && fingerprint === undefined) return []
+    const isCredential = kind === 'cookie' || isSecret(field)
+    const general = isCredential ? 'renewed' : 'distinctive'
+    const keys: Key[] = []
+    if (kind === 'cookie') {
+      const text = `cookie ${name} ${isMasked ? fingerprint : value}`
+      keys.push({ text, kind: 'renewed', isRaw: true })
+    }
+    if (fingerprint !== undefined) keys.push({ text: `masked ${fingerprint}`, kind: general })
+    if (isMasked || isUrl(value)) return keys
+    if (kind === 'header' && Object.hasOwn(VALIDATORS, name)) {
+      const isUnique = VALIDATORS[name] === 'etag' && value.length >= 12
+      const text = `${VALIDATORS[name]} ${isUnique ? '' : this.#path} ${value}`
+      return [{ text, kind: 'distinctive' }]
+    }
+    if (isDistinctive(value)) return [...keys, { text: keyOfToken(value), kind: general }]
+    if (kind === 'cookie' && !isSecret(field)) return keys
+    if (isCredential) return [...keys, { text: `secret ${value}`, kind: 'renewed' }]
+    const id = this.#idKey(field)
+    if ((kind === 'hidden' || kind === 'form') && value.length <= MAX_HIDDEN_CHARS) {
+      const text = `form ${this.#pathOf(field.action)} ${name} ${value}`
+      if (id === undefined || id.isWeak === true) keys.push({ text, kind: 'renewed' })
+    }
+    return id === undefined ? keys : [...keys, id]
+  }
+
+  /** Whether a field of the response is the id of what the request is about, rather than of something related. */
+  isOwnId(field: Field): boolean {
+    if (field.kind === 'segment') return field.place.startsWith('header location')
+    if (field.kind !== 'json' || isInArray(field)) return false
+    return /id$|^pk$/i.test(field.name) && this.#resourceOf(field) === this.#subject
+  }
+
+  #idKey(field: Field): Key | undefined {
+    const { kind, name, value } = field
+    if (!SHORT_ID.test(value)) return undefined
+    const key = (resource: string, isWeak: boolean): Key => ({
+      text: `id ${resource} ${value}`,
+      kind: 'short',
+      isWeak,
+    })
+    if (kind === 'segment') {
+      if (MEASURE.test(name) || isIdLike(name)) return undefined
+      return key(VERB.test(name) ? this.#subject : stemOf(name), !isIdLike(value))
+    }
+    const resource = this.#resourceOf(field)
+    if (resource !== undefined) return key(resource, false)
+    // A foreign key without a suffix, such as `"author": 5`.
+    const words = snakeCase(name)
+    const isInBody = kind === 'json' || kind === 'form' || kind === 'hidden'
+    if (!isInBody || !/^\d+$/.test(value) || MEASURE.test(words) || AMBIGUOUS.test(words))
+      return undefined
+    return key(stemOf(name), true)
+  }
+
+  /** What a field with the name of an id identifies. */
+  #resourceOf({ path }: Field): string | undefined {
+    const names = path.filter((step) => typeof step === 'string').map(snakeCase)
+    const match = ID_NAME.exec(names.pop() ?? '')
+    if (match === null) return undefined
+    const named = match[1] ?? names.findLast((name) => !WRAPPER.test(name))
+    if (named === undefined) return this.#subject
+    return MEASURE.test(named) ? undefined : stemOf(named)
+  }
+
+  #pathOf(action = ''): string {
+    const base = `http://host${this.#path}`
+    return URL.canParse(action, base) ? new URL(action, base).pathname : this.#path
+  }
+}
+
+export function isInArray({ path }: Field): boolean {
+  return path.some((step) => typeof step === 'number')
+}
+
+/** The same for a singular and its plural. */
+function stemOf(noun: string): string {
+  return snakeCase(noun.slice(0, 100))
+    .replaceAll('_', '')
+    .replace(/[eisy]+$/, '')
+}

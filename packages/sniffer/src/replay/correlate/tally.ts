@@ -1,0 +1,66 @@
+// What `--correlate` has done, for the report. It has the names of fields, and never their values.
+
+import { detached } from '../../fields/recent-map.ts'
+import { counted, whole } from '../../show/units.ts'
+
+/** Further names are counted together. */
+const MAX_LABELS = 30
+
+const list = (counts: Map<string, number>, why: string): string[] =>
+  [...counts].map(
+    ([label, count]) => `not correlated, ${why}: ${label} in ${counted(count, 'request')}`,
+  )
+
+export class CorrelationTally {
+  hasForgotten = false
+  /** Responses with more values than are followed. */
+  oversized = 0
+  /** Each by the field that a value came from. */
+  readonly #values = new Map<string, number>()
+  readonly #replaced = new Map<string, number>()
+  readonly #missing = new Map<string, number>()
+  /** Masked values that no response gave, by the field that carries them. */
+  readonly #unknown = new Map<string, number>()
+  readonly #withoutFingerprint = new Map<string, number>()
+
+  addValue(label: string): void {
+    add(this.#values, label)
+  }
+
+  addRequest(replaced: Iterable<string>, missing: Iterable<string>): void {
+    for (const label of replaced) add(this.#replaced, label)
+    for (const label of missing) add(this.#missing, label)
+  }
+
+  addUnknown(label: string, hasFingerprint: boolean): void {
+    if (hasFingerprint) add(this.#unknown, label)
+    else if (/^header (?:cookie|authorization)$/.test(label)) add(this.#withoutFingerprint, label)
+  }
+
+  get lines(): string[] {
+    const labels = new Set([...this.#values.keys(), ...this.#replaced.keys()])
+    const correlated = [...labels].map((label) => {
+      const values = counted(this.#values.get(label) ?? 0, 'value')
+      return `correlated ${label}: ${values}, replaced in ${counted(this.#replaced.get(label) ?? 0, 'request')}`
+    })
+    return [
+      ...(labels.size > 0 ? correlated : ['--correlate found no value that differs on the target']),
+      ...list(this.#missing, "because the target's response lacked it"),
+      ...list(this.#unknown, 'because it is masked and no replayed response gave it'),
+      ...list(this.#withoutFingerprint, 'because it is masked without a fingerprint'),
+      ...(this.oversized > 0
+        ? [`responses with too many values to follow all: ${whole(this.oversized)}`]
+        : []),
+      ...(this.hasForgotten
+        ? ['--correlate reached its memory limit, and forgot the values unused for longest']
+        : []),
+    ]
+  }
+}
+
+function add(counts: Map<string, number>, label: string): void {
+  const known = counts.get(label)
+  if (known !== undefined) counts.set(label, known + 1)
+  else if (counts.size < MAX_LABELS) counts.set(detached(label), 1)
+  else counts.set('(other fields)', (counts.get('(other fields)') ?? 0) + 1)
+}

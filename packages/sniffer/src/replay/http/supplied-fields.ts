@@ -1,0 +1,148 @@
+// `--set-field` and `--credentials`: values that the user supplies for the fields of requests.
+
+import { readFileSync } from 'node:fs'
+
+import { isJsonObject, isLosslessNumber, parseJson } from '@tsq/daemon/json'
+
+import { editMessage, fieldsOf } from '../../fields/editor.ts'
+import type { Field } from '../../fields/field.ts'
+import { isSecretName } from '../../fields/names.ts'
+import { covers, nameOf, parseRules, type PathRule } from '../../fields/paths.ts'
+import { MASK } from '../../fields/redaction.ts'
+import type { HttpRequest } from '../../http/exchange.ts'
+
+type Account = ReadonlyMap<string, string>
+
+/** Shorter secrets would be found in any text. */
+const MIN_SECRET_CHARS = 4
+
+interface Setting extends PathRule {
+  readonly value: string
+  isUsed: boolean
+}
+
+/** @throws {Error} if it is invalid */
+export function parseSetting(given: string): Setting[] {
+  const [, path = '', value = ''] = /^([^=]+)=(.*)$/s.exec(given) ?? []
+  const rules = parseRules(path)
+  if (rules === undefined) throw new Error('must have the form path=value, such as password=test')
+  return rules.map((rule) => ({ ...rule, value, isUsed: false }))
+}
+
+export class SuppliedFields {
+  readonly #settings: readonly Setting[]
+  readonly #accounts: readonly Account[]
+  #hasUsedAccounts = false
+
+  /** @throws {Error} if the file of accounts cannot be read */
+  constructor(settings: readonly string[], file: string) {
+    this.#settings = settings.flatMap(parseSetting)
+    this.#accounts = file === '' ? [] : readAccounts(file)
+  }
+
+  get isEmpty(): boolean {
+    return this.#settings.length + this.#accounts.length === 0
+  }
+
+  get secrets(): string[] {
+    const named = this.#settings.map(
+      ({ pattern, value }) => [String(pattern.at(-1)), value] as const,
+    )
+    return [...named, ...this.#accounts.flatMap((account) => [...account])].flatMap(
+      ([name, value]) => (isSecretName(name) && value.length >= MIN_SECRET_CHARS ? [value] : []),
+    )
+  }
+
+  get unused(): string[] {
+    const isIdle = this.#accounts.length > 0 && !this.#hasUsedAccounts
+    return [
+      ...this.#settings.flatMap(({ text, isUsed }) =>
+        isUsed ? [] : [`--set-field matched no field: ${text}`],
+      ),
+      ...(isIdle ? ['--credentials filled no masked field'] : []),
+    ]
+  }
+
+  /** @param recorded the request before any value was replaced, by which an account is chosen */
+  apply(request: HttpRequest, route: string, recorded = request): HttpRequest {
+    let accounts: readonly Account[] | undefined
+    return editMessage(request, (field) => {
+      if (!isParameter(field)) return undefined
+      const setting = this.#settings.findLast((one) => isAt(one, field, route))
+      if (field.value === MASK) {
+        accounts ??= this.#accountsOf(recorded)
+        const value = accounts
+          .map((account) => valueIn(account, field))
+          .find((one) => one !== undefined)
+        this.#hasUsedAccounts ||= value !== undefined
+        if (value !== undefined) return value
+      }
+      if (setting !== undefined) setting.isUsed = true
+      return setting?.value
+    })
+  }
+
+  /** Those that agree with the request's unmasked fields, such as its user name. The best match is first. */
+  #accountsOf(request: HttpRequest): Account[] {
+    const fields = fieldsOf(request).filter((field) => isParameter(field) && field.value !== MASK)
+    const scored = this.#accounts.flatMap((account) => {
+      const shared = fields.filter((field) => valueIn(account, field) !== undefined)
+      if (shared.some((field) => valueIn(account, field) !== field.value)) return []
+      // One user's password must not go into a request that names nobody.
+      const isPersonal = [...account.keys()].some((name) => !isSecretName(name))
+      if (isPersonal && shared.length === 0 && this.#accounts.length > 1) return []
+      return [{ account, score: shared.length }]
+    })
+    return scored.toSorted((one, other) => other.score - one.score).map(({ account }) => account)
+  }
+}
+
+function isParameter({ kind }: Field): boolean {
+  return kind === 'json' || kind === 'form' || kind === 'query'
+}
+
+function isAt({ text, route: only, pattern }: Setting, field: Field, route: string): boolean {
+  const { kind, name, path } = field
+  if ((only ?? route) !== route) return false
+  if (kind !== 'json' && (text === name || text === nameOf(path))) return true
+  return covers(pattern, path, true)
+}
+
+function valueIn(account: Account, { name, path }: Field): string | undefined {
+  return account.get(name) ?? account.get(nameOf(path))
+}
+
+const parse = (parts: readonly string[]): unknown[] | undefined => {
+  try {
+    return parts.filter((part) => part.trim() !== '').flatMap(parseJson)
+  } catch {
+    return undefined
+  }
+}
+
+/** A JSON array of objects, one object, or an object on each line. No error quotes the file. */
+function readAccounts(file: string): Account[] {
+  const fail = (reason: string): never => {
+    throw new Error(`--credentials: ${file}: ${reason}`)
+  }
+  let text = ''
+  try {
+    const bytes = readFileSync(file)
+    text = new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : 'utf-8', { fatal: true }).decode(bytes)
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    fail(code === 'ENOENT' ? 'no such file' : message)
+  }
+  const list = parse([text]) ?? parse(text.split('\n')) ?? []
+  if (list.length === 0) fail('must be JSON such as [{"username": "anna", "password": "test"}]')
+  return list.map((account, i) => {
+    const entries = isJsonObject(account) ? Object.entries(account) : []
+    if (entries.length === 0 || !entries.every(([, value]) => isScalar(value)))
+      fail(`account ${i + 1} must be an object of strings`)
+    return new Map(entries.map(([name, value]) => [name, String(value)]))
+  })
+}
+
+function isScalar(value: unknown): boolean {
+  return typeof value === 'string' || typeof value === 'number' || isLosslessNumber(value)
+}

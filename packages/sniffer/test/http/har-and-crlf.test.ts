@@ -1,0 +1,136 @@
+// Files as browsers, editors and git leave them.
+
+import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
+import { test } from 'node:test'
+
+import * as fc from '@tsq/testing/fast-check'
+
+import type { Exchange } from '../../src/http/exchange.ts'
+import { encodeGor } from '../../src/record/http/gor.ts'
+import { harEnd, harEntry, harStart } from '../../src/record/http/har.ts'
+import { readGor } from '../../src/record/http/read-gor.ts'
+import { readHar } from '../../src/record/http/read-har.ts'
+import { exchange } from '../replay/http/support.ts'
+import { lineOf, readExchanges } from './support.ts'
+
+async function read(reader: typeof readHar, bytes: Buffer, size = bytes.length) {
+  const pieces = Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) =>
+    bytes.subarray(i * size, (i + 1) * size),
+  )
+  const [exchanges, notes]: [Exchange[], string[]] = [[], []]
+  for await (const batch of reader(Readable.from(pieces), (note) => notes.push(note)))
+    exchanges.push(...batch)
+  return { exchanges, notes, lines: exchanges.map(lineOf) }
+}
+
+const postsOf = (bodies: readonly Uint8Array[]) =>
+  bodies.map((body, n) => {
+    const content = { base64: Buffer.from(body).toString('base64') }
+    return exchange(`POST /a?n=${n}`, n, { request: content, response: content })
+  })
+const bytesOf = (...pieces: string[]) =>
+  fc
+    .array(fc.constantFrom(...pieces), { maxLength: 6 })
+    .map((list) => Buffer.from(list.join(''), 'latin1'))
+const RUNS = { numRuns: 30 }
+
+test('HAR is read back as it was written, in pieces of any size, and a cut file is refused', async () => {
+  const bodies = fc.array(bytesOf('"', '\\', '}', ']', '{"entries":[', '\u00ff'), { maxLength: 3 })
+  await fc.assert(
+    fc.asyncProperty(bodies, fc.integer({ min: 20, max: 900 }), async (list, size) => {
+      const written = postsOf(list)
+      const file = Buffer.from(harStart('1') + written.map(harEntry).join() + harEnd([]))
+      assert.deepEqual((await read(readHar, file, size)).lines, written.map(lineOf))
+      await assert.rejects(
+        read(readHar, file.subarray(0, -2 - (size % 60))),
+        /HAR file is cut short/,
+      )
+    }),
+    RUNS,
+  )
+})
+
+const named = (headers: Record<string, string>) =>
+  Object.entries(headers).map(([name, value]) => ({ name, value }))
+const entry = (url: string, request: object = {}, response: object = {}, rest: object = {}) => ({
+  startedDateTime: '2026-03-01T13:00:00.000+01:00',
+  timings: { blocked: 5, dns: -1, send: 1, wait: 10, receive: 1 },
+  request: { method: 'GET', url, ...request },
+  response: { status: 200, content: { size: 0 }, ...response },
+  ...rest,
+})
+
+test("a browser's HAR is read with its habits", async () => {
+  const entries = [
+    entry(
+      'https://shop/a?q=1#top',
+      { headers: named({ ':authority': 'shop', cookie: 'a=1', 'if-none-match': 'x' }) },
+      {
+        headers: named({ 'content-encoding': 'br', 'set-cookie': 'a=2\nb=3', etag: 'x' }),
+        content: { size: 2, text: 'ok' },
+      },
+    ),
+    entry('data:image/png;base64,AA=='),
+    entry('https://shop/cached', {}, {}, { _fromCache: 'memory' }),
+    entry(
+      'https://shop/form',
+      { method: 'POST', postData: { params: named({ a: 'b c' }) } },
+      { status: 0 },
+    ),
+    entry('https://shop/upload', {
+      method: 'POST',
+      bodySize: 900,
+      postData: { mimeType: 'multipart/form-data', text: '--' },
+    }),
+    entry('https://cdn/large', {}, { content: { size: 9 } }),
+  ]
+  const file = `\uFEFF${JSON.stringify({ log: { pages: [{ title: 'entries' }], entries } }, undefined, 2)}`
+  const { exchanges, report } = await readExchanges(file.replaceAll('\n', '\r\n'))
+  assert.deepEqual(exchanges.map(lineOf), [
+    'GET /a?q=1 > 200 ok',
+    'POST /form a=b%20c > -',
+    'POST /upload -- [missing] > 200',
+    'GET /large > 200 [missing]',
+  ])
+  const { request, response, connection } = exchanges[0]!
+  assert.deepEqual(
+    [...request.headers, ...response!.headers].join(' '),
+    'Host,shop cookie,a=1 set-cookie,a=2 set-cookie,b=3 etag,x',
+  )
+  assert.deepEqual(
+    [connection.server, request.beganAt],
+    ['shop:443', Date.UTC(2026, 2, 1, 12) * 1_000 + 5_000],
+  )
+  assert.notEqual(exchanges[1]!.connection.number, connection.number)
+  assert.match(report, /from the cache: 2\n.*several servers \(shop:443, cdn:443\)/)
+  await assert.rejects(
+    readExchanges(JSON.stringify({ log: { entries: [entry('/a')] } })),
+    /HAR entry 1: "request.url"/,
+  )
+})
+
+test('a .gor file with CRLF has its bodies restored, or they are not used', async () => {
+  const bodies = fc.array(bytesOf('a', '\n', '\r\n'), { minLength: 1, maxLength: 3 })
+  await fc.assert(
+    fc.asyncProperty(
+      bodies,
+      fc.boolean(),
+      fc.integer({ min: 9, max: 300 }),
+      async (list, isNaive, size) => {
+        const written = postsOf(list)
+        const text = Buffer.concat(written.flatMap(encodeGor)).toString()
+        const file = Buffer.from(`\uFEFF${text.replace(isNaive ? /\n/g : /\r?\n/g, '\r\n')}`)
+        const { exchanges, notes } = await read(readGor, file, size)
+        assert.equal(exchanges.length, written.length)
+        for (const [i, { request }] of exchanges.entries()) {
+          const isMixed =
+            !isNaive && /\r\n/.test(String(list[i])) && /(?<!\r)\n/.test(String(list[i]))
+          if (isMixed) assert.ok(request.flaw !== undefined && /CRLF/.test(notes.join()))
+          else assert.equal(lineOf(exchanges[i]!), lineOf(written[i]!))
+        }
+      },
+    ),
+    RUNS,
+  )
+})

@@ -1,0 +1,110 @@
+// No false "masked": a secret is either gone, or the report names it.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Masking, type MaskingOptions } from '../../src/http/masking.ts'
+import { exchangeLine } from '../../src/record/http/exchange-json.ts'
+import { exchange } from '../replay/http/support.ts'
+
+const typed = (type: string, body: string, ...headers: string[][]) => ({
+  headers: [['Content-Type', type], ...headers],
+  body,
+})
+const json = (value: unknown, ...headers: string[][]) =>
+  typed('application/json', JSON.stringify(value), ...headers)
+const FORM = 'application/x-www-form-urlencoded'
+
+function mask(options: Partial<MaskingOptions>, ...exchanges: ReturnType<typeof exchange>[]) {
+  const defaults = { keepsCredentials: false, redactedHeaders: [], redacted: [] }
+  const masking = new Masking({ ...defaults, ...options }, { isStored: true })
+  const masked = exchanges.map((one) => masking.apply(one))
+  return { masked, text: masked.map(exchangeLine).join('\n'), report: masking.report.join('\n') }
+}
+
+test('--redact takes the paths of --ignore, and names one that misses', () => {
+  const login = exchange('POST /login', 0, { request: json({ users: [{ pin: 'SECRET' }] }) })
+  for (const path of [
+    '**.pin',
+    '$.users[*].pin',
+    'users[].pin',
+    'users.pin',
+    '$..pin',
+    'users',
+    'POST /login **.pin',
+  ]) {
+    const { text, report } = mask({ redacted: [path] }, login)
+    assert.deepEqual([text.includes('SECRET'), report], [false, ''], path)
+  }
+  const { report } = mask({ redacted: ['pin,a['], redactedHeaders: ['X-Kye'] }, login)
+  assert.match(report, /=pin matched no field, and leaves \$\.users\[\]\.pin unmasked/)
+  assert.match(report, /=a\[ matched no field\n--redact-header=x-kye matched no header/)
+})
+
+test('only the chosen field of a form or a query is masked', () => {
+  const request = typed(FORM, 'user%5Bname%5D=anna&user%5Bpin%5D=SECRET&next=%2Fa%3Fpin%3DSECRET')
+  const [masked] = mask(
+    { redacted: ['pin'] },
+    exchange('POST /in?a=1&pin=SECRET', 0, { request }),
+  ).masked
+  assert.equal(masked!.request.target, '/in?a=1&pin=***')
+  assert.equal(
+    String(masked!.request.body),
+    'user%5Bname%5D=anna&user%5Bpin%5D=***&next=%2Fa%3Fpin%3D***',
+  )
+})
+
+const PLACES = {
+  form: typed(FORM, 'password=SECRET'),
+  'JSON sent as a form': typed(FORM, '{"password":"SECRET"}'),
+  'JSON in a string': json({ variables: '{"apiKey":"SECRET"}' }),
+  'a list of tokens': json({ tokens: { access: 'SECRET' } }),
+  'a JWT under any name': json({ access: 'eyJa.SECRET.c' }),
+  'a URL in JSON': json({ next: 'https://shop/a?access_token=SECRET' }),
+  lines: typed('application/x-ndjson', '{"a":1}\n{"secret":"SECRET"}\n'),
+  events: typed('text/event-stream', 'data: {"token":"SECRET"}\n\n'),
+  'a hidden field': typed('text/html', '<input type="hidden" name="_csrf" value="SECRET">'),
+  'a script': typed('text/html', '<script>const csrfToken = "SECRET"</script>'),
+  XML: typed('text/xml', '<Password>SECRET</Password>'),
+  'cut JSON': { ...typed('application/json', '{"password":"SECRET","a'), incomplete: 'missing' },
+  'a header': { headers: [['X-Auth-Token', 'SECRET']] },
+  'a redirect': { headers: [['Location', '/done#id_token=SECRET']] },
+}
+
+test('the usual secrets are reported, and --redact-secrets masks them', () => {
+  for (const [name, response] of Object.entries(PLACES)) {
+    const given = exchange('GET /', 0, { response })
+    assert.match(mask({}, given).report, /passwords or other secrets are in clear text/, name)
+    const { text, report } = mask({ redactsSecrets: true }, given)
+    assert.doesNotMatch(text + report, /SECRET|clear text/, name)
+  }
+})
+
+test('a session that is repeated under a harmless name is masked or reported', () => {
+  const session = 'SECRET1234567890'
+  const echo = exchange('GET /me', 0, {
+    request: { headers: [['Cookie', `sessionid=${session}`]] },
+    response: json({ current: session, text: `You are ${session}.` }),
+  })
+  assert.doesNotMatch(mask({ redactsSecrets: true }, echo).text, /SECRET/)
+  assert.match(mask({}, echo).report, /masked elsewhere are in clear text.*: current/)
+  const login = exchange('POST /login', 0, { response: json({ key: session }) })
+  const call = exchange('GET /', 1, {
+    request: { headers: [['Authorization', `Token ${session}`]] },
+  })
+  assert.match(mask({ redactsSecrets: true }, login, call).report, /masked elsewhere.*: key/)
+})
+
+test('a password has no fingerprint, and those of two recordings are unrelated', () => {
+  const request = json({ password: 'a' }, ['Authorization', 'Basic YTpi'], ['Cookie', 'sid=1'])
+  const [one, other] = [1, 2].map(
+    () =>
+      mask({ redactsSecrets: true }, exchange('POST /', 0, { request })).masked[0]!.request
+        .fingerprints!,
+  )
+  assert.deepEqual(
+    one!.map(([place]) => place),
+    ['cookie sid'],
+  )
+  assert.notDeepEqual(one, other)
+})

@@ -1,0 +1,200 @@
+// `--correlate`, with the target's responses given in advance.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { withDefaults } from '@tsq/daemon'
+
+import { Masking, type MaskingOptions } from '../../../src/http/masking.ts'
+import { Comparer } from '../../../src/replay/compare/comparer.ts'
+import { Correlator } from '../../../src/replay/correlate/correlator.ts'
+import { CorrelationTally } from '../../../src/replay/correlate/tally.ts'
+import { Planner } from '../../../src/replay/http/planner.ts'
+import { replayOptions } from '../../../src/replay/options.ts'
+import { exchange, JSON_TYPE } from './support.ts'
+
+type Part = { headers?: string[][]; body?: string; status?: number }
+type Turn = readonly [start: string, request?: Part, recorded?: Part, replayed?: Part]
+
+const json = (value: unknown): Part => ({ headers: JSON_TYPE, body: JSON.stringify(value) })
+const header = (...pair: string[]): Part => ({ headers: [pair] })
+const form = (body: string): Part => ({
+  ...header('Content-Type', 'application/x-www-form-urlencoded'),
+  body,
+})
+const page = (body: string): Part => ({ ...header('Content-Type', 'text/html'), body })
+const redirect = (to: string): Part => ({ ...header('Location', to), status: 302 })
+const [OLD, NEW] = ['aaaa1111aaaa1111', 'bbbb2222bbbb2222']
+
+function setUp(turns: readonly Turn[], masked?: Partial<MaskingOptions>) {
+  const values = withDefaults(replayOptions, { isCorrelated: true })
+  const [planner, tally] = [new Planner(values, []), new CorrelationTally()]
+  const correlator = new Correlator(tally)
+  const defaults = { keepsCredentials: masked === undefined, redactedHeaders: [], redacted: [] }
+  const masking = new Masking({ ...defaults, ...masked }, { isStored: true })
+  const steps = turns.map(([start, request = {}, response = {}], n) =>
+    correlator.plan(planner.plan(masking.apply(exchange(start, n, { request, response })))!),
+  )
+  return { correlator, steps, tally, comparer: new Comparer(values) }
+}
+
+/** Returns what is sent, and the places that differ. */
+function play(turns: readonly Turn[], masked?: Partial<MaskingOptions>) {
+  const { correlator, steps, tally, comparer } = setUp(turns, masked)
+  const sent: string[] = []
+  const found = steps.flatMap((step, n) => {
+    const { target, headers, body } = correlator.request(step)
+    const values = headers.flatMap(([name, value]) =>
+      /^(?:Host|Content-Type)$/.test(name) ? [] : [value],
+    )
+    sent.push([target, ...values, body].join(' ').trim())
+    const [start, , recorded = {}, response = recorded] = turns[n]!
+    const reply = { ...exchange(start, 0, { response }).response!, isWhole: true, latencyUs: 1 }
+    const pair = correlator.finish(step, reply)
+    return comparer.compare(step.plan.exchange, start, { kind: 'answered', reply }, undefined, pair)
+  })
+  const differences = found.filter(({ holds }) => holds?.() !== false).map(({ place }) => place)
+  return { sent, differences, report: tally.lines.join('\n') }
+}
+
+const LOGIN: readonly Turn[] = [
+  [
+    'GET /in',
+    {},
+    ...[OLD, NEW].map((v) => page(`<input type=hidden name=csrf value=${v}>`)),
+  ] as unknown as Turn,
+  [
+    'POST /in',
+    form(`csrf=${OLD}`),
+    header('Set-Cookie', 'sid=a; Path=/'),
+    header('Set-Cookie', 'sid=b'),
+  ],
+  [
+    'POST /token',
+    header('Cookie', 'sid=a'),
+    json({ access: `${OLD}x` }),
+    json({ access: `${NEW}x` }),
+  ],
+  [
+    'GET /me',
+    header('Authorization', `Bearer ${OLD}x`),
+    header('Set-Cookie', `XSRF=${OLD}%3D`),
+    header('Set-Cookie', `XSRF=${NEW}%3D`),
+  ],
+  [
+    'PUT /me',
+    {
+      headers: [
+        ['Cookie', `sid=a; XSRF=${OLD}%3D`],
+        ['X-XSRF-Token', `${OLD}=`],
+      ],
+    },
+  ],
+]
+
+for (const masked of [undefined, {}, { redactsSecrets: true }, { redacted: ['access'] }]) {
+  test(`sessions and tokens are followed with masking ${JSON.stringify(masked)}`, () => {
+    const { sent, differences, report } = play(LOGIN, masked)
+    assert.deepEqual(sent.slice(1), [
+      `/in csrf=${NEW}`,
+      '/token sid=b',
+      `/me Bearer ${NEW}x`,
+      `/me sid=b; XSRF=${NEW}%3D ${NEW}=`,
+    ])
+    assert.deepEqual(differences, [])
+    assert.match(report, /correlated cookie sid: 1 value, replaced in 2 requests/)
+    assert.doesNotMatch(report, /aaaa|bbbb/)
+  })
+}
+
+test('a short id is replaced only where it names the same kind of thing', () => {
+  const { sent, differences } = play([
+    [
+      'POST /api/orders',
+      json({ quantity: 7 }),
+      json({ id: 7, total: 7 }),
+      json({ id: 9, total: 7 }),
+    ],
+    [
+      'GET /api/orders/7/items/7?page=7&order=7&orderId=7',
+      {},
+      json({ order_id: 7 }),
+      json({ order_id: 9 }),
+    ],
+    ['GET /api/products/7'],
+    ['POST /pay', json({ order: { id: '7' }, order_ids: [7], quantity: 7, user_id: 7, note: '7' })],
+  ])
+  assert.deepEqual(sent.slice(1), [
+    '/api/orders/9/items/7?page=7&order=7&orderId=9',
+    '/api/products/7',
+    '/pay {"order":{"id":"9"},"order_ids":[9],"quantity":7,"user_id":7,"note":"7"}',
+  ])
+  assert.deepEqual(differences, [])
+})
+
+test('ids are learnt from redirects, links and lists, and found inside texts', () => {
+  const list = (...ids: number[]) => json(ids.map((id, i) => ({ id, name: `tag ${i}` })))
+  const { sent, differences } = play([
+    ['POST /notes', {}, redirect('/notes/4'), redirect('/notes/5')],
+    [
+      'GET /',
+      {},
+      page(`<a href="/files/${OLD}.pdf">Report</a>`),
+      page(`<a href="/files/${NEW}.pdf">Report</a>`),
+    ],
+    ['GET /tags', {}, list(1, 2), list(2, 3)],
+    ['POST /tags/1?next=%2Fnotes%2F4', json({ query: `{ file(id: "${OLD}") }` })],
+  ])
+  assert.equal(sent[3], `/tags/2?next=%2Fnotes%2F5 {"query":"{ file(id: \\"${NEW}\\") }"}`)
+  assert.deepEqual(differences, ['$[1].id'])
+})
+
+test('correlation hides no regression', () => {
+  const created = (replayed: unknown) =>
+    play([['POST /orders', {}, json({ id: 7, user_id: 3, sum: OLD }), json(replayed)]]).differences
+  assert.deepEqual(created({ user_id: 3, sum: OLD }), ['$.id'])
+  assert.deepEqual(created({ id: '8', user_id: 3, sum: OLD }), ['$.id'])
+  assert.deepEqual(created({ id: 8, user_id: 4, sum: NEW }), ['$.user_id', '$.sum'])
+  for (const to of ['/login', '/errors/7', 'https://other/orders/8'])
+    assert.deepEqual(play([['POST /', {}, redirect('/orders/7'), redirect(to)]]).differences, [
+      'header location',
+    ])
+  const sorted = play([
+    ['GET /a', {}, json([OLD, NEW]), json([NEW, OLD])],
+    [`GET /${OLD}`],
+    [`GET /${NEW}`],
+  ])
+  assert.deepEqual([sorted.differences, sorted.sent[1]], [['$[0]'], `/${OLD}`])
+  const echo = play([
+    ['PUT /a', json({ sku: OLD }), json({ sku: OLD }), json({ sku: NEW })],
+    [`GET /${OLD}`],
+  ])
+  assert.deepEqual([echo.differences, echo.sent[1]], [['$.sku'], `/${OLD}`])
+})
+
+test('a session that the target does not give is a difference, and no other is sent', () => {
+  const turns: Turn[] = [
+    ['POST /in', {}, header('Set-Cookie', 'sid=a'), {}],
+    ['GET /', header('Cookie', 'sid=a; old=1')],
+  ]
+  const { sent, differences, report } = play(turns, {})
+  assert.deepEqual([sent[1], differences], ['/ ***', ['cookie sid']])
+  assert.match(
+    report,
+    /lacked it: cookie sid in 1 request\n.*no replayed response gave it: cookie old/,
+  )
+})
+
+test('a request waits for the response that it depends on, and for no other', async () => {
+  const { correlator, steps } = setUp([
+    ['POST /in', {}, header('Set-Cookie', 'sid=a')],
+    ['GET /anna', header('Cookie', 'sid=a')],
+    ['GET /ben', header('Cookie', 'sid=b')],
+  ])
+  let woken = 0
+  const delayed = () => steps.map((step) => correlator.delays(step, () => woken++))
+  assert.deepEqual(delayed(), [false, true, false])
+  correlator.finish(steps[0]!, undefined)
+  await Promise.resolve()
+  assert.deepEqual([woken, delayed()], [1, [false, false, false]])
+})
