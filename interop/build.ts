@@ -114,7 +114,8 @@ export async function installHadolint(): Promise<string> {
   return join(dirname(python), 'hadolint')
 }
 
-async function buildPythonWith(requirements: string): Promise<string> {
+/** Creates an environment from a file of pinned requirements, and returns its interpreter's path. */
+export async function buildPythonWith(requirements: string): Promise<string> {
   const probeCode = 'import sys, venv, ensurepip; print(sys.version, sys.prefix)'
   const version = await probe('python3', ['-c', probeCode], 'Python 3 with venv')
   const key = hash(version, await readFile(requirements, 'utf8'))
