@@ -10,10 +10,7 @@ import type { Wakeups } from '../wakeups.ts'
 export class FrameFinder {
   /** Where the frame that was found last begins in its chunk. */
   offset = 0
-  /**
-   * Whether the reads move forward through the log. Either the last chunk continues the one before it, most of which was used, or
-   * it continues the furthest one so far. The second holds for interleaved keys, whose turns jump between a few recent chunks.
-   */
+  /** Whether the last chunk continues the one before it, and most of that one was used. */
   isSequential = false
   readonly #log: TopicLog
   readonly #wakeups: Wakeups
@@ -23,12 +20,9 @@ export class FrameFinder {
   #sequence = -1
   /** Of the last chunk. */
   #endSequence = -1
-  /** The end of the furthest chunk. */
-  #frontier = -Infinity
   /** How many more finds make half of its messages. */
   #findsToHalf = 0
-  /** The message to read ahead; 0 for none. */
-  #prefetchFrom = 0
+  #mayPrefetch = false
 
   /** @param reader who waits for the disk, as `Wakeups` names it. */
   constructor(
@@ -62,10 +56,9 @@ export class FrameFinder {
 
   /** Reads ahead if the reads are sequential. Call it after using a chunk, which it may evict. */
   prefetch(): void {
-    const sequence = this.#prefetchFrom
-    if (sequence === 0) return
-    this.#prefetchFrom = 0
-    this.#log.prefetch(sequence)
+    if (!this.#mayPrefetch) return
+    this.#mayPrefetch = false
+    this.#log.prefetch(this.#endSequence)
   }
 
   #switchTo(sequence: number): Chunk | undefined {
@@ -78,11 +71,8 @@ export class FrameFinder {
       return undefined
     }
     const next = log.holes.skip(this.#endSequence)
-    const isAhead = chunk.endSequence > this.#frontier
-    const extendsFrontier = isAhead && chunk.firstSequence < this.#frontier + chunk.count
-    if (isAhead) this.#frontier = chunk.endSequence
-    this.isSequential = extendsFrontier || (this.#findsToHalf <= 0 && chunk.has(next))
-    if (this.isSequential) this.#prefetchFrom = chunk.endSequence
+    this.isSequential = this.#findsToHalf <= 0 && chunk.has(next)
+    this.#mayPrefetch = this.isSequential
     this.#findsToHalf = chunk.count >> 1
     this.#chunk = chunk
     this.#generation = chunk.generation
