@@ -68,7 +68,7 @@ test("a browser's HAR is read with its habits", async () => {
       { headers: named({ ':authority': 'shop', cookie: 'a=1', 'if-none-match': 'x' }) },
       {
         headers: named({ 'content-encoding': 'br', 'set-cookie': 'a=2\nb=3', etag: 'x' }),
-        content: { size: 2, text: 'ok' },
+        content: { size: 2, text: 'ok', mimeType: 'a/b' },
       },
     ),
     entry('data:image/png;base64,AA=='),
@@ -96,7 +96,7 @@ test("a browser's HAR is read with its habits", async () => {
   const { request, response, connection } = exchanges[0]!
   assert.deepEqual(
     [...request.headers, ...response!.headers].join(' '),
-    'Host,shop cookie,a=1 set-cookie,a=2 set-cookie,b=3 etag,x',
+    'Host,shop cookie,a=1 set-cookie,a=2 set-cookie,b=3 etag,x Content-Type,a/b',
   )
   assert.deepEqual(
     [connection.server, request.beganAt],

@@ -73,7 +73,8 @@ function exchangeOf(entry: Fields, connections: Connections): Exchange | undefin
   const isCached = Boolean(entry['_fromCache']) || /Cache/.test(textOf(entry['_fetchType']))
   if (host === undefined || isCached) return undefined
   const [beganAt, sentAt, firstByteAt, endedAt] = timesOf(entry)
-  const headers = withoutRevalidation(headersOf(asked['headers']), answered)
+  const sent = headersOf(asked['headers'])
+  const headers = withoutRevalidation(sent, answered)
   if (headerOf(headers, 'host') === undefined) headers.unshift(['Host', asBytes(host)])
   const posted = objectOf(asked['postData'])
   const type = textOf(posted['mimeType'])
@@ -103,7 +104,7 @@ function exchangeOf(entry: Fields, connections: Connections): Exchange | undefin
   const response = {
     status,
     reason: asBytes(textOf(answered['statusText'])).replace(/[\r\n]/g, ' '),
-    ...responseContent(answered, hasBody(method, status)),
+    ...responseContent(answered, hasBody(method, status), headers !== sent),
     beganAt: firstByteAt,
     endedAt,
   }
@@ -138,12 +139,17 @@ function timesOf(entry: Fields): [number, number, number, number] {
   return [beganAt, after(beganAt, 'send'), firstByteAt, endedAt]
 }
 
+/** @param isRevalidated whether its headers may be those of a 304, which has no Content-Type */
 function responseContent(
   response: Fields,
   mayHaveBody: boolean,
+  isRevalidated: boolean,
 ): Omit<Head & Content, 'beganAt' | 'endedAt'> {
   const content = objectOf(response['content'])
   const headers = headersOf(response['headers'])
+  const type = textOf(content['mimeType'])
+  if (isRevalidated && type !== '' && headerOf(headers, 'content-type') === undefined)
+    headers.push(['Content-Type', asBytes(type)])
   const body = mayHaveBody ? bodyOf(content, content['encoding']) : undefined
   const size = Math.max(
     Number(content['size']) || 0,
