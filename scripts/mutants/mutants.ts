@@ -10,6 +10,7 @@ import { HTTP_MUTANTS } from './http.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATION_MUTANTS } from './operations.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
+import { REPLAY_MUTANTS } from './replay.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
 
 const SIMULATION = 'packages/nsqd/test/simulation/simulation.test.ts'
@@ -20,6 +21,7 @@ const RANKED_PAGES = 'packages/feeds/test/rank/pages.test.ts'
 export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_MUTANTS,
   ...HTTP_MUTANTS,
+  ...REPLAY_MUTANTS,
   ...PARTITION_MUTANTS,
   ...FAILOVER_MUTANTS,
   ...SCHEDULE_MUTANTS,
