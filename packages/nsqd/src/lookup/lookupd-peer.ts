@@ -58,6 +58,7 @@ export class LookupdPeer {
   #reader = new ResponseReader()
   #isLive = false
   #reconnectedMs = -Infinity
+  #recoveredMs = -Infinity
   #isClosed = false
   #failures = 0
   #queue: string[] = []
@@ -88,6 +89,11 @@ export class LookupdPeer {
   /** The time since a lost connection was replaced: 0 while there is none, and Infinity during the first. */
   get sinceReconnectMs(): number {
     return this.#isLive ? this.#host.clock.now() - this.#reconnectedMs : 0
+  }
+
+  /** Like {@link sinceReconnectMs}, but a first connection counts too if attempts have failed before it. */
+  get sinceRecoveryMs(): number {
+    return this.#isLive ? this.#host.clock.now() - this.#recoveredMs : 0
   }
 
   /** Connects, and reconnects whenever the connection is lost. */
@@ -182,6 +188,7 @@ export class LookupdPeer {
       return
     }
     if (this.info !== undefined) this.#reconnectedMs = this.#host.clock.now()
+    if (this.#failures > 0) this.#recoveredMs = this.#host.clock.now()
     this.info = info
     if (info.broadcastAddress === '') {
       this.#logger.error('no broadcast address; skipping channel queries')

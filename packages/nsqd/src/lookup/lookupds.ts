@@ -24,6 +24,9 @@ const TOMBSTONE_LIFETIME_MS = 45_000
 /** How long a script's request may follow a tombstone that a lost connection has removed. As long as one lasts with gossip. */
 const LOST_TOMBSTONE_MS = 3_600_000
 
+/** A restarted nsqlookupd has all nodes' channels again after this long. NSQ's nsqd needs up to two pings, 15 s apart, to reconnect. */
+const REGISTERED_AGAIN_MS = 35_000
+
 export interface Registrations {
   readonly registrations: readonly Registration[]
   /** For each nsqlookupd that may have or have had a tombstone which is not among them, the reason. */
@@ -232,11 +235,15 @@ export class Lookupds implements TopicWatcher {
 
   // ---- Channels that other nodes have ---------------------------------------------------------------------------
 
-  /** Returns whether an nsqlookupd has responded, or none can be asked at all. Every node registers with each, so one is enough. */
+  /**
+   * Returns whether an nsqlookupd has responded with all channels, or none can be asked at all. Every node registers with each, so
+   * one is enough, unless it may have restarted too recently for that.
+   */
   async #queryChannels(
     topic: Topic,
     signal: AbortSignal,
     onNames: (names: readonly ChannelName[]) => void,
+    isRepeated: boolean,
   ): Promise<boolean> {
     if (this.addresses.length === 0) return true
     // Right after the start, names may not have been looked up yet, and peers may still be connecting.
@@ -245,9 +252,11 @@ export class Lookupds implements TopicWatcher {
     const ask = async (peer: LookupdPeer): Promise<boolean> => {
       await untilOrAborted(peer.firstAttempt, signal)
       if (peer.info === undefined || peer.info.broadcastAddress === '') return false
+      // A node that merely started before its nsqlookupd does not make every new topic wait.
+      const upMs = isRepeated ? peer.sinceRecoveryMs : peer.sinceReconnectMs
       try {
         onNames(await queryChannels(this.#apiOf(peer, signal), topic.name))
-        return true
+        return upMs >= REGISTERED_AGAIN_MS
       } catch (error) {
         const reason = (error as Error).message
         topic.logger.warn(`failed to query channels from nsqlookupd ${peer.address} - ${reason}`)

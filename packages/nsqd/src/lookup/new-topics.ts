@@ -8,8 +8,9 @@ const MAX_CHANNELS = 1_000
 const GOSSIP_DELAY_MS = 50
 /** The pause between queries that no nsqlookupd responds to. It doubles. */
 const RETRY_MS = { first: 500, last: 15_000 }
-/** A topic stops keeping its messages for unknown channels at either limit. */
+/** How long a topic keeps its messages for unknown channels. */
 const MAX_KEPT_MS = 600_000
+/** For all such topics together. The largest stop first. */
 const MAX_KEPT_BYTES = 1024 ** 3
 
 export interface NewTopicsOptions {
@@ -19,24 +20,29 @@ export interface NewTopicsOptions {
   readonly gossip?: Pick<GossipMember, 'directory' | 'joined'> | undefined
   /** Aborted on shutdown. */
   readonly signal: AbortSignal
-  /** Asks the nsqlookupds. Returns false if none has responded. */
+  /** Asks the nsqlookupds. Returns false if none has responded that knows all channels. */
   query(
     topic: Topic,
     signal: AbortSignal,
     onNames: (names: readonly ChannelName[]) => void,
+    isRepeated: boolean,
   ): Promise<boolean>
 }
 
 /**
  * Creates the channels that a new topic has on other nodes, so that they get its messages even before a consumer connects here.
  *
- * The topic holds its messages back during the first query. If that gets no response, the channels are unknown rather than absent. The
- * topic then delivers to those that it has, and keeps its messages for the others while the query is repeated.
+ * The topic holds its messages back during the first query. If that gets no response, or only that of an nsqlookupd which has just
+ * restarted, the channels are unknown rather than absent. The topic then delivers to those that it has, and keeps its messages
+ * for the others while the query is repeated.
  */
 export class NewTopics {
   readonly #options: NewTopicsOptions
   /** Channels deleted locally while their new topic is still querying other nodes' channels. */
   readonly #deleted = new Map<Topic, Set<string>>()
+  /** What each waiting topic kept at its last query, and the sum. */
+  readonly #keptBytes = new Map<Topic, number>()
+  #totalBytes = 0
 
   constructor(options: NewTopicsOptions) {
     this.#options = options
@@ -47,20 +53,24 @@ export class NewTopics {
   }
 
   async createChannels(topic: Topic): Promise<void> {
+    // Replicated topics also come here when they are opened again. A channel that begins late must not get their history.
+    const isNew = topic.own.endSequence === topic.own.log.firstSequence
     topic.hold()
     this.#deleted.set(topic, new Set())
     try {
       const signal = this.#timeout()
       const [isKnown] = await Promise.all([
-        this.#askLookupds(topic, signal),
+        this.#askLookupds(topic, signal, false),
         this.#askMembers(topic, signal),
       ])
-      if (isKnown || topic.own.isEphemeral || !this.#isWanted(topic)) return
+      if (isKnown || !isNew || topic.own.isEphemeral || !this.#isWanted(topic)) return
       topic.own.keepForLateChannels(true)
       topic.release()
       await this.#askUntilKnown(topic)
     } finally {
       this.#deleted.delete(topic)
+      this.#totalBytes -= this.#keptBytes.get(topic) ?? 0
+      this.#keptBytes.delete(topic)
       topic.own.keepForLateChannels(false)
       topic.release()
     }
@@ -84,25 +94,31 @@ export class NewTopics {
     this.#createEach(topic, gossip.directory.durableChannels(topic.name).map(parseChannelName))
   }
 
-  #askLookupds(topic: Topic, signal: AbortSignal): Promise<boolean> {
-    return this.#options.query(topic, signal, (names) => this.#createEach(topic, names))
+  #askLookupds(topic: Topic, signal: AbortSignal, isRepeated: boolean): Promise<boolean> {
+    return this.#options.query(topic, signal, (names) => this.#createEach(topic, names), isRepeated)
   }
 
   async #askUntilKnown(topic: Topic): Promise<void> {
     const { clock, signal } = this.#options
     const startMs = clock.now()
     topic.logger.warn(
-      `no nsqlookupd has responded; keeping all messages for the channels of other nodes, for up to ${formatDuration(MAX_KEPT_MS)}`,
+      `no nsqlookupd can tell the channels of other nodes; keeping all messages for them, for up to ${formatDuration(MAX_KEPT_MS)}`,
     )
     for (let ms = RETRY_MS.first; ; ms = Math.min(2 * ms, RETRY_MS.last)) {
       await this.#sleep(ms, signal)
-      if (!this.#isWanted(topic) || (await this.#askLookupds(topic, this.#timeout()))) return
-      if (clock.now() - startMs >= MAX_KEPT_MS || topic.stats().messageBytes >= MAX_KEPT_BYTES)
-        break
+      if (!this.#isWanted(topic) || (await this.#askLookupds(topic, this.#timeout(), true))) return
+      if (clock.now() - startMs >= MAX_KEPT_MS || this.#keepsTooMuch(topic)) break
     }
     topic.logger.error(
-      'no nsqlookupd has responded; channels that only other nodes have will miss the messages that are consumed here',
+      'no nsqlookupd could tell the channels of other nodes; they will miss the messages that are consumed here',
     )
+  }
+
+  #keepsTooMuch(topic: Topic): boolean {
+    const bytes = topic.stats().messageBytes
+    this.#totalBytes += bytes - (this.#keptBytes.get(topic) ?? 0)
+    this.#keptBytes.set(topic, bytes)
+    return this.#totalBytes >= MAX_KEPT_BYTES && bytes * this.#keptBytes.size >= this.#totalBytes
   }
 
   async #sleep(ms: number, signal: AbortSignal): Promise<void> {

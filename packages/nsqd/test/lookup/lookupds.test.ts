@@ -337,6 +337,30 @@ void suite('channels that a new topic has elsewhere', () => {
       assert.deepEqual(depths(nsqd, 'orders'), { '': 0, mine: 0, subscribed: 1, listed: 1, new: 0 })
     }))
 
+  for (const isBackFirst of [true, false]) {
+    void test(`get every message if nsqlookupd returns empty ${isBackFirst ? 'before' : 'after'} the topic is created`, (t) =>
+      withLookupds(t, 1, async (nsqd, lookupd) => {
+        const reconnected = () => until('IDENTIFY', () => isIdentified(lookupd))
+        lookupd.received.length = 0
+        if (!isBackFirst) lookupd.onHttp = (_, response) => response.writeHead(500).end()
+        lookupd.dropConnections()
+        if (isBackFirst) await reconnected()
+        await publish(nsqd, 'orders', 'first')
+        await post(nsqd, '/channel/create?topic=orders&channel=mine')
+        await untilReleased(nsqd)
+        await reconnected()
+        lookupd.onHttp = undefined
+        if (!isBackFirst) await until('an empty response', () => lookupd.httpRequests.length === 2)
+        const { clock } = nsqd.broker
+        const now = clock.now.bind(clock)
+        t.mock.method(clock, 'now', () => now() + 35_000)
+        lookupd.channels = { orders: ['late'] }
+        await until('the late channel', () => 'late' in depths(nsqd, 'orders'))
+        await post(nsqd, '/channel/create?topic=orders&channel=new')
+        assert.deepEqual(depths(nsqd, 'orders'), { '': 0, mine: 1, late: 1, new: 0 })
+      }))
+  }
+
   void test('are not recreated if they are deleted before the response arrives', (t) =>
     withLookupds(t, 1, async (nsqd, lookupd) => {
       let respond: (() => void) | undefined
