@@ -5,6 +5,7 @@ import { test } from 'node:test'
 
 import { doAll } from '@tsq/broker'
 import { clusterFindings, missedNodes, reportOf, statsIn } from '@tsq/clusterinfo'
+import type { TopicName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
 import { Lags } from '../../src/stats/lag.ts'
@@ -92,6 +93,45 @@ test('a running node that replaces its lost stream is the only one to report it'
   await cluster.timeline.pass(50_000)
   assert.deepEqual([codes(cluster), lostRecords(cluster)], [['COPIES_LOST'], 1])
 })
+
+for (const downAfterMs of [0, 16_000]) {
+  test(`a node that restarts ${downAfterMs} ms after its stream was lost has lost no messages`, async () => {
+    const cluster = await SimulatedCluster.start(SEED, 2)
+    const [other, node] = cluster.listening
+    await cluster.timeline.pass(4_000)
+    await cluster.nats.nodes.delete(node!.replication.streamName!)
+    await cluster.timeline.pass(downAfterMs)
+    node!.kill()
+    cluster.restart(node!)
+    await cluster.timeline.pass(50_000)
+    assert.equal(other!.replication.totals.lostRecords, 0)
+  })
+}
+
+for (const isLost of [true, false]) {
+  test(`a topic that a new leader finds in its shard alone is ${isLost ? 'reported once' : 'no loss while the catalog cannot be read'}`, async (t) => {
+    const cluster = await clusterWith({ partitions: 1 })
+    const { timeline, nats } = cluster
+    const leader = leaderOf(cluster)!
+    const reads = cluster.listening
+      .filter((node) => node !== leader)
+      .map(({ coordinator }) =>
+        t.mock.method(coordinator.catalog, 'refresh', () => Promise.reject(new Error('no leader'))),
+      )
+    // Only with the most partitions does it share the first topic's shard.
+    const change = { kind: 'set', values: { partitions: 12 } } as const
+    leader.coordinator.operations.change('second' as TopicName, change).catch(() => undefined)
+    await timeline.pass(4_000)
+    leader.kill()
+    await timeline.pass(30_000)
+    assert.equal(lostRecords(cluster), 0)
+    if (isLost) nats.catalog.values.delete('second')
+    for (const { mock } of reads) mock.restore()
+    await timeline.pass(25_000)
+    const counts = cluster.listening.map(({ notes }) => notes.filter((one) => /lacks/.test(one)))
+    assert.equal(Math.max(...counts.map(({ length }) => length)), isLost ? 1 : 0)
+  })
+}
 
 test('a lost catalog is counted, also when a node writes it again', async () => {
   const { cluster, timeline } = await withMessage()

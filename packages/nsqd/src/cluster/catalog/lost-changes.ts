@@ -17,6 +17,8 @@ export class LostChanges {
   readonly #metrics: ReplicationMetrics
   /** In how many consecutive checks each topic was ahead of the catalog. */
   #checks = new Map<TopicName, number>()
+  /** Those of them that were reported as missing from the catalog. */
+  readonly #reported = new Set<TopicName>()
 
   constructor(catalog: Catalog, logger: Logger, metrics: ReplicationMetrics) {
     this.#metrics = metrics
@@ -28,22 +30,31 @@ export class LostChanges {
   check(ahead: readonly TopicPart[]): void {
     const before = this.#checks
     this.#checks = new Map(ahead.map(({ name }) => [name, (before.get(name) ?? 0) + 1]))
+    for (const name of this.#reported) if (!this.#checks.has(name)) this.#reported.delete(name)
     for (const [name, checks] of this.#checks) {
       if (checks % CHECKS !== 0) continue
       const versions = ahead
         .filter((part) => part.name === name)
         .map((part) => part.catalogVersion!)
-      if (this.#catalog.get(name) !== undefined) {
-        // Without NATS, a later check tries again.
-        this.#skipTo(name, Math.max(...versions)).catch(() => undefined)
-      } else if (checks === CHECKS) {
-        const what = `NATS has lost the catalog entry of topic ${name}`
-        this.#metrics.addLoss({ what, isOfCatalog: true })
-        this.#logger.warn(
-          `a shard holds topic ${name}, which the catalog lacks; partition the topic again to deliver its messages`,
-        )
-      }
+      const handled =
+        this.#catalog.get(name) === undefined
+          ? this.#reportIfMissing(name)
+          : this.#skipTo(name, Math.max(...versions))
+      // Without NATS, a later check tries again.
+      handled.catch(() => undefined)
     }
+  }
+
+  /** This node's copy also lacks a new topic while the catalog cannot be read, so only a successful read shows a loss. */
+  async #reportIfMissing(name: TopicName): Promise<void> {
+    await this.#catalog.refresh()
+    if (this.#catalog.get(name) !== undefined || this.#reported.has(name)) return
+    this.#reported.add(name)
+    const what = `NATS has lost the catalog entry of topic ${name}`
+    this.#metrics.addLoss({ what, isOfCatalog: true })
+    this.#logger.warn(
+      `a shard holds topic ${name}, which the catalog lacks; partition the topic again to deliver its messages`,
+    )
   }
 
   async #skipTo(name: TopicName, version: number): Promise<void> {

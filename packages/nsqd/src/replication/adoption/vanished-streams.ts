@@ -3,7 +3,7 @@ import type { OwnerRecord } from '../term/owner-record.ts'
 import { allOwners } from '../term/owners.ts'
 import type { StreamContext } from '../term/stream-term.ts'
 
-/** A running owner replaces a stream that it has lost well within this many polls, and reports that itself. */
+/** An owner that runs or restarts replaces a stream that it has lost well within this many polls, and reports that itself. */
 const MISSING_POLLS = 10
 
 /** Reports another node's stream that NATS has lost before any node delivered its messages. */
@@ -33,8 +33,10 @@ export class VanishedStreams {
     if (owners === undefined) return
     for (const [streamName, { owner }] of due) {
       const isAccountedFor = owners.some(
-        ({ ownerRecord: { settled, http, process } }) =>
-          settled.includes(streamName) || (http === owner.http && process === owner.process),
+        ({ ownerRecord: { settled, replaces, http, process } }) =>
+          settled.includes(streamName) ||
+          replaces === streamName ||
+          (http === owner.http && process === owner.process),
       )
       if (this.#missing.delete(streamName) && !isAccountedFor) this.#report(streamName, owner)
     }

@@ -69,6 +69,8 @@ export class PrimaryStream implements Replicator {
   #inherited = NO_INHERITED_STATE
   /** The entry of the own stream in `OwnerRecord.reselectedAt`, if it has one. */
   #reselectedAt: InheritedState['reselectedAt']
+  /** As in the owner record. */
+  #replaces: string | undefined
   #key = ''
   /** The key under which this data path wrote a stream that it could not resume. */
   #formerKey: string | undefined
@@ -159,10 +161,8 @@ export class PrimaryStream implements Replicator {
   readonly #primaryOwnerRecord = (): OwnerRecord => {
     const epochs = { [this.#node.nodeId]: this.#epochs!.wanted }
     const inherited = mergeInheritedStates(this.#inherited, { epochs, settled: [] })
-    return this.ownerRecord({
-      ...inherited,
-      reselectedAt: { ...inherited.reselectedAt, ...this.#reselectedAt },
-    })
+    const reselectedAt = { ...inherited.reselectedAt, ...this.#reselectedAt }
+    return { ...this.ownerRecord({ ...inherited, reselectedAt }), replaces: this.#replaces }
   }
 
   /** Saves the state of an adopted stream in this node's own, before the adopted one is deleted. @throws {StreamLost} */
@@ -238,6 +238,7 @@ export class PrimaryStream implements Replicator {
         const { streamName, key } = plan.saved
         this.#reportDamage(streamName, plan.reason)
         this.#countLoss(streamName)
+        this.#replaces = streamName
         await this.#beginStream()
         if (plan.reason !== 'is gone') void this.#discardOnceSynced(streamName, key)
         return
@@ -338,6 +339,7 @@ export class PrimaryStream implements Replicator {
     const { clock, logger } = this.#context
     const { last } = view
     this.#inherited = owner.ownerRecord
+    this.#replaces = owner.ownerRecord.replaces
     const isReselected = (saved.patterns ?? this.#patterns) !== this.#patterns
     const at = isReselected ? last + 1 : owner.ownerRecord.reselectedAt?.[saved.streamName]
     this.#reselectedAt = at === undefined ? undefined : { [saved.streamName]: at }
@@ -522,6 +524,7 @@ export class PrimaryStream implements Replicator {
     logger.warn(
       `NATS is full: replacing replica stream ${streamName}, which has no pending messages`,
     )
+    this.#replaces = streamName
     await this.#retryLogged(() => replicaStreams.delete(streamName))
     await this.#retryLogged(() => this.#beginStream())
   }
@@ -538,6 +541,7 @@ export class PrimaryStream implements Replicator {
     }
     this.#reportDamage(streamName, isGone ? 'is gone' : 'has lost records')
     this.#countLoss(streamName)
+    this.#replaces = streamName
     const key = this.#key
     await this.#retryLogged(() => this.#beginStream())
     if (!isGone) await this.#discardOnceSynced(streamName, key)

@@ -34,6 +34,8 @@ export interface OwnerRecord {
   readonly adoptedUpTo?: Readonly<Record<string, number>> | undefined
   /** For the same streams: the record from which `--replicated-topics` last differed, which may have removed topics. */
   readonly reselectedAt?: Readonly<Record<string, number>> | undefined
+  /** The earlier stream of the owner's data path that this one replaces, with its messages copied from the local log. */
+  readonly replaces?: string | undefined
   /** The owner's `Presence.id`. Older versions omit it. */
   readonly process?: string | undefined
   /** The revision of the catalog that the owner has applied. Versions without a catalog omit it. */
@@ -64,6 +66,7 @@ const OWNER_RECORD = json.object<OwnerRecord>({
   settled: ['settled', json.withFallback(json.array(json.string), [])],
   adoptedUpTo: ['adoptedUpTo', json.withFallback(json.optional(json.numbersByKey), undefined)],
   reselectedAt: ['reselectedAt', json.withFallback(json.optional(json.numbersByKey), undefined)],
+  replaces: ['replaces', json.withFallback(json.optional(json.string), undefined)],
   from: ['from', json.withFallback(json.optional(json.string), undefined)],
   waitMs: ['waitMs', json.withFallback(json.optional(json.number), undefined)],
   isRetired: ['isRetired', json.withFallback(json.optional(json.boolean), undefined)],
