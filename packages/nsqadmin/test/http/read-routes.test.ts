@@ -16,6 +16,26 @@ void suite('read routes', () => {
     assert.match(String(message), /^WARNING: the search on 127\.0\.0\.1:\d+ reached its limit/)
   })
 
+  void test('a peek keeps the order of delivery of each node', async (t) => {
+    const { cluster, admin } = await startWithCluster(t)
+    const times = ['1', '5', '2', '6']
+    const messages = times.map((time) => ({
+      id: time.padStart(16, '0'),
+      timestamp_ns: time,
+      body_base64: '',
+    }))
+    cluster.peekResponse = { messages, complete: true }
+    const { json } = await admin.request(`${PEEK}&limit=100`)
+    const listed = json['messages'] as { node: string; timestamp_ns: string }[]
+    const nodes = new Set(listed.map(({ node }) => node))
+    assert.ok(nodes.size > 1)
+    for (const node of nodes) {
+      const own = listed.filter((one) => one.node === node).map((one) => one.timestamp_ns)
+      assert.deepEqual(own, times)
+    }
+    assert.deepEqual([listed[0]!.timestamp_ns, listed[1]!.timestamp_ns], ['1', '1'])
+  })
+
   void test('every inactive topic is listed, whatever its name', async (t) => {
     const { cluster, admin } = await startWithCluster(t)
     cluster.inactiveTopics = ['ghost', '__proto__']

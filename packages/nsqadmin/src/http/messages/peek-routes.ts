@@ -76,13 +76,17 @@ async function peek(cluster: ClusterInfo, request: HttpRequest): Promise<PeekRes
   if (absent.length === addresses.length) throw new HttpError(404, 'CHANNEL_NOT_FOUND')
   const needed = gathered.errors.find((error) => error.message.includes('MISSING_ARG_CHANNEL'))
   if (needed !== undefined) throw new HttpError(400, 'INVALID_CHANNEL')
-  const messages = gathered.responses.flatMap(({ value }) => value.messages)
+  const lists = gathered.responses.map(({ value }) => value.messages)
   const cutShort = gathered.responses
     .filter(({ value }) => value.isCutShort)
-    .map(({ source }) => `the search on ${source} reached its limit: there may be more messages`)
+    .map(
+      ({ source }) =>
+        `the search on ${source} reached its limit or met a read error: there may be more messages`,
+    )
   const order = compareBy(state)
+  const messages = state === 'waiting' ? merge(lists, order) : lists.flat().toSorted(order)
   return {
-    messages: messages.toSorted(order).slice(0, limit),
+    messages: messages.slice(0, limit),
     unsupported,
     message: warningMessage([
       ...found.warnings,
@@ -140,6 +144,18 @@ function messagesIn(
       truncated: message['truncated'] === true,
     }
   })
+}
+
+/** Takes the least of the lists' first items each time. That keeps each node's order of delivery, which sorting would not. */
+function merge<T>(lists: readonly (readonly T[])[], compare: (a: T, b: T) => number): T[] {
+  const merged: T[] = []
+  let queues = lists.filter((list) => list.length > 0).map((list) => [...list])
+  while (queues.length > 0) {
+    const least = queues.reduce((best, one) => (compare(one[0]!, best[0]!) < 0 ? one : best))
+    merged.push(least.shift()!)
+    queues = queues.filter((queue) => queue.length > 0)
+  }
+  return merged
 }
 
 /** Oldest first; deferred messages by when they come due. */
