@@ -158,12 +158,24 @@ export class DeadLetterQueue {
     }
   }
 
-  /** Visits the matching dead letters, oldest first. Returns how many were not claimed. */
+  /**
+   * Visits the matching dead letters, oldest first. Returns how many were not claimed.
+   *
+   * With a filter, a failed read ends the search, since it is unknown whether the letter matches. If some were claimed before, it
+   * counts as left, so that the caller completes those and its next request meets the error.
+   *
+   * @throws the error of that read if none was claimed.
+   */
   *#visit(choice: DeadLetterSelector, take: Take): Steps<number> {
     const filter = new DeadLetterFilter(choice)
     let matching = 0
     let taken = 0
     let isFull = false
+    let readError: Error | undefined
+    const onReadError = (error: Error): boolean => {
+      if (!filter.matchesAll) readError = error
+      return filter.matchesAll
+    }
     // An id that no part has, as after a failover, starts from the beginning.
     const { after = '' } = choice
     const first = filter.matchesAll
@@ -177,13 +189,16 @@ export class DeadLetterQueue {
       // Without a filter they can be counted without being read.
       if (filter.matchesAll)
         matching += kept.pendingCount - kept.inFlightCount - dead.returning.size
-      yield* eachWaiting(dead, kept, from, (sequence, frame) => {
+      yield* eachWaiting(dead, kept, from, onReadError, (sequence, frame) => {
         if (!filter.matches(frame)) return true
         if (!filter.matchesAll) matching += 1
         isFull ||= !take({ kept, dead, sequence }, frame)
         if (!isFull) taken += 1
         return !isFull || (!filter.matchesAll && first === -1)
       })
+      if (readError === undefined) continue
+      if (taken === 0) throw readError
+      return matching - taken + 1
     }
     return Math.max(0, matching - taken)
   }
@@ -205,11 +220,12 @@ function partitionOf({ parts }: Topic, { dead }: Claimed, id = ''): TopicPart | 
   return part !== undefined && sequenceOf(part, id) !== undefined ? part : undefined
 }
 
-/** Visits each waiting dead letter from `from` on, oldest first, until `predicate` returns false. */
+/** Visits each waiting dead letter from `from` on, oldest first, until a callback returns false. */
 function* eachWaiting(
   dead: TopicPart,
   kept: Channel,
   from: number,
+  onReadError: (error: Error) => boolean,
   predicate: (sequence: number, frame: FoundFrame) => boolean,
 ): Steps<void> {
   const { window, log } = kept.view()
@@ -220,9 +236,10 @@ function* eachWaiting(
     next = sequence + 1
     if (dead.returning.has(sequence)) return true
     const found = reader.find(sequence)
-    if (found.kind === 'gap') next = found.next
-    else if (isWaiting(window, sequence, found.isDeferred)) return predicate(sequence, found)
-    return true
+    if (found.kind === 'frame')
+      return !isWaiting(window, sequence, found.isDeferred) || predicate(sequence, found)
+    next = found.next
+    return found.error === undefined || onReadError(found.error)
   }
   let steps = 0
   const isPauseDue = (): boolean => {

@@ -89,7 +89,7 @@ export class ResolvedPosition {
   }
 }
 
-/** Resolves a position. Undefined if there is no such message or channel. */
+/** Resolves a position. Undefined if there is no such message or channel. @throws if a message's time cannot be read. */
 export function* resolvePosition(
   { own, parts }: PartSet,
   position: Position,
@@ -107,8 +107,10 @@ export function* resolvePosition(
   const owner = parts.find((one) => sequenceOf(one, position.id) !== undefined)
   if (owner === undefined) return undefined
   const sequence = sequenceOf(owner, position.id)!
-  const ms = firstFrom(owner, sequence)?.publishedMs ?? Infinity
   const found = new Map([[owner, sequence]])
+  if (parts.length === 1) return new ResolvedPosition(found)
+  // With the time of a later message, the other parts would skip theirs in between.
+  const ms = firstFrom(owner, sequence, 'throw')?.publishedMs ?? Infinity
   for (const one of parts) {
     if (one !== owner) found.set(one, yield* sequenceAt(one, { kind: 'time', ms }))
   }
@@ -207,7 +209,11 @@ interface First {
 }
 
 /** The first existing message at or after `from`. */
-export function firstFrom({ log }: PartState, from: number): First | undefined {
+export function firstFrom(
+  { log }: PartState,
+  from: number,
+  onReadError: 'skip' | 'throw' = 'skip',
+): First | undefined {
   const reader = new LogReader(log)
   let sequence = Math.max(from, log.firstSequence)
   while (sequence < log.committedSequence) {
@@ -218,6 +224,7 @@ export function firstFrom({ log }: PartState, from: number): First | undefined {
       const { id, timestampNs } = decodeMessage(frame)
       return { id, publishedMs: Number(timestampNs / NS_PER_MS) }
     }
+    if (found.error !== undefined && onReadError === 'throw') throw found.error
     sequence = found.next
   }
   return undefined

@@ -18,8 +18,8 @@ export interface FoundFrame {
 /** A frame, or where to continue if the message cannot be read. */
 export type Found =
   | FoundFrame
-  /** There is nothing to read before `next`. */
-  | { readonly kind: 'gap'; readonly next: number }
+  /** There is nothing to read before `next`. With `error`, reading failed, so there may well be messages. */
+  | { readonly kind: 'gap'; readonly next: number; readonly error?: Error }
 
 /** The maximum number of segment scans per request. Each reads up to a megabyte. */
 const MAX_SCANS = 64
@@ -67,10 +67,9 @@ export class LogReader {
     }
     try {
       return this.#findOnDisk(sequence)
-    } catch {
-      // A message that cannot be read now is not shown.
+    } catch (error) {
       this.#scanner = undefined
-      return { kind: 'gap', next: this.#log.nextSegmentAfter(sequence) }
+      return { kind: 'gap', next: this.#log.nextSegmentAfter(sequence), error: error as Error }
     }
   }
 

@@ -46,7 +46,7 @@ export interface PeekedMessage {
 /** The response of `/peek`. */
 export interface Peeked {
   readonly messages: readonly PeekedMessage[]
-  /** False if the search stopped at an internal limit before it found all messages, or as many as were requested. */
+  /** False if a read failed, or if the search reached an internal limit before it found all messages or as many as were requested. */
   readonly complete: boolean
 }
 
@@ -124,6 +124,7 @@ class PeekRequest {
   #scansBefore = 0
   #bytes = 0
   #lastListed = 0
+  #hasReadError = false
 
   constructor(log: TopicLog, limits: PeekLimits) {
     this.#reader = new LogReader(log, MAX_SCANS)
@@ -140,12 +141,14 @@ class PeekRequest {
 
   result(): Peeked {
     const isCutShort = !this.#isFull && (this.isDone || this.#reader.isSpent)
-    return { messages: this.#messages, complete: !isCutShort }
+    return { messages: this.#messages, complete: !isCutShort && !this.#hasReadError }
   }
 
   find(sequence: number): Found {
     this.#steps += 1
-    return this.#reader.find(sequence)
+    const found = this.#reader.find(sequence)
+    if (found.kind === 'gap' && found.error !== undefined) this.#hasReadError = true
+    return found
   }
 
   /** Like {@link find}, for messages that may be anywhere in the log. */

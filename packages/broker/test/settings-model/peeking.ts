@@ -2,8 +2,10 @@ import assert from 'node:assert/strict'
 
 import type { Channel } from '../../src/channel/channel.ts'
 import { DEAD_LETTERING } from '../../src/channel/window/cells.ts'
-import { peekChannel } from '../../src/peek/peek.ts'
+import type { LogFiles } from '../../src/log/files.ts'
+import { peekChannel, type Peeked } from '../../src/peek/peek.ts'
 import { doAll } from '../../src/steps.ts'
+import { inputOutput } from '../support/faulty-files.ts'
 
 const LIMITS = { limit: 100, maxBytes: 100 }
 
@@ -22,4 +24,17 @@ export function assertPeekIsComplete(channel: Channel): void {
   let waiting = before.depth
   window.forEachUnsettled((_, state) => (waiting -= state === DEAD_LETTERING ? 1 : 0))
   assert.equal(messages.length, Math.min(waiting, LIMITS.limit), 'peek lists what the depth counts')
+}
+
+/** Checks that `/peek` says so if it leaves messages out because the disk cannot be read. */
+export function assertPeekReportsErrors(channel: Channel, files: LogFiles): void {
+  const peek = (): Peeked => doAll(peekChannel(channel.view(), 'waiting', LIMITS, () => ''))
+  const whole = peek()
+  const read = files.read.bind(files)
+  files.read = () => {
+    throw inputOutput()
+  }
+  const impaired = peek()
+  files.read = read
+  if (impaired.complete) assert.deepEqual(impaired, whole, 'peek hides a failed read')
 }

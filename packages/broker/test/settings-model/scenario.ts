@@ -16,7 +16,7 @@ import { MemoryBroker } from '../support/memory-broker.ts'
 import { type ModelMessage, ChannelModel, isWithheld } from './channel-model.ts'
 import { assertNothingWaits } from './fairness.ts'
 import { ModelConsumer } from './model-consumer.ts'
-import { assertPeekIsComplete } from './peeking.ts'
+import { assertPeekIsComplete, assertPeekReportsErrors } from './peeking.ts'
 
 const TOPIC = 't'
 const CHANNELS = ['a', 'b'] as const
@@ -371,6 +371,7 @@ class Scenario {
     const name = this.#random.pick(CHANNELS)
     this.#trace.push(`inspect ${name}`)
     assertPeekIsComplete(this.#channel(name))
+    assertPeekReportsErrors(this.#channel(name), this.#broker.files)
     doAll(largestKeys(this.#channel(name), 10))
   }
 

@@ -81,7 +81,7 @@ function totalOf(logs: readonly KeyedLog[], hash: KeyHash): Omit<KeyBacklog, 'ke
   return { waiting: count - inFlight, inFlight }
 }
 
-/** The index has only hashes, so this reads one of the key's messages. Undefined if none can be read. */
+/** The index has only hashes, so this reads one of the key's messages. Undefined if they are lost. @throws if a read fails. */
 function nameOf(logs: readonly KeyedLog[], hash: KeyHash): string | null | undefined {
   for (const { index, log } of logs) {
     const id = index.groups.find(hash)
@@ -89,6 +89,7 @@ function nameOf(logs: readonly KeyedLog[], hash: KeyHash): string | null | undef
     const { fairKey, orderKey, lanes, keys } = index
     const sample = fairKey === undefined ? keys.firstOf(id) : lanes.sampleOf(id)
     const found = new LogReader(log).find(sample)
+    if (found.kind === 'gap' && found.error !== undefined) throw found.error
     if (found.kind === 'gap') continue
     const text = (fairKey ?? orderKey!).textOf(found.bytes, found.start, found.hasHeaders)
     if (text === undefined) return null
