@@ -12,9 +12,9 @@ export const BATCH_ROWS = 1_000
 export const BATCH_BYTES = 16 * 2 ** 20
 /**
  * Matches the id too: after a failover that lost commits, a `seq` may belong to a new row. It is no join, whose plan
- * would depend on the table's statistics.
+ * would depend on the table's statistics. The subquery keeps the planner from estimating each element of the list.
  */
-const LISTED = 'seq = ANY($1::bigint[]) AND id = $2::jsonb ->> seq::text'
+const LISTED = 'seq = ANY((SELECT $1::bigint[])::bigint[]) AND id = $2::jsonb ->> seq::text'
 const IS_DUE = '(deliver_at > statement_timestamp()) IS NOT TRUE'
 const HEADERS =
   '(SELECT json_object_agg(name, value::text) FROM json_each(headers) AS each (name, value))'
