@@ -17,6 +17,12 @@ after(() => postgres?.[Symbol.asyncDispose]())
 const command = (url: string, table: string, ...words: string[]) =>
   outboxCommand(...words, `--postgres-url=${url}`, `--table=${table}`)
 
+/** Changes a setting of a pooler while its clients stay connected. */
+async function configure(pooler: TestPooler, name: string, value: string): Promise<void> {
+  await using admin = await connect(pooler.url.replace(/postgres$/, 'pgbouncer'))
+  await admin.query(`SET ${name} = '${value}'`)
+}
+
 test(
   "nothing stays on a pooler's only connection, which the application shares",
   { skip },
@@ -135,6 +141,37 @@ test('in session mode, a relay keeps no transaction open', { skip }, async () =>
   await using one = await localRelay(pooler.url, 'own')
   await until('it is active', () => one.relay.isActive)
   assert.ok(one.log.includes('relaying own'), one.log.join('\n'))
+})
+
+test('rows are published once after a pooler leaves session mode', { skip }, async () => {
+  await using pooler = await TestPooler.start(postgres!, 6, 'session')
+  await command(pooler.url, 'reloaded', 'create')
+  await using first = await localRelay(pooler.url, 'reloaded')
+  await until('the first is active', () => first.relay.isActive)
+  await using second = await localRelay(pooler.url, 'reloaded')
+  await configure(pooler, 'pool_mode', 'transaction')
+  await using app = await connect(postgres!.url)
+  const hasNoticed = () =>
+    [...first.log, ...second.log].join().includes('no longer in session mode')
+  await until('a relay notices', hasNoticed)
+  await app.query(`INSERT INTO reloaded (topic, key, body)
+    SELECT 't', 'k', 'x' FROM generate_series(1, 300)`)
+  await emptied(app, 'reloaded')
+  assert.equal((await first.stored()) + (await second.stored()), 300)
+})
+
+test('a session that the pooler does not reset is left clean', { skip }, async () => {
+  await using pooler = await TestPooler.start(postgres!, 2, 'session')
+  await configure(pooler, 'server_reset_query', '')
+  await command(pooler.url, 'unreset', 'create')
+  {
+    await using one = await localRelay(pooler.url, 'unreset')
+    await until('it is active', () => one.log.includes('relaying unreset'))
+  }
+  await using first = await connect(pooler.url)
+  await using second = await connect(pooler.url)
+  const text = `${LEFT_BEHIND} UNION ALL SELECT mode FROM pg_locks WHERE objid = 'unreset'::regclass`
+  for (const app of [first, second]) assert.deepEqual((await app.query(text)).rows, [])
 })
 
 test('a pool with one session is enough for a relay', { skip }, async () => {

@@ -78,6 +78,36 @@ test('hidden rows make a relay unready, and the others are published', { skip },
   }
 })
 
+test('hidden rows are noticed when an index or a partition answers', { skip }, async () => {
+  const partitioned = `ALTER TABLE parts RENAME TO plain; CREATE TABLE parts (LIKE plain INCLUDING DEFAULTS) PARTITION BY LIST (body);
+    CREATE TABLE part_a PARTITION OF parts DEFAULT; CREATE TABLE part_b PARTITION OF parts FOR VALUES IN ('b');
+    INSERT INTO parts SELECT * FROM plain; GRANT SELECT, DELETE ON parts TO relay`
+  for (const [table, layout, policy, problem] of [
+    [
+      'indexed',
+      'CREATE INDEX ON indexed (body, seq)',
+      "body = 'b'",
+      'row-level security hides rows',
+    ],
+    [
+      'partial',
+      "CREATE INDEX ON partial (seq) WHERE body = 'b'",
+      "body = 'b'",
+      'row-level security hides rows',
+    ],
+    ['parts', partitioned, "body = 'b'", 'row-level security hides rows'],
+    ['harmless', 'CREATE INDEX ON harmless (topic, seq)', "topic = 't'", undefined],
+  ] as const) {
+    await create(
+      table,
+      `${layout}; ALTER TABLE ${table} ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON ${table} USING (${policy})`,
+    )
+    await using one = await localRelay(asRelay, table)
+    await until(table, async () => (await one.stored()) === (problem ? 1 : 2))
+    assert.equal(one.relay.problem, problem, table)
+  }
+})
+
 test('an error that a policy raises points to the policies', { skip }, async () => {
   await secured('raising', "USING (key = current_setting('app.tenant'))")
   await assert.rejects(localRelay(asRelay, 'raising'), /"app.tenant"; check the row-level security/)

@@ -230,6 +230,7 @@ export class TestPooler implements AsyncDisposable {
       `listen_port = ${this.#port}`,
       'unix_socket_dir =',
       'auth_type = trust',
+      'admin_users = tsq',
       `auth_file = ${users}`,
       `pool_mode = ${this.#mode}`,
       `default_pool_size = ${this.#size}`,

@@ -1,5 +1,6 @@
 // A connection that was taken from a pool. Behind a pooler, the next transaction may run in another client's session,
-// so there each statement gets a transaction of its own with our settings, and no statement is prepared by name.
+// so there each statement gets a transaction of its own with our settings, and no statement is prepared by name. That
+// holds in session mode too, because a pooler can change its mode, or pass a session on without resetting it.
 
 import type * as Postgres from 'pg'
 
@@ -35,13 +36,21 @@ export interface ConnectionContext {
   readonly onError: (error: Error) => void
 }
 
+/** How a connection reaches its session. In session mode, a pooler has been seen to keep `backend` for the client. */
+export type Route =
+  { readonly mode: 'direct' | 'shared' } | { readonly mode: 'session'; readonly backend: number }
+
+interface SettingsRow extends ServerRow {
+  readonly backend: number
+}
+
 type Client = Postgres.Client & Postgres.PoolClient
 type Results = Postgres.QueryResult | Postgres.QueryResult[]
 
 /** A compare-and-swap must wait for a concurrent one and then see its result. */
 const BEGIN = 'BEGIN ISOLATION LEVEL READ COMMITTED'
 
-/** A statement that applies settings until the end of the transaction, and identifies the server. */
+/** A statement that applies settings until the end of the transaction, and identifies the server and the session. */
 export function localSettings(
   library: typeof Postgres,
   settings: Readonly<Record<string, string | number>>,
@@ -49,7 +58,7 @@ export function localSettings(
   const calls = Object.entries(settings).map(
     ([name, value]) => `set_config('${name}', ${library.escapeLiteral(String(value))}, true)`,
   )
-  return `SELECT ${SERVER_COLUMNS}, ${calls.join(', ')}`
+  return `SELECT ${SERVER_COLUMNS}, pg_backend_pid() AS backend, ${calls.join(', ')}`
 }
 
 /** A failure closes the connection, so that the next one looks for the primary again. @throws {ReadOnlyError} */
@@ -65,31 +74,32 @@ export async function expectWritable(database: Queryable): Promise<void> {
 export class Connection implements PostgresTransaction {
   readonly isPooled: boolean
   readonly #client: Client
+  readonly #route: Route
   readonly #context: ConnectionContext
   #isReleased = false
 
-  constructor(client: Client, isPooled: boolean, context: ConnectionContext) {
+  constructor(client: Client, route: Route, context: ConnectionContext) {
     this.#client = client
-    this.isPooled = isPooled
+    this.#route = route
+    this.isPooled = route.mode === 'shared'
     this.#context = context
   }
 
   /** Runs a statement outside a transaction, and releases the connection. */
   async queryOnce<Row extends object>(query: Query<Row>): Promise<Row[]> {
     const rows = await this.#run(query, () =>
-      this.isPooled ? this.#sendInTransaction(query) : this.#send(query),
+      this.#route.mode === 'direct' ? this.#send(query) : this.#sendInTransaction(query),
     )
     this.#release(false)
     return rows
   }
 
   async begin(): Promise<void> {
-    const { settings, server } = this.#context
-    if (!this.isPooled) await this.query({ text: BEGIN })
+    if (this.#route.mode === 'direct') await this.query({ text: BEGIN })
     else {
-      await this.query<ServerRow>({
-        text: `${BEGIN}; ${settings}`,
-        check: ([row]) => void server.admit(this.#client, row!),
+      await this.query<SettingsRow>({
+        text: `${BEGIN}; ${this.#context.settings}`,
+        check: ([row]) => void this.#admit(row!),
       })
     }
   }
@@ -123,12 +133,16 @@ export class Connection implements PostgresTransaction {
   }
 
   #send({ text, values = [], name }: Query): Promise<Results> {
-    return this.#client.query({ text, values, name: this.isPooled ? undefined : name })
+    return this.#client.query({
+      text,
+      values,
+      name: this.#route.mode === 'direct' ? name : undefined,
+    })
   }
 
   /** Takes one round trip, like a statement on a direct connection. */
   async #sendInTransaction({ text, values = [] }: Query): Promise<Results> {
-    const { library, settings, server } = this.#context
+    const { library, settings } = this.#context
     const results = await new Promise<Results>((resolve, reject) => {
       const done = (error: Error | undefined, result: Results): void =>
         error ? reject(error) : resolve(result)
@@ -138,8 +152,16 @@ export class Connection implements PostgresTransaction {
       this.#client.query(query)
     })
     const all = results as Postgres.QueryResult[]
-    if (server.admit(this.#client, all[1]!.rows[0] as ServerRow)) throw serverChanged()
+    if (this.#admit(all[1]!.rows[0] as SettingsRow)) throw serverChanged()
     return all.at(-2)!
+  }
+
+  /** Returns whether the server has changed. @throws if the session's locks are no longer this client's. */
+  #admit(row: SettingsRow): boolean {
+    const hasChanged = this.#context.server.admit(this.#client, row)
+    if (this.#route.mode === 'session' && this.#route.backend !== row.backend)
+      throw new Error('the pooler is no longer in session mode')
+    return hasChanged
   }
 
   #release(closes: boolean): void {

@@ -10,9 +10,10 @@ import {
   type PostgresTransaction,
   type Query,
   type Queryable,
+  type Route,
 } from './connection.ts'
 import { type CurrentServer, SERVER_COLUMNS, type ServerRow } from './server.ts'
-import { isInSessionMode } from './session-mode.ts'
+import { backendOf, isInSessionMode } from './session-mode.ts'
 import type { PostgresTargets } from './targets.ts'
 import { OUTPUT_SETTINGS } from './types.ts'
 
@@ -24,9 +25,9 @@ export interface PoolOptions {
   readonly timeoutMs: number
   /** Further settings for every statement. */
   readonly settings?: Settings
-  /** Further settings that only a direct connection gets. */
+  /** Further settings that only a connection with a session of its own gets. */
   readonly sessionSettings?: Settings
-  /** Whether to find out if a pooler is in session mode, and then treat the connection as a direct one. */
+  /** Whether to find out if a pooler is in session mode, so that the connection can hold locks and listen. */
   readonly prefersSession?: boolean
   /** Runs on each new connection. It must leave nothing on a pooled one. */
   readonly prepare?: (client: Postgres.ClientBase, isPooled: boolean) => Promise<void>
@@ -61,8 +62,8 @@ const CONFIGURE = `SELECT set_config(name, value, false)
  * A pooler has no session for a client at login, so it makes up the process id that it announces. It also leaves a
  * client's application_name on the server's connection, for the next client that has none.
  */
-const IDENTIFY = `SELECT ${SERVER_COLUMNS}, "isPooled", CASE WHEN "isPooled" THEN set_config('application_name', NULL, false) END
-  FROM (SELECT coalesce($1, pg_backend_pid() <> $2::bigint) AS "isPooled") AS connection`
+const IDENTIFY = `SELECT ${SERVER_COLUMNS}, "hasPooler", CASE WHEN "hasPooler" THEN set_config('application_name', NULL, false) END
+  FROM (SELECT coalesce($1, pg_backend_pid() <> $2::bigint) AS "hasPooler") AS connection`
 
 /** Makes the planner use an index wherever one applies, whatever size the table had when it was last analyzed. */
 export const INDEX_PLANS: Settings = {
@@ -74,25 +75,25 @@ export const INDEX_PLANS: Settings = {
 
 /** Connections to PostgreSQL on which no wait is unlimited. */
 export class PostgresPool implements Queryable {
-  /** Whether the newest connection goes through a pooler that may share its session with other clients. */
-  isPooled = false
   readonly #context: PoolContext
   readonly #connectionContext: ConnectionContext
   readonly #pool: Postgres.Pool
-  readonly #pooled = new WeakSet<object>()
+  readonly #routes = new WeakMap<object, Route>()
   readonly #sockets = new Set<Socket>()
   #database: string | undefined
+  /** Of the newest connection. */
+  #mode: Route['mode'] = 'direct'
 
   constructor(context: PoolContext, options: PoolOptions) {
     const { library, config, targets, server, name } = context
-    const { size, timeoutMs, prepare } = options
+    const { size, timeoutMs, prepare, prefersSession = false, sessionSettings = {} } = options
     const settings = {
       ...options.settings,
       ...OUTPUT_SETTINGS,
       idle_in_transaction_session_timeout: IDLE_IN_TRANSACTION_MS,
       statement_timeout: timeoutMs,
     }
-    const ofSession = { ...SESSION_SETTINGS, ...options.sessionSettings, ...settings }
+    const ofSession = { ...SESSION_SETTINGS, ...sessionSettings, ...settings }
     this.#context = context
     this.#connectionContext = {
       library,
@@ -105,19 +106,28 @@ export class PostgresPool implements Queryable {
       onError: ({ message }) => message === 'Query read timeout' && this.#destroySockets(),
     }
     const Client = targets.clientClass(library.Client, () => this.#database!)
-    const probes = options.prefersSession === true && config.isPooled === undefined
-    const isShared = async (client: Postgres.Client): Promise<boolean> => {
-      if (!(await this.#identify(client))) return false
-      if (!probes) return true
-      return !(await isInSessionMode(client, new Client({ stream: () => this.#newSocket() })))
+    const modeOf = async (client: Postgres.Client): Promise<Route['mode']> => {
+      // A connection that holds locks watches for a change of the mode, even if the URL promises sessions.
+      const known = prefersSession && config.isPooled === false ? undefined : config.isPooled
+      if (!(await this.#identify(client, known))) return 'direct'
+      if (config.isPooled === false) return 'session'
+      if (config.isPooled === true || !prefersSession) return 'shared'
+      const second = new Client({ stream: () => this.#newSocket() })
+      return (await isInSessionMode(client, second)) ? 'session' : 'shared'
     }
     const onConnect = async (client: Postgres.ClientBase): Promise<void> => {
       // The query that is running fails too, and reports it.
       client.on('error', () => {})
-      const isPooled = (this.isPooled = await isShared(client as Postgres.Client))
-      if (isPooled) this.#pooled.add(client)
-      else await client.query(CONFIGURE, [JSON.stringify(ofSession)])
-      await prepare?.(client, isPooled)
+      const mode = (this.#mode = await modeOf(client as Postgres.Client))
+      if (mode !== 'shared')
+        await client.query(CONFIGURE, [
+          JSON.stringify(mode === 'direct' ? ofSession : sessionSettings),
+        ])
+      await prepare?.(client, mode === 'shared')
+      this.#routes.set(
+        client,
+        mode === 'session' ? { mode, backend: await backendOf(client) } : { mode },
+      )
     }
     this.#pool = new library.Pool({
       Client,
@@ -140,6 +150,16 @@ export class PostgresPool implements Queryable {
     this.#pool.on('error', () => {})
   }
 
+  /** Whether the newest connection goes through a pooler that may share its session with other clients. */
+  get isPooled(): boolean {
+    return this.#mode === 'shared'
+  }
+
+  /** Whether the newest connection goes through a pooler in any mode. */
+  get hasPooler(): boolean {
+    return this.#mode !== 'direct'
+  }
+
   async query<Row extends object>(query: Query<Row>): Promise<Row[]> {
     return (await this.#acquire()).queryOnce(query)
   }
@@ -154,9 +174,18 @@ export class PostgresPool implements Queryable {
   /** Queries that are running get a moment to finish. */
   async close(): Promise<void> {
     const deadline = setTimeout(() => this.#destroySockets(), CONNECT_TIMEOUT_MS)
+    if (this.#mode === 'session' && this.#pool.idleCount > 0) await this.#resetSession()
     await this.#pool.end()
     clearTimeout(deadline)
     for (const socket of this.#sockets) socket.destroySoon()
+  }
+
+  /** A pooler may be configured to pass the session on as it is, with its locks. */
+  async #resetSession(): Promise<void> {
+    const client = await this.#pool.connect().catch(() => undefined)
+    // After a failure there is no session left to reset.
+    await client?.query('DISCARD ALL').catch(() => {})
+    client?.release(true)
   }
 
   async #acquire(): Promise<Connection> {
@@ -166,20 +195,20 @@ export class PostgresPool implements Queryable {
       const client = (await targets.tryEach(() => this.#pool.connect())) as Postgres.Client &
         Postgres.PoolClient
       if (server.has(client))
-        return new Connection(client, this.#pooled.has(client), this.#connectionContext)
+        return new Connection(client, this.#routes.get(client)!, this.#connectionContext)
       // It was cut when the server changed, which the pool has not noticed yet.
       client.release(true)
     }
   }
 
-  /** Admits a new connection, and returns whether it goes through a pooler. */
-  async #identify(client: Postgres.Client): Promise<boolean> {
-    const { config, targets, server } = this.#context
+  /** Admits a new connection, and returns whether it goes through a pooler, unless that is `known`. */
+  async #identify(client: Postgres.Client, known: boolean | undefined): Promise<boolean> {
+    const { targets, server } = this.#context
     try {
-      const values = [config.isPooled, (client as { processID?: number }).processID ?? 0]
-      const { rows } = await client.query<ServerRow & { isPooled: boolean }>(IDENTIFY, values)
+      const values = [known, (client as { processID?: number }).processID ?? 0]
+      const { rows } = await client.query<ServerRow & { hasPooler: boolean }>(IDENTIFY, values)
       server.admit(client, rows[0]!)
-      return rows[0]!.isPooled
+      return rows[0]!.hasPooler
     } catch (error) {
       // A pooler accepts the login even if its server is down.
       targets.failed(client, error as Error)

@@ -51,7 +51,7 @@ async function separateBackend(
   for (const isSecond of TURNS) {
     const pid = isSecond
       ? await backendOf(second, ofSecond).catch(() => undefined)
-      : await backendOf(client, BACKEND)
+      : await backendOf(client)
     if (pid === undefined || pid === backends.get(!isSecond)) return undefined
     if (pid !== (backends.get(isSecond) ?? pid)) return undefined
     backends.set(isSecond, pid)
@@ -96,7 +96,7 @@ function receives(
 }
 
 /** @param text ends with {@link BACKEND}. */
-async function backendOf(client: Postgres.Client, text: string): Promise<number> {
+export async function backendOf(client: Postgres.ClientBase, text = BACKEND): Promise<number> {
   const results = [await client.query<{ pid: number }>(text)].flat()
   return results.at(-1)!.rows[0]!.pid
 }

@@ -2,13 +2,20 @@
 // may well let all of them pass, so then each statement is checked instead.
 
 import type { Logger } from '@tsq/daemon'
-import { policyEffect, type Query, type Queryable } from '@tsq/daemon/postgres'
+import {
+  policyEffect,
+  type Query,
+  type Queryable,
+  unindexedPolicyEffect,
+} from '@tsq/daemon/postgres'
 
 const REMEDY = 'give this role a policy FOR ALL USING (true)'
 
 export class Policies {
   /** Whether a policy had a condition at the last inspection. */
   haveCondition = false
+  /** Whether an index could answer the condition for reads. */
+  #isIndexed = false
   readonly #table: string
   readonly #logger: Logger
 
@@ -20,24 +27,35 @@ export class Policies {
   /** @throws {Error} if a command can affect no row. */
   async inspect(database: Queryable, areActive: boolean): Promise<void> {
     const table = this.#table
-    // No key is empty. An INSERT that a policy forbids fails by itself.
+    // An INSERT that a policy forbids fails by itself.
     const probes = {
-      SELECT: `SELECT FROM ${table} WHERE key = ''`,
-      UPDATE: `UPDATE ${table} SET value = '' WHERE key = ''`,
-      DELETE: `DELETE FROM ${table} WHERE key = ''`,
+      SELECT: `SELECT FROM ${table}`,
+      UPDATE: `UPDATE ${table} SET value = ''`,
+      DELETE: `DELETE FROM ${table}`,
     }
-    let haveCondition = false
+    let [haveCondition, isIndexed] = [false, false]
     for (const [command, text] of areActive ? Object.entries(probes) : []) {
-      const { blocksAll, hasFilter } = await policyEffect(database, { text }, true)
+      // No key is empty.
+      const { blocksAll } = await policyEffect(database, { text: `${text} WHERE key = ''` }, true)
       if (blocksAll) throw this.restricts(command)
-      haveCondition ||= hasFilter
+      const { filters } = await unindexedPolicyEffect(database, text, false)
+      if (filters === '') continue
+      haveCondition = true
+      if (command === 'SELECT')
+        isIndexed = filters !== (await policyEffect(database, { text }, false)).filters
     }
     if (haveCondition && !this.haveCondition) {
       this.#logger.warn(
         `STORE: a row-level security policy of ${table} has a condition, so every statement is checked for skipped rows, which is slower; ${REMEDY}`,
       )
     }
+    if (isIndexed && !this.#isIndexed) {
+      this.#logger.warn(
+        `STORE: an index or the partitions of ${table} can answer its row-level security policy, so hidden rows may go unnoticed and count as absent; drop the index, or ${REMEDY}`,
+      )
+    }
     this.haveCondition = haveCondition
+    this.#isIndexed = isIndexed
   }
 
   /** @throws {Error} if a policy hides a row from this read. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 
+import { silentLogger } from '@tsq/daemon'
 import { until } from '@tsq/testing'
 import { poolerMissing, postgresMissing, TestPooler, TestPostgres } from '@tsq/testing/postgres'
 import { connect } from 'getstream'
@@ -121,6 +122,25 @@ test('row-level security is refused where it skips a row', { skip }, async () =>
   await assert.rejects(store.get(['a']), /restricts SELECT/)
   await assert.rejects(store.range(all), /restricts SELECT/)
   assert.deepEqual(await store.get(['b', 'head']), ['b', '1'])
+})
+
+test('a policy that an index answers gets a warning', { skip }, async (t) => {
+  const url = await createDatabase('indexed')
+  await (await PostgresStore.open(url)).close()
+  const run = (text: string) => withClient(url, (owner) => owner.query(text))
+  await run(`CREATE ROLE tenant LOGIN; GRANT ALL ON tsq_feeds TO tenant;
+    ALTER TABLE tsq_feeds ENABLE ROW LEVEL SECURITY, ADD owner name DEFAULT current_user;
+    CREATE POLICY own ON tsq_feeds USING (owner = current_user)`)
+  const logger = silentLogger()
+  const { mock } = t.mock.method(logger, 'warn')
+  const warnings = () =>
+    mock.calls.map((call) => /has a condition|an index/.exec(call.arguments[0])?.[0])
+  await using store = await PostgresStore.open(url.replace('tsq@', 'tenant@'), logger)
+  assert.deepEqual(warnings(), ['has a condition'])
+  await run('CREATE INDEX ON tsq_feeds (owner, key)')
+  await store.isPresent(store.processId)
+  await store.isPresent(store.processId)
+  assert.deepEqual(warnings(), ['has a condition', 'an index'])
 })
 
 test(

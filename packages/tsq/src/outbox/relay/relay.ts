@@ -191,7 +191,7 @@ export class Relay {
     }
     if (!this.isActive) await this.#session.tryLock()
     if (!this.isActive) {
-      if (this.#session.isPooled) await this.#releaseAbandonedLock()
+      if (this.#session.hasPooler) await this.#releaseAbandonedLock()
       return TICK_MS
     }
 
@@ -215,8 +215,9 @@ export class Relay {
   }
 
   /**
-   * A relay of tsq 0.2.0 leaves its session-level lock on a pooler's server connection when it stops. The lock looks the
-   * same while that relay runs, so it counts as abandoned only once the oldest row has stopped changing.
+   * A session-level lock can stay on a pooler's server connection: that of tsq 0.2.0 in transaction mode, and any if the
+   * pooler leaves session mode or does not reset sessions. The lock looks the same while its relay runs, so it counts as
+   * abandoned only once the oldest row has stopped changing.
    */
   async #releaseAbandonedLock(): Promise<void> {
     const seq = await this.#table.oldestDue()
@@ -226,7 +227,7 @@ export class Relay {
     } else if (now - this.#oldestSeen.at >= ABANDONED_MS) {
       this.warn(
         (await this.#session.releaseInherited())
-          ? "released a lock that a relay of tsq 0.2.0 left on the pooler's connection"
+          ? "released a lock that an earlier relay left on the pooler's connection"
           : "the holder of the lock does not publish the oldest row; if no relay is active, recycle the pooler's server connections",
       )
     }

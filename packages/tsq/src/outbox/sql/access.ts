@@ -1,6 +1,11 @@
 // Finds what would make the outbox's statements skip rows without an error.
 
-import { policyEffect, skippedRowsOf } from '@tsq/daemon/postgres'
+import {
+  policyEffect,
+  type Queryable,
+  skippedRowsOf,
+  unindexedPolicyEffect,
+} from '@tsq/daemon/postgres'
 
 import { quoted } from '../names.ts'
 import { ineffective, type OutboxDatabaseError } from './database-error.ts'
@@ -19,24 +24,34 @@ export interface Access {
 
 export async function accessTo(session: OutboxSession, table: string): Promise<Access> {
   const name = quoted(table)
-  return session.read(async (database) => {
-    const [row] = await database.query<{ hasPolicies: boolean; mayDelete: boolean }>({
+  const [row] = await session.read((database) =>
+    database.query<{ hasPolicies: boolean; mayDelete: boolean }>({
       text: `SELECT row_security_active($1::text) AS "hasPolicies", has_table_privilege($1, 'DELETE') AS "mayDelete"`,
       values: [name],
-    })
-    let hides: string | undefined
-    let keeps = row!.mayDelete ? undefined : `permission denied to DELETE from ${table}`
-    if (!row!.hasPolicies) return { hides, keeps }
-    const select = `SELECT FROM ${name} ORDER BY seq LIMIT ${SAMPLE_ROWS}`
-    const { blocksAll, hasSkipped } = await policyEffect(database, { text: select }, true)
-    if (blocksAll || hasSkipped) hides = `row-level security hides rows of ${table}; ${REMEDY}`
-    if (
-      keeps === undefined &&
-      (await policyEffect(database, { text: `DELETE FROM ${name}` }, false)).blocksAll
-    )
+    }),
+  )
+  let hides: string | undefined
+  let keeps = row!.mayDelete ? undefined : `permission denied to DELETE from ${table}`
+  if (!row!.hasPolicies) return { hides, keeps }
+  if (await hidesRows(session, name)) hides = `row-level security hides rows of ${table}; ${REMEDY}`
+  if (keeps === undefined) {
+    const text = `DELETE FROM ${name}`
+    if ((await session.read((database) => policyEffect(database, { text }, false))).blocksAll)
       keeps = `row-level security has no policy for DELETE on ${table}; ${REMEDY}`
-    return { hides, keeps }
-  })
+  }
+  return { hides, keeps }
+}
+
+async function hidesRows(session: OutboxSession, name: string): Promise<boolean> {
+  const text = `SELECT FROM ${name} ORDER BY seq LIMIT ${SAMPLE_ROWS}`
+  const oldest = await session.read((database) => policyEffect(database, { text }, true))
+  if (oldest.blocksAll || oldest.hasSkipped) return true
+  const committing: Queryable = { query: (query) => session.write(query) }
+  const sample = `SELECT FROM ${name} LIMIT ${SAMPLE_ROWS}`
+  // A sequential scan also reads the space of deleted rows, so it runs only if an index has answered part of the policy.
+  const { filters } = await unindexedPolicyEffect(committing, sample, false)
+  if (filters === oldest.filters) return false
+  return (await unindexedPolicyEffect(committing, sample, true)).hasSkipped
 }
 
 /** The error for a statement that changed fewer rows than it selected. */

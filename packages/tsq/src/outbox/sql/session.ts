@@ -1,8 +1,8 @@
 // The outbox's one connection, and the advisory lock of the active relay.
 //
-// On a direct connection the lock belongs to the session. Through a pooler it belongs to a transaction, which the relay
-// commits and begins again after each batch. Both kinds have the same key, so they exclude each other. A pooler in
-// statement mode allows neither, so there a relay is active whenever no other holds the lock.
+// The lock belongs to the session, if the connection has one of its own. Otherwise it belongs to a transaction, which
+// the relay commits and begins again after each batch. Both kinds have the same key, so they exclude each other. A
+// pooler in statement mode allows neither, so there a relay is active whenever no other holds the lock.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -84,6 +84,10 @@ export class OutboxSession implements AsyncDisposable {
 
   get isPooled(): boolean {
     return this.#pool.isPooled
+  }
+
+  get hasPooler(): boolean {
+    return this.#pool.hasPooler
   }
 
   /** An SQL condition that is false once a migration has replaced the table, since the new one has another lock. */
