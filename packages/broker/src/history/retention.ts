@@ -114,7 +114,9 @@ export class Retention implements AlarmTarget {
 
   /** When the oldest segment of history was published, in Unix ms; Infinity if there is none. */
   oldestMs(end: number): number {
-    return this.#oldest(end)?.newestMs() ?? Infinity
+    const newestMs = this.#oldest(end)?.newestMs()
+    // A segment that cannot be read counts as new.
+    return newestMs === Infinity ? this.#clock.wallMs() : (newestMs ?? Infinity)
   }
 
   /** Whether the id of a message published at this time, in Unix ms, is still remembered. */
@@ -144,7 +146,7 @@ export class Retention implements AlarmTarget {
 }
 
 /**
- * When the newest message of a segment was published, in Unix ms. If that is in the future, the clock was ahead, and
+ * When the newest message of a segment was published, in Unix ms. If that is in the future, the clock was ahead or a read failed, and
  * the next valid segment's time is used. Otherwise the segment would be retained until that future time.
  */
 function timeOf(segments: readonly SegmentView[], index: number, nowMs: number): number {

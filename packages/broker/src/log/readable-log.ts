@@ -24,7 +24,7 @@ export interface SegmentView {
   readonly bytes: number
   /** Whether a sync failed, so that a power cut may lose it. */
   readonly isDoubtful: boolean
-  /** When its newest message was published, in Unix ms. May read from disk the first time. */
+  /** When its newest message was published, in Unix ms. May read from disk, and is Infinity if that fails. */
   newestMs(): number
   /** Syncs it, for data that must be durable and that a crashed process may not have synced. */
   sync(): void

@@ -12,6 +12,7 @@ import { body } from '../channel/order/keyed-broker.ts'
 import { adopt, otherNode } from '../support/adoption.ts'
 import { inputOutput } from '../support/faulty-files.ts'
 import { MemoryBroker, withChannels } from '../support/memory-broker.ts'
+import { seek } from '../support/seek.ts'
 
 const LIMITS = { limit: 10, maxBytes: 100 }
 
@@ -85,4 +86,50 @@ test('a search for dead letters does not report that none is left', async (t) =>
   assert.deepEqual([messages.length, left], [1, 1])
   await assert.rejects(queue.list(choice, LIMITS), /EIO/)
   assert.deepEqual(await queue.list({}, LIMITS), { messages: [], left: 2 })
+})
+
+/** Nine messages in several segments, whose times are not known yet. */
+function withSegments(
+  settings: Record<string, string>,
+  areFinished: boolean,
+): Promise<MemoryBroker> {
+  const broker = new MemoryBroker({ maxBytesPerFile: 100 })
+  broker.t.changeSettings(settings)
+  const consumer = broker.consume('c', { readyCount: areFinished ? 9 : 0 })
+  for (let i = 0; i < 9; i++) broker.pub(`m${i}`)
+  consumer.finishAll()
+  return broker.reopen()
+}
+
+test('a seek to a time skips no segment that it cannot read', async (t) => {
+  const broker = await withSegments({}, false)
+  failReads(t, broker)
+  assert.equal(seek(broker, '1h'), 9)
+  assert.equal(broker.c.stats().depth, 9)
+})
+
+test('retain_for keeps a segment whose time it cannot read, until it can', async (t) => {
+  const broker = await withSegments({ retain_for: '10m' }, true)
+  const segments = broker.segments()
+  failReads(t, broker)
+  broker.advance(70_000)
+  assert.deepEqual(broker.segments(), segments)
+  t.mock.restoreAll()
+  broker.advance(900_000)
+  assert.ok(broker.segments().length < segments.length)
+})
+
+test("a read that fails halfway does not leave a segment's first time as its newest", async (t) => {
+  const first = new MemoryBroker({ maxBytesPerFile: 100 })
+  first.channel('t', 'c')
+  first.pub('old')
+  first.advance(10_000)
+  first.pub('young')
+  first.pub('in the next segment')
+  const broker = await first.reopen()
+  const [segment] = broker.c.view().log.segmentsBelow(Infinity)
+  failReads(t, broker, 1)
+  assert.equal(segment!.newestMs(), Infinity)
+  t.mock.restoreAll()
+  assert.ok(broker.clock.wallMs() - segment!.newestMs() < 5_000)
 })

@@ -114,5 +114,6 @@ function writtenMsOf(saved: SavedChannel, log: TopicLog): number {
   if (saved.writtenMs !== undefined) return saved.writtenMs
   let hasDueTimes = false
   saved.forEach((_, dueMs) => (hasDueTimes ||= dueMs > 0))
-  return hasDueTimes ? ([...log.segmentsBelow(Infinity)].at(-1)?.newestMs() ?? 0) : 0
+  const newestMs = hasDueTimes ? ([...log.segmentsBelow(Infinity)].at(-1)?.newestMs() ?? 0) : 0
+  return newestMs < Infinity ? newestMs : 0
 }

@@ -24,13 +24,18 @@ export class LogTimes {
     this.#open = open
   }
 
-  /** When the newest batch of a segment was published, in Unix ms; 0 if it cannot be read. */
+  /** When the newest batch of a segment was published, in Unix ms. 0 if it has none, and Infinity if a read fails. */
   newestMs(segment: Segment): number {
-    if (segment.newestMs === 0) this.#learn(segment)
+    try {
+      if (segment.newestMs === 0) this.#learn(segment)
+    } catch {
+      // The error may pass, and an old segment would be deleted or skipped. Delivery reports the error.
+      return Infinity
+    }
     return segment.newestMs
   }
 
-  /** The first message on disk, in the order of the log, that is not older than `publishedMs`. */
+  /** The first message on disk, in the order of the log, that is not known to be older than `publishedMs`. */
   *find(publishedMs: number): Steps<number | undefined> {
     // Looked up again after each pause, in which compaction may have replaced segments.
     for (let from = 0; ;) {
@@ -48,16 +53,15 @@ export class LogTimes {
   /** Reads the time of the first and the last batch. */
   #learn(segment: Segment): void {
     if (segment.isLost || segment.indexEntryCount === 0) return
-    try {
-      segment.recordPublishTime(this.#timeAt(segment, 0))
-      const fromByte = segment.indexOffsetAt(segment.indexEntryCount - 1)
-      const scanner = this.#scan(segment, fromByte, false)
-      let last = fromByte
-      while (scanner.next()) last = scanner.offset
-      segment.recordPublishTime(this.#timeAt(segment, last))
-    } catch {
-      // An unreadable segment counts as old. Delivery reports the read error.
-    }
+    const firstMs = this.#timeAt(segment, 0)
+    const fromByte = segment.indexOffsetAt(segment.indexEntryCount - 1)
+    const scanner = this.#scan(segment, fromByte, false)
+    let last = fromByte
+    while (scanner.next()) last = scanner.offset
+    const lastMs = this.#timeAt(segment, last)
+    // Only after all reads, or a failure would leave the first time as the newest.
+    segment.recordPublishTime(firstMs)
+    segment.recordPublishTime(lastMs)
   }
 
   #timeAt(segment: Segment, offset: number): number {
@@ -88,7 +92,8 @@ export class LogTimes {
         yield
       }
     } catch {
-      // Delivery reports the read error.
+      // Any of its messages may be the one. Delivery reports the read error.
+      return segment.firstSequence
     }
     return undefined
   }
