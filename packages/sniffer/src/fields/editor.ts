@@ -1,9 +1,12 @@
 // Visits the fields of one HTTP message, and replaces those for which the visitor has another value.
 
+import { createHash } from 'node:crypto'
+
 import { isJsonObject, isLosslessNumber, parseJson, stringifyJson } from '@tsq/daemon/json'
 
 import { decodedBody, textOf } from '../http/content.ts'
 import { type Header, headerOf, type HttpMessage } from '../http/exchange.ts'
+import { editEmbedded } from './embedded.ts'
 import { type Field, pathOfName, percentDecoded, percentEncoded, type Visit } from './field.ts'
 import { editHtml } from './html.ts'
 import { editMultipart } from './multipart.ts'
@@ -19,6 +22,10 @@ const FORM = /^[^\s<>{}"=&]*(?:=[^&]*)?$/
 const JSON_NUMBER = /^-?(?:0|[1-9]\d*)$/
 /** URLs and JSON inside values are followed this deep. */
 const MAX_NESTING = 4
+/** The place of each segment has the shape of its path, so a longer one is hashed. */
+const MAX_SHAPE_CHARS = 256
+/** Servlet containers put the session at the end of the path. */
+const PATH_SESSION = /;(?=jsessionid=[^/]*$)/i
 
 export type Message = Pick<HttpMessage, 'headers' | 'body'>
 
@@ -42,11 +49,14 @@ export class FieldEditor {
 
   /** @param outer the place of the URL itself */
   url(url: string, outer: string): string {
-    const [, origin = '', path = '', rest = ''] = URL_PARTS.exec(url)!
+    const [, origin = '', whole = '', rest = ''] = URL_PARTS.exec(url)!
+    const [path = '', ...sessions] = whole.split(PATH_SESSION)
     const parts = path.split('/').map((part) => /^(.*?)(\.[a-z]{2,5})?$/s.exec(part)!)
     // An id corresponds only to one in a path that is otherwise the same.
     const isId = parts.map(([, stem]) => stem === '***' || isIdLike(percentDecoded(stem!)))
-    const shape = parts.map(([all], i) => (isId[i] ? '*' : all)).join('/')
+    const full = parts.map(([all], i) => (isId[i] ? '*' : all)).join('/')
+    const shape =
+      full.length > MAX_SHAPE_CHARS ? createHash('sha256').update(full).digest('hex') : full
     const segments = parts.map(([all, stem = '', ending = ''], i) => {
       if (stem === '') return all
       const name = parts[i - 1]?.[0] ?? ''
@@ -56,7 +66,10 @@ export class FieldEditor {
       return changed === undefined ? all : percentEncoded(changed) + ending
     })
     const tail = rest.replace(/[^?#][^#]*/g, (query) => this.#parameters(query, `${outer} ?`))
-    return origin + segments.join('/') + tail
+    const session = sessions.map((one) => `;${this.#parameters(one, `${outer} ;`)}`).join('')
+    // A login in the request line is masked as a credential.
+    const site = outer === 'target' ? origin : this.#embedded(origin, outer)
+    return site + segments.join('/') + session + tail
   }
 
   header([given, value]: Header): Header {
@@ -70,7 +83,8 @@ export class FieldEditor {
     const changed = this.#field({ kind: 'header', place, name, path: [name], value: credential })
     if (changed !== undefined) return [given, scheme + changed]
     if (URL_HEADERS.has(name)) return [given, this.url(value, outer)]
-    return [given, value.replace(URL_PARAMETERS, (query) => this.#parameters(query, `${outer} ?`))]
+    const edited = value.replace(URL_PARAMETERS, (query) => this.#parameters(query, `${outer} ?`))
+    return [given, this.#embedded(edited, outer)]
   }
 
   body(message: Message): EditedBody {
@@ -124,9 +138,20 @@ export class FieldEditor {
     this.#nesting += 1
     if (isUrl(value)) inner = this.#textUrl(value, place)
     else if (/^\s*[{[]/.test(value)) inner = this.#jsonText(value, `${place} `, [...field.path])
+    if (inner === undefined && !/[\0\uFFFD]/.test(value))
+      inner = this.#embedded(value, place, 'query')
     this.#nesting -= 1
     this.#within = within
     return this.#changes === before ? undefined : inner
+  }
+
+  /** @param named the kind of those that have a name. An `input` is masked, but never correlated or supplied. */
+  #embedded(text: string, outer: string, named: 'query' | 'input' = 'input'): string {
+    return editEmbedded(text, (name, value, isNamed) => {
+      const place = this.#unique(`${outer} text ${name}`)
+      const kind = isNamed ? named : 'input'
+      return this.#field({ kind, place, name, path: pathOfName(name), value })
+    })
   }
 
   #textUrl(url: string, outer: string): string {
@@ -174,7 +199,7 @@ export class FieldEditor {
   }
 
   #page(html: string): string {
-    return editHtml(html, {
+    const edited = editHtml(html, {
       input: (name, value, isHidden, action) => {
         const kind = isHidden ? 'hidden' : 'input'
         const place = this.#unique(`${kind} ${name}`)
@@ -182,10 +207,13 @@ export class FieldEditor {
       },
       url: (label, url) => {
         const before = this.#changes
-        const edited = url.startsWith('data:') ? url : this.#textUrl(url, `link ${label}`)
-        return this.#changes === before ? undefined : edited
+        // The text of a link may be its URL, and places are stored.
+        const outer = `link ${editEmbedded(label, () => '***')}`
+        const changed = url.startsWith('data:') ? url : this.#textUrl(url, outer)
+        return this.#changes === before ? undefined : changed
       },
     })
+    return this.#embedded(edited, 'page')
   }
 
   /** Returns undefined unless every line is a JSON object or array. */

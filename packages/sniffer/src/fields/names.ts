@@ -10,6 +10,10 @@ const TOKEN =
 /** Every string inside such a field is a secret. */
 const SECRETS =
   /(?:^|_)(?:tokens|secrets|credentials|passwords|api_?keys|(?:recovery|backup)_codes)$/
+/** Parts of a secret that is an object, as in `password[first]`. */
+const PART = /^(?:value|first|second|old|new|current|confirm|confirmation)$/
+/** `step2` names another page than `step1`, not another row. */
+const NUMBERED_PAGE = /^(?:page|step|stage|error|status|level|oauth)[-_]?\d+$/i
 const JWT = /^eyJ[\w-]+\.[\w-]+\.[\w-]*$/
 const DATE = /^\d{4}-\d\d-\d\d(?:$|[T_ ])/
 const MAX_TOKEN_CHARS = 8_192
@@ -28,7 +32,8 @@ export function snakeCase(name: string): string {
 
 /** A secret that a person knows. No response supplies it, and it can be guessed. */
 export function isPassword({ path }: Field): boolean {
-  return PASSWORD.test(snakeCase(nameOf(path)))
+  const name = nameOf(path)
+  return PASSWORD.test(snakeCase(PART.test(name) ? nameOf(path.slice(0, -1)) : name))
 }
 
 export function isSecretName(name: string): boolean {
@@ -48,7 +53,8 @@ export function isSecret(field: Field): boolean {
   if (field.name === 'code' && kind !== 'json') return value.length >= 16 && isDistinctive(value)
   if (isSecretName(nameOf(path))) return true
   const parent = path.at(-2)
-  return typeof parent === 'string' && SECRETS.test(snakeCase(parent))
+  if (typeof parent !== 'string') return false
+  return (PART.test(nameOf(path)) && isSecretName(parent)) || SECRETS.test(snakeCase(parent))
 }
 
 /** Whether a value is so unlike a word, a number or a date that it means the same wherever it occurs. */
@@ -61,6 +67,7 @@ export function isDistinctive(value: string): boolean {
 
 /** Whether a segment of a path looks like an id. */
 export function isIdLike(value: string): boolean {
+  if (NUMBERED_PAGE.test(value)) return false
   return (/^(?!v\d+$)[\w-]+$/.test(value) && /\d/.test(value)) || isDistinctive(value)
 }
 

@@ -11,6 +11,7 @@ import { MASK } from '../fields/redaction.ts'
 const REMEMBERED_BYTES = 8 << 20
 const FINGERPRINT_CHARS = 16
 const TOKEN = /[\w-][\w.-]{14,}[\w-]/g
+const BASE64 = /[\w+/-]{16,}={0,2}/g
 
 interface Seen {
   readonly fingerprint: string
@@ -48,7 +49,9 @@ export class Fingerprints {
 
   /** Masks such values wherever a text has them. */
   maskRepeats(text: string): string {
-    return text.replace(TOKEN, (value) => (this.#seen.get(value)?.isSecret === true ? MASK : value))
+    const mask = (value: string): string =>
+      this.#seen.get(value)?.isSecret === true ? MASK : value
+    return text.replace(BASE64, mask).replace(TOKEN, mask)
   }
 
   /**

@@ -24,13 +24,13 @@ import { type RouteOf, routesWith } from './route.ts'
 const CREDENTIALS = ['authorization', 'proxy-authorization', 'cookie', 'set-cookie']
 /** Headers that hold no secret, which saves looking at most of them. */
 const PLAIN_HEADER =
-  /^(?:accept|content-(?!location)|sec-|cache-control$|connection$|date$|host$|server$|user-agent$|vary$)/
+  /^(?:accept|content-(?!location)|sec-(?!websocket-protocol)|cache-control$|connection$|date$|host$|server$|user-agent$|vary$)/
 /** Without a query, and without a segment that is long enough for a token. */
 const PLAIN_PATH = /^(?:\/[^/?#@]{0,15})+$/
 /** The `user:password` of an absolute URL. */
 const USER_INFO = /^(https?:\/\/)[^/?]*@/i
 /** Not searched for secrets: code and media. */
-const ASSET = /script|css|^(?:image|font|audio|video)\//i
+const ASSET = /^\s*(?:\w+\/(?:x-)?(?:java|ecma)script|text\/css|(?:image|font|audio|video)\/)/i
 /** `name=`, `"name":` or `<name>`, in a text that could not be parsed. */
 const NAME_IN_TEXT = /(?<![\w-])[\w-]{2,64}(?=\\?["']?\s{0,9}[:=>])|(?<=name=")[^"]{2,64}/g
 /** Without a flag that masks fields, larger bodies are not searched for the warning. */
@@ -185,7 +185,9 @@ export class Masking {
         isCredential ||
         PLAIN_HEADER.test(name) ||
         (name === 'referer' && PLAIN_PATH.test(header[1].replace(/^https?:\/\/[^/?#]*/, '')))
-      return isPlain ? header[1] : editor.header(header)[1]
+      if (isPlain) return header[1]
+      const [, value] = editor.header(header)
+      return this.#options.redactsSecrets === true ? this.#fingerprints.maskRepeats(value) : value
     }
     this.#unusedHeaders.delete(name)
     if (header[1] === MASK) return MASK
@@ -264,7 +266,9 @@ export class Masking {
     }
     const { redactsSecrets } = this.#options
     if (!redactsSecrets && (!this.#isStored || body.length > MAX_SEARCHED_BYTES)) return undefined
-    if (ASSET.test(headerOf(headers, 'content-type') ?? '')) return undefined
+    // Some APIs send JSON as `text/javascript`.
+    const isAsset = ASSET.test(headerOf(headers, 'content-type') ?? '')
+    if (isAsset && !/^\[?\{\s*"/.test(body.toString('latin1', 0, 16))) return undefined
     const plain = decodedBody(message)
     if (plain === undefined) return redactsSecrets ? this.#maskAll() : undefined
     const text = plain.toString('latin1')

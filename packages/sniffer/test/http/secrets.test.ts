@@ -67,6 +67,19 @@ const PLACES = {
   'a script': typed('text/html', '<script>const csrfToken = "SECRET"</script>'),
   XML: typed('text/xml', '<Password>SECRET</Password>'),
   'cut JSON': { ...typed('application/json', '{"password":"SECRET","a'), incomplete: 'missing' },
+  'a type that contains "script"': typed('application/vnd.subscription+json', '{"token":"SECRET"}'),
+  'JSON sent as a script': typed('text/javascript', '{"token":"SECRET"}'),
+  'a session in a path': { headers: [['Location', '/7/home;jsessionid=SECRET?a=1']] },
+  GraphQL: json({ query: 'mutation { login(user: "a", password: "SECRET") { id } }' }),
+  'a form in a string': json({ body: 'user=a&password=SECRET' }),
+  'a link in a sentence': json({ text: 'Open app://reset?token=SECRET now' }),
+  'XML in a form': typed(FORM, 'xml=%3Cpassword%3ESECRET%3C%2Fpassword%3E'),
+  'a database URL': json({ db: 'postgres://u:SECRET@db/x' }),
+  'a repeated password': typed(FORM, 'user[plainPassword][first]=SECRET'),
+  'a text area': typed('text/html', '<textarea name="private_key">SECRET</textarea>'),
+  'JSON in an attribute': typed('text/html', '<p data-a="{&quot;token&quot;:&quot;SECRET&quot;}">'),
+  'the text of a link': typed('text/html', '<a href="/r?token=SECRET">/r?token=SECRET</a>'),
+  'a subprotocol': { headers: [['Sec-WebSocket-Protocol', 'bearer, eyJa.SECRET.c']] },
   'a header': { headers: [['X-Auth-Token', 'SECRET']] },
   'a redirect': { headers: [['Location', '/done#id_token=SECRET']] },
 }
@@ -93,6 +106,14 @@ test('a session that is repeated under a harmless name is masked or reported', (
     request: { headers: [['Authorization', `Token ${session}`]] },
   })
   assert.match(mask({ redactsSecrets: true }, login, call).report, /masked elsewhere.*: key/)
+})
+
+test('the places of a long path do not repeat it', () => {
+  const given = exchange(`GET ${'/a'.repeat(500)}/eyJa.SECRET.1234567890`, 0, {})
+  const [[place]] = mask({ redactsSecrets: true }, given).masked[0]!.request.fingerprints as [
+    [string, string],
+  ]
+  assert.ok(place.length < 100)
 })
 
 test('a password has no fingerprint, and those of two recordings are unrelated', () => {

@@ -80,7 +80,7 @@ function exchangeOf(entry: Fields, connections: Connections): Exchange | undefin
   const type = textOf(posted['mimeType'])
   if (type !== '' && headerOf(headers, 'content-type') === undefined)
     headers.push(['Content-Type', asBytes(type)])
-  const body = bodyOf(posted, posted['_encoding']) ?? formOf(posted)
+  const body = bodyOf(posted, posted['_encoding'] ?? posted['encoding']) ?? formOf(posted)
   // Browsers leave the contents of uploaded files out.
   const size = Number(headerOf(headers, 'content-length') ?? asked['bodySize'])
   const isCut = size > body.length && (body.length === 0 || /multipart/i.test(type))

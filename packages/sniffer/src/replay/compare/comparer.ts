@@ -1,6 +1,7 @@
 // `--compare`: finds where a response differs from the recorded one.
 
 import { editMessage, type Message } from '../../fields/editor.ts'
+import { editEmbedded } from '../../fields/embedded.ts'
 import { pathText, type Step } from '../../fields/paths.ts'
 import { MASK } from '../../fields/redaction.ts'
 import { decodedBody, textOf } from '../../http/content.ts'
@@ -198,13 +199,14 @@ export class Comparer {
     const isMasked = response.masked.includes(MASKED_BODY)
     const places = new Map(response.fingerprints)
     const isEquivalent = (path: readonly Step[], one: unknown, other: unknown): boolean => {
-      // Only strings have fingerprints.
+      // Only strings that are not empty have fingerprints.
       if (isMasked && one === MASK)
         return (
-          typeof other === 'string' || (other !== undefined && !places.has(pathText(path, true)))
+          (typeof other === 'string' && other !== '') ||
+          (other !== undefined && !places.has(pathText(path, true)))
         )
       if (typeof one !== 'string' || typeof other !== 'string') return false
-      if (isMasked && matches(one, other)) return true
+      if (isMasked && (matches(one, other) || one === editEmbedded(other, () => MASK))) return true
       return (
         isCorrelated &&
         matches(withoutOrigins(one, siteOf(sides)), withoutOrigins(other, siteOf(sides)))

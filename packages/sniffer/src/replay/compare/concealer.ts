@@ -3,6 +3,7 @@
 import { isJsonObject, stringifyJson } from '@tsq/daemon/json'
 
 import { FieldEditor, fieldsOf } from '../../fields/editor.ts'
+import { editEmbedded } from '../../fields/embedded.ts'
 import type { Field } from '../../fields/field.ts'
 import { isSecret, isSecretName } from '../../fields/names.ts'
 import type { Step } from '../../fields/paths.ts'
@@ -54,7 +55,10 @@ export class Concealer {
   }
 
   #masked(value: unknown): unknown {
-    if (typeof value === 'string') return value.includes('?') ? this.url(value) : value
+    if (typeof value === 'string') {
+      const text = value.includes('?') ? this.url(value) : value
+      return editEmbedded(text, (name) => (this.hides(name) ? MASK : undefined))
+    }
     if (Array.isArray(value)) return value.map((one) => this.#masked(one))
     if (!isJsonObject(value)) return value
     return Object.fromEntries(

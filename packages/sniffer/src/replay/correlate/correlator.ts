@@ -22,6 +22,8 @@ import type { CorrelationTally } from './tally.ts'
 const MAX_VALUES = 2_000
 const TOKEN = /[\w-]{8,}/g
 const COOKIE_VALUE = /^[\w!#$%&'()*+./:<=>?@[\]^`{|}~-]*$/
+/** What a failed write gives instead of an id or a token. */
+const NO_VALUE = /^(?:[0-]+|-1|null|undefined|none|nil|nan)$/i
 const ISSUING_HEADER = /^(?:etag|last-modified|x-.*)$/
 
 /** A value in a recorded response that the target may give differently. */
@@ -209,6 +211,8 @@ export class Correlator {
       if (other === undefined || other.type !== field.type) continue
       let value = key.isRaw === true ? other.value : valueOf(other)
       const recorded = key.isRaw === true ? field.value : valueOf(field)
+      const isState = field.kind === 'cookie' || key.text.startsWith('form ')
+      if (value !== recorded && !isState && NO_VALUE.test(value)) continue
       if (
         value !== recorded &&
         key.kind !== 'renewed' &&

@@ -18,7 +18,7 @@ const VERB = /^(?:new|add|create|edit|change|update|save|delete|remove|list|sear
 const MEASURE = /^(?:page|step|error|status|version|level|stage|year|month|day|week)s?$/
 /** As the name of a field, these are too ambiguous to stand for an id. */
 const AMBIGUOUS =
-  /^(?:order|count|size|limit|offset|position|rank|rating|score|quantity|amount|price|total|like|vote|point|star|seat|item|guest|room|view|comment)s?$/
+  /^(?:order|count|size|limit|offset|position|rank|rating|score|quantity|qty|amount|price|total|like|vote|point|star|seat|item|guest|room|view|comment)s?$/
 const VALIDATORS: Readonly<Record<string, string>> = {
   etag: 'etag',
   'if-match': 'etag',
@@ -49,6 +49,8 @@ export class Keys {
   readonly #path: string
   /** What the request is about: the last noun in its path. */
   readonly #subject: string
+  /** Order 7 in `/orders/7/cancel`, whose response has the order's `id`. Not in `/orders/7/items`. */
+  readonly #owner: { readonly resource: string; readonly id: string } | undefined
 
   /** @param path of the request */
   constructor(path: string) {
@@ -56,6 +58,9 @@ export class Keys {
     const noun = segments.findLast((one) => one !== '' && !isIdLike(one) && !VERB.test(one))
     this.#path = path
     this.#subject = stemOf(noun ?? '')
+    const at = segments.lastIndexOf(noun ?? '')
+    if (at >= 2 && isIdLike(segments[at - 1]!) && !/[^su]s$/.test(segments[at]!))
+      this.#owner = { resource: stemOf(segments[at - 2]!), id: segments[at - 1]! }
   }
 
   /** The more specific ones come first. */
@@ -120,12 +125,12 @@ export class Keys {
   }
 
   /** What a field with the name of an id identifies. */
-  #resourceOf({ path }: Field): string | undefined {
+  #resourceOf({ path, value }: Field): string | undefined {
     const names = path.filter((step) => typeof step === 'string').map(snakeCase)
     const match = ID_NAME.exec(names.pop() ?? '')
     if (match === null) return undefined
     const named = match[1] ?? names.findLast((name) => !WRAPPER.test(name))
-    if (named === undefined) return this.#subject
+    if (named === undefined) return this.#owner?.id === value ? this.#owner.resource : this.#subject
     return MEASURE.test(named) ? undefined : stemOf(named)
   }
 

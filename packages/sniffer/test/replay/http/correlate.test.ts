@@ -172,6 +172,28 @@ test('correlation hides no regression', () => {
   assert.deepEqual([echo.differences, echo.sent[1]], [['$.sku'], `/${OLD}`])
 })
 
+const after = (recorded: Part, replayed: Part) =>
+  play([['POST /orders', {}, recorded, replayed]], { redactsSecrets: true }).differences
+
+test('no id, no token and another step are differences', () => {
+  assert.deepEqual(after(json({ id: 7 }), json({ id: 0 })), ['$.id'])
+  assert.deepEqual(after(json({ token: OLD }), json({ token: '' })), ['$.token'])
+  assert.deepEqual(after(redirect('/pay/step2'), redirect('/pay/step1')), ['header location'])
+  assert.deepEqual(
+    after(json({ a: `Go /?token=${OLD} now` }), json({ a: `Go /?token=${NEW} now` })),
+    [],
+  )
+})
+
+test('the id in the response to an action is that of its object', () => {
+  const { sent, differences } = play([
+    ['POST /notes', {}, redirect('/notes/1'), redirect('/notes/2')],
+    ['POST /notes/1/weight', {}, json({ id: 1 }), json({ id: 2 })],
+    ['POST /notes', form('weight=1')],
+  ])
+  assert.deepEqual([sent[2], differences], ['/notes weight=1', []])
+})
+
 test('a session that the target does not give is a difference, and no other is sent', () => {
   const turns: Turn[] = [
     ['POST /in', {}, header('Set-Cookie', 'sid=a'), {}],

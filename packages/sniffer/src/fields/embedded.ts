@@ -1,0 +1,37 @@
+// Secrets inside running text: a link in a sentence, an argument of a GraphQL query, the password of a database URL.
+
+import { percentDecoded, percentEncoded } from './field.ts'
+import { isSecretName, SECRET_HINT } from './names.ts'
+
+const PARAMETER = /((?:^|[?&#]|&amp;)([\w.%[\]-]{2,64})=)([^\s&#"'<>\\]{1,8192})/g
+/** Each captures what precedes a value, its name, and the value. Without a name, the value is always a secret. */
+const PATTERNS: readonly (readonly [pattern: RegExp, name?: string])[] = [
+  [PARAMETER],
+  [/((?<![\w-])([\w-]{2,64})"?\s{0,9}[:=]\s{0,9}")((?:[^"\\\n]|\\.){1,4096})(?=")/g],
+  [/((?<![\w-])([\w-]{2,64})'?\s{0,9}[:=]\s{0,9}')([^'\n]{1,4096})(?=')/g],
+  [/(&(?:quot|#34);([\w-]{2,64})&(?:quot|#34);: ?&(?:quot|#34);)([^&"\n]{1,8192})/g],
+  [/(<([\w:-]{2,64})>)([^<]{1,8192})(?=<\/)/g],
+  [/(<textarea\s[^<>]{0,300}?name=["']?([\w.[\]-]{2,64})[^<>]{0,300}>)([^<]+)/gi],
+  [/(:\/\/([^\s/:@"'<>]{0,64}):)([^\s/@"'<>]{1,256})(?=@)/g, 'password'],
+  [/(?<![\w-])(())(eyJ[\w-]+\.[\w-]+\.[\w-]*)/g, 'jwt'],
+]
+
+/** @param edit returns a secret's new value, or undefined to keep it. `isNamed` is false if only its look shows it. */
+export function editEmbedded(
+  text: string,
+  edit: (name: string, value: string, isNamed: boolean) => string | undefined,
+): string {
+  if (text.length < 6 || !(SECRET_HINT.test(text) || text.includes('@'))) return text
+  return PATTERNS.reduce(
+    (rest, [pattern, fixed]) =>
+      rest.replace(pattern, (all, before: string, given: string, value: string) => {
+        const name = fixed ?? percentDecoded(given)
+        if (!isSecretName(name.replace(/\]$/, ''))) return all
+        const isEncoded = pattern === PARAMETER
+        const changed = edit(name, isEncoded ? percentDecoded(value) : value, fixed === undefined)
+        if (changed === undefined) return all
+        return before + (isEncoded ? percentEncoded(changed) : JSON.stringify(changed).slice(1, -1))
+      }),
+    text,
+  )
+}
