@@ -24,6 +24,9 @@ const WRITE_TIMEOUT_MS = 8_000
 /** A prepared statement keeps its plan, which may date from when the table was empty. */
 const PLANS = { ...INDEX_PLANS, enable_sort: 'off' }
 const INSPECT = `SELECT current_setting('server_encoding') AS encoding, to_regclass('${TABLE}') IS NOT NULL AS "hasTable"`
+/** Behind a pooler, another client may have left its own search_path on the session. */
+const IN_PATH_OF_ROLE = `SELECT set_config('search_path', NULL, true); SELECT WHERE to_regclass('${TABLE}') IS NOT NULL`
+const FOREIGN_PATH = `the pooler's connection has a search_path that hides the table ${TABLE}, probably from another client; recycle its connections, or set the search_path of the role`
 /** One transaction. Without the lock, concurrent creations fail on PostgreSQL's own catalog. */
 const CREATE = `
   SELECT pg_advisory_xact_lock(hashtext('${TABLE}'), 0);
@@ -94,6 +97,7 @@ export class PostgresStore implements SharedStore {
         await PostgresDatabase.open(url, { name: 'tsq feeds', table: TABLE, warn }),
         logger,
       )
+      const isInPathOfRole = (await store.#session.query({ text: IN_PATH_OF_ROLE })).length > 0
       const [found] = await store.#session.query<{ encoding: string; hasTable: boolean }>({
         text: INSPECT,
       })
@@ -102,6 +106,9 @@ export class PostgresStore implements SharedStore {
           `the database has the encoding ${found!.encoding}; create one with ENCODING 'UTF8'`,
         )
       }
+      // A second table would start empty, and take writes that the other connections do not see.
+      if (!found!.hasTable && isInPathOfRole && store.#session.isPooled)
+        throw new Error(FOREIGN_PATH)
       // CREATE needs the privilege even if the table exists.
       if (!found!.hasTable) await store.#writer.query({ text: CREATE })
       await store.isPresent(store.processId)

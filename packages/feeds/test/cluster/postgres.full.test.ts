@@ -166,6 +166,14 @@ test(
   },
 )
 
+test("another client's search_path makes no second table", { skip: poolerMissing() }, async () => {
+  await using pooler = await TestPooler.start(postgres!, 1)
+  await (await PostgresStore.open(pooler.url)).close()
+  await pooler.query('CREATE SCHEMA customer; SET search_path = customer')
+  await assert.rejects(PostgresStore.open(pooler.url), /search_path that hides the table/)
+  assert.deepEqual(await postgres!.query("SELECT FROM pg_tables WHERE schemaname = 'customer'"), [])
+})
+
 test('plans from when the table was small do not scan it', { skip }, async () => {
   const url = await createDatabase('growing')
   const store = await PostgresStore.open(url)
