@@ -31,6 +31,8 @@ const STEPS_AT_ONCE = 8
 export class TopicSaver {
   /** Whether everything could be written. */
   isPersisted = true
+  /** Why `settings.json` is out of date, until a retry succeeds. */
+  settingsError: Error | undefined
   readonly #topic: SavedPart
   readonly #folder: TopicFolder | undefined
   readonly #context: Pick<LogContext, 'disk' | 'retryQueue' | 'openFiles'>
@@ -57,6 +59,7 @@ export class TopicSaver {
     this.#folder.skipsUnchanged = true
     for (const channel of this.#topic.channels.values()) this.saveChannel(channel)
     this.saveState()
+    if (this.settingsError !== undefined) this.saveSettings()
     // A replicated topic may be opened again with the same folder.
     this.#folder.skipsUnchanged = false
   }
@@ -276,8 +279,12 @@ export class TopicSaver {
   /** Writes `settings.json`, retrying until it succeeds. */
   saveSettings(): void {
     if (this.#topic.settings.preservesFile) return
-    const write = (): void => this.#folder?.writeSettings(this.#topic.settings.encode())
+    const write = (): void => {
+      this.#folder?.writeSettings(this.#topic.settings.encode())
+      this.settingsError = undefined
+    }
     const error = this.#context.retryQueue.attempt(this.#savingOfSettings, write)
+    this.settingsError = error
     if (error !== undefined) this.#failed('writing settings.json', error)
   }
 

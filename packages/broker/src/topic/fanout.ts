@@ -4,6 +4,7 @@ import type { Channel } from '../channel/channel.ts'
 import { endOfExpired } from '../channel/delivery/expiry.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
 import type { PartState } from './part-state.ts'
+import { UnreleasedLimit } from './unreleased-limit.ts'
 
 interface FanoutPart extends PartState {
   readonly hasMaxDepth: boolean
@@ -26,6 +27,7 @@ export class Fanout {
   #unreplicated: Deferred[] = []
   #failedSequence = Infinity
   #unreleasedBytes: UnreadBytes | undefined
+  #unreleasedLimit: UnreleasedLimit | undefined
 
   constructor(part: FanoutPart, limits: { readonly memQueueSize: number }) {
     this.#part = part
@@ -138,10 +140,8 @@ export class Fanout {
     const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
     if (all.length === 0 || all.some(({ whenFull }) => whenFull === 'refuse')) return
     const { releasedSequence: from, endSequence: end } = this
-    const oldest = all.map(({ maxDepth: { messages, bytes } }) => {
-      if (messages < Infinity) return log.countBack(end, messages)
-      return bytes < Infinity ? this.unreleasedBytes.firstWithin(from, end, bytes) : 0
-    })
+    const limit = (this.#unreleasedLimit ??= new UnreleasedLimit(log))
+    const oldest = all.map(({ maxDepth }) => limit.firstWithin(from, end, maxDepth))
     this.#dropBelow(Math.min(...oldest))
   }
 

@@ -5,6 +5,7 @@ import type { ChannelName } from '@tsq/protocol'
 
 import { TopicFull } from '../../src/publishing/max-depth.ts'
 import { bodies } from '../support/consumer.ts'
+import { noSpace } from '../support/faulty-files.ts'
 import { MemoryBroker, withSettings } from '../support/memory-broker.ts'
 
 const c = 'c' as ChannelName
@@ -286,4 +287,42 @@ test('held messages are dropped down to the limit when their keys are no longer 
   broker.t.changeSettings({ max_depth: '100KB' })
   broker.run()
   assert.equal(broker.c.stats().depth, 10)
+})
+
+for (const limit of [5, '1KB']) {
+  test(`deferred messages evict no others from a paused topic with max_depth=${limit}`, async () => {
+    const first = withSettings({ max_depth: limit, when_full: 'drop_oldest' })
+    first.channel('t', 'c')
+    first.t.setPaused(true)
+    first.pub('a', 'b')
+    for (let i = 0; i < 40; i++) first.dpub('later', 600_000)
+    const broker = await first.reopen()
+    broker.pub('c')
+    assert.equal(broker.c.stats().droppedCount, 0)
+    const copy = broker.afterKill()
+    copy.t.setPaused(false)
+    const consumer = copy.consume()
+    copy.run()
+    assert.deepEqual(consumer.takeBodies(), ['a', 'b', 'c'])
+    // The limit still holds for the others.
+    for (let i = 0; i < 200; i++) broker.pub('flood')
+    const { droppedCount, deferredCount } = broker.c.stats()
+    assert.equal(deferredCount, 40)
+    assert.ok(limit === 5 ? droppedCount === 198 : droppedCount > 170, String(droppedCount))
+  })
+}
+
+test('a limit that was lifted while the disk was full stays lifted after a shutdown', async (t) => {
+  const first = new MemoryBroker()
+  first.t.changeSettings({ max_depth: 1, when_full: 'drop_oldest' }, first.c.name)
+  const replace = t.mock.method(first.files, 'replace', () => {
+    throw noSpace()
+  })
+  first.t.changeSettings({ max_depth: null }, c)
+  assert.match(String(first.t.own.saver.settingsError), /ENOSPC/)
+  replace.mock.restore()
+  first.pub('a', 'b', 'c')
+  const broker = await first.reopen()
+  broker.run()
+  assert.equal(broker.c.stats().depth, 3)
 })

@@ -12,6 +12,12 @@ const BUDGET = 4_096
 /** What reading a block costs of that. The read blocks the event loop. */
 const READ_COST = 512
 
+/** Knows the messages that do not count. */
+interface Uncounted {
+  readonly window: Pick<ChannelState['window'], 'droppedAhead'>
+  readonly deferral: Pick<ChannelState['deferral'], 'ahead'>
+}
+
 /** The messages of an index block that count. */
 interface Layout {
   readonly block: IndexBlock
@@ -30,7 +36,7 @@ interface Layout {
  */
 export class UnreadBytes {
   readonly #log: TopicLog
-  readonly #channel: Pick<ChannelState, 'window' | 'deferral'> | undefined
+  readonly #channel: Uncounted | undefined
   /** The end and the size of each whole block from `#start` to `#end`. */
   readonly #blocks = new NumberQueue()
   #start = 0
@@ -42,8 +48,8 @@ export class UnreadBytes {
   #layouts: Layout[] = []
   #budget = 0
 
-  /** @param channel undefined for a topic. */
-  constructor(log: TopicLog, channel?: Pick<ChannelState, 'window' | 'deferral'>) {
+  /** @param channel undefined if deferred messages count too. */
+  constructor(log: TopicLog, channel?: Uncounted) {
     this.#log = log
     this.#channel = channel
   }

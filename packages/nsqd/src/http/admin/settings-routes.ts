@@ -67,6 +67,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const isLocal = changing.cluster(request) === false
         if (isLocal && topic.isReplicated && topic.router === undefined)
           warnings.push(NOT_IN_CATALOG)
+        warnings.push(...unsavedWarning(topic))
         return { ...settingsView(topic, channel), warnings }
       },
     },
@@ -121,6 +122,14 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
   }
 }
 
+function unsavedWarning({ own }: Topic): string[] {
+  const error = own.saver.settingsError
+  if (error === undefined) return []
+  return [
+    `the settings are in effect but not saved, so a crash would undo the change until a retry succeeds - ${error.message}`,
+  ]
+}
+
 /** Messages from before the topic was partitioned stay in this node's logs. */
 function backlogWarning({ parts }: Topic, address: string): string[] {
   let count = 0
@@ -147,13 +156,13 @@ function change(
   }
 }
 
-function settingsView(
-  { settings }: Topic,
-  channel: ChannelName | undefined,
-): { warnings: string[] } {
+function settingsView(topic: Topic, channel: ChannelName | undefined): { warnings: string[] } {
+  const { settings } = topic
   const { damageReport } = settings
   const state =
-    damageReport === undefined ? { warnings: [] } : { damaged: true, warnings: [damageReport] }
+    damageReport === undefined
+      ? { warnings: unsavedWarning(topic) }
+      : { damaged: true, warnings: [damageReport] }
   return { ...settings.view(channel), ...state }
 }
 

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { mkdirSync, rmSync } from 'node:fs'
+import path from 'node:path'
 import { test } from 'node:test'
 
 import { Client } from '@tsq/testing'
@@ -113,4 +115,19 @@ void test('ambiguous numbers are refused, or reported as understood', async (t) 
     'ttl=3600 has no unit and is read as milliseconds: 3.6s. Write "3600s" for seconds',
     'retain_bytes=1.000MB is read as 1MB: "." is a decimal point, not a thousands separator',
   ])
+})
+
+void test('settings that could not be written are reported until they are', async (t) => {
+  const nsqd = await runNsqd(t)
+  await put(nsqd, PATH, {})
+  // A file cannot replace a folder.
+  const file = path.join(nsqd.options.dataPath, 'topics', 't', 'settings.json')
+  rmSync(file, { force: true })
+  mkdirSync(file)
+  const [status, response] = await put(nsqd, PATH, { rate: 5 })
+  assert.equal(status, 200)
+  assert.match(JSON.stringify(response), /in effect but not saved/)
+  assert.match(JSON.stringify(await getJson(nsqd, PATH)), /in effect but not saved/)
+  rmSync(file, { recursive: true })
+  assert.doesNotMatch(JSON.stringify(await put(nsqd, PATH, { rate: 5 })), /not saved/)
 })
