@@ -110,7 +110,7 @@ export function* resolvePosition(
   const found = new Map([[owner, sequence]])
   if (parts.length === 1) return new ResolvedPosition(found)
   // With the time of a later message, the other parts would skip theirs in between.
-  const ms = firstFrom(owner, sequence, 'throw')?.publishedMs ?? Infinity
+  const ms = firstFrom(owner, sequence)?.publishedMs ?? Infinity
   for (const one of parts) {
     if (one !== owner) found.set(one, yield* sequenceAt(one, { kind: 'time', ms }))
   }
@@ -157,7 +157,7 @@ export function moveTo(
 
 /** The effect of a seek, as reported to users. */
 export interface SeekPreview {
-  /** The id of the first message; `null` if there is none yet. */
+  /** The id of the first message; `null` if there is none yet, or with `unreadable`. */
   readonly from: string | null
   /** When that was published. */
   readonly time: string | null
@@ -165,6 +165,8 @@ export interface SeekPreview {
   readonly messages: number
   /** How many unfinished messages it loses. */
   readonly skipped: number
+  /** The read error that left the first message unknown. */
+  readonly unreadable?: string
 }
 
 /** Describes a move without making it. @param name the channel to move, if it exists. */
@@ -176,6 +178,7 @@ export function previewSeek(
   let messages = 0
   let unread = 0
   let first: First | undefined
+  let unreadable: string | undefined
   for (const one of parts) {
     const { log } = one
     log.addGapsToHoles()
@@ -190,9 +193,15 @@ export function previewSeek(
     } else if (channel !== undefined) {
       unread += source ? countUnreadMissingFrom(channel, source) : countUnreadBelow(channel, from)
     }
-    const found = firstFrom(one, from)
-    if (found !== undefined && found.publishedMs < (first?.publishedMs ?? Infinity)) first = found
+    try {
+      const found = firstFrom(one, from)
+      if (found !== undefined && found.publishedMs < (first?.publishedMs ?? Infinity)) first = found
+    } catch (error) {
+      unreadable = (error as Error).message
+    }
   }
+  // Callers move other partitions to this time, so a later message must not stand in for the first.
+  if (unreadable !== undefined) first = undefined
   const time = first && new Date(first.publishedMs).toISOString()
   const kept = start.keepsUnreadOf === undefined ? 0 : unread
   return {
@@ -200,6 +209,7 @@ export function previewSeek(
     time: time ?? null,
     messages: messages + kept,
     skipped: unread - kept,
+    ...(unreadable !== undefined && { unreadable }),
   }
 }
 
@@ -208,12 +218,8 @@ interface First {
   readonly publishedMs: number
 }
 
-/** The first existing message at or after `from`. */
-export function firstFrom(
-  { log }: PartState,
-  from: number,
-  onReadError: 'skip' | 'throw' = 'skip',
-): First | undefined {
+/** The first existing message at or after `from`. @throws if a read fails. */
+export function firstFrom({ log }: PartState, from: number): First | undefined {
   const reader = new LogReader(log)
   let sequence = Math.max(from, log.firstSequence)
   while (sequence < log.committedSequence) {
@@ -224,7 +230,7 @@ export function firstFrom(
       const { id, timestampNs } = decodeMessage(frame)
       return { id, publishedMs: Number(timestampNs / NS_PER_MS) }
     }
-    if (found.error !== undefined && onReadError === 'throw') throw found.error
+    if (found.error !== undefined) throw found.error
     sequence = found.next
   }
   return undefined

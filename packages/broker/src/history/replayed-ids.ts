@@ -54,9 +54,14 @@ export function exceptIds(
   return start.resumingAt(resumed)
 }
 
+/** Undefined after a read error, which ends the ranges: an adopter must not omit messages that this node may be unable to replay. */
 function prefixAt(part: PartState, sequence: number): number | undefined {
-  const id = firstFrom(part, sequence)?.id
-  return id === undefined ? undefined : readIdPrefix(Buffer.from(id, 'latin1'), 0)
+  try {
+    const id = firstFrom(part, sequence)?.id
+    return id === undefined ? undefined : readIdPrefix(Buffer.from(id, 'latin1'), 0)
+  } catch {
+    return undefined
+  }
 }
 
 /** A log never returns to an earlier prefix. */

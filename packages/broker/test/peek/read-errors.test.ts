@@ -5,7 +5,8 @@ import { test, type TestContext } from 'node:test'
 
 import { largestKeys } from '../../src/channel/order/largest-keys.ts'
 import { DeadLetterQueue } from '../../src/dead/dead-letter-queue.ts'
-import { resolvePosition } from '../../src/history/positions.ts'
+import { previewSeek, resolvePosition } from '../../src/history/positions.ts'
+import { replayedIds } from '../../src/history/replayed-ids.ts'
 import { peekChannel, peekTopic } from '../../src/peek/peek.ts'
 import { doAll } from '../../src/steps.ts'
 import { body } from '../channel/order/keyed-broker.ts'
@@ -132,4 +133,25 @@ test("a read that fails halfway does not leave a segment's first time as its new
   assert.equal(segment!.newestMs(), Infinity)
   t.mock.restoreAll()
   assert.ok(broker.clock.wallMs() - segment!.newestMs() < 5_000)
+})
+
+test('a preview does not take a later message for one that it cannot read', async (t) => {
+  const broker = await withSegments({}, false)
+  broker.pub('in memory')
+  failReads(t, broker)
+  const start = doAll(resolvePosition(broker.t, { kind: 'beginning' }))!
+  const unknown = { from: null, time: null, unreadable: 'EIO: i/o error' }
+  assert.deepEqual(previewSeek(broker.t, start), { ...unknown, messages: 10, skipped: 0 })
+})
+
+test('an adopter is not told to omit messages that this node cannot read', async (t) => {
+  const first = await withSegments({}, false)
+  const broker = await first.reopen(0, { nodeId: 8 })
+  const start = doAll(resolvePosition(broker.t, { kind: 'beginning' }))!
+  assert.equal(replayedIds(broker.t, start).length, 1)
+  const read = t.mock.method(broker.files, 'read')
+  read.mock.mockImplementationOnce(() => {
+    throw inputOutput()
+  })
+  assert.deepEqual(replayedIds(broker.t, start), [])
 })

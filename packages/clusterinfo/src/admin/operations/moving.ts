@@ -49,8 +49,13 @@ export async function moveOnNodes(
   states: readonly OnNode<NodeState>[],
   dryRun: boolean,
   post: Post,
-  parse: Parse,
+  parseStart: Parse,
 ): Promise<OnNode<ChannelStart>[]> {
+  const parse: Parse = (json, node) => {
+    if (json['unreadable'] !== undefined)
+      operation.warnings.push(`${node} cannot read the first message at this position`)
+    return parseStart(json, node)
+  }
   const partitions = states.flatMap((state) => state.partitions)
   if (partitions.length > 0) {
     operation.warnings.push(...countWarnings(partitions))

@@ -148,7 +148,7 @@ function applyOperation(target: Target, operation: Operation): void {
   target.seekChannel(channel, keepsUnread ? start.keepingUnread(channel.name) : start)
 }
 
-/** A seek that every partition can apply. Undefined if the position names a channel or a message that this node does not have. */
+/** A seek that every partition can apply. Undefined if the position names a channel or a message that this node does not have. @throws if that message cannot be read. */
 export function seekOf(
   topic: Topic,
   channel: ChannelName,
@@ -159,6 +159,8 @@ export function seekOf(
   if (place.kind === 'channel') return topic.channels.has(place.name) ? seek : undefined
   if (place.kind !== 'message') return seek
   const start = doAll(resolvePosition(topic, place))
-  const time = start && previewSeek(topic, start).time
+  if (start === undefined) return undefined
+  const { time, unreadable } = previewSeek(topic, start)
+  if (unreadable !== undefined) throw new Error(`cannot read message ${place.id} - ${unreadable}`)
   return time ? { ...seek, publishedMs: Date.parse(time) } : undefined
 }

@@ -170,6 +170,7 @@ export const SCHEMAS = {
         text(),
         'Ranges of ids that this node replays and that an adopter may also have.',
       ),
+      unreadable: text('The read error that left `from` and `time` unknown.'),
     },
   ),
   Settings: object(
