@@ -97,3 +97,51 @@ test("a copy gets the channel's settings, except a limit that would stop publish
     assert.deepEqual(topic.settings.view().channels[name], { order_by: 'json:/k', rate })
   }
 })
+
+test("a refused copy leaves the destination's settings and backlog as they were", async (t) => {
+  const nsqd = await start(t)
+  const topic = nsqd.broker.find('orders')!
+  topic.changeSettings({ order_by: 'json:/k', when_full: 'drop_oldest' }, 'slow' as never)
+  topic.changeSettings({ max_depth: 1 }, topic.channel('old' as never).name)
+  await fetch(`http://${nsqd.httpAddress}/mpub?topic=orders`, { method: 'POST', body: 'd\ne' })
+  const [code, text] = await channel(nsqd, 'copy', 'orders', 'slow', 'old', '--force')
+  assert.equal(code, 1)
+  assert.match(text, /CHANNEL_FULL/)
+  assert.deepEqual(topic.settings.view().channels['old'], { max_depth: 1 })
+  assert.equal(depthOf(nsqd, 'old'), 2)
+})
+
+test('a full channel that drops is copied onto an existing one, with its limit', async (t) => {
+  const nsqd = await start(t)
+  const topic = nsqd.broker.find('orders')!
+  const settings = { max_depth: 3, when_full: 'drop_oldest' }
+  topic.changeSettings(settings, 'slow' as never)
+  topic.channel('old' as never)
+  const [code, text] = await channel(nsqd, 'copy', 'orders', 'slow', 'old')
+  assert.equal(code, 0, text)
+  assert.deepEqual([topic.settings.view().channels['old'], depthOf(nsqd, 'old')], [settings, 3])
+})
+
+test('a copy that may have taken effect keeps the settings, and says so', async (t) => {
+  const nsqd = await start(t)
+  const topic = nsqd.broker.find('orders')!
+  topic.changeSettings({ order_by: 'json:/k' }, 'slow' as never)
+  topic.channel('old' as never)
+  t.mock.method(topic, 'channelSaved', () => Promise.reject(new Error('failed after the move')))
+  const [code, text] = await channel(nsqd, 'copy', 'orders', 'slow', 'old')
+  assert.equal(code, 1)
+  assert.match(text, /old may have kept the copied settings order_by/)
+  assert.deepEqual(topic.settings.view().channels['old'], { order_by: 'json:/k' })
+})
+
+test('a seek warns if it cannot read the first message', async (t) => {
+  const nsqd = await start(t)
+  const { log } = nsqd.broker.find('orders')!.own
+  t.mock.method(log, 'chunkAt', () => undefined)
+  t.mock.method(log, 'scanFrom', () => {
+    throw new Error('EIO')
+  })
+  const [code, text] = await channel(nsqd, 'seek', 'orders', 'slow', 'beginning', '--dry-run')
+  assert.equal(code, 0, text)
+  assert.match(text, /: 3 messages\n[^]*cannot read the first message/)
+})

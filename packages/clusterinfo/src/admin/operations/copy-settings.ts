@@ -7,6 +7,8 @@ import type { NodeState } from './moving.ts'
 import { channelsIn } from './stats.ts'
 
 const PATH = '/topic/settings'
+/** These could discard the destination's backlog, so they are set only once the copy has replaced it. */
+const DISCARDING = new Set(['max_depth', 'when_full', 'ttl'])
 
 type Change = OnNode<{ readonly values: Readonly<Record<string, unknown>> }>
 
@@ -53,21 +55,72 @@ export async function settingsToCopy(
   return changes.filter(({ values }) => Object.keys(values).length > 0)
 }
 
+/**
+ * Splits the changes into those to make before the destination is moved, and those to make after.
+ *
+ * @param exists whether a node has the destination.
+ */
+export function splitAtMove(
+  changes: readonly Change[],
+  exists: (node: string) => boolean,
+): [before: Change[], after: Change[]] {
+  const select = (isBefore: boolean): Change[] =>
+    changes.flatMap(({ node, values }) => {
+      const entries = Object.entries(values).filter(
+        ([name]) => (exists(node) && !DISCARDING.has(name)) === isBefore,
+      )
+      return entries.length === 0 ? [] : [{ node, values: Object.fromEntries(entries) }]
+    })
+  return [select(true), select(false)]
+}
+
+/**
+ * Removes the copied settings if every node refused the move. Otherwise they stay, with a warning: the change may be shared
+ * through the catalog, and a node that has the copy needs them.
+ */
+export async function undoSettings(
+  operation: Operation,
+  changes: readonly Change[],
+  moved: readonly OnNode<object>[],
+  topic: string,
+  channel: string,
+): Promise<void> {
+  const unmoved = changes.filter(({ node }) => !moved.some((one) => one.node === node))
+  // After any other failure, the channel may have been moved.
+  const isRefused =
+    moved.length === 0 && operation.failed.every(({ code }) => code === 'CHANNEL_FULL')
+  const removals = unmoved.map(({ node, values }) => ({
+    node,
+    values: Object.fromEntries(Object.keys(values).map((name) => [name, null])),
+  }))
+  const undone = isRefused ? await copySettings(operation, removals, topic, channel, 'undo') : []
+  for (const { node, values } of unmoved) {
+    if (undone.includes(node)) continue
+    const names = Object.keys(values).join(', ')
+    operation.warnings.push(`${node}: ${channel} may have kept the copied settings ${names}`)
+  }
+}
+
+/** Returns the nodes that made the change. */
 export async function copySettings(
   operation: Operation,
   changes: readonly Change[],
   topic: string,
   channel: string,
-): Promise<void> {
-  if (changes.length === 0) return
-  const params = { ...targetParams(topic, channel), ...operation.scope('settings') }
+  step = 'settings',
+): Promise<string[]> {
+  if (changes.length === 0) return []
+  const params = { ...targetParams(topic, channel), ...operation.scope(step) }
   const bodies = new Map(changes.map(({ node, values }) => [node, JSON.stringify(values)]))
-  await operation.each([...bodies.keys()], (node) =>
-    operation.transport.request(node, {
-      method: 'PUT',
-      path: PATH,
-      params,
-      body: bodies.get(node)!,
-    }),
+  const changed = await operation.each([...bodies.keys()], (node) =>
+    operation.transport
+      .request(node, {
+        method: 'PUT',
+        path: PATH,
+        params,
+        body: bodies.get(node)!,
+      })
+      .then(() => ({})),
   )
+  return changed.map(({ node }) => node)
 }

@@ -13,7 +13,7 @@ import type {
   SeekOptions,
   TotalResult,
 } from '../types.ts'
-import { copySettings, settingsToCopy } from './copy-settings.ts'
+import { copySettings, settingsToCopy, splitAtMove, undoSettings } from './copy-settings.ts'
 import { refuseAmbiguous } from './messages.ts'
 import { moveOnNodes, type NodeState, readStates } from './moving.ts'
 import { channelsIn, topicsIn, unfinished } from './stats.ts'
@@ -134,14 +134,9 @@ export async function copyChannel(
     )
   }
   const settings = await settingsToCopy(operation, states, topic, source, channel)
+  const [before, after] = splitAtMove(dryRun ? [] : settings, (node) => backlogs.has(node))
   // Its consumers would otherwise get the first messages without the settings, for example out of order.
-  if (!dryRun)
-    await copySettings(
-      operation,
-      settings.filter(({ node }) => backlogs.has(node)),
-      topic,
-      channel,
-    )
+  await copySettings(operation, before, topic, channel)
   const to = `channel:${source}`
   const nodes = await moveOnNodes(
     operation,
@@ -154,10 +149,9 @@ export async function copyChannel(
     (json, node) => (backlogs.has(node) ? startIn(json) : createdIn(json, node, channel, to)),
   )
   if (!dryRun) await recordChannel(operation, states, nodes, topic, channel)
-  const created = settings.filter(
-    ({ node }) => !backlogs.has(node) && nodes.some((one) => one.node === node),
-  )
-  if (!dryRun) await copySettings(operation, created, topic, channel)
+  await undoSettings(operation, before, nodes, topic, channel)
+  const remaining = after.filter(({ node }) => nodes.some((one) => one.node === node))
+  await copySettings(operation, remaining, topic, channel)
   operation.expectTarget(nodes, topic, source)
   return total(operation, nodes)
 }
