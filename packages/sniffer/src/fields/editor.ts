@@ -10,8 +10,9 @@ import { editEmbedded } from './embedded.ts'
 import { type Field, pathOfName, percentDecoded, percentEncoded, type Visit } from './field.ts'
 import { editHtml } from './html.ts'
 import { editMultipart } from './multipart.ts'
-import { isIdLike, isUrl } from './names.ts'
+import { isIdLike, isUrl, secretPairOf } from './names.ts'
 import { nameOf, pathText, type Step } from './paths.ts'
+import { originalKey, withDistinctKeys, withOriginalKeys } from './repeated-keys.ts'
 
 /** The query or the fragment of a URL, as in a Link header. */
 const URL_PARAMETERS = /(?<=[?#])[^\s#>"]+/g
@@ -25,7 +26,7 @@ const MAX_NESTING = 4
 /** The place of each segment has the shape of its path, so a longer one is hashed. */
 const MAX_SHAPE_CHARS = 256
 /** Servlet containers put the session at the end of the path. */
-const PATH_SESSION = /;(?=jsessionid=[^/]*$)/i
+const PATH_SESSION = /;(?=jsessionid=)/i
 
 export type Message = Pick<HttpMessage, 'headers' | 'body'>
 
@@ -50,7 +51,9 @@ export class FieldEditor {
   /** @param outer the place of the URL itself */
   url(url: string, outer: string): string {
     const [, origin = '', whole = '', rest = ''] = URL_PARTS.exec(url)!
-    const [path = '', ...sessions] = whole.split(PATH_SESSION)
+    const last = whole.lastIndexOf('/') + 1
+    const [file = '', ...sessions] = whole.slice(last).split(PATH_SESSION)
+    const path = whole.slice(0, last) + file
     const parts = path.split('/').map((part) => /^(.*?)(\.[a-z]{2,5})?$/s.exec(part)!)
     // An id corresponds only to one in a path that is otherwise the same.
     const isId = parts.map(([, stem]) => stem === '***' || isIdLike(percentDecoded(stem!)))
@@ -238,17 +241,19 @@ export class FieldEditor {
     const value = parsed(text)
     if (value === undefined) return undefined
     const before = this.#changes
-    const edited = this.#json(value, outer, path)
-    return this.#changes === before ? text : stringifyJson(edited)
+    const distinct = withDistinctKeys(text)
+    const edited = this.#json(distinct === undefined ? value : parseJson(distinct), outer, path)
+    if (this.#changes === before) return text
+    return distinct === undefined ? stringifyJson(edited) : withOriginalKeys(stringifyJson(edited))
   }
 
-  #json(value: unknown, outer: string, path: readonly Step[]): unknown {
+  #json(value: unknown, outer: string, path: readonly Step[], name = nameOf(path)): unknown {
     const isNumber = typeof value === 'number' || isLosslessNumber(value)
     const type = isNumber ? 'number' : typeof value === 'string' ? 'string' : 'other'
     const changed = this.#nested({
       kind: 'json',
       place: outer + pathText(path, true),
-      name: nameOf(path),
+      name,
       path,
       value: type === 'other' ? '' : String(value),
       type,
@@ -257,8 +262,12 @@ export class FieldEditor {
       return isNumber && JSON_NUMBER.test(changed) ? parseJson(changed) : changed
     if (!Array.isArray(value) && !isJsonObject(value)) return value
     const fields = value as Record<Step, unknown>
-    for (const step of Array.isArray(value) ? value.keys() : Object.keys(value))
-      fields[step] = this.#json(fields[step], outer, [...path, step])
+    const pair = secretPairOf(value, path.at(-1))
+    for (const step of Array.isArray(value) ? value.keys() : Object.keys(value)) {
+      const key = typeof step === 'string' ? originalKey(step) : step
+      const given = key === pair?.step ? pair.name : undefined
+      fields[step] = this.#json(fields[step], outer, [...path, key], given)
+    }
     return value
   }
 }

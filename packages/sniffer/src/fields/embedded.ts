@@ -3,7 +3,7 @@
 import { percentDecoded, percentEncoded } from './field.ts'
 import { isSecretName, SECRET_HINT } from './names.ts'
 
-const PARAMETER = /((?:^|[?&#]|&amp;)([\w.%[\]-]{2,64})=)([^\s&#"'<>\\]{1,8192})/g
+const PARAMETER = /((?:^|[?&#\s]|&amp;)([\w.%[\]-]{2,64})=)([^\s&#"'<>\\]{1,8192})/g
 /** Each captures what precedes a value, its name, and the value. Without a name, the value is always a secret. */
 const PATTERNS: readonly (readonly [pattern: RegExp, name?: string])[] = [
   [PARAMETER],

@@ -21,7 +21,7 @@ export interface Field {
   readonly kind: FieldKind
   /** Unique in its message, and the same in another message of the same shape. A repeated one ends in `#2`, `#3`. */
   readonly place: string
-  /** Such as `user[password]`, whose path is `user`, `password`. */
+  /** Such as `user[password]`, whose path is `user`, `password`. The value of a secret's name-value pair has that name. */
   readonly name: string
   readonly path: readonly Step[]
   /** Decoded, except for a cookie. Empty for JSON that is neither a string nor a number. */

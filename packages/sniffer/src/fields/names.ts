@@ -1,7 +1,9 @@
 // What the name and the look of a value say about it.
 
+import { isJsonObject } from '@tsq/daemon/json'
+
 import type { Field } from './field.ts'
-import { nameOf } from './paths.ts'
+import { nameOf, type Step } from './paths.ts'
 
 const PASSWORD =
   /(?:pass(?:word|wd|phrase|code)|(?:^|_)(?:pass|pwd|pw|pin|otp|totp|cvv|cvc|ssn)|card_?number)(?:_?(?:\d|confirm(?:ation)?|again|repeat|hash|new|old))?$/
@@ -9,11 +11,18 @@ const TOKEN =
   /(?:token|secret|(?:api|access|secret|private|auth|session|subscription)_?key|sess(?:ion)?_?id|authorization|(?:^|_)(?:jwt|[cx]srf|sid|session|auth|credential|signature|nonce|code_verifier))$/
 /** Every string inside such a field is a secret. */
 const SECRETS =
-  /(?:^|_)(?:tokens|secrets|credentials|passwords|api_?keys|(?:recovery|backup)_codes)$/
+  /(?:^|_)(?:tokens|secrets?|credentials|passwords|api_?keys|(?:recovery|backup)_codes)$/
 /** Parts of a secret that is an object, as in `password[first]`. */
 const PART = /^(?:value|first|second|old|new|current|confirm|confirmation)$/
 /** `step2` names another page than `step1`, not another row. */
 const NUMBERED_PAGE = /^(?:page|step|stage|error|status|level|oauth)[-_]?\d+$/i
+/** The keys of a name-value pair. */
+const PAIR_KEYS = [
+  ['name', 'value'],
+  ['key', 'value'],
+  ['Name', 'Value'],
+  ['Key', 'Value'],
+] as const
 const JWT = /^eyJ[\w-]+\.[\w-]+\.[\w-]*$/
 const DATE = /^\d{4}-\d\d-\d\d(?:$|[T_ ])/
 const MAX_TOKEN_CHARS = 8_192
@@ -31,9 +40,40 @@ export function snakeCase(name: string): string {
 }
 
 /** A secret that a person knows. No response supplies it, and it can be guessed. */
-export function isPassword({ path }: Field): boolean {
-  const name = nameOf(path)
+export function isPassword(field: Field): boolean {
+  const { path } = field
+  const name = ownName(field)
   return PASSWORD.test(snakeCase(PART.test(name) ? nameOf(path.slice(0, -1)) : name))
+}
+
+function ownName({ kind, name, path }: Field): string {
+  return kind === 'json' ? name : nameOf(path)
+}
+
+/**
+ * Recognises a secret whose name is data: `{"name": "password", "value": …}`, or `["password", …]` in a list.
+ *
+ * @param at the key or index of the JSON value in its parent
+ * @returns the secret's name, and the key or index of its value
+ */
+export function secretPairOf(
+  value: unknown,
+  at: Step | undefined,
+): { name: string; step: Step } | undefined {
+  if (Array.isArray(value)) {
+    const name: unknown = value.length === 2 && typeof at === 'number' ? value[0] : undefined
+    return isPairName(name) ? { name, step: 1 } : undefined
+  }
+  if (!isJsonObject(value)) return undefined
+  for (const [key, step] of PAIR_KEYS) {
+    const name = value[key]
+    if (step in value && isPairName(name)) return { name, step }
+  }
+  return undefined
+}
+
+function isPairName(name: unknown): name is string {
+  return typeof name === 'string' && /^[\w.:-]{2,64}$/.test(name) && isSecretName(name)
 }
 
 export function isSecretName(name: string): boolean {
@@ -51,7 +91,7 @@ export function isSecret(field: Field): boolean {
   if (type === 'number') return isPassword(field)
   // OAuth's authorization code has a name that many harmless fields have too.
   if (field.name === 'code' && kind !== 'json') return value.length >= 16 && isDistinctive(value)
-  if (isSecretName(nameOf(path))) return true
+  if (isSecretName(ownName(field))) return true
   const parent = path.at(-2)
   if (typeof parent !== 'string') return false
   return (PART.test(nameOf(path)) && isSecretName(parent)) || SECRETS.test(snakeCase(parent))

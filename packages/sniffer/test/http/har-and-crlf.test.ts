@@ -134,3 +134,10 @@ test('a .gor file with CRLF has its bodies restored, or they are not used', asyn
     RUNS,
   )
 })
+
+test('a request body in base64 is decoded', async () => {
+  const postData = { mimeType: 'text/plain', text: 'aGk=', encoding: 'base64' }
+  const entries = [entry('https://shop/a', { method: 'POST', postData })]
+  const { exchanges } = await read(readHar, Buffer.from(JSON.stringify({ log: { entries } })))
+  assert.equal(String(exchanges[0]!.request.body), 'hi')
+})

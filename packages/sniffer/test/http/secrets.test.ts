@@ -80,6 +80,12 @@ const PLACES = {
   'JSON in an attribute': typed('text/html', '<p data-a="{&quot;token&quot;:&quot;SECRET&quot;}">'),
   'the text of a link': typed('text/html', '<a href="/r?token=SECRET">/r?token=SECRET</a>'),
   'a subprotocol': { headers: [['Sec-WebSocket-Protocol', 'bearer, eyJa.SECRET.c']] },
+  'a name-value pair': json([{ name: 'password', value: 'SECRET' }]),
+  'a pair in a list': json([['Authorization', 'Bearer SECRET']]),
+  'an object named secret': json({ secret: { a: 'SECRET' } }),
+  'an assignment in a sentence': json({ error: 'request failed: token=SECRET' }),
+  'a repeated key': typed('application/json', '{"password":"SECRET","pass\\u0077ord":""}'),
+  'a repeated parent': typed('application/json', '{"a":{"password":"SECRET"},"a":1}'),
   'a header': { headers: [['X-Auth-Token', 'SECRET']] },
   'a redirect': { headers: [['Location', '/done#id_token=SECRET']] },
 }
@@ -106,6 +112,37 @@ test('a session that is repeated under a harmless name is masked or reported', (
     request: { headers: [['Authorization', `Token ${session}`]] },
   })
   assert.match(mask({ redactsSecrets: true }, login, call).report, /masked elsewhere.*: key/)
+})
+
+test('masking keeps repeated keys, harmless pairs and lists of names', () => {
+  const body = String.raw`{"a":"\":{","a":[{"name":"city","value":"x"}],"b":["pin","c"],"pin":12,"pin":""}`
+  const given = exchange('POST /', 0, { request: typed('application/json', body) })
+  const [masked] = mask({ redactsSecrets: true }, given).masked
+  assert.equal(String(masked!.request.body), body.replace('12', '"***"'))
+})
+
+test('a password in a name-value pair has no fingerprint', () => {
+  const given = exchange('POST /', 0, { request: json({ Name: 'password', Value: 'a' }) })
+  const { request } = mask({ redactsSecrets: true }, given).masked[0]!
+  assert.equal(String(request.body), '{"Name":"password","Value":"***"}')
+  assert.equal(request.fingerprints, undefined)
+})
+
+test('a token is masked where a text or a header repeats it', () => {
+  const [token, session] = ['SECRET+ab/12cdEF0123==', 'SECRET1234567890abcd']
+  for (const response of [
+    json({ token, message: `bad token ${token}` }),
+    {
+      headers: [
+        ['Set-Cookie', `sid=${session}`],
+        ['X-Debug', `for ${session} ok`],
+      ],
+    },
+  ])
+    assert.doesNotMatch(
+      mask({ redactsSecrets: true }, exchange('GET /', 0, { response })).text,
+      /SECRET/,
+    )
 })
 
 test('the places of a long path do not repeat it', () => {

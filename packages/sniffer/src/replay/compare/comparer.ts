@@ -219,9 +219,12 @@ export class Comparer {
         const group = pathText(path, false)
         if (found.has(group)) return
         const place = pathText(path, true) + (format === 'json' ? '' : ` of ${format} ${i + 1}`)
-        const shown = (value: unknown): string =>
-          value === undefined ? ABSENT : this.concealer.json(path, value)
-        found.set(group, difference(place, shown(one), shown(other), group))
+        const shown = (value: unknown, document: unknown): string =>
+          value === undefined ? ABSENT : this.concealer.json(path, value, document)
+        found.set(
+          group,
+          difference(place, shown(one, recorded[i]), shown(other, replayed[i]), group),
+        )
       })
     }
     if (recorded.length === replayed.length || this.ignored.covers(route, []))

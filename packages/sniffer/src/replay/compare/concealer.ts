@@ -4,8 +4,8 @@ import { isJsonObject, stringifyJson } from '@tsq/daemon/json'
 
 import { FieldEditor, fieldsOf } from '../../fields/editor.ts'
 import { editEmbedded } from '../../fields/embedded.ts'
-import type { Field } from '../../fields/field.ts'
-import { isSecret, isSecretName } from '../../fields/names.ts'
+import { type Field, percentEncoded } from '../../fields/field.ts'
+import { isSecret, isSecretName, secretPairOf } from '../../fields/names.ts'
 import type { Step } from '../../fields/paths.ts'
 import { detached } from '../../fields/recent-map.ts'
 import { MASK } from '../../fields/redaction.ts'
@@ -22,7 +22,13 @@ export class Concealer {
 
   /** @param secrets values that the user has supplied */
   constructor(secrets: readonly string[] = []) {
-    this.#secrets = secrets
+    // A response may quote one in JSON or in a URL.
+    const spellings = secrets.flatMap((one) => [
+      JSON.stringify(one).slice(1, -1),
+      percentEncoded(one),
+      one,
+    ])
+    this.#secrets = [...new Set(spellings)]
   }
 
   learn({ request, response }: Exchange): void {
@@ -39,10 +45,15 @@ export class Concealer {
     return this.hides(field.name) || (this.#hasMaskedFields && isSecret(field))
   }
 
-  json(path: readonly Step[], value: unknown): string {
-    return this.text(
-      stringifyJson(path.some((step) => this.hides(step)) ? MASK : this.#masked(value)),
-    )
+  /** @param document what the path starts from, which shows whether the value belongs to a name-value pair */
+  json(path: readonly Step[], value: unknown, document?: unknown): string {
+    let parent = document
+    const isHidden = path.some((step, i) => {
+      if (this.hides(step) || this.#hiddenIn(parent, path[i - 1]) === step) return true
+      parent = (parent as Record<Step, unknown> | null | undefined)?.[step]
+      return false
+    })
+    return this.#withoutSupplied(stringifyJson(isHidden ? MASK : this.#masked(value, path.at(-1))))
   }
 
   url(url: string): string {
@@ -51,19 +62,32 @@ export class Concealer {
   }
 
   text(text: string): string {
+    return editEmbedded(this.#withoutSupplied(text), (name) =>
+      this.hides(name) ? MASK : undefined,
+    )
+  }
+
+  #withoutSupplied(text: string): string {
     return this.#secrets.reduce((rest, secret) => rest.replaceAll(secret, MASK), text)
   }
 
-  #masked(value: unknown): unknown {
+  /** The key or index of the value, if this is the name-value pair of a secret. */
+  #hiddenIn(value: unknown, at: Step | undefined): Step | undefined {
+    const pair = secretPairOf(value, at)
+    return pair !== undefined && this.hides(pair.name) ? pair.step : undefined
+  }
+
+  #masked(value: unknown, at: Step | undefined): unknown {
     if (typeof value === 'string') {
       const text = value.includes('?') ? this.url(value) : value
       return editEmbedded(text, (name) => (this.hides(name) ? MASK : undefined))
     }
-    if (Array.isArray(value)) return value.map((one) => this.#masked(one))
+    const hidden = this.#hiddenIn(value, at)
+    const masked = (one: unknown, step: Step): unknown =>
+      step === hidden || this.hides(step) ? MASK : this.#masked(one, step)
+    if (Array.isArray(value)) return value.map(masked)
     if (!isJsonObject(value)) return value
-    return Object.fromEntries(
-      Object.entries(value).map(([key, one]) => [key, this.hides(key) ? MASK : this.#masked(one)]),
-    )
+    return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, masked(one, key)]))
   }
 
   #learn(message: HttpMessage): void {

@@ -6,6 +6,7 @@ import * as fc from '@tsq/testing/fast-check'
 
 import type { Header } from '../../../src/http/exchange.ts'
 import { type CompareOptions, Comparer } from '../../../src/replay/compare/comparer.ts'
+import { Concealer } from '../../../src/replay/compare/concealer.ts'
 import { ignoredPathProblem } from '../../../src/replay/compare/ignored-paths.ts'
 import type { Reply } from '../../../src/replay/http/sender.ts'
 import { exchange, JSON_TYPE } from './support.ts'
@@ -158,8 +159,24 @@ test("what the recording masks is masked in the target's responses too", () => {
     '{"iban":"SECRET"}',
     'iban SECRET',
     '{"token":"SECRET"}',
+    '{"list":[{"name":"password","value":"SECRET"}]}',
+    '{"list":[["password","SECRET"]]}',
   ]) {
     const text = shown(recorded, { body: Buffer.from(body) }).join()
     assert.ok(text !== '' && !text.includes('SECRET'), text)
   }
+})
+
+test('a pair that has taken the place of another is concealed', () => {
+  const recorded = { body: '[{"name":"a","value":"b","pin":"***"}]', masked: [':body'] }
+  const body = Buffer.from('[{"name":"password","value":"SECRET","pin":"1"}]')
+  assert.deepEqual(shown(recorded, { body }), ['$[0].name "a" "password"', '$[0].value "b" "***"'])
+})
+
+test('secrets are concealed in broken JSON, and supplied ones when they are escaped', () => {
+  const concealer = new Concealer(['a"b c'])
+  assert.equal(concealer.json([], 'bad a"b c'), '"bad ***"')
+  assert.equal(concealer.text('/?q=a%22b%20c'), '/?q=***')
+  concealer.learn(exchange('GET /', 0, { response: { body: '{"pin":"***"}', masked: [':body'] } }))
+  assert.equal(concealer.text('{"password":"SECRET",'), '{"password":"***",')
 })
