@@ -34,8 +34,8 @@ export interface ShardTopicsOptions {
   readonly isPartitioned: (name: TopicName) => boolean
   /** The version of a topic's entry in the catalog; 0 if there is none. */
   readonly catalogVersionOf: (name: TopicName) => number
-  /** Set if the logs may have issued ids that they do not know of: the id prefix that a log gets, unless it has had it. */
-  readonly renewedPrefixOf?: ((name: TopicName) => number) | undefined
+  /** Set if the logs may have issued ids that they do not know of: the id prefix that follows a log's current one. */
+  readonly renewedPrefixOf?: ((name: TopicName, current: number) => number) | undefined
 }
 
 /** The logs of a shard that this node leads: at most one partition of each topic or the messages of its schedules, and their dead letters. */
@@ -67,8 +67,8 @@ export class ShardTopics extends MountedDataPath {
   *open(): Steps<void> {
     for (const folder of this.#store.open((text) => this.logger.error(text))) {
       const { state } = folder
-      const prefix = this.#renewedPrefixOf?.(folder.name)
-      const isRenewed = prefix !== undefined && !state.idPrefixes.includes(prefix)
+      const prefix = this.#renewedPrefix(folder.name, state.idPrefixes)
+      const isRenewed = prefix !== undefined
       if (isRenewed) folder.writeState({ ...state, idPrefixes: [prefix, ...state.idPrefixes] })
       const part = this.openPart(folder)
       // The stream gets it before any message.
@@ -77,6 +77,13 @@ export class ShardTopics extends MountedDataPath {
       yield* part.restoreIds()
     }
     recoverDeadLetters(this.parts, 'write')
+  }
+
+  /** Undefined if the log keeps its prefix, as it does if that is the result of the same renewal. */
+  #renewedPrefix(name: TopicName, [current = 0, previous]: readonly number[]): number | undefined {
+    const renew = this.#renewedPrefixOf
+    if (previous !== undefined && renew?.(name, previous) === current) return undefined
+    return renew?.(name, current)
   }
 
   /** @throws file system errors. */

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import type { SimulatedCluster } from '../cluster/simulation/cluster.ts'
-import { clusterWith } from '../cluster/support.ts'
+import { CHANNEL, clusterWith } from '../cluster/support.ts'
 import {
   assertDelivered,
   backUp,
@@ -54,6 +54,37 @@ test('no id is issued again after a snapshot is restored, and retries are still 
     assert.equal(prefixesOf(fresh).size, 2, 'a restart adds no further prefix')
     issued.push(...fresh)
   }
+})
+
+for (const how of ['recreated', 'restored']) {
+  test(`no id is issued again by a topic that is ${how} between two outages`, async () => {
+    const cluster = await clusterWith({ partitions: 1 })
+    cluster.nats.shards.byName.get('0')!.instance = 'first'
+    const { file } = await backUp(cluster)
+    await restartAll(cluster)
+    await publish(cluster, range(0, 3))
+    const before = (await consume(cluster)).messageIds
+    await cluster.change({ kind: 'delete' })
+    if (how === 'restored') {
+      await restore(cluster, file)
+    } else {
+      await cluster.change({ kind: 'set', values: { partitions: 1 } })
+      await cluster.change({ kind: 'create', channel: CHANNEL })
+    }
+    await restartAll(cluster)
+    await publish(cluster, range(3, 6))
+    assert.equal(new Set([...before, ...(await consume(cluster)).messageIds]).size, 6)
+  })
+}
+
+test('no id is issued again by a partition that replaces a lost one', async () => {
+  const cluster = await clusterWith({ partitions: 1 })
+  await publish(cluster, range(0, 3))
+  const before = (await consume(cluster)).messageIds
+  await cluster.nats.shards.delete('0')
+  await cluster.timeline.pass(15_000)
+  await publish(cluster, range(3, 6))
+  assert.equal(new Set([...before, ...(await consume(cluster)).messageIds]).size, 6)
 })
 
 test('a failover keeps the prefix', async () => {

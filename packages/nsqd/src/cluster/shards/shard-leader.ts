@@ -19,6 +19,7 @@ import type { Target } from '../peers/messages.ts'
 import { NotDelivered } from '../../replication/transport.ts'
 import type { LocalCopy } from './local-copy.ts'
 import type { ShardContext } from './context.ts'
+import { restoredIdPrefix } from './stream-instances.ts'
 
 /** How long a leader may deliver after it sent a record that was then acknowledged. No other node claims the shard sooner. */
 export const LEASE_MS = 4_000
@@ -194,8 +195,11 @@ export class ShardLeader implements Leadership {
         void this.#waitFor(() => this.#hasLease, Infinity).then(() => this.update(name))
         return
       }
-      if (hasHadLog(entry!, this.shard)) this.#reportMissingLog(name)
-      part = topics.create(name, partition.idPrefix)
+      const isLost = hasHadLog(entry!, this.shard)
+      if (isLost) this.#reportMissingLog(name)
+      // A new log counts from the start, so it would issue the lost one's ids again.
+      const { random } = this.#context.broker
+      part = topics.create(name, isLost ? restoredIdPrefix(random(), random()) : partition.idPrefix)
       applyEntry(part, entry!, NEVER)
     }
     if (part === undefined || topics.isJoined(part)) return

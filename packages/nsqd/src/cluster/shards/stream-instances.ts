@@ -1,9 +1,9 @@
 // A shard that was restored with `nats stream restore` looks like one whose leader has died at the time of the backup. Its logs would
 // issue the ids again that the original has issued since. Only NATS can tell the two apart: the restored stream is another instance.
 //
-// So a node that takes over an instance which it has never seen served gives each log an id prefix that is derived from the instance.
-// That needs no stored state: the log has the prefix already if this has happened before. It also happens once without a restore, when
-// all nodes have been down for the first time.
+// So a node that takes over an instance which it has never seen served gives each log an id prefix that is derived from the instance and
+// the log's current prefix, which tells it from earlier logs of the same name. That needs no stored state: a log's last two prefixes
+// show whether this has happened before. It also happens once without a restore, when all nodes have been down for the first time.
 
 import { createHash } from 'node:crypto'
 
@@ -14,7 +14,7 @@ import type { StreamView } from '../../replication/stream/replica-streams.ts'
 /** The low part of the prefix's node id is the shard, so that the partitions of a topic differ. */
 const SHARD_SLOTS = 16
 
-/** An id prefix in the range that only restores use. Both numbers are from 0 up to 1, exclusive. */
+/** An id prefix in the range that only restored and replaced logs use. Both numbers are from 0 up to 1, exclusive. */
 export function restoredIdPrefix(nodeShare: number, epochShare: number): number {
   const epoch = Math.floor((0.625 + epochShare / 8) * EPOCH_LIMIT)
   return idPrefix(Math.floor(nodeShare * NODE_ID_LIMIT), epoch)
@@ -35,11 +35,11 @@ export class StreamInstances {
   }
 
   /** Undefined if the shard's logs keep their prefixes. */
-  renewedPrefixes(shard: number): ((name: TopicName) => number) | undefined {
+  renewedPrefixes(shard: number): ((name: TopicName, current: number) => number) | undefined {
     const known = this.#byShard.get(shard)
     if (known === undefined || known.wasServed) return undefined
-    return (name) => {
-      const hash = createHash('sha256').update(`${known.instance} ${name}`).digest()
+    return (name, current) => {
+      const hash = createHash('sha256').update(`${known.instance} ${name} ${current}`).digest()
       const node = (hash.readUInt16BE(0) * SHARD_SLOTS + shard) % NODE_ID_LIMIT
       return restoredIdPrefix(node / NODE_ID_LIMIT, hash.readUInt32BE(2) / 2 ** 32)
     }
