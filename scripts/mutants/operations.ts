@@ -143,7 +143,7 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
   seen(
     'replaces a lost shard silently',
     `${CLUSTER}/shards/shard-leader.js`,
-    'if (hasHadLog(entry, this.shard))',
+    'if (isLost)',
     'if (false)',
   ),
   reported(

@@ -92,7 +92,9 @@ export async function checkStreamContract(t: TestContext, subject: ContractSubje
     await streams.create('17_created', 17, 'key')
     await assert.rejects(streams.create('17_created', 17, 'another'), /already in use/)
     const view = { streamName: '17_created', nodeId: 17, key: 'key', first: 1, last: 0, bytes: 0 }
-    assert.deepEqual(await viewOf('17_created'), { ...view, isContiguous: true, hasLeader: true })
+    const { instance, ...found } = (await viewOf('17_created'))!
+    assert.deepEqual(found, { ...view, isContiguous: true, hasLeader: true })
+    assert.equal((await viewOf('17_created'))!.instance, instance)
     assert.equal(await streams.lastOwner('17_created'), undefined)
     assert.deepEqual(await streams.read('17_created', 1), [])
   })
