@@ -1,6 +1,6 @@
 // Removes credentials and chosen fields from exchanges before they are shown or stored.
 
-import { type EditedBody, FieldEditor, withBody } from '../fields/editor.ts'
+import { FieldEditor, withBody } from '../fields/editor.ts'
 import type { Field } from '../fields/field.ts'
 import { isSecret, isSecretName, SECRET_HINT } from '../fields/names.ts'
 import { detached } from '../fields/recent-map.ts'
@@ -20,6 +20,7 @@ import {
 } from './exchange.ts'
 import { Fingerprints } from './fingerprints.ts'
 import { type RouteOf, routesWith } from './route.ts'
+import { searchableText, unlocatedSecret } from './unlocated-secrets.ts'
 
 const CREDENTIALS = ['authorization', 'proxy-authorization', 'cookie', 'set-cookie']
 /** Headers that hold no secret, which saves looking at most of them. */
@@ -29,10 +30,9 @@ const PLAIN_HEADER =
 const PLAIN_PATH = /^(?:\/[^/?#@]{0,15})+$/
 /** The `user:password` of an absolute URL. */
 const USER_INFO = /^(https?:\/\/)[^/?]*@/i
+const URL_LOGIN = /:\/\/[^\s/@]{1,320}@/
 /** Not searched for secrets: code and media. */
 const ASSET = /^\s*(?:\w+\/(?:x-)?(?:java|ecma)script|text\/css|(?:image|font|audio|video)\/)/i
-/** `name=`, `"name":` or `<name>`, in a text that could not be parsed. */
-const NAME_IN_TEXT = /(?<![\w-])[\w-]{2,64}(?=\\?["']?\s{0,9}[:=>])|(?<=name=")[^"]{2,64}/g
 /** Without a flag that masks fields, larger bodies are not searched for the warning. */
 const MAX_SEARCHED_BYTES = 256 << 10
 const MAX_CLEAR_FINGERPRINTS = 32
@@ -82,6 +82,7 @@ export class Masking {
   readonly #cookies = new Map<string, readonly Fingerprint[]>()
   #cookieChars = 0
   #wholeBodies = 0
+  #unsearchedBodies = 0
   #hasSeenCredentials = false
 
   /** @param isStored whether the exchanges may be replayed, which needs fingerprints, rather than only shown */
@@ -104,6 +105,8 @@ export class Masking {
         ? this.credentialCount
         : 0,
       'bodies masked entirely because their fields cannot be located': this.#wholeBodies,
+      'bodies not searched for secrets because they cannot be decompressed (--redact-secrets masks them)':
+        this.#unsearchedBodies,
     }
     const names = {
       'fields masked by --redact-secrets': this.#maskedNames,
@@ -267,16 +270,21 @@ export class Masking {
     const { redactsSecrets } = this.#options
     if (!redactsSecrets && (!this.#isStored || body.length > MAX_SEARCHED_BYTES)) return undefined
     // Some APIs send JSON as `text/javascript`.
-    const isAsset = ASSET.test(headerOf(headers, 'content-type') ?? '')
-    if (isAsset && !/^\[?\{\s*"/.test(body.toString('latin1', 0, 16))) return undefined
+    const type = headerOf(headers, 'content-type') ?? ''
+    if (ASSET.test(type) && !/^\[?\{\s*"/.test(body.toString('latin1', 0, 16))) return undefined
     const plain = decodedBody(message)
-    if (plain === undefined) return redactsSecrets ? this.#maskAll() : undefined
-    const text = plain.toString('latin1')
-    if (!redactsSecrets && !pass.mayIssueTokens && !SECRET_HINT.test(text)) return undefined
+    if (plain === undefined) {
+      if (redactsSecrets) return this.#maskAll()
+      this.#unsearchedBodies += 1
+      return undefined
+    }
+    const text = searchableText(plain)
+    if (!redactsSecrets && !pass.mayIssueTokens && !SECRET_HINT.test(text) && !URL_LOGIN.test(text))
+      return undefined
     const edited = editor.body(withBody(message, plain))
-    const name = unlocatedSecret(edited, text)
+    const name = unlocatedSecret(edited, text, type)
     if (name === undefined)
-      return redactsSecrets ? this.#withoutRepeats(edited.body, text, pass) : undefined
+      return redactsSecrets ? this.#withoutRepeats(edited.body, plain, pass) : undefined
     if (redactsSecrets) return this.#maskAll()
     note(this.#clearNames, name)
     return undefined
@@ -285,10 +293,10 @@ export class Masking {
   /** A masked value may also stand in running text, or in that of a link, which is part of the link's place. */
   #withoutRepeats(
     edited: Buffer | undefined,
-    original: string,
+    original: Buffer,
     { fingerprints }: Pass,
   ): Buffer | undefined {
-    const text = edited?.toString('latin1') ?? original
+    const text = (edited ?? original).toString('latin1')
     const masked = this.#fingerprints.maskRepeats(text)
     if (masked === text) return edited
     for (const [i, [place, hash]] of fingerprints.entries())
@@ -307,16 +315,6 @@ export class Masking {
     this.#hasSeenCredentials ||= masked !== target
     return masked
   }
-}
-
-/** The name of a secret in a body whose fields are unknown, such as XML or truncated JSON. */
-function unlocatedSecret({ format, body }: EditedBody, original: string): string | undefined {
-  if (format === 'fields' || format === 'html') return undefined
-  const text = body?.toString('latin1') ?? original
-  for (const { 0: name, index } of text.matchAll(NAME_IN_TEXT)) {
-    if (isSecretName(name) && !text.startsWith(`":"${MASK}"`, index + name.length)) return name
-  }
-  return undefined
 }
 
 function note(names: Set<string>, name: string): void {

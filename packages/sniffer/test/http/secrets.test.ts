@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { gzipSync } from 'node:zlib'
 
 import { Masking, type MaskingOptions } from '../../src/http/masking.ts'
 import { exchangeLine } from '../../src/record/http/exchange-json.ts'
@@ -13,6 +14,10 @@ const typed = (type: string, body: string, ...headers: string[][]) => ({
 })
 const json = (value: unknown, ...headers: string[][]) =>
   typed('application/json', JSON.stringify(value), ...headers)
+const binary = (bytes: Buffer, ...headers: string[][]) => ({
+  headers,
+  base64: bytes.toString('base64'),
+})
 const FORM = 'application/x-www-form-urlencoded'
 
 function mask(options: Partial<MaskingOptions>, ...exchanges: ReturnType<typeof exchange>[]) {
@@ -74,6 +79,7 @@ const PLACES = {
   'a form in a string': json({ body: 'user=a&password=SECRET' }),
   'a link in a sentence': json({ text: 'Open app://reset?token=SECRET now' }),
   'XML in a form': typed(FORM, 'xml=%3Cpassword%3ESECRET%3C%2Fpassword%3E'),
+  'an element with attributes': json({ xml: '<w:Password Type="t">SECRET</w:Password>' }),
   'a database URL': json({ db: 'postgres://u:SECRET@db/x' }),
   'a repeated password': typed(FORM, 'user[plainPassword][first]=SECRET'),
   'a text area': typed('text/html', '<textarea name="private_key">SECRET</textarea>'),
@@ -97,6 +103,46 @@ test('the usual secrets are reported, and --redact-secrets masks them', () => {
     const { text, report } = mask({ redactsSecrets: true }, given)
     assert.doesNotMatch(text + report, /SECRET|clear text/, name)
   }
+})
+
+const bodyOf = (response: object) =>
+  mask({ redactsSecrets: true }, exchange('GET /', 0, { response })).masked[0]!.response!.body
+
+test('a body without fields is masked entirely if it shows a secret, and otherwise kept', () => {
+  for (const response of [
+    ...[
+      '<password xsi:type="string">a',
+      '<member><name>password</name><value>a</value></member>',
+      '<add key="ApiKey" value="a"/>',
+      '<a>&lt;password&gt;a&lt;/password&gt;</a>',
+      '<r>eyJa.b.c</r>',
+      'postgres://u:a@db/x',
+      'user[password]=a',
+      'user%5Bpin%5D=a',
+      '[{"name":"password","value":"a"},',
+    ].map((text) => typed('text/plain', text)),
+    typed('text/csv', 'user,password\na,b\n'),
+    binary(gzipSync('{"password":"a"}')),
+    binary(Buffer.from('\uFEFF<password>a</password>', 'utf16le')),
+    binary(Buffer.from('\u0081\u00a8password\u00a1a', 'latin1')),
+  ]) {
+    const name = JSON.stringify(response)
+    assert.equal(String(bodyOf(response)), '***', name)
+    assert.match(mask({}, exchange('GET /', 0, { response })).report, /in clear text/, name)
+  }
+  for (const bytes of [
+    Buffer.from('<p class="a">Your password has expired</p>'),
+    Buffer.from('\uFEFF<city>a</city>', 'utf16le'),
+    gzipSync('{"city":"a"}'),
+  ])
+    assert.deepEqual(bodyOf(binary(bytes)), bytes)
+  const events = typed('text/event-stream', 'data: {"name":"pin","value":"1","token":"a"}\n\n')
+  assert.equal(String(bodyOf(events)), 'data: {"name":"pin","value":"***","token":"***"}\n\n')
+})
+
+test('a body that cannot be decompressed is reported as not searched', () => {
+  const response = binary(gzipSync('{"pin":"1"}').subarray(0, -4), ['Content-Encoding', 'gzip'])
+  assert.match(mask({}, exchange('GET /', 0, { response })).report, /not searched for secrets.*: 1/)
 })
 
 test('a session that is repeated under a harmless name is masked or reported', () => {
