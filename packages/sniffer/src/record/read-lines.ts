@@ -64,10 +64,16 @@ export async function* readJsonLines<T>(
       ignoredIn(fields).forEach(report)
       return [value]
     } catch (error) {
-      throw new Error(`line ${number}: ${(error as Error).message}`, { cause: error })
+      throw new Error(`line ${number}: ${reasonOf(error as Error)}`, { cause: error })
     }
   }
   for await (const lines of splitPieces(pieces, LF, 'line')) yield lines.flatMap(parse)
+}
+
+/** The message of a syntax error may quote the line, which may have secrets. */
+function reasonOf(error: Error): string {
+  if (!(error instanceof SyntaxError)) return error.message
+  return `invalid JSON${/ at position \d+/.exec(error.message)?.[0] ?? ''}`
 }
 
 function recordsIn(fields: Fields, sequence: number): Recorded[] {

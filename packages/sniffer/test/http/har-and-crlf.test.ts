@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import * as fc from '@tsq/testing/fast-check'
 
 import type { Exchange } from '../../src/http/exchange.ts'
+import { exchangeLine } from '../../src/record/http/exchange-json.ts'
 import { encodeGor } from '../../src/record/http/gor.ts'
 import { harEnd, harEntry, harStart } from '../../src/record/http/har.ts'
 import { readGor } from '../../src/record/http/read-gor.ts'
@@ -140,4 +141,31 @@ test('a request body in base64 is decoded', async () => {
   const entries = [entry('https://shop/a', { method: 'POST', postData })]
   const { exchanges } = await read(readHar, Buffer.from(JSON.stringify({ log: { entries } })))
   assert.equal(String(exchanges[0]!.request.body), 'hi')
+})
+
+const withBase64 = (text: string) => {
+  const entries = [entry('https://shop/a', {}, { content: { text, encoding: 'base64' } })]
+  return read(readHar, Buffer.from(JSON.stringify({ log: { entries } })))
+}
+
+test('a body that is declared as base64 must be base64', async () => {
+  for (const text of ['aGk', 'aG\r\nk=\n'])
+    assert.equal(String((await withBase64(text)).exchanges[0]!.response!.body), 'hi')
+  for (const text of ['{"a":1}', 'aGk=aGk=', 'hello'])
+    await assert.rejects(withBase64(text), /HAR entry 1: .* is not base64/)
+})
+
+test('a .gor file with bare CR or trailing spaces has the cause named', async () => {
+  const text = Buffer.concat(postsOf([Buffer.from('a')]).flatMap(encodeGor)).toString()
+  for (const end of ['\r', ' \n']) {
+    const { notes } = await read(readGor, Buffer.from(text.replaceAll('\n', end)))
+    assert.match(notes.join(), /bare CR or in spaces/)
+  }
+  const { notes } = await read(readGor, Buffer.from(text).subarray(0, -30))
+  assert.doesNotMatch(notes.join(), /bare CR/)
+})
+
+test('the error for a line of invalid JSON does not quote it', async () => {
+  const first = exchangeLine(postsOf([Buffer.from('a')])[0]!).trimEnd()
+  await assert.rejects(readExchanges(`${first}\n{"password": SECRET}\n`), /line 2: invalid JSON$/)
 })

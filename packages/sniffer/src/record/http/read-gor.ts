@@ -16,7 +16,7 @@ import {
 import { type Grammar, REQUESTS, RESPONSES } from '../../http/grammar.ts'
 import { MessageReader } from '../../http/message-reader.ts'
 import { counted } from '../../show/units.ts'
-import { CONNECTION_DIGITS, META_LINE } from './gor.ts'
+import { CONNECTION_DIGITS, META_LINE, SEPARATOR } from './gor.ts'
 import { GorRecords } from './gor-records.ts'
 
 const MAX_META_BYTES = 256
@@ -29,6 +29,8 @@ const MAX_CONNECTIONS = 100_000
 const BATCH_SIZE = 256
 /** The format cannot say what is masked. */
 const MASKED_FIELD = /^\*{3}$|[:=[,]"\*{3}"|=\*{3}(?:&|$)/
+/** The separator without its line ends. */
+const MARK = SEPARATOR.subarray(1, -1)
 
 interface GorRecord {
   readonly kind: string
@@ -61,6 +63,10 @@ export async function* readGor(
   yield pairs.ready
   if (pairs.invalid > 0)
     onLoss(`${counted(pairs.invalid, 'record')} cut short or not valid HTTP/1.x`)
+  if (pairs.hasChangedSeparator)
+    onLoss(
+      'records cannot be separated: lines end in a bare CR or in spaces; use the file as it was recorded',
+    )
   if (records.unrestored > 0) {
     const bodies = counted(records.unrestored, 'message')
     onLoss(`the line ends were changed to CRLF, and the body of ${bodies} cannot be restored`)
@@ -73,6 +79,7 @@ class GorPairs {
   readonly ready: Exchange[] = []
   invalid = 0
   unpaired = 0
+  hasChangedSeparator = false
   /** In the order of the file, from `#next` on. */
   #queue: (Pair | undefined)[] = []
   #next = 0
@@ -83,7 +90,7 @@ class GorPairs {
 
   add(part: Buffer): void {
     const record = recordOf(part)
-    if (record === undefined) this.invalid += 1
+    if (record === undefined) this.#countInvalid(part)
     if (record === undefined || record.kind === '3') return
     const { id, kind, beganAt } = record
     const waiting = this.#waiting.get(id)
@@ -159,8 +166,16 @@ class GorPairs {
     const reader = new MessageReader(grammar, { onHead, onMessage, onLoss: () => {} }, Infinity)
     reader.read(wire, beganAt)
     reader.end('missing', true)
-    if (messages.length === 0 || reader.skippedBytes + reader.pendingBytes > 0) this.invalid += 1
+    if (messages.length === 0 || reader.skippedBytes + reader.pendingBytes > 0)
+      this.#countInvalid(wire)
     return messages
+  }
+
+  #countInvalid(bytes: Buffer): void {
+    this.invalid += 1
+    const at = bytes.indexOf(MARK)
+    this.hasChangedSeparator ||=
+      at >= 0 && /[\r \t]/.test(bytes.toString('latin1', at + MARK.length, at + MARK.length + 1))
   }
 
   /** The file does not name the server, so the Host header stands for it. */

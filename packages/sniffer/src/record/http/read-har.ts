@@ -214,7 +214,12 @@ function headersOf(list: unknown): Header[] {
 
 function bodyOf({ text, params }: Fields, encoding: unknown): Buffer | undefined {
   if (typeof text !== 'string' || (text === '' && listOf(params).length > 0)) return undefined
-  return Buffer.from(text, encoding === 'base64' ? 'base64' : 'utf8')
+  if (encoding !== 'base64') return Buffer.from(text)
+  // Node would skip other characters, and stop at the first padding.
+  const digits = text.replace(/\s+/g, '').replace(/={1,2}$/, '')
+  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1)
+    throw new Error('a body has "encoding": "base64", but its "text" is not base64')
+  return Buffer.from(digits, 'base64')
 }
 
 function formOf({ params, mimeType }: Fields): Buffer {
