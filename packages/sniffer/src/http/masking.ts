@@ -33,6 +33,8 @@ const USER_INFO = /^(https?:\/\/)[^/?]*@/i
 const URL_LOGIN = /:\/\/[^\s/@]{1,320}@/
 /** Not searched for secrets: code and media. */
 const ASSET = /^\s*(?:\w+\/(?:x-)?(?:java|ecma)script|text\/css|(?:image|font|audio|video)\/)/i
+/** Formats in which a secret need not have a readable name. */
+const OPAQUE = /protobuf|grpc|thrift|avro|octet-stream|zip|compressed/i
 /** Without a flag that masks fields, larger bodies are not searched for the warning. */
 const MAX_SEARCHED_BYTES = 256 << 10
 const MAX_CLEAR_FINGERPRINTS = 32
@@ -83,6 +85,7 @@ export class Masking {
   #cookieChars = 0
   #wholeBodies = 0
   #unsearchedBodies = 0
+  #opaqueBodies = 0
   #hasSeenCredentials = false
 
   /** @param isStored whether the exchanges may be replayed, which needs fingerprints, rather than only shown */
@@ -107,6 +110,8 @@ export class Masking {
       'bodies masked entirely because their fields cannot be located': this.#wholeBodies,
       'bodies not searched for secrets because they cannot be decompressed (--redact-secrets masks them)':
         this.#unsearchedBodies,
+      'binary bodies that may still hold secrets (--redact masks them entirely)':
+        this.#opaqueBodies,
     }
     const names = {
       'fields masked by --redact-secrets': this.#maskedNames,
@@ -283,8 +288,11 @@ export class Masking {
       return undefined
     const edited = editor.body(withBody(message, plain))
     const name = unlocatedSecret(edited, text, type)
-    if (name === undefined)
-      return redactsSecrets ? this.#withoutRepeats(edited.body, plain, pass) : undefined
+    if (name === undefined) {
+      if (!redactsSecrets) return undefined
+      if (OPAQUE.test(type.split(';', 1)[0]!)) this.#opaqueBodies += 1
+      return this.#withoutRepeats(edited.body, plain, pass)
+    }
     if (redactsSecrets) return this.#maskAll()
     note(this.#clearNames, name)
     return undefined

@@ -145,6 +145,12 @@ test('a body that cannot be decompressed is reported as not searched', () => {
   assert.match(mask({}, exchange('GET /', 0, { response })).report, /not searched for secrets.*: 1/)
 })
 
+test('a body in a format without names is reported as possibly exposed', () => {
+  const request = binary(Buffer.from('\n\x06hunter'), ['Content-Type', 'application/x-protobuf'])
+  const { report } = mask({ redactsSecrets: true }, exchange('POST /', 0, { request }))
+  assert.match(report, /binary bodies that may still hold secrets.*: 1/)
+})
+
 test('a session that is repeated under a harmless name is masked or reported', () => {
   const session = 'SECRET1234567890'
   const echo = exchange('GET /me', 0, {
