@@ -16,7 +16,8 @@ test('a leader that was replaced does not report the partitions of its successor
   former.link.cutUntilMs = Infinity
   await cluster.timeline.pass(10_000)
   const name = 'newer' as TopicName
-  await cluster.change({ kind: 'set', values: { partitions: 1 } }, name, other)
+  // One in every shard, so also in that of the former leader.
+  await cluster.change({ kind: 'set', values: { partitions: 12 } }, name, other)
   await cluster.timeline.pass(1_000)
 
   // It reads the catalog before a write tells it that it has been fenced.
