@@ -73,10 +73,12 @@ export const cancelResize: Action = (cluster, node, ms) => {
   const { random, timeline } = cluster
   const settings = { partitions: random.between(1, 5) }
   void request(cluster, node, '/topic/settings?max_pause=1h', { settings })
+  let attempts = 0
   function cancel() {
-    for (const other of cluster.listening.slice(-1)) {
-      const layout = other.replication.coordinator?.catalog.get(TOPIC)?.layout
-      if (layout?.resize === undefined) continue
+    // Each attempt goes to another node, since one whose `--replicated-topics` leaves the topic out refuses.
+    const other = cluster.listening.at(-1 - (attempts++ % cluster.listening.length))
+    const layout = other?.replication.coordinator?.catalog.get(TOPIC)?.layout
+    if (other !== undefined && layout?.resize !== undefined) {
       void request(cluster, other, '/topic/settings', {
         settings: { partitions: layout.partitions.length },
       })
