@@ -34,6 +34,8 @@ async function pagesOf(
       ...(next === undefined ? {} : { after: next }),
     })
     ids.push(...page.results.map(({ id }) => id))
+    // Checked here, since paging that repeats may never end.
+    assert.equal(new Set(ids).size, ids.length, 'a page repeats an activity')
     next = page.next
     await between()
   } while (next !== undefined)
