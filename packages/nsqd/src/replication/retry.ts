@@ -1,3 +1,5 @@
+import { setMaxListeners } from 'node:events'
+
 import type { Clock } from '@tsq/broker'
 import { retry, StartupError } from '@tsq/daemon'
 
@@ -6,6 +8,8 @@ const RETRY_MS = 1_000
 /** Resolves after `ms`. @throws the abort reason. */
 export async function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted()
+  // One signal stops the waits of every shard, and Node would report more than ten as a leak.
+  setMaxListeners(0, signal)
   await new Promise<void>((resolve, reject) => {
     const stop = (): void => {
       cancel()
