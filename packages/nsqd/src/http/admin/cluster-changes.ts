@@ -105,6 +105,8 @@ export function isApplied(
   request: HttpRequest,
   change: Change,
 ): boolean {
+  // Checked before the name is looked up, since with gossip a name that this node lacks is deleted too.
+  params.cluster(request)
   const requestId = changeIdOf(request, change)
   const entry = replication?.coordinator?.catalog.get(request.query.get('topic') ?? '')
   if (entry === undefined) return false
