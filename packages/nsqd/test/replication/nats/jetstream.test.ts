@@ -26,7 +26,8 @@ function natsWith(responses: readonly object[], many: readonly NatsResponse[] = 
 
 function streamOf(streamName: string): object {
   const config = { name: `TSQ_${streamName}`, metadata: { node_id: '7', key: 'k' } }
-  return { config, state: { messages: 2, bytes: 100, first_seq: 4, last_seq: 5 } }
+  const cluster = { leader: 'a', raft_group: 'group' }
+  return { config, cluster, state: { messages: 2, bytes: 100, first_seq: 4, last_seq: 5 } }
 }
 
 test('a leaderless stream is listed as such, whatever state NATS reports for it', async () => {
@@ -41,6 +42,7 @@ test('a leaderless stream is listed as such, whatever state NATS reports for it'
       streamName: '7_well',
       nodeId: 7,
       key: 'k',
+      instance: 'group',
       first: 4,
       last: 5,
       bytes: 100,
