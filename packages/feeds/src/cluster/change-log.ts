@@ -117,7 +117,11 @@ export class ChangeLog {
   async #read(): Promise<void> {
     for (;;) {
       while (this.#checked !== this.#doubts) await this.#check()
-      const range = { ...within(LOG, ENTRIES_PER_READ), after: logKey(this.#position) }
+      const range = {
+        ...within(LOG, ENTRIES_PER_READ),
+        after: logKey(this.#position),
+        needsPrimary: true,
+      }
       const entries = await this.#store.range(range)
       // They may continue another history.
       if (this.#checked !== this.#doubts) continue

@@ -41,6 +41,8 @@ const OLDER_RELEASE = `an older tsq feeds is using the table ${TABLE}; stop it f
 const GET = `SELECT key, value FROM ${TABLE} WHERE key = ANY($1)`
 const range = (direction: 'ASC' | 'DESC'): string =>
   `SELECT key, value FROM ${TABLE} WHERE key > $1 AND key < $2 ORDER BY key ${direction} LIMIT $3`
+/** On a read-only server, a row with an empty key follows. No real key is empty. */
+const RANGE_OF_PRIMARY = `(${range('ASC')}) UNION ALL SELECT '', '' WHERE current_setting('transaction_read_only') = 'on'`
 const PUT_IF_ABSENT = `INSERT INTO ${TABLE} VALUES ($1, $2) ON CONFLICT DO NOTHING`
 /** Each write is one statement, so it is atomic and holds no lock while it waits for the client. */
 const changing = (condition: string, isChecked: boolean): string => `
@@ -151,10 +153,12 @@ export class PostgresStore implements SharedStore {
     return keys.map((key) => values.get(key))
   }
 
-  async range({ after, before, limit, isBackward = false }: Range): Promise<Entry[]> {
+  async range({ after, before, limit, isBackward = false, needsPrimary }: Range): Promise<Entry[]> {
     const direction = isBackward ? 'DESC' : 'ASC'
     const values = [after, before, limit]
-    const rows = await this.#read({ name: direction, text: range(direction), values })
+    const rows =
+      (needsPrimary === true && !isBackward ? await this.#readFromPrimary(values) : undefined) ??
+      (await this.#read({ name: direction, text: range(direction), values }))
     return rows.map(({ key, value }) => [key, value])
   }
 
@@ -209,6 +213,22 @@ export class PostgresStore implements SharedStore {
   async #read(query: Query<Row>): Promise<Row[]> {
     if (this.#policies.haveCondition) await this.#policies.expectVisible(this.#readers, query)
     return this.#readers.query<Row>(query)
+  }
+
+  /**
+   * In a switchover the former primary goes on answering reads, while another process may already write to the new one.
+   * It turns read-only first, so the same statement can tell.
+   *
+   * @returns undefined for a read-only server, after a search for the primary. If none is found, reads stay where they are.
+   */
+  async #readFromPrimary(values: unknown[]): Promise<Row[] | undefined> {
+    const rows = await this.#read({ name: 'primary', text: RANGE_OF_PRIMARY, values })
+    if (rows.every(({ key }) => key !== '')) return rows
+    // The first attempt may only close an old connection. The next poll reports a failure.
+    await expectWritable(this.#writer)
+      .catch(() => expectWritable(this.#writer))
+      .catch(() => {})
+    return undefined
   }
 
   /** Returns whether the statement gave a row. */

@@ -12,6 +12,8 @@ export interface Range {
   readonly limit: number
   /** Read in descending order. */
   readonly isBackward?: boolean
+  /** Whether a shared store must first make sure that no other server has taken over the writes. */
+  readonly needsPrimary?: boolean
 }
 
 /** A cache key for a range. */

@@ -3,10 +3,18 @@ import { after, test } from 'node:test'
 
 import { silentLogger } from '@tsq/daemon'
 import { until } from '@tsq/testing'
-import { poolerMissing, postgresMissing, TestPooler, TestPostgres } from '@tsq/testing/postgres'
+import {
+  poolerMissing,
+  postgresMissing,
+  switchOver,
+  TestPooler,
+  TestPostgres,
+  urlOfAll,
+} from '@tsq/testing/postgres'
 import { connect } from 'getstream'
 import { Client } from 'pg'
 
+import { ChangeLog, logKey } from '../../src/cluster/change-log.ts'
 import { Feeds } from '../../src/feeds.ts'
 import { PostgresStore } from '../../src/store/postgres.ts'
 import { ACTIVITY, Api, type Json } from '../support/api.ts'
@@ -172,6 +180,29 @@ test("another client's search_path makes no second table", { skip: poolerMissing
   await pooler.query('CREATE SCHEMA customer; SET search_path = customer')
   await assert.rejects(PostgresStore.open(pooler.url), /search_path that hides the table/)
   assert.deepEqual(await postgres!.query("SELECT FROM pg_tables WHERE schemaname = 'customer'"), [])
+})
+
+test('after a switchover, no process misses a write to the new primary', { skip }, async () => {
+  await using first = await TestPostgres.listen()
+  await using second = await first.standby()
+  await using writer = await PostgresStore.open(urlOfAll(first, second))
+  await using reader = await PostgresStore.open(urlOfAll(first, second))
+  const log = new ChangeLog(reader, 0, { entry: () => {}, lost: () => assert.fail() })
+  const append = (at: number) => writer.write([[logKey(at), '{"clock":"","changes":[]}']])
+  await append(1)
+  await log.catchUp()
+
+  // Without a primary, reads go on.
+  await first.configure('default_transaction_read_only', 'on')
+  await assert.rejects(writer.isPresent(1), /read-only/)
+  await log.catchUp()
+  assert.equal(log.position, 1)
+
+  await switchOver(first, second)
+  await writer.isPresent(1)
+  await append(2)
+  await log.catchUp()
+  assert.equal(log.position, 2)
 })
 
 test('plans from when the table was small do not scan it', { skip }, async () => {
