@@ -9,6 +9,7 @@ import { appendFileSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import path from 'node:path'
+import { finished } from 'node:stream/promises'
 import { parseArgs } from 'node:util'
 
 import { TempFolder } from '@tsq/testing'
@@ -54,8 +55,11 @@ for (const users of [Number(values.users), 10 * Number(values.users)]) {
   for (let user = 0; user < users; user++) appendFileSync(folder.at('lines'), linesOf(user))
   const flags = [to, '--speed=max', '--correlate', '--compare', '--order=connection']
   const child = spawn(process.execPath, [TSQ, 'replay', folder.at('lines'), ...flags], {
-    stdio: 'ignore',
+    stdio: 'pipe',
   })
+  let output = ''
+  for (const stream of [child.stdout, child.stderr])
+    stream.on('data', (chunk: Buffer) => (output = (output + String(chunk)).slice(-10_000)))
   let peakKib = 0
   const timer = setInterval(() => {
     const status = readFileSync(`/proc/${child.pid}/status`, 'utf8')
@@ -63,7 +67,8 @@ for (const users of [Number(values.users), 10 * Number(values.users)]) {
   }, 100)
   const [code] = (await once(child, 'exit')) as [number | null]
   clearInterval(timer)
-  if (code !== 0) throw new Error(`the replay exited with ${code}`)
+  await finished(child.stdout)
+  if (code !== 0) throw new Error(`the replay exited with ${code}:\n${output}`)
   console.log(`| ${3 * users} | ${(peakKib / 1_024).toFixed(0)} |`)
 }
 server.close()

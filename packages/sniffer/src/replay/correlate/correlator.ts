@@ -45,6 +45,8 @@ export interface Step {
   /** By key. */
   readonly carried: Map<string, Binding | undefined>
   readonly issues: Issue[]
+  /** The earlier values in its recorded response, by key. The table may forget them before the target responds. */
+  repeated: Map<string, Binding> | undefined
 }
 
 /** A field that differs or is absent, and whether that counts depends on the requests that are still to come. */
@@ -73,7 +75,14 @@ export class Correlator {
   plan(plan: Plan): Step {
     const { request, response } = plan.exchange
     const keys = new Keys(pathOf(request))
-    const step: Step = { number: this.#count++, plan, keys, carried: new Map(), issues: [] }
+    const step: Step = {
+      number: this.#count++,
+      plan,
+      keys,
+      carried: new Map(),
+      issues: [],
+      repeated: undefined,
+    }
     const fingerprints = new Map(request.fingerprints)
     for (const field of fieldsOf(withMaskedFields(request))) {
       const own = keys.of(field, fingerprints.get(field.place))
@@ -144,16 +153,23 @@ export class Correlator {
     for (const field of fields) {
       const { kind, name, place } = field
       if (kind === 'header' && !ISSUING_HEADER.test(name) && !isSecretName(name)) continue
+      for (const token of tokensIn(field)) this.#repeat(step, keyOfToken(token))
       const isCreated = step.plan.isWriting && step.keys.isOwnId(field)
       for (const key of step.keys.of(field, fingerprints.get(place))) {
-        if (key.isWeak === true) continue
+        if (key.isWeak === true) {
+          this.#repeat(step, key.text)
+          continue
+        }
         if (step.issues.length === MAX_VALUES) {
           this.#tally.oversized += 1
           return
         }
         if (!made.has(key.text)) made.set(key.text, this.#bindingFor(step, key, field, isCreated))
         const binding = made.get(key.text)
-        if (binding === undefined) continue
+        if (binding === undefined) {
+          this.#repeat(step, key.text)
+          continue
+        }
         binding.addIssuer(step.number)
         const isListed = isInArray(field) || lists.has(withoutCount(place))
         const isToken = key.kind === 'renewed' && !key.text.startsWith('form ')
@@ -168,6 +184,11 @@ export class Correlator {
         })
       }
     }
+  }
+
+  #repeat(step: Step, key: string): void {
+    const known = step.carried.has(key) ? undefined : this.#bindings.get(key)
+    if (known !== undefined) (step.repeated ??= new Map()).set(key, known)
   }
 
   /** Returns undefined if the value is known already, so that this response must agree with it. */
@@ -249,7 +270,7 @@ export class Correlator {
   }
 
   #pairing(
-    { keys, issues }: Step,
+    { keys, issues, carried, repeated }: Step,
     response: HttpResponse,
     replayed: ReadonlyMap<string, Field>,
     pairs: readonly Issue[],
@@ -260,13 +281,18 @@ export class Correlator {
       const bindings = same.map(({ binding }) => binding)
       doubts.push({ field: same[0]!.field, replayed: value, isUsed: anyUsed(bindings) })
     }
+    let issued: Map<string, Binding> | undefined
+    const find = (key: string): Binding | undefined =>
+      this.#bindings.get(key) ??
+      carried.get(key) ??
+      repeated?.get(key) ??
+      (issued ??= new Map(issues.map((one) => [one.key.text, one.binding]))).get(key)
     const expected = editMessage(response, (field) => {
       const other = replayed.get(field.place)
       if (field.value === MASK || field.kind === 'cookie' || other?.value === field.value)
         return undefined
       const same = paired.get(field.place)
-      if (same === undefined)
-        return translated(field, keys.of(field), (key) => this.#bindings.get(key))
+      if (same === undefined) return translated(field, keys.of(field), find)
       if (!same.some(({ isGenerated }) => isGenerated)) doubt(same, other!.value)
       return other!.value
     })

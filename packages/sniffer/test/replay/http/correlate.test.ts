@@ -220,3 +220,20 @@ test('a request waits for the response that it depends on, and for no other', as
   await Promise.resolve()
   assert.deepEqual([woken, delayed()], [1, [false, false, false]])
 })
+
+test('a slow response is compared by values that the table has forgotten meanwhile', () => {
+  const [recorded, replayed] = [json({ id: OLD }), json({ id: NEW })]
+  // Long names fill the table with few requests.
+  const others = Array.from({ length: 200 }, (_, n): Turn => {
+    const name = `${n}${'x'.repeat(100_000)}`
+    return ['GET /other', {}, header('Set-Cookie', `${name}=1`)]
+  })
+  const { differences, report } = play([
+    ['POST /orders', {}, recorded, replayed],
+    [`GET /orders/${OLD}`, {}, recorded, replayed],
+    ['GET /latest', {}, recorded, replayed],
+    ...others,
+  ])
+  assert.match(report, /reached its memory limit/)
+  assert.deepEqual(differences, [])
+})
