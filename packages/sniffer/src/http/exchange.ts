@@ -151,7 +151,8 @@ export const FIELD_BYTES = 100
 /** Roughly the memory that a message occupies. */
 export function weightOf({ headers, trailers, body }: HttpMessage): number {
   let bytes = 400 + body.length
-  for (const [name, value] of headers) bytes += FIELD_BYTES + name.length + value.length
-  for (const [name, value] of trailers) bytes += FIELD_BYTES + name.length + value.length
+  // Hot: destructuring would allocate an iterator for each header.
+  for (const header of headers) bytes += FIELD_BYTES + header[0].length + header[1].length
+  for (const trailer of trailers) bytes += FIELD_BYTES + trailer[0].length + trailer[1].length
   return bytes
 }

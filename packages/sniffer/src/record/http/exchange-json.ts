@@ -17,6 +17,11 @@ type Fields = Readonly<Record<string, unknown>>
 
 const BASE64 = /^[\w+/-]*={0,2}$/
 const NONE: readonly never[] = []
+const MESSAGE_FIELDS =
+  't duration_ns version headers trailers body base64 bytes incomplete masked fingerprints'
+const LINE_FIELDS = new Set('conn client server server_aliases tls request response'.split(' '))
+const REQUEST_FIELDS = new Set(`${MESSAGE_FIELDS} method target`.split(' '))
+const RESPONSE_FIELDS = new Set(`${MESSAGE_FIELDS} status reason`.split(' '))
 
 /** For a recording. */
 export function headsJson({ request, response }: Exchange): string {
@@ -77,19 +82,17 @@ export function exchangeFromLine(fields: Fields): Exchange {
   })
 }
 
-const unknownIn = (of: unknown, known: string, prefix: string): string[] =>
+const unknownIn = (of: unknown, known: ReadonlySet<string>, prefix: string): string[] =>
   Object.keys(of ?? {})
-    .filter((name) => !` ${known} `.includes(` ${name} `))
+    .filter((name) => !known.has(name))
     .map((name) => prefix + name)
 
 /** The fields of a line that {@link exchangeFromLine} ignores. */
 export function unknownFields(fields: Fields): string[] {
-  const message =
-    't duration_ns version headers trailers body base64 bytes incomplete masked fingerprints'
   return [
-    ...unknownIn(fields, 'conn client server server_aliases tls request response', ''),
-    ...unknownIn(fields['request'], `${message} method target`, 'request.'),
-    ...unknownIn(fields['response'], `${message} status reason`, 'response.'),
+    ...unknownIn(fields, LINE_FIELDS, ''),
+    ...unknownIn(fields['request'], REQUEST_FIELDS, 'request.'),
+    ...unknownIn(fields['response'], RESPONSE_FIELDS, 'response.'),
   ]
 }
 
@@ -98,22 +101,23 @@ function headsOf(
   response: Exchange['response'],
   bodyFields: (body: Buffer) => object | undefined,
 ): object {
-  const common = (message: HttpMessage): object => ({
+  // Hot while recording: assignments are much faster than spreading these objects.
+  const complete = (fields: Record<string, unknown>, message: HttpMessage): object => {
     // A JSON number would lose digits.
-    t: `${message.beganAt}000`,
-    duration_ns: (message.endedAt - message.beganAt) * 1_000 || undefined,
-    version: message.version === '1.1' ? undefined : message.version,
-    headers: message.headers,
-    trailers: unlessEmpty(message.trailers),
-    incomplete: message.flaw,
-    bytes: message.flaw === undefined ? undefined : message.bodyBytes,
-    masked: unlessEmpty(message.masked),
-    fingerprints: message.fingerprints,
-    ...bodyFields(message.body),
-  })
+    fields['t'] = `${message.beganAt}000`
+    fields['duration_ns'] = (message.endedAt - message.beganAt) * 1_000 || undefined
+    fields['version'] = message.version === '1.1' ? undefined : message.version
+    fields['headers'] = message.headers
+    fields['trailers'] = unlessEmpty(message.trailers)
+    fields['incomplete'] = message.flaw
+    fields['bytes'] = message.flaw === undefined ? undefined : message.bodyBytes
+    fields['masked'] = unlessEmpty(message.masked)
+    fields['fingerprints'] = message.fingerprints
+    return Object.assign(fields, bodyFields(message.body))
+  }
   return {
-    request: { method: request.method, target: request.target, ...common(request) },
-    response: response && { status: response.status, reason: response.reason, ...common(response) },
+    request: complete({ method: request.method, target: request.target }, request),
+    response: response && complete({ status: response.status, reason: response.reason }, response),
   }
 }
 
@@ -131,6 +135,7 @@ function messageFrom(fields: Fields, body = bodyIn(fields)): Head & Content {
   // A double can hold microseconds but not nanoseconds.
   const beganAt = Number(t.slice(0, -3))
   const fingerprints = fingerprintsIn(fields['fingerprints'])
+  const masked = listIn(fields, 'masked')
   const message: Head & Content = {
     version: textIn(fields, 'version', /^\d\.\d$/, '1.1'),
     headers: headersIn(fields, 'headers'),
@@ -138,7 +143,7 @@ function messageFrom(fields: Fields, body = bodyIn(fields)): Head & Content {
     body,
     bodyBytes: flaw !== undefined && typeof bytes === 'number' ? bytes : body.length,
     flaw,
-    masked: listIn(fields, 'masked').map(String),
+    masked: masked.length === 0 ? NONE : masked.map(String),
     beganAt,
     endedAt: beganAt + (typeof durationNs === 'number' ? Math.round(durationNs / 1_000) : 0),
   }
@@ -168,8 +173,19 @@ function statusIn({ status }: Fields): number {
   throw new Error('"status" must be a number of three digits')
 }
 
+/** Whether it is valid, and needs no conversion. */
+function isPlainHeader(header: unknown): header is Header {
+  if (!Array.isArray(header) || header.length !== 2) return false
+  const key: unknown = header[0]
+  const value: unknown = header[1]
+  if (typeof key !== 'string' || typeof value !== 'string') return false
+  return /^[^:\n\u0100-\uffff]+$/.test(key) && !/[\n\u0100-\uffff]/.test(value)
+}
+
 function headersIn(fields: Fields, name: string): readonly Header[] {
-  return listIn(fields, name).map((header): Header => {
+  const list = listIn(fields, name)
+  if (list.every(isPlainHeader)) return list
+  return list.map((header): Header => {
     const [key, value] = Array.isArray(header) ? (header as unknown[]) : []
     if (typeof key === 'string' && typeof value === 'string') {
       if (/^[^:\n]+$/.test(key) && !value.includes('\n')) return [asBytes(key), asBytes(value)]
