@@ -10,12 +10,22 @@ import { commandPages } from './command-reference.ts'
 
 const folder = path.resolve(import.meta.dirname, '../../docs/reference')
 
-const pages = [
+const NOTICE = '_Generated from the source code by `npm run docs`. Do not edit this page._'
+
+const markdownPages = [
   ...commandPages,
   { file: 'settings.md', text: settingsText() },
   { file: 'nsqd-http.md', text: httpReference() },
+]
+const pages = [
+  ...markdownPages.map(({ file, text }) => ({ file, text: markGenerated(text) })),
   { file: 'nsqd-openapi.json', text: `${JSON.stringify(openApiDocument(), undefined, 2)}\n` },
 ]
+
+/** Puts the notice below the page's title. */
+function markGenerated(page: string): string {
+  return page.replace('\n\n', `\n\n${NOTICE}\n\n`)
+}
 
 /** The settings of topics and channels. */
 function settingsText(): string {

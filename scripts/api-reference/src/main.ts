@@ -1,7 +1,7 @@
 // Writes docs/reference/client and docs/reference/memberlist from the docstrings of those packages: part of npm run
 // docs. With --check it only reports whether that would change anything.
 
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -12,6 +12,7 @@ import type { PluginOptions } from 'typedoc-plugin-markdown'
 import { addOptionFacts } from './option-facts.ts'
 
 const repository = path.resolve(import.meta.dirname, '../../..')
+const NOTICE = '_Generated from the source code by `npm run docs`. Do not edit this page._'
 const ENTRY_POINTS = {
   client: ['src/index.ts', 'src/nsqjs/index.ts', 'src/otel/index.ts'],
   memberlist: ['src/index.ts'],
@@ -52,6 +53,15 @@ async function render(name: string, entryPoints: readonly string[], out: string)
   showThrownTypes(project)
   await app.generateOutputs(project)
   if (app.logger.hasErrors()) throw new Error(`TypeDoc cannot document ${name}`)
+  markGenerated(out)
+}
+
+/** Puts the notice below each page's title. */
+function markGenerated(folder: string): void {
+  for (const file of readdirSync(folder)) {
+    const page = path.join(folder, file)
+    writeFileSync(page, readFileSync(page, 'utf8').replace('\n\n', `\n\n${NOTICE}\n\n`))
+  }
 }
 
 /** The Markdown plugin omits the type in `@throws {Type}`. */
