@@ -4,6 +4,7 @@ import { Producer } from '@tsq/client'
 import type { NatsCluster, NatsServer, NsqdProcess } from '@tsq/testing'
 import type { ReplicatedCluster } from '@tsq/testing/cluster'
 
+import { ElectionProbe } from './election.ts'
 import { Invoices } from './invoices.ts'
 import { Probe } from './probe.ts'
 import { createPartitioned, STUCK_MS, verifyDepth } from './topics.ts'
@@ -21,6 +22,8 @@ export interface Outage {
   /** The longest time without an acknowledgement on either of the other two nodes. */
   readonly seconds: number
   readonly failedPublishes: number
+  /** The longest time for which JetStream had no leader for the shard's stream. */
+  readonly natsSeconds: number
 }
 
 interface JetStreamStatus {
@@ -35,14 +38,17 @@ interface JetStreamStatus {
 /** A topic with one partition and an unread channel, so that its shard holds everything published. */
 export class Failover {
   readonly #cluster: ReplicatedCluster
+  readonly #hasStandby: boolean
   readonly #invoices = new Invoices(BODY_BYTES)
 
-  static async create(cluster: ReplicatedCluster): Promise<Failover> {
+  /** @param hasStandby whether the nodes have `--replicate-standby`. */
+  static async create(cluster: ReplicatedCluster, hasStandby: boolean): Promise<Failover> {
     await createPartitioned(cluster, TOPIC, 1)
-    return new Failover(cluster)
+    return new Failover(cluster, hasStandby)
   }
 
-  private constructor(cluster: ReplicatedCluster) {
+  private constructor(cluster: ReplicatedCluster, hasStandby: boolean) {
+    this.#hasStandby = hasStandby
     this.#cluster = cluster
   }
 
@@ -61,22 +67,32 @@ export class Failover {
     const cluster = this.#cluster
     const leader = (await cluster.leaders(TOPIC, STUCK_MS))[0]!
     const [one, other] = cluster.nodes.filter((node) => node !== leader)
+    if (this.#hasStandby) await untilStandby(cluster, leader)
+    const { stream, server } = await largestStream(cluster.nats)
+    const survivor = cluster.nats.servers.findIndex((each) => each !== server)
+    await using election = await ElectionProbe.start(cluster.nats.urls[survivor]!, stream)
     await using first = new Probe(one!.tcpAddress, TOPIC, this.#invoices)
     await using second = new Probe(other!.tcpAddress, TOPIC, this.#invoices)
     await untilSteady(cluster, [first, second])
-    const repair = await this.#inject(fault, leader)
+    const repair = await this.#inject(fault, leader, server)
     await untilSteady(cluster, [first, second])
     await Promise.all([first.stop(), second.stop()])
+    const natsSeconds = election.longestGapMs / 1_000
     await repair()
     await verifyDepth(cluster, TOPIC, this.#invoices.count)
     return {
       seconds: Math.max(first.longestGapMs, second.longestGapMs) / 1_000,
       failedPublishes: first.failed + second.failed,
+      natsSeconds,
     }
   }
 
   /** Resolves when the leader is gone, with the function that brings it back. */
-  async #inject(fault: Fault, leader: NsqdProcess): Promise<() => Promise<void>> {
+  async #inject(
+    fault: Fault,
+    leader: NsqdProcess,
+    server: NatsServer,
+  ): Promise<() => Promise<void>> {
     if (fault !== 'lost machine') {
       await leader.end(fault === 'SIGTERM' ? 'SIGTERM' : 'SIGKILL')
       return () => leader.restart()
@@ -84,7 +100,6 @@ export class Failover {
     // The worst case: the same machine also leads the shard's stream in NATS. Both processes are frozen rather than
     // killed, because a machine that fails does not close its connections.
     const { nats } = this.#cluster
-    const server = await leaderOfLargestStream(nats)
     server.pause()
     leader.signal('SIGSTOP')
     return async () => {
@@ -104,7 +119,16 @@ async function untilSteady(cluster: ReplicatedCluster, probes: readonly Probe[])
   )
 }
 
-async function leaderOfLargestStream(nats: NatsCluster): Promise<NatsServer> {
+async function untilStandby(cluster: ReplicatedCluster, leader: NsqdProcess): Promise<void> {
+  const hasCaughtUp = (): boolean => {
+    const led = [...leader.output.matchAll(/leading (shard \d+ in term \d+),/g)].at(-1)
+    return cluster.nodes.some(({ output }) => output.includes(`standing by for ${led?.[1]}`))
+  }
+  await cluster.until('a standby has caught up', hasCaughtUp, STUCK_MS)
+}
+
+/** With the server that leads it. */
+async function largestStream(nats: NatsCluster): Promise<{ stream: string; server: NatsServer }> {
   const status = (await nats.servers[0]!.get('/jsz?streams=true')) as JetStreamStatus
   const streams = status.account_details.flatMap(({ stream_detail }) => stream_detail)
   // Each node's reserve of padding can be larger than a small shard.
@@ -113,5 +137,5 @@ async function leaderOfLargestStream(nats: NatsCluster): Promise<NatsServer> {
     .reduce((a, b) => (b.state.bytes > a.state.bytes ? b : a))
   const leader = await nats.leaderOf(name)
   if (leader === undefined) throw new Error(`the stream ${name} has no leader`)
-  return leader
+  return { stream: name, server: leader }
 }

@@ -28,7 +28,8 @@ Runs three nsqd and three NATS servers on loopback, and prints Markdown tables. 
   --targets=${TARGETS.join(',')}
   --flag=--name=value     for every nsqd; may be repeated
   --megabytes=100         size of the shard for failover
-  --large-megabytes=1000  size for one more run with a killed nsqd and one with SIGTERM; 0 for none
+  --large-megabytes=1000  size for one more run of each fault; 0 for none
+  --faults=${FAULTS.join(',')}
 `
 const TARGET_TITLES: Readonly<Record<TargetName, string>> = {
   partitioned: 'Three partitions, ordered and deduplicated',
@@ -48,6 +49,7 @@ const { values, positionals } = parseArgs({
     flag: { type: 'string', multiple: true, default: [] },
     megabytes: { type: 'string', default: '100' },
     'large-megabytes': { type: 'string', default: '1000' },
+    faults: { type: 'string', default: FAULTS.join(',') },
     help: { type: 'boolean', short: 'h', default: false },
   },
 })
@@ -57,6 +59,7 @@ const seconds = Number(values.seconds)
 const warmUpSeconds = Number(values['warm-up'])
 const loads = values.loads.split(',')
 const targets = values.targets.split(',') as TargetName[]
+const faults = values.faults.split(',') as Fault[]
 const megabytes = Number(values.megabytes)
 const largeMegabytes = Number(values['large-megabytes'])
 
@@ -115,7 +118,7 @@ async function reportThroughput(): Promise<void> {
 
 async function reportFailover(): Promise<void> {
   await using cluster = await startCluster()
-  const failover = await Failover.create(cluster)
+  const failover = await Failover.create(cluster, values.flag.includes('--replicate-standby'))
   const report = async (fault: Fault, size: number, runs: number): Promise<void> => {
     await failover.fill(size)
     const outages: Outage[] = []
@@ -124,13 +127,26 @@ async function reportFailover(): Promise<void> {
       log(`${fault}, ${size} MB: ${JSON.stringify(outages.at(-1))}`)
     }
     const pauses = outages.map((outage) => outage.seconds)
+    const natsPauses = outages.map(({ natsSeconds }) => natsSeconds)
     const failed = outages.reduce((sum, { failedPublishes }) => sum + failedPublishes, 0)
-    printRow(fault, size.toLocaleString('en-US'), summarize(pauses, 1), String(failed))
+    printRow(
+      fault,
+      size.toLocaleString('en-US'),
+      summarize(pauses, 1),
+      summarize(natsPauses, 1),
+      String(failed),
+    )
   }
-  printHeadings('Fault', 'Shard, MB', 'Publishes pause for, s', 'Failed publishes on other nodes')
-  for (const fault of FAULTS) await report(fault, megabytes, repeats)
+  printHeadings(
+    'Fault',
+    'Shard, MB',
+    'Publishes pause for, s',
+    'JetStream pauses for, s',
+    'Failed publishes on other nodes',
+  )
+  for (const fault of faults) await report(fault, megabytes, repeats)
   if (largeMegabytes === 0) return
-  for (const fault of ['killed nsqd', 'SIGTERM'] as const) await report(fault, largeMegabytes, 1)
+  for (const fault of faults) await report(fault, largeMegabytes, 1)
 }
 
 const isValid =
@@ -140,6 +156,7 @@ const isValid =
   warmUpSeconds >= 0 &&
   loads.every((name) => Object.hasOwn(LOADS, name)) &&
   targets.every((name) => TARGETS.includes(name)) &&
+  faults.every((name) => FAULTS.includes(name)) &&
   (largeMegabytes === 0 || largeMegabytes > megabytes)
 
 // Otherwise the NATS servers would outlive this process.
