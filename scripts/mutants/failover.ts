@@ -7,13 +7,15 @@ const caughtBy =
     file: `nsqd/dist/src/${file}`,
     text,
     replacement,
-    caughtBy: `packages/nsqd/test/cluster/faults/${test}.full.test.ts`,
+    caughtBy: `packages/nsqd/test/cluster/${test}.full.test.ts`,
   })
-const takeover = caughtBy('takeover')
-const natsFaults = caughtBy('nats-faults')
-const failover = caughtBy('failover')
+const takeover = caughtBy('faults/takeover')
+const natsFaults = caughtBy('faults/nats-faults')
+const failover = caughtBy('faults/failover')
+const vacancies = caughtBy('shards/vacancies')
+const standby = caughtBy('shards/standby')
 
-/** None of these loses a message. Each makes a recovery slower than the manual says. */
+/** Those that make a recovery slower than the manual says, then one for each rule of ADR 34. */
 export const FAILOVER_MUTANTS: readonly Mutant[] = [
   takeover(
     'adopts a stream one poll late',
@@ -40,10 +42,10 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     'const DAMAGED_POLLS = 3;',
   ),
   failover(
-    'claims a silent shard two polls late',
-    'cluster/shards/shards.js',
-    'silent: 6,',
-    'silent: 8,',
+    'waits for a killed leader as long as for a frozen one',
+    'cluster/shards/vacancies.js',
+    'disconnected: 4_000,',
+    'disconnected: 6_000,',
   ),
   failover(
     'believes the announcement of a dead leader for too long',
@@ -57,4 +59,68 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     'if (successor === undefined || !led.isReleased)',
     'if (true)',
   ),
+  failover(
+    'restarts the wait after an election',
+    'cluster/shards/stream-watch.js',
+    'this.wasInterrupted = true;',
+    'this.wasInterrupted = true; this.noteLife(nowMs);',
+  ),
+  vacancies(
+    'waits for the listing of all streams',
+    'cluster/shards/vacancies.js',
+    'if (this.#cancelProbe === undefined)',
+    'if (false)',
+  ),
+  vacancies(
+    'deposes a leader that is moving to another NATS server',
+    'cluster/shards/vacancies.js',
+    'interrupted: 7_000,',
+    'interrupted: 4_000,',
+  ),
+  standby(
+    'hands over to another node than the standby',
+    'cluster/shards/placement.js',
+    'assigned.set(shard, standby.id)',
+    'assigned.set(shard, nodes.find((node) => node !== standby && node.isAvailable)?.id)',
+  ),
+  vacancies(
+    'delivers during the former lease',
+    'cluster/shards/shard-leader.js',
+    'this.#hasLease && this.#hasFormerLeaseEnded',
+    'this.#hasLease',
+  ),
+  vacancies(
+    'releases a shard during the former lease',
+    'cluster/shards/shard-leader.js',
+    'if (!this.#hasFormerLeaseEnded)',
+    'if (false)',
+  ),
+  standby(
+    'uses a copy with records that the stream no longer has',
+    'cluster/shards/read-ahead.js',
+    'if (!isCurrent)',
+    'if (false)',
+  ),
+  standby(
+    'uses a copy that lacks a file',
+    'replication/term/stream-restore.js',
+    'log.checkFiles()',
+    'void log',
+  ),
+  standby(
+    'deletes more of a copy than the leader has purged',
+    'cluster/shards/standbys.js',
+    'purged: led.purgedRecord',
+    'purged: led.lastRecord - 1',
+  ),
+  standby('lets a copy fill the disk', 'cluster/shards/read-ahead.js', 'share: 0.1', 'share: 0'),
+  {
+    ...standby(
+      'forgets the ids of the last records',
+      '',
+      'from = prepared.endSequence',
+      'from = Infinity',
+    ),
+    file: 'broker/dist/src/publishing/intake.js',
+  },
 ]

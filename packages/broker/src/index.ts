@@ -95,6 +95,8 @@ export {
   writeBatchHeader,
 } from './log/batch.ts'
 export type { Batched, BatchHeader } from './log/batch.ts'
+export type { DedupeSettings } from './dedupe/duplicates.ts'
+export type { PreparedIds } from './dedupe/prepared-ids.ts'
 export { RestoredLog } from './restored/restored-log.ts'
 export { TimeSlicer } from './time-slicer.ts'
 export { batchesBetween } from './log/cut-batches.ts'

@@ -9,53 +9,64 @@ import {
 
 import { BATCH_SPAN_MS } from '../log/batch.ts'
 import { publishedMsAt } from '../log/reading/frame-time.ts'
+import type { BatchScanner } from '../log/reading/scan.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Steps } from '../steps.ts'
 import type { Duplicates } from './duplicates.ts'
 
+/** The messages whose ids are wanted. */
+export interface WantedIds {
+  /** The earliest publish time, in Unix ms. */
+  readonly sinceMs: number
+  /** The first sequence number. */
+  readonly from: number
+  /** Restricts them to this id prefix. */
+  readonly prefix?: number | undefined
+}
+
 /**
- * Rebuilds the deduplication window from the messages published since `sinceMs`. The log is the only record of the ids,
- * so an id is never remembered for a message that was lost.
- *
- * @param prefix restricts this to messages with this id prefix; undefined for all.
+ * Rebuilds the deduplication window from the log. That is the only record of the ids, so an id is never remembered for a
+ * message that was lost.
  */
-export function* restoreIds(
-  duplicates: Duplicates,
-  log: TopicLog,
-  sinceMs: number,
-  prefix: number | undefined,
-): Steps<void> {
+export function* restoreIds(duplicates: Duplicates, log: TopicLog, wanted: WantedIds): Steps<void> {
   let oldest = Infinity
   for (const segment of log.segmentsBelow(Infinity)) {
+    if (segment.endSequence <= wanted.from) continue
     // A duplicate must not be acknowledged if its original may not be durable.
-    if (segment.isDoubtful || segment.newestMs() + BATCH_SPAN_MS < sinceMs) continue
+    if (segment.isDoubtful || segment.newestMs() + BATCH_SPAN_MS < wanted.sinceMs) continue
     oldest = Math.min(oldest, segment.firstSequence)
     try {
-      const scanner = log.scanFrom(segment.firstSequence)
-      while (scanner?.next()) {
-        // Single-channel messages are exempt from deduplication.
-        if (scanner.header.dueMs < 0) continue
-        const frames = scanner.frames()
-        const { firstSequence, count, hasHeaders } = scanner.header
-        let at = 0
-        for (let i = 0; i < count; i++) {
-          const end = at + frameBytesAt(frames, at)
-          const begin = at + MESSAGE_BODY_OFFSET
-          const headers = hasHeaders ? begin + HEADERS_AT : begin
-          const body = hasHeaders ? begin + extensionBytesAt(frames, begin) : begin
-          const publishedMs = publishedMsAt(frames, at)
-          const isOurs =
-            prefix === undefined || readIdPrefix(frames, at + MESSAGE_ID_OFFSET) === prefix
-          if (isOurs && publishedMs >= sinceMs) {
-            duplicates.restore(firstSequence + i, publishedMs, frames, headers, body, end)
-          }
-          at = end
-        }
-      }
+      const scanner = log.scanFrom(Math.max(segment.firstSequence, wanted.from))
+      while (scanner?.next()) restoreBatch(duplicates, scanner, wanted)
     } catch {
       // Delivery reports the read error. A repeated publish is then stored twice, not lost.
     }
     yield
   }
   log.syncAgain(oldest)
+}
+
+/** Adds the ids of the scanner's current batch. */
+export function restoreBatch(
+  duplicates: Duplicates,
+  scanner: BatchScanner,
+  { sinceMs, from, prefix }: WantedIds,
+): void {
+  const { firstSequence, count, hasHeaders, dueMs } = scanner.header
+  // Single-channel messages are exempt from deduplication.
+  if (dueMs < 0 || firstSequence + count <= from) return
+  const frames = scanner.frames()
+  let at = 0
+  for (let sequence = firstSequence; sequence < firstSequence + count; sequence++) {
+    const end = at + frameBytesAt(frames, at)
+    const begin = at + MESSAGE_BODY_OFFSET
+    const headers = hasHeaders ? begin + HEADERS_AT : begin
+    const body = hasHeaders ? begin + extensionBytesAt(frames, begin) : begin
+    const publishedMs = publishedMsAt(frames, at)
+    const isOurs = prefix === undefined || readIdPrefix(frames, at + MESSAGE_ID_OFFSET) === prefix
+    if (isOurs && publishedMs >= sinceMs && sequence >= from) {
+      duplicates.restore(sequence, publishedMs, frames, headers, body, end)
+    }
+    at = end
+  }
 }

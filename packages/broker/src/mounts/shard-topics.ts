@@ -4,6 +4,7 @@ import type { Broker } from '../broker.ts'
 import type { Replicator } from '../replicator.ts'
 import { recoverDeadLetters } from '../dead/recovery.ts'
 import { isDeadLetterTopic, KEPT } from '../dead/format.ts'
+import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import type { LogFiles } from '../log/files.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import type { Steps } from '../steps.ts'
@@ -63,8 +64,13 @@ export class ShardTopics extends MountedDataPath {
     own.mounts.add(this)
   }
 
-  /** Opens the logs and rebuilds their deduplication windows. @throws file system errors. */
-  *open(): Steps<void> {
+  /**
+   * Opens the logs and rebuilds their deduplication windows.
+   *
+   * @param preparedIds by the epoch of the topic.
+   * @throws file system errors.
+   */
+  *open(preparedIds?: ReadonlyMap<number, PreparedIds>): Steps<void> {
     for (const folder of this.#store.open((text) => this.logger.error(text))) {
       const { state } = folder
       const prefix = this.#renewedPrefix(folder.name, state.idPrefixes)
@@ -74,7 +80,7 @@ export class ShardTopics extends MountedDataPath {
       // The stream gets it before any message.
       if (isRenewed) part.saver.saveState()
       yield
-      yield* part.restoreIds()
+      yield* part.intake.restoreIds(part.settings.forTopic(), preparedIds?.get(part.epoch))
     }
     recoverDeadLetters(this.parts, 'write')
   }

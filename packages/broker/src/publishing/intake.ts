@@ -10,6 +10,7 @@ import {
 
 import { KEPT } from '../dead/format.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
+import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import { restoreIds } from '../dedupe/restore-ids.ts'
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { TopicValues } from '../settings/table.ts'
@@ -82,15 +83,21 @@ export class Intake {
     this.#duplicates = values.dedupeBy === 'off' ? undefined : new Duplicates(values, clock, random)
   }
 
-  /** Rebuilds the deduplication window from the log. */
-  *restoreIds({ dedupeForMs }: TopicValues): Steps<void> {
+  /** Rebuilds the deduplication window from the log. @param prepared the ids of the start of this log. */
+  *restoreIds(values: TopicValues, prepared?: PreparedIds): Steps<void> {
     if (this.#duplicates === undefined) return
+    let from = 0
+    if (prepared?.isFor(values) === true) {
+      this.#duplicates = prepared.duplicates
+      from = prepared.endSequence
+    }
     const { log, replica } = this.#topic
     // Messages of an earlier epoch may never have reached the replica, and are delivered by another node.
     // A partition has earlier prefixes only after a restore, and its stream has those messages.
     const isWhole = replica === undefined || this.#host.kind === 'partition'
     const prefix = isWhole ? undefined : this.#idPrefix
-    yield* restoreIds(this.#duplicates, log, this.#host.clock.wallMs() - dedupeForMs, prefix)
+    const sinceMs = this.#host.clock.wallMs() - values.dedupeForMs
+    yield* restoreIds(this.#duplicates, log, { sinceMs, from, prefix })
     if (replica !== undefined) this.#duplicates.forget(replica.endAtStart, Infinity)
   }
 

@@ -1,5 +1,7 @@
 import path from 'node:path'
 
+import type { DedupeSettings } from '../dedupe/duplicates.ts'
+import { PreparedIds } from '../dedupe/prepared-ids.ts'
 import { BATCH_HEADER_BYTES, type BatchHeader } from '../log/batch.ts'
 import type { LogContext } from '../log/context.ts'
 import type { LogFiles } from '../log/files.ts'
@@ -7,6 +9,7 @@ import { Holes } from '../log/holes.ts'
 import { describeNote, recoverSegments } from '../log/disk/recovery.ts'
 import type { Segment } from '../log/disk/segment.ts'
 import { Backfill } from './backfill.ts'
+import type { Steps } from '../steps.ts'
 import type { TimeSlicer } from '../time-slicer.ts'
 import { SegmentWriter } from './segment-writer.ts'
 
@@ -28,6 +31,7 @@ export class RestoredLog {
   /** The first is the log itself. */
   #series: SegmentWriter[]
   #pendingBytes = 0
+  #ids: PreparedIds | undefined
 
   /** @param folder that does not exist yet. */
   constructor(folder: string, context: LogContext) {
@@ -43,12 +47,29 @@ export class RestoredLog {
     return this.#series.length > MAX_SERIES
   }
 
+  /** The size of what has been written. */
+  get bytes(): number {
+    return this.#segments.reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  get #segments(): Segment[] {
+    return this.#series.flatMap(({ segments }) => segments)
+  }
+
+  /** The result of {@link prepareIds}. */
+  get ids(): PreparedIds | undefined {
+    return this.#ids
+  }
+
   /**
    * @param batch complete and verified. Borrowed until {@link write}.
    * @throws file system errors.
    */
   add(batch: Buffer, header: BatchHeader): void {
     const { firstSequence, count, dueMs, hasHeaders } = header
+    if (this.#series[0]!.has(firstSequence, firstSequence + count)) return
+    // Ids must be added in order.
+    if (firstSequence < (this.#ids?.endSequence ?? 0)) this.#ids = undefined
     const run = {
       chunk: { bytes: batch },
       start: BATCH_HEADER_BYTES,
@@ -106,6 +127,37 @@ export class RestoredLog {
     }
     this.#files.removeFolder(this.#scratch)
     this.#series = [new SegmentWriter(this.folder, this.#context, segments)]
+  }
+
+  /** Writes what was added as one series, which {@link keepOnly} and {@link prepareIds} need. @throws like {@link join}. */
+  async settle(slicer: TimeSlicer): Promise<void> {
+    if (this.#series.length > 1) await this.join(slicer)
+    else this.write()
+  }
+
+  /** Deletes the segments without any of these messages. */
+  keepOnly(needed: Holes): void {
+    this.#series[0]!.keepOnly(needed)
+  }
+
+  /** Adds the ids of the messages since the last call to {@link ids}. @throws if the files are unreadable or damaged. */
+  *prepareIds(settings: DedupeSettings, random: () => number): Steps<void> {
+    if (this.#ids?.isFor(settings) !== true) this.#ids = undefined
+    if (settings.dedupeBy === 'off') return
+    this.#ids ??= new PreparedIds(settings, this.#context.clock, random)
+    yield* this.#ids.addFrom(this.#series[0]!.segments, this.#files)
+  }
+
+  /** @throws if a file is missing, or has another size than was written. */
+  checkFiles(): void {
+    for (const { file, bytes } of this.#segments) {
+      const descriptor = this.#files.open(file, 'read')
+      try {
+        if (this.#files.size(descriptor) !== bytes) throw new Error(`${file} has changed its size`)
+      } finally {
+        this.#files.close(descriptor)
+      }
+    }
   }
 
   /**

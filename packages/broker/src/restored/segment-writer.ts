@@ -1,6 +1,7 @@
 import { MAX_SKIPPED } from '../log/batch.ts'
 import type { LogContext } from '../log/context.ts'
 import type { Segment } from '../log/disk/segment.ts'
+import type { Holes } from '../log/holes.ts'
 import { Segments } from '../log/disk/segments.ts'
 import type { WrittenRun } from '../log/disk/write-batches.ts'
 
@@ -40,6 +41,31 @@ export class SegmentWriter {
     this.#segments.write(this.#runs, this.#runs.length)
     this.#runs.length = 0
     this.#pendingBytes = 0
+  }
+
+  /** Whether all messages of the range, end exclusive, have been written. */
+  has(from: number, to: number): boolean {
+    for (let at = from; at < to;) {
+      const segment = this.#segments.find(at)
+      if (segment === undefined) return false
+      if (segment.gaps.some(([start, end]) => start < to && end > from)) return false
+      at = segment.endSequence
+    }
+    return true
+  }
+
+  /** Deletes the segments without any of these messages. Everything must have been written. */
+  keepOnly(needed: Holes): void {
+    const { active } = this.#segments
+    // Otherwise the segment of a slow topic would keep its first messages for a long time.
+    if (active !== undefined && needed.skip(active.firstSequence) === active.firstSequence) {
+      this.#segments.seal()
+    }
+    this.#segments.deleteBelow(
+      Infinity,
+      false,
+      ({ firstSequence, endSequence }) => needed.countIn(firstSequence, endSequence) > 0,
+    )
   }
 
   /** Writes everything, and closes the files. */

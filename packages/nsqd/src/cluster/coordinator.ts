@@ -48,6 +48,8 @@ export interface CoordinatorContext {
   readonly streams: StreamContext
   readonly own: PrimaryStream
   readonly dataPath: string
+  /** `--replicate-standby` */
+  readonly isStandby: boolean
 }
 
 /** A node's part in the cluster's catalog and partitioned topics. */
@@ -111,6 +113,7 @@ export class Coordinator implements RouterHost {
       catalog,
       instances: new StreamInstances(),
       folder: path.join(context.dataPath, 'shards'),
+      isStandby: context.isStandby,
       ownerRecord: () => own.ownerRecord(NO_INHERITED_STATE),
     } as const
     this.shards = new Shards(shardContext, peers, requests)
@@ -198,6 +201,7 @@ export class Coordinator implements RouterHost {
       isAvailable: this.shards.isAvailable,
       isMoving: this.shards.isMoving,
       shards: this.shards.status,
+      standbys: this.shards.standbys,
       startedAt: this.#startedAt,
       wallMs: Math.round(this.#context.broker.clock.wallMs()),
       features: FEATURES,
@@ -382,10 +386,17 @@ export class Coordinator implements RouterHost {
   /** Hands the shards over and waits for forwarded publishes. Clients are still served meanwhile. */
   async handOver(): Promise<void> {
     const { clock } = this.#context.broker
-    const endMs = clock.now() + HANDOVER_MS
-    await within(clock, HANDOVER_MS, this.shards.stop()).catch(() => {
-      for (const led of this.shards.led.values()) led.end('its handover did not complete')
-    })
+    let endMs = clock.now() + HANDOVER_MS
+    const stopped = this.shards.stop()
+    await within(clock, HANDOVER_MS, stopped)
+      .catch(() => {
+        // A successor that was still reading may use the rest of the grace period.
+        endMs = Math.max(endMs, this.shards.lateHandoverEndMs)
+        return within(clock, endMs - clock.now(), stopped)
+      })
+      .catch(() => {
+        for (const led of this.shards.led.values()) led.end('its handover did not complete')
+      })
     const flushed = Array.from(this.#forwarders.values(), (forwarder) => forwarder.flushed())
     await within(
       clock,

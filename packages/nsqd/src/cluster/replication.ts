@@ -115,7 +115,15 @@ export class Replication implements ReplicationView {
     const { network } = this.#context
     const coordinator =
       transport &&
-      new Coordinator({ broker, transport, network, streams: context, own: this.#own, dataPath })
+      new Coordinator({
+        broker,
+        transport,
+        network,
+        streams: context,
+        own: this.#own,
+        dataPath,
+        isStandby: this.#settings.replicateStandby === true,
+      })
     await coordinator?.readCatalog(signal)
     // The polls try again.
     await coordinator?.shards.removeFormerFolders().catch(() => undefined)

@@ -10,7 +10,7 @@ const LIBRARIES = '@nats-io/transport-node@3.3.1 @nats-io/jetstream@3.3.1'
 type AllFlags = OptionsOf<typeof replicationOptions>
 type ConnectionFlag = Exclude<
   Extract<keyof AllFlags, `replicate${string}` | 'clusterName'>,
-  'replicateMonitor' | 'replicatedTopics'
+  'replicateMonitor' | 'replicateStandby' | 'replicatedTopics'
 >
 
 export function natsOptionsOf(

@@ -112,6 +112,12 @@ export const replicationOptions = {
       bytes === 0 || bytes >= MIN_STREAM_BYTES ? undefined : 'must be at least 16MiB, or 0',
     doc: "max_bytes of this node's replica stream, for NATS accounts that require a limit; 0 for unlimited",
   }),
+  replicateStandby: boolean({
+    flag: 'replicate-standby',
+    default: false,
+    group: GROUP,
+    doc: 'keep a current copy of shards that other nsqd lead, so that taking one over is fast whatever its backlog; costs disk space and reads from NATS',
+  }),
   replicateMonitor: commaList({
     flag: 'replicate-monitor',
     default: '',
@@ -170,6 +176,7 @@ export interface ReplicationOptions {
   readonly replicateTo: string
   readonly replicateCredentials: string
   readonly replicateMonitor: string
+  readonly replicateStandby?: boolean
   readonly replicatedTopics: string
   readonly quorumTimeoutMs: number
   readonly adoptAfterMs: number

@@ -78,9 +78,9 @@ test('a message is refused while its former partition cannot be asked', async ()
   const deliveries = consume(cluster)
   await resize(cluster, 1)
   leaderOf(cluster, 1)!.kill()
-  await cluster.timeline.pass(3_500)
   // So that no node takes the shard over.
-  for (const { coordinator } of cluster.listening) coordinator.shards.poll = async () => {}
+  for (const { coordinator } of cluster.listening) coordinator.shards.mayClaim = () => false
+  await cluster.timeline.pass(3_500)
   const acked = []
   for (const id of range(0, 4)) {
     if (await publishTo(cluster, cluster.listening[0]!, { id, key: id })) acked.push(id)

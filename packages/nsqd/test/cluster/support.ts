@@ -50,7 +50,7 @@ export interface Delivery {
 
 /** Subscribes on every listening node. Returns the list to which deliveries are added. */
 export function subscribe(
-  { listening }: SimulatedCluster,
+  { listening }: Pick<SimulatedCluster, 'listening'>,
   handle: (delivery: Delivery) => void = () => undefined,
   channel: string = CHANNEL,
 ): Delivery[] {

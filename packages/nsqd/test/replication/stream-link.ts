@@ -35,6 +35,8 @@ export class StreamLink implements ReplicaStreams {
   }
 
   list = async (): ReturnType<ReplicaStreams['list']> => this.#open.list()
+  describe = async (streamName: string): ReturnType<ReplicaStreams['describe']> =>
+    this.#open.describe(streamName)
   create = async (...args: Parameters<ReplicaStreams['create']>): Promise<void> =>
     this.#open.create(...args)
   delete = async (streamName: string): Promise<void> => this.#open.delete(streamName)

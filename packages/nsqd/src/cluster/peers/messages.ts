@@ -32,6 +32,21 @@ export const PREPARE = json.object<Prepare>({
   neededBytes: ['neededBytes', json.optional(json.number)],
 })
 
+/** Asks a node to be the standby of a shard, and to read on. The response is empty, or the reason why it refuses. */
+export interface Follow extends Required<Prepare> {
+  readonly term: number
+  /** The records up to this one are superseded by others below `end`. */
+  readonly purged: number
+}
+
+export const FOLLOW = json.object<Follow>({
+  key: ['key', json.string],
+  end: ['end', json.number],
+  neededBytes: ['neededBytes', json.number],
+  term: ['term', json.number],
+  purged: ['purged', json.number],
+})
+
 /** Asks the successor to claim the shard, whose term has ended with record `last`. */
 export interface Take {
   readonly key: string

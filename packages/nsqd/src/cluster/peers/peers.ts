@@ -31,7 +31,20 @@ export interface Status {
   readonly features?: readonly string[]
   /** Set if it uses direct connections. */
   readonly direct?: DirectEndpoint | undefined
+  /** The shards that it follows. Undefined without `--replicate-standby`. */
+  readonly standbys?: readonly StandbyStatus[] | undefined
 }
+
+export interface StandbyStatus {
+  readonly shard: number
+  /** Whether it has read the backlog, and now reads only what is new. */
+  readonly hasCaughtUp: boolean
+}
+
+const STANDBY_STATUS = json.object<StandbyStatus>({
+  shard: ['shard', json.number],
+  hasCaughtUp: ['hasCaughtUp', json.boolean],
+})
 
 export interface DirectEndpoint {
   /** The public key of the process. */
@@ -73,6 +86,7 @@ export const STATUS = json.object<Status>({
   wallMs: ['wallMs', json.optional(json.number)],
   features: ['features', json.optional(json.array(json.string))],
   direct: ['direct', json.optional(DIRECT_ENDPOINT)],
+  standbys: ['standbys', json.optional(json.array(STANDBY_STATUS))],
 })
 
 export interface Leader extends ShardStatus {
@@ -131,6 +145,13 @@ export class Peers {
     return announced !== undefined && announced.untilMs > this.#clock.now()
       ? announced.status
       : undefined
+  }
+
+  /** When another node last announced itself; -Infinity if it is unknown. */
+  heardMs(id: string): number {
+    const announced = this.#announced.get(id)
+    if (announced === undefined) return -Infinity
+    return announced.untilMs - MISSED_LIMIT * announced.status.intervalMs
   }
 
   get all(): Status[] {

@@ -13,7 +13,15 @@ import { within } from '../deadline.ts'
 import { type Bus, NotDelivered } from '../../replication/transport.ts'
 import { LastResponses, retransmit } from './retransmission.ts'
 
-const METHOD = { publish: 1, sync: 2, prepare: 3, take: 4, settle: 5, release: 6 } as const
+const METHOD = {
+  publish: 1,
+  sync: 2,
+  prepare: 3,
+  take: 4,
+  settle: 5,
+  release: 6,
+  follow: 7,
+} as const
 export type Method = keyof typeof METHOD
 
 const VERSION = 2

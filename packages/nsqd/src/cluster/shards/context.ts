@@ -15,6 +15,8 @@ export interface ShardContext extends StreamContext {
   readonly instances: StreamInstances
   /** Where the local copies are kept. */
   readonly folder: string
+  /** Whether this node follows shards that others lead. */
+  readonly isStandby: boolean
   /** Builds the owner record that starts a term. */
   ownerRecord(): OwnerRecord
 }

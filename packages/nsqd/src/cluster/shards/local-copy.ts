@@ -1,7 +1,10 @@
 import path from 'node:path'
 
-import { CREATING_PREFIX } from '@tsq/broker'
+import { CREATING_PREFIX, TimeSlicer } from '@tsq/broker'
 
+import { LIMITS } from '../../replication/compaction/due.ts'
+import type { StreamIndex } from '../../replication/compaction/stream-index.ts'
+import type { ReadLog } from '../../replication/reading/reader.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import { StreamRestore } from '../../replication/term/stream-restore.ts'
 import type { ShardContext } from './context.ts'
@@ -11,7 +14,14 @@ export class LocalCopy extends StreamRestore {
   readonly shard: number
   /** Distinguishes the stream from a later one with the same name. */
   readonly key: string
+  /** The records below have been read, or are being read. */
+  end = 0
+  /** Whether its files are so much larger than the stream that reading it anew is better. */
+  isBloated = false
+  readonly #context: ShardContext
   readonly #stopping: AbortController
+  readonly #slicer: TimeSlicer
+  #purged = 0
 
   constructor(shard: number, key: string, context: ShardContext) {
     const suffix = Math.floor(context.broker.random() * 2 ** 32).toString(16)
@@ -20,7 +30,38 @@ export class LocalCopy extends StreamRestore {
     super(context, String(shard), folder, stopping.signal)
     this.shard = shard
     this.key = key
+    this.#context = context
     this.#stopping = stopping
+    this.#slicer = new TimeSlicer(context.clock, stopping.signal)
+  }
+
+  /**
+   * Reads the records below `end` while another node leads the shard, and adds their ids to the deduplication windows.
+   *
+   * @param purged must come from the leader. To NATS, records that a replica has lost can look purged.
+   */
+  readAhead(end: number, purged = 0): Promise<void> {
+    const { broker } = this.#context
+    this.end = Math.max(this.end, end)
+    return this.readThen(end, async (logs, streamIndex) => {
+      if (purged > this.#purged) this.#dropPurged(purged, logs, streamIndex)
+      for (const { name, log } of logs) {
+        const settings = name === undefined ? undefined : broker.find(name)?.settings.forTopic()
+        if (settings !== undefined) await this.#slicer.run(log.prepareIds(settings, broker.random))
+      }
+    })
+  }
+
+  #dropPurged(purged: number, logs: readonly ReadLog[], streamIndex: StreamIndex): void {
+    this.#purged = purged
+    streamIndex.purged(purged)
+    let bytes = 0
+    for (const { epoch, log } of logs) {
+      log.keepOnly(streamIndex.messagesOf(epoch))
+      bytes += log.bytes
+    }
+    const { unneededBytes } = this.#context.limits ?? LIMITS
+    this.isBloated = bytes > 2 * streamIndex.bytes + unneededBytes
   }
 
   /** Stops reading. A completed folder is left to {@link FormerFolders}. */

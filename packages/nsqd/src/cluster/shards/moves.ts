@@ -2,12 +2,14 @@ import type { Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { requestReadAhead, handOver, prepareSuccessor, type Successor } from './handover.ts'
 import type { ShardLeader } from './shard-leader.ts'
-import { assign, nextMove } from './placement.ts'
+import { nextMove, standbyOf, successors } from './placement.ts'
 import type { ShardContext } from './context.ts'
 
-/** How long successors may read ahead when this node stops, and otherwise. */
+/** How long successors may read ahead when this node stops, unless the grace period is longer, and otherwise. */
 const STOP_PREPARE_MS = 10_000
 const MOVE_PREPARE_MS = 600_000
+/** What a shutdown allows for the handover after that. */
+const RELEASE_MS = 4_000
 /** While handlers run, the successor is asked this often to read what was published meanwhile. */
 const READ_AGAIN_MS = 1_000
 /** The announcements must show a move before the next one is chosen. */
@@ -18,7 +20,7 @@ const BACKOFF_MS = 15_000
 const OPTIONAL_WAIT_MS = 60_000
 const POSTPONED_MS = 10 * OPTIONAL_WAIT_MS
 /** For such a move the successor needs this many times the stream's size, or its disk would be the next to fill. */
-const ROOM_FACTOR = 2
+export const ROOM_FACTOR = 2
 
 export interface MovesHost {
   readonly led: ReadonlyMap<number, ShardLeader>
@@ -34,6 +36,8 @@ export class Moves {
   readonly #host: MovesHost
   readonly #running = new Map<ShardLeader, Promise<void>>()
   #stop: { readonly prepareEndMs: number; readonly graceEndMs: number } | undefined
+  /** When a successor was last asked to read ahead. */
+  #preparedMs = -Infinity
   #nextMs = 0
   #nextOptionalMs = 0
 
@@ -48,6 +52,12 @@ export class Moves {
     return this.#running.size > 0
   }
 
+  /** Until when a shutdown must wait, if a successor has been reading ahead just now. */
+  get lateHandoverEndMs(): number {
+    const isReading = this.#context.clock.now() - this.#preparedMs < RELEASE_MS
+    return isReading && this.#stop !== undefined ? this.#stop.prepareEndMs + RELEASE_MS : 0
+  }
+
   /** Moves all shards off a node that is leaving or whose disk is full, and otherwise one off the busiest node. */
   balance(): void {
     const { broker, clock } = this.#context
@@ -60,21 +70,24 @@ export class Moves {
     const { self, others } = this.#peers
     if (isLeaving || broker.failure() !== undefined) {
       const shards = serving.map(({ shard }) => shard)
-      for (const [shard, id] of assign(shards, others)) void this.#move(led.get(shard)!, id)
+      for (const [shard, id] of successors(shards, others)) void this.#move(led.get(shard)!, id)
       return
     }
     const target = nextMove(self, others)
-    if (target !== undefined && serving.length > 0) void this.#move(serving.at(-1)!, target.id)
+    if (target === undefined || serving.length === 0) return
+    const followed = serving.findLast(({ shard }) => standbyOf(shard, others) === target)
+    void this.#move(followed ?? serving.at(-1)!, target.id)
   }
 
   /** Hands all shards over, with or without a successor. @param graceEndMs until when handlers may run. */
   async stop(graceEndMs: number): Promise<void> {
     const { led } = this.#host
-    this.#stop = { prepareEndMs: this.#context.clock.now() + STOP_PREPARE_MS, graceEndMs }
+    const prepareEndMs = Math.max(this.#context.clock.now() + STOP_PREPARE_MS, graceEndMs)
+    this.#stop = { prepareEndMs, graceEndMs }
     // At once, so that every handler has the whole grace period.
     for (const one of led.values()) one.holdDeliveries()
-    const successors = assign([...led.keys()], this.#peers.others)
-    await Promise.all(Array.from(led.values(), (one) => this.#move(one, successors.get(one.shard))))
+    const ids = successors([...led.keys()], this.#peers.others)
+    await Promise.all(Array.from(led.values(), (one) => this.#move(one, ids.get(one.shard))))
   }
 
   #move(led: ShardLeader, id: string | undefined): Promise<void> {
@@ -93,7 +106,10 @@ export class Moves {
     const neededBytes = this.#isOptional ? ROOM_FACTOR * led.streamBytes : 0
     const successor = id === undefined ? undefined : { id, requests: this.#requests, neededBytes }
     const endMs = clock.now() + MOVE_PREPARE_MS
-    const isOver = (): boolean => clock.now() > Math.min(endMs, this.#stop?.prepareEndMs ?? endMs)
+    const isOver = (): boolean => {
+      this.#preparedMs = clock.now()
+      return clock.now() > Math.min(endMs, this.#stop?.prepareEndMs ?? endMs)
+    }
     const isReady = successor && (await prepareSuccessor(clock, led, successor, isOver))
     const mayGo = await this.#finishHandlers(led, isReady === true ? successor : undefined)
     if (!mayGo || led.state === 'ended') return

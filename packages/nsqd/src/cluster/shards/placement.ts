@@ -1,6 +1,6 @@
 // Which node should lead a shard. Every node computes the same from the announcements, but nothing depends on their agreeing.
 
-import type { Status } from '../peers/peers.ts'
+import type { StandbyStatus, Status } from '../peers/peers.ts'
 
 /** A node that keeps crashing must not attract shards. */
 const STABLE_MS = 60_000
@@ -20,6 +20,29 @@ export function assign(shards: readonly number[], nodes: readonly Status[]): Map
     if (idlest === undefined) break
     idlest.count += 1
     assigned.set(shard, idlest.id)
+  }
+  return assigned
+}
+
+/** The available node that follows a shard. Of several, one that has caught up. */
+export function standbyOf(shard: number, nodes: readonly Status[]): Status | undefined {
+  const copyOn = ({ isAvailable, standbys }: Status): StandbyStatus | undefined =>
+    isAvailable ? standbys?.find((one) => one.shard === shard) : undefined
+  return nodes.find((node) => copyOn(node)?.hasCaughtUp) ?? nodes.find(copyOn)
+}
+
+/** Like {@link assign}, but a shard with a standby goes to that. */
+export function successors(
+  shards: readonly number[],
+  nodes: readonly Status[],
+): Map<number, string> {
+  const assigned = assign(
+    shards.filter((shard) => standbyOf(shard, nodes) === undefined),
+    nodes,
+  )
+  for (const shard of shards) {
+    const standby = standbyOf(shard, nodes)
+    if (standby !== undefined) assigned.set(shard, standby.id)
   }
   return assigned
 }

@@ -21,7 +21,7 @@ import type { LocalCopy } from './local-copy.ts'
 import type { ShardContext } from './context.ts'
 import { restoredIdPrefix } from './stream-instances.ts'
 
-/** How long a leader may deliver after it sent a record that was then acknowledged. No other node claims the shard sooner. */
+/** How long a leader may deliver after it sent a record that was then acknowledged. No later leader delivers sooner. */
 export const LEASE_MS = 4_000
 const CHECK_MS = 5
 
@@ -33,6 +33,8 @@ export class ShardLeader implements Leadership {
   onChange: () => void = () => undefined
   readonly #context: ShardContext
   readonly #claim: Claim
+  /** Until then the former leader may still deliver. */
+  readonly #formerLeaseEndMs: number
   readonly #term: StreamTerm
   readonly #slicer: TimeSlicer
   #topics: ShardTopics | undefined
@@ -40,19 +42,31 @@ export class ShardLeader implements Leadership {
   #isDeliveryHeld = false
   #openBatches = 0
 
-  constructor(context: ShardContext, localCopy: LocalCopy, claim: Claim) {
+  constructor(context: ShardContext, localCopy: LocalCopy, claim: Claim, formerLeaseEndMs: number) {
     this.shard = localCopy.shard
     this.localCopy = localCopy
     this.#context = context
     this.#claim = claim
+    this.#formerLeaseEndMs = formerLeaseEndMs
     this.#slicer = new TimeSlicer(context.clock)
     this.#term = new StreamTerm(context, claim, () => context.ownerRecord())
     this.#term.onLost = () => this.#abandon('another node has taken over')
-    this.#term.onRecord = () => {
-      if (!this.#isDeliveryHeld) return
-      this.#isDeliveryHeld = false
-      this.#topics?.resumeDelivery()
-    }
+    this.#term.onRecord = () => this.#resumeHeldDelivery()
+    void this.#waitOutFormerLease().then(() => this.#resumeHeldDelivery())
+  }
+
+  #resumeHeldDelivery(): void {
+    if (!this.#isDeliveryHeld || this.#hasEnded) return
+    this.#isDeliveryHeld = false
+    this.#topics?.resumeDelivery()
+  }
+
+  get #hasFormerLeaseEnded(): boolean {
+    return this.#context.clock.now() >= this.#formerLeaseEndMs
+  }
+
+  #waitOutFormerLease(): Promise<void> {
+    return this.#waitFor(() => this.#hasFormerLeaseEnded, Infinity)
   }
 
   get state(): TermState {
@@ -70,6 +84,10 @@ export class ShardLeader implements Leadership {
 
   get lastRecord(): number {
     return this.#term.writer.last
+  }
+
+  get purgedRecord(): number {
+    return this.#term.purgedRecord
   }
 
   get streamBytes(): number {
@@ -98,7 +116,7 @@ export class ShardLeader implements Leadership {
   }
 
   get mayDeliver(): boolean {
-    if (this.takesPublishes && this.#hasLease) return true
+    if (this.takesPublishes && this.#hasLease && this.#hasFormerLeaseEnded) return true
     this.#isDeliveryHeld = true
     return false
   }
@@ -140,7 +158,7 @@ export class ShardLeader implements Leadership {
         ),
       })
       this.#topics = topics
-      await this.#slicer.run(topics.open())
+      await this.#slicer.run(topics.open(this.localCopy.preparedIds))
       if (this.state !== 'restoring') return undefined
       this.#term.begin(streamIndex, new BrokerSource(() => topics.parts))
     } catch (error) {
@@ -312,6 +330,8 @@ export class ShardLeader implements Leadership {
 
   /** Ends the term with a last checkpoint and a record that lets any node claim the shard at once. Messages in flight are redelivered. */
   async release(): Promise<void> {
+    // The next leader delivers at once.
+    if (!this.#hasFormerLeaseEnded) await this.#waitOutFormerLease()
     if (!this.#term.beginClosing()) return
     this.onChange()
     await this.#waitFor(() => this.#openBatches === 0, this.#context.quorumTimeoutMs)

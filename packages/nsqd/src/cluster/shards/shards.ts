@@ -1,51 +1,36 @@
 import * as json from '../../replication/json-codec.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import { claimStream } from '../../replication/term/claim.ts'
-import { FailureDetector, type Silence } from '../../replication/term/failure-detector.ts'
-import { FORMAT } from '../../replication/term/owner-record.ts'
-import { lastOwnerOf } from '../../replication/term/owners.ts'
-import { PREPARE, SYNC_REQUEST, TAKE, type Take } from '../peers/messages.ts'
-import type { Peers, ShardStatus } from '../peers/peers.ts'
+import { FOLLOW, PREPARE, SYNC_REQUEST, TAKE } from '../peers/messages.ts'
+import type { Peers, ShardStatus, StandbyStatus } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../../replication/transport.ts'
-import { ReadAhead } from './handover.ts'
-import { LEASE_MS, ShardLeader } from './shard-leader.ts'
+import { ReadAhead } from './read-ahead.ts'
+import { ShardLeader } from './shard-leader.ts'
 import { FormerFolders } from './local-copy.ts'
 import { Moves } from './moves.ts'
-import { assign } from './placement.ts'
 import { ShardDisk } from './shard-disk.ts'
+import { Standbys } from './standbys.ts'
+import { Vacancies, type VacanciesHost, type Vacancy } from './vacancies.ts'
 import type { ShardContext } from './context.ts'
 
 export const POLL_MS = 1_000
-/** Polls without a new record before a shard is claimed. */
-const POLLS = {
-  unused: 1,
-  released: 3,
-  silent: 6,
-  /** Its leader still announces itself, so it is probably waiting for a NATS election. */
-  announced: 12,
-  /** More for a node that leads more shards than another. */
-  notAssigned: 3,
-  /** More again for a new shard: the assigned node may still be creating other streams. */
-  newNotAssigned: 3,
-  /** More for a node whose disk is full, if another has room. */
-  fullDisk: 3,
-  /** A node whose own topics stay closed for this many polls has no subscribers, and so gives up its shards. */
-  closed: 5,
-}
+/** A node whose own topics stay closed for this many polls has no subscribers, and so gives up its shards. */
+const CLOSED_POLLS = 5
 /** After a shard could not be restored, the node claims none for this long. */
 const BACKOFF_MS = 15_000
 /** How long handlers may finish before a shard is released to `tsq restore`. */
 export const RELEASE_GRACE_MS = 5_000
 
 /** The shards that this node leads. It claims those without a leader and hands its own over. */
-export class Shards {
+export class Shards implements VacanciesHost {
   readonly led = new Map<number, ShardLeader>()
   /** Whether to hand all shards over and take on none, as in a drain. */
   standsDown: () => boolean = () => false
   readonly #context: ShardContext
   readonly #peers: Peers
-  readonly #detector = new FailureDetector()
+  readonly #vacancies: Vacancies
+  readonly #standbys: Standbys
   readonly #readAhead: ReadAhead
   readonly #formerFolders: FormerFolders
   readonly #claims = new Map<number, Promise<void>>()
@@ -64,6 +49,8 @@ export class Shards {
     this.#context = context
     this.#peers = peers
     this.#moves = new Moves(context, peers, requests, this)
+    this.#vacancies = new Vacancies(context, peers, this)
+    this.#standbys = new Standbys(context, peers, requests)
     this.#readAhead = new ReadAhead(context)
     this.#formerFolders = new FormerFolders(context)
     requests.handle('publish', async (shard, body) => this.#leading(shard).append(body))
@@ -78,7 +65,12 @@ export class Shards {
     requests.handle('take', async (shard, body) => {
       this.#checkAvailable()
       const take = json.parse(TAKE, body)
-      this.#startClaim(shard, async () => take)
+      this.startClaim(shard, async () => ({ ...take, leaseEndMs: -Infinity }))
+    })
+    requests.handle('follow', async (shard, body) => {
+      this.#checkAvailable()
+      if (!this.mayClaim(shard)) throw new NotDelivered('it is taking the shard over')
+      return Buffer.from(this.#readAhead.follow(shard, json.parse(FOLLOW, body)) ?? '')
     })
     requests.handle('release', async (shard) => {
       const led = this.#leading(shard)
@@ -109,7 +101,7 @@ export class Shards {
   /** With a full disk it takes only shards that would otherwise have no leader. */
   get #mayClaim(): boolean {
     const { disk, clock } = this.#context
-    if (this.isLeaving || disk.isBroken || this.#closedPolls >= POLLS.closed) return false
+    if (this.isLeaving || disk.isBroken || this.#closedPolls >= CLOSED_POLLS) return false
     return clock.now() >= this.#claimsAfterMs
   }
 
@@ -120,6 +112,15 @@ export class Shards {
 
   get isMoving(): boolean {
     return this.#moves.isMoving
+  }
+
+  /** Undefined unless this node follows shards. */
+  get standbys(): StandbyStatus[] | undefined {
+    return this.#context.isStandby ? this.#readAhead.standbys : undefined
+  }
+
+  get lateHandoverEndMs(): number {
+    return this.#moves.lateHandoverEndMs
   }
 
   get status(): ShardStatus[] {
@@ -143,90 +144,58 @@ export class Shards {
     const closedBecause = this.#context.broker.replicator?.closedBecause
     this.#closedPolls = closedBecause === undefined ? 0 : this.#closedPolls + 1
     for (const led of this.led.values()) {
-      if (this.#closedPolls >= POLLS.closed) led.end(`the topics are closed - ${closedBecause}`)
+      if (this.#closedPolls >= CLOSED_POLLS) led.end(`the topics are closed - ${closedBecause}`)
       else led.updateAll()
     }
-    if (this.isAvailable) this.#readAhead.dropAbandoned()
-    else this.#readAhead.dropAbandoned(0)
+    if (this.isAvailable) this.#readAhead.dropAbandoned(this.#peers)
+    else this.#readAhead.dropAll()
     for (const shard of this.#failures.keys()) {
       if (this.#peers.leaderOf(shard)?.isServing === true) this.#failures.delete(shard)
     }
     this.#moves.balance()
+    this.#standbys.poll(this.led.values())
+    this.#vacancies.poll()
     if (this.#isPolling) return
     this.#isPolling = true
     try {
       const former = this.#formerFolders.names
+      const sentMs = this.#context.clock.now()
       const views = await this.#context.replicaStreams.list()
       this.#formerFolders.check(former, views)
-      const isServed = (shard: number): boolean => this.#peers.leaderOf(shard)?.isServing === true
-      this.#context.instances.observe(views, isServed)
-      this.#claimSilent(used, views)
+      this.#observeInstances(views)
+      for (const view of views) this.#checkStream(view)
+      this.#vacancies.listed(used, views, sentMs)
     } catch {
-      this.#detector.reset()
+      // The next poll tries again.
     } finally {
       this.#isPolling = false
     }
   }
 
-  #claimSilent(used: readonly number[], views: readonly StreamView[]): void {
-    const now = this.#context.clock.now()
-    const shards = [...new Set([...used, ...views.map(({ streamName }) => Number(streamName))])]
-    const nodes = this.#peers.all
-    const isAnnounced = (shard: number): boolean =>
-      nodes.some((node) => node.shards.some((one) => one.shard === shard))
-    const assigned = assign(
-      shards.filter((shard) => !isAnnounced(shard)),
-      nodes,
-    )
-    for (const shard of shards) {
-      const view = views.find(({ streamName }) => streamName === String(shard))
-      const silence = this.#detector.observe(String(shard), view, now)
-      this.#checkStream(shard, view)
-      const isNew = (view?.last ?? 0) === 0
-      let polls = silence.polls
-      if (isAnnounced(shard)) polls -= POLLS.announced - POLLS.silent
-      else if (assigned.get(shard) !== this.#peers.self.id) {
-        polls -= POLLS.notAssigned + (isNew ? POLLS.newNotAssigned : 0)
-      }
-      if (!this.isAvailable && nodes.some((node) => node.isAvailable)) polls -= POLLS.fullDisk
-      if (polls < (isNew ? POLLS.unused : POLLS.released)) continue
-      if (this.#mayClaim) this.#startClaim(shard, () => this.#vacancy(shard, view, polls, silence))
-    }
-  }
-
   /** A stream that was deleted and created again has other records under the same numbers. */
-  #checkStream(shard: number, view: StreamView | undefined): void {
-    const led = this.led.get(shard)
-    if (view?.hasLeader === true && led !== undefined && led.localCopy.key !== view.key) {
+  #checkStream(view: StreamView): void {
+    const led = this.led.get(Number(view.streamName))
+    if (view.hasLeader && led !== undefined && led.localCopy.key !== view.key) {
       led.end('its stream was replaced')
     }
   }
 
-  /** Where to claim the shard; undefined if it is too early. */
-  async #vacancy(
-    shard: number,
-    view: StreamView | undefined,
-    polls: number,
-    silence: Silence,
-  ): Promise<Take | undefined> {
-    const { replicaStreams, broker } = this.#context
-    if (view === undefined) {
-      const key = Math.floor(broker.random() * 2 ** 48).toString(16)
-      await replicaStreams.create(String(shard), broker.nodeId, key)
-      return { key, last: 0, term: 0 }
-    }
-    const owner = await lastOwnerOf(replicaStreams, view.streamName)
-    if (owner === undefined && view.last === 0) return { key: view.key, last: 0, term: 0 }
-    if (owner === undefined) throw new Error('its stream has no leader record')
-    if (owner.ownerRecord.format > FORMAT) throw new Error('it needs a newer tsq')
-    const isReleased = owner.ownerRecord.waitMs !== undefined && owner.number === view.last
-    const hasExpired = polls >= POLLS.silent && silence.ms > LEASE_MS
-    return isReleased || hasExpired
-      ? { key: view.key, last: view.last, term: owner.term }
-      : undefined
+  mayClaim(shard: number): boolean {
+    return this.#mayClaim && !this.led.has(shard) && !this.#claims.has(shard)
   }
 
-  #startClaim(shard: number, find: () => Promise<Take | undefined>): void {
+  onLeaderless(shard: number, view: StreamView): void {
+    // A claim may follow before the next listing.
+    this.#observeInstances([view])
+    this.#readAhead.readRest(shard, view)
+  }
+
+  #observeInstances(views: readonly StreamView[]): void {
+    const isServed = (shard: number): boolean => this.#peers.leaderOf(shard)?.isServing === true
+    this.#context.instances.observe(views, isServed)
+  }
+
+  startClaim(shard: number, find: () => Promise<Vacancy>): void {
     if (this.led.has(shard) || this.#claims.has(shard)) return
     const claiming = this.#claim(shard, find)
       .catch((error: unknown) => {
@@ -237,16 +206,15 @@ export class Shards {
     this.#claims.set(shard, claiming)
   }
 
-  async #claim(shard: number, find: () => Promise<Take | undefined>): Promise<void> {
+  async #claim(shard: number, find: () => Promise<Vacancy>): Promise<void> {
     const context = this.#context
-    const take = await find()
-    if (take === undefined) return
-    const { last, term, key } = take
+    const vacancy = await find()
+    const { last, term, leaseEndMs } = vacancy
     const request = { streamName: String(shard), last, term: term + 1 }
     const claim = await claimStream(context, request, context.ownerRecord(), this.#stopping.signal)
     // Its leader is alive, or another node was faster.
     if (claim === undefined) return
-    const led = new ShardLeader(context, this.#readAhead.take(shard, key), claim)
+    const led = new ShardLeader(context, this.#readAhead.take(shard, vacancy), claim, leaseEndMs)
     this.led.set(shard, led)
     led.onChange = () => {
       if (led.state === 'ended') {
@@ -273,7 +241,8 @@ export class Shards {
     if (this.#stopped !== undefined) return
     this.#stopping.abort(new Error('nsqd is shutting down'))
     this.#peers.announce()
-    this.#readAhead.dropAbandoned(0)
+    this.#readAhead.dropAll()
+    this.#vacancies.stop()
     this.#stopped = this.#moves.stop(graceEndMs)
   }
 

@@ -19,6 +19,8 @@ export interface Limits {
   readonly gapBytes: number
   /** A purge range with more pending bytes is not copied forward. Unlimited by default. */
   readonly maxCopyBytes?: number
+  /** The size of the segments that a stream is restored to. Only tests set it. */
+  readonly segmentBytes?: number
 }
 
 const MIB = 1024 * 1024

@@ -147,12 +147,18 @@ export class StreamIndex {
     for (const purgeRange of this.purgeRanges.toReversed()) purgeRange.subtract(later)
   }
 
-  /** The ranges of a topic below `end` that have pending messages which the stream does not hold. */
-  missing(topic: SourceTopic, end: number): [from: number, to: number][] {
+  /** The sequence numbers of a topic that the stream holds. */
+  messagesOf(epoch: number): Holes {
     const known = new Holes()
     for (const { messages } of this.purgeRanges) {
-      for (const { from, to } of messages.get(topic.epoch)?.values() ?? []) known.add(from, to)
+      for (const { from, to } of messages.get(epoch)?.values() ?? []) known.add(from, to)
     }
+    return known
+  }
+
+  /** The ranges of a topic below `end` that have pending messages which the stream does not hold. */
+  missing(topic: SourceTopic, end: number): [from: number, to: number][] {
+    const known = this.messagesOf(topic.epoch)
     for (const [from, to] of topic.holes) known.add(from, to)
     return [...known.outside(1, end)].filter(([from, to]) => topic.hasPending(from, to))
   }

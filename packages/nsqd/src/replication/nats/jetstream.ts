@@ -111,6 +111,10 @@ export class JetStreamReplicas implements ReplicaStreams {
     }
   }
 
+  async describe(streamName: string): Promise<StreamView> {
+    return viewOf(streamName, await this.#records(streamName).info())
+  }
+
   #measure(streamName: string, { config, state }: StreamInfo): void {
     const limit = this.#limits.get(streamName)
     limit?.measured(state.bytes, config.max_bytes)

@@ -42,7 +42,7 @@ export class StreamRecords {
   }
 
   async firstFrom(number: number): Promise<StoredRecord | undefined> {
-    const { first, last } = rangeOf((await this.#info()).state)
+    const { first, last } = rangeOf((await this.info()).state)
     if (last < number) return undefined
     const query = { seq: Math.max(number, first), next_by_subj: ANY_SUBJECT }
     const [found] = await this.#sample(query, READS_FOR_A_SOUND_REPLICA, () => true)
@@ -54,7 +54,7 @@ export class StreamRecords {
     const query = { last_by_subj: subject }
     const mayQueryLeader = this.#nats.maxResponseBytes >= OWNER_RESPONSE_BYTES
     const [{ state }, found] = await Promise.all([
-      this.#info(),
+      this.info(),
       mayQueryLeader ? this.#fromLeader(query) : undefined,
     ])
     if (state.last_seq === 0) return undefined
@@ -65,7 +65,7 @@ export class StreamRecords {
   }
 
   async recover(number: number): Promise<StoredRecord | Gap> {
-    const { first } = rangeOf((await this.#info()).state)
+    const { first } = rangeOf((await this.info()).state)
     // To a leader that has lost the head of the stream, it looks purged.
     if (number < first) {
       const others = await this.#sample({ seq: first - 1 }, READS_FOR_A_SOUND_REPLICA, () => true)
@@ -77,7 +77,7 @@ export class StreamRecords {
     const wanted = found.find(isWanted)
     if (wanted !== undefined) return wanted
     const end = Math.max(Math.min(...found.map((stored) => stored.number)), number + 1)
-    const { state, cluster } = await this.#info()
+    const { state, cluster } = await this.info()
     const firstNow = rangeOf(state).first
     if (number < firstNow) return { cause: 'purged', end: Math.min(end, firstNow) }
     const { unavailable } = replicasIn(cluster)
@@ -120,7 +120,7 @@ export class StreamRecords {
       .readDirect(`$JS.API.DIRECT.GET.${this.#name}`, query)
       .catch(async (error: unknown) => {
         // For a deleted stream, NATS reports only "no responders".
-        await this.#info()
+        await this.info()
         throw error
       })
     const records: StoredRecord[] = []
@@ -139,7 +139,7 @@ export class StreamRecords {
   }
 
   /** The leader's view of the stream. @throws {StreamGone} */
-  async #info(): Promise<StreamInfo> {
+  async info(): Promise<StreamInfo> {
     const info = await this.#nats
       .request(`$JS.API.STREAM.INFO.${this.#name}`, '')
       .then((response) => parseResponse(response) as StreamInfo)

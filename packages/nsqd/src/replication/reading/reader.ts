@@ -1,7 +1,8 @@
 import path from 'node:path'
 
-import { CREATING_PREFIX, type LogFiles, TimeSlicer } from '@tsq/broker'
+import { CREATING_PREFIX, type LogFiles, type RestoredLog, TimeSlicer } from '@tsq/broker'
 
+import type { Limits } from '../compaction/due.ts'
 import type { ReplicationMetrics } from '../metrics.ts'
 import { Contents } from './contents.ts'
 import { type FetchedRecord, RecordFetcher, type FetcherContext } from './record-fetcher.ts'
@@ -11,6 +12,15 @@ import { completeTopics, makeTopics } from './read-topics.ts'
 export interface ReaderContext extends FetcherContext {
   readonly files: LogFiles
   readonly role?: 'shard'
+  readonly limits?: Limits
+}
+
+/** The messages of one topic, as far as they have been read. */
+export interface ReadLog {
+  readonly epoch: number
+  /** Undefined until the topic's state has been read. */
+  readonly name: string | undefined
+  readonly log: RestoredLog
 }
 
 /** Observes the records that are read, for example to index them. */
@@ -82,7 +92,20 @@ export class StreamReader {
 
   /** Reads the records below `end` now, so that {@link readInto} has less to do. Without that call, {@link close} must follow. */
   async readAhead(folder: string, end: number): Promise<void> {
-    await this.#readUpTo(this.#begin(path.dirname(folder), 1), end)
+    const progress = this.#begin(path.dirname(folder), 1)
+    await this.#readUpTo(progress, end)
+    await progress.topics.settle(progress.slicer)
+  }
+
+  /** What has been read and not yet used. */
+  get logs(): ReadLog[] {
+    if (this.#progress === undefined) return []
+    const { topics, contents } = this.#progress
+    return Array.from(topics.logs, ([epoch, log]) => ({
+      epoch,
+      name: contents.topics.get(epoch)?.state?.name,
+      log,
+    }))
   }
 
   /**

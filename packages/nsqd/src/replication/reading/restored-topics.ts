@@ -9,6 +9,7 @@ import {
   type TimeSlicer,
 } from '@tsq/broker'
 
+import type { Limits } from '../compaction/due.ts'
 import type { BatchSink } from './contents.ts'
 
 /** Small, because a broker scans the last segment of each topic when it opens it. */
@@ -27,9 +28,15 @@ export class RestoredTopics implements BatchSink {
   #made = 0
 
   /** @param folder a scratch folder for the logs. */
-  constructor(folder: string, context: { files: LogFiles; clock: Clock }) {
+  constructor(folder: string, context: { files: LogFiles; clock: Clock; limits?: Limits }) {
     this.#folder = folder
-    this.#context = draftContext({ ...context, maxBytesPerFile: SEGMENT_BYTES })
+    const maxBytesPerFile = context.limits?.segmentBytes ?? SEGMENT_BYTES
+    this.#context = draftContext({ ...context, maxBytesPerFile })
+  }
+
+  /** By the epoch of the topic. */
+  get logs(): ReadonlyMap<number, RestoredLog> {
+    return this.#logs
   }
 
   /** Whether a topic has messages. */
@@ -74,6 +81,16 @@ export class RestoredTopics implements BatchSink {
     for (const log of this.#waiting) {
       log.write()
       if (log.isScattered) await log.join(slicer)
+      if (slicer.isDue) await slicer.pauseIfDue()
+    }
+    this.#waiting.clear()
+    this.#waitingBytes = 0
+  }
+
+  /** Writes everything, with one series in each log. @throws like {@link relieve}. */
+  async settle(slicer: TimeSlicer): Promise<void> {
+    for (const log of this.#logs.values()) {
+      await log.settle(slicer)
       if (slicer.isDue) await slicer.pauseIfDue()
     }
     this.#waiting.clear()

@@ -83,6 +83,8 @@ export interface ReplicaStreams {
   /** Sets storage aside for the records that precede a purge of this node's own stream, or of a shard's. */
   reserveStorage?(streamName: string): void
   list(): Promise<StreamView[]>
+  /** One stream, without waiting for the elections of others. @throws {StreamGone}, or while it has no leader. */
+  describe(streamName: string): Promise<StreamView>
   /** Creates an empty stream. Succeeds if it exists with the same key. */
   create(streamName: string, nodeId: number, key: string): Promise<void>
   /** Does nothing if the stream does not exist. */

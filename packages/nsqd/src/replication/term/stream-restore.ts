@@ -1,25 +1,47 @@
+import type { PreparedIds } from '@tsq/broker'
+
 import { StreamIndex } from '../compaction/stream-index.ts'
-import { StreamReader, type ReadingWatcher } from '../reading/reader.ts'
+import { type ReadingWatcher, type ReadLog, StreamReader } from '../reading/reader.ts'
 import type { Claim } from './claim.ts'
 import type { StreamContext } from './stream-term.ts'
 
 /** Restores a whole stream to a data path, and builds the index that `StreamTerm.begin` needs. */
 export class StreamRestore {
   readonly folder: string
+  /** After {@link complete}: the ids that were prepared while reading ahead, by the epoch of their topic. */
+  readonly preparedIds = new Map<number, PreparedIds>()
   readonly #context: StreamContext
-  readonly #reader: StreamReader
-  #streamIndex = new StreamIndex()
-  /** Reads run one after the other. */
+  readonly #streamName: string
+  readonly #signal: AbortSignal
+  #reader: StreamReader
+  #streamIndex: StreamIndex
+  /** Reads run one after the other. After a failure none runs. */
   #reading: Promise<void> = Promise.resolve()
 
   constructor(context: StreamContext, streamName: string, folder: string, signal: AbortSignal) {
     this.folder = folder
     this.#context = context
+    this.#streamName = streamName
+    this.#signal = signal
+    this.#streamIndex = this.#newIndex()
+    this.#reader = this.#newReader()
+  }
+
+  #newIndex(): StreamIndex {
+    return new StreamIndex(this.#context.limits?.purgeRangeBytes)
+  }
+
+  #newReader(): StreamReader {
     const watcher: ReadingWatcher = {
       read: ({ number, bytes }) => this.#streamIndex.add(number, bytes),
-      clear: () => (this.#streamIndex = new StreamIndex()),
+      clear: () => (this.#streamIndex = this.#newIndex()),
+      end: () => {
+        for (const { epoch, log } of this.#reader.logs) {
+          if (log.ids !== undefined) this.preparedIds.set(epoch, log.ids)
+        }
+      },
     }
-    this.#reader = new StreamReader(streamName, context, watcher, signal)
+    return new StreamReader(this.#streamName, this.#context, watcher, this.#signal)
   }
 
   get readBytes(): number {
@@ -30,19 +52,47 @@ export class StreamRestore {
     return this.#reader.lost.length > 0
   }
 
-  /** Reads the records below `end` while another node still owns the stream. */
-  readAhead(end: number): Promise<void> {
-    this.#reading = this.#reading.then(() => this.#reader.readAhead(this.folder, end))
+  /**
+   * Reads the records below `end` while another node still owns the stream.
+   *
+   * @param tend works on the logs afterwards, before anything else is read.
+   */
+  protected readThen(
+    end: number,
+    tend: (logs: readonly ReadLog[], streamIndex: StreamIndex) => Promise<void>,
+  ): Promise<void> {
+    this.#reading = this.#reading.then(async () => {
+      await this.#reader.readAhead(this.folder, end)
+      await tend(this.#reader.logs, this.#streamIndex)
+    })
     return this.#reading
   }
 
   /** Reads the remaining records before the claim, and reports lost ones. @throws what the file system reports, or the abort reason. */
   async complete({ number, record }: Claim): Promise<StreamIndex> {
-    await this.#reading
+    await this.#checkReadAhead()
     await this.#reader.readInto(this.folder, number)
     this.#reader.reportLost(this.#context.metrics)
     this.#streamIndex.add(number, record)
     return this.#streamIndex
+  }
+
+  /** Starts anew if reading ahead has failed, or its files are no longer complete. */
+  async #checkReadAhead(): Promise<void> {
+    try {
+      await this.#reading
+      for (const { log } of this.#reader.logs) log.checkFiles()
+    } catch (error) {
+      this.#signal.throwIfAborted()
+      const { logger, role = 'replica stream' } = this.#context
+      logger.warn(
+        `reading all of ${role} ${this.#streamName} again, because its copy is unusable - ${(error as Error).message}`,
+      )
+      this.#reader.close()
+      this.#reader = this.#newReader()
+      this.#streamIndex = this.#newIndex()
+      this.#reading = Promise.resolve()
+    }
   }
 
   /** Removes what was read ahead and not used. A completed folder stays. */

@@ -181,6 +181,11 @@ export class StreamTerm {
     return this.#streamIndex?.bytes ?? 0
   }
 
+  /** The records up to this one are no longer needed. 0 until this term has purged any. */
+  get purgedRecord(): number {
+    return this.#compactor?.purgedRecord ?? 0
+  }
+
   /** Bytes that exist only on this node's disk. */
   get unreplicatedBytes(): number {
     return this.#initialSync?.unreplicatedBytes ?? 0
@@ -202,7 +207,7 @@ export class StreamTerm {
     if (view === undefined) return true
     if (!view.hasLeader) return false
     this.#first ??= Math.min(view.first, this.#purgeableEnd())
-    const first = Math.max(this.#first, (this.#compactor?.purgedRecord ?? 0) + 1)
+    const first = Math.max(this.#first, this.purgedRecord + 1)
     return !view.isContiguous || view.last < last || view.first > first
   }
 

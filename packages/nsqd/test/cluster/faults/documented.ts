@@ -59,10 +59,20 @@ export const NEW_STREAM = range(0, RETRY_MS, 10)
 /** From the deletion or purge of a stream, or from the return of a node whose stream is gone, until it has a new one. */
 export const RESYNC = range(0, 2 * POLL_MS, 20)
 
-/** From a shard's last record until a new leader acknowledges publishes: six polls, of which the first may come at once. */
-export const FAILOVER = range(5 * SHARD_POLL_MS, 6 * SHARD_POLL_MS, 10)
+/** How often a node asks for the stream of a shard without a leader. */
+const PROBE_MS = 250
+/** From the death of a leader's process until a new one acknowledges publishes. Its last sign of life is up to a poll earlier. */
+export const FAILOVER_OF_KILLED = range(4_000 - SHARD_POLL_MS, 4_000 + PROBE_MS, 6)
+/** The same for a leader that is frozen or cut off, and so seems connected. */
+export const FAILOVER = shifted(FAILOVER_OF_KILLED, 2_000)
 /** The same if the shard's NATS leader fails too. */
-export const FAILOVER_WITH_ELECTION = shifted(FAILOVER, ELECTION_MS, ELECTION_MS + SLOW_POLL_MS)
+export const FAILOVER_WITH_ELECTION = range(
+  ELECTION_MS + 1_250,
+  ELECTION_MS + 1_250 + 2 * PROBE_MS,
+  6,
+)
+/** From a leader's death until its successor delivers: the lease, from the poll that shows the last record. */
+export const DELIVERY_AFTER_KILL = range(LEASE_MS - SHARD_POLL_MS, LEASE_MS + SHARD_POLL_MS, 6)
 /** From sending a publish until it fails, on a node that cannot reach the partition's leader. */
 export const FORWARDED_REFUSAL = range(QUORUM_TIMEOUT_MS, QUORUM_TIMEOUT_MS + 3_000, 1)
 /** The longest wait of a publish during a planned handover of a small shard, which needs no poll and at most one retransmission. */

@@ -10,6 +10,7 @@ import {
   BALANCING,
   ELECTION_MS,
   FAILOVER,
+  FAILOVER_OF_KILLED,
   FAILOVER_WITH_ELECTION,
   FORWARDED_REFUSAL,
   HANDOVER,
@@ -46,8 +47,8 @@ async function assertFailover(
       (one) => keys.has(one.key) && one.node !== victim && one.atMs > startMs + 2 * ROUND_TRIP_MS,
     ),
   )
-  // Its last record is at most one heartbeat older than the fault. A failed publish is retried at the next interval.
-  assertWithin('the failover', atMs - startMs, [min - 1_000, max + INTERVAL_MS])
+  // A failed publish is retried at the next interval.
+  assertWithin('the failover', atMs - startMs, [min, max + INTERVAL_MS])
 }
 
 /** Runs a planned change with slow handlers. Publishes through other nodes must go on, and nothing be redelivered. */
@@ -78,11 +79,11 @@ async function assertHandover(
   assert.equal(load.checker.redelivered, 0)
 }
 
-test('machine: a killed leader is replaced after six polls', async () => {
+test('machine: a killed leader is replaced within five seconds', async () => {
   for (const phaseMs of [0, 330, 660]) {
     const fault = await withBacklog(phaseMs)
     fault.victim.kill()
-    await assertFailover(fault, FAILOVER)
+    await assertFailover(fault, FAILOVER_OF_KILLED)
     await fault.cluster.finish()
   }
 })

@@ -22,9 +22,13 @@ export class SimulatedCluster implements ClientContext {
   nodes: SimulatedNode[] = []
   /** Whether new nodes run schedules. Without, they are like a version that has none. */
   hasSchedules = false
+  /** The chance that a new process has `--replicate-standby`, unless its flags say. */
+  standbyChance = 0
   /** What actions leave to be done once the cluster has recovered. */
   readonly finalChecks: (() => Promise<void>)[] = []
   readonly #volumes = new Map<number, Volume>()
+  /** By shard. */
+  readonly #lastToDeliver = new Map<number | undefined, string>()
   #lastNodeId = 0
 
   constructor(seed: number) {
@@ -32,8 +36,9 @@ export class SimulatedCluster implements ClientContext {
     this.nats = new SimulatedNats(this.timeline, this.random)
   }
 
-  static async start(seed: number, count = 3): Promise<SimulatedCluster> {
+  static async start(seed: number, count = 3, standbyChance = 0): Promise<SimulatedCluster> {
     const cluster = new SimulatedCluster(seed)
+    cluster.standbyChance = standbyChance
     for (let i = 0; i < count; i++) cluster.add()
     await cluster.timeline.until(() => cluster.listening.length === count, 10_000)
     return cluster
@@ -45,7 +50,9 @@ export class SimulatedCluster implements ClientContext {
 
   add(nodeId = ++this.#lastNodeId, files?: MemoryFiles, flags?: Flags): SimulatedNode {
     const onDefect = (text: string) => this.history.violations.push(text)
-    const node = new SimulatedNode(this.nats, nodeId, onDefect, files, flags, this.diskOf(nodeId))
+    const replicateStandby = this.standbyChance > 0 && this.random.chance(this.standbyChance)
+    const all = { replicateStandby, ...flags }
+    const node = new SimulatedNode(this.nats, nodeId, onDefect, files, all, this.diskOf(nodeId))
     if (this.hasSchedules) node.startSchedules()
     this.nodes = [...this.nodes.filter(({ clock }) => !clock.isDead), node]
     return node
@@ -65,12 +72,17 @@ export class SimulatedCluster implements ClientContext {
     return this.timeline.wait(node.coordinator.operations.change(topic as TopicName, change))
   }
 
-  /** A node must not deliver once another has claimed the shard. */
+  /** A node must not deliver while another is allowed to, or once a later leader has delivered. */
   checkDelivery(node: SimulatedNode, id: string): void {
     const prefix = Number.parseInt(id.slice(0, 6), 16)
     const partitions = allPartitions(node.coordinator.catalog.get(TOPIC)!.layout)
     const shard = partitions.find(({ idPrefix }) => idPrefix === prefix)?.shard
-    if (this.#claimantOf(shard) !== node.name) {
+    const claimant = this.#claimantOf(shard)
+    if (claimant === node.name) this.#lastToDeliver.set(shard, claimant)
+    const isOvertaken = claimant !== node.name && this.#lastToDeliver.get(shard) === claimant
+    const isRival = (other: SimulatedNode): boolean =>
+      other !== node && other.replication.coordinator?.shards.led.get(shard!)?.mayDeliver === true
+    if (isOvertaken || this.nodes.some(isRival)) {
       this.history.violations.push(`stale delivery: ${id} by ${node.name}`)
     }
   }

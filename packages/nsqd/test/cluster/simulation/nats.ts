@@ -16,6 +16,7 @@ import type { SimulatedNetwork } from './network.ts'
 /** Small, so that records and forwarded batches are split. */
 export const PAYLOAD_BYTES = 4_096
 const REQUEST_MS = 6_000
+const PRESENCE_MS = 1_000
 /** How long NATS takes to list streams while one of them has no leader. */
 const SLOW_LIST_MS = 4_000
 
@@ -44,6 +45,7 @@ export class SimulatedNats {
   readonly links = new Set<Link>()
   /** The processes that accept direct connections, by address. */
   readonly networks = new Map<string, SimulatedNetwork>()
+  linkCount = 0
   noQuorumUntilMs = 0
   /** The chance that one transfer is lost, and also that it takes seconds. */
   trouble = 0
@@ -78,6 +80,11 @@ export class Link implements Bus {
   cutUntilMs = 0
   /** Responses are held back until then. */
   deafUntilMs = 0
+  /** Reads of records take this much longer. */
+  readDelayMs = 0
+  /** Of the records that it has been sent. */
+  readBytes = 0
+  readonly #id: string
   readonly #nats: SimulatedNats
   readonly #clock: ProcessClock
   readonly #handlers = new Map<string, BusHandler>()
@@ -88,6 +95,7 @@ export class Link implements Bus {
   constructor(nats: SimulatedNats, clock: ProcessClock) {
     this.#nats = nats
     this.#clock = clock
+    this.#id = String(++nats.linkCount)
     nats.links.add(this)
   }
 
@@ -117,13 +125,26 @@ export class Link implements Bus {
       this.#call(run, () => (replicaStreams.leaderless.has(streamName) ? Infinity : 0))
     const listMs = () => (replicaStreams.leaderless.size > 0 ? SLOW_LIST_MS : 0)
     return {
-      presence: { id: 'any', mayBeConnected: async () => false },
+      presence: {
+        id: this.#id,
+        // A node asks about its predecessor on the same disk, which has always ended.
+        mayBeConnected: async (id) =>
+          replicaStreams === this.#nats.shards && this.#mayBeConnected(id),
+      },
+      describe: (streamName) => callLeader(streamName, () => replicaStreams.describe(streamName)),
       list: () => this.#call(() => replicaStreams.list(), listMs),
       create: (...args) => this.#call(() => replicaStreams.create(...args)),
       delete: (streamName) => this.#call(() => replicaStreams.delete(streamName)),
       purge: (...args) => this.#call(() => replicaStreams.purge(...args)),
       lastOwner: (streamName) => this.#call(() => replicaStreams.lastOwner(streamName)),
-      read: (...args) => this.#call(() => replicaStreams.read(...args)),
+      read: async (...args) => {
+        const page = await this.#call(
+          () => replicaStreams.read(...args),
+          () => this.readDelayMs,
+        )
+        for (const { record } of page) this.readBytes += record.length
+        return page
+      },
       recover: (...args) => this.#call(() => replicaStreams.recover(...args)),
       stream: (streamName) => ({
         append: (record, last) => {
@@ -135,6 +156,14 @@ export class Link implements Bus {
         reconnect: () => undefined,
       }),
     }
+  }
+
+  #mayBeConnected(id: string): Promise<boolean> {
+    const isConnected = async () =>
+      id !== this.#id && [...this.#nats.links].some((link) => link.#id === id)
+    return this.#exchange<boolean>(PRESENCE_MS, (respond) => respond(isConnected())).catch(
+      () => true,
+    )
   }
 
   #send(receiver: Scheduler, arrive: () => void): void {

@@ -32,6 +32,7 @@ const LIMITS = {
   purgeRangeBytes: 512,
   copiedBytes: 2_048,
   gapBytes: 64,
+  segmentBytes: 2_048,
 }
 
 export type Flags = Partial<NsqdOptions>

@@ -7,6 +7,8 @@ import { consume, consumeDeadLetters, FIRST_CHANNEL, Producer } from './clients.
 import { SimulatedCluster } from './cluster.ts'
 
 const ACTION_COUNT = 3
+/** Clusters in which every node keeps standbys, some do, and none does. */
+const STANDBY_CHANCES = [1, 1, 0.6, 0]
 const RECOVERY_MS = 180_000
 
 export interface Outcome {
@@ -16,7 +18,11 @@ export interface Outcome {
 
 /** @param actions the names of those to choose from. */
 export async function runScenario(seed: number, actions = Object.keys(ACTIONS)): Promise<Outcome> {
-  const cluster = await SimulatedCluster.start(seed)
+  const cluster = await SimulatedCluster.start(
+    seed,
+    3,
+    STANDBY_CHANCES[seed % STANDBY_CHANCES.length],
+  )
   const { random, timeline, history, nats } = cluster
   // A node behind a firewall sends and receives all batches through NATS.
   for (const { network } of cluster.nodes) if (random.chance(0.2)) network.cutUntilMs = Infinity

@@ -82,6 +82,11 @@ export class MemoryStreams implements ReplicaStreams {
     })
   }
 
+  async describe(streamName: string): Promise<StreamView> {
+    this.#existing(streamName)
+    return (await this.list()).find((view) => view.streamName === streamName)!
+  }
+
   async create(streamName: string, nodeId: number, key: string): Promise<void> {
     const known = this.#find(streamName)
     if (known !== undefined && known.key !== key) throw new Error('name already in use')

@@ -19,5 +19,6 @@ export const FAULTS: Readonly<Record<string, Action>> = {
     for (let atMs = 0; atMs < ms; atMs += 333) timeline.after(atMs, () => node.network.reset())
   },
   delayResponses: ({ timeline }, node, ms) => (node.link.deafUntilMs = timeline.now + ms),
+  elect: ({ nats }, _, ms) => nats.elect([...nats.shards.byName.keys()], ms),
   loseQuorum: ({ timeline, nats }, _, ms) => (nats.noQuorumUntilMs = timeline.now + ms),
 }

@@ -6,6 +6,7 @@ import { fillAllDisks, fillDisk } from './full-disks.ts'
 import { drain, stop } from './handovers.ts'
 import { resize, restartUnreplicated, restartUnselected, tombstone } from './operations.ts'
 import { cancelResize, repeatRequest, shiftClock, tombstoneWithoutDiscovery } from './requests.ts'
+import { STANDBY_FAULTS } from './standbys.ts'
 
 /** The test runs these in scenarios of their own, so that they leave the faults their share of its few scenarios. */
 export const REQUESTS = { tombstoneWithoutDiscovery, repeatRequest, cancelResize, shiftClock }
@@ -13,6 +14,7 @@ export const REQUESTS = { tombstoneWithoutDiscovery, repeatRequest, cancelResize
 /** What a scenario chooses from. */
 export const ACTIONS: Readonly<Record<string, Action>> = {
   ...FAULTS,
+  ...STANDBY_FAULTS,
   stop,
   drain,
   tombstone,

@@ -1,0 +1,81 @@
+import type { StreamView } from '../../replication/stream/replica-streams.ts'
+import { LEASE_MS } from './shard-leader.ts'
+
+/** After a longer time without a response, the stream may have had no NATS leader, or this node may have been paused or cut off. */
+const MAX_GAP_MS = 2_500
+
+/** What this node has seen of one shard's stream. The durations end when the latest poll was sent, so they do not grow without polls. */
+export class StreamWatch {
+  /** The latest view with a NATS leader; undefined if the stream did not exist. */
+  view: StreamView | undefined
+  /** Consecutive polls that showed it. 0 while the stream has no NATS leader. */
+  polls = 0
+  /** Whether the leader may have been unable to write at some time since its last record. */
+  wasInterrupted = false
+  /** When the latest poll with a response was sent. */
+  sentMs = -Infinity
+  /** The same for the latest one that found a NATS leader, and when its response arrived. */
+  #viewSentMs: number | undefined
+  #viewMs: number | undefined
+  /** When the last record was first seen. It was sent before. */
+  #seenMs = 0
+  #steadySinceMs = 0
+  #activeMs = -Infinity
+
+  /**
+   * Takes the response to a poll, unless that to a later one has overtaken it. Returns whether it did.
+   *
+   * @param view undefined if the stream does not exist.
+   */
+  observe(view: StreamView | undefined, sentMs: number, nowMs: number): boolean {
+    if (sentMs < this.sentMs) return false
+    this.sentMs = sentMs
+    if (view?.hasLeader === false) {
+      this.polls = 0
+      return true
+    }
+    const isFirst = this.#viewMs === undefined
+    const hadGap = !isFirst && (this.polls === 0 || nowMs - this.#viewMs! > MAX_GAP_MS)
+    if (isFirst || view?.key !== this.view?.key || view?.last !== this.view?.last) {
+      // After an election the record may be new to this node, and yet as old as the last poll before it.
+      this.noteLife(this.#viewSentMs ?? nowMs)
+      this.#seenMs = this.#steadySinceMs = nowMs
+      this.polls = 0
+      this.wasInterrupted = false
+    }
+    if (hadGap) {
+      this.#steadySinceMs = nowMs
+      this.wasInterrupted = true
+    }
+    this.view = view
+    this.polls += 1
+    this.#viewSentMs = sentMs
+    this.#viewMs = nowMs
+    return true
+  }
+
+  /** Notes that the shard's leader was alive at this time. */
+  noteLife(atMs: number): void {
+    this.#activeMs = Math.max(this.#activeMs, atMs)
+  }
+
+  /** Whether the stream was last seen without any record, or did not exist. */
+  get isUnused(): boolean {
+    return this.#viewMs !== undefined && (this.view?.last ?? 0) === 0
+  }
+
+  /** The time since the leader's last sign of life. An estimate, which decides nothing that safety depends on. */
+  get silentMs(): number {
+    return this.sentMs - this.#activeMs
+  }
+
+  /** For how long the stream has been writable and unchanged. */
+  get steadyMs(): number {
+    return this.sentMs - this.#steadySinceMs
+  }
+
+  /** When the lease from the last record in {@link view} has certainly ended. */
+  get leaseEndMs(): number {
+    return this.#seenMs + LEASE_MS
+  }
+}

@@ -1,0 +1,237 @@
+import type { StreamView } from '../../replication/stream/replica-streams.ts'
+import { FORMAT } from '../../replication/term/owner-record.ts'
+import { type LastOwner, lastOwnerOf } from '../../replication/term/owners.ts'
+import type { Take } from '../peers/messages.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { ShardContext } from './context.ts'
+import { standbyOf, successors } from './placement.ts'
+import { StreamWatch } from './stream-watch.ts'
+
+/** How long a leader must have shown no sign of life before its shard is claimed. */
+const SILENT_MS = {
+  /** NATS has no connection to its process. */
+  disconnected: 4_000,
+  connected: 6_000,
+  /** A NATS server may have failed. If it was the leader's, that needs this long to move to another. */
+  interrupted: 7_000,
+}
+/** How long the stream must also have been writable and unchanged. */
+const STEADY_MS = {
+  /** Longer than between two announcements, in case this node has missed the earlier ones. */
+  silent: 1_250,
+  /** The successor that the leader has named, or `tsq restore`, goes first. */
+  released: 2_000,
+  /** Its leader still announces itself, so it is probably waiting for NATS. */
+  announced: 11_000,
+}
+/** The further wait of a node that is not the shard's successor, and again if its disk is full while another has room. */
+const YIELD_MS = 3_000
+/** Polls before a node creates a shard that is not assigned to it. They are slow while the assigned node creates streams. */
+const UNASSIGNED_POLLS = 7
+const FULL_DISK_POLLS = 3
+/** A standby that has fallen silent keeps its turn for this long. It may have shared the leader's NATS server. */
+const STANDBY_AWAY_MS = 12_000
+/** The interval of the requests for a single stream. They overlap, since those sent during an election get no response. */
+const PROBE_MS = 250
+/** A shard with a leader is asked for too, once no listing has shown it for this long. */
+const STALE_MS = 1_500
+
+/** Where to claim a shard. */
+export interface Vacancy extends Take {
+  /** Until then its former leader may deliver. */
+  readonly leaseEndMs: number
+}
+
+export interface VacanciesHost {
+  readonly isAvailable: boolean
+  /** Whether this node could claim the shard now. */
+  mayClaim(shard: number): boolean
+  startClaim(shard: number, find: () => Promise<Vacancy>): void
+  /** Called with each view of a shard that has no leader. */
+  onLeaderless(shard: number, view: StreamView): void
+}
+
+/** The owner of a stream that ends with a given record. */
+interface Former extends LastOwner {
+  readonly view: StreamView
+  isConnected: boolean
+}
+
+interface Watched {
+  readonly watch: StreamWatch
+  former?: Former | undefined
+  isExamining?: boolean
+  standby?: { readonly id: string; readonly atMs: number } | undefined
+  lastProblem?: string | undefined
+}
+
+/** Decides when this node claims a shard. A wrong decision costs a failover and nothing else: see `ShardLeader`. */
+export class Vacancies {
+  readonly #context: ShardContext
+  readonly #peers: Peers
+  readonly #host: VacanciesHost
+  readonly #watched = new Map<number, Watched>()
+  #cancelProbe: (() => void) | undefined
+
+  constructor(context: ShardContext, peers: Peers, host: VacanciesHost) {
+    this.#context = context
+    this.#peers = peers
+    this.#host = host
+  }
+
+  /** Takes a listing of all streams. @param used the shards that must exist. */
+  listed(used: readonly number[], views: readonly StreamView[], sentMs: number): void {
+    const shards = new Set([...used, ...views.map(({ streamName }) => Number(streamName))])
+    for (const shard of this.#watched.keys()) if (!shards.has(shard)) this.#watched.delete(shard)
+    for (const shard of shards) {
+      if (!this.#watched.has(shard)) this.#watched.set(shard, { watch: new StreamWatch() })
+    }
+    for (const shard of shards) {
+      const view = views.find(({ streamName }) => streamName === String(shard))
+      this.#observe(shard, view, sentMs)
+    }
+  }
+
+  /** Runs once a second. */
+  poll(): void {
+    for (const [shard, watched] of this.#watched) this.#noteAnnouncements(shard, watched)
+    if (this.#cancelProbe === undefined) this.#probe()
+  }
+
+  stop(): void {
+    this.#cancelProbe?.()
+  }
+
+  #noteAnnouncements(shard: number, watched: Watched): void {
+    const peers = this.#peers
+    const leader = peers.leaderOf(shard)
+    if (leader !== undefined) watched.watch.noteLife(peers.heardMs(leader.node.id))
+    const standby = standbyOf(shard, peers.others)
+    if (standby !== undefined) watched.standby = { id: standby.id, atMs: peers.heardMs(standby.id) }
+    else if (watched.standby && peers.find(watched.standby.id)) watched.standby = undefined
+  }
+
+  /** Asks for the streams concerned one by one, because a listing waits for the elections of all. */
+  #probe(): void {
+    const { clock, replicaStreams } = this.#context
+    const sentMs = clock.now()
+    const due = [...this.#watched].filter(([shard, { watch }]) => {
+      if (watch.isUnused || !this.#host.mayClaim(shard)) return false
+      return !this.#isAnnounced(shard) || sentMs - watch.sentMs > STALE_MS
+    })
+    this.#cancelProbe = due.length === 0 ? undefined : clock.after(PROBE_MS, () => this.#probe())
+    for (const [shard] of due) {
+      // The watch notices missing responses, and a listing a deleted stream.
+      void replicaStreams.describe(String(shard)).then(
+        (view) => this.#observe(shard, view, sentMs),
+        () => undefined,
+      )
+    }
+  }
+
+  /** Whether another node leads the shard, or is claiming it. */
+  #isAnnounced(shard: number, nodes = this.#peers.others): boolean {
+    return nodes.some(({ shards }) => shards.some((one) => one.shard === shard))
+  }
+
+  #observe(shard: number, view: StreamView | undefined, sentMs: number): void {
+    const watched = this.#watched.get(shard)
+    if (watched?.watch.observe(view, sentMs, this.#context.clock.now()) !== true) return
+    const { watch } = watched
+    this.#noteAnnouncements(shard, watched)
+    if (watch.polls === 0 || !this.#host.mayClaim(shard)) return
+    if (view === undefined || watch.isUnused) {
+      this.#considerUnused(shard, watch)
+      return
+    }
+    if (this.#isAnnounced(shard) && watch.steadyMs < STEADY_MS.announced) return
+    this.#host.onLeaderless(shard, view)
+    this.#consider(shard, watched)
+    void this.#examine(shard, watched, view)
+  }
+
+  #considerUnused(shard: number, { view, polls }: StreamWatch): void {
+    const { replicaStreams, broker } = this.#context
+    const isAssigned = !this.#isAnnounced(shard) && this.#isSuccessor(shard)
+    const needed = (isAssigned ? 1 : UNASSIGNED_POLLS) + (this.#yieldsDisk ? FULL_DISK_POLLS : 0)
+    if (polls < needed) return
+    this.#host.startClaim(shard, async () => {
+      const key = view?.key ?? Math.floor(broker.random() * 2 ** 48).toString(16)
+      if (view === undefined) await replicaStreams.create(String(shard), broker.nodeId, key)
+      return { key, last: 0, term: 0, leaseEndMs: -Infinity }
+    })
+  }
+
+  /** Finds out who wrote the last record, and whether that process is still connected. */
+  async #examine(shard: number, watched: Watched, view: StreamView): Promise<void> {
+    if (watched.isExamining === true) return
+    const { replicaStreams, logger } = this.#context
+    watched.isExamining = true
+    try {
+      const former = formerOf(watched) ?? (await this.#readFormer(view))
+      watched.former = former
+      watched.lastProblem = undefined
+      this.#consider(shard, watched)
+      const { process } = former.ownerRecord
+      if (process !== undefined)
+        former.isConnected = await replicaStreams.presence.mayBeConnected(process)
+      this.#consider(shard, watched)
+    } catch (error) {
+      const { message } = error as Error
+      if (message !== watched.lastProblem && this.#host.mayClaim(shard)) {
+        logger.warn(`cannot claim shard ${shard} yet - ${message}`)
+      }
+      watched.lastProblem = message
+    } finally {
+      watched.isExamining = false
+    }
+  }
+
+  async #readFormer(view: StreamView): Promise<Former> {
+    const owner = await lastOwnerOf(this.#context.replicaStreams, view.streamName)
+    if (owner === undefined) throw new Error('its stream has no leader record')
+    if (owner.ownerRecord.format > FORMAT) throw new Error('it needs a newer tsq')
+    return { ...owner, view, isConnected: true }
+  }
+
+  #consider(shard: number, watched: Watched): void {
+    const { watch } = watched
+    const former = formerOf(watched)
+    if (former === undefined || watch.polls === 0 || !this.#host.mayClaim(shard)) return
+    const { key, last } = former.view
+    const isReleased = former.ownerRecord.waitMs !== undefined && former.number === last
+    let overdueMs: number
+    if (this.#isAnnounced(shard)) overdueMs = watch.steadyMs - STEADY_MS.announced
+    else if (isReleased) overdueMs = watch.steadyMs - STEADY_MS.released
+    else {
+      const kind = former.isConnected ? 'connected' : 'disconnected'
+      const silentMs = SILENT_MS[watch.wasInterrupted ? 'interrupted' : kind]
+      overdueMs = Math.min(watch.silentMs - silentMs, watch.steadyMs - STEADY_MS.silent)
+    }
+    if (!this.#isSuccessor(shard)) overdueMs -= YIELD_MS
+    if (this.#yieldsDisk) overdueMs -= YIELD_MS
+    if (overdueMs < 0) return
+    const leaseEndMs = isReleased ? -Infinity : watch.leaseEndMs
+    this.#host.startClaim(shard, async () => ({ key, last, term: former.term, leaseEndMs }))
+  }
+
+  #isSuccessor(shard: number): boolean {
+    const { all, self } = this.#peers
+    const { standby } = this.#watched.get(shard)!
+    const isStandbyDue = this.#context.clock.now() - (standby?.atMs ?? -Infinity) < STANDBY_AWAY_MS
+    if (isStandbyDue && standbyOf(shard, all) === undefined) return false
+    const vacant = [...this.#watched.keys()].filter(
+      (one) => one === shard || !this.#isAnnounced(one, all),
+    )
+    return successors(vacant, all).get(shard) === self.id
+  }
+
+  get #yieldsDisk(): boolean {
+    return !this.#host.isAvailable && this.#peers.others.some((node) => node.isAvailable)
+  }
+}
+
+/** Undefined unless it is known for the stream's current end. */
+function formerOf({ former, watch: { view } }: Watched): Former | undefined {
+  return former?.view.key === view?.key && former?.view.last === view?.last ? former : undefined
+}

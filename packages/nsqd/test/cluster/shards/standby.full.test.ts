@@ -1,0 +1,219 @@
+// A standby makes a change of leader independent of the backlog, and changes nothing else, whatever happens to it.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { assertWithin, FAILOVER_OF_KILLED, HANDOVER } from '../faults/documented.ts'
+import { standbySegments } from '../simulation/actions/standbys.ts'
+import type { SimulatedCluster } from '../simulation/cluster.ts'
+import type { SimulatedNode } from '../simulation/node.ts'
+import { clusterWith, type Delivery, idsOf, leaderOf, publishTo, subscribe } from '../support.ts'
+
+const padding = 'x'.repeat(1_000)
+const finish = ({ respond }: Delivery) => respond('FIN')
+const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i)
+const notesOf = ({ notes }: SimulatedNode) => notes.join('\n')
+
+const standbyIn = ({ listening }: SimulatedCluster) =>
+  listening.find(({ coordinator }) => coordinator.shards.standbys?.some((one) => one.hasCaughtUp))
+
+/** One partition whose standby has read a backlog of 20 messages. */
+async function withStandby(values = {}) {
+  const cluster = await clusterWith({ partitions: 1, ...values }, { replicateStandby: true })
+  const { timeline } = cluster
+  const leader = leaderOf(cluster)!
+  const publish = async (ids: number[], node = leader, key = 0) => {
+    for (const id of ids) assert.ok(await publishTo(cluster, node, { id, key, padding }))
+  }
+  await publish(range(0, 20))
+  await timeline.pass(3_000)
+  const standby = standbyIn(cluster)!
+  const third = cluster.listening.find((node) => node !== leader && node !== standby)!
+  /** Resolves to the time until another node takes publishes. */
+  const untilReplaced = async () => {
+    const startMs = timeline.now
+    const isReplaced = () => ![undefined, leader].includes(leaderOf(cluster))
+    assert.ok(await timeline.until(isReplaced, 60_000, 10))
+    return timeline.now - startMs
+  }
+  const drain = async () => {
+    const deliveries = subscribe(cluster, finish)
+    await timeline.pass(8_000)
+    assert.deepEqual(cluster.history.violations, [])
+    return idsOf(deliveries)
+  }
+  return { cluster, timeline, leader, standby, third, publish, untilReplaced, drain }
+}
+
+test('the standby takes over from a killed leader without reading the backlog, and knows every id', async () => {
+  const { cluster, leader, standby, publish, untilReplaced, drain } = await withStandby()
+  await publish([20])
+  standby.link.readBytes = 0
+  leader.kill()
+  assertWithin('the failover', await untilReplaced(), FAILOVER_OF_KILLED)
+  assert.equal(leaderOf(cluster), standby)
+  assert.ok(standby.link.readBytes < 3 * padding.length)
+  assert.equal(standby.coordinator.shards.led.get(0)!.localCopy.preparedIds.size, 1)
+  await publish([0, 19, 20, 21], standby)
+  assert.deepEqual(await drain(), range(0, 22))
+})
+
+test('a shutdown hands over to the standby, which adds the ids of the last records', async () => {
+  const { cluster, leader, standby, third, publish, untilReplaced, drain } = await withStandby()
+  standby.link.readBytes = 0
+  const led = leader.coordinator.shards.led.get(0)!
+  const release = led.release.bind(led)
+  led.release = () => {
+    // After the last read-ahead.
+    void publishTo(cluster, leader, { id: 20, key: 0 })
+    return new Promise((resolve) => leader.clock.after(10, () => resolve(release())))
+  }
+  void leader.stop()
+  assertWithin('the handover', await untilReplaced(), HANDOVER)
+  assert.equal(leaderOf(cluster), standby)
+  assert.ok(standby.link.readBytes < 3 * padding.length)
+  await publish([0, 20, 21], third)
+  assert.deepEqual(await drain(), range(0, 22))
+})
+
+test('a shutdown takes publishes until a lagging standby has caught up', async () => {
+  const { cluster, timeline, leader, standby, third, publish, untilReplaced } = await withStandby()
+  standby.link.readDelayMs = 900
+  void leader.stop()
+  for (const id of range(20, 36)) {
+    const startMs = timeline.now
+    await publish([id], third)
+    assertWithin('a publish', timeline.now - startMs, HANDOVER)
+    await timeline.pass(startMs + 1_000 - timeline.now)
+  }
+  assert.equal(leaderOf(cluster), leader)
+  standby.link.readDelayMs = 0
+  await untilReplaced()
+  assert.equal(leaderOf(cluster), standby)
+  assert.equal(leader.hasFailed, false)
+})
+
+test('a standby that has died is replaced, and a shard without one is restored', async () => {
+  const { cluster, timeline, leader, standby, third, untilReplaced, drain } = await withStandby()
+  standby.kill()
+  assert.ok(await timeline.until(() => standbyIn(cluster) === third, 7_000))
+  third.kill()
+  cluster.restart(third)
+  await timeline.pass(15_000)
+  assert.equal(standbyIn(cluster), undefined)
+  leader.kill()
+  assertWithin('the failover', await untilReplaced(), FAILOVER_OF_KILLED)
+  assert.deepEqual(await drain(), range(0, 20))
+})
+
+test('another node takes over three seconds later if the standby dies with the leader', async () => {
+  const { leader, standby, untilReplaced, drain } = await withStandby()
+  leader.kill()
+  standby.kill()
+  assertWithin('the failover', (await untilReplaced()) - 3_000, FAILOVER_OF_KILLED)
+  assert.deepEqual(await drain(), range(0, 20))
+})
+
+test('a standby gives way before its disk is full', async () => {
+  const { cluster, timeline, leader, standby, third, publish } = await withStandby()
+  cluster.diskOf(standby.nodeId).fill(50_000_000)
+  await publish([20])
+  await timeline.pass(4_000)
+  assert.equal(standbyIn(cluster), third)
+  assert.deepEqual(standbySegments(standby), [])
+  assert.equal(standby.broker.failure(), undefined)
+  assert.match(notesOf(leader), /cannot be the standby of shard 0: too little disk space/)
+})
+
+test('a standby that cannot write gives way, and says why', async () => {
+  const { cluster, timeline, leader, standby, third, publish } = await withStandby()
+  standby.disk.fail('open', () => new Error('EIO'), /^\d+\.log$/)
+  await publish(range(20, 25))
+  await timeline.pass(5_000)
+  assert.equal(standbyIn(cluster), third)
+  assert.match(notesOf(leader), /cannot be the standby of shard 0: EIO/)
+})
+
+test('a copy that has lost a file is not used', async () => {
+  const { leader, standby, untilReplaced, drain } = await withStandby()
+  standby.files.remove(standbySegments(standby)[0]!)
+  leader.kill()
+  await untilReplaced()
+  assert.deepEqual(await drain(), range(0, 20))
+  assert.match(notesOf(standby), /reading all of shard 0 again/)
+})
+
+test('a copy is not used if NATS has gone back to an earlier record', async () => {
+  const { cluster, timeline, leader, publish, untilReplaced, drain } = await withStandby()
+  const stream = cluster.nats.shards.byName.get('0')!
+  const { last } = stream
+  await publish([20])
+  await timeline.pass(2_000)
+  leader.kill()
+  for (; stream.last > last; stream.last--) stream.records.delete(stream.last)
+  await untilReplaced()
+  assert.deepEqual(await drain(), range(0, 20))
+})
+
+test('a standby deletes what the leader has purged, and keeps what is pending', async () => {
+  const { cluster, timeline, leader, standby, publish, untilReplaced, drain } = await withStandby({
+    dedupe_by: 'off',
+  })
+  const [oldest] = standbySegments(standby)
+  // They keep the purge from overtaking the standby, which would then start over.
+  await publish(range(20, 26), leader, 1)
+  await timeline.pass(2_000)
+  subscribe({ listening: [leader] }, (delivery) => delivery.id < 20 && finish(delivery))
+  await timeline.pass(15_000)
+  assert.ok(oldest !== undefined && !standbySegments(standby).includes(oldest))
+  // The pending ones are copied forward, so that the finished messages behind them can be purged.
+  for (const _ of range(0, 3)) {
+    await publish(range(0, 8))
+    await timeline.pass(5_000)
+  }
+  leader.kill()
+  await untilReplaced()
+  assert.equal(leaderOf(cluster), standby)
+  assert.deepEqual(await drain(), range(20, 26))
+})
+
+test('a standby does not take records that a replica of NATS has lost for purged', async () => {
+  const { cluster, timeline, leader, untilReplaced, drain } = await withStandby()
+  const { shards } = cluster.nats
+  shards.damage('0', { numbers: new Set(range(1, shards.byName.get('0')!.last)), isNoticed: true })
+  await timeline.pass(3_000)
+  leader.kill()
+  await untilReplaced()
+  assert.deepEqual(await drain(), range(0, 20))
+})
+
+test('a standby that compaction has overtaken starts over', async () => {
+  const { cluster, timeline, leader, standby, publish, untilReplaced, drain } = await withStandby({
+    dedupe_by: 'off',
+  })
+  const stream = cluster.nats.shards.byName.get('0')!
+  standby.link.readDelayMs = Infinity
+  await timeline.pass(1_500)
+  const { last } = stream
+  subscribe({ listening: [leader] }, (delivery) => delivery.id < 30 && finish(delivery))
+  await publish(range(20, 32))
+  assert.ok(await timeline.until(() => stream.first > last + 5, 60_000))
+  standby.link.readDelayMs = 0
+  leader.kill()
+  await untilReplaced()
+  assert.equal(leaderOf(cluster), standby)
+  assert.deepEqual(await drain(), [30, 31])
+})
+
+test('a copy that few pending messages keep large is read anew', async () => {
+  const { cluster, timeline, leader, standby } = await withStandby({ dedupe_by: 'off' })
+  subscribe({ listening: [leader] }, (delivery) => delivery.id < 100 && finish(delivery))
+  for (const id of range(100, 130)) {
+    assert.ok(await publishTo(cluster, leader, { id, key: 1 }))
+    assert.ok(await publishTo(cluster, leader, { id: 0, key: 0, padding: padding.repeat(2) }))
+  }
+  for (const id of range(130, 136)) await publishTo(cluster, leader, { id, key: 1, padding })
+  await timeline.pass(40_000)
+  assert.match(notesOf(standby), /reading shard 0 anew/)
+  assert.ok(standbySegments(standbyIn(cluster)!).length < 10)
+})

@@ -1,0 +1,99 @@
+// When a shard is claimed, and what its new leader may do while the lease of the old one lasts.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import {
+  assertWithin,
+  DELIVERY_AFTER_KILL,
+  ELECTION_MS,
+  FAILOVER_OF_KILLED,
+  LEASE_MS,
+} from '../faults/documented.ts'
+import type { SimulatedCluster } from '../simulation/cluster.ts'
+import { clusterWith, leaderOf, publishTo, subscribe } from '../support.ts'
+
+async function onePartition() {
+  const cluster = await clusterWith({ partitions: 1 })
+  await cluster.timeline.pass(3_000)
+  return { cluster, timeline: cluster.timeline, nats: cluster.nats, leader: leaderOf(cluster)! }
+}
+
+const termsOf = ({ listening }: SimulatedCluster) =>
+  listening.flatMap(({ coordinator }) =>
+    [...coordinator.shards.led.values()].map(({ term }) => term),
+  )
+
+/** The leader's last record becomes visible only after an election. Returns at the earliest time at which that can be. */
+async function afterLostMachine() {
+  const { cluster, timeline, nats, leader } = await onePartition()
+  for (const { link } of cluster.listening)
+    if (link !== leader.link) link.cutUntilMs = timeline.now + 200
+  assert.ok(await publishTo(cluster, leader, { id: 1, key: 0 }))
+  leader.kill()
+  nats.elect(['0'], ELECTION_MS)
+  const deliveries = subscribe(cluster)
+  await timeline.pass(ELECTION_MS)
+  return { cluster, timeline, deliveries, seenMs: timeline.now }
+}
+
+test('a new leader takes publishes at once, and delivers when the former lease has provably ended', async () => {
+  const { cluster, timeline, deliveries, seenMs } = await afterLostMachine()
+  assert.ok(await publishTo(cluster, cluster.listening[0]!, { id: 2, key: 0 }))
+  assertWithin('publishing', timeline.now - seenMs, [0, 2_000])
+  await timeline.until(() => deliveries.length > 0, 10_000, 10)
+  assertWithin('delivering', timeline.now - seenMs, [LEASE_MS, LEASE_MS + 400])
+})
+
+test('it does not pass the shard on before that', async () => {
+  const { cluster, timeline, deliveries, seenMs } = await afterLostMachine()
+  await timeline.until(() => leaderOf(cluster) !== undefined, 2_000, 10)
+  void leaderOf(cluster)!.stop()
+  await timeline.until(() => deliveries.length > 0, 10_000, 10)
+  assertWithin('delivering', timeline.now - seenMs, [LEASE_MS, LEASE_MS + 1_000])
+})
+
+test('the election of another stream delays no failover', async () => {
+  const { cluster, timeline, nats, leader } = await onePartition()
+  assert.ok(await publishTo(cluster, leader, { id: 1, key: 0 }))
+  await nats.shards.create('7', 0, 'other')
+  nats.elect(['7'], 60_000)
+  await timeline.pass(10_000)
+  const startMs = timeline.now
+  leader.kill()
+  const deliveries = subscribe(cluster)
+  await timeline.until(() => leaderOf(cluster) !== undefined, 30_000, 10)
+  assert.ok(timeline.now - startMs <= FAILOVER_OF_KILLED[1])
+  await timeline.until(() => deliveries.length > 0, 10_000, 10)
+  assert.ok(timeline.now - startMs <= DELIVERY_AFTER_KILL[1] + 1_000)
+})
+
+test('a leader keeps its shard through pauses of four seconds', async () => {
+  const { cluster, timeline, leader } = await onePartition()
+  for (let i = 0; i < 5; i++) {
+    leader.clock.pauseFor(4_000)
+    await timeline.pass(6_230)
+  }
+  assert.deepEqual(termsOf(cluster), [1])
+})
+
+test('a leader keeps its shard through elections, also when its own NATS server has frozen', async () => {
+  const { cluster, timeline, nats, leader } = await onePartition()
+  for (const electionMs of [4_000, 5_000, 9_000, 30_000]) {
+    for (const awayMs of [0, 5_000]) {
+      nats.elect(['0'], electionMs)
+      leader.link.cutUntilMs = timeline.now + awayMs
+      await timeline.pass(electionMs + 6_230)
+      assert.deepEqual(termsOf(cluster), [1], `${electionMs} ms, away for ${awayMs} ms`)
+    }
+  }
+})
+
+test('a node that was paused or cut off itself does not depose a leader that waits for NATS', async () => {
+  const { cluster, timeline, nats, leader } = await onePartition()
+  const [paused, cut] = cluster.listening.filter((node) => node !== leader)
+  paused!.clock.pauseFor(12_000)
+  cut!.link.cutUntilMs = nats.noQuorumUntilMs = timeline.now + 12_000
+  await timeline.pass(25_000)
+  assert.deepEqual(termsOf(cluster), [1])
+})
