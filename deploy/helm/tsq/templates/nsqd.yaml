@@ -62,6 +62,9 @@ spec:
             - --gossip-label={{ .Release.Namespace }}/{{ .Release.Name }}
             {{- if .Values.replication.enabled }}
             - --adopt-stopped-after={{ .Values.replication.handoverAfter }}
+            {{- if .Values.replication.standby }}
+            - --replicate-standby
+            {{- end }}
             {{- if .Values.replication.servers }}
             - {{ printf "--replicate-to=%s" (join "," .Values.replication.servers) | quote }}
             # Other releases may use the same account.
