@@ -113,6 +113,12 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     'purged: led.purgedRecord',
     'purged: led.lastRecord - 1',
   ),
+  standby(
+    'keeps what the leader has purged',
+    'cluster/shards/local-copy.js',
+    'log.keepOnly(streamIndex.messagesOf(epoch))',
+    'void epoch',
+  ),
   standby('lets a copy fill the disk', 'cluster/shards/read-ahead.js', 'share: 0.1', 'share: 0'),
   {
     ...standby(

@@ -207,13 +207,14 @@ test('a standby that compaction has overtaken starts over', async () => {
 
 test('a copy that few pending messages keep large is read anew', async () => {
   const { cluster, timeline, leader, standby } = await withStandby({ dedupe_by: 'off' })
-  subscribe({ listening: [leader] }, (delivery) => delivery.id < 100 && finish(delivery))
   for (const id of range(100, 130)) {
     assert.ok(await publishTo(cluster, leader, { id, key: 1 }))
     assert.ok(await publishTo(cluster, leader, { id: 0, key: 0, padding: padding.repeat(2) }))
   }
   for (const id of range(130, 136)) await publishTo(cluster, leader, { id, key: 1, padding })
-  await timeline.pass(40_000)
+  await timeline.pass(2_000)
+  subscribe({ listening: [leader] }, (delivery) => delivery.id < 100 && finish(delivery))
+  await timeline.pass(25_000)
   assert.match(notesOf(standby), /reading shard 0 anew/)
   assert.ok(standbySegments(standbyIn(cluster)!).length < 10)
 })
