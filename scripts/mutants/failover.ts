@@ -62,8 +62,8 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   failover(
     'restarts the wait after an election',
     'cluster/shards/stream-watch.js',
-    'this.wasInterrupted = true;',
-    'this.wasInterrupted = true; this.noteLife(nowMs);',
+    'if (hadGap)',
+    'if (hadGap) this.noteLife(nowMs); if (hadGap)',
   ),
   vacancies(
     'waits for the listing of all streams',
@@ -74,8 +74,8 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   vacancies(
     'deposes a leader that is moving to another NATS server',
     'cluster/shards/vacancies.js',
-    'interrupted: 7_000,',
-    'interrupted: 4_000,',
+    'connected: 6_000,',
+    'connected: 4_000,',
   ),
   standby(
     'hands over to another node than the standby',

@@ -10,8 +10,6 @@ export class StreamWatch {
   view: StreamView | undefined
   /** Consecutive polls that showed it. 0 while the stream has no NATS leader. */
   polls = 0
-  /** Whether the leader may have been unable to write at some time since its last record. */
-  wasInterrupted = false
   /** When the latest poll with a response was sent. */
   sentMs = -Infinity
   /** The same for the latest one that found a NATS leader, and when its response arrived. */
@@ -41,12 +39,8 @@ export class StreamWatch {
       this.noteLife(this.#viewSentMs ?? nowMs)
       this.#seenMs = this.#steadySinceMs = nowMs
       this.polls = 0
-      this.wasInterrupted = false
     }
-    if (hadGap) {
-      this.#steadySinceMs = nowMs
-      this.wasInterrupted = true
-    }
+    if (hadGap) this.#steadySinceMs = nowMs
     this.view = view
     this.polls += 1
     this.#viewSentMs = sentMs

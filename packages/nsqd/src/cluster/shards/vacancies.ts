@@ -11,9 +11,8 @@ import { StreamWatch } from './stream-watch.ts'
 const SILENT_MS = {
   /** NATS has no connection to its process. */
   disconnected: 4_000,
+  /** Enough for a leader to leave a frozen NATS server, and announce itself through another. */
   connected: 6_000,
-  /** A NATS server may have failed. If it was the leader's, that needs this long to move to another. */
-  interrupted: 7_000,
 }
 /** How long the stream must also have been writable and unchanged. */
 const STEADY_MS = {
@@ -204,8 +203,7 @@ export class Vacancies {
     if (this.#isAnnounced(shard)) overdueMs = watch.steadyMs - STEADY_MS.announced
     else if (isReleased) overdueMs = watch.steadyMs - STEADY_MS.released
     else {
-      const kind = former.isConnected ? 'connected' : 'disconnected'
-      const silentMs = SILENT_MS[watch.wasInterrupted ? 'interrupted' : kind]
+      const silentMs = former.isConnected ? SILENT_MS.connected : SILENT_MS.disconnected
       overdueMs = Math.min(watch.silentMs - silentMs, watch.steadyMs - STEADY_MS.silent)
     }
     if (!this.#isSuccessor(shard)) overdueMs -= YIELD_MS

@@ -34,6 +34,7 @@ import {
 import { StreamPadding } from './padding.ts'
 import { NatsPresence } from './presence.ts'
 import { Reserve } from './reserve.ts'
+import { watchSilence } from './silence.ts'
 
 /** The library passes these options to Node's `tls.connect`. */
 type NatsTls = NonNullable<NodeConnectionOptions['tls']>
@@ -371,6 +372,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       await connection.close()
       throw error
     }
+    watchSilence(connection, () => this.reconnect())
     this.presence.attach(connection)
     this.transport.bus.attach(connection)
     this.#reads = new DirectReads(connection)

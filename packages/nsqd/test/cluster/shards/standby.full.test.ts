@@ -166,6 +166,7 @@ test('a standby deletes what the leader has purged, and keeps what is pending', 
   subscribe({ listening: [leader] }, (delivery) => delivery.id < 20 && finish(delivery))
   await timeline.pass(15_000)
   assert.ok(oldest !== undefined && !standbySegments(standby).includes(oldest))
+  assert.doesNotMatch(notesOf(standby), /anew/)
   // The pending ones are copied forward, so that the finished messages behind them can be purged.
   for (const _ of range(0, 3)) {
     await publish(range(0, 8))

@@ -79,8 +79,8 @@ test('a leader keeps its shard through pauses of four seconds', async () => {
 
 test('a leader keeps its shard through elections, also when its own NATS server has frozen', async () => {
   const { cluster, timeline, nats, leader } = await onePartition()
-  for (const electionMs of [4_000, 5_000, 9_000, 30_000]) {
-    for (const awayMs of [0, 5_000]) {
+  for (const electionMs of [0, 4_000, 9_000, 30_000]) {
+    for (const awayMs of [0, 3_500]) {
       nats.elect(['0'], electionMs)
       leader.link.cutUntilMs = timeline.now + awayMs
       await timeline.pass(electionMs + 6_230)

@@ -1,0 +1,34 @@
+// A server whose machine has failed closes no connection. The library's pings notice that only after many seconds, because they must
+// allow for a pong that is queued behind large reads. A connection on which nothing at all arrives can be given up sooner.
+
+import type { NatsConnection } from '@nats-io/transport-node'
+
+const CHECK_MS = 500
+/** Counted in checks rather than time, so that a pause of this process counts as one. */
+const UNANSWERED_CHECKS = 4
+
+/** Pings a connection that has received nothing lately, and calls back for every 2 s without a pong or a message. */
+export function watchSilence(
+  connection: Pick<NatsConnection, 'stats' | 'flush' | 'closed'>,
+  onSilent: () => void,
+): void {
+  let received = -1
+  /** Since the ping; undefined while there is none. */
+  let checks: number | undefined
+  const timer = setInterval(() => {
+    const { inMsgs } = connection.stats()
+    if (inMsgs !== received) {
+      received = inMsgs
+      checks = undefined
+    } else if (checks === undefined) {
+      checks = 0
+      connection.flush().then(
+        () => (checks = undefined),
+        () => undefined,
+      )
+    } else if (++checks % UNANSWERED_CHECKS === 0) {
+      onSilent()
+    }
+  }, CHECK_MS)
+  void connection.closed().then(() => clearInterval(timer))
+}
