@@ -1,5 +1,6 @@
 // The faults. Each starts while consumers have a backlog, and leaves the cluster repaired.
 
+import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReplicatedNode } from '@tsq/testing/cluster'
 import type { Scenario } from './scenario.ts'
@@ -32,8 +33,8 @@ export type FaultName = keyof typeof FAULTS
 export const PLANNED: readonly FaultName[] = ['restart', 'scale']
 
 /**
- * The longest that a fault may keep a message from being acknowledged. docs/benchmarks.md has up to 20 s for a lost
- * machine, and a NATS election takes up to 10 s. The other 10 s are for the clients' retries and a busy machine.
+ * The longest that a fault may keep a message from being acknowledged. A lost machine or a partition can cost two
+ * NATS elections of up to 10 s, one when it begins and one when it ends. The other 10 s are for the clients' retries and a busy machine.
  */
 export const PAUSE_LIMIT_MS: Readonly<Record<FaultName, number>> = {
   machine: 30_000,
@@ -97,11 +98,18 @@ async function restartInTurn(scenario: Scenario): Promise<void> {
     await load.until(`${node.name} exits`, () => !node.isRunning)
     await node.restart()
   }
+  const lossesBefore = lostShards(cluster.nodes)
   for (const server of cluster.nats.servers) {
     scenario.log(`SIGTERM to ${server.name}`)
     await server.stop()
     await cluster.nats.start()
   }
+  await load.untilRecovered()
+  assert.deepEqual(lostShards(cluster.nodes), lossesBefore, 'restarting NATS has deposed a leader')
+}
+
+function lostShards(nodes: readonly ReplicatedNode[]): string[] {
+  return nodes.flatMap(({ output }) => output.match(/no longer leading shard.*/g) ?? [])
 }
 
 /** From three nsqd to four, then to two, and back to three for the next round. One leaves by draining, one by SIGTERM. */

@@ -1,16 +1,19 @@
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { checkHistory, describeViolations, Random, type Verdict } from '@tsq/testing'
+import { checkHistory, commandFor, describeViolations, Random, type Verdict } from '@tsq/testing'
 import { type Network, ReplicatedCluster } from '@tsq/testing/cluster'
 import type { Programs } from './clients/programs.ts'
 import { Load, type SlowHandlers } from './load.ts'
+
+/** This checkout's nsqd, as the guide runs it. */
+export const NSQD = [...commandFor('nsqd'), '--replicate-standby']
 
 export interface ScenarioOptions {
   readonly name: string
   readonly network: Network
   readonly programs: Programs
-  /** The program that the nodes start with. Defaults to this checkout's nsqd. */
+  /** The program that the nodes start with. Defaults to {@link NSQD}. */
   readonly command?: readonly string[]
   readonly perSecond: number
   /** By default handlers take milliseconds. */
@@ -34,7 +37,7 @@ export class Scenario implements AsyncDisposable {
   #hasPassed = false
 
   static async start(options: ScenarioOptions): Promise<Scenario> {
-    const { name, network, programs, command } = options
+    const { name, network, programs, command = NSQD } = options
     const folder = mkdtempSync(join(tmpdir(), `tsq-partitions-${name}-`))
     const cluster = await ReplicatedCluster.start({
       natsServer: programs.natsServer,

@@ -8,7 +8,7 @@ import { checkHistory, SEED, sentSince } from '@tsq/testing'
 import { Network, type ReplicatedNode } from '@tsq/testing/cluster'
 import { preparePrograms } from './clients/programs.ts'
 import { FAULTS } from './faults.ts'
-import { assertNoViolations, Scenario, summarize } from './scenario.ts'
+import { assertNoViolations, NSQD, Scenario, summarize } from './scenario.ts'
 import { createPartitioned, createUnpartitioned, PARTITIONED, TOPIC } from './topic.ts'
 
 const USAGE = `Usage: node interop/dist/partitions/upgrade.js <older-checkout>
@@ -26,7 +26,7 @@ async function upgrade(scenario: Scenario, node: ReplicatedNode): Promise<void> 
   const { load } = scenario
   await load.withBacklog(() => void node.end('SIGTERM'))
   await load.until(`${node.name} exits`, () => !node.isRunning)
-  await node.restartAs()
+  await node.restartAs(NSQD)
   await load.untilRecovered()
   scenario.log(`${node.name} is upgraded`)
 }
