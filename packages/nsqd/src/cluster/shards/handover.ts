@@ -12,6 +12,7 @@ import type { Clock } from '@tsq/broker'
 import * as json from '../../replication/json-codec.ts'
 import { PREPARE, type Prepare, TAKE, type Take } from '../peers/messages.ts'
 import type { Requests } from '../peers/requests.ts'
+import { READ_MS } from './read-ahead.ts'
 import type { ShardLeader } from './shard-leader.ts'
 
 const REQUEST_MS = 3_000
@@ -36,17 +37,23 @@ export function requestReadAhead(
   )
 }
 
-/** Lets the successor read ahead. Returns whether it caught up before `isOver`. */
+/**
+ * Lets the successor read ahead. Returns whether it caught up in time.
+ *
+ * @param isOver is told whether the successor has a backlog left to read, rather than merely being slow to respond.
+ */
 export async function prepareSuccessor(
   clock: Clock,
   led: ShardLeader,
   successor: Successor,
-  isOver: () => boolean,
+  isOver: (isBehind: boolean) => boolean,
 ): Promise<boolean> {
-  while (led.takesPublishes && !isOver()) {
+  let tookMs = 0
+  while (led.takesPublishes && !isOver(tookMs >= READ_MS)) {
     const startMs = clock.now()
     if (!(await requestReadAhead(led, successor))) return false
-    if (clock.now() - startMs < CAUGHT_UP_MS) return true
+    tookMs = clock.now() - startMs
+    if (tookMs < CAUGHT_UP_MS) return true
   }
   return false
 }

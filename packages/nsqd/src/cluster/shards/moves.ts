@@ -5,7 +5,7 @@ import type { ShardLeader } from './shard-leader.ts'
 import { nextMove, standbyOf, successors } from './placement.ts'
 import type { ShardContext } from './context.ts'
 
-/** How long successors may read ahead when this node stops, unless the grace period is longer, and otherwise. */
+/** How long successors may read ahead when this node stops, and otherwise. One that is behind also gets the grace period. */
 const STOP_PREPARE_MS = 10_000
 const MOVE_PREPARE_MS = 600_000
 /** What a shutdown allows for the handover after that. */
@@ -55,7 +55,7 @@ export class Moves {
   /** Until when a shutdown must wait, if a successor has been reading ahead just now. */
   get lateHandoverEndMs(): number {
     const isReading = this.#context.clock.now() - this.#preparedMs < RELEASE_MS
-    return isReading && this.#stop !== undefined ? this.#stop.prepareEndMs + RELEASE_MS : 0
+    return isReading && this.#stop !== undefined ? this.#stop.graceEndMs + RELEASE_MS : 0
   }
 
   /** Moves all shards off a node that is leaving or whose disk is full, and otherwise one off the busiest node. */
@@ -82,7 +82,7 @@ export class Moves {
   /** Hands all shards over, with or without a successor. @param graceEndMs until when handlers may run. */
   async stop(graceEndMs: number): Promise<void> {
     const { led } = this.#host
-    const prepareEndMs = Math.max(this.#context.clock.now() + STOP_PREPARE_MS, graceEndMs)
+    const prepareEndMs = this.#context.clock.now() + STOP_PREPARE_MS
     this.#stop = { prepareEndMs, graceEndMs }
     // At once, so that every handler has the whole grace period.
     for (const one of led.values()) one.holdDeliveries()
@@ -106,9 +106,10 @@ export class Moves {
     const neededBytes = this.#isOptional ? ROOM_FACTOR * led.streamBytes : 0
     const successor = id === undefined ? undefined : { id, requests: this.#requests, neededBytes }
     const endMs = clock.now() + MOVE_PREPARE_MS
-    const isOver = (): boolean => {
+    const isOver = (isBehind: boolean): boolean => {
       this.#preparedMs = clock.now()
-      return clock.now() > Math.min(endMs, this.#stop?.prepareEndMs ?? endMs)
+      const { prepareEndMs = endMs, graceEndMs = 0 } = this.#stop ?? {}
+      return clock.now() > Math.min(endMs, Math.max(prepareEndMs, isBehind ? graceEndMs : 0))
     }
     const isReady = successor && (await prepareSuccessor(clock, led, successor, isOver))
     const mayGo = await this.#finishHandlers(led, isReady === true ? successor : undefined)

@@ -9,7 +9,7 @@ import type { ShardContext } from './context.ts'
 import { LocalCopy } from './local-copy.ts'
 
 /** A successor responds after this long even if it is still reading. A standby whose read is shorter has caught up. */
-const READ_MS = 1_000
+export const READ_MS = 1_000
 /** A copy is dropped when the leader has not asked for it for this long. */
 const ABANDONED_MS = 30_000
 /** A standby leaves this share of the disk free, up to a limit. */

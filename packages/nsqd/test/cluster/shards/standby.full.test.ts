@@ -78,7 +78,7 @@ test('a shutdown hands over to the standby, which adds the ids of the last recor
 
 test('a shutdown takes publishes until a lagging standby has caught up', async () => {
   const { cluster, timeline, leader, standby, third, publish, untilReplaced } = await withStandby()
-  standby.link.readDelayMs = 900
+  standby.link.readDelayMs = 1_100
   void leader.stop()
   for (const id of range(20, 36)) {
     const startMs = timeline.now
@@ -91,6 +91,15 @@ test('a shutdown takes publishes until a lagging standby has caught up', async (
   await untilReplaced()
   assert.equal(leaderOf(cluster), standby)
   assert.equal(leader.hasFailed, false)
+})
+
+test('a shutdown waits only ten seconds for a standby that is merely slow to respond', async () => {
+  const { timeline, leader, standby, third, publish } = await withStandby()
+  standby.link.readDelayMs = 250
+  const endMs = timeline.now + 12_000
+  void leader.stop()
+  for (let id = 20; timeline.now < endMs; id++) await publish([id], third)
+  assert.ok(leader.clock.isDead)
 })
 
 test('a standby that has died is replaced, and a shard without one is restored', async () => {
