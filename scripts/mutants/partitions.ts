@@ -62,7 +62,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   leadership(
     'does not rebuild the dedupe window',
     'broker/dist/src/mounts/shard-topics.js',
-    'yield* part.restoreIds();',
+    'yield* part.intake.restoreIds(part.settings.forTopic(), preparedIds?.get(part.epoch));',
     '',
   ),
   leadership(

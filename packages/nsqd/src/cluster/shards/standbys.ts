@@ -17,6 +17,8 @@ interface Choice {
   readonly refusedMs: Map<string, number>
 }
 
+const load = ({ shards, standbys = [] }: Status): number => shards.length + standbys.length
+
 /** The leader's side: chooses a standby for each of its shards, and tells it how far to read. */
 export class Standbys {
   readonly #context: ShardContext
@@ -50,7 +52,6 @@ export class Standbys {
     for (const [other, atMs] of refusedMs) if (now - atMs >= REFUSED_MS) refusedMs.delete(other)
     const choices = [...this.#choices.values()]
     const chosen = (node: Status): number => choices.filter((one) => one.id === node.id).length
-    const load = ({ shards, standbys }: Status): number => shards.length + standbys!.length
     const ranked = nodes
       .filter((node) => !refusedMs.has(node.id))
       .toSorted(

@@ -63,7 +63,7 @@ export class StreamRestore {
   ): Promise<void> {
     this.#reading = this.#reading.then(async () => {
       await this.#reader.readAhead(this.folder, end)
-      await tend(this.#reader.logs, this.#streamIndex)
+      return tend(this.#reader.logs, this.#streamIndex)
     })
     return this.#reading
   }

@@ -29,10 +29,10 @@ async function withStandby(values = {}) {
   await timeline.pass(3_000)
   const standby = standbyIn(cluster)!
   const third = cluster.listening.find((node) => node !== leader && node !== standby)!
+  const isReplaced = () => ![undefined, leader].includes(leaderOf(cluster))
   /** Resolves to the time until another node takes publishes. */
   const untilReplaced = async () => {
     const startMs = timeline.now
-    const isReplaced = () => ![undefined, leader].includes(leaderOf(cluster))
     assert.ok(await timeline.until(isReplaced, 60_000, 10))
     return timeline.now - startMs
   }
