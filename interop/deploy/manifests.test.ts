@@ -57,6 +57,13 @@ test('the replicated chart has budgets, anti-affinity and alerts for its own job
   assert.match(of('PrometheusRule')[0]!, /up\{job=\\"shop\/tsq-nsqd\\"\}.*NsqdReplicaMissing/)
 })
 
+test('the chart asks for standbys in a way that an image of 0.2.0 ignores', withHelm, () => {
+  const yaml = renderYaml('tsq', REPLICATED)
+  assert.match(yaml, /name: TSQ_NSQD_REPLICATE_STANDBY\s+value: 'true'/)
+  assert.doesNotMatch(yaml, /--replicate-standby/)
+  assert.doesNotMatch(renderYaml('tsq', REPLICATED, '--set=replication.standby=false'), /STANDBY/)
+})
+
 test(
   'with an existing NATS, the chart runs no servers and nsqd accepts its flags',
   withHelm,

@@ -62,9 +62,6 @@ spec:
             - --gossip-label={{ .Release.Namespace }}/{{ .Release.Name }}
             {{- if .Values.replication.enabled }}
             - --adopt-stopped-after={{ .Values.replication.handoverAfter }}
-            {{- if .Values.replication.standby }}
-            - --replicate-standby
-            {{- end }}
             {{- if .Values.replication.servers }}
             - {{ printf "--replicate-to=%s" (join "," .Values.replication.servers) | quote }}
             # Other releases may use the same account.
@@ -91,6 +88,11 @@ spec:
                 fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" }
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            {{- if and .Values.replication.enabled .Values.replication.standby }}
+            # Not a flag, which an image of 0.2.0 would refuse.
+            - name: TSQ_NSQD_REPLICATE_STANDBY
+              value: 'true'
+            {{- end }}
           ports:
             - { name: tcp, containerPort: 4150 }
             - { name: http, containerPort: 4151 }
