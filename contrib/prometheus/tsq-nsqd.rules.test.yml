@@ -310,7 +310,16 @@ tests:
         values: 1x20
       - series: nsqd_partitions_restoring{instance="a",topic="t"}
         values: 1x20
+      - series: nsqd_partition_standby_lag_seconds{instance="a",topic="t",partition="1"}
+        values: 0+60x20
     alert_rule_test:
+      - { eval_time: 14m, alertname: NsqdStandbyBehind }
+      - eval_time: 16m
+        alertname: NsqdStandbyBehind
+        exp_alerts:
+          - exp_labels: { severity: warning, topic: t, partition: '1' }
+            exp_annotations:
+              summary: 'partition 1 of t has no current standby, so its failover would be slow: see `tsq status`'
       - { eval_time: 9m, alertname: NsqdRestoreUnfinished }
       - eval_time: 11m
         alertname: NsqdRestoreUnfinished

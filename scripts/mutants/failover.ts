@@ -92,8 +92,14 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   vacancies(
     'releases a shard during the former lease',
     'cluster/shards/shard-leader.js',
-    'if (!this.#hasFormerLeaseEnded)',
-    'if (false)',
+    'await this.#waitOutFormerLease();',
+    ';',
+  ),
+  vacancies(
+    'confirms a change during the former lease',
+    'cluster/shards/shard-leader.js',
+    "throw new NotDelivered('its former leader may still deliver');",
+    ';',
   ),
   standby(
     'uses a copy with records that the stream no longer has',
@@ -119,7 +125,19 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     'log.keepOnly(streamIndex.messagesOf(epoch))',
     'void epoch',
   ),
-  standby('lets a copy fill the disk', 'cluster/shards/read-ahead.js', 'share: 0.1', 'share: 0'),
+  standby('lets a copy fill the disk', 'cluster/shards/read-ahead.js', 'share: 0.2', 'share: 0'),
+  standby(
+    'keeps a copy on a full disk',
+    'cluster/shards/read-ahead.js',
+    'this.giveWay(0) || makeRoom()',
+    'makeRoom()',
+  ),
+  standby(
+    'uses the copy of a term that NATS has forgotten',
+    'cluster/shards/read-ahead.js',
+    'copy.follows.writer === writer',
+    'true',
+  ),
   {
     ...standby(
       'forgets the ids of the last records',

@@ -158,6 +158,14 @@ groups:
             partition {{ $labels.partition }} of {{ $labels.topic }} has a leader, but makes no progress for nsqd
             {{ $labels.instance }}: see `tsq status`
 
+      - alert: NsqdStandbyBehind
+        expr: max by (job, topic, partition) (nsqd_partition_standby_lag_seconds) > 900
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            partition {{ $labels.partition }} of {{ $labels.topic }} has no current standby, so its failover would be
+            slow: see `tsq status`
+
       - alert: NsqdPublishesPaused
         expr: max by (job, topic) (nsqd_partition_resize_paused_seconds) > 60
         labels: { severity: critical }

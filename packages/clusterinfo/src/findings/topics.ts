@@ -11,6 +11,8 @@ const MAX_PER_KIND = 12
 const MAX_DIFFERING = 3
 /** Nodes learn of a new leader within moments. */
 const LEADER_UNSEEN_MS = 5_000
+/** A new leader needs a few seconds to find a standby. */
+const STANDBY_LAG_MS = 10_000
 
 /** Empty unless the topic is partitioned. */
 export function partitionsOf(nodes: readonly NodeReport[], topic: string): PartitionSummary[] {
@@ -29,6 +31,7 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
     partitioned.flatMap((topic) => partitionFindings(topic, partitionsOf(nodes, topic))),
     isNatsDown ? [] : partitioned.flatMap((topic) => stallFindings(nodes, topic)),
     partitioned.flatMap((topic) => handoverFindings(nodes, topic)),
+    standbyFindings(nodes),
     resizeFindings(reports),
     namesWith('restoring').map(restoreFinding),
     namesWith('missing_partitions').map((topic) => missingFinding(nodes, topic)),
@@ -125,6 +128,39 @@ function handoverFindings(nodes: readonly NodeReport[], topic: string): Finding[
         link: topicLink(topic),
       },
     ]
+  })
+}
+
+/** One for each shard, since its topics share the standby. */
+function standbyFindings(nodes: readonly NodeReport[]): Finding[] {
+  // A single node cannot have one.
+  if (nodes.length < 2) return []
+  const behind = nodes.flatMap(({ address: leader, topics }) =>
+    [...topics.values()].flatMap(({ topic_name: topic, partitions = [] }) =>
+      partitions.flatMap(({ shard, standby }) =>
+        standby && standby.lag_ms > STANDBY_LAG_MS ? [{ leader, topic, shard, ...standby }] : [],
+      ),
+    ),
+  )
+  return Array.from(groupBy(behind, ({ shard }) => shard).values(), (group): Finding => {
+    const { leader, topic, shard, state, address, lag_ms: lagMs, error } = group[0]!
+    const name = `shard ${shard} (${listed(group.map((one) => one.topic))})`
+    const common = { level: 'notice', link: topicLink(topic) } as const
+    if (address === null) {
+      return {
+        ...common,
+        code: 'NO_STANDBY',
+        cause: `${name} has had no standby for ${waitText(lagMs)}, so a failover from ${leader} would read its whole backlog${error === undefined ? '' : `: ${error}`}`,
+        next: 'Give another nsqd --replicate-standby and enough free disk space. The leader asks again every minute.',
+      }
+    }
+    const progress = state === 'reading' ? 'is still reading the backlog' : 'is behind'
+    return {
+      ...common,
+      code: 'STANDBY_BEHIND',
+      cause: `${address}, the standby of ${name}, ${progress}: there has been no current copy for ${waitText(lagMs)}`,
+      next: `Let it catch up before you stop ${leader}. If it does not, check its disk and its connection to NATS.`,
+    }
   })
 }
 

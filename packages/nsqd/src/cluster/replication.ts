@@ -132,7 +132,12 @@ export class Replication implements ReplicationView {
     coordinator?.start()
     this.coordinator = coordinator
     const folder = path.join(dataPath, 'adopted')
-    const options = { folder, adoptAfterMs, freeBytes: () => this.#context.freeBytes() }
+    const options = {
+      folder,
+      adoptAfterMs,
+      freeBytes: () => this.#context.freeBytes(),
+      onNoRoom: (bytes: number) => coordinator?.shards.dropStandbys(bytes),
+    }
     this.#adoptions = new Adoptions(this.#own, broker, context, options, signal)
     this.#running = this.#adoptions.run()
     if (coordinator !== undefined) this.#onOpen?.(coordinator)

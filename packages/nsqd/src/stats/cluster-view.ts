@@ -7,6 +7,7 @@ import type { Lags } from './lag.ts'
 import { allPartitions } from '../cluster/catalog/entry.ts'
 import type { Coordinator } from '../cluster/coordinator.ts'
 import type { KnownBacklog } from '../cluster/peers/backlogs.ts'
+import type { StandbyState } from '../cluster/shards/standbys.ts'
 
 /** What this node adds to a topic's depths for the partitions without a leader. */
 export interface StaleDepths {
@@ -42,11 +43,26 @@ export function partitionSnapshots(
     }
     const part = led?.find(topic.name)
     const handover = led?.state === 'finishing' && { handing_over: true }
-    if (part !== undefined) return [{ ...snapshot, ...backlogOf(part, lags), ...handover }]
+    if (part !== undefined) {
+      const standby = standbySnapshot(shards.standbyOf(led!))
+      return [{ ...snapshot, ...backlogOf(part, lags), ...handover, ...(standby && { standby }) }]
+    }
     if (address !== null) return [snapshot]
     const last = known && { last_known_depth: total!, last_known_age_ms: backlogs.ageOf(known) }
     return [{ ...snapshot, stale: true, ...last }]
   })
+}
+
+function standbySnapshot(standby: StandbyState | undefined): PartitionSnapshot['standby'] {
+  if (standby === undefined) return undefined
+  const { address = null, hasCaughtUp, lagMs, problem } = standby
+  const progress = hasCaughtUp ? 'following' : 'reading'
+  return {
+    state: address === null ? 'none' : progress,
+    address,
+    lag_ms: Math.round(lagMs),
+    ...(problem !== undefined && { error: problem }),
+  }
 }
 
 /** Undefined unless the topic's partition count is changing. */

@@ -234,3 +234,25 @@ test('a stopped node is missed at once, and no longer once it is back or adopted
   await timeline.pass(30_000)
   assert.deepEqual(missed(), [])
 })
+
+test('a standby that is behind or missing is reported, with the reason', async () => {
+  const cluster = await clusterWith({ partitions: 1 }, { replicateStandby: true })
+  const { timeline } = cluster
+  const leader = leaderOf(cluster)!
+  const others = cluster.listening.filter((node) => node !== leader)
+  const standby = () =>
+    reports(cluster).flatMap(({ topics }) => topics.get(TOPIC)!.partitions![0]!.standby ?? [])[0]!
+  await timeline.pass(4_000)
+  assert.deepEqual([standby().state, codes(cluster)], ['following', []])
+  assert.ok(standby().lag_ms <= 3_000)
+
+  for (const { link } of others) link.readDelayMs = Infinity
+  await timeline.pass(12_000)
+  assert.deepEqual(codes(cluster), ['STANDBY_BEHIND'])
+
+  for (const { nodeId } of others) cluster.diskOf(nodeId).fill(150_000_000)
+  await timeline.pass(5_000)
+  assert.deepEqual([standby().state, standby().address], ['none', null])
+  assert.deepEqual(codes(cluster), ['NO_STANDBY'])
+  assert.match(findings(cluster)[0]!.cause, /^shard 0 \(\w+\) .*: too little disk space; .*space$/)
+})

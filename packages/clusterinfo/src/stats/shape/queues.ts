@@ -138,6 +138,17 @@ export const PARTITION = object(
       }),
     ),
     handing_over: boolean('Deliveries are held back until the running handlers have finished.'),
+    standby: object(
+      {
+        state: text('`following`, `reading` (the backlog) or `none`.'),
+        address: nullable(address('The HTTP address of the nsqd that keeps the copy.')),
+        lag_ms: integer(
+          'For how long no standby has had a current copy. It is measured once a second, so up to 3 s is normal.',
+        ),
+      },
+      { error: text('Why there is none.') },
+      { description: 'The standby of its shard. Absent if no node has `--replicate-standby`.' },
+    ),
   },
 )
 

@@ -35,6 +35,8 @@ export const PREPARE = json.object<Prepare>({
 /** Asks a node to be the standby of a shard, and to read on. The response is empty, or the reason why it refuses. */
 export interface Follow extends Required<Prepare> {
   readonly term: number
+  /** The random id of that term. */
+  readonly writer: string
   /** The records up to this one are superseded by others below `end`. */
   readonly purged: number
 }
@@ -44,6 +46,7 @@ export const FOLLOW = json.object<Follow>({
   end: ['end', json.number],
   neededBytes: ['neededBytes', json.number],
   term: ['term', json.number],
+  writer: ['writer', json.string],
   purged: ['purged', json.number],
 })
 
@@ -52,12 +55,15 @@ export interface Take {
   readonly key: string
   readonly last: number
   readonly term: number
+  /** The random id of that term. Earlier releases omit it. */
+  readonly writer?: string | undefined
 }
 
 export const TAKE = json.object<Take>({
   key: ['key', json.string],
   last: ['last', json.number],
   term: ['term', json.number],
+  writer: ['writer', json.optional(json.string)],
 })
 
 /** The destination of the messages that follow it in a forwarded batch. */

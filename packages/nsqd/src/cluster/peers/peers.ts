@@ -39,11 +39,14 @@ export interface StandbyStatus {
   readonly shard: number
   /** Whether it has read the backlog, and now reads only what is new. */
   readonly hasCaughtUp: boolean
+  /** The time since its last completed read began. */
+  readonly lagMs: number
 }
 
 const STANDBY_STATUS = json.object<StandbyStatus>({
   shard: ['shard', json.number],
   hasCaughtUp: ['hasCaughtUp', json.boolean],
+  lagMs: ['lagMs', json.number],
 })
 
 export interface DirectEndpoint {

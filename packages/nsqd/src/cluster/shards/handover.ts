@@ -63,6 +63,7 @@ export async function handOver(led: ShardLeader, successor: Successor | undefine
   await led.release()
   if (successor === undefined || !led.isReleased) return
   const { id, requests } = successor
-  const take: Take = { key: led.localCopy.key, last: led.lastRecord, term: led.term }
+  const { localCopy, lastRecord: last, term, writer } = led
+  const take: Take = { key: localCopy.key, last, term, writer }
   await requests.send(id, 'take', led.shard, json.toBytes(TAKE, take), REQUEST_MS).catch(() => {})
 }

@@ -9,6 +9,9 @@ import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import { StreamRestore } from '../../replication/term/stream-restore.ts'
 import type { ShardContext } from './context.ts'
 
+/** How often a copy that is kept current checks that it still has all its files. */
+const CHECK_FILES_MS = 60_000
+
 /** Restores a shard's stream to a data path of its own: `<shard>-<key of the stream>-<random>`. */
 export class LocalCopy extends StreamRestore {
   readonly shard: number
@@ -22,6 +25,7 @@ export class LocalCopy extends StreamRestore {
   readonly #stopping: AbortController
   readonly #slicer: TimeSlicer
   #purged = 0
+  #checkedMs: number
 
   constructor(shard: number, key: string, context: ShardContext) {
     const suffix = Math.floor(context.broker.random() * 2 ** 32).toString(16)
@@ -33,6 +37,7 @@ export class LocalCopy extends StreamRestore {
     this.#context = context
     this.#stopping = stopping
     this.#slicer = new TimeSlicer(context.clock, stopping.signal)
+    this.#checkedMs = context.clock.now()
   }
 
   /**
@@ -41,10 +46,14 @@ export class LocalCopy extends StreamRestore {
    * @param purged must come from the leader. To NATS, records that a replica has lost can look purged.
    */
   readAhead(end: number, purged = 0): Promise<void> {
-    const { broker } = this.#context
+    const { broker, clock } = this.#context
     this.end = Math.max(this.end, end)
     return this.readThen(end, async (logs, streamIndex) => {
       if (purged > this.#purged) this.#dropPurged(purged, logs, streamIndex)
+      if (clock.now() - this.#checkedMs >= CHECK_FILES_MS) {
+        this.#checkedMs = clock.now()
+        for (const { log } of logs) log.checkFiles()
+      }
       for (const { name, log } of logs) {
         const settings = name === undefined ? undefined : broker.find(name)?.settings.forTopic()
         if (settings !== undefined) await this.#slicer.run(log.prepareIds(settings, broker.random))
@@ -55,13 +64,9 @@ export class LocalCopy extends StreamRestore {
   #dropPurged(purged: number, logs: readonly ReadLog[], streamIndex: StreamIndex): void {
     this.#purged = purged
     streamIndex.purged(purged)
-    let bytes = 0
-    for (const { epoch, log } of logs) {
-      log.keepOnly(streamIndex.messagesOf(epoch))
-      bytes += log.bytes
-    }
+    for (const { epoch, log } of logs) log.keepOnly(streamIndex.messagesOf(epoch))
     const { unneededBytes } = this.#context.limits ?? LIMITS
-    this.isBloated = bytes > 2 * streamIndex.bytes + unneededBytes
+    this.isBloated = this.diskBytes > 2 * streamIndex.bytes + unneededBytes
   }
 
   /** Stops reading. A completed folder is left to {@link FormerFolders}. */

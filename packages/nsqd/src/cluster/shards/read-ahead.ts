@@ -12,15 +12,18 @@ import { LocalCopy } from './local-copy.ts'
 export const READ_MS = 1_000
 /** A copy is dropped when the leader has not asked for it for this long. */
 const ABANDONED_MS = 30_000
-/** A standby leaves this share of the disk free, up to a limit. */
-const RESERVE = { share: 0.1, maxBytes: 1024 ** 3 }
+/** Standbys leave this share of the disk free, up to a limit. It is twice the space at which a disk is reported as almost full. */
+const RESERVE = { share: 0.2, maxBytes: 20 * 1024 ** 3 }
+const NO_ROOM = 'too little disk space'
 
 interface Copy {
   readonly localCopy: LocalCopy
   atMs: number
-  /** Set for a standby: the term that it follows. */
-  term?: number
+  /** Set for a standby: its leader's latest request. */
+  follows?: Follow
   isFollowing?: boolean
+  /** When its last completed read as a standby began. */
+  currentMs?: number
   hasCaughtUp?: boolean
 }
 
@@ -33,19 +36,32 @@ export class ReadAhead {
 
   constructor(context: ShardContext) {
     this.#context = context
+    // Before any history is deleted, or a publish refused.
+    const { disk } = context.broker.logContext
+    const makeRoom = disk.onFull
+    disk.onFull = () => this.giveWay(0) || makeRoom()
   }
 
   get standbys(): StandbyStatus[] {
-    return [...this.#copies].flatMap(([shard, { term, hasCaughtUp = false }]) =>
-      term === undefined ? [] : [{ shard, hasCaughtUp }],
-    )
+    const now = this.#context.clock.now()
+    return this.#followed.map(({ localCopy, hasCaughtUp = false, currentMs = now }) => ({
+      shard: localCopy.shard,
+      hasCaughtUp,
+      lagMs: Math.round(now - currentMs),
+    }))
+  }
+
+  /** The copies that this node keeps as a standby. */
+  get #followed(): Copy[] {
+    return [...this.#copies.values()].filter(({ follows }) => follows !== undefined)
   }
 
   /** Resolves when it has read up to `end`, or after a second. @throws if the copy cannot be written. */
   async prepare(shard: number, { key, end, neededBytes = 0 }: Prepare): Promise<void> {
     const known = this.#find(shard, key)
-    if (known === undefined && (this.#space?.freeBytes ?? Infinity) < neededBytes)
-      throw new NotDelivered('too little disk space')
+    // Standbys give way as it reads.
+    const roomBytes = (this.#space?.freeBytes ?? Infinity) + this.#followedBytes
+    if (known === undefined && roomBytes < neededBytes) throw new NotDelivered(NO_ROOM)
     const copy = this.#keep(shard, key, known)
     let failure: Error | undefined
     const reading = copy.localCopy.readAhead(end).catch((error: unknown) => {
@@ -58,19 +74,17 @@ export class ReadAhead {
   }
 
   /** Begins to read what is new, as the shard's standby. Returns why it refuses, if it does. */
-  follow(shard: number, { key, term, end, purged, neededBytes }: Follow): string | undefined {
+  follow(shard: number, request: Follow): string | undefined {
+    const { key, term, writer, end, purged, neededBytes } = request
     const failure = this.#failures.get(shard)
     if (this.#failures.delete(shard)) return failure
-    const followed = this.#find(shard, key)?.term ?? term
-    if (term < followed) return 'it follows a later leader'
-    if (term > followed) this.#drop(shard)
+    const followed = this.#find(shard, key)?.follows ?? request
+    if (term < followed.term) return 'it follows a later leader'
+    if (writer !== followed.writer) this.#drop(shard)
     const known = this.#copies.get(shard)
-    if (!this.#hasRoomFor(known === undefined ? neededBytes : 0)) {
-      this.#drop(shard)
-      return 'too little disk space'
-    }
+    if (known === undefined && this.#spareBytes < neededBytes + this.#promisedBytes) return NO_ROOM
     const copy = this.#keep(shard, key, known)
-    copy.term = term
+    copy.follows = request
     void this.#follow(copy, end, purged)
     return undefined
   }
@@ -78,7 +92,7 @@ export class ReadAhead {
   /** Lets a standby read the last records of a leader that has fallen silent, so that its claim finds none left. */
   readRest(shard: number, { key, last }: StreamView): void {
     const copy = this.#copies.get(shard)
-    if (copy?.term === undefined || copy.localCopy.key !== key) return
+    if (copy?.follows === undefined || copy.localCopy.key !== key) return
     if (last >= copy.localCopy.end) void this.#follow(copy, last + 1, 0)
   }
 
@@ -99,25 +113,53 @@ export class ReadAhead {
       failure = (error as Error).message
     }
     copy.isFollowing = false
+    copy.currentMs = startMs
     if (this.#copies.get(shard) !== copy) return
     if (failure !== undefined) {
-      logger.warn(`no longer the standby of shard ${shard} - ${failure}`)
-      this.#failures.set(shard, failure)
-      this.#drop(shard)
+      this.#resign(shard, failure)
     } else if (localCopy.isBloated) {
       logger.info(`reading shard ${shard} anew, since its copy has mostly finished messages`)
       this.#drop(shard)
     } else if (copy.hasCaughtUp !== true && clock.now() - startMs < READ_MS) {
       copy.hasCaughtUp = true
-      logger.info(`standing by for shard ${shard} in term ${copy.term}`)
+      logger.info(`standing by for shard ${shard} in term ${copy.follows!.term}`)
     }
   }
 
+  #resign(shard: number, reason: string): void {
+    this.#context.logger.warn(`no longer the standby of shard ${shard} - ${reason}`)
+    this.#failures.set(shard, reason)
+    this.#drop(shard)
+  }
+
+  /** Drops as many standbys as restore the reserve, the largest first. Runs once a second, also while no leader is heard. */
+  keepReserve(): void {
+    const copies = this.#followed.map(({ localCopy }) => localCopy)
+    let missingBytes = copies.length === 0 ? 0 : -this.#spareBytes
+    for (const { shard, diskBytes } of copies.toSorted((a, b) => b.diskBytes - a.diskBytes)) {
+      if (missingBytes <= 0) return
+      missingBytes -= diskBytes
+      this.#resign(shard, NO_ROOM)
+    }
+  }
+
+  /** Deletes the copies of all standbys at once, if that frees this much. Returns whether it did. */
+  giveWay(wantedBytes: number): boolean {
+    const copies = this.#followed
+    if (copies.length === 0 || this.#followedBytes < wantedBytes) return false
+    for (const { localCopy } of copies) {
+      this.#resign(localCopy.shard, NO_ROOM)
+      localCopy.removeReadAhead()
+    }
+    return true
+  }
+
   /** What was read of the shard so far, or a new copy. */
-  take(shard: number, { key, last, term }: Take): LocalCopy {
+  take(shard: number, { key, last, writer }: Take): LocalCopy {
     const copy = this.#find(shard, key)
-    // If NATS was restored from a backup, the stream has fewer records than were read, or other ones from a later term.
-    const isCurrent = (copy?.term ?? term) === term && (copy?.localCopy.end ?? 0) <= last + 1
+    // If NATS was restored from a backup, the stream has fewer records than were read, or other ones from another term.
+    const isSameTerm = copy?.follows === undefined || copy.follows.writer === writer
+    const isCurrent = isSameTerm && (copy?.localCopy.end ?? 0) <= last + 1
     if (!isCurrent) this.#drop(shard)
     const localCopy = this.#copies.get(shard)?.localCopy
     this.#copies.delete(shard)
@@ -129,8 +171,8 @@ export class ReadAhead {
     const now = this.#context.clock.now()
     for (const [shard, copy] of this.#copies) {
       const leader = peers.leaderOf(shard)
-      if (copy.term !== undefined && leader === undefined) copy.atMs = now
-      const isOutdated = (leader?.term ?? 0) > (copy.term ?? Infinity)
+      if (copy.follows !== undefined && leader === undefined) copy.atMs = now
+      const isOutdated = (leader?.term ?? 0) > (copy.follows?.term ?? Infinity)
       if (isOutdated || now - copy.atMs >= ABANDONED_MS) this.#drop(shard)
     }
   }
@@ -144,9 +186,23 @@ export class ReadAhead {
     return files.space?.(path.dirname(folder))
   }
 
-  #hasRoomFor(bytes: number): boolean {
+  /** The free space beyond the reserve. */
+  get #spareBytes(): number {
     const { freeBytes = Infinity, totalBytes = 0 } = this.#space ?? {}
-    return freeBytes - bytes >= Math.min(RESERVE.share * totalBytes, RESERVE.maxBytes)
+    return freeBytes - Math.min(RESERVE.share * totalBytes, RESERVE.maxBytes)
+  }
+
+  get #followedBytes(): number {
+    return this.#followed.reduce((sum, { localCopy }) => sum + localCopy.diskBytes, 0)
+  }
+
+  /** The space that standbys which are still reading their backlog were admitted with, and have not used yet. */
+  get #promisedBytes(): number {
+    let bytes = 0
+    for (const { hasCaughtUp, follows, localCopy } of this.#followed) {
+      if (hasCaughtUp !== true) bytes += Math.max(follows!.neededBytes - localCopy.diskBytes, 0)
+    }
+    return bytes
   }
 
   #keep(shard: number, key: string, known: Copy | undefined): Copy {

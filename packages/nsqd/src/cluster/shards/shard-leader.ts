@@ -82,6 +82,11 @@ export class ShardLeader implements Leadership {
     return this.#claim.term.number
   }
 
+  /** Tells this term from another with the same number, which NATS has forgotten. */
+  get writer(): string {
+    return Buffer.from(this.#claim.term.writer).toString('hex')
+  }
+
   get lastRecord(): number {
     return this.#term.writer.last
   }
@@ -259,6 +264,8 @@ export class ShardLeader implements Leadership {
     if ((catalog.get(topic)?.version ?? 0) < version) await catalog.refresh()
     this.#checkServing()
     if ((catalog.get(topic)?.version ?? 0) < version) throw new NotDelivered('its catalog lags')
+    // It could still deliver from a channel that was paused or emptied, and would take a confirmed partition that it lacks for lost.
+    if (!this.#hasFormerLeaseEnded) throw new NotDelivered('its former leader may still deliver')
     this.update(topic)
     await this.#term.writer.written()
     if (this.#hasFailed) throw new NotDelivered('its leader is stepping down')

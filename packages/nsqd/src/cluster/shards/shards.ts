@@ -10,7 +10,7 @@ import { ShardLeader } from './shard-leader.ts'
 import { FormerFolders } from './local-copy.ts'
 import { Moves } from './moves.ts'
 import { ShardDisk } from './shard-disk.ts'
-import { Standbys } from './standbys.ts'
+import { Standbys, type StandbyState } from './standbys.ts'
 import { Vacancies, type VacanciesHost, type Vacancy } from './vacancies.ts'
 import type { ShardContext } from './context.ts'
 
@@ -119,6 +119,16 @@ export class Shards implements VacanciesHost {
     return this.#context.isStandby ? this.#readAhead.standbys : undefined
   }
 
+  /** The standby of a shard that this node leads. */
+  standbyOf(led: ShardLeader): StandbyState | undefined {
+    return this.#standbys.stateOf(led)
+  }
+
+  /** Deletes the copies that this node keeps as a standby, if that frees this much disk space. */
+  dropStandbys(wantedBytes: number): void {
+    this.#readAhead.giveWay(wantedBytes)
+  }
+
   get lateHandoverEndMs(): number {
     return this.#moves.lateHandoverEndMs
   }
@@ -149,6 +159,7 @@ export class Shards implements VacanciesHost {
     }
     if (this.isAvailable) this.#readAhead.dropAbandoned(this.#peers)
     else this.#readAhead.dropAll()
+    this.#readAhead.keepReserve()
     for (const shard of this.#failures.keys()) {
       if (this.#peers.leaderOf(shard)?.isServing === true) this.#failures.delete(shard)
     }

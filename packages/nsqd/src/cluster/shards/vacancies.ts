@@ -210,7 +210,8 @@ export class Vacancies {
     if (this.#yieldsDisk) overdueMs -= YIELD_MS
     if (overdueMs < 0) return
     const leaseEndMs = isReleased ? -Infinity : watch.leaseEndMs
-    this.#host.startClaim(shard, async () => ({ key, last, term: former.term, leaseEndMs }))
+    const { term, writer } = former
+    this.#host.startClaim(shard, async () => ({ key, last, term, writer, leaseEndMs }))
   }
 
   #isSuccessor(shard: number): boolean {

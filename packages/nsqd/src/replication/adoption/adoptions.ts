@@ -50,6 +50,8 @@ export interface AdoptionOptions {
   readonly adoptAfterMs: number
   /** The disk space available to adoptions. Undefined if the system does not report it. */
   freeBytes(): number | undefined
+  /** Called at each poll at which an adoption is due and lacks this much of it. */
+  onNoRoom?(missingBytes: number): void
 }
 
 /** Polls the streams of all nodes, and adopts those whose owner is dead. */
@@ -287,8 +289,9 @@ export class Adoptions {
     if (leftMs > 0) return { why: 'quiet', dueMs: leftMs }
     if (ownerRecord.format > FORMAT) return { why: 'needs a newer tsq', dueMs: undefined }
     const free = this.#options.freeBytes() ?? Infinity
-    if (view.bytes > free) return { why: 'no room', dueMs: undefined }
-    return { why: 'due', dueMs: 0 }
+    if (view.bytes <= free) return { why: 'due', dueMs: 0 }
+    this.#options.onNoRoom?.(view.bytes - free)
+    return { why: 'no room', dueMs: undefined }
   }
 
   #log(

@@ -197,6 +197,17 @@ export class StreamReader {
     this.#progress = undefined
   }
 
+  /** Deletes what was read before it returns, even under a read that has been aborted. {@link close} must follow. */
+  removeFiles(): void {
+    if (this.#progress === undefined) return
+    try {
+      this.#progress.topics.close()
+      this.#context.files.removeFolder(this.#progress.scratch)
+    } catch {
+      // `close` tries again.
+    }
+  }
+
   /** The folder of an earlier attempt may still be being deleted. */
   #unusedFolder(parent: string): string {
     const used = this.#context.files.list(parent)

@@ -8,6 +8,8 @@ export interface LastOwner {
   /** The number of the owner record. */
   readonly number: number
   readonly term: number
+  /** The random id of that term, in hexadecimal. */
+  readonly writer: string
   readonly ownerRecord: OwnerRecord
 }
 
@@ -22,7 +24,9 @@ export async function lastOwnerOf(
   })
   const record = stored && readRecord(stored.record)
   const ownerRecord = record?.entries[0] && decodeOwnerRecord(record.entries[0].body)
-  return ownerRecord && { number: stored!.number, term: record.term, ownerRecord }
+  if (ownerRecord === undefined) return undefined
+  const { term, writer } = record!
+  return { number: stored!.number, term, writer: writer.toString('hex'), ownerRecord }
 }
 
 /**

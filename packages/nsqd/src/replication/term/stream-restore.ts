@@ -48,6 +48,11 @@ export class StreamRestore {
     return this.#reader.bytes
   }
 
+  /** The size of what was read ahead. */
+  get diskBytes(): number {
+    return this.#reader.logs.reduce((sum, { log }) => sum + log.bytes, 0)
+  }
+
   get hasLostRecords(): boolean {
     return this.#reader.lost.length > 0
   }
@@ -93,6 +98,11 @@ export class StreamRestore {
       this.#streamIndex = this.#newIndex()
       this.#reading = Promise.resolve()
     }
+  }
+
+  /** After {@link close}: frees the disk space now, rather than in the background. */
+  removeReadAhead(): void {
+    this.#reader.removeFiles()
   }
 
   /** Removes what was read ahead and not used. A completed folder stays. */

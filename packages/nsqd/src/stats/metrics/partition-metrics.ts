@@ -73,6 +73,11 @@ export function partitionMetrics(
     Number(depth !== undefined),
   )
   gauge(
+    'nsqd_partition_standby_lag_seconds',
+    'how long a partition that this node leads has had no standby with a current copy; absent if no node has --replicate-standby',
+    ({ standby }) => standby && standby.lag_ms / 1_000,
+  )
+  gauge(
     'nsqd_partition_depth',
     'messages waiting in a partition, counted once per channel; from its leader, or without one the last known value from one node',
     ({ shard, depth, last_known_depth: last }, topic) =>

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { noSpace } from '@tsq/broker/testing'
+
 import { assertWithin, FAILOVER_OF_KILLED, HANDOVER } from '../faults/documented.ts'
 import { standbySegments } from '../simulation/actions/standbys.ts'
 import type { SimulatedCluster } from '../simulation/cluster.ts'
@@ -134,6 +136,59 @@ test('a standby gives way before its disk is full', async () => {
   assert.match(notesOf(leader), /cannot be the standby of shard 0: too little disk space/)
 })
 
+test('it also gives way while it hears from no leader', async () => {
+  const { cluster, timeline, standby } = await withStandby()
+  cluster.nats.noQuorumUntilMs = standby.link.cutUntilMs = Infinity
+  await timeline.pass(1_000)
+  cluster.diskOf(standby.nodeId).fill(150_000_000)
+  await timeline.pass(2_000)
+  assert.deepEqual(standbySegments(standby), [])
+})
+
+test('a disk that fills at once loses the copy, and no publish', async () => {
+  const { timeline, standby } = await withStandby()
+  const writev = standby.disk.writev.bind(standby.disk)
+  standby.disk.writev = (...args) => {
+    if (standbySegments(standby).length > 0) throw noSpace()
+    return writev(...args)
+  }
+  let response: string | undefined
+  const connection = standby.connect({
+    onOk: () => (response ??= 'OK'),
+    onClosed: () => (response ??= 'closed'),
+  })
+  connection.send('PUB unpartitioned\n', 'body')
+  await timeline.until(() => response !== undefined, 5_000, 10)
+  assert.equal(response, 'OK')
+  assert.match(notesOf(standby), /no longer the standby of shard 0 - too little disk space/)
+})
+
+test('a standby gives way to an adoption that needs its space', async () => {
+  const { cluster, timeline, leader, standby, third } = await withStandby()
+  third.connect({ onClosed: () => undefined }).send('PUB unpartitioned\n', padding)
+  await timeline.pass(1_000)
+  third.kill()
+  cluster.diskOf(leader.nodeId).fill(60_000)
+  // Ample for a standby, and for an adoption only once the copy has gone.
+  const volume = cluster.diskOf(standby.nodeId)
+  standby.disk.space = () => ({ freeBytes: 2 ** 30, totalBytes: 2 ** 30 })
+  Object.defineProperty(volume, 'freeBytes', {
+    get: () => (standbySegments(standby).length > 0 ? 60_000 : Infinity),
+    set: () => undefined,
+  })
+  await timeline.pass(25_000)
+  assert.match(notesOf(standby), /no longer the standby of shard 0 - too little disk space/)
+  assert.equal(standby.replication.adopted.length, 1)
+})
+
+test('a standby notices a missing file within a minute', async () => {
+  const { cluster, timeline, standby, third } = await withStandby()
+  standby.files.remove(standbySegments(standby)[0]!)
+  await timeline.pass(65_000)
+  assert.match(notesOf(standby), /no longer the standby of shard 0 - ENOENT/)
+  assert.equal(standbyIn(cluster), third)
+})
+
 test('a standby that cannot write gives way, and says why', async () => {
   const { cluster, timeline, leader, standby, third, publish } = await withStandby()
   standby.disk.fail('open', () => new Error('EIO'), /^\d+\.log$/)
@@ -161,6 +216,19 @@ test('a copy is not used if NATS has gone back to an earlier record', async () =
   leader.kill()
   for (; stream.last > last; stream.last--) stream.records.delete(stream.last)
   await untilReplaced()
+  assert.deepEqual(await drain(), range(0, 20))
+})
+
+test('a copy is not used after another term with the same number, which NATS has forgotten', async () => {
+  const { cluster, leader, standby, untilReplaced, drain } = await withStandby()
+  // What the standby has followed then differs from what the stream says.
+  Object.defineProperty(leader.coordinator.shards.led.get(0), 'writer', { value: 'forgotten' })
+  await cluster.timeline.pass(3_000)
+  standby.link.readBytes = 0
+  leader.kill()
+  await untilReplaced()
+  assert.equal(leaderOf(cluster), standby)
+  assert.ok(standby.link.readBytes > 20 * padding.length)
   assert.deepEqual(await drain(), range(0, 20))
 })
 

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import type { ChannelName } from '@tsq/protocol'
+
 import {
   assertWithin,
   DELIVERY_AFTER_KILL,
@@ -51,6 +53,13 @@ test('it does not pass the shard on before that', async () => {
   void leaderOf(cluster)!.stop()
   await timeline.until(() => deliveries.length > 0, 10_000, 10)
   assertWithin('delivering', timeline.now - seenMs, [LEASE_MS, LEASE_MS + 1_000])
+})
+
+test('it confirms no change before that, so a former leader with a lease sees none', async () => {
+  const { cluster, timeline, seenMs } = await afterLostMachine()
+  await timeline.until(() => leaderOf(cluster) !== undefined, 2_000, 10)
+  await cluster.change({ kind: 'create', channel: 'other' as ChannelName })
+  assertWithin('confirming', timeline.now - seenMs, [LEASE_MS, LEASE_MS + 1_000])
 })
 
 test('the election of another stream delays no failover', async () => {

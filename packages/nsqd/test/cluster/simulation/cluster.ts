@@ -5,8 +5,10 @@ import { Timeline } from '@tsq/testing/simulation'
 
 import type { Change } from '../../../src/cluster/catalog/changes.ts'
 import { allPartitions } from '../../../src/cluster/catalog/entry.ts'
+import type { ShardLeader } from '../../../src/cluster/shards/shard-leader.ts'
 import { decodeOwnerRecord } from '../../../src/replication/term/owner-record.ts'
 import { ENTRY, readRecord } from '../../../src/replication/record/record.ts'
+import { LEASE_MS } from '../faults/documented.ts'
 import { type ClientContext, TOPIC } from './clients.ts'
 import { Volume } from './disk.ts'
 import { History } from './history.ts'
@@ -27,8 +29,8 @@ export class SimulatedCluster implements ClientContext {
   /** What actions leave to be done once the cluster has recovered. */
   readonly finalChecks: (() => Promise<void>)[] = []
   readonly #volumes = new Map<number, Volume>()
-  /** By shard. */
-  readonly #lastToDeliver = new Map<number | undefined, string>()
+  /** By stream: the latest term that has delivered, and when each term first did so after it was fenced. */
+  readonly #deliveries = new WeakMap<object, { term: number; fenced: Map<number, number> }>()
   #lastNodeId = 0
 
   constructor(seed: number) {
@@ -72,22 +74,34 @@ export class SimulatedCluster implements ClientContext {
     return this.timeline.wait(node.coordinator.operations.change(topic as TopicName, change))
   }
 
-  /** A node must not deliver while another is allowed to, or once a later leader has delivered. */
+  /** Deliveries follow the order of the terms, and no node delivers while another is allowed to. */
   checkDelivery(node: SimulatedNode, id: string): void {
     const prefix = Number.parseInt(id.slice(0, 6), 16)
     const partitions = allPartitions(node.coordinator.catalog.get(TOPIC)!.layout)
-    const shard = partitions.find(({ idPrefix }) => idPrefix === prefix)?.shard
-    const claimant = this.#claimantOf(shard)
-    if (claimant === node.name) this.#lastToDeliver.set(shard, claimant)
-    const isOvertaken = claimant !== node.name && this.#lastToDeliver.get(shard) === claimant
-    const isRival = (other: SimulatedNode): boolean =>
-      other !== node && other.replication.coordinator?.shards.led.get(shard!)?.mayDeliver === true
-    if (isOvertaken || this.nodes.some(isRival)) {
+    const shard = partitions.find(({ idPrefix }) => idPrefix === prefix)?.shard ?? -1
+    const ledBy = ({ replication }: SimulatedNode) => replication.coordinator?.shards.led.get(shard)
+    const led = ledBy(node)
+    const hasRival = this.nodes.some((other) => other !== node && ledBy(other)?.mayDeliver === true)
+    if (led === undefined || hasRival || this.#isStale(led, node)) {
       this.history.violations.push(`stale delivery: ${id} by ${node.name}`)
     }
   }
 
-  #claimantOf(shard: number | undefined): string | undefined {
+  /** Judged by the stream and the earlier deliveries, and not by what the nodes believe of their leases. */
+  #isStale({ shard, term }: ShardLeader, node: SimulatedNode): boolean {
+    const stream = this.nats.shards.byName.get(String(shard))
+    if (stream === undefined) return true
+    const seen = this.#deliveries.get(stream) ?? { term, fenced: new Map<number, number>() }
+    this.#deliveries.set(stream, seen)
+    if (term < seen.term) return true
+    seen.term = term
+    if (this.#claimantOf(shard) === node.name) return false
+    // A fenced leader gets no more acknowledgements, so it cannot go on for longer than one lease.
+    if (!seen.fenced.has(term)) seen.fenced.set(term, this.timeline.now)
+    return this.timeline.now - seen.fenced.get(term)! >= LEASE_MS
+  }
+
+  #claimantOf(shard: number): string | undefined {
     const stream = this.nats.shards.byName.get(String(shard))
     for (let number = stream?.last ?? 0; number >= (stream?.first ?? 1); number--) {
       const record = stream!.records.get(number)!
