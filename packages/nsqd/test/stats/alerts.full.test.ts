@@ -28,18 +28,20 @@ function promtool(...args: string[]): string {
   return execFileSync('promtool', args, { cwd: FOLDER, encoding: 'utf8' })
 }
 
-/** The metrics of a topic with one partition, which has no leader, and of a schedule that is overdue and failing. */
+/** The metrics of a topic with two partitions, of which one has no leader, and of a schedule that is overdue and failing. */
 function partitionMetricsText(): string {
+  const part = { stats: () => ({ depth: 0 }), channels: new Map() }
+  const lags = { ofPart: () => ({}) }
   const coordinator = {
-    catalog: { get: () => ({ layout: { partitions: [{ shard: 0 }] } }) },
+    catalog: { get: () => ({ layout: { partitions: [{ shard: 0 }, { shard: 1 }] } }) },
     peers: { leaderOf: () => undefined, all: [], self: { id: 'a' } },
     backlogs: { get: () => undefined },
-    shards: { led: new Map() },
+    shards: { led: new Map([[1, { find: () => part }]]), standbyOf: () => ({ lagMs: 0 }) },
     operations: { resizer: { progressOf: () => undefined } },
   }
   const broker = { list: () => [{ name: 'orders', router: {} }], clock: { wallMs: () => 1 } }
   const metrics = new Metrics()
-  partitionMetrics(metrics, { broker, replication: { coordinator } } as never)
+  partitionMetrics(metrics, { broker, lags, replication: { coordinator } } as never)
   const current = {
     failing: [{ name: 'nightly', topic: 'orders' }],
     owned: () => [{ entry: { name: 'nightly', definition: { topic: 'orders' } }, nextMs: 0 }],

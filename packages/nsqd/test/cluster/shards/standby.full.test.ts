@@ -174,7 +174,7 @@ test('a standby gives way to an adoption that needs its space', async () => {
   standby.disk.space = () => ({ freeBytes: 2 ** 30, totalBytes: 2 ** 30 })
   Object.defineProperty(volume, 'freeBytes', {
     get: () => (standbySegments(standby).length > 0 ? 60_000 : Infinity),
-    set: () => undefined,
+    set() {},
   })
   await timeline.pass(25_000)
   assert.match(notesOf(standby), /no longer the standby of shard 0 - too little disk space/)
