@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 
-import { jetstreamManager, type StreamConfig } from '@nats-io/jetstream'
+import { jetstreamManager, type StreamAPI, type StreamConfig } from '@nats-io/jetstream'
 import { connect } from '@nats-io/transport-node'
 import { type NatsCluster, untilStreamIsRouted } from '@tsq/testing'
 
@@ -23,7 +23,7 @@ export async function saveStreams(nats: NatsCluster, file: string): Promise<void
     for await (const { config, state } of streams.list()) {
       if (!SAVED_STREAMS.test(config.name)) continue
       const messages: SavedStream['messages'] = []
-      for (let seq = state.first_seq; seq <= state.last_seq; seq++) {
+      for (let seq = Math.max(state.first_seq, 1); seq <= state.last_seq; seq++) {
         const message = await streams.getMessage(config.name, { seq })
         if (message === null) continue
         const base64 = Buffer.from(message.data).toString('base64')
@@ -60,10 +60,52 @@ export async function loadStreams(nats: NatsCluster, file: string): Promise<void
         // Copies fill a gap. Catalogs keep one message per subject, and other streams have gaps only at the start.
         while (last < seq) last = (await client.publish(subject, Buffer.from(base64, 'base64'))).seq
       }
-      const first = messages[0]!.seq
+      const first = messages[0]?.seq ?? 1
       if (first > 1) await manager.streams.purge(config.name, { seq: first })
       assert.equal((await manager.streams.info(config.name)).state.messages, messages.length)
     }
+  } finally {
+    await connection.close()
+  }
+}
+
+interface StoredMessage {
+  readonly stream: string
+  readonly seq: number
+  readonly text: string
+}
+
+export async function lastMessage(
+  nats: NatsCluster,
+  stream: string,
+  subject: string,
+): Promise<StoredMessage> {
+  const message = await withStreams(nats, (streams) =>
+    streams.getMessage(stream, { last_by_subj: subject }),
+  )
+  assert.ok(message, `${stream} has a message on ${subject}`)
+  return { stream, seq: message.seq, text: Buffer.from(message.data).toString('latin1') }
+}
+
+/** Of the only node's replica stream. */
+export async function lastOwnerRecord(nats: NatsCluster): Promise<StoredMessage> {
+  const names = await withStreams(nats, (streams) => streams.names().next())
+  const [stream = '', ...others] = names.filter((name) => name.startsWith('TSQ_'))
+  assert.deepEqual(others, [])
+  return lastMessage(nats, stream, `tsq.owner.${stream.slice('TSQ_'.length)}`)
+}
+
+export async function deleteStream(nats: NatsCluster, stream: string): Promise<void> {
+  assert.ok(await withStreams(nats, (streams) => streams.delete(stream)))
+}
+
+async function withStreams<T>(
+  nats: NatsCluster,
+  use: (streams: StreamAPI) => Promise<T>,
+): Promise<T> {
+  const connection = await connect({ servers: nats.urls })
+  try {
+    return await use((await jetstreamManager(connection, { timeout: 60_000 })).streams)
   } finally {
     await connection.close()
   }

@@ -11,6 +11,7 @@ import { assertDeferred, fillDeferred, FRAME_MAGIC } from './parts/large-channel
 import { assertSchedules, setSchedules } from './parts/schedules.ts'
 import {
   channelStats,
+  CLUSTER_WAIT,
   deferredBodies,
   drain,
   getJson,
@@ -34,7 +35,6 @@ const RESIZED = { partitions: 1, order_by: 'key', dedupe_by: 'json:/id' }
 const KEYS = ['ann', 'bob', 'cem', 'dan']
 const DEAD_ID = 5
 const DEFERRED = '{"id":"deferred"}'
-const CLUSTER_WAIT = { timeoutMs: 90_000, everyMs: 100 }
 
 const keyOf = (id: number): string => KEYS[id % KEYS.length]!
 const bodyOf = (id: number): string => JSON.stringify({ id })
@@ -48,7 +48,7 @@ function startNode(checkout: string, folder: string, nats: NatsCluster): Promise
   ])
 }
 
-async function untilLeading(
+export async function untilLeading(
   nsqd: DaemonProcess,
   topic = 'invoices',
   count = SETTINGS.partitions,
@@ -83,7 +83,7 @@ async function assertDelivers(
   }
 }
 
-async function createPartitioned(
+export async function createPartitioned(
   nsqd: DaemonProcess,
   topic: string,
   settings: { partitions: number },

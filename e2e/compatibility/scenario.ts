@@ -11,6 +11,7 @@ export const FIXTURES = path.resolve(import.meta.dirname, '../../compatibility/f
 export const THIS_CHECKOUT = path.resolve(import.meta.dirname, '../../..')
 /** Long enough that nothing in a fixture comes due or expires. */
 export const TEN_YEARS_MS = 3_650 * 86_400_000
+export const CLUSTER_WAIT = { timeoutMs: 90_000, everyMs: 100 }
 export const ORDERS = Array.from({ length: 40 }, (_, id) =>
   JSON.stringify({ id, note: 'é'.repeat(100) }),
 )
@@ -64,13 +65,36 @@ export function tsq(checkout: string, args: readonly string[], input = ''): stri
   })
 }
 
+/** Starts a command that a test has to interrupt or to serve. */
+export function spawnTsq(
+  checkout: string,
+  args: readonly string[],
+  nodeFlags: readonly string[] = [],
+): DaemonProcess {
+  return new DaemonProcess([process.execPath, ...nodeFlags, commandOf(checkout), ...args], [])
+}
+
+/** The flag of Node that kills a process right before it writes text that matches the pattern. */
+export function killBeforeWriting(pattern: RegExp): string {
+  const script = new URL('kill-before-writing.js', import.meta.url)
+  script.searchParams.set('pattern', pattern.source)
+  return `--import=${script.href}`
+}
+
+export async function untilKilled(child: DaemonProcess): Promise<void> {
+  await until('the process ends', () => !child.isRunning, CLUSTER_WAIT)
+  assert.equal((await child.ended).signal, 'SIGKILL', child.output)
+}
+
 export async function startNsqd(
   checkout: string,
   dataPath: string,
   flags: readonly string[] = [],
+  nodeFlags: readonly string[] = [],
 ): Promise<DaemonProcess> {
   const nsqd = new DaemonProcess([
     process.execPath,
+    ...nodeFlags,
     commandOf(checkout),
     'nsqd',
     `--data-path=${dataPath}`,

@@ -1,21 +1,26 @@
 // Data that a release stored opens whole. write-fixture.ts shows how it was written; replication's formats have their
-// fixture in packages/nsqd/test/replication, and interop/replication opens the partitions, which need NATS.
+// fixture in packages/nsqd/test/replication, and interop/replication opens the parts that need NATS.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { cpSync, readdirSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
 
+import { checkCheckpoints, missingSections } from './parts/checkpoints.ts'
 import { checkConfiguration } from './parts/configuration.ts'
 import { checkDelivery } from './parts/delivery.ts'
+import { checkFingerprints } from './parts/fingerprints.ts'
 import { checkHttpRecordings } from './parts/http-recordings.ts'
 import { checkLargeChannels } from './parts/large-channels.ts'
 import { checkOutbox } from './parts/outbox.ts'
+import { checkReplayState } from './parts/replay-state.ts'
+import { checkScheduleRuns } from './parts/schedule-runs.ts'
 import { checkSchedules } from './parts/schedules.ts'
+import { checkTenants } from './parts/tenants.ts'
 import {
   channelStats,
   DEAD_ORDERS,
@@ -35,6 +40,7 @@ import {
 } from './scenario.ts'
 
 const FEEDS_FORMAT_1 = '9684ef57'
+const NEED_NATS = ['partitions', 'cluster']
 const NEED_POSTGRES = ['feeds-postgres', 'outbox']
 
 async function checkFeeds(dataPath: string, store: string, release: string) {
@@ -113,12 +119,17 @@ async function checkSettings(folder: string) {
 const CHECKS: Record<string, (folder: string, release: string) => Promise<void> | void> = {
   log: checkLog,
   settings: checkSettings,
+  checkpoints: checkCheckpoints,
   configuration: checkConfiguration,
   delivery: checkDelivery,
+  fingerprints: checkFingerprints,
   'http-recordings': checkHttpRecordings,
   'large-channels': checkLargeChannels,
   outbox: checkOutbox,
+  'replay-state': checkReplayState,
+  'schedule-runs': checkScheduleRuns,
   schedules: checkSchedules,
+  tenants: checkTenants,
 
   async compacted(folder) {
     tsq(THIS_CHECKOUT, ['check', folder])
@@ -162,7 +173,7 @@ for (const release of readdirSync(FIXTURES, { withFileTypes: true }).filter((ent
   entry.isDirectory(),
 )) {
   for (const part of readdirSync(path.join(FIXTURES, release.name))) {
-    if (part === 'partitions') continue
+    if (NEED_NATS.includes(part)) continue
     test(
       `${part} of ${release.name} opens whole`,
       { skip: NEED_POSTGRES.includes(part) && postgresMissing() },
@@ -174,3 +185,12 @@ for (const release of readdirSync(FIXTURES, { withFileTypes: true }).filter((ent
     )
   }
 }
+
+test('the fixtures have every section of a checkpoint', () => {
+  const folders = readdirSync(FIXTURES).map((name) => path.join(FIXTURES, name, 'checkpoints'))
+  assert.deepEqual(
+    missingSections(folders.filter((folder) => existsSync(folder))),
+    [],
+    'let parts/checkpoints.ts write and check these, and record that part in a further fixture',
+  )
+})

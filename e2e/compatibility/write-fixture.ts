@@ -1,7 +1,8 @@
 // Lets a release write the data that stored-data.test.ts opens. Run it once per release, and never change the result:
 //
-//   node e2e/dist/compatibility/write-fixture.js <built checkout of the release> <name of the fixture>
+//   node e2e/dist/compatibility/write-fixture.js <built checkout of the release> <name of the fixture> [part...]
 //
+// Name parts to add a further fixture for a release whose first one lacks them.
 // Dead letters and owner records contain the host name. On Linux, set a neutral one in `unshare --uts` first.
 
 import assert from 'node:assert/strict'
@@ -21,13 +22,19 @@ import { TestPostgres } from '@tsq/testing/postgres'
 import { TempFolder, until } from '@tsq/testing'
 
 import { natsProgram } from '../replication/nats-program.ts'
+import { writeCluster } from './cluster.ts'
 import { writePartitions } from './partitions.ts'
+import { writeCheckpoints } from './parts/checkpoints.ts'
 import { writeConfiguration } from './parts/configuration.ts'
 import { writeDelivery } from './parts/delivery.ts'
+import { writeFingerprints } from './parts/fingerprints.ts'
 import { writeHttpRecordings } from './parts/http-recordings.ts'
 import { writeLargeChannels } from './parts/large-channels.ts'
 import { writeOutbox } from './parts/outbox.ts'
+import { writeReplayState } from './parts/replay-state.ts'
+import { writeScheduleRuns } from './parts/schedule-runs.ts'
 import { writeSchedules } from './parts/schedules.ts'
+import { writeTenants } from './parts/tenants.ts'
 import {
   createChannel,
   DEAD_ORDERS,
@@ -45,13 +52,18 @@ import {
   tsq,
 } from './scenario.ts'
 
-const [release = '', name = ''] = process.argv.slice(2)
-assert.ok(name !== '', 'usage: write-fixture.js <checkout> <name>')
+const [release = '', name = '', ...chosen] = process.argv.slice(2)
+assert.ok(name !== '', 'usage: write-fixture.js <checkout> <name> [part...]')
+assert.ok(!existsSync(path.join(FIXTURES, name)), `the fixture ${name} exists, and never changes`)
 using work = new TempFolder('fixture')
+/** The first release had only the log. */
+const hasFeeds = existsSync(path.join(release, 'packages/feeds'))
 /** Compaction, backups and format 2 of feeds came in the same release as partitions. */
 const hasPartitions = existsSync(path.join(release, 'packages/nsqd/src/cluster'))
-/** Everything in `parts/` came in the same release as schedules. */
+/** Whether it is 0.2.0 or later. */
 const hasSchedules = existsSync(path.join(release, 'packages/nsqd/src/schedules'))
+/** Whether it is later than 0.2.0. */
+const hasClusterBackups = existsSync(path.join(release, 'packages/nsqd/src/cluster-backup'))
 
 function folder(part: string): string {
   mkdirSync(work.at(part), { recursive: true })
@@ -166,35 +178,60 @@ async function writeFeeds(dataPath: string, store: string): Promise<void> {
   await nsqd.stop()
 }
 
-await writeLog()
-// The first release had only the log.
-if (existsSync(path.join(release, 'packages/feeds'))) {
-  await writeSettings()
+function writeRecording(into: string): void {
   const lines = RECORDED.map((publish) => JSON.stringify(publish)).join('\n')
-  tsq(release, ['recording', 'cut', `--output=${folder('recording')}/traffic.tsqrec`, '-'], lines)
-  await writeFeeds(folder('feeds-level'), `--data-path=${folder('feeds-level')}`)
+  tsq(release, ['recording', 'cut', `--output=${into}/traffic.tsqrec`, '-'], lines)
+}
+
+async function writeFeedsInPostgres(into: string): Promise<void> {
   await using postgres = await TestPostgres.start()
-  await writeFeeds(folder('feeds-postgres'), `--postgres-url=${postgres.url}`)
-  writeFileSync(
-    work.at('feeds-postgres/dump.sql'),
-    execFileSync('pg_dump', ['--no-owner', postgres.url]),
-  )
+  await writeFeeds(into, `--postgres-url=${postgres.url}`)
+  writeFileSync(path.join(into, 'dump.sql'), execFileSync('pg_dump', ['--no-owner', postgres.url]))
 }
-if (hasPartitions) {
-  await writeCompacted()
-  for (const part of ['log', 'settings']) {
-    tsq(release, ['backup', work.at(part), path.join(folder('backup'), `${part}.tsqbackup`)])
+
+function writeBackups(into: string): void {
+  for (const part of ['log', 'settings', ...(hasSchedules ? ['schedules'] : [])]) {
+    tsq(release, ['backup', work.at(part), path.join(into, `${part}.tsqbackup`)])
   }
-  await writePartitions(release, folder('partitions'), await natsProgram(), hasSchedules)
 }
-if (hasSchedules) {
-  await writeLargeChannels(release, folder('large-channels'))
-  await writeSchedules(release, folder('schedules'))
-  tsq(release, ['backup', work.at('schedules'), work.at('backup/schedules.tsqbackup')])
-  await writeDelivery(release, folder('delivery'))
-  await writeConfiguration(release, folder('configuration'))
-  writeHttpRecordings(release, folder('http-recordings'))
-  await writeOutbox(release, folder('outbox'))
+
+/** By part, in the order of writing: whether the release can write it, and how. */
+const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]> = {
+  log: [true, writeLog],
+  settings: [hasFeeds, writeSettings],
+  recording: [hasFeeds, writeRecording],
+  'feeds-level': [hasFeeds, (into) => writeFeeds(into, `--data-path=${into}`)],
+  'feeds-postgres': [hasFeeds, writeFeedsInPostgres],
+  compacted: [hasPartitions, writeCompacted],
+  partitions: [
+    hasPartitions,
+    async (into) => writePartitions(release, into, await natsProgram(), hasSchedules),
+  ],
+  'large-channels': [hasSchedules, (into) => writeLargeChannels(release, into)],
+  schedules: [hasSchedules, (into) => writeSchedules(release, into)],
+  backup: [hasPartitions, writeBackups],
+  delivery: [hasSchedules, (into) => writeDelivery(release, into)],
+  configuration: [hasSchedules, (into) => writeConfiguration(release, into)],
+  'http-recordings': [hasSchedules, (into) => writeHttpRecordings(release, into)],
+  outbox: [hasSchedules, (into) => writeOutbox(release, into)],
+  checkpoints: [hasSchedules, (into) => writeCheckpoints(release, into)],
+  'schedule-runs': [hasSchedules, (into) => writeScheduleRuns(release, into)],
+  'replay-state': [hasSchedules, (into) => writeReplayState(release, into)],
+  cluster: [
+    hasSchedules,
+    async (into) => writeCluster(release, into, await natsProgram(), hasClusterBackups),
+  ],
+  tenants: [hasClusterBackups, (into) => writeTenants(release, into)],
+  fingerprints: [hasClusterBackups, (into) => writeFingerprints(release, into)],
+}
+
+const possible = Object.keys(WRITERS).filter((part) => WRITERS[part]![0])
+for (const part of chosen) {
+  assert.ok(possible.includes(part), `${part} is not among the parts: ${possible.join(', ')}`)
+}
+for (const part of possible.filter((one) => chosen.length === 0 || chosen.includes(one))) {
+  process.stdout.write(`writing ${part}\n`)
+  await WRITERS[part]![1](folder(part))
 }
 cpSync(work.path, path.join(FIXTURES, name), {
   recursive: true,

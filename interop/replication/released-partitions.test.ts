@@ -4,13 +4,14 @@ import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { TempFolder } from '@tsq/testing'
+import type * as Cluster from '../../e2e/compatibility/cluster.ts'
 import type * as Partitions from '../../e2e/compatibility/partitions.ts'
 import { buildNatsServer } from '../build.ts'
 import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 const FIXTURES = join(repositoryFolder, 'e2e', 'compatibility', 'fixtures')
-const MODULE = join(repositoryFolder, 'e2e', 'dist', 'compatibility', 'partitions.js')
+const MODULES = join(repositoryFolder, 'e2e', 'dist', 'compatibility')
 
 for (const release of readdirSync(FIXTURES)) {
   const fixture = join(FIXTURES, release, 'partitions')
@@ -19,11 +20,26 @@ for (const release of readdirSync(FIXTURES)) {
     test(`partitions of ${release} open whole on a node with ${disk}`, async (t) => {
       const natsServer = await prepareOrSkip(t, buildNatsServer)
       if (natsServer === undefined) return
-      const { checkPartitions } = (await import(MODULE)) as typeof Partitions
+      const { checkPartitions } = (await import(
+        join(MODULES, 'partitions.js')
+      )) as typeof Partitions
       using copy = new TempFolder('compatibility')
       cpSync(fixture, copy.path, { recursive: true })
       if (disk === 'an empty disk') rmSync(copy.at('node'), { recursive: true })
       await checkPartitions(copy.path, natsServer, release)
     })
   }
+}
+
+for (const release of readdirSync(FIXTURES)) {
+  const fixture = join(FIXTURES, release, 'cluster')
+  if (!existsSync(fixture)) continue
+  test(`the interrupted work of a cluster of ${release} completes`, async (t) => {
+    const natsServer = await prepareOrSkip(t, buildNatsServer)
+    if (natsServer === undefined) return
+    const { checkCluster } = (await import(join(MODULES, 'cluster.js'))) as typeof Cluster
+    using copy = new TempFolder('compatibility')
+    cpSync(fixture, copy.path, { recursive: true })
+    await checkCluster(copy.path, natsServer)
+  })
 }

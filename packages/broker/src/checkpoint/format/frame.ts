@@ -163,6 +163,12 @@ export class Frame {
     return { ...position, ...readFlags(bytes), ...(writtenMs === 0 ? {} : { writtenMs }) }
   }
 
+  /** The size of each section in bytes. */
+  get sectionBytes(): Record<string, number> {
+    const lengthOf = (index: number): number => this.bytes.readUInt32BE(LENGTHS_OFFSET + index * 4)
+    return Object.fromEntries(SECTIONS.map((name, index) => [name, lengthOf(index)]))
+  }
+
   forEachRange(
     section: 'changed' | 'dropped' | 'held',
     visit: (from: number, to: number) => void,
