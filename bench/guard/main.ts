@@ -11,11 +11,12 @@ import { buildClone, cloneCommit, resolveCommit } from '@tsq/testing/checkout'
 import { killRunningNsqds } from '../nsqd.ts'
 import { UsageError } from '../options.ts'
 import { compare, type Comparison, LIMIT, type Side } from './compare.ts'
+import { HTTP } from './http.ts'
 import { PARTITIONED } from './partitioned.ts'
 import { SINGLE_NODE } from './single-node.ts'
 import type { GuardedWorkload } from './workload.ts'
 
-const WORKLOADS = [...SINGLE_NODE, PARTITIONED]
+const WORKLOADS = [...SINGLE_NODE, ...HTTP, PARTITIONED]
 const PERCENT = Math.round((LIMIT - 1) * 100)
 const USAGE = `Usage: npm run bench:guard -- <commit | built checkout> [options]
 
