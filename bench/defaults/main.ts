@@ -1,6 +1,5 @@
 // Clients with default options against tsq, NSQ and a bare Node server, in alternating runs: node bench/dist/defaults/main.js --help
 
-import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { parseArgs } from 'node:util'
@@ -9,9 +8,9 @@ import { findFreePort, NatsCluster, TempFolder } from '@tsq/testing'
 
 import { Server } from '../brokers/server.ts'
 import { median } from '../metrics.ts'
+import { buildTools, built, flagsOf, IN_MEMORY, ROOT } from './programs.ts'
 import { type Target, type Tools, type Work, WORKS } from './workloads.ts'
 
-const ROOT = path.resolve(import.meta.dirname, '../../..')
 /** Linux reports CPU time in ticks of 10 ms. */
 const MICROS_PER_TICK = 10_000
 const HELP = `Usage: node bench/dist/defaults/main.js [options]
@@ -50,15 +49,6 @@ interface Sample {
   readonly userMicros: number
 }
 
-function built(program: string): string {
-  const script = path.join(ROOT, 'interop/dist/build.js')
-  return execFileSync(process.execPath, [script, program], { encoding: 'utf8' }).trim()
-}
-
-function flagsOf({ tcp, http, folder }: Target): string[] {
-  return [`--tcp-address=${tcp}`, `--http-address=${http}`, `--data-path=${folder}`]
-}
-
 function portOf(address: string): string {
   return address.split(':')[1]!
 }
@@ -81,7 +71,7 @@ function contenders(nsqd: string): Contender[] {
     {
       name: 'NSQ, in memory',
       can: ({ isReplicated }) => !isReplicated,
-      command: (to) => [nsqd, ...flagsOf(to), '--mem-queue-size=10000000'],
+      command: (to) => [nsqd, ...flagsOf(to), IN_MEMORY],
     },
     {
       name: 'Bare Node server',
@@ -135,9 +125,7 @@ async function main(): Promise<void> {
   const works = WORKS.filter(({ id }) => given.only?.split(',').includes(id) ?? true)
   if (works.length === 0) throw new Error(`--only=${given.only} names no workload; see --help`)
   using folder = new TempFolder('go-nsq')
-  const tools = { writer: built('bench_writer'), goClient: folder.at('go-nsq') }
-  const cwd = path.join(ROOT, 'bench/client/go-nsq')
-  execFileSync('go', ['build', '-o', tools.goClient, '.'], { cwd })
+  const tools = buildTools(folder.path)
   const all = contenders(built('nsqd'))
   const samples = new Map<string, Sample[]>()
   for (let repeat = 0; repeat < Number(given.repeats); repeat++) {

@@ -18,6 +18,7 @@ export interface Target {
 
 export interface Tools {
   readonly writer: string
+  readonly reader: string
   readonly goClient: string
 }
 
@@ -37,14 +38,22 @@ export interface Work {
   run(target: Target, tools: Tools, seconds: number): Promise<Result>
 }
 
+/** Runs NSQ's `bench_writer` or `bench_reader`, which open one connection for each of Go's processors. */
+export async function runNsqBench(
+  program: string,
+  { tcp }: Target,
+  seconds: number,
+  flag: string,
+): Promise<Result> {
+  const flags = [`-nsqd-tcp-address=${tcp}`, '-size=200', `-runfor=${seconds}s`, flag]
+  const { stderr } = await run(program, flags, { env: { ...process.env, GOMAXPROCS: '2' } })
+  const perSecond = Number(/ ([\d.]+)ops\/s/.exec(stderr)?.[1])
+  return { messages: perSecond * seconds, perSecond }
+}
+
 function benchWriter(batch: number): Work['run'] {
-  return async ({ tcp }, { writer }, seconds) => {
-    const flags = ['-size=200', `-batch-size=${batch}`, `-runfor=${seconds}s`]
-    const env = { ...process.env, GOMAXPROCS: '2' }
-    const { stderr } = await run(writer, [`-nsqd-tcp-address=${tcp}`, ...flags], { env })
-    const perSecond = Number(/ ([\d.]+)ops\/s/.exec(stderr)?.[1])
-    return { messages: perSecond * seconds, perSecond }
-  }
+  return (target, { writer }, seconds) =>
+    runNsqBench(writer, target, seconds, `-batch-size=${batch}`)
 }
 
 async function wrk({ http, folder }: Target, _tools: Tools, seconds: number): Promise<Result> {
@@ -60,12 +69,12 @@ async function wrk({ http, folder }: Target, _tools: Tools, seconds: number): Pr
 }
 
 async function fill({ tcp }: Target, { goClient }: Tools, seconds: number): Promise<void> {
-  const count = String(seconds * BACKLOG_PER_SECOND)
+  const count = String(Math.round(seconds * BACKLOG_PER_SECOND))
   await run(goClient, ['publish', tcp, 'bench', '10', '200', count, String(BODY.length)])
 }
 
 async function consume({ tcp }: Target, { goClient }: Tools, seconds: number): Promise<Result> {
-  const messages = seconds * BACKLOG_PER_SECOND
+  const messages = Math.round(seconds * BACKLOG_PER_SECOND)
   const { stdout } = await run(goClient, ['consume', tcp, 'bench', '1', '1', String(messages)])
   return { messages, perSecond: messages / (JSON.parse(stdout) as { seconds: number }).seconds }
 }
