@@ -52,7 +52,7 @@ async function measureOnce(
   using folder = new TempFolder('headline')
   const [port, httpPort] = [await findFreePort(), await findFreePort()]
   const target = { tcp: `127.0.0.1:${port}`, http: `127.0.0.1:${httpPort}`, folder: folder.path }
-  // Both servers open the HTTP port after the TCP port.
+  // Neither server opens its TCP port later than this one.
   const server = await Server.start([...command, ...flagsOf(target)], httpPort)
   try {
     const rate = await headline.measure(target, tools, seconds)
