@@ -160,10 +160,11 @@ async function assertEpoch(nsqd: DaemonProcess, channel: string): Promise<void> 
   assert.equal(epochs[1], epochs[0])
 }
 
+const firstTime = (bodies: string[]): string[] => bodies.map((body) => `${body} 1`)
+const fillerOf = (channel: string): string[] => (channel === 'plain' ? [] : FILLER)
+
 export async function checkCheckpoints(folder: string): Promise<void> {
   await using nsqd = await startNsqd(THIS_CHECKOUT, folder, FLAGS)
-  const firstTime = (bodies: string[]): string[] => bodies.map((body) => `${body} 1`)
-  const fillerOf = (channel: string): string[] => (channel === 'plain' ? [] : FILLER)
   for (const channel of CHANNELS) {
     assert.equal((await channelStats(nsqd, TOPIC, channel))?.paused, true, channel)
     const deferred = await peek(nsqd, TOPIC, channel, 'deferred')

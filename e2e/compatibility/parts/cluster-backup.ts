@@ -43,14 +43,15 @@ export async function publishKeyed(
   for (const id of ids) await post(nsqd, `/pub?topic=${topic}&key=${keyOf(id)}`, bodyOf(id))
 }
 
+const byKey = (texts: string[]): string[][] =>
+  KEYS.map((key) => texts.filter((text) => text.startsWith(key)))
+
 /** Each once, and each key in order. */
 export async function assertKeyed(
   nsqd: DaemonProcess,
   topic: string,
   ids: readonly number[],
 ): Promise<void> {
-  const byKey = (texts: string[]): string[][] =>
-    KEYS.map((key) => texts.filter((text) => text.startsWith(key)))
   const received = await drain(nsqd, topic, 'billing', ids.length)
   assert.deepEqual(byKey(received), byKey(ids.map((id) => keyOf(id) + bodyOf(id))), topic)
 }

@@ -12,6 +12,8 @@ const FILES = ['sessions.tsqrec', 'sessions.har']
 const USERS = ['ann', 'bob']
 const SECRET = '5f0c9d27b1e84a63'
 
+const cookieOf = (user: string): string => `session=${SECRET}${user}`
+
 /** Each exchange has its own connection, from the same address. */
 function exchange(
   index: number,
@@ -30,7 +32,6 @@ function exchange(
 }
 
 export function writeFingerprints(release: string, folder: string): void {
-  const cookieOf = (user: string): string => `session=${SECRET}${user}`
   const lines = [
     ...USERS.map((user, i) => exchange(i, `/login/${user}`, [], [['Set-Cookie', cookieOf(user)]])),
     ...USERS.map((user, i) => exchange(2 + i, `/cart/${user}`, [['Cookie', cookieOf(user)]], [])),
