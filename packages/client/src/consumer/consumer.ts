@@ -341,7 +341,8 @@ export class Consumer<Data = unknown>
         : { message: except, isAwaiting: () => true }
     const shutdown = this.#shutDown()
     shutdown.onRequested(except)
-    return caller === undefined ? shutdown.done : shutdown.doneExcept(caller)
+    if (caller === undefined) return shutdown.done
+    return shutdown.doneExcept(caller, except === undefined && caller.isInDoubt !== true)
   }
 
   /** As {@link close}, for `await using`. */

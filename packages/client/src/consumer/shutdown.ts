@@ -10,6 +10,7 @@
 import { startTimeout } from '../timers.ts'
 import type { Deliveries } from './deliveries.ts'
 import type { Caller, Handlers } from './handling/handlers.ts'
+import { watchForHiddenAwait } from './handling/hidden-await.ts'
 import type { LoopStyle, MessageStream } from './handling/message-stream.ts'
 import type { Message } from './message.ts'
 import type { Subscriptions } from './subscriptions.ts'
@@ -109,10 +110,19 @@ export class Shutdown {
    * For a handler that closes its own consumer, and would otherwise wait for itself. Resolves when only such handlers and
    * their messages are left.
    *
-   * A handler may call `close()` without awaiting it, and whatever does await it must then wait for that handler too. After
-   * an `await` in this function, the stack trace has exactly the functions that await its result.
+   * A handler may call `close()` without awaiting it, and whatever does await it must then wait for that handler too.
+   *
+   * @param mayBeHidden whether to look for a wait that the stack trace does not show.
    */
-  async doneExcept(caller: Caller): Promise<void> {
+  doneExcept(caller: Caller, mayBeHidden: boolean): Promise<void> {
+    let isHidden: (() => boolean) | undefined
+    const done = this.#followCaller(caller, () => isHidden?.() === true)
+    if (mayBeHidden) isHidden = watchForHiddenAwait()
+    return done
+  }
+
+  /** After an `await` in this function, the stack trace has the functions that await its result, unless the wait is hidden. */
+  async #followCaller(caller: Caller, isHidden: () => boolean): Promise<void> {
     const callers = this.#callers
     const isDone = (): boolean =>
       this.#isClosed || this.#isOverdue || (callers.has(caller) && this.#areOthersDone(callers))
@@ -120,7 +130,7 @@ export class Shutdown {
     let heldChecks = 0
     do {
       await this.#until(isDone, CALLER_CHECK_MS)
-      if (caller.isAwaiting()) callers.add(caller)
+      if (caller.isAwaiting() || isHidden()) callers.add(caller)
       else callers.delete(caller)
       const isHeld = !callers.has(caller) && this.#areOthersDone(this.#suspects)
       if (isHeld && ++heldChecks === ADVICE_AFTER_MS / CALLER_CHECK_MS) this.#adviseCaller()

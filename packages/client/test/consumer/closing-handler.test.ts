@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { setImmediate } from 'node:timers/promises'
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { silentLogger } from '../../src/logger.ts'
 import { consumerOf, deliver, finalCommands, gate, id } from '../support/consumers.ts'
 import { FakeNsqd } from '../support/fake-nsqd.ts'
@@ -27,10 +27,110 @@ for (const how of ['with except', 'without except']) {
   })
 }
 
-/** A promise with two reactions ends the async stack trace. */
-function untraceable(closing: Promise<void>): Promise<void> {
+type Way = (close: () => Promise<void>, work: () => Promise<void>) => PromiseLike<unknown>
+
+/** How async functions run when they are compiled for ES2016. */
+function downleveled(steps: Generator<Promise<void>>): Promise<void> {
+  return new Promise((resolve) => {
+    const step = (): void => {
+      const next = steps.next()
+      if (next.done) resolve()
+      else void next.value.then(step)
+    }
+    step()
+  })
+}
+
+function wrapped(promise: Promise<void>): Promise<void> {
+  return new Promise<void>((resolve) => {
+    void (async () => resolve(await promise))()
+  }).finally(() => {})
+}
+
+function withTwoReactions(promise: Promise<void>): Promise<void> {
+  promise.catch(() => {})
+  void promise.then(() => {})
+  return promise
+}
+
+/** Each ends the async stack trace. */
+const HIDDEN_WAITS: Record<string, Way> = {
+  'a second reaction': (close) => withTwoReactions(close()),
+  'a callback': (close) => new Promise<void>((resolve) => void close().then(() => resolve())),
+  'a wrapper': (close) => wrapped(close()),
+  'a thenable': async (close) => {
+    const closing = close()
+    // oxlint-disable-next-line unicorn/no-thenable -- it stands for a promise library
+    await { then: (next: () => void) => closing.then(() => next()) }
+  },
+  'a generator': (close) =>
+    downleveled(
+      (function* () {
+        yield close()
+      })(),
+    ),
+}
+
+const OTHER_WAITS: Record<string, Way> = {
+  'new work': (close, work) => (void withTwoReactions(close()), work()),
+  'new work after a wrapper': (close, work) => (void wrapped(close()), work()),
+  'earlier work': (close, work) => [work(), close()][0]!,
+  'a callback': (close, work) => {
+    let end: () => void
+    void work().then(() => end())
+    return new Promise<void>((resolve) => {
+      end = resolve
+      void close()
+    })
+  },
+  'a generator': (close, work) =>
+    downleveled(
+      (function* () {
+        void close()
+        yield work()
+      })(),
+    ),
+}
+
+/** Returns whether the handler's work had ended when its `close()` resolved, and the warnings. */
+async function closeFromHandler(way: Way): Promise<[boolean, string[]]> {
+  await using fake = await FakeNsqd.start()
+  const warnings: string[] = []
+  const consumer = consumerOf(fake, { closeTimeoutMs: 3_000, logger: loggerOf(warnings) })
+  let hasWorked = false
+  const work = async (): Promise<void> => {
+    await sleep(100)
+    hasWorked = true
+  }
+  const closed = new Promise<boolean>((resolve) => {
+    const close = async (): Promise<void> => {
+      await consumer.close()
+      resolve(hasWorked)
+    }
+    consumer.run(() => way(close, work))
+  })
+  await deliver(fake, 1)
+  assert.deepEqual(await finalCommands(fake), ['CLS', `FIN ${id(0)}`])
+  return [await closed, warnings]
+}
+
+for (const [name, way] of Object.entries(HIDDEN_WAITS)) {
+  void test(`close does not wait for a handler that waits for it through ${name}`, async () => {
+    assert.deepEqual(await closeFromHandler(way), [false, []])
+  })
+}
+
+for (const [name, way] of Object.entries(OTHER_WAITS)) {
+  void test(`close waits for a handler that has called it and waits for ${name}`, async () => {
+    assert.deepEqual(await closeFromHandler(way), [true, []])
+  })
+}
+
+/** Two reactions end the async stack trace, and other work comes first. */
+async function untraceable(closing: Promise<void>): Promise<void> {
   closing.catch(() => {})
-  return closing
+  await setImmediate()
+  await closing
 }
 
 void describe('a wait for close that cannot be traced', { concurrency: true }, () => {

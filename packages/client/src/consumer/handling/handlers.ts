@@ -41,6 +41,8 @@ export interface Caller {
   readonly message: Message
   /** Whether it is awaiting the async function that calls this. */
   isAwaiting(): boolean
+  /** Set if the call may have come from the loop of another consumer. */
+  readonly isInDoubt?: boolean
 }
 
 /** One running handler. Slots are reused. */

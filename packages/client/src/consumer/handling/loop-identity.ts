@@ -35,6 +35,11 @@ export class LoopIdentity {
     for (const other of this.#others()) other.#isAmbiguous = true
   }
 
+  /** Whether another loop of the same function is in its body. */
+  get hasBusyTwin(): boolean {
+    return this.#others().some((other) => other.#isInBody())
+  }
+
   /** Returns a test of whether this loop is awaiting the function that calls the test. Undefined if it cannot be. */
   watchCall(): (() => boolean) | undefined {
     if (this.#definition === undefined || this.#isAmbiguous || !this.#isOnStack()) return undefined

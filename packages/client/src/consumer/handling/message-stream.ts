@@ -58,7 +58,7 @@ export class MessageStream<Data = unknown> implements AsyncIterableIterator<Mess
     const message = this.unsettled
     if (message === undefined || this.#style === 'concurrent' || this.#hasLeft) return undefined
     const isAwaiting = this.identity.watchCall()
-    return isAwaiting && { message, isAwaiting }
+    return isAwaiting && { message, isAwaiting, isInDoubt: this.identity.hasBusyTwin }
   }
 
   /** @internal */
