@@ -95,6 +95,7 @@ export {
 export { limitHint, withLimitHint } from './limit-hint.ts'
 export { encodeHeaders, RawJson } from './encode-headers.ts'
 export { Histogram } from './histogram.ts'
+export { PARTITION_TAG_BYTES, readPartitionTag, withPartitionTag } from './partition-tag.ts'
 export { decodeReceipt, encodeReceipt } from './receipt.ts'
 export type { Receipt } from './receipt.ts'
 export { homeOf } from './rendezvous.ts'

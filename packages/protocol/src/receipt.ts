@@ -9,7 +9,7 @@ const ID_AT = RESPONSE_OK.length
 const TRACE_ID_AT = ID_AT + MESSAGE_ID_BYTES / 2
 const SEQUENCE_AT = TRACE_ID_AT + 8
 const FRAME_BYTES_AT = SEQUENCE_AT + 8
-const RECEIPT_BYTES = FRAME_BYTES_AT + 4
+export const RECEIPT_BYTES = FRAME_BYTES_AT + 4
 
 /** Where a message was stored. */
 export interface Receipt {

@@ -14,6 +14,8 @@ export interface Publisher {
     Intake,
     'publish' | 'publishWithHeaders' | 'publishMany' | 'publishFor' | 'outcomeOf' | 'awaitAck'
   >
+  /** Equal on all nodes that would have stored each of its messages in the same partition. Absent unless that is so. */
+  readonly partitionTag?: number | undefined
   /** Where the message with this number is stored, once it is acknowledged. Undefined for a duplicate. */
   receiptOf(sequence: number): Receipt | undefined
 }

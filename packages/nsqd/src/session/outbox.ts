@@ -1,7 +1,7 @@
 // Hot: everything sent to a connection goes through here.
 
 import type { Lender, Publisher } from '@tsq/broker'
-import { encodeError, encodeResponse, RESPONSE_OK } from '@tsq/protocol'
+import { encodeError, encodeResponse, RESPONSE_OK, withPartitionTag } from '@tsq/protocol'
 
 import { failedPublish, type PublishCommand } from './commands/publishing.ts'
 import type { Transport } from './transport.ts'
@@ -43,6 +43,7 @@ export interface OutboxEvents {
  * gathered write, responses before messages, since many clients expect the next frame to be their response.
  */
 export class Outbox {
+  sendsPartitionTags = false
   readonly #transport: Transport
   readonly #events: OutboxEvents
   /** Responses that are ready to send. */
@@ -57,6 +58,8 @@ export class Outbox {
   #replyCount = 0
   /** Whether the next publish can share the last reply. Publishes of one turn can, since they are committed together. */
   #canMerge = false
+  /** The last tagged `OK`, for reuse. */
+  #tagged: { readonly tag: number; readonly frame: Buffer } | undefined
   #lenders: Lender[] = []
   /** The lenders of each unfinished write, oldest first. */
   readonly #lent: Lender[][] = []
@@ -151,7 +154,9 @@ export class Outbox {
           )
           return undefined
         }
-        if (reply.receipt === undefined) this.#pushOks(reply.count)
+        const tag = this.sendsPartitionTags ? reply.topic.partitionTag : undefined
+        if (tag !== undefined) this.#pushTagged(reply, tag)
+        else if (reply.receipt === undefined) this.#pushOks(reply.count)
         else this.#responses.push(reply.receipt())
       }
       reply.topic = undefined
@@ -170,6 +175,16 @@ export class Outbox {
       this.#responses.push(some === 1 ? OK_FRAME : OK_FRAMES.subarray(0, some * OK_FRAME.length))
       left -= some
     }
+  }
+
+  #pushTagged({ receipt, count }: Reply, tag: number): void {
+    if (receipt !== undefined) {
+      this.#responses.push(withPartitionTag(receipt(), tag))
+      return
+    }
+    if (this.#tagged?.tag !== tag) this.#tagged = { tag, frame: withPartitionTag(OK_FRAME, tag) }
+    const { frame } = this.#tagged
+    this.#responses.push(count === 1 ? frame : Buffer.allocUnsafe(count * frame.length).fill(frame))
   }
 
   #write(): void {

@@ -239,6 +239,7 @@ export class Session
     if (this.#identityBytes === 0) this.subscriber.locality = localityOf(identity, this.options)
     this.#identityBytes = bytes
     this.identity = identity
+    this.#outbox.sendsPartitionTags = identity.takesPartitionTags
     this.#heartbeat.start(this.heartbeatIntervalMs)
   }
 

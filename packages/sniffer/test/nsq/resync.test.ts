@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { encodeResponse, withPartitionTag } from '@tsq/protocol'
+
+import { findFrame } from '../../src/nsq/resync/frame-search.ts'
 import { startAnywhere, type Kind, KINDS, decodeWithHoles } from './resync.ts'
 
 const SEEDS = [1, 2]
@@ -17,3 +20,9 @@ for (const kind of Object.keys(KINDS) as Kind[]) {
     for (const seed of SEEDS) decodeWithHoles(kind, seed)
   })
 }
+
+test('a search finds responses that have a partition tag', () => {
+  const frame = withPartitionTag(encodeResponse('OK'), 0x12345678)
+  const stream = Buffer.concat(Array.from({ length: 6 }, () => frame))
+  assert.equal(findFrame(stream, 1, 0, 1_024), frame.length)
+})

@@ -28,11 +28,14 @@ const MAX_REPORTED_RESULTS = 1_024
 /** What a publisher needs of its topic's router. */
 export interface Routes {
   readonly name: TopicName
+  readonly generation: number
   readonly isClosed: boolean
   readonly refusal: string | undefined
   readonly target: Buffer
   targetFor(channel: ChannelName): Buffer
-  forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder
+  /** Undefined for a message with neither a key nor an id. */
+  forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder | undefined
+  anyForwarder(): Forwarder
   /** For the partitions that may know the message's id from before the count changed. Valid until the next call. */
   probersFor(source: Buffer, headers: number, body: number, end: number): readonly Forwarder[]
   onDefect(error: unknown): void
@@ -46,6 +49,7 @@ export class RoutedPublisher implements Publisher, Sender {
   readonly name: TopicName
   readonly intake = this
   failedNumber = Infinity
+  partitionTag: number | undefined
   readonly #routes: Routes
   /** For each message from `#firstNumber` on: its result, and the id prefix of its partition. */
   readonly #results: number[] = []
@@ -58,6 +62,7 @@ export class RoutedPublisher implements Publisher, Sender {
 
   constructor(routes: Routes) {
     this.name = routes.name
+    this.partitionTag = routes.generation | 0
     this.#routes = routes
   }
 
@@ -106,7 +111,12 @@ export class RoutedPublisher implements Publisher, Sender {
     if (refusal !== undefined) throw new PublishFailure(refusal)
     const headers = kind === KIND.withHeaders ? start + HEADERS_LENGTH_BYTES : start
     const body = kind === KIND.withHeaders ? headers + source.readUInt16BE(start) : start
-    const forwarder = this.#routes.forwarderFor(source, headers, body, end)
+    let forwarder = this.#routes.forwarderFor(source, headers, body, end)
+    if (forwarder === undefined) {
+      // It stays in a partition of this node, so a client that sent all such messages here would leave the others idle.
+      this.partitionTag = undefined
+      forwarder = this.#routes.anyForwarder()
+    }
     const number = this.endSequence
     forwarder.add(this, number, target, kind, delayMs, source, start, end)
     this.#results.push(PENDING)

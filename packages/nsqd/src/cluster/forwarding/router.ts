@@ -97,11 +97,14 @@ export class Router implements TopicRouter, Routes {
     return encodeTarget({ topic: this.name, generation: this.generation, channel })
   }
 
-  forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder {
-    const routes = this.#routes
+  forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder | undefined {
     const partition = this.#partitioner.partitionOf(source, headers, body, end)
-    if (partition !== -1) return routes[partition]!.forwarder
-    // Round robin over the partitions that this node leads, or over all if it leads none.
+    return partition === -1 ? undefined : this.#routes[partition]!.forwarder
+  }
+
+  /** Round robin over the partitions that this node leads, or over all if it leads none. */
+  anyForwarder(): Forwarder {
+    const routes = this.#routes
     for (let tried = 0; tried <= routes.length; tried++) {
       this.#lastUnkeyed = (this.#lastUnkeyed + 1) % routes.length
       if (this.#host.leads(routes[this.#lastUnkeyed]!.shard)) break

@@ -28,6 +28,7 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['requeue_flags', () => true],
   ['dead_letters', () => true],
   ['limits', () => true],
+  ['partition_tags', () => true],
 ])
 
 /** The fields of a body. Those that are null or absent have Go's zero value. */

@@ -40,6 +40,8 @@ export interface Identity {
   readonly topologyZone: string
   /** Whether it gets messages in the extended format, with their headers. */
   readonly takesHeaders: boolean
+  /** Whether responses to its publishes may carry a partition tag. */
+  readonly takesPartitionTags: boolean
 }
 
 /** The identity of a client that has not sent IDENTIFY. */
@@ -56,6 +58,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     topologyRegion: '',
     topologyZone: '',
     takesHeaders: false,
+    takesPartitionTags: false,
   }
 }
 
@@ -111,6 +114,7 @@ export function negotiate(
     topologyZone: fields.text('topology_zone'),
     // Without a negotiation response, the client could not know which format it gets.
     takesHeaders: isNegotiating && fields.boolean('extend_support'),
+    takesPartitionTags: isNegotiating && fields.boolean('partition_tags'),
   }
   const wanted = {
     tls: fields.boolean('tls_v1'),
@@ -127,6 +131,7 @@ export function negotiate(
     ...(fields.boolean('requeue_flags') ? { requeue_flags: true } : {}),
     ...(fields.boolean('dead_letters') ? { dead_letters: true } : {}),
     ...(fields.boolean('limits') ? { limits: limitsOf(options) } : {}),
+    ...(identity.takesPartitionTags ? { partition_tags: true } : {}),
   }
   return { identity, response, upgrades }
 }

@@ -6,11 +6,13 @@ import type { Transport, TransportEvents } from '../../../src/session/transport.
 /** The process that accepts a connection. */
 interface Server {
   readonly clock: ProcessClock
-  readonly connections: Set<Connection>
+  readonly connections: Set<Transport>
 }
 
 export interface ConnectionEvents {
   onOk?(): void
+  /** Takes every response frame, in place of `onOk`. */
+  onResponse?(data: Buffer): void
   onMessage?(id: string, body: string, attempts: number): void
   /** After an error frame, or when either side has closed. */
   onClosed(): void
@@ -51,7 +53,8 @@ export class Connection extends PlainTransport<TransportEvents> implements Trans
         this.#client.onMessage?.(id, body.toString(), attempts)
       } else if (type === FRAME_TYPE_ERROR) {
         if (!/^E_(FIN|REQ)_FAILED/.test(data.toString())) this.destroy()
-      } else if (data.toString() === 'OK') this.#client.onOk?.()
+      } else if (this.#client.onResponse !== undefined) this.#client.onResponse(data)
+      else if (data.toString() === 'OK') this.#client.onOk?.()
       else this.send('NOP\n')
     }
     this.#node.clock.soon(written)

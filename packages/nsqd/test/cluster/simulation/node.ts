@@ -9,6 +9,7 @@ import { Replication } from '../../../src/cluster/replication.ts'
 import { waitOutGrace } from '../../../src/running-handlers.ts'
 import { type OpenSchedules, openShared } from '../../../src/schedules/open.ts'
 import { Sessions } from '../../../src/session/sessions.ts'
+import type { Transport } from '../../../src/session/transport.ts'
 import { emptyDisk } from '../../replication/disks.ts'
 import { Connection, type ConnectionEvents } from './connection.ts'
 import { Volume, VolumeFiles } from './disk.ts'
@@ -50,7 +51,7 @@ export class SimulatedNode {
   readonly disk: VolumeFiles
   readonly broker: Broker
   readonly replication: Replication
-  readonly connections = new Set<Connection>()
+  readonly connections = new Set<Transport>()
   readonly notes: string[] = []
   schedules: OpenSchedules | undefined
   /** What its nsqlookupds report when it stops. */
@@ -154,10 +155,14 @@ export class SimulatedNode {
 
   connect(events: ConnectionEvents): Connection {
     const connection = new Connection(this, events)
-    this.connections.add(connection)
-    this.#sessions.open(connection)
+    this.accept(connection)
     connection.send('  V2')
     return connection
+  }
+
+  accept(transport: Transport): void {
+    this.connections.add(transport)
+    this.#sessions.open(transport)
   }
 
   kill(): void {

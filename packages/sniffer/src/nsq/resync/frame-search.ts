@@ -11,6 +11,7 @@ import {
   MESSAGE_FRAME_HEADER_BYTES,
   MESSAGE_ID_BYTES,
   MESSAGE_ID_OFFSET,
+  readPartitionTag,
   readUint32,
   RESPONSE_CLOSE_WAIT,
   RESPONSE_HEARTBEAT,
@@ -54,6 +55,7 @@ function looksLikeFrame(view: Buffer, start: number, at: number, maxBytes: numbe
   if (type !== FRAME_TYPE_RESPONSE) return false
   return (
     view[data] === 0x7b ||
+    readPartitionTag(view, data, end) !== undefined ||
     RESPONSES.includes(view.toString('latin1', data, Math.min(end, data + 16)))
   )
 }
