@@ -2,6 +2,7 @@ const CUSTOMERS = 1_000
 
 export interface Invoice {
   readonly id: string
+  readonly customer: string
   readonly body: string
 }
 
@@ -16,7 +17,8 @@ export class Invoices {
 
   next(): Invoice {
     const number = this.count++
-    const head = `{"id":"${number}","customer":"${number % CUSTOMERS}","items":"`
-    return { id: String(number), body: `${head.padEnd(this.bodyBytes - 2, '.')}"}` }
+    const customer = String(number % CUSTOMERS)
+    const head = `{"id":"${number}","customer":"${customer}","items":"`
+    return { id: String(number), customer, body: `${head.padEnd(this.bodyBytes - 2, '.')}"}` }
   }
 }

@@ -2,7 +2,7 @@
 
 import { jetstream, jetstreamManager } from '@nats-io/jetstream'
 import { connect } from '@nats-io/transport-node'
-import { Producer } from '@tsq/client'
+import { Producer, ProducerPool } from '@tsq/client'
 import { untilStreamIsRouted } from '@tsq/testing'
 import type { ReplicatedCluster } from '@tsq/testing/cluster'
 
@@ -22,11 +22,15 @@ export interface Load {
   readonly producers: number
   /** To nsqd. JetStream always has one per server. */
   readonly connections: number
+  /** Whether each of those is a pool over all nodes instead, which gets the customer as the key. */
+  readonly isPooled?: boolean
 }
 
 export const LOADS: Readonly<Record<string, Load>> = {
   64: { title: '64 producers', producers: 64, connections: 64 },
   shared: { title: '64 producers on 3 connections', producers: 64, connections: 3 },
+  pool: { title: '64 producers on one pool', producers: 64, connections: 1, isPooled: true },
+  pools: { title: '64 producers on 4 pools', producers: 64, connections: 4, isPooled: true },
   512: { title: '512 producers', producers: 512, connections: 512 },
   pipelined: { title: 'Pipelined, 3 × 1,000 in flight', producers: 3_000, connections: 3 },
 }
@@ -115,13 +119,20 @@ async function publishFor(
   return ((invoices.count - before) * 1_000) / (performance.now() - startMs)
 }
 
-function nsqdTarget(cluster: ReplicatedCluster, topic: string, { connections }: Load): Target {
+function nsqdTarget(cluster: ReplicatedCluster, topic: string, load: Load): Target {
   const { nodes } = cluster
+  const { connections, isPooled = false } = load
   const producers = Array.from({ length: connections }, (_, i) => {
+    if (isPooled) return new ProducerPool({ nsqd: cluster.addresses })
     return new Producer({ nsqd: nodes[i % nodes.length]!.tcpAddress })
   })
   return {
-    publish: (producer, { body }) => producers[producer % connections]!.publish(topic, body),
+    publish: (producer, { customer, body }) =>
+      producers[producer % connections]!.publish(
+        topic,
+        body,
+        isPooled ? { key: customer } : undefined,
+      ),
     verify: (count) => verifyDepth(cluster, topic, count),
     [Symbol.asyncDispose]: async () => {
       await Promise.all(producers.map((producer) => producer.close()))

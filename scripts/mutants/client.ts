@@ -11,6 +11,78 @@ function simulated(name: string, module: string, text: string, replacement: stri
   }
 }
 
+const PARTITIONED = 'packages/tsq/test/simulation/partitioned/simulation.full.test.ts'
+
+function gateway(
+  name: string,
+  module: string,
+  text: string,
+  replacement: string,
+  caughtBy = 'packages/client/test/producer/pool-gateway.test.ts',
+): Mutant {
+  return { ...simulated(`gateway: ${name}`, `producer/${module}`, text, replacement), caughtBy }
+}
+
+/** One for each rule in ADR 37. */
+const GATEWAY_MUTANTS: readonly Mutant[] = [
+  gateway(
+    'moves a key that is in flight',
+    'pool-router',
+    'inFlight.link !== link',
+    'false',
+    PARTITIONED,
+  ),
+  gateway(
+    'moves a key after a failure there',
+    'pool-gateway',
+    'publish.divertedTo !== undefined',
+    'false',
+    PARTITIONED,
+  ),
+  gateway(
+    'takes a topic without partitions',
+    'pool-gateway',
+    'const { link } = this;',
+    'const { link } = this; publish = { ...publish, topic: "invoices" };',
+    PARTITIONED,
+  ),
+  gateway(
+    'takes a key after a failure at its own node',
+    'pool-gateway',
+    'nowMs < this.#suspendedUntilMs',
+    'false',
+  ),
+  gateway('releases a key that is waiting for it', 'pool-gateway', '!isConnecting(link)', 'true'),
+  gateway(
+    'takes the keys of another cluster',
+    'pool-gateway',
+    '?.tag !== seen.tag',
+    ' === undefined',
+  ),
+  gateway('trusts an old tag', 'pool-gateway', 'nowMs - seen.atMs > FRESH_MS', 'false'),
+  gateway(
+    'ignores a plain OK',
+    'pool-gateway',
+    'this.#seen.get(link)?.delete(publish.topic);',
+    ';',
+  ),
+  gateway('keeps tags across connections', 'pool-gateway', 'this.#seen.delete(link)', 'false'),
+  gateway(
+    'takes any number of publishes',
+    'pool-gateway',
+    '!this.#hasRoom(link.pipeline, publish)',
+    'false',
+  ),
+  gateway('crowds out its own keys', 'pool-router', '? 2 : 1', '? 1 : 1'),
+  {
+    name: 'client: gateway: takes messages without a key, which then fill one partition',
+    file: 'nsqd/dist/src/cluster/forwarding/routed-publisher.js',
+    text: 'this.partitionTag = undefined;',
+    replacement: '',
+    caughtBy: 'packages/nsqd/test/cluster/forwarding/partition-tags.test.ts',
+  },
+]
+
 /** At least one for each invariant of the client simulation. */
 export const CLIENT_MUTANTS: readonly Mutant[] = [
   simulated(
@@ -51,6 +123,15 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     'caller.isAwaiting()',
     'true',
   ),
+  ...(
+    [
+      ['deadlocks when a handler waits for close() through a wrapper', 'isHidden &&', 'false &&'],
+      ['resolves close() under a handler that has other work', '&& !hasOtherWork', ''],
+    ] as const
+  ).map(([name, text, replacement]) => ({
+    ...simulated(name, 'consumer/handling/hidden-await', text, replacement),
+    caughtBy: 'packages/client/test/consumer/closing-handler.test.ts',
+  })),
   simulated("cuts off a loop's last task", 'consumer/shutdown', "style !== 'concurrent'", 'true'),
   simulated(
     'fails a whole batch for one bad message',
@@ -192,4 +273,5 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     'PAUSE_MS = 250',
     'PAUSE_MS = Infinity',
   ),
+  ...GATEWAY_MUTANTS,
 ]

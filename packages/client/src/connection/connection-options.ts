@@ -119,6 +119,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
     ...(options.headers ? { extend_support: true } : {}),
     ...(options.requeueFlags ? { requeue_flags: true, dead_letters: true } : {}),
     ...(options.limits ? { limits: true } : {}),
+    ...(options.partitionTags ? { partition_tags: true } : {}),
   }
 }
 
@@ -128,4 +129,5 @@ export interface Extensions {
   /** All additions to REQ. */
   readonly requeueFlags?: boolean
   readonly limits?: boolean
+  readonly partitionTags?: boolean
 }

@@ -15,6 +15,8 @@ import {
   FRAME_TYPE_MESSAGE,
   FRAME_TYPE_RESPONSE,
   MAGIC_V2,
+  PARTITION_TAG_BYTES,
+  readPartitionTag,
   RESPONSE_CLOSE_WAIT,
   RESPONSE_HEARTBEAT,
 } from '@tsq/protocol'
@@ -83,6 +85,8 @@ export class Connection implements TransportSink {
   roundTripMs = Infinity
   /** Local `ip:port`; empty on a unix socket. */
   localKey = ''
+  /** The tag of the response that is being handled, if it has one. */
+  partitionTag: number | undefined
   readonly #options: ConnectionOptions & Extensions
   readonly #reader: FrameReader
   #socket: Duplex
@@ -412,6 +416,9 @@ export class Connection implements TransportSink {
     } else if (type === FRAME_TYPE_MESSAGE) {
       handler.onMessage(buffer, start, end)
     } else if (type === FRAME_TYPE_RESPONSE) {
+      const tag = this.#options.partitionTags ? readPartitionTag(buffer, start, end) : undefined
+      this.partitionTag = tag
+      if (tag !== undefined) end -= PARTITION_TAG_BYTES
       if (end - start === 2 && buffer[start] === O && buffer[start + 1] === K) handler.onOk()
       else this.#onRareResponse(buffer.subarray(start, end), handler)
     } else if (type === FRAME_TYPE_ERROR) {

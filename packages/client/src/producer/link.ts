@@ -4,6 +4,7 @@
 
 import { reconnectDelayMs } from '../backoff.ts'
 import type { Address } from '../connection/address.ts'
+import type { Extensions } from '../connection/connection-options.ts'
 import { Connection } from '../connection/connection.ts'
 import { disconnectChannel } from '../diagnostics.ts'
 import { asError, type NsqError } from '../errors.ts'
@@ -18,7 +19,7 @@ import type { Publish } from './publish.ts'
 const RECHECK_GRACE_MS = 250
 
 export interface LinkHost {
-  readonly options: ProducerSettings
+  readonly options: ProducerSettings & Pick<Extensions, 'partitionTags'>
   readonly reporter: Reporter<ProducerEvents>
   /** @param error undefined for `OK`. */
   onResult(link: Link, publish: Publish, error: Error | undefined): void

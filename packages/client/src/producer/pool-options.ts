@@ -12,9 +12,13 @@ export const poolOptions = {
 
 const allOptions = { ...producerOptions, ...poolOptions }
 
-export type PoolSettings = OptionsOf<typeof allOptions>
+export type PoolSettings = OptionsOf<typeof allOptions> & { readonly partitionTags: true }
 export type GivenPoolOptions = GivenOptions<typeof allOptions>
 
 export function resolvePoolOptions(given: GivenPoolOptions): PoolSettings {
-  return { ...resolveOptions(allOptions, given, producerRules), keepConnected: true }
+  return {
+    ...resolveOptions(allOptions, given, producerRules),
+    keepConnected: true,
+    partitionTags: true,
+  }
 }

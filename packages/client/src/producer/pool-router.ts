@@ -1,13 +1,15 @@
 // Hot: chooses the nsqd for each publish of a pool.
 //
 // A key belongs to the first node in its rendezvous order that is not down. It waits while that node connects, and it moves
-// only when none of its publishes is in flight, so that a later one cannot overtake an earlier one.
+// only when none of its publishes is in flight, so that a later one cannot overtake an earlier one. That includes
+// its moves to and from the gateway of a partitioned topic.
 
 import { homeOf } from '@tsq/protocol'
 import { publishChannel } from '../diagnostics.ts'
 import { NsqError, OutcomeUnknownError } from '../errors.ts'
 import type { Link, LinkChange } from './link.ts'
 import { overload } from './pending.ts'
+import { PoolGateway } from './pool-gateway.ts'
 import type { PoolNodes } from './pool-nodes.ts'
 import type { PoolSettings } from './pool-options.ts'
 import type { Publish } from './publish.ts'
@@ -33,6 +35,7 @@ export class PoolRouter implements Router {
   readonly #options: PoolSettings
   readonly #nodes: PoolNodes
   readonly #wake: () => void
+  readonly #gateway: PoolGateway
   readonly #inFlight = new Map<string, InFlight>()
   #next = 0
 
@@ -41,19 +44,23 @@ export class PoolRouter implements Router {
     this.#options = options
     this.#nodes = nodes
     this.#wake = wake
+    this.#gateway = new PoolGateway(options)
   }
 
   route(publish: Publish): Link | undefined {
     const links = this.#candidatesFor(publish)
+    const { key } = publish
     const link =
-      publish.key === undefined ? this.#anyOf(links, publish) : this.#ownerOf(links, publish.key)
+      key === undefined ? this.#routeAny(links, publish) : this.#routeKey(links, publish, key)
     if (link === undefined) this.#nodes.pollIfNoneIsUp()
     return link
   }
 
   refusalOf(publish: Publish, link: Link | undefined): Error | undefined {
     if (link?.pipeline === undefined) return undefined
-    return overload(link.pipeline, publish, this.#options, 1, link.address)
+    // What is diverted to the gateway is within one node's limits, and must not take the room of the gateway's own keys.
+    const nodes = link === this.#gateway.link ? 2 : 1
+    return overload(link.pipeline, publish, this.#options, nodes, link.address)
   }
 
   onSend(publish: Publish, link: Link): void {
@@ -68,8 +75,12 @@ export class PoolRouter implements Router {
     }
   }
 
-  onReturn({ key }: Publish): void {
+  onReturn(publish: Publish, acknowledgedBy: Link | undefined): void {
+    if (acknowledgedBy === undefined) this.#gateway.onUnacknowledged(publish)
+    else this.#gateway.onAcknowledged(publish, acknowledgedBy)
+    const { key } = publish
     if (key === undefined) return
+    if (publish.divertedTo !== undefined) publish.divertedTo = undefined
     const inFlight = this.#inFlight.get(key)
     if (inFlight === undefined || --inFlight.count > 0) return
     this.#inFlight.delete(key)
@@ -84,10 +95,11 @@ export class PoolRouter implements Router {
     return this.#nodes.links.some((other) => other !== link && !hasFailedAt(publish, other))
   }
 
-  onChange(_link: Link, change: LinkChange): void {
+  onChange(link: Link, change: LinkChange): void {
+    if (link.pipeline === undefined) this.#gateway.onDisconnected(link)
     // Nodes often return together, as after a network outage. The first must not get the keys of the others.
     if (change.kind !== 'connected' || !change.wasDown) return
-    for (const link of this.#nodes.links) link.recheck(0)
+    for (const other of this.#nodes.links) other.recheck(0)
   }
 
   onClose(): void {
@@ -102,6 +114,24 @@ export class PoolRouter implements Router {
     return capable.length > 0 ? capable : links
   }
 
+  #routeKey(links: readonly Link[], publish: Publish, key: string): Link | undefined {
+    const owner = this.#ownerOf(links, key)
+    if (owner === undefined) return undefined
+    const inFlight = this.#inFlight.get(key)
+    let link = this.#gateway.pinOf(publish, links)
+    // The gateway is not worth waiting for.
+    if (inFlight?.link !== owner) link ??= this.#gateway.insteadOf(owner, publish, links)
+    link ??= owner
+    if (link.pipeline === undefined) {
+      link.retryWithin(RECONNECT_MS)
+      return undefined
+    }
+    if (inFlight !== undefined && (inFlight.isBlocking ||= inFlight.link !== link)) return undefined
+    if (link !== owner) publish.divertedTo = link
+    return link
+  }
+
+  /** Undefined unless it is connected. */
   #ownerOf(links: readonly Link[], key: string): Link | undefined {
     if (!this.#nodes.isDiscovered) return undefined
     let owner = homeOf(key, links)
@@ -110,14 +140,14 @@ export class PoolRouter implements Router {
       const reachable = links.filter((link) => !link.isDown)
       owner = homeOf(key, reachable)
     }
-    if (owner?.pipeline === undefined) {
-      owner?.retryWithin(RECONNECT_MS)
-      return undefined
-    }
-    const inFlight = this.#inFlight.get(key)
-    if (inFlight === undefined) return owner
-    inFlight.isBlocking ||= inFlight.link !== owner
-    return inFlight.isBlocking ? undefined : owner
+    if (owner?.pipeline !== undefined) return owner
+    owner?.retryWithin(RECONNECT_MS)
+    return undefined
+  }
+
+  #routeAny(links: readonly Link[], publish: Publish): Link | undefined {
+    const link = this.#anyOf(links, publish)
+    return link && (this.#gateway.insteadOf(link, publish, links) ?? link)
   }
 
   /** Prefers a connected node that has room and has not failed this publish. */

@@ -1,6 +1,7 @@
 // Hot: one object per publish, from the call to its response.
 
 import { ArgumentError, NotSupportedError } from '../errors.ts'
+import type { Link } from './link.ts'
 import type { Outbox } from '../transport/outbox.ts'
 
 /** A failed attempt that a pool retried. */
@@ -27,6 +28,8 @@ export class Publish {
   declare untraced?: Publish
   /** The key, or else the id: what a pool routes by. */
   key: string | undefined = undefined
+  /** Set while a pool sends it to another node than that of its key. */
+  declare divertedTo?: Link | undefined
 
   /** Its position in call order. */
   sequence = 0

@@ -42,8 +42,12 @@ export interface Router {
   refusalOf(publish: Publish, link: Link | undefined): Error | undefined
   onAccepted?(publish: Publish): void
   onSend?(publish: Publish, link: Link): void
-  /** The publish has left the link that `onSend` named. */
-  onReturn?(publish: Publish): void
+  /**
+   * The publish has left the link that `onSend` named.
+   *
+   * @param acknowledgedBy that link, if the response was `OK`.
+   */
+  onReturn?(publish: Publish, acknowledgedBy: Link | undefined): void
   /** Whether to send it again after it failed at `link`. */
   mayRetry?(publish: Publish, link: Link, error: Error): boolean
   onChange(link: Link, change: LinkChange): void
@@ -258,7 +262,7 @@ export class SendQueue implements LinkHost {
   // --- links
 
   onResult(link: Link, publish: Publish, error: Error | undefined): void {
-    this.#router.onReturn?.(publish)
+    this.#router.onReturn?.(publish, error === undefined ? link : undefined)
     if (error === undefined) {
       this.#pending.settle(publish, undefined)
     } else if (this.#router.mayRetry?.(publish, link, error) === true) {
@@ -271,7 +275,7 @@ export class SendQueue implements LinkHost {
   }
 
   onUnread(publish: Publish): void {
-    this.#router.onReturn?.(publish)
+    this.#router.onReturn?.(publish, undefined)
     this.#requeue(publish)
   }
 

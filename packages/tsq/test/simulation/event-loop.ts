@@ -27,10 +27,17 @@ export class EventLoop {
   readonly timers = new Set<object>()
   /** The total length of all pauses so far. */
   pausedMs = 0
-  readonly #timeline = new Timeline(1_000)
+  readonly #timeline: Timeline
+  readonly #isShared: boolean
   #pausedUntilMs = 0
   /** Whether the last event ran code of the client, which may have left promises. */
   #hasClientRun = false
+
+  /** @param shared the timeline of servers that use promises. */
+  constructor(shared?: Timeline) {
+    this.#timeline = shared ?? new Timeline(1_000)
+    this.#isShared = shared !== undefined
+  }
 
   now(): number {
     return this.#timeline.now
@@ -91,6 +98,7 @@ export class EventLoop {
       this.#hasClientRun = false
       if (!this.#timeline.step(endMs)) return false
       if (this.#hasClientRun) await drainMicrotasks()
+      else if (this.#isShared) await new Promise((resolve) => process.nextTick(resolve))
     }
     return true
   }

@@ -4,12 +4,14 @@ import dns from 'node:dns'
 import { Socket } from 'node:net'
 
 import type { Transport, TransportEvents } from '@tsq/nsqd/testing'
-import { Pipe, PlainTransport } from '@tsq/testing/simulation'
+import { Pipe, PlainTransport, type Scheduler } from '@tsq/testing/simulation'
 
 import { type EventLoop, replace } from './event-loop.ts'
 
 export interface Server {
   readonly latencyMs: number
+  /** The clock of its process, if that can stall. */
+  readonly clock?: Scheduler
   /** Returns false to refuse the connection. */
   accept(connection: Connection): boolean
 }
@@ -29,29 +31,38 @@ export class Connection extends PlainTransport<TransportEvents> implements Trans
   readonly #socket: Socket
   readonly #incoming: Pipe
   readonly #outgoing: Pipe
+  readonly #unread: (Buffer | null)[] = []
+  #isPaused = false
   #isEnded = false
   #isDiscarding = false
 
-  constructor(loop: EventLoop, socket: Socket, latencyMs: number) {
+  constructor(loop: EventLoop, socket: Socket, { latencyMs, clock = loop }: Server) {
     super('10.0.0.99', 50_000)
     this.#loop = loop
     this.#socket = socket
-    this.#incoming = new Pipe(loop, () => latencyMs)
+    this.#incoming = new Pipe(clock, () => latencyMs)
     this.#outgoing = new Pipe({ after: (ms, run) => loop.after(ms, run, 'input') }, () => latencyMs)
   }
 
   /** @param bytes null when the client has closed. */
   fromClient(bytes: Buffer | null): void {
     this.#incoming.send(() => {
-      if (!this.isOpen) return
-      if (bytes === null) {
+      this.#unread.push(bytes)
+      this.#read()
+    })
+  }
+
+  #read(): void {
+    while (this.isOpen && !this.#isPaused && this.#unread.length > 0) {
+      const bytes = this.#unread.shift()
+      if (!bytes) {
         this.events?.onEnd()
         this.#loop.after(1, () => this.destroy())
       } else if (!this.#isDiscarding) {
         this.tap?.onRead(bytes)
         this.events?.onBytes(bytes)
       }
-    })
+    }
   }
 
   write(pieces: readonly Uint8Array[], written: () => void): void {
@@ -62,10 +73,13 @@ export class Connection extends PlainTransport<TransportEvents> implements Trans
   }
 
   pause(): void {
-    throw new Error('the simulation sends too little to need back-pressure')
+    this.#isPaused = true
   }
 
-  resume(): void {}
+  resume(): void {
+    this.#isPaused = false
+    this.#loop.after(0, () => this.#read())
+  }
 
   discardInput(): void {
     this.#isDiscarding = true
@@ -133,7 +147,7 @@ export class Network {
 
   #connect(socket: Socket, ip: string): void {
     const server = this.servers.get(ip)!
-    const connection = new Connection(this.#loop, socket, server.latencyMs)
+    const connection = new Connection(this.#loop, socket, server)
     this.sockets.add(socket)
     socket._read = () => {}
     socket._writev = (chunks, done) => {

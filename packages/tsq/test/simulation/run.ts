@@ -1,0 +1,19 @@
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+
+import { SEED } from '@tsq/testing'
+
+const MAIN = fileURLToPath(new URL('main.js', import.meta.url))
+
+/** A simulation replaces the global timers and catches uncaught exceptions, so it cannot share a process with the test runner. */
+export async function simulate(defaultCount: number, ...kind: string[]): Promise<void> {
+  const count = Number(process.env['TSQ_SCENARIOS'] ?? defaultCount)
+  const first = (SEED - 1) * count + 1
+  const output = await new Promise<string>((resolve) => {
+    execFile(process.execPath, [MAIN, `${first}`, `${count}`, ...kind], (_, stdout, stderr) =>
+      resolve(stdout + stderr),
+    )
+  })
+  assert.match(output, /^\d+ scenarios, [1-9]\d* messages acknowledged, none failed\n$/)
+}
