@@ -49,7 +49,7 @@ function wrapped(promise: Promise<void>): Promise<void> {
 
 function withTwoReactions(promise: Promise<void>): Promise<void> {
   promise.catch(() => {})
-  void promise.then(() => {})
+  promise.catch(() => {})
   return promise
 }
 
@@ -61,7 +61,7 @@ const HIDDEN_WAITS: Record<string, Way> = {
   'a thenable': async (close) => {
     const closing = close()
     // oxlint-disable-next-line unicorn/no-thenable -- it stands for a promise library
-    await { then: (next: () => void) => closing.then(() => next()) }
+    await { then: (resume: () => void) => closing.then(() => resume()) }
   },
   'a generator': (close) =>
     downleveled(

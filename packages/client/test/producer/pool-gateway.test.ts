@@ -23,6 +23,12 @@ function newLink(address: string) {
 
 type FakeLink = ReturnType<typeof newLink>
 
+const real = (link: FakeLink): Link => link as unknown as Link
+const newPublish = (key: string | undefined, topic = 't'): Publish =>
+  Object.assign(new Publish(topic, Buffer.alloc(0), Buffer.alloc(1)), { key })
+const reconnect = (link: FakeLink): void =>
+  void Object.assign(link, { pipeline: newPipeline(), state: 'connected', isDown: false })
+
 /** A router over two nodes that have both reported the topic `t` as partitioned. `key` belongs to `owner`. */
 function setUp(t: TestContext, maxPendingMessages = 100) {
   const clock = { nowMs: 0 }
@@ -31,12 +37,9 @@ function setUp(t: TestContext, maxPendingMessages = 100) {
   const nodes = { links, isDiscovered: true, pollIfNoneIsUp() {} }
   const options = resolvePoolOptions({ maxPendingMessages })
   const router = new PoolRouter(options, nodes as unknown as PoolNodes, () => {})
-  const real = (link: FakeLink): Link => link as unknown as Link
   const keyOf = (link: FakeLink, prefix = 'k'): string => {
     for (let i = 0; ; i++) if (homeOf(`${prefix}${i}`, links) === link) return `${prefix}${i}`
   }
-  const newPublish = (key: string | undefined, topic = 't'): Publish =>
-    Object.assign(new Publish(topic, Buffer.alloc(0), Buffer.alloc(1)), { key })
   const routeOf = (key: string | undefined, topic?: string): FakeLink | undefined =>
     router.route(newPublish(key, topic)) as unknown as FakeLink | undefined
   const send = (key: string) => {
@@ -57,8 +60,6 @@ function setUp(t: TestContext, maxPendingMessages = 100) {
     Object.assign(link, { pipeline: undefined, state: 'waiting' })
     router.onChange(real(link), { kind: 'disconnected', error: undefined })
   }
-  const reconnect = (link: FakeLink): void =>
-    void Object.assign(link, { pipeline: newPipeline(), state: 'connected', isDown: false })
   const reportAll = (): void => links.forEach((link) => report(link, TAG))
   reportAll()
   const gateway = routeOf('any')!
@@ -66,7 +67,7 @@ function setUp(t: TestContext, maxPendingMessages = 100) {
   const key = keyOf(owner)
   const isRefused = (name: string): boolean =>
     router.refusalOf(newPublish(name), real(routeOf(name)!)) !== undefined
-  const events = { send, report, reportAll, disconnect, reconnect }
+  const events = { send, report, reportAll, disconnect }
   return { clock, nodes, gateway, owner, key, keyOf, routeOf, isRefused, ...events }
 }
 
@@ -107,7 +108,7 @@ void test('a gateway is used for a second after its last acknowledgement', (t) =
 })
 
 void test('a new connection has to report its own tag', (t) => {
-  const { owner, key, routeOf, disconnect, reconnect } = setUp(t)
+  const { owner, key, routeOf, disconnect } = setUp(t)
   disconnect(owner)
   reconnect(owner)
   assert.equal(routeOf(key), owner)
@@ -157,7 +158,7 @@ void test('after a failure at its own node, a key stays there for a minute', (t)
 })
 
 void test('after a failure at the gateway, a key stays there until it is acknowledged', (t) => {
-  const { gateway, owner, key, keyOf, routeOf, send, disconnect, reconnect } = setUp(t)
+  const { gateway, owner, key, keyOf, routeOf, send, disconnect } = setUp(t)
   send(key).fail()
   disconnect(gateway)
   assert.equal(routeOf(key), undefined)
@@ -170,7 +171,7 @@ void test('after a failure at the gateway, a key stays there until it is acknowl
 })
 
 void test('such a key leaves a gateway that is down, and does not return', (t) => {
-  const { gateway, owner, key, routeOf, send, disconnect, reconnect } = setUp(t)
+  const { gateway, owner, key, routeOf, send, disconnect } = setUp(t)
   send(key).fail()
   disconnect(gateway)
   gateway.isDown = true
@@ -180,7 +181,7 @@ void test('such a key leaves a gateway that is down, and does not return', (t) =
 })
 
 void test('such a key is released after a minute, but not while it waits for the gateway', (t) => {
-  const { clock, gateway, owner, key, routeOf, send, disconnect, reconnect } = setUp(t)
+  const { clock, gateway, owner, key, routeOf, send, disconnect } = setUp(t)
   send(key).fail()
   disconnect(gateway)
   clock.nowMs += 60_000
