@@ -9,10 +9,8 @@ import {
 
 import type { Subscriber } from '../../subscriber.ts'
 import { reframe } from './reframing.ts'
-import { RUN_BUFFER_BYTES, RunBuffer } from './run-buffer.ts'
+import { MIN_POOLED_BYTES, RUN_BUFFER_BYTES, RunBuffer } from './run-buffer.ts'
 
-/** A run that is expected to be smaller gets memory of its own size, so that it does not hold a whole buffer. */
-const MIN_POOLED_BYTES = RUN_BUFFER_BYTES / 4
 const NOTHING = Buffer.alloc(0)
 
 /**

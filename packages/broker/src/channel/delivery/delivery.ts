@@ -14,7 +14,7 @@ import { CopiedRun } from './copied-run.ts'
 import type { Expiry } from './expiry.ts'
 import type { FreshFrames } from './fresh-frames.ts'
 import type { Redelivery } from './redelivery.ts'
-import { reframeRun } from './reframing.ts'
+import { deliverReframed } from './reframing.ts'
 import type { ChannelCounts } from '../stats/stats.ts'
 import { FRESH } from '../order/index/entries.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
@@ -149,8 +149,7 @@ export class Delivery {
     }
     const hasHeaders = chunk.hasHeaders(sequence)
     if (hasHeaders !== (subscriber.takesHeaders === true)) {
-      const frames = reframeRun(chunk.bytes, start, end, count, hasHeaders)
-      subscriber.deliver(frames, count, undefined)
+      deliverReframed(subscriber, chunk.bytes, start, end, hasHeaders)
       return
     }
     chunk.borrow()

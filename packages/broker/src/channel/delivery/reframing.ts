@@ -11,6 +11,9 @@ import {
   writeUint32,
 } from '@tsq/protocol'
 
+import type { Subscriber } from '../../subscriber.ts'
+import { MIN_POOLED_BYTES, RUN_BUFFER_BYTES, RunBuffer } from './run-buffer.ts'
+
 /**
  * Copies the frame at `start` into `target`. Strips its headers or, if it has none, inserts the "no headers" byte.
  * Returns the size of the copy, which grows by at most {@link HEADERS_KIND_BYTES}.
@@ -32,18 +35,79 @@ export function reframe(
   return length - offset
 }
 
-/** Like {@link reframe}, for a run of frames that either all have headers or all have none. */
-export function reframeRun(
+/**
+ * Sends a run of frames that either all have headers or all have none, converted as by {@link reframe}. A long run is sent in
+ * several pieces, each of which fits in a {@link RunBuffer} unless its only frame is larger.
+ */
+export function deliverReframed(
+  subscriber: Pick<Subscriber, 'deliver'>,
   source: Buffer,
   start: number,
   end: number,
-  count: number,
   hasHeaders: boolean,
-): Buffer {
-  const target = Buffer.allocUnsafe(end - start + (hasHeaders ? 0 : count * HEADERS_KIND_BYTES))
-  let length = 0
-  for (let at = start; at < end; at += frameBytesAt(source, at)) {
-    length += reframe(source, at, hasHeaders, target, length)
+): void {
+  const growth = hasHeaders ? 0 : HEADERS_KIND_BYTES
+  for (let from = start; from < end;) {
+    let to = from
+    let count = 0
+    do {
+      to += frameBytesAt(source, to)
+      count += 1
+    } while (
+      to < end &&
+      to + frameBytesAt(source, to) - from + (count + 1) * growth <= RUN_BUFFER_BYTES
+    )
+    const bytes = to - from + count * growth
+    const isPooled = bytes >= MIN_POOLED_BYTES && bytes <= RUN_BUFFER_BYTES
+    const lender = isPooled ? RunBuffer.acquire() : undefined
+    const target = lender?.bytes ?? Buffer.allocUnsafe(bytes)
+    // Copying part of one buffer to another allocates a view. So the piece is copied once, and its frames are moved in place.
+    source.copy(target, count * growth, from, to)
+    const length = hasHeaders ? stripHeaders(target, count) : insertNoHeaders(target, count)
+    subscriber.deliver(target.subarray(0, length), count, lender)
+    from = to
   }
-  return target.subarray(0, length)
+}
+
+/** Removes the headers from the `count` frames at the beginning of `bytes`. Returns the new length of the frames. */
+function stripHeaders(bytes: Buffer, count: number): number {
+  let read = 0
+  let write = 0
+  // A frame's body and the fixed fields of the next frame are adjacent before and after, so they move together.
+  for (let left = count; left > 0; left--) {
+    const end = read + frameBytesAt(bytes, write)
+    const head = read + MESSAGE_BODY_OFFSET
+    const body = head + extensionBytesAt(bytes, head)
+    const frameBytes = MESSAGE_BODY_OFFSET + end - body
+    writeUint32(bytes, write, frameBytes - FRAME_SIZE_BYTES)
+    bytes.copyWithin(write + MESSAGE_BODY_OFFSET, body, left > 1 ? end + MESSAGE_BODY_OFFSET : end)
+    read = end
+    write += frameBytes
+  }
+  return write
+}
+
+/**
+ * Inserts the "no headers" byte into `count` frames, which begin as many bytes into `bytes` as they grow, and moves them to its
+ * beginning. Returns their new length.
+ */
+function insertNoHeaders(bytes: Buffer, count: number): number {
+  let read = count * HEADERS_KIND_BYTES
+  let write = 0
+  bytes.copyWithin(0, read, read + MESSAGE_BODY_OFFSET)
+  for (let left = count; left > 0; left--) {
+    const end = read + frameBytesAt(bytes, write)
+    const frameBytes = end - read + HEADERS_KIND_BYTES
+    const kind = write + MESSAGE_BODY_OFFSET
+    writeUint32(bytes, write, frameBytes - FRAME_SIZE_BYTES)
+    bytes[kind] = NO_HEADERS
+    // As above, the fixed fields of the next frame move with the body. The last body is in its place already.
+    if (left > 1) {
+      const body = read + MESSAGE_BODY_OFFSET
+      bytes.copyWithin(kind + HEADERS_KIND_BYTES, body, end + MESSAGE_BODY_OFFSET)
+    }
+    read = end
+    write += frameBytes
+  }
+  return write
 }

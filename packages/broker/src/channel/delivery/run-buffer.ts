@@ -1,8 +1,10 @@
-// Hot: most runs of a channel that drains a backlog by key are copied into one of these.
+// Hot: most runs of a channel that drains a backlog by key, or converts headers, are copied into one of these.
 
 import type { Lender } from '../../log/memory/chunk.ts'
 
 export const RUN_BUFFER_BYTES = 64 * 1024
+/** A run that is expected to be smaller gets memory of its own size, so that it does not hold a whole buffer. */
+export const MIN_POOLED_BYTES = RUN_BUFFER_BYTES / 4
 /** How many unused buffers the process keeps. */
 const MAX_FREE = 64
 
