@@ -69,7 +69,8 @@ export class JsonPointer {
     let matched = 0
     /** Whether the next value is the pointer's target or contains it. */
     let isOnPath = true
-    let at = skipSpace(bytes, isWord(bytes, from, to, BOM) ? from + BOM.length : from, to)
+    const hasBom = bytes[from] === BOM[0] && isWord(bytes, from, to, BOM)
+    let at = skipSpace(bytes, hasBom ? from + BOM.length : from, to)
     for (;;) {
       if (level > 0 && closers[level - 1] === CLOSE_OBJECT) {
         const keyEnd = at < to && bytes[at] === QUOTE ? endOfString(bytes, at + 1, to) : -1
@@ -95,7 +96,8 @@ export class JsonPointer {
         at = skipSpace(bytes, at + 1, to)
         if (at < to && bytes[at] !== closer) continue
       } else {
-        const valueEnd = endOfScalar(bytes, at, to)
+        const valueEnd =
+          first === QUOTE ? endOfString(bytes, at + 1, to) : endOfLiteral(bytes, at, to)
         if (valueEnd === -1) return false
         if (
           isOnPath &&
@@ -143,10 +145,9 @@ function endOfSpace(bytes: Uint8Array, from: number, to: number): number {
   return at
 }
 
-/** The end of a string, number or literal; -1 if it is invalid. */
-function endOfScalar(bytes: Uint8Array, at: number, to: number): number {
+/** The end of a number or a word such as `true`; -1 if it is invalid. */
+function endOfLiteral(bytes: Uint8Array, at: number, to: number): number {
   const first = bytes[at]!
-  if (first === QUOTE) return endOfString(bytes, at + 1, to)
   if (isDigit(first === MINUS ? bytes[at + 1] : first)) return endOfNumber(bytes, at, to)
   for (const word of WORDS) if (isWord(bytes, at, to, word)) return at + word.length
   return -1
@@ -167,7 +168,13 @@ let view: DataView = new DataView(new ArrayBuffer(0))
 /** Where a string ends, closing quote included, whose first character is at `from`; -1 if it is not valid. */
 function endOfString(bytes: Uint8Array, from: number, to: number): number {
   hasEscape = false
-  for (let at = skipPlainWords(from, to); at < to;) {
+  const at = skipPlainWords(from, to)
+  return at < to && bytes[at] === QUOTE ? at + 1 : endOfRest(bytes, at, to)
+}
+
+/** For the few strings that have an escape or are near the end. Without it, {@link endOfString} is small enough to be inlined. */
+function endOfRest(bytes: Uint8Array, from: number, to: number): number {
+  for (let at = from; at < to;) {
     const byte = bytes[at]!
     at += 1
     if (byte === QUOTE) return at
@@ -182,29 +189,29 @@ function endOfString(bytes: Uint8Array, from: number, to: number): number {
   return -1
 }
 
-/** Finds the next quote, backslash or control character in {@link view}, eight bytes at a time. May stop in the last seven. */
+/**
+ * Finds the next quote, backslash or control character in {@link view}, eight bytes at a time. May stop in the last seven.
+ *
+ * For each word it sets the high bit of the first such byte. Later bytes may be marked too. For bytes below 0x80, subtracting n sets
+ * the high bit of the first one that is below n. XOR with 2 turns a quote into 0x20 and keeps control characters below that, so one
+ * subtraction finds both. XOR with a backslash turns that into 0. The expression is written out twice, since a function for it
+ * would use up V8's budget for inlining.
+ */
 function skipPlainWords(from: number, to: number): number {
   const words = view
   let at = from
-  for (; at + 8 <= to; at += 8) {
-    const first = specialBytesOf(words.getInt32(at, true))
-    const second = specialBytesOf(words.getInt32(at + 4, true))
-    if ((first | second) === 0) continue
-    const found = first === 0 ? second : first
+  // `| 0` spares the checks for overflow.
+  for (const last = to - 8; at <= last; at = (at + 8) | 0) {
+    const a = words.getInt32(at, true)
+    const b = words.getInt32((at + 4) | 0, true)
+    const inA = (((a ^ 0x02020202) - 0x21212121) | ((a ^ 0x5c5c5c5c) - 0x01010101)) & ~a
+    const inB = (((b ^ 0x02020202) - 0x21212121) | ((b ^ 0x5c5c5c5c) - 0x01010101)) & ~b
+    if (((inA | inB) & 0x80808080) === 0) continue
+    const first = inA & 0x80808080
+    const found = first === 0 ? inB & 0x80808080 : first
     return at + (first === 0 ? 4 : 0) + ((31 - Math.clz32(found & -found)) >> 3)
   }
   return at
-}
-
-/**
- * Sets the high bit of the first byte of a word that is a quote, a backslash or a control character. Later bytes may be marked too.
- *
- * For bytes below 0x80, subtracting n sets the high bit of the first one that is below n. XOR with 2 turns a quote into 0x20 and keeps
- * control characters below that, so one subtraction finds both. XOR with a backslash turns that into 0.
- */
-function specialBytesOf(word: number): number {
-  const borrows = ((word ^ 0x02020202) - 0x21212121) | ((word ^ 0x5c5c5c5c) - 0x01010101)
-  return borrows & ~word & 0x80808080
 }
 
 function isHex(bytes: Uint8Array, from: number, to: number): boolean {

@@ -6,7 +6,7 @@ import type { Clock } from '../clock.ts'
 import type { TopicValues } from '../settings/table.ts'
 import { ValueFinder } from '../value-finder.ts'
 import { WarningThreshold } from '../warning-threshold.ts'
-import { PublishedIds } from './published-ids.ts'
+import { MAX_STAGED, PublishedIds } from './published-ids.ts'
 
 /** Size of a message's length in an MPUB. */
 const SIZE_BYTES = 4
@@ -28,6 +28,8 @@ export class Duplicates {
   #ids: PublishedIds | undefined
   /** Whether the last message checked has an id. */
   #hasId = false
+  /** For each staged message of a batch, the position of its id among the staged ids; -1 if it has none. */
+  readonly #positions = new Int8Array(MAX_STAGED)
 
   constructor(settings: DedupeSettings, clock: Clock, random: () => number) {
     this.#settings = settings
@@ -104,9 +106,11 @@ export class Duplicates {
     try {
       let at = start
       for (let i = 0; i < count; i++) {
-        const body = at + SIZE_BYTES
-        const end = body + readUint32(source, at)
-        const first = this.#firstOf(source, body, body, end, nowMs)
+        if (i % MAX_STAGED === 0) this.#stage(source, at, Math.min(count - i, MAX_STAGED))
+        const end = at + SIZE_BYTES + readUint32(source, at)
+        const position = this.#positions[i % MAX_STAGED]!
+        this.#hasId = position !== -1
+        const first = this.#hasId ? this.#ids!.findStaged(position, nowMs) : 0
         if (first === 0) {
           // Added immediately, since the next message in the batch may be its duplicate.
           this.#add(sequence, nowMs)
@@ -128,6 +132,25 @@ export class Duplicates {
     }
     this.missingCount += missing
     return lowest
+  }
+
+  /** Prepares the lookups for the next `count` messages of an MPUB body, which begin at `start`. */
+  #stage(source: Buffer, start: number, count: number): void {
+    const id = this.#id
+    let staged = 0
+    let at = start
+    for (let i = 0; i < count; i++) {
+      const body = at + SIZE_BYTES
+      at = body + readUint32(source, at)
+      if (id.find(source, body, body, at)) {
+        this.#ids ??= this.#makeIds()
+        this.#ids.stage(staged, id.value.bytes, id.value.start, id.value.end)
+        this.#positions[i] = staged++
+      } else {
+        this.#positions[i] = -1
+      }
+    }
+    this.#ids?.prefetch(staged)
   }
 
   /** Adds the id of a message found in the log at startup. Its headers, if any, end where its body begins. */

@@ -6,13 +6,14 @@ const C3 = 0x38b34ae5
 const C4 = 0xa1e38b93 | 0
 const BLOCK_BYTES = 16
 
-/** MurmurHash3 for x86, 128 bits. Writes the hash of the bytes `from`…`to` (exclusive) into `target`. */
+/** MurmurHash3 for x86, 128 bits. Writes the hash of the bytes `from`…`to` (exclusive) into `target`, at `offset`. */
 export function murmurHash(
   bytes: Uint8Array,
   from: number,
   to: number,
   seed: number,
-  target: Uint32Array,
+  target: Uint32Array | Int32Array,
+  offset = 0,
 ): void {
   let h1 = seed | 0
   let h2 = h1
@@ -43,10 +44,10 @@ export function murmurHash(
   const f3 = finished((h3 + h1) | 0)
   const f4 = finished((h4 + h1) | 0)
   const sum = (f1 + f2 + f3 + f4) | 0
-  target[0] = sum
-  target[1] = f2 + sum
-  target[2] = f3 + sum
-  target[3] = f4 + sum
+  target[offset] = sum
+  target[offset + 1] = f2 + sum
+  target[offset + 2] = f3 + sum
+  target[offset + 3] = f4 + sum
 }
 
 function rotated(word: number, bits: number): number {

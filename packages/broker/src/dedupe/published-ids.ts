@@ -1,5 +1,6 @@
 // Hot: runs for every message that has an id.
 
+import { assert } from '../assert.ts'
 import { murmurHash } from './murmur-hash.ts'
 
 const TWO_32 = 2 ** 32
@@ -12,6 +13,18 @@ const TABLE_FACTOR = 2
 const SLICES = 1_024
 /** The maximum number of expired ids removed per lookup. */
 const MAX_REMOVED = 64
+/** How many ids can be staged. Enough to keep a processor's memory requests overlapping. */
+export const MAX_STAGED = 64
+
+// A table entry is 0, or has these fields. The last two spare most reads of the ring, each of which would miss the cache.
+//
+// bits 0-23   the ring index plus 1
+// bits 24-27  the distance of its slot from its home slot, or FAR for any from FAR on
+// bits 28-31  four bits of the hash
+const INDEX_MASK = 0x00ff_ffff
+const DISTANCE_SHIFT = 24
+const FAR = 15
+const TAG_MASK = 0xf000_0000 | 0
 
 /** Ids that arrived close together. */
 interface Slice {
@@ -23,6 +36,9 @@ interface Slice {
  * Maps recently published ids to the sequence number of their first message, in 28 bytes per id. A ring holds 128-bit
  * hashes and sequence numbers in arrival order, and a hash table indexes the ring. Both start small and then grow to
  * full size in one step: untouched pages are not resident, and little has to be copied.
+ *
+ * A lookup in a large table mostly waits for memory. So the ids of a batch are first staged and prefetched, which lets the
+ * processor wait for all of them at once, and then looked up one by one.
  */
 export class PublishedIds {
   /** How long an id is remembered, in ms. */
@@ -30,22 +46,30 @@ export class PublishedIds {
   readonly #max: number
   readonly #seed: number
   #capacity = 0
-  #hashes = new Uint32Array(0)
+  #hashes = new Int32Array(0)
   /** The low 32 bits of the sequence numbers. */
   #sequences = new Uint32Array(0)
-  /** Open addressing. Each slot holds a ring index plus 1, or 0 if it is empty. */
-  #table = new Uint32Array(0)
+  /** Open addressing, with linear probing. */
+  #table = new Int32Array(0)
   /** Ids are numbered in arrival order. The ring holds those from `oldest` to `next`, exclusive. */
   #oldest = 0
   #next = 0
+  /** Their positions in the ring. */
+  #oldestIndex = 0
+  #nextIndex = 0
   /** Ids below have expired. */
   #expired = 0
   readonly #slices: Slice[] = []
   /** The highest sequence number seen. The numbers of a rejected batch are reused. */
   #lastSequence = 0
-  /** The hash of the last lookup, and its slot in the table. */
-  readonly #hash = new Uint32Array(HASH_WORDS)
+  /** The hashes of the staged ids. */
+  readonly #staged = new Int32Array(MAX_STAGED * HASH_WORDS)
+  /** Of the last lookup: where its hash is in `staged`, its slot in the table, and that slot's distance from home. */
+  #hashAt = 0
   #slot = 0
+  #slotDistance = 0
+  /** What prefetching has read. If nothing depended on the reads, the compiler would remove them. */
+  prefetched = 0
 
   /**
    * @param count the maximum number of ids. Beyond it, each new id evicts the oldest.
@@ -54,6 +78,7 @@ export class PublishedIds {
   constructor(count: number, lifetimeMs: number, seed: number) {
     // One extra, because the oldest id is evicted before the new one is looked up.
     this.#max = count + 1
+    assert(this.#max <= INDEX_MASK, 'a table entry holds any ring index')
     this.lifetimeMs = lifetimeMs
     this.#seed = seed
     this.#growTo(Math.min(this.#max, FIRST_CAPACITY))
@@ -61,12 +86,14 @@ export class PublishedIds {
 
   #growTo(capacity: number): void {
     const known = new Set<number>()
-    for (const entry of this.#table) if (entry !== 0) known.add(this.#numberOf(entry - 1))
+    for (const entry of this.#table) if (entry !== 0) known.add(this.#numberOf(indexOf(entry)))
     const [hashes, sequences, before] = [this.#hashes, this.#sequences, this.#capacity]
     this.#capacity = capacity
-    this.#hashes = new Uint32Array(capacity * HASH_WORDS)
+    this.#hashes = new Int32Array(capacity * HASH_WORDS)
     this.#sequences = new Uint32Array(capacity)
-    this.#table = new Uint32Array(capacity * TABLE_FACTOR)
+    this.#table = new Int32Array(capacity * TABLE_FACTOR)
+    this.#oldestIndex = this.#oldest % capacity
+    this.#nextIndex = this.#next % capacity
     for (let number = this.#oldest; number < this.#next; number++) {
       const from = number % before
       const index = number % capacity
@@ -74,9 +101,10 @@ export class PublishedIds {
       this.#hashes.set(hash, index * HASH_WORDS)
       this.#sequences[index] = sequences[from]!
       if (!known.has(number)) continue
-      let slot = this.#homeOf(hash[0]!)
+      const home = this.#homeOf(hash[0]!)
+      let slot = home
       while (this.#table[slot] !== 0) slot = this.#after(slot)
-      this.#table[slot] = index + 1
+      this.#table[slot] = entryOf(index, this.#distance(home, slot), hash[1]!)
     }
   }
 
@@ -85,25 +113,59 @@ export class PublishedIds {
    * which case {@link add} may follow.
    */
   find(bytes: Uint8Array, from: number, to: number, nowMs: number): number {
+    this.stage(0, bytes, from, to)
+    return this.findStaged(0, nowMs)
+  }
+
+  /** Hashes an id for {@link findStaged}. @param position below {@link MAX_STAGED}; {@link find} overwrites the first. */
+  stage(position: number, bytes: Uint8Array, from: number, to: number): void {
+    murmurHash(bytes, from, to, this.#seed, this.#staged, position * HASH_WORDS)
+  }
+
+  /** Brings into the processor's cache the slots of the first `count` staged ids, and of the ids that they would evict. */
+  prefetch(count: number): void {
+    const table = this.#table
+    const staged = this.#staged
+    let read = 0
+    for (let i = 0; i < count; i++) read |= table[this.#homeOf(staged[i * HASH_WORDS]!)]!
+    if (this.#next - this.#oldest + count > this.#max) {
+      const end = Math.min(this.#oldestIndex + count, this.#capacity)
+      for (let index = this.#oldestIndex; index < end; index++) {
+        read |= table[this.#homeOf(this.#hashes[index * HASH_WORDS]!)]!
+      }
+    }
+    this.prefetched = read & 1
+  }
+
+  /** Like {@link find}, for a staged id. */
+  findStaged(position: number, nowMs: number): number {
     this.#expire(nowMs)
-    murmurHash(bytes, from, to, this.#seed, this.#hash)
+    this.#hashAt = position * HASH_WORDS
     const index = this.#probe()
     return index === -1 || this.#numberOf(index) < this.#expired ? 0 : this.#sequenceAt(index)
   }
 
   /** Adds the id of the last lookup. Sequence numbers must increase, except after {@link forget}. */
   add(sequence: number, nowMs: number): void {
-    const index = this.#next % this.#capacity
-    this.#hashes.set(this.#hash, index * HASH_WORDS)
+    const index = this.#nextIndex
+    const hashes = this.#hashes
+    const staged = this.#staged
+    const from = this.#hashAt
+    const to = index * HASH_WORDS
+    hashes[to] = staged[from]!
+    hashes[to + 1] = staged[from + 1]!
+    hashes[to + 2] = staged[from + 2]!
+    hashes[to + 3] = staged[from + 3]!
     this.#sequences[index] = sequence
     if (sequence > this.#lastSequence) this.#lastSequence = sequence
     // Overwrites the table entry of an expired occurrence of the same id.
-    this.#table[this.#slot] = index + 1
-    const slice = this.#slices.at(-1)
-    if (slice === undefined || nowMs >= slice.untilMs) {
-      this.#slices.push({ firstNumber: this.#next, untilMs: nowMs + this.lifetimeMs / SLICES })
+    this.#table[this.#slot] = entryOf(index, this.#slotDistance, staged[from + 1]!)
+    const slices = this.#slices
+    if (slices.length === 0 || nowMs >= slices[slices.length - 1]!.untilMs) {
+      slices.push({ firstNumber: this.#next, untilMs: nowMs + this.lifetimeMs / SLICES })
     }
     this.#next += 1
+    this.#nextIndex = index + 1 === this.#capacity ? 0 : index + 1
   }
 
   /** Forgets the ids of the messages `from`…`to` (exclusive). */
@@ -130,12 +192,14 @@ export class PublishedIds {
   }
 
   #removeOldest(): void {
-    this.#removeFromTable(this.#oldest % this.#capacity)
+    const index = this.#oldestIndex
+    this.#removeFromTable(index)
     this.#oldest += 1
+    this.#oldestIndex = index + 1 === this.#capacity ? 0 : index + 1
   }
 
   #numberOf(index: number): number {
-    const behind = index - (this.#oldest % this.#capacity)
+    const behind = index - this.#oldestIndex
     return this.#oldest + (behind < 0 ? behind + this.#capacity : behind)
   }
 
@@ -146,28 +210,34 @@ export class PublishedIds {
 
   // ---- The table ------------------------------------------------------------------------------------------------
 
-  /** The ring index of the hash, or -1. Sets `slot`. */
+  /** The ring index of the hash at `hashAt`, or -1. Sets `slot` and `slotDistance`. */
   #probe(): number {
     const table = this.#table
-    const hashes = this.#hashes
-    const hash = this.#hash
-    const h0 = hash[0]!
-    let slot = this.#homeOf(h0)
+    const tag = this.#staged[this.#hashAt + 1]! & TAG_MASK
+    let slot = this.#homeOf(this.#staged[this.#hashAt]!)
+    let distance = 0
     let entry = table[slot]!
-    while (entry !== 0) {
-      const at = (entry - 1) * HASH_WORDS
-      if (hashes[at] === h0 && hashes[at + 1] === hash[1]) {
-        if (hashes[at + 2] === hash[2] && hashes[at + 3] === hash[3]) break
-      }
+    while (entry !== 0 && ((entry & TAG_MASK) !== tag || !this.#hasHashAt(indexOf(entry)))) {
       slot = this.#after(slot)
+      distance += 1
       entry = table[slot]!
     }
     this.#slot = slot
-    return entry - 1
+    this.#slotDistance = distance
+    return indexOf(entry)
+  }
+
+  /** Whether the ring has the hash of the last lookup at this index. */
+  #hasHashAt(index: number): boolean {
+    for (let word = 0; word < HASH_WORDS; word++) {
+      if (this.#hashes[index * HASH_WORDS + word] !== this.#staged[this.#hashAt + word])
+        return false
+    }
+    return true
   }
 
   #homeOf(hash: number): number {
-    return Math.floor((hash / TWO_32) * this.#table.length)
+    return (((hash >>> 0) / TWO_32) * this.#table.length) | 0
   }
 
   #after(slot: number): number {
@@ -178,15 +248,15 @@ export class PublishedIds {
   #removeFromTable(index: number): void {
     const table = this.#table
     let gap = this.#homeOf(this.#hashes[index * HASH_WORDS]!)
-    while (table[gap] !== index + 1) {
+    while (indexOf(table[gap]!) !== index) {
       if (table[gap] === 0) return
       gap = this.#after(gap)
     }
     let slot = this.#after(gap)
     for (let entry = table[slot]!; entry !== 0; entry = table[slot]!) {
-      const home = this.#homeOf(this.#hashes[(entry - 1) * HASH_WORDS]!)
-      if (this.#distance(home, slot) >= this.#distance(gap, slot)) {
-        table[gap] = entry
+      const distance = this.#distanceOf(entry, slot) - this.#distance(gap, slot)
+      if (distance >= 0) {
+        table[gap] = entryOf(indexOf(entry), distance, entry)
         gap = slot
       }
       slot = this.#after(slot)
@@ -194,8 +264,25 @@ export class PublishedIds {
     table[gap] = 0
   }
 
+  /** How far the entry in a slot is from its home. */
+  #distanceOf(entry: number, slot: number): number {
+    const distance = (entry >> DISTANCE_SHIFT) & FAR
+    if (distance < FAR) return distance
+    return this.#distance(this.#homeOf(this.#hashes[indexOf(entry) * HASH_WORDS]!), slot)
+  }
+
   /** The number of slots from `from` forward to `to`, wrapping around. */
   #distance(from: number, to: number): number {
     return to >= from ? to - from : to - from + this.#table.length
   }
+}
+
+/** @param tagged the second word of the hash, or an entry that has its bits. */
+function entryOf(index: number, distance: number, tagged: number): number {
+  return (index + 1) | (Math.min(distance, FAR) << DISTANCE_SHIFT) | (tagged & TAG_MASK)
+}
+
+/** -1 for an empty slot. */
+function indexOf(entry: number): number {
+  return (entry & INDEX_MASK) - 1
 }
