@@ -9,6 +9,7 @@ import { FAILOVER_MUTANTS } from './failover.ts'
 import { HTTP_MUTANTS } from './http.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATION_MUTANTS } from './operations.ts'
+import { PADDING_MUTANTS } from './padding.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
 import { REPLAY_MUTANTS } from './replay.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
@@ -29,6 +30,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...OPERATION_MUTANTS,
   ...CHECKPOINT_MUTANTS,
   ...CHANNEL_MUTANTS,
+  ...PADDING_MUTANTS,
   {
     name: 'does not check the CRC of a batch',
     file: 'broker/dist/src/log/batch.js',

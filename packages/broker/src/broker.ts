@@ -19,6 +19,7 @@ import { isDeadLetterTopic } from './dead/format.ts'
 import { Topic, type TopicHost } from './topic/topic.ts'
 import type { TopicPart } from './topic/part.ts'
 import { ChunkPool } from './log/memory/chunk-pool.ts'
+import { BlockingSyncs } from './log/disk/blocking-syncs.ts'
 import { DiskHealth, probeWith } from './log/disk/disk-health.ts'
 import { LogMetrics } from './log/metrics.ts'
 import type { LogFiles } from './log/files.ts'
@@ -166,12 +167,14 @@ export class Broker implements TopicHost {
         onDefect,
       ),
       retryQueue: new DiskRetryQueue(clock),
+      blockingSyncs: options.blockingSync ? new BlockingSyncs(this.turn) : undefined,
       options: {
         ackAfter: options.ackAfter,
         maxBytesPerFile: options.maxBytesPerFile,
         syncEvery: options.syncEvery,
         syncTimeoutMs: options.syncTimeoutMs,
         tailBytes: options.tailBytesPerTopic,
+        padding: options.padding,
       },
     }
     this.#folders = new TopicFolders(

@@ -1,4 +1,4 @@
-import type { AckAfter } from './log/context.ts'
+import type { AckAfter, PaddingOptions } from './log/context.ts'
 import type { TopicRule } from './settings/rules.ts'
 
 const MIB = 1024 * 1024
@@ -9,6 +9,8 @@ export interface BrokerOptions {
   readonly nodeId: number
   readonly newTopicChannels: readonly string[]
   readonly ackAfter: AckAfter
+  /** Whether a sync that a lone publisher waits for may block the event loop. */
+  readonly blockingSync: boolean
   readonly maxBytesPerFile: number
   readonly maxOpenFiles: number
   readonly syncEvery: number
@@ -29,12 +31,15 @@ export interface BrokerOptions {
   readonly prefersNear: boolean
   /** Settings by topic name pattern; later rules win. */
   readonly topics: readonly TopicRule[]
+  /** Has no flag. Simulations use small values, so that short runs have padding. */
+  readonly padding?: PaddingOptions
 }
 
 /** The defaults, for nsqd as for a program that embeds a broker. */
 export const BROKER_DEFAULTS = {
   newTopicChannels: [],
   ackAfter: 'write',
+  blockingSync: false,
   maxBytesPerFile: 100 * MIB,
   maxOpenFiles: 512,
   syncEvery: 2_500,

@@ -64,6 +64,8 @@ const QUIET_READS = 16
  * Members keep a flag, so that each is listed only once. If one of them throws, the others still run.
  */
 export class Turn {
+  /** Whether this turn is one read of one of at most two active connections, until its topics are committed. */
+  isAlone = false
   #topics: Committer[] = []
   #channels: Dispatchable[] = []
   #sessions: Flusher[] = []
@@ -122,6 +124,7 @@ export class Turn {
     if (this.#quietReads < QUIET_READS) this.#quietReads += 1
     if (this.#quietReads < QUIET_READS || this.#isScheduled) return false
     this.#isScheduled = true
+    this.isAlone = true
     return true
   }
 
@@ -148,6 +151,7 @@ export class Turn {
       this.#topics = []
       for (const topic of topics) this.#attempt(commit, topic)
     }
+    this.isAlone = false
     const channels = this.#channels
     if (channels.length > 0) {
       this.#channels = []

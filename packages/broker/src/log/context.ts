@@ -1,5 +1,6 @@
 import type { Clock } from '../clock.ts'
 import type { ChunkPool } from './memory/chunk-pool.ts'
+import type { BlockingSyncs } from './disk/blocking-syncs.ts'
 import type { DiskHealth } from './disk/disk-health.ts'
 import type { LogMetrics } from './metrics.ts'
 import type { DiskRetryQueue } from './disk/disk-retry-queue.ts'
@@ -17,6 +18,14 @@ export interface LogOptions {
   readonly syncTimeoutMs: number
   /** How much memory the tail of one topic may hold. */
   readonly tailBytes: number
+  readonly padding?: PaddingOptions | undefined
+}
+
+/** When and by how much a segment is padded; see `disk/padder.ts`. */
+export interface PaddingOptions {
+  /** How many writes in a row must have been small and synced one by one. */
+  readonly afterWrites: number
+  readonly stepBytes: number
 }
 
 /** What all logs of a broker share. */
@@ -27,6 +36,8 @@ export interface LogContext {
   readonly metrics: LogMetrics
   readonly disk: DiskHealth
   readonly retryQueue: DiskRetryQueue
+  /** Only with `--blocking-sync`. */
+  readonly blockingSyncs?: BlockingSyncs | undefined
   readonly options: LogOptions
 }
 

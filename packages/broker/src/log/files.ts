@@ -1,5 +1,8 @@
 import type { Steps } from '../steps.ts'
 
+/** Only `append` creates a file, and it writes at the end. `update` is for {@link LogFiles.writevAt}. */
+export type OpenMode = 'append' | 'read' | 'update'
+
 /**
  * The file system interface of the log. Tests use in-memory and fault-injecting implementations. Paths are absolute,
  * and descriptors are opaque. Calls throw errors with a system `code`.
@@ -8,12 +11,13 @@ export interface LogFiles {
   makeFolder(folder: string): void
   /** The names in a folder, in no order. Empty if there is no such folder. */
   list(folder: string): string[]
-  /** `append` creates the file if need be and writes at its end; `read` never creates one. */
-  open(file: string, mode: 'append' | 'read'): number
+  open(file: string, mode: OpenMode): number
   close(descriptor: number): void
   size(descriptor: number): number
   /** Writes at the end of the file and returns how many bytes, which may be fewer than asked. */
   writev(descriptor: number, buffers: readonly Uint8Array[]): number
+  /** Like `writev`, at a position in a file that is open for `update`. Optional: without it, logs are not padded. */
+  writevAt?(descriptor: number, buffers: readonly Uint8Array[], position: number): number
   read(descriptor: number, target: Uint8Array, length: number, position: number): number
   /** Like `read`, without blocking the event loop. `target` is borrowed until `done`. */
   readLater(

@@ -10,8 +10,10 @@ const STATES = 10_000
 test('the durability guarantees hold after a crash or power cut at any moment', async (t) => {
   const rewrites = t.mock.method(Segments.prototype, 'replace')
   const appends = t.mock.method(TopicFolder.prototype, 'appendToChannel')
+  const paddings = t.mock.method(Segments.prototype, 'pad')
   let states = 0
   for (let seed = 1; states < STATES; seed++) states += await runScenario(seed)
   assert.ok(rewrites.mock.callCount() > 0, 'some crashes interrupt a compaction')
+  assert.ok(paddings.mock.callCount() > 0, 'some crashes interrupt a write into padding')
   assert.ok(appends.mock.callCount() > 0, 'some crashes interrupt a frame of changes')
 })

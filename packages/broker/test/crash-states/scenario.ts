@@ -66,6 +66,10 @@ class Scenario {
       ackAfter: random.pick(['write', 'fsync', 'fsync', 'memory']),
       maxBytesPerFile: random.pick([600, 3_000, 100_000]),
       syncEvery: random.pick([1, 5, 50]),
+      // Taken from the seed, like the large channels, so that every fourth scenario has the usual values and no padding.
+      ...(seed % 4 !== 0 && {
+        padding: { afterWrites: 1, stepBytes: seed % 2 === 0 ? 700 : 5_000 },
+      }),
     }
     const disk = {
       writesBeforeReplacing: random.chance(0.5),
@@ -228,6 +232,7 @@ class Scenario {
     const channel = topic.channels.get(channelName)
     random.weighted<() => void>([
       [10, () => this.#publish(topic)],
+      [1, () => this.#publishOneByOne(topic)],
       [15, () => void broker.clock.step()],
       [3, () => broker.run()],
       [2, () => broker.advance(random.pick([50, 1_100, 2_100]))],
@@ -265,6 +270,15 @@ class Scenario {
         ? broker.publish(topic.name, bodies[0]!, delayMs, headers)
         : broker.publishMany(topic.name, bodies)
     this.#unacknowledged.push({ ...publish, ticket, found: broker.topic(topic.name) })
+  }
+
+  /** A publisher that awaits each publish, for which the log is padded. */
+  #publishOneByOne(topic: ObservedTopic): void {
+    for (let i = 0; i < 3; i++) {
+      this.#publish(topic)
+      this.#broker.run()
+      this.#observe()
+    }
   }
 
   #consume(topic: ObservedTopic, channel: ObservedChannel | undefined): void {

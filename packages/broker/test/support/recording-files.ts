@@ -3,7 +3,7 @@ import path from 'node:path'
 import type { Random } from '@tsq/testing'
 
 import type { Clock } from '../../src/clock.ts'
-import type { LogFiles } from '../../src/log/files.ts'
+import type { LogFiles, OpenMode } from '../../src/log/files.ts'
 import { doAll, type Steps } from '../../src/steps.ts'
 import { systemError } from './faulty-files.ts'
 import {
@@ -84,10 +84,10 @@ export class RecordingFiles implements LogFiles {
 
   // ---- Files ----------------------------------------------------------------------------------------------------
 
-  open(file: string, mode: 'append' | 'read'): number {
+  open(file: string, mode: OpenMode): number {
     let node = this.#find(file)
     if (node === undefined) {
-      if (mode === 'read') throw systemError('ENOENT', file)
+      if (mode !== 'append') throw systemError('ENOENT', file)
       node = new StoredFile()
       this.#setEntry(file, node)
       this.onChange({ kind: 'create', file })
@@ -120,6 +120,19 @@ export class RecordingFiles implements LogFiles {
     return whole.length
   }
 
+  writevAt(descriptor: number, buffers: readonly Uint8Array[], position: number): number {
+    const { file, node } = this.#opened(descriptor)
+    const whole = Buffer.concat(buffers)
+    const { blockBytes } = this.disk
+    for (let at = 0; at < whole.length;) {
+      const end = at + blockBytes - ((position + at) % blockBytes)
+      node.writeAt(whole.subarray(at, end), position + at)
+      at = end
+      this.onChange({ kind: 'write', file })
+    }
+    return whole.length
+  }
+
   read(descriptor: number, target: Uint8Array, length: number, position: number): number {
     const { content } = this.#opened(descriptor).node
     return content.copy(target, 0, position, position + length)
@@ -143,18 +156,18 @@ export class RecordingFiles implements LogFiles {
 
   sync(descriptor: number): void {
     const { file, node } = this.#opened(descriptor)
+    if (node.isResized) this.#journalled = this.#changes
     node.sync()()
-    this.#journalled = this.#changes
     this.onChange({ kind: 'sync', file })
   }
 
   syncLater(descriptor: number, done: (error: Error | null) => void): void {
     const { file, node } = this.#opened(descriptor)
     const synced = node.sync()
-    const changes = this.#changes
+    // Both ext4 and XFS commit their journal on a sync, unless the file was only overwritten.
+    const changes = node.isResized ? this.#changes : 0
     this.clock.soon(() => {
       synced()
-      // Both ext4 and XFS commit their journal on a sync.
       this.#journalled = Math.max(this.#journalled, changes)
       this.onChange({ kind: 'sync', file })
       done(null)

@@ -3,7 +3,10 @@
 // - A journal orders the creation, replacement and removal of names. Any suffix of these changes may be lost, but none
 //   that precedes a sync.
 // - Each block written since the last sync of its file may or may not be on the device, regardless of its offset. A
-//   missing block reads as zeros. The file has one of the lengths that it has had since the sync.
+//   missing block reads as it was at that sync, or as zeros if it is new. The file has one of the lengths that it has had
+//   since the sync.
+
+import assert from 'node:assert/strict'
 
 import type { Random } from '@tsq/testing'
 
@@ -16,7 +19,7 @@ export interface PowerCut {
 }
 
 export class StoredFile {
-  /** Nothing below `#length` is ever written again, so that copies can share it. */
+  /** Nothing below `#length` is ever changed in place, so that copies can share it. */
   #bytes: Buffer = Buffer.alloc(0)
   #length = 0
   /** The content that is known to be on the device. */
@@ -26,6 +29,8 @@ export class StoredFile {
   /** The lengths that the file has had since the last sync. */
   #lengths: number[] = []
   #truncations = 0
+  /** Where the file was overwritten since the last sync began, as the lowest offset. */
+  #overwrittenFrom = Infinity
 
   /** Creates a file that is already synced. */
   static of(content: Buffer): StoredFile {
@@ -52,6 +57,23 @@ export class StoredFile {
     this.#lengths.push(length)
   }
 
+  /** Whether a sync would have to record a new length. */
+  get isResized(): boolean {
+    return this.#lengths.length > 0
+  }
+
+  writeAt(part: Uint8Array, position: number): void {
+    assert.ok(position <= this.#length, 'a write leaves no hole')
+    const inside = Math.min(part.length, this.#length - position)
+    if (inside > 0) {
+      this.#bytes = Buffer.from(this.content)
+      this.#bytes.set(part.subarray(0, inside), position)
+      this.#unchangedBytes = Math.min(this.#unchangedBytes, position)
+      this.#overwrittenFrom = Math.min(this.#overwrittenFrom, position)
+    }
+    if (inside < part.length) this.append(part.subarray(inside))
+  }
+
   truncate(length: number): void {
     if (length >= this.#length) return
     this.#bytes = Buffer.from(this.#bytes.subarray(0, length))
@@ -65,16 +87,18 @@ export class StoredFile {
   sync(): () => void {
     const { content } = this
     const truncations = this.#truncations
+    this.#overwrittenFrom = Infinity
     return () => {
       if (truncations !== this.#truncations) return
       this.#synced = content
-      this.#unchangedBytes = content.length
+      this.#unchangedBytes = Math.min(content.length, this.#overwrittenFrom)
       this.#lengths = this.#lengths.filter((length) => length > content.length)
     }
   }
 
   afterPowerCut({ random, blockBytes }: PowerCut): Buffer {
-    if (this.#lengths.length === 0 || random.chance(0.2)) return this.#synced
+    const isSynced = !this.isResized && this.#unchangedBytes === this.#length
+    if (isSynced || random.chance(0.2)) return this.#synced
     const length = random.pick([this.#synced.length, ...this.#lengths])
     const surviving = Buffer.alloc(length)
     this.#synced.copy(surviving)

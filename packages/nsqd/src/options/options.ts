@@ -110,6 +110,12 @@ export const nsqdOptions = defineOptions({
     group: STORAGE,
     doc: 'when to acknowledge a publish: once it is in memory, written to the operating system, or synced to disk',
   }),
+  blockingSync: boolean({
+    flag: 'blocking-sync',
+    default: BROKER_DEFAULTS.blockingSync,
+    group: STORAGE,
+    doc: 'with --ack-after=fsync, sync on the main thread while a single publisher is waiting and the disk is fast; lowers its latency, but if the disk hangs during such a sync, all clients wait for it',
+  }),
   maxBytesPerFile: size({
     flag: 'max-bytes-per-file',
     default: BROKER_DEFAULTS.maxBytesPerFile,
@@ -363,6 +369,9 @@ function defaultNodeId(hostname: string): number {
 /** Validates combinations of options. Returns one message per problem. */
 export function nsqdRules(options: NsqdOptions): string[] {
   const problems: string[] = []
+  if (options.blockingSync && options.ackAfter !== 'fsync') {
+    problems.push('--blocking-sync needs --ack-after=fsync')
+  }
   if (options.httpAuth && !requiresAuth(options)) {
     problems.push('--http-auth needs --auth-http-address, --auth-users-file or [[users]]')
   }

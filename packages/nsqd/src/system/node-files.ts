@@ -1,12 +1,13 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
-import { doAll, isMissing, type LogFiles, type Steps } from '@tsq/broker'
+import { doAll, isMissing, type LogFiles, type OpenMode, type Steps } from '@tsq/broker'
 
 import { type VolumeSpace, volumeSpace } from './volume-space.ts'
 
 /** Bytes written between two pauses. Copying them into the page cache takes a fraction of a millisecond. */
 const MAX_STEP_BYTES = 512 * 1024
+const OPEN_FLAGS = { append: 'a+', read: 'r', update: 'r+' } as const
 
 /** The real file system. */
 export class NodeFiles implements LogFiles {
@@ -23,8 +24,8 @@ export class NodeFiles implements LogFiles {
     }
   }
 
-  open(file: string, mode: 'append' | 'read'): number {
-    return fs.openSync(file, mode === 'append' ? 'a+' : 'r', 0o600)
+  open(file: string, mode: OpenMode): number {
+    return fs.openSync(file, OPEN_FLAGS[mode], 0o600)
   }
 
   close(descriptor: number): void {
@@ -39,6 +40,12 @@ export class NodeFiles implements LogFiles {
     return buffers.length === 1
       ? fs.writeSync(descriptor, buffers[0]!)
       : fs.writevSync(descriptor, buffers)
+  }
+
+  writevAt(descriptor: number, buffers: readonly Uint8Array[], position: number): number {
+    return buffers.length === 1
+      ? fs.writeSync(descriptor, buffers[0]!, 0, buffers[0]!.length, position)
+      : fs.writevSync(descriptor, buffers, position)
   }
 
   read(descriptor: number, target: Uint8Array, length: number, position: number): number {

@@ -34,6 +34,14 @@ describe('the options of nsqd', () => {
     assert.equal(readFileSync(EXAMPLE, 'utf8'), exampleConfig())
   })
 
+  it('take --blocking-sync only where publishes wait for syncs', () => {
+    assert.equal(resolve(['--blocking-sync', '--ack-after=fsync']).kind, 'options')
+    assert.match(
+      JSON.stringify(resolve(['--blocking-sync'])),
+      /--blocking-sync needs --ack-after=fsync/,
+    )
+  })
+
   it('keep the data in the working directory, where data-path used to leave it', (t) => {
     using folder = new TempFolder('data-path')
     t.mock.method(process, 'cwd', () => folder.path)

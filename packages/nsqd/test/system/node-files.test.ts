@@ -22,6 +22,19 @@ test('a large file is replaced only at the last step', () => {
   assert.deepEqual(readdirSync(folder.path), ['a.channel'])
 })
 
+test('a file that is open for updating is written in place, and never created', () => {
+  using folder = new TempFolder('files')
+  const file = folder.at('a.log')
+  const files = new NodeFiles()
+  assert.throws(() => files.open(file, 'update'), { code: 'ENOENT' })
+  files.replace(file, Buffer.from('........'), false)
+  const descriptor = files.open(file, 'update')
+  assert.equal(files.writevAt(descriptor, [Buffer.from('ab')], 2), 2)
+  assert.equal(files.writevAt(descriptor, [Buffer.from('cd'), Buffer.from('ef')], 6), 4)
+  files.close(descriptor)
+  assert.equal(readFileSync(file, 'latin1'), '..ab..cdef')
+})
+
 test('an abandoned replacement leaves the old content and no temporary file', () => {
   using folder = new TempFolder('files')
   const file = folder.at('a.channel')

@@ -5,6 +5,7 @@ import type { TopicReplica } from '../../replicator.ts'
 import { PublishFailure } from '../../publishing/outcomes.ts'
 import type { AckAfter, LogContext, LogEvents } from '../context.ts'
 import { Holes } from '../holes.ts'
+import { Padder } from './padder.ts'
 import type { Segments } from './segments.ts'
 import type { Tail } from '../memory/tail.ts'
 import { Unsynced } from './unsynced.ts'
@@ -34,6 +35,8 @@ export class LogWriter {
   readonly #events: LogEvents
   readonly #replica: TopicReplica | undefined
   readonly #ackAfter: AckAfter
+  /** Only where publishers wait for nothing but the sync. */
+  #padder: Padder | undefined
   readonly #failed = new Holes()
   /** Why the last write or sync failed. */
   #failure: PublishFailure | undefined
@@ -60,6 +63,9 @@ export class LogWriter {
     this.#holes = holes
     this.#context = context
     this.#events = events
+    const canPad = context.openFiles.files.writevAt !== undefined
+    if (canPad && ackAfter === 'fsync' && replica === undefined)
+      this.#padder = new Padder(segments, context)
     this.ackedSequence = tail.endSequence
   }
 
@@ -101,6 +107,7 @@ export class LogWriter {
       return
     }
     this.defect = undefined
+    this.#padder?.written(tail.pendingBytes, tail.runCount === 1 && !this.#isSyncing, start)
     metrics.commits += 1
     metrics.writeTimes.record(clock.now() - start)
     this.#unsyncedMessages += tail.endSequence - tail.writtenSequence
@@ -111,7 +118,8 @@ export class LogWriter {
       // Even if the replica throws, these messages must not be written to the segment twice.
       tail.markWritten()
     }
-    if (this.#ackAfter === 'fsync' || this.#unsyncedMessages >= syncEvery) this.#sync()
+    if (this.#ackAfter === 'fsync') this.#sync(this.#padder?.isInStreak === true)
+    else if (this.#unsyncedMessages >= syncEvery) this.#sync()
     else this.#startTimer()
   }
 
@@ -187,20 +195,28 @@ export class LogWriter {
     })
   }
 
-  /** Starts a sync, unless one is in progress, which then starts the next. */
-  #sync(): void {
+  /**
+   * Starts a sync, unless one is in progress, which then starts the next.
+   *
+   * @param mayBlock whether it may be over on return. Only within a commit, whose caller looks for new acknowledgements.
+   */
+  #sync(mayBlock = false): void {
     if (this.#isSyncing || this.#unsyncedMessages === 0) return
     this.#isSyncing = true
     this.#unsyncedMessages = 0
     this.unsynced.syncBegins()
     const from = this.ackedSequence
     const to = this.#tail.writtenSequence
-    const { clock, metrics } = this.#context
+    const { clock, metrics, blockingSyncs } = this.#context
     const start = clock.now()
+    const isBlocking =
+      blockingSyncs?.begin(mayBlock && this.#segments.isOnlyActiveUnsynced, start) === true
     const done = (error: Error | null): void => {
+      const end = clock.now()
       this.#isSyncing = false
+      blockingSyncs?.end(isBlocking, start, end)
       if (error === null) {
-        metrics.syncTimes.record(clock.now() - start)
+        metrics.syncTimes.record(end - start)
         this.unsynced.synced()
       } else {
         metrics.syncFailures += 1
@@ -211,8 +227,12 @@ export class LogWriter {
         this.ackedSequence = Math.max(this.ackedSequence, to)
         if (this.#unsyncedMessages > 0) this.#sync()
         else this.ackedSequence = this.#tail.writtenSequence
-        this.#events.onAcked()
+        if (!isBlocking) this.#events.onAcked()
       }
+    }
+    if (isBlocking) {
+      done(this.#segments.syncActive())
+      return
     }
     try {
       this.#segments.syncLater(done)
@@ -254,5 +274,7 @@ export class LogWriter {
   stop(): void {
     this.#isStopped = true
     this.#stopTimer?.()
+    this.#padder?.stop()
+    this.#padder = undefined
   }
 }

@@ -1,5 +1,5 @@
 import { guarded, type OnDefect, rethrow } from '../../assert.ts'
-import type { LogFiles } from '../files.ts'
+import type { LogFiles, OpenMode } from '../files.ts'
 import { Limiter } from './limiter.ts'
 
 /** Each read holds a descriptor and a chunk until it is done. After a restart, every topic may want one at once. */
@@ -56,7 +56,7 @@ export class OpenFiles {
    *
    * @param previous what the last call for this file returned. Saves the look-up.
    */
-  use(file: string, mode: 'append' | 'read', previous?: OpenFile): OpenFile {
+  use(file: string, mode: OpenMode, previous?: OpenFile): OpenFile {
     if (previous?.isOpen === true && previous.file === file) {
       previous.lastUse = ++this.#uses.count
       return previous
@@ -76,7 +76,7 @@ export class OpenFiles {
 
   /** Closes a file in all modes, as soon as it is not pinned. */
   forget(file: string): void {
-    for (const mode of ['append', 'read']) {
+    for (const mode of ['append', 'read', 'update']) {
       const key = `${mode} ${file}`
       const open = this.#open.get(key)
       if (open === undefined) continue

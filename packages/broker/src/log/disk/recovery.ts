@@ -5,6 +5,7 @@ import { isShortage } from './disk-health.ts'
 import type { LogFiles } from '../files.ts'
 import type { Holes } from '../holes.ts'
 import type { Damage } from '../reading/scan.ts'
+import { findPadding } from './padding.ts'
 import { DRAFT_SUFFIX, GONE_SUFFIX, parseSegmentName, Segment } from './segment.ts'
 import { isSuperseded } from './superseded.ts'
 import { findUnreadable } from '../reading/unreadable.ts'
@@ -38,7 +39,7 @@ export interface Recovered {
  * enough, or the headers of their batches if there is no index. Sequence numbers without a message are added to
  * `holes`.
  *
- * A torn tail is truncated. Unreadable bytes, and damage followed by valid batches, are skipped. The files of an
+ * A torn tail and padding are truncated. Unreadable bytes, and damage followed by valid batches, are skipped. The files of an
  * interrupted compaction are removed. Nothing else is changed.
  */
 export function recoverSegments(
@@ -105,12 +106,13 @@ function openSegment(
   try {
     const fileBytes = files.size(descriptor)
     if (!isLast && hasIndex(files, segment, fileBytes)) return
-    scanSegment(files, clock, segment, descriptor, isLast, notes)
+    const isPadded = scanSegment(files, clock, segment, descriptor, isLast, notes)
+    const dataBytes = isPadded ? segment.bytes : fileBytes
     const found = indexedBytesOf(files, segment)
     const indexedBytes = isLast ? 0 : (found ?? 0)
-    if (indexedBytes > fileBytes) {
+    if (indexedBytes > dataBytes) {
       const file = path.basename(segment.file)
-      notes.push({ file, fromByte: fileBytes, toByte: indexedBytes, what: 'skipped' })
+      notes.push({ file, fromByte: dataBytes, toByte: indexedBytes, what: 'skipped' })
     }
     if (!isLast && segment.bytes === 0) segment.coverUnreadable(fileBytes, next)
   } finally {
@@ -135,6 +137,7 @@ function indexedBytesOf(files: LogFiles, segment: Segment): number | undefined {
   }
 }
 
+/** Returns whether padding follows the last batch. */
 function scanSegment(
   files: LogFiles,
   clock: Clock,
@@ -142,14 +145,45 @@ function scanSegment(
   descriptor: number,
   isLast: boolean,
   notes: RecoveryNote[],
-): void {
+): boolean {
   const damages = scanAround(files, clock, segment, descriptor, isLast)
   const isCuttable = isLast && !segment.hasUnreadable
   for (const { fromByte, toByte, isTail } of damages) {
     const isCut = isTail && isCuttable
+    const isPadding = isTail && isPaddedFrom(files, segment, descriptor, fromByte)
     if (isCut) files.truncate(descriptor, fromByte)
+    if (isPadding) {
+      if (!isCut) tidyUp(() => trimSealed(files, segment))
+      return true
+    }
     const file = path.basename(segment.file)
     notes.push({ file, fromByte, toByte, what: isCut ? 'cut' : 'skipped' })
+  }
+  return false
+}
+
+/** Whether there is only padding from `offset` on. If that cannot be read, it counts as damage. */
+function isPaddedFrom(
+  files: LogFiles,
+  segment: Segment,
+  descriptor: number,
+  offset: number,
+): boolean {
+  if (offset === 0 || segment.hasUnreadable) return false
+  try {
+    return findPadding(files, descriptor, files.size(descriptor)) <= offset
+  } catch {
+    return false
+  }
+}
+
+/** Lets the segment's index apply again, which names the length without padding. */
+function trimSealed(files: LogFiles, segment: Segment): void {
+  const descriptor = files.open(segment.file, 'append')
+  try {
+    files.truncate(descriptor, segment.bytes)
+  } finally {
+    files.close(descriptor)
   }
 }
 

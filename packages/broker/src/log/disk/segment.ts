@@ -46,6 +46,8 @@ export class Segment {
   /** Sequence number after the last message. */
   endSequence: number
   bytes = 0
+  /** Where the file's padding ends (`padding.ts`). It has none unless this is above `bytes`. */
+  paddedBytes = 0
   /** How many batches are deferred. A segment without any need not be searched for deferred messages. */
   deferredBatches = 0
   /** Bytes that the device cannot read. */

@@ -5,9 +5,10 @@ import { isFull, isShortage } from './disk-health.ts'
 import type { DiskRetryQueue } from './disk-retry-queue.ts'
 import type { OpenFile, OpenFiles } from './open-files.ts'
 import { isMissing } from '../files.ts'
+import { paddingOf } from './padding.ts'
 import { publishedMsAt } from '../reading/frame-time.ts'
 import { GONE_SUFFIX, Segment } from './segment.ts'
-import { writeBatches, type WrittenRun } from './write-batches.ts'
+import { AT_END, writeBatches, writeFully, type WrittenRun } from './write-batches.ts'
 
 /** A write failed, and the part that was written could not be removed from the file. */
 class TornWriteError extends Error {
@@ -30,6 +31,10 @@ export class Segments {
   readonly #retryQueue: DiskRetryQueue
   #active: Segment | undefined
   #activeFile: OpenFile | undefined
+  /** The active segment, opened for overwriting its padding. */
+  #paddedFile: OpenFile | undefined
+  /** Segments whose padding is removed when the sync in progress ends; undefined between syncs. */
+  #trimAfterSync: Segment[] | undefined
   /** Segments that were sealed since the last sync. */
   #unsynced: Segment[] = []
   /** Those of the last sync. */
@@ -98,8 +103,10 @@ export class Segments {
     const segment = this.#segmentFor(runs[0]!.firstSequence)
     let descriptor = -1
     try {
-      descriptor = this.#openActive(segment)
-      writeBatches(this.#open.files, descriptor, runs, count, segment.endSequence)
+      const isPadded = segment.paddedBytes > segment.bytes
+      descriptor = isPadded ? this.#openPadded(segment) : this.#openActive(segment)
+      const position = isPadded ? segment.bytes : AT_END
+      writeBatches(this.#open.files, descriptor, runs, count, segment.endSequence, position)
     } catch (error) {
       this.#cutBack(segment, descriptor, error as Error)
       throw error
@@ -116,15 +123,73 @@ export class Segments {
     const file = this.#open.use(segment.file, 'append', this.#activeFile)
     const { descriptor } = file
     if (file === this.#activeFile) return descriptor
-    const bytes = this.#open.files.size(descriptor)
-    if (bytes < segment.bytes)
-      throw new Error(
-        `${segment.file} is shorter than expected; another program may have truncated it`,
-      )
+    const bytes = this.#checkedSize(segment, descriptor)
     // These bytes were left by a failed write.
     if (bytes > segment.bytes) this.#open.files.truncate(descriptor, segment.bytes)
     this.#activeFile = file
     return descriptor
+  }
+
+  #openPadded(segment: Segment): number {
+    const file = this.#open.use(segment.file, 'update', this.#paddedFile)
+    if (file !== this.#paddedFile) this.#checkedSize(segment, file.descriptor)
+    this.#paddedFile = file
+    return file.descriptor
+  }
+
+  #checkedSize(segment: Segment, descriptor: number): number {
+    const bytes = this.#open.files.size(descriptor)
+    if (bytes >= segment.bytes) return bytes
+    throw new Error(
+      `${segment.file} is shorter than expected; another program may have truncated it`,
+    )
+  }
+
+  /** How much padding the active segment has left. */
+  get paddingBytes(): number {
+    const segment = this.#active
+    return segment === undefined ? 0 : Math.max(segment.paddedBytes - segment.bytes, 0)
+  }
+
+  /**
+   * Extends the padding of the active segment, but not beyond the size at which it is sealed: a full segment has none left.
+   * Returns false if that fails. It is no error, since batches can be appended instead.
+   */
+  pad(bytes: number): boolean {
+    const segment = this.#active!
+    const from = Math.max(segment.bytes, segment.paddedBytes)
+    const length = Math.min(bytes, this.#maxBytes - from)
+    if (length <= 0) return true
+    try {
+      const descriptor = this.#openPadded(segment)
+      // Set first, since a write that fails may leave a part.
+      segment.paddedBytes = from + length
+      writeFully(this.#open.files, descriptor, [paddingOf(length)], length, from)
+      return true
+    } catch {
+      this.#trim(segment)
+      return false
+    }
+  }
+
+  /** Removes the padding of the active segment. */
+  trim(): void {
+    if (this.#active !== undefined) this.#trim(this.#active)
+  }
+
+  #trim(segment: Segment): void {
+    if (segment.paddedBytes <= segment.bytes || segment.isRemoved) return
+    // Truncating waits for pages that are being written, so it would block for as long as the sync takes.
+    if (this.#trimAfterSync !== undefined) {
+      if (!this.#trimAfterSync.includes(segment)) this.#trimAfterSync.push(segment)
+      return
+    }
+    try {
+      this.#open.files.truncate(this.#open.use(segment.file, 'update').descriptor, segment.bytes)
+      segment.paddedBytes = 0
+    } catch {
+      // The padding is harmless. Later batches overwrite it, or the next start removes it.
+    }
   }
 
   /** How many sequence numbers are between a run and the one before. They belonged to writes that failed. */
@@ -142,7 +207,10 @@ export class Segments {
     let canContinue = segment.bytes > 0 && (isFull(cause) || isShortage(cause))
     try {
       if (segment.bytes === 0) this.#dropEmpty(segment)
-      else if (descriptor !== -1) this.#open.files.truncate(descriptor, segment.bytes)
+      else if (descriptor !== -1) {
+        this.#open.files.truncate(descriptor, segment.bytes)
+        segment.paddedBytes = 0
+      }
     } catch {
       canContinue = false
       const { message } = cause
@@ -161,6 +229,7 @@ export class Segments {
     this.#active = undefined
     this.#activeFile = undefined
     if (segment.bytes === 0) return
+    this.#trim(segment)
     this.#unsynced.push(segment)
     try {
       segment.writeIndex(this.#open.files, false)
@@ -230,6 +299,23 @@ export class Segments {
     return segment
   }
 
+  /** Whether {@link syncActive} is enough to sync everything written so far. */
+  get isOnlyActiveUnsynced(): boolean {
+    return this.#unsynced.length === 0 && this.#active?.isNameSynced === true
+  }
+
+  /** Blocks until the active segment is synced. Returns the error, like {@link syncLater}. */
+  syncActive(): Error | null {
+    this.#syncing = []
+    try {
+      const file = this.#open.use(this.#active!.file, 'append', this.#activeFile)
+      this.#open.files.sync(file.descriptor)
+      return null
+    } catch (error) {
+      return error as Error
+    }
+  }
+
   /** Syncs everything written so far. Only one call may be in progress; `done` gets the first error. */
   syncLater(done: (error: Error | null) => void): void {
     const segments = [...this.#unsynced]
@@ -242,11 +328,16 @@ export class Segments {
       this.#clock.soon(() => done(null))
       return
     }
+    const untrimmed: Segment[] = []
+    this.#trimAfterSync = untrimmed
     for (const segment of segments) {
       this.#syncSegment(segment, (error) => {
         failure ??= error
         left -= 1
-        if (left === 0) done(failure)
+        if (left > 0) return
+        this.#trimAfterSync = undefined
+        for (const one of untrimmed) this.#trim(one)
+        done(failure)
       })
     }
   }
@@ -339,6 +430,8 @@ export class Segments {
 
   close(): void {
     this.#activeFile = undefined
+    // The files may belong to another log by the time that a sync ends.
+    if (this.#trimAfterSync !== undefined) this.#trimAfterSync.length = 0
     for (const segment of this.list) this.#open.forget(segment.file)
   }
 }

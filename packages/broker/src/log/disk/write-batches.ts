@@ -8,6 +8,8 @@ import type { Run } from '../memory/tail.ts'
 const MAX_BATCHES_PER_WRITE = 256
 /** A batch up to this size is copied into one buffer, since a gathered write has a higher fixed cost. */
 const SHORT_BATCH_BYTES = 640
+/** The position of a write that appends. */
+export const AT_END = -1
 
 const headers = Buffer.allocUnsafeSlow(MAX_BATCHES_PER_WRITE * BATCH_HEADER_BYTES)
 const headerViews = Array.from({ length: MAX_BATCHES_PER_WRITE }, (_, i) =>
@@ -23,9 +25,10 @@ export interface WrittenRun extends Omit<Run, 'chunk' | 'timestampHigh'> {
 }
 
 /**
- * Appends the first `count` runs to a file.
+ * Writes the first `count` runs to a file.
  *
  * @param endSequence after the last message in the file.
+ * @param position where to write, as in {@link writeFully}.
  */
 export function writeBatches(
   files: LogFiles,
@@ -33,13 +36,15 @@ export function writeBatches(
   runs: readonly WrittenRun[],
   count: number,
   endSequence: number,
+  position = AT_END,
 ): void {
   const first = runs[0]!
   if (count === 1 && BATCH_HEADER_BYTES + first.end - first.start <= SHORT_BATCH_BYTES) {
-    writeShort(files, descriptor, first, first.firstSequence - endSequence)
+    writeShort(files, descriptor, first, first.firstSequence - endSequence, position)
     return
   }
   let next = endSequence
+  let at = position
   for (let from = 0; from < count; from += MAX_BATCHES_PER_WRITE) {
     const buffers: Uint8Array[] = []
     let bytes = 0
@@ -51,29 +56,47 @@ export function writeBatches(
       bytes += BATCH_HEADER_BYTES + frames.length
       next = run.firstSequence + run.count
     }
-    writeFully(files, descriptor, buffers, bytes)
+    writeFully(files, descriptor, buffers, bytes, at)
+    if (at !== AT_END) at += bytes
   }
 }
 
-function writeShort(files: LogFiles, descriptor: number, run: WrittenRun, skipped: number): void {
+function writeShort(
+  files: LogFiles,
+  descriptor: number,
+  run: WrittenRun,
+  skipped: number,
+  position: number,
+): void {
   const { start, end } = run
   const bytes = BATCH_HEADER_BYTES + end - start
   const buffers = (shortViews[bytes] ??= [shortBatch.subarray(0, bytes)])
   run.chunk.bytes.copy(shortBatch, BATCH_HEADER_BYTES, start, end)
   completeShortBatch(buffers[0], run, skipped)
-  writeFully(files, descriptor, buffers, bytes)
+  writeFully(files, descriptor, buffers, bytes, position)
 }
 
-/** Appends `buffers`, which hold `bytes` in all, continuing after short writes. */
+/**
+ * Writes `buffers`, which hold `bytes` in all, continuing after short writes.
+ *
+ * @param position in a file that is open for `update`. By default they are appended.
+ */
 export function writeFully(
   files: LogFiles,
   descriptor: number,
   buffers: readonly Uint8Array[],
   bytes: number,
+  position = AT_END,
 ): void {
-  let written = files.writev(descriptor, buffers)
+  const isAppend = position === AT_END
+  let written = isAppend
+    ? files.writev(descriptor, buffers)
+    : files.writevAt!(descriptor, buffers, position)
   while (written < bytes) {
-    const more = files.writev(descriptor, skipBytes(buffers, written))
+    const rest = skipBytes(buffers, written)
+    const more = isAppend
+      ? files.writev(descriptor, rest)
+      : files.writevAt!(descriptor, rest, position + written)
     if (more === 0) throw new Error('short write: the file system accepted 0 bytes')
     written += more
   }

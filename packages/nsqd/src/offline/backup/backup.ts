@@ -2,6 +2,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { promisify } from 'node:util'
 
+import { PADDING_BYTE } from '@tsq/broker'
+
 import { NodeFiles } from '../../system/node-files.ts'
 import type { OnProgress } from '../check/report.ts'
 import { BackupError, encodeBackup, type Manifest } from './format.ts'
@@ -52,8 +54,8 @@ async function* chunksOf(file: SnapshotFile): AsyncGenerator<Buffer> {
     yield file.content
     return
   }
-  for (let at = 0; at < file.bytes;) {
-    const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, file.bytes - at))
+  for (let at = 0; at < file.paddingStart;) {
+    const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, file.paddingStart - at))
     const { bytesRead } = await read(file.descriptor, chunk, 0, chunk.length, at)
     if (bytesRead === 0) {
       throw new BackupError(
@@ -62,6 +64,10 @@ async function* chunksOf(file: SnapshotFile): AsyncGenerator<Buffer> {
     }
     at += bytesRead
     yield chunk.subarray(0, bytesRead)
+  }
+  // These bytes cannot be left out, since the last message may end in some of them.
+  for (let at = file.paddingStart; at < file.bytes; at += CHUNK_BYTES) {
+    yield Buffer.alloc(Math.min(CHUNK_BYTES, file.bytes - at), PADDING_BYTE)
   }
 }
 

@@ -4,7 +4,8 @@
 // 1. Read the state of each topic and open its segments. Open files outlive deletion and compaction.
 // 2. Read all checkpoints and settings. What they list as pending is in the open segments, or in newer ones.
 // 3. Open the newer segments and note all sizes. No checkpoint is ahead of its log, and a message that a checkpoint
-//    has settled by dead-lettering is in the log of the dead letters.
+//    has settled by dead-lettering is in the log of the dead letters. Also note where a segment's padding
+//    begins: what nsqd writes there later is not part of the view.
 // 4. Start again if a topic or channel was created or deleted in the meantime.
 
 import fs from 'node:fs'
@@ -13,6 +14,7 @@ import path from 'node:path'
 import {
   decodeName,
   decodeState,
+  findPadding,
   isMissing,
   parseSegmentName,
   SCHEDULES_FOLDER,
@@ -30,7 +32,13 @@ const OWNER_FILE = 'owner.json'
 /** Small files are held in memory, and segments are held open. */
 export type SnapshotFile =
   | { readonly path: string; readonly bytes: number; readonly content: Buffer }
-  | { readonly path: string; readonly bytes: number; readonly descriptor: number }
+  | {
+      readonly path: string
+      readonly bytes: number
+      readonly descriptor: number
+      /** From here on the file held only padding bytes. */
+      readonly paddingStart: number
+    }
 
 export class Snapshot implements Disposable {
   readonly files: SnapshotFile[] = []
@@ -89,9 +97,7 @@ export class Snapshot implements Disposable {
       }
     }
     for (const topic of topics) this.#openSegments(topic)
-    for (const [file, descriptor] of this.#descriptors) {
-      this.files.push({ path: file, bytes: fs.fstatSync(descriptor).size, descriptor })
-    }
+    for (const [file, descriptor] of this.#descriptors) this.#addSegment(file, descriptor)
     for (const root of roots) this.#copyRootFiles(root)
     return (
       this.#topicsIn(this.#roots()).join() === topics.join() &&
@@ -137,6 +143,15 @@ export class Snapshot implements Disposable {
         if (!isMissing(error)) throw error
       }
     }
+  }
+
+  #addSegment(file: string, descriptor: number): void {
+    const system = this.#system
+    const size = system.size(descriptor)
+    const found = findPadding(system, descriptor, size)
+    // nsqd may have removed the padding meanwhile.
+    const bytes = Math.min(size, system.size(descriptor))
+    this.files.push({ path: file, bytes, descriptor, paddingStart: Math.min(found, bytes) })
   }
 
   #copy(file: string): Buffer | undefined {

@@ -1,4 +1,4 @@
-import { BatchScanner, type Damage, type LogFiles, Segment } from '@tsq/broker'
+import { BatchScanner, type Damage, findPadding, type LogFiles, Segment } from '@tsq/broker'
 import {
   checkHeaders,
   extensionBytesAt,
@@ -19,6 +19,7 @@ export interface SegmentReport {
   readonly firstSequence: number
   /** Sequence number after its last message; the segment's first one if it is empty. */
   readonly endSequence: number
+  /** Without padding. */
   readonly bytes: number
   readonly deferredBatches: number
   /** Whether some messages have headers. */
@@ -44,8 +45,10 @@ export function checkSegment(
 ): SegmentReport {
   const descriptor = files.open(segment.file, 'read')
   try {
-    const bytes = files.size(descriptor)
-    const scanner = new BatchScanner(files, descriptor, { checkFrames: isDeep, fileBytes: bytes })
+    const fileBytes = files.size(descriptor)
+    // Found first, since a running nsqd overwrites the padding during the scan.
+    const paddingStart = findPadding(files, descriptor, fileBytes)
+    const scanner = new BatchScanner(files, descriptor, { checkFrames: isDeep, fileBytes })
     const invalidBatches: string[] = []
     let end = segment.firstSequence
     let deferredBatches = 0
@@ -65,6 +68,10 @@ export function checkSegment(
       end = firstSequence + count
       if (dueMs !== 0) deferredBatches += 1
     }
+    const damages = scanner.damages.filter(
+      ({ fromByte }) => fromByte === 0 || fromByte < paddingStart,
+    )
+    const bytes = damages.at(-1)?.isTail === true ? fileBytes : scanner.validEnd
     return {
       file: segment.file,
       firstSequence: segment.firstSequence,
@@ -72,7 +79,7 @@ export function checkSegment(
       bytes,
       deferredBatches,
       hasHeaders,
-      damages: scanner.damages,
+      damages,
       invalidBatches,
       isIndexValid: isDeep
         ? compareIndex(files, segment, { bytes, end, deferredBatches })
