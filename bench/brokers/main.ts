@@ -4,18 +4,16 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 
 import { median } from '../metrics.ts'
 import type { Broker, Level } from './broker.ts'
 import { jetStream } from './jetstream.ts'
-import { nsqd } from './nsqd.ts'
+import { nsqd, OURS } from './nsqd.ts'
 import { rabbitmq } from './rabbitmq.ts'
 import { redisStreams } from './redis.ts'
 import { measure, type Reading } from './workloads.ts'
 
-const OURS = fileURLToPath(new URL('../../../packages/tsq/bin/nsqd.js', import.meta.url))
 const HELP = `Usage: node bench/dist/brokers/main.js [--nsqd <file>] [--nats <file>] [--redis <file>] [--rabbitmq <file>]
     [--repeats 3] [--seconds 5]
 

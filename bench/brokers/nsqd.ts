@@ -1,11 +1,15 @@
+import { fileURLToPath } from 'node:url'
+
 import { Consumer, Producer } from '@tsq/client'
 import { NsqdProcess } from '@tsq/testing'
 
 import { startable } from '../targets.ts'
 import { type Broker, IN_FLIGHT, QUEUE } from './broker.ts'
 
+export const OURS = fileURLToPath(new URL('../../../packages/tsq/bin/nsqd.js', import.meta.url))
+
 /** Ours, or NSQ's own, through the same client. */
-export function nsqd(name: 'tsq' | 'NSQ', program: string, flags: Broker['flags']): Broker {
+export function nsqd(name: string, program: string, flags: Broker['flags']): Broker {
   return {
     name,
     flags,

@@ -23,7 +23,7 @@ export interface Reading {
 }
 
 /** Keeps the given number of publishes in flight. */
-async function publish(
+export async function publish(
   queue: Queue,
   together: number,
   seconds: number,
