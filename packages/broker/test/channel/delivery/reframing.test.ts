@@ -21,7 +21,7 @@ test('a run of any frames is converted like each of them alone, in whole frames'
     noise.subarray(random.below(1_000)).subarray(0, length)
   for (let round = 0; round < 200; round++) {
     const hasHeaders = random.chance(0.5)
-    const [count, most] = random.pick([
+    const [mostFrames, most] = random.pick([
       [1, 10],
       [4, RUN_BUFFER_BYTES + 500],
       [600, 400],
@@ -29,7 +29,7 @@ test('a run of any frames is converted like each of them alone, in whole frames'
     ] as const)
     const stored: Buffer[] = []
     const expected: Buffer[] = []
-    for (let i = random.between(1, count); i > 0; i--) {
+    for (let i = random.between(1, mostFrames); i > 0; i--) {
       const [head, body] = [bytesOf(MESSAGE_BODY_OFFSET), bytesOf(random.between(1, most))]
       const length = random.pick([2, 30, 300])
       const headers = [Buffer.of(JSON_HEADERS, length >> 8, length & 0xff), bytesOf(length)]

@@ -163,8 +163,8 @@ test('whichever blocks of unsynced writes reach the padding, nothing acknowledge
   const unsynced = ['a', 'b', 'c'].map((letter) => letter.repeat(1_200))
   const outcomes = new Set<string>()
   const random = new Random(1)
-  for (const [i, body] of unsynced.entries()) {
-    beginSync(lone, body)
+  for (const [i, next] of unsynced.entries()) {
+    beginSync(lone, next)
     for (let cut = 0; cut < 30; cut++) {
       const { bodies, notes } = reopen(lone.files.afterPowerCut(random, true))
       assert.deepEqual(bodies.slice(0, STREAK), lone.acknowledged)
