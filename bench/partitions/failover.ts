@@ -99,15 +99,26 @@ export class Failover {
     }
     // The worst case: the same machine also leads the shard's stream in NATS. Both processes are frozen rather than
     // killed, because a machine that fails does not close its connections.
-    const { nats } = this.#cluster
+    const cluster = this.#cluster
+    const { nats } = cluster
     server.pause()
     leader.signal('SIGSTOP')
     return async () => {
       await Promise.all([server.lose(), leader.lose()])
-      await nats.start()
+      // Copying a large shard takes longer than `nats.start()` waits.
+      server.start()
+      await cluster.until('NATS has caught up', () => isHealthy(server), STUCK_MS)
+      await nats.healthy()
       await leader.restart()
     }
   }
+}
+
+function isHealthy(server: NatsServer): Promise<boolean> {
+  return server.get('/healthz').then(
+    (health) => (health as { readonly status?: string }).status === 'ok',
+    () => false,
+  )
 }
 
 async function untilSteady(cluster: ReplicatedCluster, probes: readonly Probe[]): Promise<void> {

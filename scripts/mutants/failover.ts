@@ -126,6 +126,10 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     'void epoch',
   ),
   standby('lets a copy fill the disk', 'cluster/shards/read-ahead.js', 'share: 0.2', 'share: 0'),
+  {
+    ...standby('skips the damage in a copy', '', 'this.leadership?.onDamage.bind(', 'void ('),
+    file: 'broker/dist/src/topic/part.js',
+  },
   standby(
     'keeps a copy on a full disk',
     'cluster/shards/read-ahead.js',

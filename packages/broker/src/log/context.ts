@@ -48,5 +48,7 @@ export interface LogEvents {
   onFailed(from: number, to: number): void
   /** Requested messages have been read from disk, or turned out to be lost. */
   onDiskRead(): void
+  /** Set if the log is a copy that can be made again. It is then called for damage, which loses nothing. */
+  readonly onDamagedCopy?: ((file: string) => void) | undefined
   readonly logger: Logger
 }

@@ -64,7 +64,8 @@ export abstract class ReadableLog {
       const recovered = recoverSegments(openFiles.files, clock, folder, this.holes)
       this.isEndLost = recovered.isEndLost
       for (const note of recovered.notes) {
-        events.logger[note.what === 'cut' ? 'warn' : 'error'](describeNote(note))
+        if (events.onDamagedCopy) events.onDamagedCopy(note.file)
+        else events.logger[note.what === 'cut' ? 'warn' : 'error'](describeNote(note))
       }
       this.segments = new Segments(folder, recovered.segments, context, isReplicated)
       this.#times = new LogTimes(this.segments, openFiles)
@@ -77,6 +78,7 @@ export abstract class ReadableLog {
       this.blocks = new Blocks(this.segments, context, this.holes, this.#reader, failures, {
         onLoaded: () => events.onDiskRead(),
         onDamage: (segment, fromByte, toByte, from, to) => {
+          if (events.onDamagedCopy) return events.onDamagedCopy(segment.file)
           context.metrics.lostMessages += to - from
           events.logger.error(describeDamage(segment, fromByte, toByte, from, to))
         },

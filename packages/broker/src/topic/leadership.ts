@@ -6,4 +6,6 @@ export interface Leadership {
   readonly takesDeadLetters: boolean
   /** A message could not be stored. The term must end: its id is forgotten here, but may still reach the stream. */
   onStorageFailure(): void
+  /** A segment is damaged. The term must end before its messages are skipped, since the stream still has them. */
+  onDamage(file: string): void
 }

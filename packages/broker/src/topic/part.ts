@@ -134,6 +134,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     const events = {
       ...outcomes,
       onDiskRead: (): void => this.#onDiskRead(),
+      onDamagedCopy: this.leadership?.onDamage.bind(this.leadership),
       logger: this.logger,
     }
     this.log = new TopicLog(folder?.path, host.logContext, events, this.replica)

@@ -131,9 +131,16 @@ export class ShardLeader implements Leadership {
   }
 
   onStorageFailure(): void {
+    this.#fail(this.#term.writer.refusal ?? 'the local copy cannot be written')
+  }
+
+  onDamage(file: string): void {
+    this.#fail(`${file} in the local copy is damaged, so the shard is restored again`)
+  }
+
+  #fail(reason: string): void {
     if (this.#hasFailed) return
     this.#hasFailed = true
-    const reason = this.#term.writer.refusal ?? 'the local copy cannot be written'
     this.#context.clock.soon(() => this.end(reason))
   }
 

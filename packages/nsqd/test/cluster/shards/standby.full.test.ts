@@ -207,6 +207,23 @@ test('a copy that has lost a file is not used', async () => {
   assert.match(notesOf(standby), /reading all of shard 0 again/)
 })
 
+for (const place of [0, 3, -1]) {
+  test(`damage in segment ${place} of a copy loses nothing`, async () => {
+    const { cluster, timeline, leader, standby, untilReplaced } = await withStandby()
+    const file = standbySegments(standby).toSorted().at(place)!
+    const content = Buffer.from(standby.files.readWhole(file)!)
+    content[content.length - 10]! ^= 1
+    standby.files.put(file, content)
+    const deliveries = subscribe(cluster, finish)
+    leader.kill()
+    await untilReplaced()
+    await timeline.pass(20_000)
+    assert.deepEqual([...new Set(idsOf(deliveries))], range(0, 20))
+    assert.match(notesOf(standby), /local copy is damaged/)
+    assert.equal(standby.broker.logContext.metrics.lostMessages, 0)
+  })
+}
+
 test('a copy is not used if NATS has gone back to an earlier record', async () => {
   const { cluster, timeline, leader, publish, untilReplaced, drain } = await withStandby()
   const stream = cluster.nats.shards.byName.get('0')!
