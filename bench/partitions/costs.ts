@@ -7,6 +7,8 @@ import type { ReplicatedCluster } from '@tsq/testing/cluster'
 export interface Costs {
   /** Messages that clients sent to the NATS servers: records, requests and their responses. */
   readonly natsOperations: number
+  /** The payload that clients exchanged with them, in both directions. */
+  readonly natsBytes: number
   readonly nsqdCpu: number
   readonly natsCpu: number
   readonly producerCpu: number
@@ -16,16 +18,23 @@ export interface Costs {
 export async function startMeter(
   cluster: ReplicatedCluster,
 ): Promise<(messages: number) => Promise<Costs>> {
-  const operations = await natsOperations(cluster)
+  const before = await natsTraffic(cluster)
   const nsqd = cpuMeter(cluster.nodes)
   const nats = cpuMeter(cluster.nats.servers)
   const producer = cpuMeter([process])
-  return async (messages) => ({
-    nsqdCpu: nsqd() / messages,
-    natsCpu: nats() / messages,
-    producerCpu: producer() / messages,
-    natsOperations: ((await natsOperations(cluster)) - operations) / messages,
-  })
+  return async (messages) => {
+    const cpu = {
+      nsqdCpu: nsqd() / messages,
+      natsCpu: nats() / messages,
+      producerCpu: producer() / messages,
+    }
+    const { operations, bytes } = await natsTraffic(cluster)
+    return {
+      ...cpu,
+      natsOperations: (operations - before.operations) / messages,
+      natsBytes: (bytes - before.bytes) / messages,
+    }
+  }
 }
 
 function cpuMeter(processes: readonly { readonly pid: number }[]): () => number {
@@ -37,9 +46,15 @@ function cpuMeter(processes: readonly { readonly pid: number }[]): () => number 
     )
 }
 
-async function natsOperations({ nats }: ReplicatedCluster): Promise<number> {
+async function natsTraffic({
+  nats,
+}: ReplicatedCluster): Promise<{ operations: number; bytes: number }> {
   const views = (await Promise.all(nats.servers.map((server) => server.get('/connz')))) as {
-    readonly connections: readonly { readonly in_msgs: number }[]
+    readonly connections: readonly Record<'in_msgs' | 'in_bytes' | 'out_bytes', number>[]
   }[]
-  return views.flatMap(({ connections }) => connections).reduce((sum, one) => sum + one.in_msgs, 0)
+  const all = views.flatMap(({ connections }) => connections)
+  return {
+    operations: all.reduce((sum, one) => sum + one.in_msgs, 0),
+    bytes: all.reduce((sum, one) => sum + one.in_bytes + one.out_bytes, 0),
+  }
 }

@@ -96,7 +96,7 @@ async function reportThroughput(): Promise<void> {
   for (const load of loads.map((name) => LOADS[name]!)) {
     const options = { repeats, seconds, warmUpSeconds, targets }
     const runs = await measureThroughput(cluster, load, options, log)
-    const costs = ['NATS operations', 'nsqd, µs', 'NATS, µs', 'Producers, µs']
+    const costs = ['NATS operations', 'NATS, bytes', 'nsqd, µs', 'NATS, µs', 'Producers, µs']
     printHeadings(load.title, 'msg/s', 'Partitioned ÷ this', ...costs)
     for (const [name, own] of runs) {
       const rates = own.map(({ perSecond }) => perSecond)
@@ -108,6 +108,7 @@ async function reportThroughput(): Promise<void> {
         summarize(rates, 0),
         name === 'partitioned' || ratios === undefined ? '' : summarize(ratios, 2),
         cost('natsOperations', 3),
+        cost('natsBytes'),
         cost('nsqdCpu'),
         cost('natsCpu'),
         cost('producerCpu'),

@@ -207,7 +207,7 @@ test('a copy that has lost a file is not used', async () => {
   assert.match(notesOf(standby), /reading all of shard 0 again/)
 })
 
-for (const place of [0, 3, -1]) {
+for (const place of [0, 1, -1]) {
   test(`damage in segment ${place} of a copy loses nothing`, async () => {
     const { cluster, timeline, leader, standby, untilReplaced } = await withStandby()
     const file = standbySegments(standby).toSorted().at(place)!
