@@ -400,9 +400,23 @@ function unusable(path: string, error: unknown): DataPathError {
   const code = codeOf(error)
   const reason = error instanceof Error ? error.message : String(error)
   if (code === 'EACCES' || code === 'EROFS') {
-    return new DataPathError(path, `is not writable - ${reason}`, error)
+    const hint = code === 'EACCES' ? ownerHint(path) : ''
+    return new DataPathError(path, `is not writable - ${reason}${hint}`, error)
   }
   return new DataPathError(path, `cannot hold a lock - ${reason}`, error)
+}
+
+/** A volume that an engine has created, or that NSQ's image has written, belongs to root. */
+function ownerHint(path: string): string {
+  const user = process.getuid?.()
+  try {
+    const { uid: owner } = nodeFs.statSync(path)
+    if (user === undefined || owner === user) return ''
+    return `; it belongs to user ${owner}, and this process runs as user ${user}: change its owner with chown -R ${user}`
+  } catch {
+    // The folder above it is closed too, which the reason already says.
+    return ''
+  }
 }
 
 function inodeOf(path: string, fs: LockFs): number | undefined {

@@ -150,6 +150,19 @@ test('a missing, non-directory or read-only path is refused with a clear error',
   assert.deepEqual(fs.readdirSync(dir), ['file'])
 })
 
+test("the refusal of another user's folder names both users", { skip: LINUX_ONLY }, async (t) => {
+  const dir = folder(t)
+  const owner = fs.statSync(dir).uid
+  const error = Object.assign(new Error('EACCES: permission denied'), { code: 'EACCES' })
+  const denied = { ...fs, linkSync: () => raise(error), accessSync: () => raise(error) }
+  const message = `failed to lock data-path: ${dir} is not writable - ${error.message}`
+  await assert.rejects(lockDataPath(dir, denied), { message })
+  t.mock.method(process as { getuid(): number }, 'getuid', () => 4242)
+  await assert.rejects(lockDataPath(dir, denied), {
+    message: `${message}; it belongs to user ${owner}, and this process runs as user 4242: change its owner with chown -R 4242`,
+  })
+})
+
 test('a folder where no file can be created is refused', { skip: LINUX_ONLY }, async () => {
   await assert.rejects(lockDataPath('/proc'), DataPathError)
   await assert.rejects(
