@@ -11,10 +11,17 @@ RUN npm ci \
  && npm install --global --prefix=/opt/tsq ./release/tsq-[0-9]*.tgz
 
 FROM node:24-slim
+# hadolint ignore=DL3008
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends tini \
+ && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/tsq /usr/local
+COPY contrib/docker/health.sh /usr/local/bin/tsq-health
+# For users' own health checks, which name the script of 0.2.0.
 COPY contrib/docker/health.js /usr/local/lib/tsq-health.js
 # Compose files written for NSQ's image say /nsqd.
 RUN ln -s /usr/local/bin/*nsq* / \
+ && chmod 755 /usr/local/bin/tsq-health \
  && install --directory --owner=node --group=node /data
 # The user "node", by a number that Kubernetes can check.
 USER 1000:1000
@@ -24,5 +31,7 @@ VOLUME /data
 EXPOSE 4150 4151 4160 4161 4171 7946 7946/udp
 # The usual HTTP ports of nsqd, nsqlookupd and nsqadmin. With others, and for the tools: --no-healthcheck.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=10s \
-  CMD ["node", "/usr/local/lib/tsq-health.js", "4151", "4161", "4171"]
+  CMD ["tsq-health", "4151/ping", "4161/ping", "4171/ping"]
+# The kernel drops signals that PID 1 has no handler for, such as a SIGTERM while Node.js is still loading.
+ENTRYPOINT ["tini", "-s", "--", "docker-entrypoint.sh"]
 CMD ["nsqd"]

@@ -63,3 +63,30 @@ void test('a container is healthy while one of its ports answers OK', async (t) 
   status = 503
   assert.deepEqual(await outcome(process.execPath, args), [1, ''])
 })
+
+void test('tsq-health reports what each route answered, and asks /live if /ping needs TLS', async (t) => {
+  const replies = new Map<string, [number, string]>([['/live', [200, 'OK']]])
+  const server = createServer(({ url = '' }, response) => {
+    const [status, body] = replies.get(url)!
+    response.writeHead(status).end(body)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => server.close())
+  const { port } = server.address() as AddressInfo
+  const script = join(contrib, 'docker/health.sh')
+
+  for (const [route, status, body, code, said] of [
+    ['ping', 200, 'OK', 0, '200 OK'],
+    ['ping', 503, 'NOK - draining', 1, '503 NOK - draining'],
+    ['ping', 403, 'TLS_REQUIRED', 0, '200 OK'],
+    ['ready', 403, 'FORBIDDEN', 1, '403 FORBIDDEN'],
+  ] as const) {
+    replies.set(`/${route}`, [status, body])
+    const target = `${port}/${route}`
+    assert.deepEqual(await outcome(script, [target]), [code, `${target}: ${said}\n`])
+  }
+
+  await once(server.close(), 'close')
+  const closed = `${port}/ping`
+  assert.deepEqual(await outcome(script, [closed]), [1, `${closed}: no response\n`])
+})
