@@ -2,6 +2,7 @@
 # Clients on this network use nsqd-1:4151, nsqd-2:4151 and nsqd-3:4151 as their nsqlookupd addresses.
 # On one host this survives the loss of a container and its volume, but not of the host.
 # Build the image first: docker build --tag tsq ../..
+# Every service needs a stop_grace_period: without one, Podman 4.3 kills it at once.
 
 name: tsq-replicated
 
@@ -12,13 +13,7 @@ x-nsqd: &nsqd
   restart: unless-stopped
   stop_grace_period: 55s
   healthcheck:
-    test:
-      [
-        CMD,
-        node,
-        -e,
-        "fetch('http://127.0.0.1:4151/ready').then((r) => process.exit(r.ok ? 0 : 1))",
-      ]
+    test: [CMD, tsq-health, 4151/ready]
     interval: 5s
     timeout: 5s
     start_period: 60s
@@ -36,6 +31,7 @@ x-nats: &nats
   image: nats:2.15.3-alpine
   command: [nats-server, --config, /etc/nats/nats.conf]
   restart: unless-stopped
+  stop_grace_period: 30s
   healthcheck:
     test: [CMD, wget, -q, -O, /dev/null, 'http://127.0.0.1:8222/healthz']
     interval: 5s
@@ -95,12 +91,14 @@ services:
       - --lookupd-http-address=nsqd-3:4151
     ports: ['127.0.0.1:4171:4171']
     restart: unless-stopped
+    stop_grace_period: 10s
 
   # Evaluates the alert rules. Start it with --profile monitoring.
   prometheus:
     image: prom/prometheus:v3.5.0
     profiles: [monitoring]
     restart: unless-stopped
+    stop_grace_period: 10s
     ports: ['127.0.0.1:9090:9090']
     volumes:
       - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro

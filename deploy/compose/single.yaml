@@ -1,6 +1,7 @@
 # One nsqd and the web UI: docker compose -f single.yaml up --wait
 # Clients on this network use nsqd-1:4151 as their nsqlookupd address.
 # Build the image first: docker build --tag tsq ../..
+# Every service needs a stop_grace_period: without one, Podman 4.3 kills it at once.
 
 name: tsq
 
@@ -18,13 +19,7 @@ services:
     restart: unless-stopped
     stop_grace_period: 55s
     healthcheck:
-      test:
-        [
-          CMD,
-          node,
-          -e,
-          "fetch('http://127.0.0.1:4151/ready').then((r) => process.exit(r.ok ? 0 : 1))",
-        ]
+      test: [CMD, tsq-health, 4151/ready]
       interval: 5s
       timeout: 5s
       start_period: 60s
@@ -35,12 +30,14 @@ services:
     command: [nsqadmin, '--lookupd-http-address=nsqd-1:4151']
     ports: ['127.0.0.1:4171:4171']
     restart: unless-stopped
+    stop_grace_period: 10s
 
   # Evaluates the alert rules. Start it with --profile monitoring.
   prometheus:
     image: prom/prometheus:v3.5.0
     profiles: [monitoring]
     restart: unless-stopped
+    stop_grace_period: 10s
     ports: ['127.0.0.1:9090:9090']
     volumes:
       - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro

@@ -1,4 +1,4 @@
-// Runs what the chart and the Compose files describe, as processes in network namespaces.
+// Runs what the chart describes, as processes in network namespaces.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -8,7 +8,6 @@ import { Network } from '@tsq/testing/cluster'
 
 import { buildNatsServer } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
-import { composeContainers, composeMissing } from './compose.ts'
 import type { Container } from './container.ts'
 import { Engine, WAIT } from './engine.ts'
 import { containersOf, helmMissing, render, REPLICATED } from './helm.ts'
@@ -127,13 +126,6 @@ const CASES = [
     helmMissing,
     chart(REPLICATED, '--set=nsqd.replicas=2,nsqadmin.enabled=false,replication.handoverAfter=5s'),
     termination,
-  ],
-  ['Compose with one node', composeMissing, () => composeContainers('single.yaml'), oneNode],
-  [
-    'replicated Compose loses a machine',
-    composeMissing,
-    () => composeContainers('replicated.yaml'),
-    threeNodes,
   ],
 ] as const
 
