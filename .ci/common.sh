@@ -37,6 +37,19 @@ install_tools() {
   "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "${missing[@]}"
 }
 
+# For .ci/release only, as root. The tests start podman themselves, so policy-rc.d keeps its services from starting.
+install_container_tools() (
+  packages=(podman runc netavark aardvark-dns iptables debootstrap curl)
+  states=$(dpkg-query --show --showformat='${db:Status-Status}\n' "${packages[@]}" 2>&1 | sort -u) || true
+  [[ $states != installed ]] || exit 0
+  if [[ ! -e /usr/sbin/policy-rc.d ]]; then
+    trap 'rm -f /usr/sbin/policy-rc.d' EXIT
+    printf '#!/bin/sh\nexit 101\n' | install /dev/stdin /usr/sbin/policy-rc.d
+  fi
+  apt-get update
+  DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "${packages[@]}"
+)
+
 # Debian has no Helm, and only Compose 1.
 install_deploy_tools() {
   local tools="${TSQ_INTEROP_CACHE:-$PWD/interop/.cache}/deploy-tools"

@@ -3,16 +3,16 @@
 // tsq's image comes from the real Dockerfile. The images of Node, NATS and Prometheus are stand-ins: the real programs,
 // under the official images' names, with their users, paths and entry points.
 //
-//   node interop/dist/deploy/images.js [node | nats | prometheus | <checkout>]...
+//   node interop/dist/deploy/images.js [node | nats | prometheus | host | <checkout>]...
 
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 import { buildNatsServer, makeOnce } from '../build.ts'
-import { repositoryFolder } from '../folders.ts'
+import { interopFolder, repositoryFolder } from '../folders.ts'
 import { imagesFolder, podman, requireTools, script } from './podman.ts'
 
 export interface Image {
@@ -187,11 +187,30 @@ export async function tsqImage(checkout: string = repositoryFolder): Promise<Ima
   })
 }
 
+/** A machine with systemd, SSH, Node and nats-server. */
+export async function hostImage(): Promise<Image> {
+  const recipe = readFileSync(join(interopFolder, 'deploy/containers/host.Dockerfile'))
+  const { dependencies } = JSON.parse(readFileSync(join(repositoryFolder, 'package.json'), 'utf8'))
+  const manifest = JSON.stringify({ dependencies })
+  const natsServer = await buildNatsServer()
+  const key = hash((await nodeImage()).archive, recipe, manifest, natsServer)
+  const name = `localhost/host:${key}`
+  return cached(name, key, (work) => {
+    const context = join(work, 'context')
+    mkdirSync(context)
+    writeFileSync(join(context, 'Dockerfile'), recipe)
+    writeFileSync(join(context, 'package.json'), manifest)
+    copyFileSync(natsServer, join(context, 'nats-server'))
+    return buildOnNode(name, context, work)
+  })
+}
+
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const standIns = new Map([
     ['node', nodeImage],
     ['nats', natsImage],
     ['prometheus', prometheusImage],
+    ['host', hostImage],
   ])
   const words = process.argv.slice(2)
   for (const word of words.length > 0 ? words : [...standIns.keys(), repositoryFolder]) {
