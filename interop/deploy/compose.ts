@@ -37,7 +37,7 @@ export function composeServices(
   file: string,
   ...flags: readonly string[]
 ): Record<string, Service> {
-  const [program = '', ...args] = [...composeCommand(file), ...flags, 'config', '--format=json']
+  const [program, ...args] = [...composeCommand(file), ...flags, 'config', '--format=json']
   const config: { services: Record<string, Service> } = JSON.parse(
     execFileSync(program, args, { encoding: 'utf8' }),
   )
