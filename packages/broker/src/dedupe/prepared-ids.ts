@@ -7,6 +7,9 @@ import type { Steps } from '../steps.ts'
 import { type DedupeSettings, Duplicates } from './duplicates.ts'
 import { restoreBatch } from './restore-ids.ts'
 
+/** A larger step of the wall clock makes the ages of the ids wrong. */
+const MAX_CLOCK_STEP_MS = 1_000
+
 /** The deduplication window of a log that is not open yet. It follows the log, so that opening it reads only the rest. */
 export class PreparedIds {
   readonly duplicates: Duplicates
@@ -14,17 +17,23 @@ export class PreparedIds {
   endSequence = 0
   readonly #settings: DedupeSettings
   readonly #clock: Clock
+  /** The wall clock minus the monotonic one, by which publish times are converted to ages. */
+  readonly #clockOffsetMs: number
 
   constructor(settings: DedupeSettings, clock: Clock, random: () => number) {
     const { dedupeBy, dedupeCount, dedupeForMs } = settings
     this.#settings = { dedupeBy, dedupeCount, dedupeForMs }
     this.#clock = clock
+    this.#clockOffsetMs = clock.wallMs() - clock.now()
     this.duplicates = new Duplicates(this.#settings, clock, random)
   }
 
-  isFor({ dedupeBy, dedupeCount, dedupeForMs }: DedupeSettings): boolean {
+  /** Whether reading the log now, with these settings, would give the same ids. */
+  isValidFor({ dedupeBy, dedupeCount, dedupeForMs }: DedupeSettings): boolean {
     const own = this.#settings
+    const stepMs = this.#clock.wallMs() - this.#clock.now() - this.#clockOffsetMs
     return (
+      Math.abs(stepMs) <= MAX_CLOCK_STEP_MS &&
       own.dedupeBy === dedupeBy &&
       own.dedupeCount === dedupeCount &&
       own.dedupeForMs === dedupeForMs

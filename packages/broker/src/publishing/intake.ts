@@ -87,7 +87,7 @@ export class Intake {
   *restoreIds(values: TopicValues, prepared?: PreparedIds): Steps<void> {
     if (this.#duplicates === undefined) return
     let from = 0
-    if (prepared?.isFor(values) === true) {
+    if (prepared?.isValidFor(values) === true) {
       this.#duplicates = prepared.duplicates
       from = prepared.endSequence
     }

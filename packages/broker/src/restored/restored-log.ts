@@ -142,7 +142,7 @@ export class RestoredLog {
 
   /** Adds the ids of the messages since the last call to {@link ids}. @throws if the files are unreadable or damaged. */
   *prepareIds(settings: DedupeSettings, random: () => number): Steps<void> {
-    if (this.#ids?.isFor(settings) !== true) this.#ids = undefined
+    if (this.#ids?.isValidFor(settings) !== true) this.#ids = undefined
     if (settings.dedupeBy === 'off') return
     this.#ids ??= new PreparedIds(settings, this.#context.clock, random)
     yield* this.#ids.addFrom(this.#series[0]!.segments, this.#files)
