@@ -1,13 +1,21 @@
 // A server whose machine has failed closes no connection. The library's pings notice that only after many seconds, because they must
 // allow for a pong that is queued behind large reads. A connection on which nothing at all arrives can be given up sooner.
 
+import type { Socket } from 'node:net'
+
 import type { NatsConnection } from '@nats-io/transport-node'
 
 const CHECK_MS = 500
 /** Counted in checks rather than time, so that a pause of this process counts as one. */
 const UNANSWERED_CHECKS = 4
 
-/** Pings a connection that has received nothing lately, and calls back for every 2 s without a pong or a message. */
+/** The library's statistics count only whole messages, and one record can take seconds on a slow link. Its socket is not public. */
+function receivedBy(connection: Pick<NatsConnection, 'stats'>): number {
+  const { protocol } = connection as { protocol?: { transport?: { socket?: Socket } } }
+  return protocol?.transport?.socket?.bytesRead ?? connection.stats().inMsgs
+}
+
+/** Pings a connection that has received nothing lately, and calls back for every 2 s in which nothing arrives. */
 export function watchSilence(
   connection: Pick<NatsConnection, 'stats' | 'flush' | 'closed'>,
   onSilent: () => void,
@@ -16,9 +24,9 @@ export function watchSilence(
   /** Since the ping; undefined while there is none. */
   let checks: number | undefined
   const timer = setInterval(() => {
-    const { inMsgs } = connection.stats()
-    if (inMsgs !== received) {
-      received = inMsgs
+    const total = receivedBy(connection)
+    if (total !== received) {
+      received = total
       checks = undefined
     } else if (checks === undefined) {
       checks = 0
