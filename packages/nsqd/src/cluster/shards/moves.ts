@@ -103,21 +103,45 @@ export class Moves {
 
   async #run(led: ShardLeader, id: string | undefined): Promise<void> {
     const { clock, logger } = this.#context
-    const neededBytes = this.#isOptional ? ROOM_FACTOR * led.streamBytes : 0
-    const successor = id === undefined ? undefined : { id, requests: this.#requests, neededBytes }
+    const { successor, isReady = false } = id === undefined ? {} : await this.#prepare(led, id)
+    const mayGo = await this.#finishHandlers(led, isReady ? successor : undefined)
+    if (!mayGo || led.state === 'ended') return
+    this.#nextMs = clock.now() + ANNOUNCED_MS
+    const address = this.#peers.others.find((node) => node.id === successor?.id)?.address
+    logger.info(`handing shard ${led.shard} over to ${address ?? 'the next node that claims it'}`)
+    await handOver(led, successor)
+  }
+
+  /** Lets a node read ahead. A shutdown cannot try again later, so it turns to the next node if one refuses or does not respond. */
+  async #prepare(
+    led: ShardLeader,
+    firstId: string,
+  ): Promise<{ successor: Successor; isReady: boolean }> {
+    const { clock } = this.#context
     const endMs = clock.now() + MOVE_PREPARE_MS
     const isOver = (isBehind: boolean): boolean => {
       this.#preparedMs = clock.now()
       const { prepareEndMs = endMs, graceEndMs = 0 } = this.#stop ?? {}
       return clock.now() > Math.min(endMs, Math.max(prepareEndMs, isBehind ? graceEndMs : 0))
     }
-    const isReady = successor && (await prepareSuccessor(clock, led, successor, isOver))
-    const mayGo = await this.#finishHandlers(led, isReady === true ? successor : undefined)
-    if (!mayGo || led.state === 'ended') return
-    this.#nextMs = clock.now() + ANNOUNCED_MS
-    const address = this.#peers.others.find((node) => node.id === id)?.address
-    logger.info(`handing shard ${led.shard} over to ${address ?? 'the next node that claims it'}`)
-    await handOver(led, successor)
+    const tried = new Set<string>()
+    for (let id = firstId; ;) {
+      const neededBytes = this.#isOptional ? ROOM_FACTOR * led.streamBytes : 0
+      const successor = { id, requests: this.#requests, neededBytes }
+      const isReady = await prepareSuccessor(clock, led, successor, isOver)
+      if (isReady) return { successor, isReady }
+      const mayTryAnother =
+        led.takesPublishes && clock.now() < (this.#stop?.prepareEndMs ?? -Infinity)
+      tried.add(id)
+      const { others } = this.#peers
+      const untried = others.filter((node) => !tried.has(node.id))
+      const next = successors([led.shard], untried).get(led.shard)
+      if (!mayTryAnother || next === undefined) {
+        // A standby that is heard from again has the least left to read.
+        return { successor: { ...successor, id: standbyOf(led.shard, others)?.id ?? id }, isReady }
+      }
+      id = next
+    }
   }
 
   /**

@@ -7,6 +7,7 @@ import type { Follow, Prepare, Take } from '../peers/messages.ts'
 import type { Peers, StandbyStatus } from '../peers/peers.ts'
 import type { ShardContext } from './context.ts'
 import { LocalCopy } from './local-copy.ts'
+import { Resignations } from './resignations.ts'
 
 /** A successor responds after this long even if it is still reading. A standby whose read is shorter has caught up. */
 export const READ_MS = 1_000
@@ -14,6 +15,8 @@ export const READ_MS = 1_000
 const ABANDONED_MS = 30_000
 /** Standbys leave this share of the disk free, up to a limit. It is twice the space at which a disk is reported as almost full. */
 const RESERVE = { share: 0.2, maxBytes: 20 * 1024 ** 3 }
+/** A standby gives up if its reads fail for this many of the leader's requests, a second apart, that show new records. */
+const MAX_FAILING_REQUESTS = 20
 const NO_ROOM = 'too little disk space'
 
 interface Copy {
@@ -25,17 +28,19 @@ interface Copy {
   /** When its last completed read as a standby began. */
   currentMs?: number
   hasCaughtUp?: boolean
+  /** See {@link MAX_FAILING_REQUESTS}. */
+  failingRequests: number
 }
 
 /** This node's copies of shards that others lead: for a handover, or as their standby. */
 export class ReadAhead {
   readonly #context: ShardContext
   readonly #copies = new Map<number, Copy>()
-  /** By shard, why following it has failed, until its leader has been told. */
-  readonly #failures = new Map<number, string>()
+  readonly #resignations: Resignations
 
   constructor(context: ShardContext) {
     this.#context = context
+    this.#resignations = new Resignations(context.clock)
     // Before any history is deleted, or a publish refused.
     const { disk } = context.broker.logContext
     const makeRoom = disk.onFull
@@ -76,17 +81,24 @@ export class ReadAhead {
   /** Begins to read what is new, as the shard's standby. Returns why it refuses, if it does. */
   follow(shard: number, request: Follow): string | undefined {
     const { key, term, writer, end, purged, neededBytes } = request
-    const failure = this.#failures.get(shard)
-    if (this.#failures.delete(shard)) return failure
+    const refusal = this.#resignations.refusal(shard, writer)
+    if (refusal !== undefined) return refusal
     const followed = this.#find(shard, key)?.follows ?? request
     if (term < followed.term) return 'it follows a later leader'
     if (writer !== followed.writer) this.#drop(shard)
     const known = this.#copies.get(shard)
+    // A handover is reading it. As a standby's, the copy would be deleted for reasons that must not stop a handover.
+    if (known !== undefined && known.follows === undefined) return undefined
     if (known === undefined && this.#spareBytes < neededBytes + this.#promisedBytes) return NO_ROOM
     const copy = this.#keep(shard, key, known)
     copy.follows = request
-    void this.#follow(copy, end, purged)
-    return undefined
+    // New records show that NATS works for the leader. In an outage, the copy must stay.
+    const { readFailure } = copy.localCopy
+    if (readFailure === undefined) copy.failingRequests = 0
+    else if (end > followed.end) copy.failingRequests += 1
+    if (copy.failingRequests < MAX_FAILING_REQUESTS) void this.#follow(copy, end, purged)
+    else this.#resign(shard, `it cannot read from NATS: ${readFailure}`)
+    return this.#resignations.refusal(shard, writer)
   }
 
   /** Lets a standby read the last records of a leader that has fallen silent, so that its claim finds none left. */
@@ -128,7 +140,7 @@ export class ReadAhead {
 
   #resign(shard: number, reason: string): void {
     this.#context.logger.warn(`no longer the standby of shard ${shard} - ${reason}`)
-    this.#failures.set(shard, reason)
+    this.#resignations.add(shard, this.#copies.get(shard)!.follows!.writer, reason)
     this.#drop(shard)
   }
 
@@ -206,7 +218,11 @@ export class ReadAhead {
   }
 
   #keep(shard: number, key: string, known: Copy | undefined): Copy {
-    const copy = known ?? { localCopy: new LocalCopy(shard, key, this.#context), atMs: 0 }
+    const copy = known ?? {
+      localCopy: new LocalCopy(shard, key, this.#context),
+      atMs: 0,
+      failingRequests: 0,
+    }
     this.#copies.set(shard, copy)
     copy.atMs = this.#context.clock.now()
     return copy

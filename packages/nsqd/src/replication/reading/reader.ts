@@ -74,6 +74,11 @@ export class StreamReader {
     return this.#fetcher.bytes
   }
 
+  /** Set while reading waits for a request that has failed. */
+  get failure(): string | undefined {
+    return this.#fetcher.failure
+  }
+
   /** Ranges of records (end exclusive) that were not purged but are missing from every server. */
   get lost(): readonly (readonly [from: number, to: number])[] {
     return this.#fetcher.lost.ranges()

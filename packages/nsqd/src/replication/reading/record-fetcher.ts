@@ -41,6 +41,8 @@ export class RecordFetcher {
   bytes = 0
   /** Records that were not purged but are missing from every server. */
   readonly lost = new Holes()
+  /** Why the last request failed, until the next record arrives. It is being retried. */
+  failure: string | undefined
   readonly #context: FetcherContext
   readonly #streamName: string
   readonly #signal: AbortSignal
@@ -92,6 +94,7 @@ export class RecordFetcher {
         while (i < page.length && page[i]!.number < next) i += 1
         const own = readStored(next, page[i])
         const found = own ?? (await this.#recover(next))
+        this.failure = undefined
         if ('cause' in found) {
           if (found.cause === 'purged') yield 'restart'
           else this.lost.add(next, Math.min(found.end, end))
@@ -140,6 +143,7 @@ export class RecordFetcher {
       () => untilAborted(request(), stopped),
       (error, failures) => {
         if (error instanceof StreamGone) throw error
+        if (!stopped.aborted) this.failure = (error as Error).message
         if (failures === REPORTED_FAILURES) {
           logger?.warn(`cannot read stream ${this.#streamName} yet - ${(error as Error).message}`)
         }

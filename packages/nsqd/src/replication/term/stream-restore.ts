@@ -53,6 +53,11 @@ export class StreamRestore {
     return this.#reader.logs.reduce((sum, { log }) => sum + log.bytes, 0)
   }
 
+  /** Set while reading waits for a request to NATS that has failed. */
+  get readFailure(): string | undefined {
+    return this.#reader.failure
+  }
+
   get hasLostRecords(): boolean {
     return this.#reader.lost.length > 0
   }

@@ -104,6 +104,66 @@ test('a shutdown waits only ten seconds for a standby that is merely slow to res
   assert.ok(leader.clock.isDead)
 })
 
+for (const fault of ['frozen', 'stopping too'] as const) {
+  test(`a shutdown hands over to another node if the standby is ${fault}`, async () => {
+    const { cluster, timeline, leader, standby, third, untilReplaced } = await withStandby()
+    if (fault === 'frozen') standby.clock.pauseFor(60_000)
+    else void standby.stop()
+    void leader.stop()
+    await timeline.until(() => leaderOf(cluster) !== leader, 10_000, 10)
+    assertWithin('the handover', await untilReplaced(), HANDOVER)
+    assert.equal(leaderOf(cluster), third)
+  })
+}
+
+test('a long handover ends although the successor has no room for a standby', async () => {
+  const { cluster, timeline, leader, standby, third } = await withStandby()
+  third.kill()
+  cluster.diskOf(standby.nodeId).fill(150_000_000)
+  await timeline.pass(55_000)
+  // The leader asks it again to be the standby while it reads.
+  standby.link.readDelayMs = 4_000
+  leader.coordinator.shards.standsDown = () => true
+  await timeline.pass(12_000)
+  assert.equal(notesOf(standby).match(/no longer the standby/g)!.length, 1)
+  standby.link.readDelayMs = 0
+  assert.ok(await timeline.until(() => leaderOf(cluster) === standby, 6_000))
+})
+
+test('a standby that cannot read gives way, but not during an outage of NATS', async () => {
+  const { cluster, timeline, leader, standby, third } = await withStandby()
+  standby.link.readDelayMs = Infinity
+  await timeline.pass(8_000)
+  cluster.nats.noQuorumUntilMs = timeline.now + 25_000
+  await timeline.pass(25_000)
+  assert.equal(standbyIn(cluster), standby)
+  assert.ok(await timeline.until(() => standbyIn(cluster) === third, 40_000))
+  assert.match(notesOf(leader), /cannot be the standby of shard 0: it cannot read from NATS/)
+})
+
+test('a new leader is not told why a node gave up following an earlier one', async () => {
+  const { cluster, timeline, leader, standby, third, untilReplaced } = await withStandby()
+  leader.kill()
+  const makeRoom = cluster.diskOf(standby.nodeId).fill(150_000_000)
+  await timeline.pass(1_500)
+  makeRoom()
+  await untilReplaced()
+  const follower = leaderOf(cluster) === third ? standby : third
+  assert.ok(await timeline.until(() => standbyIn(cluster) === follower, 5_000))
+})
+
+test('a standby whose clock was wrong for a while knows every id', async () => {
+  const { timeline, leader, standby, publish, untilReplaced, drain } = await withStandby()
+  standby.clock.shiftWall(7_200_000)
+  await publish([20])
+  await timeline.pass(3_000)
+  standby.clock.shiftWall(-7_200_000)
+  leader.kill()
+  await untilReplaced()
+  await publish([0, 20], standby)
+  assert.deepEqual(await drain(), range(0, 21))
+})
+
 test('a standby that has died is replaced, and a shard without one is restored', async () => {
   const { cluster, timeline, leader, standby, third, untilReplaced, drain } = await withStandby()
   standby.kill()

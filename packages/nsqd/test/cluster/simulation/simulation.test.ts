@@ -4,9 +4,10 @@ import { test } from 'node:test'
 import { SEED } from '@tsq/testing'
 
 import { ACTIONS, REQUESTS } from './actions/index.ts'
+import { UNFIT_STANDBYS } from './actions/standbys.ts'
 import { runScenario } from './scenario.ts'
 
-const FAULTS = Object.keys(ACTIONS).filter((name) => !(name in REQUESTS))
+const FAULTS = Object.keys(ACTIONS).filter((name) => !(name in REQUESTS || name in UNFIT_STANDBYS))
 const COUNT = Number(process.env['TSQ_SCENARIOS'] ?? 20)
 
 test(`the guarantees of a partitioned topic hold in ${COUNT} scenarios`, async () => {

@@ -6,7 +6,7 @@ import { fillAllDisks, fillDisk } from './full-disks.ts'
 import { drain, stop } from './handovers.ts'
 import { resize, restartUnreplicated, restartUnselected, tombstone } from './operations.ts'
 import { cancelResize, repeatRequest, shiftClock, tombstoneWithoutDiscovery } from './requests.ts'
-import { STANDBY_FAULTS } from './standbys.ts'
+import { STANDBY_FAULTS, UNFIT_STANDBYS } from './standbys.ts'
 
 /** The test runs these in scenarios of their own, so that they leave the faults their share of its few scenarios. */
 export const REQUESTS = { tombstoneWithoutDiscovery, repeatRequest, cancelResize, shiftClock }
@@ -27,4 +27,5 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
   backUp,
   restoreNeighbour,
   ...REQUESTS,
+  ...UNFIT_STANDBYS,
 }
