@@ -12,6 +12,7 @@ function simulated(name: string, module: string, text: string, replacement: stri
 }
 
 const PARTITIONED = 'packages/tsq/test/simulation/partitioned/simulation.full.test.ts'
+const ROUNDS = 'packages/client/test/producer/rounds.test.ts'
 
 function gateway(
   name: string,
@@ -74,6 +75,14 @@ const GATEWAY_MUTANTS: readonly Mutant[] = [
     'false',
   ),
   gateway('crowds out its own keys', 'pool-router', '? 2 : 1', '? 1 : 1'),
+  gateway('holds a publish that is no reaction', 'rounds', 'topic === this.#topic', 'true', ROUNDS),
+  gateway(
+    'holds publishes without a limit',
+    'rounds',
+    'MAX_WAIT_MS = 50',
+    'MAX_WAIT_MS = 1e6',
+    ROUNDS,
+  ),
   {
     name: 'client: gateway: takes messages without a key, which then fill one partition',
     file: 'nsqd/dist/src/cluster/forwarding/routed-publisher.js',

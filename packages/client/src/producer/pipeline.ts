@@ -15,6 +15,7 @@ import { Batcher } from './batcher.ts'
 import type { Load } from './pending.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { Publish } from './publish.ts'
+import { Rounds } from './rounds.ts'
 
 const NOP = encodeNop()
 /** The codes with which nsqd rejects an MPUB for its size or for one of its messages, before storing any. */
@@ -48,6 +49,8 @@ export class Pipeline implements ConnectionHandler, Load {
   readonly #commands = new Fifo<Command>()
   /** How many of the last commands have not left the outbox. */
   #unflushed = 0
+  /** Created at the first response for a partitioned topic. */
+  #rounds: Rounds | undefined
   #isRefused = false
   #closeCause: Error | undefined
   /** The oldest command at the last tick, and how long it has been the oldest. */
@@ -79,9 +82,10 @@ export class Pipeline implements ConnectionHandler, Load {
     this.connection.outbox.bytes(NOP)
   }
 
-  /** Writes the batches that are still being collected. */
+  /** Writes the batches that are still being collected, and the publishes that are held for the next round. */
   flush(): void {
     this.#batcher?.flush()
+    this.#rounds?.release()
   }
 
   /** @param cause why the outcome of publishes without a response is unknown. */
@@ -105,6 +109,7 @@ export class Pipeline implements ConnectionHandler, Load {
 
   #write(publish: Publish): void {
     publish.write(this.connection.outbox)
+    this.#rounds?.onWrite(publish.topic, this.#unflushed === 0)
     this.#commands.push(publish)
     this.#unflushed++
   }
@@ -122,12 +127,14 @@ export class Pipeline implements ConnectionHandler, Load {
       members.map(({ bodies }) => bodies as Uint8Array),
       members.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0),
     )
+    this.#rounds?.onWrite(first.topic, this.#unflushed === 0)
     this.#commands.push(members)
     this.#unflushed++
   }
 
   mayFlush(): boolean {
     if (this.#hold !== undefined) return false
+    if (this.#rounds?.holds(this, this.#commands.length > this.#unflushed) === true) return false
     this.#unflushed = 0
     return true
   }
@@ -136,8 +143,16 @@ export class Pipeline implements ConnectionHandler, Load {
 
   onOk(): void {
     const command = this.#commands.shift()
-    if (command === undefined) this.#unexpected('OK')
-    else this.#handBack(command, undefined)
+    if (command === undefined) {
+      this.#unexpected('OK')
+      return
+    }
+    if (this.connection.partitionTag === undefined) this.#rounds?.onResponse(undefined)
+    else {
+      this.#rounds ??= new Rounds(() => this.connection.outbox.flush())
+      this.#rounds.onResponse((Array.isArray(command) ? command[0]! : command).topic)
+    }
+    this.#handBack(command, undefined)
     if (this.#hold !== undefined && this.#hold.immediate === undefined) this.#endHold(false)
   }
 
@@ -254,6 +269,7 @@ export class Pipeline implements ConnectionHandler, Load {
   onClose(error: NsqError | undefined): void {
     const isPause = this.#hold !== undefined || this.connection.followsPause
     this.#clearHold()
+    this.#rounds?.stop()
     const details = { address: this.#address, cause: error ?? this.#closeCause }
     const commands = this.#commands
     for (let next = commands.shift(); next !== undefined; next = commands.shift()) {

@@ -57,7 +57,9 @@ export class Publisher {
     const random = this.#random
     const onAttempt = (attempt: unknown): void => void this.#attempts.push(attempt as Attempt)
     subscribe('tsq:client:publish', onAttempt)
-    const pending: Promise<void>[] = []
+    const pending: Promise<unknown>[] = []
+    for (let count = random.pick([0, 0, 10]); count > 0; count--)
+      pending.push(this.#publishInTurn())
     while (this.isBusy) {
       for (let calls = random.between(1, 4); calls > 0; calls--) pending.push(this.#publish())
       await this.#loop.sleep(random.chance(0.01) ? 1_500 : random.pick([5, 30, 150]))
@@ -71,7 +73,13 @@ export class Publisher {
     }
   }
 
-  async #publish(): Promise<void> {
+  /** A producer that awaits each publish, so that the pool holds some back for the next round. */
+  async #publishInTurn(): Promise<void> {
+    while (this.isBusy) if (!(await this.#publish())) await this.#loop.sleep(100)
+  }
+
+  /** Resolves to whether it was acknowledged. */
+  async #publish(): Promise<boolean> {
     const random = this.#random
     const invoice: Invoice = { id: ++this.#lastId, key: random.pick(KEYS) }
     const topic = random.chance(0.1) ? LOCAL_TOPIC : CLUSTER_TOPIC
@@ -82,5 +90,6 @@ export class Publisher {
       () => false,
     )
     if (isAcknowledged && topic === CLUSTER_TOPIC) this.acknowledged.add(invoice.id)
+    return isAcknowledged
   }
 }

@@ -1,0 +1,82 @@
+// Hot: makes the producers that await their publishes to a partitioned topic share one round trip.
+//
+// nsqd forwards one batch at a time to a partition. Awaiting producers therefore settle into two groups that take turns:
+// one waits in nsqd while the record of the other is written. Holding back the first group until the second has its
+// responses costs no time, since it would wait anyway, and from then on one record serves both. See ADR 37.
+//
+// Only publishes that are made in reaction to a response are held. Any other publish is sent at once, and takes them along.
+
+import type { Load } from './pending.ts'
+
+/** Fewer publishes mostly go to different partitions, and do not wait for each other. */
+const MIN_MESSAGES = 8
+/** With more, the records are large anyway. */
+const MAX_MESSAGES = 512
+const MAX_BYTES = 256 * 1024
+/** A partition that does not respond delays the others no longer than this. */
+const MAX_WAIT_MS = 50
+
+export class Rounds {
+  readonly #flush: () => void
+  #isInTurn = false
+  /** The partitioned topic for which a response is being handled, including the promise callbacks that it causes. */
+  #topic: string | undefined
+  /** Whether all buffered publishes may be held. */
+  #mayHold = false
+  #timer: NodeJS.Timeout | undefined
+
+  /** @param flush tries to send the buffered publishes. */
+  constructor(flush: () => void) {
+    this.#flush = flush
+  }
+
+  /** @param topic undefined unless it is partitioned. */
+  onResponse(topic: string | undefined): void {
+    this.#topic = topic
+    if (this.#isInTurn) return
+    this.#isInTurn = true
+    queueMicrotask(this.#endTurnSoon)
+  }
+
+  /** A tick that a microtask adds runs after all microtasks. */
+  readonly #endTurnSoon = (): void => process.nextTick(this.#endTurn)
+
+  readonly #endTurn = (): void => {
+    this.#isInTurn = false
+    this.#topic = undefined
+    this.#flush()
+  }
+
+  /** @param isFirst whether no other publish is buffered. */
+  onWrite(topic: string, isFirst: boolean): void {
+    this.#mayHold = (isFirst || this.#mayHold) && topic === this.#topic
+  }
+
+  /**
+   * Whether the buffered publishes are to wait.
+   *
+   * @param load all publishes of the connection.
+   * @param isAwaiting whether any that were sent lack their response.
+   */
+  holds({ messages, bytes }: Load, isAwaiting: boolean): boolean {
+    const isWorthIt = messages >= MIN_MESSAGES && messages <= MAX_MESSAGES && bytes <= MAX_BYTES
+    if (!this.#mayHold || !isAwaiting || !isWorthIt) {
+      this.stop()
+      return false
+    }
+    this.#timer ??= setTimeout(this.release, MAX_WAIT_MS)
+    return true
+  }
+
+  /** Sends what is held. */
+  readonly release = (): void => {
+    this.stop()
+    this.#flush()
+  }
+
+  stop(): void {
+    this.#mayHold = false
+    if (this.#timer !== undefined) clearTimeout(this.#timer)
+    this.#timer = undefined
+  }
+}
