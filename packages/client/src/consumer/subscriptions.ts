@@ -131,7 +131,7 @@ export class Subscriptions {
       reconnectMaxMs,
       connect: (address, signal) => this.#connect(address, signal),
       onConnectFailed: (_address, error) => this.#reporter.error(error),
-      onDiscoveredNodeLost: () => void this.poller.poll(),
+      onDiscoveredNodeLost: () => this.poller.pollAfterLoss(),
     })
   }
 

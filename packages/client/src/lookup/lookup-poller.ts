@@ -4,6 +4,9 @@ import { asError, LookupError } from '../errors.ts'
 import type { LookupTarget } from './lookup.ts'
 import { LookupNames, type Resolve } from './lookup-names.ts'
 
+/** The waits between the polls that follow the loss of a node. They cover about a minute. */
+const AFTER_LOSS_MS = [1_000, 2_000, 4_000, 8_000, 8_000, 8_000, 8_000, 8_000, 8_000, 8_000]
+
 export interface PollerSettings {
   readonly intervalMs: number
   readonly jitter: number
@@ -26,6 +29,7 @@ export class LookupPoller {
   readonly #lookupds = new Map<string, URL>()
   readonly #aborter = new AbortController()
   #timer: NodeJS.Timeout | undefined
+  #afterLossTimer: NodeJS.Timeout | undefined
   #polling: Promise<void> | undefined
 
   constructor(lookupds: readonly URL[], settings: PollerSettings) {
@@ -49,6 +53,7 @@ export class LookupPoller {
   stop(): void {
     // This clears an interval too.
     clearTimeout(this.#timer)
+    clearTimeout(this.#afterLossTimer)
     this.#aborter.abort()
   }
 
@@ -72,6 +77,26 @@ export class LookupPoller {
       this.#polling = undefined
     })
     return this.#polling
+  }
+
+  /**
+   * Polls now, and often for the next minute. A restarting node is unlisted for some seconds, and a rolling restart can
+   * reach every node within one interval.
+   */
+  pollAfterLoss(): void {
+    this.#pollAndRepeat(0)
+  }
+
+  #pollAndRepeat(step: number): void {
+    clearTimeout(this.#afterLossTimer)
+    if (this.#aborter.signal.aborted) return
+    void this.poll()
+    const { intervalMs, jitter } = this.#settings
+    const delayMs = AFTER_LOSS_MS[step]
+    if (delayMs === undefined || delayMs >= intervalMs) return
+    // All consumers of a node lose it at the same moment.
+    const spreadMs = delayMs * (1 + Math.random() * jitter)
+    this.#afterLossTimer = setTimeout(() => this.#pollAndRepeat(step + 1), spreadMs)
   }
 
   async #round(): Promise<void> {

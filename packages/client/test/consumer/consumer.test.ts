@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { until } from '@tsq/testing'
 import { Consumer } from '../../src/consumer/consumer.ts'
 import { NsqError } from '../../src/errors.ts'
 import type { Message } from '../../src/consumer/message.ts'
@@ -200,6 +201,27 @@ void test('discovers nodes that are added or move', async () => {
   await one.close()
   await subscribed(two)
   assert.equal(two.sessions.length, 1)
+})
+
+void test('finds a restarted node long before the next regular poll', async () => {
+  const before = await FakeNsqd.start()
+  await using after = await FakeNsqd.start()
+  await using lookupd = await FakeLookupd.start([before.port])
+  await using consumer = new Consumer({
+    topic: 't',
+    channel: 'c',
+    lookupd: lookupd.address,
+    lookupdPollIntervalMs: 300_000,
+    ...QUICK,
+  })
+  consumer.run(() => {})
+  await subscribed(before)
+  lookupd.ports = []
+  await before.close()
+  await until('the loss causes a poll', () => lookupd.requests.length === 2)
+  lookupd.ports = [after.port]
+  await subscribed(after)
+  assert.equal(after.sessions.length, 1)
 })
 
 void test('nodes can be added and removed while it runs', async () => {

@@ -64,6 +64,30 @@ void test('polls immediately, and again after one interval', async (t) => {
   }
 })
 
+void test('after a node is lost, polls often for a minute, or until it is stopped', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] })
+  const { poller, responses, queried } = makePoller(['10.0.0.1:4161'])
+  responses['10.0.0.1'] = []
+  const secondsWithPolls = async (count: number): Promise<number[]> => {
+    const seconds: number[] = []
+    for (let second = 0; second < count; second++) {
+      await answered()
+      if (queried.splice(0).length > 0) seconds.push(second)
+      t.mock.timers.tick(1_000)
+    }
+    return seconds
+  }
+  poller.pollAfterLoss()
+  assert.deepEqual(await secondsWithPolls(5), [0, 1, 3])
+  // Another loss starts over.
+  poller.pollAfterLoss()
+  assert.deepEqual(await secondsWithPolls(100), [0, 1, 3, 7, 15, 23, 31, 39, 47, 55, 63])
+  poller.pollAfterLoss()
+  await answered()
+  poller.stop()
+  assert.deepEqual(await secondsWithPolls(10), [0])
+})
+
 void test('a failing nsqlookupd keeps its previous result', async () => {
   const { poller, responses, results, errors } = makePoller(['10.0.0.1:4161', '10.0.0.2:4161'])
   responses['10.0.0.1'] = ['a:1', 'b:1']
