@@ -32,14 +32,15 @@ export function writerOf(file: string): WriteChunks {
 /** Opens a backup so that it can be read twice. A pipe is first copied to a temporary file, which is gone once it is closed. */
 export async function openSeekable(file: string): Promise<FileHandle> {
   if (file !== STANDARD_STREAM && statSync(file).isFile()) return open(file)
-  const folder = await mkdtemp(path.join(tmpdir(), 'tsq-restore-'))
-  const handle = await open(path.join(folder, 'backup'), 'ax+', 0o600)
+  let handle: FileHandle | undefined
   try {
+    const folder = await mkdtemp(path.join(tmpdir(), 'tsq-restore-'))
+    handle = await open(path.join(folder, 'backup'), 'ax+', 0o600)
     await rm(folder, { recursive: true })
     for await (const chunk of sourceOf(file)) await handle.appendFile(chunk)
     return handle
   } catch (cause) {
-    await handle.close()
+    await handle?.close()
     const reason = (cause as Error).message
     throw new Error(`cannot copy the backup to ${tmpdir()} (TMPDIR): ${reason}`, { cause })
   }
