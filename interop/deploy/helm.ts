@@ -1,4 +1,4 @@
-// Renders the chart, and derives the containers that Kubernetes would run from it.
+// Renders the chart.
 
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { commandMissing, TempFolder } from '@tsq/testing'
 
 import { repositoryFolder } from '../folders.ts'
-import type { Container } from './container.ts'
 
 export const CHART = join(repositoryFolder, 'deploy/helm/tsq')
 export const REPLICATED = `--values=${CHART}/replicated.yaml`
@@ -17,23 +16,10 @@ export function helmMissing(): string | false {
   return commandMissing('helm', 'see https://helm.sh/docs/intro/install')
 }
 
-interface Probe {
-  readonly httpGet?: { readonly path: string; readonly port: string }
-}
-
-interface PodContainer {
-  readonly command: readonly string[]
-  readonly args?: readonly string[]
-  readonly env?: readonly {
-    name: string
-    value?: string
-    valueFrom?: { fieldRef: { fieldPath: string } }
-  }[]
-  readonly ports: readonly { name: string; containerPort: number }[]
-  readonly volumeMounts?: readonly { name: string; mountPath: string }[]
-  readonly readinessProbe?: Probe
-  readonly livenessProbe?: Probe
-  readonly lifecycle?: { preStop: { exec: { command: readonly string[] } } }
+interface Container {
+  readonly command?: readonly string[]
+  readonly args: readonly string[]
+  readonly env?: readonly { readonly name: string; readonly value?: string }[]
 }
 
 /** The fields that the tests read, of any kind of resource. */
@@ -43,22 +29,10 @@ export interface Resource {
     readonly name: string
     readonly annotations?: Readonly<Record<string, string>>
   }
-  readonly data?: Readonly<Record<string, string>>
   readonly stringData?: Readonly<Record<string, string>>
   readonly spec: {
-    readonly containers?: readonly [PodContainer]
-    readonly replicas?: number
-    readonly serviceName?: string
-    readonly selector?: Readonly<Record<string, unknown>>
-    readonly volumeClaimTemplates?: readonly { metadata: { name: string } }[]
-    readonly template?: {
-      readonly metadata: { readonly labels: Readonly<Record<string, string>> }
-      readonly spec: {
-        readonly containers: readonly [PodContainer]
-        readonly securityContext: { runAsUser: number; runAsGroup: number; fsGroup?: number }
-        readonly volumes?: readonly { name: string; configMap?: { name: string } }[]
-      }
-    }
+    readonly containers?: readonly [Container]
+    readonly template?: { readonly spec: { readonly containers: readonly [Container] } }
   }
 }
 
@@ -88,73 +62,4 @@ export function render(release: string, ...args: readonly string[]): Resource[] 
   writeFileSync(chart.at('templates/json.yaml'), template)
   const lines = helm('template', chart.path).split('\n')
   return lines.filter((line) => line.startsWith('{')).map((line): Resource => JSON.parse(line))
-}
-
-export function containersOf(resources: readonly Resource[]): Container[] {
-  return resources
-    .filter(({ spec }) => spec?.template !== undefined)
-    .flatMap((workload) =>
-      Array.from({ length: workload.spec.replicas ?? 1 }, (_, i) => podOf(resources, workload, i)),
-    )
-}
-
-function podOf(
-  resources: readonly Resource[],
-  { metadata, spec }: Resource,
-  index: number,
-): Container {
-  const name = `${metadata.name}-${index}`
-  const {
-    containers: [container],
-    securityContext,
-    volumes = [],
-  } = spec.template!.spec
-  const fields: Readonly<Record<string, string>> = {
-    'metadata.name': name,
-    "metadata.labels['apps.kubernetes.io/pod-index']": String(index),
-    'status.podIP': '$(POD_IP)',
-  }
-  const env: Record<string, string> = {}
-  const expand = (text: string): string =>
-    text.replaceAll(/\$\((\w+)\)/g, (whole, key: string) => env[key] ?? whole)
-  for (const { name: key, value, valueFrom } of container.env ?? []) {
-    env[key] = value === undefined ? fields[valueFrom!.fieldRef.fieldPath]! : expand(value)
-  }
-  const mounts = container.volumeMounts ?? []
-  const files = mounts.flatMap(({ name: volume, mountPath }) => {
-    const source = volumes.find((one) => one.name === volume)?.configMap?.name
-    const data = resources.find(
-      (one) => one.kind === 'ConfigMap' && one.metadata.name === source,
-    )?.data
-    return Object.entries(data ?? {}).map(
-      ([file, content]) => [`${mountPath}/${file}`, content] as const,
-    )
-  })
-  const claims = (spec.volumeClaimTemplates ?? []).map((claim) => claim.metadata.name)
-  const { labels } = spec.template!.metadata
-  const hostNames = resources
-    .filter((one) => one.kind === 'Service')
-    .filter((service) =>
-      Object.entries(service.spec.selector!).every(([key, value]) => labels[key] === value),
-    )
-    .flatMap(({ metadata: { name: service } }) =>
-      service === spec.serviceName ? [service, `${name}.${service}`] : [service],
-    )
-  const target = ({ httpGet }: Probe = {}): string | undefined =>
-    httpGet &&
-    `${container.ports.find((port) => port.name === httpGet.port)?.containerPort}${httpGet.path}`
-  return {
-    name,
-    hostNames: hostNames.map((host) => `${host}.${NAMESPACE}.svc.cluster.local`),
-    command: [...container.command, ...(container.args ?? [])].map(expand),
-    env,
-    volumes: mounts
-      .filter((mount) => claims.includes(mount.name))
-      .map(({ mountPath }) => mountPath),
-    files: Object.fromEntries(files),
-    user: { uid: securityContext.runAsUser, gid: securityContext.runAsGroup },
-    volumeOwner: { uid: 0, gid: securityContext.fsGroup ?? 0 },
-    probes: { ready: target(container.readinessProbe), live: target(container.livenessProbe) },
-    preStop: container.lifecycle?.preStop.exec.command,
-  }
 }

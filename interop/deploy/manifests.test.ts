@@ -9,7 +9,7 @@ import { VERSION } from '@tsq/protocol'
 
 import { repositoryFolder } from '../folders.ts'
 import { composeMissing, composeServices } from './compose.ts'
-import { CHART, containersOf, helm, helmMissing, render, renderYaml, REPLICATED } from './helm.ts'
+import { CHART, helm, helmMissing, render, renderYaml, REPLICATED } from './helm.ts'
 
 const withHelm = { skip: helmMissing() }
 
@@ -57,6 +57,16 @@ test('the replicated chart has budgets, anti-affinity and alerts for its own job
   assert.match(of('PrometheusRule')[0]!, /up\{job=\\"shop\/tsq-nsqd\\"\}.*NsqdReplicaMissing/)
 })
 
+test("the chart keeps the image's entry point, and gives nsqd a writable TMPDIR", withHelm, () => {
+  const containers = render('tsq').flatMap(({ spec }) => spec?.template?.spec.containers ?? [])
+  assert.deepEqual(
+    containers.map(({ command }) => command),
+    [undefined, undefined],
+  )
+  const { env } = containers.find(({ args }) => args[0] === 'nsqd')!
+  assert.equal(env!.find(({ name }) => name === 'TMPDIR')?.value, '/data')
+})
+
 test('the chart asks for standbys in a way that an image of 0.2.0 ignores', withHelm, () => {
   const yaml = renderYaml('tsq', REPLICATED)
   assert.match(yaml, /name: TSQ_NSQD_REPLICATE_STANDBY\s+value: 'true'/)
@@ -72,21 +82,20 @@ test(
     const values = `--set=replication.servers={tls://a:4222,tls://b:4222},nsqd.secrets={nats},nsqd.extraArgs={${login}}`
     const resources = render('tsq', REPLICATED, values)
     assert.match(JSON.stringify(resources), /"mountPath":"\/etc\/tsq\/secrets\/nats"/)
-    const containers = containersOf(resources)
-    assert.deepEqual(containers.map(({ command }) => command[0]!).toSorted(), [
-      'nsqadmin',
-      'nsqd',
-      'nsqd',
-      'nsqd',
-    ])
-    const { command, files } = containers.find(({ name }) => name === 'tsq-nsqd-2')!
-    const argv = command.slice(1).map((word) => word.replace('$(POD_IP)', 'fd00::5'))
-    const readFile = (file: string): string => files[file]!
+    const containers = resources.flatMap(({ spec }) => spec?.template?.spec.containers ?? [])
+    assert.deepEqual(containers.map(({ args }) => args[0]!).toSorted(), ['nsqadmin', 'nsqd'])
+    const [, ...args] = containers.find((one) => one.args[0] === 'nsqd')!.args
+    const argv = args.map((word) =>
+      word
+        .replace('$(POD_NAME)', 'tsq-nsqd-2')
+        .replace('$(POD_INDEX)', '2')
+        .replace('$(POD_IP)', 'fd00::5'),
+    )
     const resolved = resolveOptions(nsqdOptions, {
       program: 'nsqd',
       argv,
       rules: nsqdRules,
-      readFile,
+      readFile: () => '',
     })
     assert.ok(resolved.kind === 'options', JSON.stringify(resolved))
     const { nodeId, replicateTo, clusterName, broadcastAddress } = resolved.values

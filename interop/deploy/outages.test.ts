@@ -51,10 +51,14 @@ test('NsqdDown fires for a pod that fails and for one that has no target', withP
   assert.match(execFileSync('promtool', ['test', 'rules', file], { encoding: 'utf8' }), /SUCCESS/)
 })
 
-function upgradeHook(...values: readonly string[]): Resource | undefined {
+function hookOf(event: string, ...values: readonly string[]): Resource | undefined {
   return render('tsq', ...values).find(
-    ({ metadata }) => metadata?.annotations?.['helm.sh/hook'] === 'pre-upgrade',
+    ({ metadata }) => metadata?.annotations?.['helm.sh/hook'] === event,
   )
+}
+
+function upgradeHook(...values: readonly string[]): Resource | undefined {
+  return hookOf('pre-upgrade', ...values)
 }
 
 test('an upgrade waits only for NATS servers that the chart runs', withHelm, () => {
@@ -67,6 +71,18 @@ test('an upgrade waits only for NATS servers that the chart runs', withHelm, () 
   assert.equal(upgradeHook(REPLICATED, '--set=replication.servers={nats://a}'), undefined)
 })
 
+test(
+  'a rollback waits for the NATS servers other than the one that it replaces first',
+  withHelm,
+  () => {
+    const domain = 'tsq-nats-pods.shop.svc.cluster.local'
+    assert.deepEqual(hookOf('pre-rollback', REPLICATED)?.spec.containers?.[0].args, [
+      domain,
+      ...[0, 1].map((i) => `tsq-nats-${i}.${domain}:8222`),
+    ])
+  },
+)
+
 test('an upgrade waits until every NATS server is healthy', withHelm, async (t) => {
   const statuses = [503, 200, 200]
   const addresses: string[] = []
@@ -78,7 +94,7 @@ test('an upgrade waits until every NATS server is healthy', withHelm, async (t) 
     t.after(() => server.close())
     addresses.push(`127.0.0.1:${(server.address() as AddressInfo).port}`)
   }
-  const [, ...script] = upgradeHook(REPLICATED)!.spec.containers![0].command
+  const [, ...script] = upgradeHook(REPLICATED)!.spec.containers![0].command!
   const hook = spawn(process.execPath, [...script, 'localhost', ...addresses])
   t.after(() => hook.kill())
   const closed = once(hook, 'close')

@@ -21,8 +21,8 @@ spec:
         - name: nsqadmin
           {{- include "tsq.image" . | nindent 10 }}
           {{- include "tsq.container" .Values.nsqadmin | nindent 10 }}
-          command: [nsqadmin]
           args:
+            - nsqadmin
             {{- range $i := until (int (max 1 (min 3 .Values.nsqd.replicas))) }}
             - --lookupd-http-address={{ include "tsq.name" $nsqd }}-{{ $i }}.{{ include "tsq.domain" $nsqd }}:4151
             {{- end }}

@@ -50,8 +50,9 @@ spec:
         - name: nsqd
           {{- include "tsq.image" . | nindent 10 }}
           {{- include "tsq.container" .Values.nsqd | nindent 10 }}
-          command: [nsqd]
+          # No command, which would replace the init process of the image.
           args:
+            - nsqd
             - --config=/etc/tsq/config/nsqd.toml
             - --data-path=/data
             - --node-id=$(POD_INDEX)
@@ -88,6 +89,8 @@ spec:
                 fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" }
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            # For `tsq restore` in this pod. An emptyDir at /tmp would keep `kubectl drain` from evicting it.
+            - { name: TMPDIR, value: /data }
             {{- if and .Values.replication.enabled .Values.replication.standby }}
             # Not a flag, which an image of 0.2.0 would refuse.
             - name: TSQ_NSQD_REPLICATE_STANDBY
