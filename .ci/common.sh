@@ -63,3 +63,16 @@ install_deploy_tools() {
     return 1
   fi
 }
+
+# For .ci/release only. Everything goes into the cache, so that no service is installed or started.
+install_kubernetes() {
+  local tools="${TSQ_INTEROP_CACHE:-$PWD/interop/.cache}/kubernetes"
+  [[ ! -d $tools/containerd ]] || return 0
+  if ! command -v micromamba >/dev/null; then
+    echo "Install micromamba, so that this script can install Kubernetes." >&2
+    return 1
+  fi
+  micromamba create -y -q -p "$tools" -c conda-forge kubernetes-{server,node,client}=1.34 etcd coredns cni-plugins runc jq
+  # conda-forge has no containerd.
+  (cd "$tools" && apt-get download -qq containerd && dpkg-deb --extract containerd_*.deb containerd)
+}

@@ -1,0 +1,48 @@
+// The replicated chart is scaled, and its pods are evicted.
+
+import assert from 'node:assert/strict'
+
+import { tsqImage } from '../images.ts'
+import { type Release, withRelease } from './release.ts'
+
+const test = withRelease(async () => ({ image: await tsqImage(), isReplicated: true }))
+
+/** What `kubectl drain` requests for each pod. */
+function eviction(pod: string): string {
+  const body = JSON.stringify({
+    apiVersion: 'policy/v1',
+    kind: 'Eviction',
+    metadata: { name: pod },
+  })
+  return `kubectl create --raw=/api/v1/namespaces/shop/pods/${pod}/eviction --filename=- <<<'${body}'`
+}
+
+function scale(release: Release, replicas: number): Promise<string> {
+  return release.run(
+    `helm upgrade tsq deploy/helm/tsq --reuse-values --set=nsqd.replicas=${replicas} --wait`,
+  )
+}
+
+test('scale to four and down to three', (t, release) =>
+  release.underLoad(t, 'planned', async () => {
+    await scale(release, 4)
+    const stats = 'curl -sSf -m 5 tsq-nsqd-3.tsq-nsqd-pods:4151/stats?format=json'
+    // Until it leads a partition and has a backlog of its own.
+    for (const topic of ['invoices', 'orders']) {
+      await release.cluster.untilSucceeds(
+        `${stats} | jq -e '.topics[] | select(.topic_name == "${topic}") | any(.channels[]; .depth > 0)'`,
+      )
+    }
+    await scale(release, 3)
+    await release.run('kubectl wait --for=delete pod/tsq-nsqd-3 --timeout=2m')
+  }))
+
+test('evict every pod, as fast as the disruption budgets allow', (t, release) =>
+  release.underLoad(t, 'planned', async () => {
+    const evictAll = async (name: string): Promise<void> => {
+      await release.cluster.untilSucceeds(eviction(`${name}-0`))
+      await assert.rejects(release.run(eviction(`${name}-1`)), /disruption budget/)
+      for (const i of [1, 2]) await release.cluster.untilSucceeds(eviction(`${name}-${i}`))
+    }
+    await Promise.all([evictAll('tsq-nsqd'), evictAll('tsq-nats')])
+  }))

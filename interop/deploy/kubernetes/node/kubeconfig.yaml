@@ -1,0 +1,10 @@
+apiVersion: v1
+kind: Config
+clusters:
+  - name: test
+    cluster: { server: 'https://127.0.0.1:6443', certificate-authority: /run/cluster/ca.pem }
+users:
+  - { name: admin, user: { token: test } }
+contexts:
+  - { name: test, context: { cluster: test, user: admin, namespace: shop } }
+current-context: test

@@ -1,0 +1,67 @@
+// The chart's default values: one nsqd, without replication.
+
+import assert from 'node:assert/strict'
+
+import { tsqImage } from '../images.ts'
+import { GUIDE } from './backup-guide.ts'
+import { withRelease } from './release.ts'
+
+const test = withRelease(async () => ({ image: await tsqImage(), isReplicated: false }))
+
+test('the web UI shows the topics', async (_, release) => {
+  assert.match(await release.run('curl -sSf tsq-nsqadmin:4171/api/topics'), /invoices/)
+})
+
+test('the API server accepts the values for an existing NATS', async (_, release) => {
+  const values = [
+    'replication.enabled=true,replication.servers={tls://nats:4222},nsqd.storageClass=fast',
+    'nsqd.secrets={nats,tls},nsqadmin.secrets={tls},image.pullSecrets[0].name=registry',
+  ]
+  const created = await release.run(`
+    helm template other deploy/helm/tsq --set='${values.join()}' |
+      kubectl create --dry-run=server --validate=strict --warnings-as-errors --filename=-`)
+  assert.match(created, /statefulset.apps\/other-nsqd created/)
+})
+
+test('delete the pod', (t, release) =>
+  release.underLoad(t, 'planned', async () => {
+    await release.run('kubectl delete pod tsq-nsqd-0')
+  }))
+
+test('kill the container', (t, release) =>
+  release.underLoad(t, 'fault', () => release.kill('tsq-nsqd-0')))
+
+test('back up and restore the pod', (t, release) =>
+  release.underLoad(t, 'planned', async () => {
+    const dueBeforeMs = Date.now()
+    await release.run(GUIDE.backUpPod)
+    // A retry of a message from after the backup would be stored again.
+    await release.pausePublishing()
+    await release.run(GUIDE.restorePod)
+    await release.run(
+      `${GUIDE.recreateStatefulSet.trim()} --set='nsqd.extraArgs={${GUIDE.newNodeId}}'`,
+    )
+    assert.match(await release.run('kubectl logs tsq-nsqd-0'), /ID: 10\b/)
+    return { dueBeforeMs }
+  }))
+
+// Last, since the load has no password.
+test('with users, clients need a password and the web UI logs in', async (_, release) => {
+  const passwordHash = await release.run(
+    'echo secret | kubectl exec -i tsq-nsqd-0 -- tsq hash-password',
+  )
+  const users = [
+    { name: 'shop', passwordHash, publishTo: ['orders'] },
+    { name: 'ui', passwordHash, manage: ['.*'] },
+  ]
+  await release.run(`
+    kubectl create secret generic ui --from-literal=secret=ui:secret
+    helm upgrade tsq deploy/helm/tsq --reuse-values --wait \\
+      --set-json='auth.users=${JSON.stringify(users)}' --set=auth.nsqadminSecret=ui`)
+  const publish = 'curl -sSf tsq-nsqd:4151/pub?topic=orders -d one'
+  await release.cluster.untilSucceeds(`${publish} --user shop:secret`)
+  await assert.rejects(release.run(publish), /401/)
+  await release.cluster.untilSucceeds(
+    'curl -sSf tsq-nsqadmin:4171/api/topics/orders | grep archive',
+  )
+})
