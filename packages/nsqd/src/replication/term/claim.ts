@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { setMaxListeners } from 'node:events'
 
 import type { Clock } from '@tsq/broker'
 
@@ -47,6 +48,8 @@ export async function claimStream(
   buffer.add(ENTRY.owner, 0, [encodeOwnerRecord(ownerRecord)], false)
   const record = buffer.finish(term, writer)
   const giveUp = (): void => appender.close()
+  // A node may claim all shards at once, and Node would report more than ten listeners as a leak.
+  setMaxListeners(0, signal)
   signal.addEventListener('abort', giveUp)
   try {
     await appender.write(record, true)
