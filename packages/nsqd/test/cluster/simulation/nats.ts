@@ -201,6 +201,8 @@ export class Link implements Bus {
       const ms = timeline.now < noQuorumUntilMs ? Infinity : busyMs()
       if (ms === Infinity) return
       const result = run()
+      // The scenario may end before the response is sent.
+      result.catch(() => undefined)
       if (ms === 0) respond(result)
       else timeline.after(ms, () => respond(result))
     })
