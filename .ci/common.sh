@@ -39,7 +39,7 @@ install_tools() {
 
 # For .ci/release only, as root. The tests start podman themselves, so policy-rc.d keeps its services from starting.
 install_container_tools() (
-  packages=(podman runc netavark aardvark-dns iptables debootstrap curl)
+  packages=(podman runc netavark aardvark-dns iptables debootstrap curl nftables gcc)
   states=$(dpkg-query --show --showformat='${db:Status-Status}\n' "${packages[@]}" 2>&1 | sort -u) || true
   [[ $states != installed ]] || exit 0
   if [[ ! -e /usr/sbin/policy-rc.d ]]; then
