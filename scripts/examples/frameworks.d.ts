@@ -47,15 +47,6 @@ declare module 'pg' {
   }
 }
 
-declare module 'fastify' {
-  interface Application {
-    decorate(name: string, value: unknown): void
-    addHook(name: 'onClose', hook: () => Promise<void>): void
-    close(): Promise<void>
-  }
-  export function fastify(): Application
-}
-
 declare module '@opentelemetry/api' {
   export interface TracerProvider {
     getTracer(name: string): unknown

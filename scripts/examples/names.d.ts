@@ -15,7 +15,6 @@ declare global {
   const where: { topic: string; channel: string; nsqd: string }
   const producer: Producer
   const broker: { close(): Promise<void> }
-  const deadLetters: Producer
   const consumer: Consumer
   const client: StreamClient
   const app: { listen(port: number): Server }
