@@ -6,7 +6,8 @@ import { test } from 'node:test'
 import { GUIDES } from './examples.ts'
 import { codeBlocks, pagesIn, read } from './markdown.ts'
 
-const SCAFFOLDING = /\/dev\/null|\b(?:grep|awk|sleep)\b|\| *(?:cut|head|sed|tail|wc)\b|\$!; *wait/
+const SCAFFOLDING =
+  /\/dev\/null|\b(?:grep|awk)\b|\bsleep |\| *(?:cut|head|sed|tail|wc)\b|\$!; *wait/
 
 test('guides import only what installing tsq provides', () => {
   const { exports } = JSON.parse(read('package.json')) as { readonly exports: object }
