@@ -76,6 +76,8 @@ const GATEWAY_MUTANTS: readonly Mutant[] = [
   ),
   gateway('crowds out its own keys', 'pool-router', '? 2 : 1', '? 1 : 1'),
   gateway('holds a publish that is no reaction', 'rounds', 'topic === this.#topic', 'true', ROUNDS),
+  gateway('holds a publish that can be aborted', 'rounds', '!hasSignal', 'true', ROUNDS),
+  gateway('keeps holding in vain', 'rounds', 'MAX_TIMEOUTS = 3', 'MAX_TIMEOUTS = 1e6', ROUNDS),
   gateway(
     'holds publishes without a limit',
     'rounds',

@@ -109,7 +109,7 @@ export class Pipeline implements ConnectionHandler, Load {
 
   #write(publish: Publish): void {
     publish.write(this.connection.outbox)
-    this.#rounds?.onWrite(publish.topic, this.#unflushed === 0)
+    this.#rounds?.onWrite(publish.topic, this.#unflushed === 0, hasSignal(publish))
     this.#commands.push(publish)
     this.#unflushed++
   }
@@ -127,7 +127,7 @@ export class Pipeline implements ConnectionHandler, Load {
       members.map(({ bodies }) => bodies as Uint8Array),
       members.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0),
     )
-    this.#rounds?.onWrite(first.topic, this.#unflushed === 0)
+    this.#rounds?.onWrite(first.topic, this.#unflushed === 0, members.some(hasSignal))
     this.#commands.push(members)
     this.#unflushed++
   }
@@ -282,4 +282,8 @@ export class Pipeline implements ConnectionHandler, Load {
     const reason = isPause ? 'pause' : 'other'
     this.#events.onClose(error, this.#isRefused ? 'refusal' : reason)
   }
+}
+
+function hasSignal(publish: Publish): boolean {
+  return publish.stopListening !== undefined
 }

@@ -15,6 +15,10 @@ const MAX_MESSAGES = 512
 const MAX_BYTES = 256 * 1024
 /** A partition that does not respond delays the others no longer than this. */
 const MAX_WAIT_MS = 50
+/** If this many waits in a row run out, the groups are too far apart to be joined, as with a distant nsqd. Waiting only costs then. */
+const MAX_TIMEOUTS = 3
+/** For how long nothing is held after that. */
+const SUSPENDED_MS = 5_000
 
 export class Rounds {
   readonly #flush: () => void
@@ -24,6 +28,9 @@ export class Rounds {
   /** Whether all buffered publishes may be held. */
   #mayHold = false
   #timer: NodeJS.Timeout | undefined
+  /** How many waits in a row have run out. */
+  #timeouts = 0
+  #suspendedUntilMs = -Infinity
 
   /** @param flush tries to send the buffered publishes. */
   constructor(flush: () => void) {
@@ -33,7 +40,7 @@ export class Rounds {
   /** @param topic undefined unless it is partitioned. */
   onResponse(topic: string | undefined): void {
     this.#topic = topic
-    if (this.#isInTurn) return
+    if (this.#isInTurn || (topic === undefined && !this.#mayHold)) return
     this.#isInTurn = true
     queueMicrotask(this.#endTurnSoon)
   }
@@ -47,9 +54,12 @@ export class Rounds {
     this.#flush()
   }
 
-  /** @param isFirst whether no other publish is buffered. */
-  onWrite(topic: string, isFirst: boolean): void {
-    this.#mayHold = (isFirst || this.#mayHold) && topic === this.#topic
+  /**
+   * @param isFirst whether no other publish is buffered.
+   * @param hasSignal whether it can be aborted. It must not be sent after that, and cannot be taken out of the buffer.
+   */
+  onWrite(topic: string, isFirst: boolean, hasSignal: boolean): void {
+    this.#mayHold = (isFirst || this.#mayHold) && topic === this.#topic && !hasSignal
   }
 
   /**
@@ -60,16 +70,25 @@ export class Rounds {
    */
   holds({ messages, bytes }: Load, isAwaiting: boolean): boolean {
     const isWorthIt = messages >= MIN_MESSAGES && messages <= MAX_MESSAGES && bytes <= MAX_BYTES
-    if (!this.#mayHold || !isAwaiting || !isWorthIt) {
+    if (!isAwaiting && this.#timer !== undefined) this.#timeouts = 0
+    if (!this.#mayHold || !isAwaiting || !isWorthIt || performance.now() < this.#suspendedUntilMs) {
       this.stop()
       return false
     }
-    this.#timer ??= setTimeout(this.release, MAX_WAIT_MS)
+    this.#timer ??= setTimeout(this.#onTimeout, MAX_WAIT_MS)
     return true
   }
 
+  readonly #onTimeout = (): void => {
+    if (++this.#timeouts === MAX_TIMEOUTS) {
+      this.#timeouts = 0
+      this.#suspendedUntilMs = performance.now() + SUSPENDED_MS
+    }
+    this.release()
+  }
+
   /** Sends what is held. */
-  readonly release = (): void => {
+  release(): void {
     this.stop()
     this.#flush()
   }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 import { setImmediate as turnEnd } from 'node:timers/promises'
 import type { Connection } from '../../src/connection/connection.ts'
+import { Pending } from '../../src/producer/pending.ts'
 import { Pipeline } from '../../src/producer/pipeline.ts'
 import { resolvePoolOptions } from '../../src/producer/pool-options.ts'
 import { Publish } from '../../src/producer/publish.ts'
@@ -12,7 +13,7 @@ const HEAD = Buffer.from('PUB t\n')
 const COMMAND_BYTES = HEAD.length + 5
 
 /** Two groups of producers have each sent `count` publishes. `writes` has the number of publishes in each later write. */
-async function twoGroups(t: TestContext, count = 8, nextTopic = 't') {
+async function twoGroups(t: TestContext, count = 8, nextTopic = 't', signal?: AbortSignal) {
   t.mock.timers.enable({ apis: ['setTimeout'] })
   const writes: number[] = []
   const write = (parts: Buffer[]): boolean =>
@@ -29,10 +30,12 @@ async function twoGroups(t: TestContext, count = 8, nextTopic = 't') {
   outbox.mayFlush = () => pipeline.mayFlush()
   const publish = (topic = 't'): Promise<void> => {
     const one = new Publish(topic, HEAD, Buffer.alloc(1))
+    new Pending().add(one, signal)
     pipeline.send(one)
     return one.promise
   }
-  for (let i = 0; i < 2 * count; i++) void publish().then(() => publish(nextTopic))
+  const publishAgain = (): void => void publish(nextTopic).then(publishAgain)
+  for (let i = 0; i < 2 * count; i++) void publish().then(publishAgain)
   await turnEnd()
   writes.length = 0
   const respond = async (): Promise<void> => {
@@ -54,6 +57,47 @@ void test('they wait at most 50 ms', async (t) => {
   const { writes, respond } = await twoGroups(t)
   await respond()
   t.mock.timers.tick(50)
+  assert.deepEqual(writes, [8])
+})
+
+void test('after three waits in a row have run out, none begins for five seconds', async (t) => {
+  let nowMs = 0
+  t.mock.method(performance, 'now', () => nowMs)
+  const { writes, respond } = await twoGroups(t)
+  const isHeld = async (): Promise<boolean> => {
+    writes.length = 0
+    await respond()
+    return writes.length === 0
+  }
+  const runOut = async (times: number): Promise<void> => {
+    for (let i = 0; i < times; i++) {
+      assert.equal(await isHeld(), true)
+      t.mock.timers.tick(50)
+    }
+  }
+  await runOut(2)
+  await respond()
+  await respond()
+  await runOut(3)
+  nowMs = 4_999
+  assert.equal(await isHeld(), false)
+  nowMs = 5_000
+  assert.equal(await isHeld(), true)
+})
+
+void test('a publish with a signal does not wait, or it could be sent after its abort', async (t) => {
+  const { writes, respond } = await twoGroups(t, 8, 't', new AbortController().signal)
+  await respond()
+  assert.deepEqual(writes, [8])
+})
+
+void test('the response for another topic ends the wait too, if it is the last', async (t) => {
+  const { writes, connection, pipeline, respond } = await twoGroups(t)
+  await respond()
+  connection.partitionTag = undefined
+  // Nobody publishes in reaction to these responses.
+  t.mock.method(pipeline, 'send', () => {})
+  await respond()
   assert.deepEqual(writes, [8])
 })
 
