@@ -29,6 +29,8 @@ export interface SegmentReport {
   readonly invalidBatches: readonly string[]
   /** Whether the index file agrees; undefined if it is missing or damaged. */
   readonly isIndexValid: boolean | undefined
+  /** The length that its index lists. Only a deep check reads it, since a running nsqd may change either file. */
+  readonly indexedBytes: number | undefined
 }
 
 /**
@@ -84,6 +86,7 @@ export function checkSegment(
       isIndexValid: isDeep
         ? compareIndex(files, segment, { bytes, end, deferredBatches })
         : undefined,
+      indexedBytes: isDeep ? segment.indexedBytes(files) : undefined,
     }
   } finally {
     files.close(descriptor)

@@ -185,6 +185,14 @@ export class TopicCheck {
       else if (isCut) this.#problem(name, range, 'truncates them')
       else this.#problem(name, range, 'skips them and leaves them in the file')
     }
+    const { bytes, indexedBytes = 0 } = report
+    if (!isLast && indexedBytes > bytes) {
+      this.#problem(
+        name,
+        `lacks bytes ${bytes}-${indexedBytes}, which its index lists`,
+        'skips them',
+      )
+    }
     for (const problem of report.invalidBatches) this.#problem(name, problem)
     if (report.isIndexValid === false) {
       this.#problem(name.replace(/log$/, 'index'), 'does not match its segment')

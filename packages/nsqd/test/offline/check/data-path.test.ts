@@ -10,6 +10,7 @@ import {
   BROKER_DEFAULTS,
   emptyBatchHeader,
   ManualClock,
+  PADDING_BYTE,
   readBatchHeader,
   writeBatchHeader,
   SILENT_LOGGER,
@@ -182,6 +183,22 @@ describe('a check of a data path', () => {
     assert.match(
       problems[2]!,
       /\.log bytes 0-\d+ contain no valid batch: on startup, nsqd skips them/,
+    )
+  })
+
+  it('reports a sealed segment that has less than its index lists', async (t) => {
+    const dataPath = await writeDataPath(t)
+    const [, padded, truncated] = segmentsOf(dataPath)
+    const content = fs.readFileSync(padded!)
+    const header = emptyBatchHeader()
+    readBatchHeader(content, 0, header)
+    const batchBytes = BATCH_HEADER_BYTES + header.framesBytes
+    fs.writeFileSync(padded!, content.fill(PADDING_BYTE, batchBytes))
+    fs.truncateSync(truncated!, batchBytes)
+    const text = `lacks bytes ${batchBytes}-${content.length}, which its index lists: on startup, nsqd skips them`
+    assert.deepEqual(
+      await problemsOf(dataPath),
+      [padded!, truncated!].map((file) => `${path.basename(file)} ${text}`),
     )
   })
 
