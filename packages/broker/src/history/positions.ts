@@ -8,11 +8,12 @@ import {
   MESSAGE_ID_BYTES,
   parseChannelName,
   parseTime,
+  readIdPrefix,
   readSequence,
 } from '@tsq/protocol'
 
 import type { AdministeredChannel } from '../channel/interfaces.ts'
-import { LogReader } from '../peek/log-reader.ts'
+import { type FoundFrame, LogReader } from '../peek/log-reader.ts'
 import type { Steps } from '../steps.ts'
 import type { PartSet, PartState } from '../topic/part-state.ts'
 import { countUnreadBelow, countUnreadMissingFrom } from './unread.ts'
@@ -104,7 +105,7 @@ export function* resolvePosition(
     for (const one of parts) found.set(one, yield* sequenceAt(one, position))
     return new ResolvedPosition(found)
   }
-  const owner = parts.find((one) => sequenceOf(one, position.id) !== undefined)
+  const owner = parts.find((one) => mayHaveIssued(one, position.id))
   if (owner === undefined) return undefined
   const sequence = sequenceOf(owner, position.id)!
   const found = new Map([[owner, sequence]])
@@ -132,6 +133,38 @@ export function sequenceOf({ log, idPrefixes }: PartState, id: string): number |
   const end = log.committedSequence
   const sequence = readSequence(Buffer.from(id, 'latin1'), 0, idPrefixes, end)
   return sequence !== -1 && sequence < end ? sequence : undefined
+}
+
+/**
+ * Like {@link sequenceOf}, but also undefined if another message has the id's sequence number. A restored log gives out the numbers
+ * after its backup again, under a new prefix, while applications may still know the ids that had them before.
+ *
+ * @throws if the message with that number cannot be read.
+ */
+export function checkedSequenceOf(part: PartState, id: string): number | undefined {
+  const sequence = sequenceOf(part, id)
+  const { log, idPrefixes } = part
+  if (sequence === undefined || idPrefixes.length === 1 || sequence < log.firstSequence)
+    return sequence
+  const found = new LogReader(log).find(sequence)
+  if (found.kind === 'frame')
+    return readIdPrefix(Buffer.from(id, 'latin1'), 0) === prefixOf(found) ? sequence : undefined
+  if (found.error !== undefined) throw found.error
+  return sequence
+}
+
+function prefixOf({ bytes, start }: FoundFrame): number {
+  const frame = bytes.subarray(start + FRAME_HEADER_BYTES, start + frameBytesAt(bytes, start))
+  return readIdPrefix(Buffer.from(decodeMessage(frame).id, 'latin1'), 0)
+}
+
+/** True after a read error, which the seek then reports as `unreadable`. */
+function mayHaveIssued(part: PartState, id: string): boolean {
+  try {
+    return checkedSequenceOf(part, id) !== undefined
+  } catch {
+    return true
+  }
 }
 
 /** Moves a channel to a position. The caller must save its checkpoint. */

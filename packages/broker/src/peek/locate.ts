@@ -4,7 +4,7 @@ import type { ChannelName } from '@tsq/protocol'
 
 import { isWaiting } from '../channel/operations/dropping.ts'
 import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../channel/window/cells.ts'
-import { sequenceOf } from '../history/positions.ts'
+import { checkedSequenceOf } from '../history/positions.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { Topic } from '../topic/topic.ts'
 import type { ChannelView } from './listing.ts'
@@ -27,10 +27,10 @@ export interface Located {
   readonly channels: ReadonlyMap<ChannelName, Whereabouts>
 }
 
-/** Undefined if no log of the topic has given out this id. */
+/** Undefined if no log of the topic has given out this id. @throws if a read fails. */
 export function locateMessage(topic: Topic, id: string, wallMs: number): Located | undefined {
   for (const part of topic.parts) {
-    const sequence = sequenceOf(part, id)
+    const sequence = checkedSequenceOf(part, id)
     if (sequence === undefined) continue
     const { log } = part
     const isStored = sequence >= log.firstSequence && log.exists(sequence)

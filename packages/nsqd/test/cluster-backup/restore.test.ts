@@ -3,9 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { locateMessage } from '@tsq/broker'
+
 import { BackupTool } from '../cluster/backup-tool.ts'
 import { send } from '../cluster/operator.ts'
-import { CHANNEL, clusterWith, publishTo } from '../cluster/support.ts'
+import { TOPIC } from '../cluster/simulation/clients.ts'
+import { CHANNEL, clusterWith, leaderOf, publishTo } from '../cluster/support.ts'
 import {
   assertDelivered,
   backUp,
@@ -182,4 +185,22 @@ test('a partition that NATS loses after its restore is reported by a backup and 
     losses.map(({ what }) => /lost the partition .* in shard (\d)/.exec(what)?.[1]),
     ['1'],
   )
+})
+
+test('the id of a message from after the backup names none of the restored topic', async () => {
+  const cluster = await clusterWith({ partitions: 1 })
+  await publish(cluster, [0])
+  const { file } = await backUp(cluster)
+  await publish(cluster, [1])
+  const [kept, gone] = (await consume(cluster)).messageIds
+  await restore(cluster, file, { replaces: true })
+  await publish(cluster, [2])
+  const leader = leaderOf(cluster)!
+  const find = (id: string) => locateMessage(leader.broker.find(TOPIC)!, id, 0)
+  assert.equal(find(kept!)?.isStored, true)
+  assert.equal(find(gone!), undefined)
+  for (const target of [`/message/cancel?id=${gone}`, `/channel/seek?channel=c&to=${gone}`]) {
+    assert.match(await cluster.timeline.wait(send(leader, target)), /^404 MESSAGE_NOT_FOUND/)
+  }
+  assertDelivered(await consume(cluster), [0, 2])
 })

@@ -1,6 +1,6 @@
 import type { ChannelName } from '@tsq/protocol'
 
-import { sequenceOf } from '../../history/positions.ts'
+import { checkedSequenceOf } from '../../history/positions.ts'
 import { isForAnother, singleChannelMarkerOf } from '../../log/single-channel.ts'
 import type { TopicPart } from '../../topic/part.ts'
 import type { Topic } from '../../topic/topic.ts'
@@ -24,7 +24,7 @@ export async function cancelMessage(
   isDryRun = false,
 ): Promise<Cancelled | undefined> {
   for (const owner of topic.parts) {
-    const sequence = sequenceOf(owner, id)
+    const sequence = checkedSequenceOf(owner, id)
     if (sequence === undefined) continue
     const { log } = owner
     return sequence >= log.firstSequence && log.exists(sequence)
