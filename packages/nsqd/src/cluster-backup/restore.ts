@@ -10,7 +10,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 
-import { SILENT_LOGGER } from '@tsq/broker'
+import { deadTopicName, SILENT_LOGGER } from '@tsq/broker'
 
 import { Catalog, TOPICS } from '../cluster/catalog/catalog.ts'
 import type { Restore, TopicEntry } from '../cluster/catalog/entry.ts'
@@ -369,7 +369,14 @@ class ClusterRestore {
         (channel) => (channel.deleted ?? 0) > (log.state.catalogVersion ?? 0),
       )
       const deletedChannels = new Set<string>(deleted.map(({ name }) => name))
-      copies.push({ log, restore, deletedChannels, epoch: logs.lastEpoch + 1 + copies.length })
+      const channelsWithDeadLetters = new Set(
+        [...log.channels.keys()].filter((channel) => {
+          const dead = deadTopicName(topic.name, channel)
+          return dead !== undefined && logs.byName.has(dead)
+        }),
+      )
+      const epoch = logs.lastEpoch + 1 + copies.length
+      copies.push({ log, restore, deletedChannels, channelsWithDeadLetters, epoch })
     }
     return copies
   }

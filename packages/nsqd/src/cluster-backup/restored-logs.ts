@@ -1,4 +1,4 @@
-import { encodeChecked, type NamedState } from '@tsq/broker'
+import { decodeCheckpoint, encodeChecked, encodeCheckpoint, type NamedState } from '@tsq/broker'
 
 import type { Restore } from '../cluster/catalog/entry.ts'
 import { damaged } from '../offline/backup/format.ts'
@@ -17,6 +17,8 @@ export interface LogCopy {
   readonly restore: Restore
   /** Channels that were deleted while the backup ran. */
   readonly deletedChannels: ReadonlySet<string>
+  /** Channels of which the shard already has dead letters, which may be from after the backup. */
+  readonly channelsWithDeadLetters: ReadonlySet<string>
 }
 
 /**
@@ -60,8 +62,19 @@ async function writeMetadata(writer: ShardWriter, shard: number, copy: LogCopy):
   if (log.settings !== undefined) await writer.add(ENTRY.settings, epoch, log.settings)
   for (const [name, checkpoint] of log.channels) {
     if (deletedChannels.has(name)) continue
+    const allChanges = log.changes.get(name) ?? []
+    const saved = copy.channelsWithDeadLetters.has(name)
+      ? decodeCheckpoint(Buffer.concat([checkpoint, ...allChanges]))
+      : undefined
+    if (saved !== undefined) {
+      // A leader settles every message that has a dead letter from the channel's epoch, even a dropped one. So the channel gets
+      // a new epoch, as at a seek. The id prefix has the same 24 bits, and differs from that of any earlier restore.
+      const renewed = encodeCheckpoint({ ...saved, epoch: restore.idPrefixes[shard]! })
+      await writer.add(ENTRY.channel, epoch, Buffer.concat([channelHead(name), ...renewed]))
+      continue
+    }
     await writer.add(ENTRY.channel, epoch, Buffer.concat([channelHead(name), checkpoint]))
-    for (const changes of log.changes.get(name) ?? []) {
+    for (const changes of allChanges) {
       await writer.add(ENTRY.channelChanges, epoch, Buffer.concat([channelHead(name), changes]))
     }
   }

@@ -166,3 +166,14 @@ test('a topic that has been partitioned since the backup gets its schedules, and
   assert.match(notes.join(), /was not restored, except for its schedules/)
   assert.ok((await consume(target, 25_000)).ids.includes(7))
 })
+
+test('a restore delivers the messages that were dead-lettered after the backup', async () => {
+  const cluster = await clusterWith({ partitions: 1, max_attempts: 1 })
+  await publish(cluster, range(0, 3))
+  const { file } = await backUp(cluster)
+  subscribe(cluster, ({ respond }) => respond('REQ'))
+  assert.deepEqual(await deadIn(cluster), range(0, 3))
+  await cluster.change({ kind: 'delete' })
+  await restore(cluster, file, { topics: [TOPIC] })
+  assertDelivered(await consume(cluster, 8_000), range(0, 3))
+})
