@@ -1,10 +1,15 @@
 // Commands on a replicated cluster, one of whose nodes is stopped.
 
 import assert from 'node:assert/strict'
+import type { ServerResponse } from 'node:http'
 import { test, type TestContext } from 'node:test'
 
 import { Admin } from '../src/admin/index.ts'
 import { producer, upstream } from './support/upstream.ts'
+
+const notFound = (_: unknown, response: ServerResponse) => {
+  response.writeHead(404).end('{"message":"MESSAGE_NOT_FOUND"}')
+}
 
 async function adminWith(t: TestContext, topic: object = {}) {
   const nsqd = await upstream(t, {
@@ -14,6 +19,9 @@ async function adminWith(t: TestContext, topic: object = {}) {
     },
     '/channel/empty': {},
     '/channel/pause': {},
+    '/info': { features: ['find_message', 'dead', 'dry_run'] },
+    '/message': notFound,
+    '/message/cancel': notFound,
   })
   const lookupd = await upstream(t, { '/nodes': { producers: [producer(nsqd.address)] } })
   const admin = new Admin({ lookupd: lookupd.address, allowPartial: true })
@@ -33,5 +41,15 @@ test('what the catalog brings to that node later succeeds with a warning', async
     const { ok, warnings } = await admin[verb]('orders', 'billing')
     assert.ok(ok)
     assert.match(warnings.join(), /^b:4151: it is stopped/)
+  }
+})
+
+test('a message that is not found may be on that node', async (t) => {
+  const admin = await adminWith(t)
+  for (const verb of ['findMessage', 'cancel'] as const) {
+    await assert.rejects(admin[verb]('orders', '0a40000000000001'), {
+      code: 'MESSAGE_NOT_FOUND',
+      message: /, but b:4151 was not searched: it is stopped/,
+    })
   }
 })

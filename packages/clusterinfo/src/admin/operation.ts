@@ -135,6 +135,11 @@ export class Operation {
     return this.each(nodes, (node) => this.transport.request(node, request).then(() => ({})), kind)
   }
 
+  /** The nodes of a replicated cluster whose messages no responding node serves. */
+  get missed(): readonly NodeFailure[] {
+    return this.#missed
+  }
+
   /** For a change that the catalog does not bring to absent nodes: they count as failed, and not only as a warning. */
   requireAllNodes(): void {
     for (const one of this.#missed) {

@@ -65,3 +65,15 @@ test('cancelling warns of channels that have delivered the message', async (t) =
   const { json } = await admin.request('POST /api/cancel', CANCEL)
   assert.match(String(json['message']), /too late for channel b/)
 })
+
+test('finding a message names the nodes that are too old to be searched', async (t) => {
+  const { admin, cluster } = await startWithCluster(t)
+  let asked = 0
+  cluster.responses.set('/info', {
+    get features() {
+      return asked++ === 0 ? ['find_message'] : []
+    },
+  })
+  const { json } = await admin.request(`GET /api/message?topic=${CANCEL.topic}&id=${CANCEL.id}`)
+  assert.match(String(json['message']), /does not support finding a message/)
+})

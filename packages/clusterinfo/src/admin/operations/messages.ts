@@ -61,7 +61,7 @@ export async function cancel(
   const nodes = dryRun
     ? found
     : await run([...found.map(({ node }) => node), ...older].toSorted(), {})
-  const unseen = nodes.length === 0 ? await unseenPartitions(operation, able, topic) : undefined
+  const unseen = nodes.length === 0 ? await unsearched(operation, able, topic) : undefined
   const elsewhere = unseen === undefined ? '' : `, but ${unseen}`
   operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', `no nsqd has message ${id}${elsewhere}`)
   return {
@@ -86,7 +86,7 @@ export async function findMessage(
     stored: flagIn(json, 'stored'),
     channels: listIn(json, 'channels').map((one) => inChannel(objectIn(one, 'a channel'))),
   }))
-  const unseen = nodes.length === 0 ? await unseenPartitions(operation, able, topic) : undefined
+  const unseen = nodes.length === 0 ? await unsearched(operation, able, topic) : undefined
   const reason =
     unseen === undefined
       ? `: ${channel === undefined ? '' : 'the channel does not exist, '}the id is of another topic, or nsqd has forgotten it`
@@ -265,6 +265,19 @@ async function nodesOf(
   const unseen = node === undefined ? await unseenPartitions(operation, able, topic) : undefined
   if (unseen !== undefined) operation.warnings.push(unseen)
   return able
+}
+
+/** Says where a message that was not found may still be. */
+async function unsearched(
+  operation: Operation,
+  nodes: readonly string[],
+  topic: string,
+): Promise<string | undefined> {
+  const partitions = await unseenPartitions(operation, nodes, topic)
+  const reasons = operation.missed.map(
+    ({ node, message }) => `${node} was not searched: ${message}`,
+  )
+  return [...(partitions === undefined ? [] : [partitions]), ...reasons].join('; ') || undefined
 }
 
 /** Says which partitions none of these nodes leads, as during a failover. Failures are left to the operation's own requests. */

@@ -29,7 +29,11 @@ function idIn(id: unknown): string {
 async function find({ admin }: WriteContext, topic: string, id: string): Promise<FoundMessage> {
   try {
     const result = await admin.findMessage(topic, id)
-    return { stored: result.stored, channels: result.channels, message: messageOf(result) }
+    // A node that is too old to be searched may well have the message.
+    const tooOld = result.failed.filter(({ code }) => code === 'NOT_SUPPORTED')
+    const warnings = [...result.warnings, ...tooOld.map(({ message }) => message)]
+    const message = messageOf({ ...result, warnings })
+    return { stored: result.stored, channels: result.channels, message }
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
     return { stored: false, channels: [], message: error.message }
