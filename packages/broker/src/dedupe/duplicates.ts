@@ -68,7 +68,7 @@ export class Duplicates {
     this.#add(sequence, this.#clock.now())
   }
 
-  /** Records the id of a message that was stored unchecked, as a restart would. */
+  /** Records the id of a message that was stored unchecked, unless it is known. */
   remember(body: Buffer, sequence: number): void {
     if (this.firstOf(body, 0, body.length) === 0) this.#add(sequence, this.#clock.now())
   }
@@ -163,7 +163,9 @@ export class Duplicates {
     end: number,
   ): void {
     const atMs = this.#clock.now() - Math.max(0, this.#clock.wallMs() - publishedMs)
-    if (this.#firstOf(source, headers, body, end, atMs) === 0) this.#add(sequence, atMs)
+    // Also if it is known. It was stored again, so a new window began, although the first may not seem to have ended.
+    this.#firstOf(source, headers, body, end, atMs)
+    this.#add(sequence, atMs)
   }
 
   /** The messages `from`…`to` (exclusive) could not be stored, so they may be published again. */
