@@ -71,6 +71,8 @@ export class RecordFetcher {
     signal.throwIfAborted()
     const stopping = new AbortController()
     this.#stopped = stopping.signal
+    // A standby reads for months, and the attempts of an earlier read say nothing about this one.
+    this.#triesWithLoss = 0
     const stop = (): void => stopping.abort(signal.reason ?? new Error('reading has ended'))
     signal.addEventListener('abort', stop)
     try {

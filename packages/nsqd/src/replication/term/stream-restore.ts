@@ -87,10 +87,11 @@ export class StreamRestore {
     return this.#streamIndex
   }
 
-  /** Starts anew if reading ahead has failed, or its files are no longer complete. */
+  /** Starts anew if reading ahead has failed or missed records, or its files are no longer complete. */
   async #checkReadAhead(): Promise<void> {
     try {
       await this.#reading
+      if (this.hasLostRecords) throw new Error('NATS lacked some records')
       for (const { log } of this.#reader.logs) log.checkFiles()
     } catch (error) {
       this.#signal.throwIfAborted()

@@ -164,6 +164,61 @@ test('a standby whose clock was wrong for a while knows every id', async () => {
   assert.deepEqual(await drain(), range(0, 21))
 })
 
+test('an id that was published again just after its window is known for the new window', async () => {
+  const { timeline, leader, standby, publish, untilReplaced, drain } = await withStandby({
+    dedupe_for: '10s',
+  })
+  // To the standby, the second publish is then still within the window of the first.
+  leader.clock.shiftWall(-900)
+  await timeline.pass(7_000)
+  await publish([20])
+  leader.clock.shiftWall(-900)
+  await timeline.pass(10_100)
+  await publish([20])
+  await timeline.pass(1_500)
+  leader.kill()
+  await untilReplaced()
+  await publish([20], standby)
+  assert.deepEqual(await drain(), [...range(0, 21), 20])
+})
+
+/** NATS reports the next record with a message as lost this many times, as it can while a restarted server serves no reads yet. */
+function hideNextMessage({ nats: { shards } }: SimulatedCluster, times: number): void {
+  const read = shards.read.bind(shards)
+  const recover = shards.recover.bind(shards)
+  const { last, records } = shards.byName.get('0')!
+  const isHidden = (number: number) =>
+    times > 0 && number > last && records.get(number)?.includes('"id"') === true
+  shards.read = async (...args) => (await read(...args)).filter(({ number }) => !isHidden(number))
+  shards.recover = async (name, number) => {
+    if (!isHidden(number)) return recover(name, number)
+    times -= 1
+    return { cause: 'lost', end: number + 1 }
+  }
+}
+
+test('a standby asks again for a missing record, however often that has happened before', async () => {
+  const { cluster, timeline, standby, publish } = await withStandby()
+  for (const id of range(20, 25)) {
+    hideNextMessage(cluster, 1)
+    await publish([id])
+    await timeline.pass(4_000)
+  }
+  assert.doesNotMatch(notesOf(standby), /no longer the standby/)
+})
+
+test('a claim asks again for the records that NATS lacked during a handover', async () => {
+  const cluster = await clusterWith({ partitions: 1 })
+  const leader = leaderOf(cluster)!
+  hideNextMessage(cluster, 4)
+  assert.ok(await publishTo(cluster, leader, { id: 0, key: 0 }))
+  leader.coordinator.shards.standsDown = () => true
+  await cluster.timeline.until(() => ![undefined, leader].includes(leaderOf(cluster)), 30_000)
+  const deliveries = subscribe(cluster, finish)
+  await cluster.timeline.pass(1_000)
+  assert.deepEqual(idsOf(deliveries), [0])
+})
+
 test('a standby that has died is replaced, and a shard without one is restored', async () => {
   const { cluster, timeline, leader, standby, third, untilReplaced, drain } = await withStandby()
   standby.kill()
