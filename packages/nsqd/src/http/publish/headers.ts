@@ -123,13 +123,7 @@ export class ExtBatch {
   }
 
   /** Publishes the batch's messages between the offsets `start` and `end`. See `Intake.publishMany`. */
-  publish(
-    topic: Publisher,
-    start: number,
-    end: number,
-    delayMs: number,
-    isContinued: boolean,
-  ): number {
+  publish(topic: Publisher, start: number, end: number, isContinued: boolean): number {
     const message = this.#message
     let from = Infinity
     for (let at = start; at < end;) {
@@ -137,7 +131,7 @@ export class ExtBatch {
       at = body + readUint32(this.#source, at)
       this.#source.copy(message, this.#headBytes, body, at)
       const messageEnd = this.#headBytes + at - body
-      from = Math.min(from, publishExtMessage(topic, message, 0, messageEnd, delayMs, isContinued))
+      from = Math.min(from, publishExtMessage(topic, message, 0, messageEnd, 0, isContinued))
     }
     return from
   }

@@ -7,7 +7,7 @@ import {
   TopicFull,
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import { type ChannelName, readUint32, type TopicName } from '@tsq/protocol'
+import { type ChannelName, type TopicName } from '@tsq/protocol'
 
 import { maxDeferMs } from '../../options/defer-limit.ts'
 import type { NsqdOptions } from '../../options/options.ts'
@@ -82,11 +82,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         const name = mpub.topic(request)
         warnings.checkTtl(request, name)
         warnings.checkBatch(request, name)
-        const delayMs = mpub.defer(request)
-        // NSQ and earlier releases accept a batch with any `defer`.
-        const isAllowed = isAllowedDelay(delayMs, options)
-        if (!isAllowed) warnings.onInvalidDelay(name)
-        const publishing = publishBody(nsqd, name, request, isAllowed ? delayMs : 0)
+        const publishing = publishBody(nsqd, name, request)
         return request.body.length > SHORT_BYTES
           ? nsqd.slicer.run(publishing).then((outcome) => outcome)
           : doAll(publishing)
@@ -156,7 +152,6 @@ function* publishBody(
   nsqd: HttpHost,
   name: TopicName,
   request: HttpRequest,
-  delayMs: number,
 ): Steps<string | Promise<string>> {
   const { options } = nsqd
   const { body } = request
@@ -167,7 +162,7 @@ function* publishBody(
   const extended = withHeadersOf(request, MPUB_HEADERS, keepsTrace, batch, options, extBatch)
   const topic = topicFor(nsqd, name)
   if (batch.count === 0) return 'OK'
-  const from = yield* publishBatch(nsqd, topic, batch, extended, delayMs)
+  const from = yield* publishBatch(nsqd, topic, batch, extended)
   return acknowledged(nsqd, topic, from)
 }
 
@@ -180,7 +175,6 @@ function* publishBatch(
   topic: Publisher,
   { source, start, count }: Batch,
   extended: ExtBatch | undefined,
-  delayMs: number,
 ): Steps<number> {
   let lowest = Infinity
   let at = start
@@ -190,33 +184,16 @@ function* publishBatch(
     at = skipMessages(source, first, stepCount)
     const bodyBytes = at - first - stepCount * SIZE_BYTES
     const isContinued = left < count
-    const from = orRefuse(nsqd, topic.name, () => {
-      if (extended !== undefined) return extended.publish(topic, first, at, delayMs, isContinued)
-      if (delayMs > 0)
-        return publishDeferred(topic, source.subarray(first, at), delayMs, isContinued)
-      return topic.intake.publishMany(source, first, stepCount, bodyBytes, isContinued)
-    })
+    const from = orRefuse(nsqd, topic.name, () =>
+      extended === undefined
+        ? topic.intake.publishMany(source, first, stepCount, bodyBytes, isContinued)
+        : extended.publish(topic, first, at, isContinued),
+    )
     lowest = Math.min(lowest, from)
     left -= stepCount
     if (left > 0) yield
   }
   return lowest
-}
-
-/** @param messages size(int32) and body each. */
-function publishDeferred(
-  topic: Publisher,
-  messages: Buffer,
-  delayMs: number,
-  isContinued: boolean,
-): number {
-  let from = Infinity
-  for (let at = 0; at < messages.length;) {
-    const body = at + SIZE_BYTES
-    at = body + readUint32(messages, at)
-    from = Math.min(from, topic.intake.publish(messages, body, at, delayMs, isContinued))
-  }
-  return from
 }
 
 function extBatch(headers: Buffer, batch: Batch, options: NsqdOptions): ExtBatch {

@@ -3,6 +3,7 @@ import { formatDuration, type TopicName } from '@tsq/protocol'
 
 /** The parameters of /pub that /mpub ignores, and why. Programs that send them have always had their batches accepted. */
 export const PUB_ONLY: Readonly<Record<string, string>> = {
+  defer: 'as in NSQ, a batch is delivered at once',
   id: 'one id for a batch would make its messages duplicates',
   channel: 'a batch goes to every channel',
   answer: 'the response to a batch is always OK',
@@ -30,12 +31,6 @@ export class PublishWarnings {
       if (!query.has(name)) continue
       this.#warn(name, topic, `/mpub ignores the parameter ${name}: ${PUB_ONLY[name]}; use /pub`)
     }
-  }
-
-  onInvalidDelay(topic: TopicName): void {
-    const text =
-      '/mpub ignores a defer that is invalid or exceeds --max-defer-timeout, and delivers at once'
-    this.#warn('defer', topic, text)
   }
 
   #warn(parameter: string, topic: TopicName, text: string): void {

@@ -168,7 +168,7 @@ const TABLE = {
     'POST /mpub': {
       summary: 'Publish a batch',
       notes:
-        'The body has one message per line. Empty lines are skipped. `defer`, `key` and `ttl` apply to every message. The other parameters of `/pub` are ignored, with a warning in the log, and so is a `defer` that `/pub` would refuse.',
+        'The body has one message per line. Empty lines are skipped. `key` and `ttl` apply to every message. The other parameters of `/pub`, such as `defer`, are ignored with a warning in the log.',
       isBodyOptional: true,
       permission: 'publish',
       required: { topic },
@@ -179,7 +179,6 @@ const TABLE = {
           ),
           false,
         ),
-        defer,
         // Earlier releases ignored it, so an empty one stays harmless.
         key: textIfAny('Ordering key.'),
         ttl,

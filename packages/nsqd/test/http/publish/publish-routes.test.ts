@@ -237,31 +237,16 @@ test('/mpub applies key to every message', async (t) => {
   )
 })
 
-test('/mpub defers every message, and still accepts a delay that /pub refuses', async (t) => {
+test('/mpub delivers at once despite defer, as NSQ does, and logs that', async (t) => {
   const lines: string[] = []
   const nsqd = await runNsqd(t, {}, (line) => lines.push(line))
   await call(nsqd.httpAddress, 'POST', '/topic/create?topic=t')
   await call(nsqd.httpAddress, 'POST', '/channel/create?topic=t&channel=c')
-  const batches = {
-    'defer=10m': 'a\nbc',
-    'defer=1200000&key=k': 'd\ne',
-    'defer=2h': 'f',
-    'defer=x': 'g',
-    'defer=0': 'h',
-  }
-  const startMs = Date.now()
-  for (const [query, body] of Object.entries(batches))
-    assert.equal((await call(nsqd.httpAddress, 'POST', `/mpub?topic=t&${query}`, body)).body, 'OK')
-  const peek = async (state: string): Promise<string[]> => {
-    const { body } = await call(nsqd.httpAddress, 'GET', `/peek?topic=t&channel=c&state=${state}`)
-    return JSON.parse(body).messages.map(
-      ({ body_base64, due = startMs }: { body_base64: string; due?: number }) =>
-        `${atob(body_base64)} ${Math.round((due - startMs) / 600_000) * 10}`,
-    )
-  }
-  assert.deepEqual((await peek('deferred')).toSorted(), ['a 10', 'bc 10', 'd 20', 'e 20'])
-  assert.deepEqual(await peek('waiting'), ['f 0', 'g 0', 'h 0'])
-  assert.equal(lines.filter((line) => line.includes('/mpub ignores a defer')).length, 1)
+  for (const query of ['defer=600000', 'defer=10m&key=k', 'defer=x'])
+    assert.equal((await call(nsqd.httpAddress, 'POST', `/mpub?topic=t&${query}`, 'a')).body, 'OK')
+  const { body } = await call(nsqd.httpAddress, 'GET', '/peek?topic=t&channel=c&state=waiting')
+  assert.equal(JSON.parse(body).messages.length, 3)
+  assert.equal(lines.filter((line) => line.includes('/mpub ignores the parameter defer')).length, 1)
 })
 
 test('a trace context that does not fit is left out', async (t) => {
