@@ -3,9 +3,10 @@
 image:
   # Build it from the repository's Dockerfile and push it to your registry.
   repository: tsq
-  # The chart's appVersion if empty.
+  # The chart's appVersion if empty. To pin a digest: 1.2@sha256:...
   tag: ''
   pullPolicy: IfNotPresent
+  # Names of Secrets.
   pullSecrets: []
 
 clusterDomain: cluster.local

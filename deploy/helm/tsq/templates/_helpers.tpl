@@ -9,7 +9,7 @@
 {{/* The DNS name of a component's headless service, below which each pod has its own. */}}
 {{- define "tsq.domain" -}}
 {{- $root := first . -}}
-{{ include "tsq.name" . }}-pods.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
+{{ include "tsq.name" . }}-pods.{{ $root.Release.Namespace }}.svc.{{ required "clusterDomain is empty" $root.Values.clusterDomain }}
 {{- end }}
 
 {{/* The three NATS servers with commas between them. Takes (list $ "nats://" 4222). */}}
@@ -41,7 +41,13 @@ labels:
 {{- end }}
 
 {{- define "tsq.image" -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+{{- $repository := required "image.repository is empty" .Values.image.repository -}}
+{{- $image := printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) -}}
+{{- /* Kubernetes would accept it, and replace a working pod with one that cannot start. */ -}}
+{{- if not (regexMatch "^[^:@]+(:[^:@]+)?(@[^:@]+:[^:@]+)?$" (base $image)) -}}
+{{- fail (printf "%s is not an image name: image.repository takes no tag, and image.tag is like 1.2 or 1.2@sha256:…" $image) -}}
+{{- end -}}
+image: {{ quote $image }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end }}
 
@@ -49,7 +55,10 @@ imagePullPolicy: {{ .Values.image.pullPolicy }}
 automountServiceAccountToken: false
 enableServiceLinks: false
 {{- with .Values.image.pullSecrets }}
-imagePullSecrets: {{ toJson . }}
+imagePullSecrets:
+  {{- range . }}
+  - {{ kindIs "string" . | ternary (dict "name" .) . | toJson }}
+  {{- end }}
 {{- end }}
 securityContext:
   runAsNonRoot: true
@@ -100,15 +109,22 @@ spec:
       storage: {{ quote .storage }}
 {{- end }}
 
+{{/* The bytes of a size such as 20Gi, or 0 for another notation. */}}
+{{- define "tsq.bytes" -}}
+{{- $units := dict "k" 1e3 "K" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 -}}
+{{- $number := regexFind "^[0-9.]*" . -}}
+{{ mulf $number (trimPrefix $number . | get $units | default 0) | int64 }}
+{{- end }}
+
 {{/* Whole secrets rather than subPath, which Kubernetes does not update. */}}
 {{- define "tsq.secretMounts" -}}
-{{- range $i, $name := .secrets }}
+{{- range $i, $name := .secrets | default list | uniq }}
 - { name: secret-{{ $i }}, mountPath: {{ printf "/etc/tsq/secrets/%s" $name | quote }}, readOnly: true }
 {{- end }}
 {{- end }}
 
 {{- define "tsq.secretVolumes" -}}
-{{- range $i, $name := .secrets }}
+{{- range $i, $name := .secrets | default list | uniq }}
 - { name: secret-{{ $i }}, secret: { secretName: {{ quote $name }} } }
 {{- end }}
 {{- end }}

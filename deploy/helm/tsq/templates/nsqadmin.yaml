@@ -2,7 +2,7 @@
 {{- $nsqadmin := list . "nsqadmin" -}}
 {{- $nsqd := list . "nsqd" -}}
 {{- $login := (.Values.auth | default dict).nsqadminSecret -}}
-{{- $mounted := dict "secrets" (append (.Values.nsqadmin.secrets | default list) $login | compact | uniq) -}}
+{{- $mounted := dict "secrets" (append (.Values.nsqadmin.secrets | default list) $login | compact) -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -6,6 +6,8 @@
 {{- end -}}
 {{- /* An upgrade with --reuse-values has no defaults for newer values. */ -}}
 {{- $auth := .Values.auth | default dict -}}
+{{- $standby := dig "standby" true .Values.replication -}}
+{{- $config := .Values.nsqd.config | default "" -}}
 {{- if and $auth.users $auth.usersSecret }}
 {{- fail "set either auth.users or auth.usersSecret" }}
 {{- end -}}
@@ -22,7 +24,7 @@ kind: ConfigMap
 metadata:
   {{- include "tsq.metadata" $nsqd | nindent 2 }}
 data:
-  nsqd.toml: {{ toJson .Values.nsqd.config }}
+  nsqd.toml: {{ toJson $config }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -40,7 +42,7 @@ spec:
       labels:
         {{- include "tsq.labels" $nsqd | nindent 8 }}
       annotations:
-        checksum/config: {{ sha256sum .Values.nsqd.config | quote }}
+        checksum/config: {{ sha256sum $config | quote }}
     spec:
       {{- include "tsq.pod" . | nindent 6 }}
       {{- include "tsq.placement" $nsqd | nindent 6 }}
@@ -62,7 +64,11 @@ spec:
             # Pod addresses pass from one release to another.
             - --gossip-label={{ .Release.Namespace }}/{{ .Release.Name }}
             {{- if .Values.replication.enabled }}
-            - --adopt-stopped-after={{ .Values.replication.handoverAfter }}
+            {{- $handoverAfter := toString .Values.replication.handoverAfter | trim }}
+            {{- if not (regexMatch `^\+?(0|([0-9.]+\s*\pL+\s*)+)$` $handoverAfter) }}
+            {{- fail "replication.handoverAfter must be a duration with a unit, such as 30s" }}
+            {{- end }}
+            - --adopt-stopped-after={{ $handoverAfter }}
             {{- if .Values.replication.servers }}
             - {{ printf "--replicate-to=%s" (join "," .Values.replication.servers) | quote }}
             # Other releases may use the same account.
@@ -91,7 +97,7 @@ spec:
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
             # For `tsq restore` in this pod. An emptyDir at /tmp would keep `kubectl drain` from evicting it.
             - { name: TMPDIR, value: /data }
-            {{- if and .Values.replication.enabled .Values.replication.standby }}
+            {{- if and .Values.replication.enabled $standby }}
             # Not a flag, which an image of 0.2.0 would refuse.
             - name: TSQ_NSQD_REPLICATE_STANDBY
               value: 'true'
