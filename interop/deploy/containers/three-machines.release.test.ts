@@ -139,8 +139,31 @@ const LATER: Record<string, (engine: Engine) => Promise<void>> = {
     await survives(engine, 'replaced', async () => {
       await engine.podman('rm', '--force', '--time=0', 'b')
       await boot(engine, 'b')
+      // As on a hardened machine.
+      await engine.run(...on('b', 'echo umask 077 >/root/.bashrc'))
       await engine.run(...on('computer', RESUME + INSTALL.replace('$A $B $C', () => '$B')))
     })
+  },
+
+  async 'steps 2 and 4 can be repeated'(engine) {
+    const key = on('computer', 'cat ~/tsq-cluster/ca.key')
+    const before = await engine.run(...key)
+    await engine.attempt(...on('computer', `set +e\n${KEYS}cd ~/tsq-cluster\n${KEYS}`))
+    assert.equal(await engine.run(...key), before)
+    await engine.run(...on('computer', 'test ! -e /tsq/ca.key'))
+
+    await engine.run(...on('c', 'rm /etc/nsqd/gossip.key'))
+    await engine.run(...on('computer', RESUME + INSTALL.replace('$A $B $C', () => '$C')))
+    await engine.run(...on('c', 'runuser -u nsqd -- test -r /etc/nsqd/gossip.key'))
+  },
+
+  async 'the units start once a lasting cause of failure is gone'(engine) {
+    await engine.run(...on('c', 'mv /etc/nsqd /etc/away && systemctl restart tsq-nats nsqd'))
+    for (const unit of ['tsq-nats', 'nsqd']) {
+      await engine.shows(on('c', `systemctl show -P NRestarts ${unit}`), /^([6-9]|\d\d)/)
+    }
+    await engine.run(...on('c', 'mv /etc/away /etc/nsqd'))
+    await settles(engine)
   },
 
   async 'certificates are renewed without a restart'(engine) {
