@@ -88,7 +88,7 @@ function debian(): Promise<string> {
 }
 
 /** Debian with conda-forge's Node 24. As in the official image, arguments that are no command go to Node. */
-export async function nodeImage(): Promise<Image> {
+async function nodeImage(): Promise<Image> {
   requireTools('micromamba')
   const recipe = `
     tar -xf "$2"

@@ -13,7 +13,7 @@ export const imagesFolder = join(cacheFolder, 'images')
 const LIMITS = { timeout: 20 * 60_000, maxBuffer: 64 << 20 }
 
 /** The folders that podman writes to whatever its flags say. Each needs a tmpfs in a mount namespace. */
-export const SHARED_FOLDERS = ['/run', '/dev/shm', '/var/lib/containers']
+const SHARED_FOLDERS = ['/run', '/dev/shm', '/var/lib/containers']
 
 /** @throws {ToolMissingError} unless this is root, and every command is installed. */
 export function requireTools(...commands: readonly string[]): void {

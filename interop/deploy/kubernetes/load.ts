@@ -126,8 +126,8 @@ function consume(channel: string): Consumer[] {
       maxInFlight: 100,
     })
     consumer.on('error', ({ message }) => log(`consumer of ${topic}/${channel}: ${message}`))
-    void consumer.run(async (message) => {
-      const { id } = message.json() as { readonly id: string }
+    consumer.run(async (message) => {
+      const { id } = message.json<{ readonly id: string }>()
       const node = message.address
       record({ type: 'delivered', id, channel, messageId: message.id, node, isPlanned })
       if (channel === 'live') await sleep(random.below(MAX_HANDLING_MS))

@@ -17,6 +17,12 @@ function eviction(pod: string): string {
   return `kubectl create --raw=/api/v1/namespaces/shop/pods/${pod}/eviction --filename=- <<<'${body}'`
 }
 
+async function evictAll(release: Release, name: string): Promise<void> {
+  await release.cluster.untilSucceeds(eviction(`${name}-0`))
+  await assert.rejects(release.run(eviction(`${name}-1`)), /disruption budget/)
+  for (const i of [1, 2]) await release.cluster.untilSucceeds(eviction(`${name}-${i}`))
+}
+
 function scale(release: Release, replicas: number): Promise<string> {
   return release.run(
     `helm upgrade tsq deploy/helm/tsq --reuse-values --set=nsqd.replicas=${replicas} --wait`,
@@ -39,10 +45,5 @@ test('scale to four and down to three', (t, release) =>
 
 test('evict every pod, as fast as the disruption budgets allow', (t, release) =>
   release.underLoad(t, 'planned', async () => {
-    const evictAll = async (name: string): Promise<void> => {
-      await release.cluster.untilSucceeds(eviction(`${name}-0`))
-      await assert.rejects(release.run(eviction(`${name}-1`)), /disruption budget/)
-      for (const i of [1, 2]) await release.cluster.untilSucceeds(eviction(`${name}-${i}`))
-    }
-    await Promise.all([evictAll('tsq-nsqd'), evictAll('tsq-nats')])
+    await Promise.all([evictAll(release, 'tsq-nsqd'), evictAll(release, 'tsq-nats')])
   }))
