@@ -28,6 +28,9 @@ test('back up and restore the cluster', (t, release) =>
     // A retry of a message from after the backup would be stored again.
     await release.pausePublishing()
     await release.tsq('topic delete --yes invoices')
-    assert.match(await release.run(`${GUIDE.restoreCluster.trim()} 2>&1`), /invoices/)
+    assert.match(
+      await release.run(`${GUIDE.restoreCluster.trim()} 2>&1`),
+      /restored 1 partitioned topic/,
+    )
     return { dueBeforeMs }
   }))
