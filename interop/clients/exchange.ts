@@ -8,7 +8,6 @@ import { secretFor, startAuthServer } from '../daemons/auth-server.ts'
 import { type Certificate, makeCertificate } from '../daemons/certificate.ts'
 import type { Client } from './clients.ts'
 import { nsqdBinaries, startNsqd } from '../daemons/nsqd.ts'
-import type { Binary } from '../daemons/command.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 const MESSAGES = 1_000
@@ -72,10 +71,10 @@ const exchanges: readonly Exchange[] = [
   { name: 'AUTH over TLS', isAuthorized: true, isTls: true },
 ]
 
-/** @param why returns the skip reason for an exchange that the client does not support, at all or with the reference. */
+/** @param worksWithNsq false for an exchange in which the client fails with the reference, so that only our nsqd is tested. */
 export function testExchanges(
   client: Client,
-  why: (exchange: Exchange, binary: Binary) => string | undefined = () => undefined,
+  worksWithNsq: (exchange: Exchange) => boolean = () => true,
 ): void {
   void suite(`${client.name} ${client.version}`, { concurrency: 2 }, () => {
     let shared: Promise<Certificate> | undefined
@@ -83,8 +82,9 @@ export function testExchanges(
     after(async () => (await shared?.catch(() => undefined))?.remove())
     for (const exchange of exchanges) {
       for (const binary of ['ours', 'reference'] as const) {
+        if (binary === 'reference' && !worksWithNsq(exchange)) continue
         const title = `with ${exchange.name} exchanges messages with ${nsqdBinaries[binary]}`
-        void test(title, { skip: why(exchange, binary) ?? false }, async (t) => {
+        void test(title, async (t) => {
           const command = await prepareOrSkip(t, () => client.prepareExchange(exchange))
           if (command === undefined) return
           const certificate = await prepareOrSkip(t, () => (shared ??= makeCertificate()))
