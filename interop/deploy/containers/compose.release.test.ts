@@ -66,6 +66,22 @@ async function single(engine: Engine): Promise<void> {
   await project.compose('down', '--volumes')
 }
 
+/** Pipes a backup of the cluster out of a container, and back into another. */
+async function restores(project: Project): Promise<void> {
+  const { engine } = project
+  const tsq = (service: string, words: string): Promise<string> =>
+    engine.run('sh', '-c', `${project.command.join(' ')} exec -T ${service} tsq ${words}`)
+  const nats = '--replicate-to=nats://nats-1:4222'
+  const file = join(engine.folder, 'cluster.tsqbackup')
+  await tsq('nsqd-1', 'topic set restored partitions=2')
+  await tsq('nsqd-1', 'channel create restored billing')
+  const acknowledged = await publishDuring(engine, NODES, 'restored', async () => {})
+  await tsq('nsqd-1', `backup ${nats} - >${file}`)
+  await tsq('nsqd-1', 'topic delete --yes restored')
+  await tsq('nsqd-2', `restore ${nats} - <${file}`)
+  await consume(project, 'nsqd-3', 'restored', acknowledged)
+}
+
 async function replicated(engine: Engine): Promise<void> {
   const project = new Project(engine, 'replicated.yaml', 'tsq-replicated')
   await project.up()
@@ -117,7 +133,15 @@ test('Compose', { skip: composeMissing() }, async (t) => {
   await t.test('one node keeps its messages through a kill and a new container', () =>
     engine.scenario(() => single(engine)),
   )
-  await t.test('three nodes keep them through kills, new containers and a lost volume', () =>
+  await t.test('a backup of the cluster is restored from standard input', () =>
+    engine.scenario(async () => {
+      const project = new Project(engine, 'replicated.yaml', 'tsq-replicated')
+      await project.up()
+      await project.settles(3)
+      await restores(project)
+    }),
+  )
+  await t.test('three nodes keep messages through kills, new containers and a lost volume', () =>
     engine.scenario(() => replicated(engine)),
   )
 })

@@ -11,15 +11,16 @@ const CHECK_EVERY_MS = 1_000
 export class Project {
   readonly engine: Engine
   readonly network: string
+  /** Compose's command line, up to the subcommand. */
+  readonly command: readonly string[]
   readonly #name: string
-  readonly #command: readonly string[]
 
   /** @param name the `name` in the file. */
   constructor(engine: Engine, file: string, name: string) {
     this.engine = engine
     this.network = `${name}_default`
     this.#name = name
-    this.#command = [...composeCommand(file), '--profile=monitoring']
+    this.command = [...composeCommand(file), '--profile=monitoring']
   }
 
   container(service: string): string {
@@ -27,7 +28,7 @@ export class Project {
   }
 
   compose(...args: readonly string[]): Promise<string> {
-    return this.engine.run(...this.#command, ...args)
+    return this.engine.run(...this.command, ...args)
   }
 
   /** `up --wait`. Podman leaves the timing of health checks to systemd, so they are triggered from here. */

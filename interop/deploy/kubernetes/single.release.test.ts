@@ -15,7 +15,7 @@ test('the web UI shows the topics', async (_, release) => {
 test('the API server accepts the values for an existing NATS', async (_, release) => {
   const values = [
     'replication.enabled=true,replication.servers={tls://nats:4222},nsqd.storageClass=fast',
-    'nsqd.secrets={nats,tls},nsqadmin.secrets={tls},image.pullSecrets[0].name=registry',
+    'nsqd.secrets={nats,tls},nsqadmin.secrets={tls},image.pullSecrets={registry}',
   ]
   const created = await release.run(`
     helm template other deploy/helm/tsq --set='${values.join()}' |
@@ -44,6 +44,17 @@ test('back up and restore the pod', (t, release) =>
     assert.match(await release.run('kubectl logs tsq-nsqd-0'), /ID: 10\b/)
     return { dueBeforeMs }
   }))
+
+// Local volumes cannot grow, so this leaves out the claim.
+test('a larger nsqd.storage needs a new StatefulSet, and the pod keeps running', async (_, release) => {
+  const upgrade = 'helm upgrade tsq deploy/helm/tsq --reuse-values --set=nsqd.storage=15Gi --wait'
+  const uid = "kubectl get pod tsq-nsqd-0 -o 'jsonpath={.metadata.uid}'"
+  const before = await release.run(uid)
+  await assert.rejects(release.run(upgrade), /updates to statefulset spec/)
+  await release.run(`kubectl delete statefulset tsq-nsqd --cascade=orphan && ${upgrade}`)
+  await release.untilHealthy()
+  assert.equal(await release.run(uid), before)
+})
 
 // Last, since the load has no password.
 test('with users, clients need a password and the web UI logs in', async (_, release) => {
