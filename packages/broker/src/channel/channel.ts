@@ -117,7 +117,7 @@ export class Channel
     this.checkpoints = new Checkpoints(this, state, shared.clock, () => host.channelUnsaved(this))
     this.#backlog = new Backlog(host, isMemoryBound ? shared.limits.memQueueSize : undefined, state)
     this.#retries = new Retries<Channel>(this, host, shared, state)
-    this.#responses = new Responses(this, host, shared, state, this.#retries)
+    this.#responses = new Responses(this, shared, state, this.#retries)
     this.#depth = new ChannelDepth(host, state, this.#backlog)
     this.#expiry = new Expiry(shared.clock, state, onChanged)
     this.#scheduling = new Scheduling(shared, state, {

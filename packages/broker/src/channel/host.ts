@@ -12,7 +12,7 @@ import type { IndexMemory } from './order/index-memory.ts'
 export interface ChannelHost<C> {
   readonly name: TopicName
   readonly log: TopicLog
-  /** The possible prefixes of its message ids, starting with the prefix of new messages. */
+  /** The possible prefixes of its message ids, starting with the prefix of new messages. Fixed once it has a channel. */
   readonly idPrefixes: readonly number[]
   /** Messages below may be delivered; fixed while the topic is paused. */
   readonly releasedSequence: number

@@ -10,6 +10,7 @@ import type { ChannelContext, ChannelHost } from './host.ts'
 import { Messages } from './messages.ts'
 import { Wakeups } from './wakeups.ts'
 import { HeldMessages } from './order/held-messages.ts'
+import { DeliveredIds } from './responses/delivered-ids.ts'
 import type { ChannelState } from './state.ts'
 import { ChannelCounts } from './stats/stats.ts'
 import { Window } from './window/window.ts'
@@ -17,7 +18,7 @@ import { Window } from './window/window.ts'
 /** Creates the state of a channel without messages, whose cursor is at `from`. */
 export function makeState(
   name: ChannelName,
-  { log }: Pick<ChannelHost<unknown>, 'log'>,
+  { log, idPrefixes }: Pick<ChannelHost<unknown>, 'log' | 'idPrefixes'>,
   shared: ChannelContext,
   from: number,
   events: TimeEvents & DueTimeEvents & { readonly schedule: () => void },
@@ -52,6 +53,7 @@ export function makeState(
     fresh,
     redelivery,
     held,
+    ids: new DeliveredIds(idPrefixes),
     counts,
   }
 }

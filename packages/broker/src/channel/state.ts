@@ -7,6 +7,7 @@ import type { DueTimes } from './time/due-times.ts'
 import type { Messages } from './messages.ts'
 import type { Wakeups } from './wakeups.ts'
 import type { HeldMessages } from './order/held-messages.ts'
+import type { DeliveredIds } from './responses/delivered-ids.ts'
 import type { ChannelCounts } from './stats/stats.ts'
 import type { WindowView } from './window/window.ts'
 
@@ -22,5 +23,6 @@ export interface ChannelState {
   readonly fresh: FreshFrames
   readonly redelivery: Redelivery
   readonly held: HeldMessages
+  readonly ids: DeliveredIds
   readonly counts: ChannelCounts
 }

@@ -18,6 +18,7 @@ import { deliverReframed } from './reframing.ts'
 import type { ChannelCounts } from '../stats/stats.ts'
 import { FRESH } from '../order/index/entries.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
+import type { DeliveredIds } from '../responses/delivered-ids.ts'
 import type { ChannelState } from '../state.ts'
 import type { WindowView } from '../window/window.ts'
 import type { Logger } from '../../logger.ts'
@@ -40,6 +41,7 @@ export class Delivery {
   readonly #messages: Messages
   readonly #fresh: FreshFrames
   readonly #redelivery: Redelivery
+  readonly #ids: DeliveredIds
   readonly #counts: ChannelCounts
   readonly #expiry: Expiry
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
@@ -61,6 +63,7 @@ export class Delivery {
     this.#messages = channel.messages
     this.#fresh = channel.fresh
     this.#redelivery = channel.redelivery
+    this.#ids = channel.ids
     this.#counts = channel.counts
     this.#expiry = expiry
     this.#wakeups = channel.wakeups
@@ -144,6 +147,7 @@ export class Delivery {
     const sequence = this.#window.cursor
     // Recorded first, so that the messages are requeued if anything below throws.
     this.#messages.deliverNext(count, subscriber, now)
+    this.#ids.record(chunk.bytes, start, sequence, count)
     if (this.#window.tracksPublishTime) {
       this.#recordPublishTimes(chunk.bytes, start, sequence, count, now)
     }
@@ -296,6 +300,7 @@ export class Delivery {
   #keep(sequence: number, subscriber: Subscriber, now: number): void {
     const run = this.#run
     run.keep(this.#markRedelivered(sequence, subscriber, now))
+    this.#ids.record(run.bytes, run.last, sequence, 1)
     if (this.#window.tracksPublishTime)
       this.#recordPublishTimes(run.bytes, run.last, sequence, 1, now)
   }

@@ -1,7 +1,5 @@
 // Hot: `finish` runs for every message.
 
-import { readSequence } from '@tsq/protocol'
-
 import type { Clock } from '../../clock.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import type { Subscriber } from '../../subscriber.ts'
@@ -13,6 +11,7 @@ import type { ChannelCounts } from '../stats/stats.ts'
 import type { ReportedFailure, ResponseOutcome, RequeueKind } from '../window/outcomes.ts'
 import { IN_FLIGHT } from '../window/cells.ts'
 import type { WindowView } from '../window/window.ts'
+import type { DeliveredIds } from './delivered-ids.ts'
 
 interface RespondingChannel {
   readonly settings: ChannelValues
@@ -36,7 +35,7 @@ interface Failures {
 /** Handles FIN, REQ, TOUCH and timeouts for the messages of one log. Ids are the 16 bytes at `offset` of `source`. */
 export class Responses {
   readonly #channel: RespondingChannel
-  readonly #host: { readonly idPrefixes: readonly number[] }
+  readonly #ids: DeliveredIds
   readonly #clock: Clock
   readonly #limits: ChannelLimits
   readonly #window: WindowView
@@ -46,13 +45,12 @@ export class Responses {
 
   constructor(
     channel: RespondingChannel,
-    host: { readonly idPrefixes: readonly number[] },
     shared: { readonly clock: Clock; readonly limits: ChannelLimits },
     state: ChannelState,
     retries: Failures,
   ) {
     this.#channel = channel
-    this.#host = host
+    this.#ids = state.ids
     this.#clock = shared.clock
     this.#limits = shared.limits
     this.#window = state.window
@@ -119,7 +117,7 @@ export class Responses {
   }
 
   #sequenceAt(source: Buffer, offset: number): number {
-    return readSequence(source, offset, this.#host.idPrefixes, this.#window.cursor)
+    return this.#ids.sequenceAt(source, offset, this.#window.cursor)
   }
 
   #checkOwner(subscriber: Subscriber, sequence: number): ResponseOutcome {
