@@ -77,6 +77,12 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     'connected: 6_000,',
     'connected: 4_000,',
   ),
+  vacancies(
+    'deposes a leader that is the last to come back from an outage',
+    'cluster/peers/peers.js',
+    'const CUT_OFF_MS = 4_500;',
+    'const CUT_OFF_MS = Infinity;',
+  ),
   standby(
     'hands over to another node than the standby',
     'cluster/shards/placement.js',

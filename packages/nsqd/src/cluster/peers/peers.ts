@@ -6,6 +6,11 @@ import type { Bus } from '../../replication/transport.ts'
 export const STATUS_SUBJECT = 'status'
 /** A node counts as gone after this many missed announcements. */
 const MISSED_LIMIT = 3
+/**
+ * A node was cut off if no announcement, not even its own, arrives for this long beyond its interval. A move to another NATS
+ * server takes less: 3 s of silence, and up to a second until the next announcement.
+ */
+const CUT_OFF_MS = 4_500
 
 /** What a node announces. It steers requests and balancing, and decides nothing that safety depends on. */
 export interface Status {
@@ -100,11 +105,15 @@ export interface Leader extends ShardStatus {
 export class Peers {
   /** A node has announced itself. That may be this one. */
   onStatus: (status: Status) => void = () => undefined
+  /** When this node last came back after it was cut off from NATS, or paused. */
+  returnedMs = -Infinity
   readonly #bus: Bus
   readonly #clock: Clock
   readonly #own: () => Status
   readonly #announced = new Map<string, { readonly status: Status; readonly untilMs: number }>()
   #last: Status | undefined
+  /** When the next announcement must arrive. NATS also delivers this node's own. */
+  #dueMs = Infinity
 
   constructor(bus: Bus, clock: Clock, own: () => Status) {
     this.#bus = bus
@@ -114,6 +123,7 @@ export class Peers {
 
   start(): void {
     this.#bus.subscribe(STATUS_SUBJECT, (body) => {
+      this.#noteContact()
       const status = json.tryParse(STATUS, body)
       if (status === undefined || status.id === this.self.id) return
       const isNew = this.find(status.id) === undefined
@@ -123,6 +133,12 @@ export class Peers {
       this.onStatus(status)
     })
     this.announce()
+  }
+
+  #noteContact(): void {
+    const now = this.#clock.now()
+    if (now - this.#dueMs > CUT_OFF_MS) this.returnedMs = now
+    this.#dueMs = now + this.self.intervalMs
   }
 
   announce(): void {

@@ -204,7 +204,12 @@ export class Vacancies {
     else if (isReleased) overdueMs = watch.steadyMs - STEADY_MS.released
     else {
       const silentMs = former.isConnected ? SILENT_MS.connected : SILENT_MS.disconnected
-      overdueMs = Math.min(watch.silentMs - silentMs, watch.steadyMs - STEADY_MS.silent)
+      overdueMs = Math.min(
+        watch.silentMs - silentMs,
+        watch.steadyMs - STEADY_MS.silent,
+        // The leader may have been cut off too. That it has no connection yet is then no sign of its death.
+        watch.sentMs - this.#peers.returnedMs - SILENT_MS.connected,
+      )
     }
     if (!this.#isSuccessor(shard)) overdueMs -= YIELD_MS
     if (this.#yieldsDisk) overdueMs -= YIELD_MS

@@ -71,6 +71,8 @@ export const FAILOVER_WITH_ELECTION = range(
   ELECTION_MS + 1_250 + 2 * PROBE_MS,
   6,
 )
+/** From the end of an outage that cut off the successor too. It notices that end at the next announcement. */
+export const FAILOVER_AFTER_OUTAGE = range(6_000, 6_000 + SHARD_POLL_MS + PROBE_MS, 6)
 /** From a leader's death until its successor delivers: the lease, from the poll that shows the last record. */
 export const DELIVERY_AFTER_KILL = range(LEASE_MS - SHARD_POLL_MS, LEASE_MS + SHARD_POLL_MS, 6)
 /** From sending a publish until it fails, on a node that cannot reach the partition's leader. */

@@ -9,6 +9,8 @@ import {
   assertWithin,
   DELIVERY_AFTER_KILL,
   ELECTION_MS,
+  FAILOVER,
+  FAILOVER_AFTER_OUTAGE,
   FAILOVER_OF_KILLED,
   LEASE_MS,
 } from '../faults/documented.ts'
@@ -105,4 +107,40 @@ test('a node that was paused or cut off itself does not depose a leader that wai
   cut!.link.cutUntilMs = nats.noQuorumUntilMs = timeline.now + 12_000
   await timeline.pass(25_000)
   assert.deepEqual(termsOf(cluster), [1])
+})
+
+test('a leader keeps its shard if it is the last to come back from an outage', async () => {
+  const { cluster, timeline, nats, leader } = await onePartition()
+  for (const outageMs of [6_000, 15_000]) {
+    for (const lateMs of [1_500, 4_500]) {
+      for (const { link } of cluster.listening) link.cutUntilMs = timeline.now + outageMs
+      leader.link.cutUntilMs += lateMs
+      // NATS knows meanwhile that it has no connection.
+      leader.link.close()
+      await timeline.pass(outageMs + lateMs)
+      nats.links.add(leader.link)
+      await timeline.pass(12_230)
+      assert.deepEqual(termsOf(cluster), [1], `${lateMs} ms late after ${outageMs} ms`)
+    }
+  }
+})
+
+test('a leader that has died in an outage is replaced six seconds after it', async () => {
+  const { cluster, timeline, leader } = await onePartition()
+  const endMs = timeline.now + 15_000
+  for (const { link } of cluster.listening) link.cutUntilMs = endMs
+  leader.kill()
+  await timeline.until(() => leaderOf(cluster) !== undefined, 60_000, 10)
+  assertWithin('the failover', timeline.now - endMs, FAILOVER_AFTER_OUTAGE)
+})
+
+test('a move to another NATS server is no outage, and delays no failover', async () => {
+  const { cluster, timeline, leader } = await onePartition()
+  const startMs = timeline.now
+  for (const { link } of cluster.listening) link.cutUntilMs = startMs + 3_500
+  leader.link.cutUntilMs = Infinity
+  leader.clock.pauseFor(Infinity)
+  const others = cluster.listening.filter((node) => node !== leader)
+  await timeline.until(() => others.some(({ coordinator }) => coordinator.leads(0)), 60_000, 10)
+  assertWithin('the failover', timeline.now - startMs, FAILOVER)
 })

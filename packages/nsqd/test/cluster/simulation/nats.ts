@@ -215,7 +215,10 @@ export class Link implements Bus {
   publish(subject: string, body: Uint8Array): void {
     this.#toServer(() => {
       for (const link of this.#subscribers(subject)) {
-        if (link !== this) link.#toClient(() => link.#handle(subject, body, () => undefined))
+        const arrive = () => link.#handle(subject, body, () => undefined)
+        if (link !== this) link.#toClient(arrive)
+        // The echo to the sender.
+        else if (this.#nats.timeline.now >= this.cutUntilMs) this.#input.after(1, arrive)
       }
     })
   }
