@@ -69,6 +69,11 @@ export class LocalCopy extends StreamRestore {
     this.isBloated = this.diskBytes > 2 * streamIndex.bytes + unneededBytes
   }
 
+  /** Makes {@link complete} fail. */
+  giveUp(reason: string): void {
+    this.#stopping.abort(new Error(reason))
+  }
+
   /** Stops reading. A completed folder is left to {@link FormerFolders}. */
   override close(): void {
     this.#stopping.abort(new Error('the term has ended'))

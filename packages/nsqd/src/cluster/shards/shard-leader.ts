@@ -24,6 +24,8 @@ import { restoredIdPrefix } from './stream-instances.ts'
 /** How long a leader may deliver after it sent a record that was then acknowledged. No later leader delivers sooner. */
 export const LEASE_MS = 4_000
 const CHECK_MS = 5
+/** A restore is given up after this many polls, a second apart, at which NATS took this node's writes but failed its reads. */
+const MAX_UNREADABLE_POLLS = 60
 
 /** One term of this node as the leader of a shard. It sends heartbeats from the claim on, and takes publishes while `serving` or `finishing`. */
 export class ShardLeader implements Leadership {
@@ -41,6 +43,7 @@ export class ShardLeader implements Leadership {
   #hasFailed = false
   #isDeliveryHeld = false
   #openBatches = 0
+  #unreadablePolls = 0
 
   constructor(context: ShardContext, localCopy: LocalCopy, claim: Claim, formerLeaseEndMs: number) {
     this.shard = localCopy.shard
@@ -186,6 +189,16 @@ export class ShardLeader implements Leadership {
     logger.info(`leading shard ${this.shard} in term ${this.term}, restored in ${ms} ms`)
     this.onChange()
     return undefined
+  }
+
+  /** Runs once a second. The heartbeats of a node that cannot read would keep every other node from claiming the shard. */
+  checkRestore(): void {
+    if (this.state !== 'restoring') return
+    const { pageFailure } = this.localCopy
+    if (pageFailure === undefined) this.#unreadablePolls = 0
+    else if (this.#hasLease && ++this.#unreadablePolls >= MAX_UNREADABLE_POLLS) {
+      this.localCopy.giveUp(`this node cannot read from NATS: ${pageFailure}`)
+    }
   }
 
   // ---- The catalog ----------------------------------------------------------------------------------------------

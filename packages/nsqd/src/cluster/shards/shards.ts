@@ -156,6 +156,7 @@ export class Shards implements VacanciesHost {
     for (const led of this.led.values()) {
       if (this.#closedPolls >= CLOSED_POLLS) led.end(`the topics are closed - ${closedBecause}`)
       else led.updateAll()
+      led.checkRestore()
     }
     if (this.isAvailable) this.#readAhead.dropAbandoned(this.#peers)
     else this.#readAhead.dropAll()

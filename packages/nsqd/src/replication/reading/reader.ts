@@ -79,6 +79,11 @@ export class StreamReader {
     return this.#fetcher.failure
   }
 
+  /** See {@link RecordFetcher.pageFailure}. */
+  get pageFailure(): string | undefined {
+    return this.#fetcher.pageFailure
+  }
+
   /** Ranges of records (end exclusive) that were not purged but are missing from every server. */
   get lost(): readonly (readonly [from: number, to: number])[] {
     return this.#fetcher.lost.ranges()

@@ -43,6 +43,8 @@ export class RecordFetcher {
   readonly lost = new Holes()
   /** Why the last request failed, until the next record arrives. It is being retried. */
   failure: string | undefined
+  /** The same if NATS has not even returned a page. A wait for a missing record, which any reader would share, does not count. */
+  pageFailure: string | undefined
   readonly #context: FetcherContext
   readonly #streamName: string
   readonly #signal: AbortSignal
@@ -116,7 +118,16 @@ export class RecordFetcher {
   }
 
   #page(from: number): Promise<StoredRecord[]> {
-    const page = this.#retry(() => this.#context.replicaStreams.read(this.#streamName, from))
+    const page = this.#retry(async () => {
+      try {
+        const records = await this.#context.replicaStreams.read(this.#streamName, from)
+        this.pageFailure = undefined
+        return records
+      } catch (error) {
+        this.pageFailure = (error as Error).message
+        throw error
+      }
+    })
     // A prefetched page is never awaited if reading ends first.
     page.catch(() => undefined)
     return page

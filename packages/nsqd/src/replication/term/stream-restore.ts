@@ -58,6 +58,11 @@ export class StreamRestore {
     return this.#reader.failure
   }
 
+  /** Set while NATS returns no records at all. */
+  get pageFailure(): string | undefined {
+    return this.#reader.pageFailure
+  }
+
   get hasLostRecords(): boolean {
     return this.#reader.lost.length > 0
   }

@@ -15,7 +15,7 @@ import {
   LEASE_MS,
 } from '../faults/documented.ts'
 import type { SimulatedCluster } from '../simulation/cluster.ts'
-import { clusterWith, leaderOf, publishTo, subscribe } from '../support.ts'
+import { clusterWith, idsOf, leaderOf, publishTo, subscribe } from '../support.ts'
 
 async function onePartition() {
   const cluster = await clusterWith({ partitions: 1 })
@@ -143,4 +143,36 @@ test('a move to another NATS server is no outage, and delays no failover', async
   const others = cluster.listening.filter((node) => node !== leader)
   await timeline.until(() => others.some(({ coordinator }) => coordinator.leads(0)), 60_000, 10)
   assertWithin('the failover', timeline.now - startMs, FAILOVER)
+})
+
+/** Kills the leader, and returns the node that claims its shard, whose reads fail. */
+async function withUnreadableRestore() {
+  const { cluster, timeline, nats, leader } = await onePartition()
+  assert.ok(await publishTo(cluster, leader, { id: 1, key: 0 }))
+  leader.kill()
+  for (const { link } of cluster.listening) link.readDelayMs = Infinity
+  const claimant = () => cluster.listening.find(({ coordinator }) => coordinator.shards.led.has(0))
+  assert.ok(await timeline.until(() => claimant() !== undefined, 10_000, 10))
+  const stuck = claimant()!
+  const other = cluster.listening.find((node) => node !== stuck)!
+  other.link.readDelayMs = 0
+  return { cluster, timeline, nats, stuck, other }
+}
+
+test('a node that can write to NATS but not read gives the shard up', async () => {
+  const { cluster, timeline, stuck, other } = await withUnreadableRestore()
+  const deliveries = subscribe({ listening: [other] })
+  await timeline.pass(72_000)
+  assert.deepEqual(idsOf(deliveries), [1])
+  assert.match(stuck.notes.join('\n'), /cannot restore shard 0 - this node cannot read from NATS/)
+  assert.deepEqual(termsOf(cluster), [3])
+})
+
+test('a restore is not given up for an outage of NATS', async () => {
+  const { cluster, timeline, nats, stuck } = await withUnreadableRestore()
+  nats.noQuorumUntilMs = timeline.now + 80_000
+  await timeline.pass(80_000)
+  stuck.link.readDelayMs = 0
+  await timeline.pass(10_000)
+  assert.deepEqual([leaderOf(cluster) === stuck, termsOf(cluster)], [true, [2]])
 })
