@@ -16,7 +16,7 @@ test('a node that keeps giving a shard up waits longer each time, up to an hour'
     while (resignations.refusal(3, writer) === 'EIO') nowMs += MINUTE_MS
     return (nowMs - startMs) / MINUTE_MS
   }
-  assert.deepEqual([...'aaaaaaaabb'].map(minutesAfter), [1, 2, 4, 8, 16, 32, 60, 60, 1, 2])
+  assert.deepEqual('aaaaaaaabb'.split('').map(minutesAfter), [1, 2, 4, 8, 16, 32, 60, 60, 1, 2])
   nowMs += 60 * MINUTE_MS
   assert.equal(minutesAfter('b'), 1)
 })

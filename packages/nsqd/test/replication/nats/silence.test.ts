@@ -63,7 +63,8 @@ test('a server is not silent while one long message trickles in', async (t) => {
     peer.destroy()
     server.close()
   })
-  const { socket } = (connection as any).protocol.transport
+  const { socket } = (connection as unknown as { protocol: { transport: { socket: Socket } } })
+    .protocol.transport
   t.mock.timers.enable({ apis: ['setInterval'] })
   let silences = 0
   watchSilence(connection, () => (silences += 1))
