@@ -18,6 +18,7 @@ const SERVER_LIMIT = { maxFileStore: '24MB' }
 function account(limits: string, user = '') {
   return {
     config: `accounts { A { jetstream { ${limits} }, users [{ user: a, password: a, ${user} }] } }\nno_auth_user: a`,
+    login: { user: 'a', pass: 'a' },
   }
 }
 

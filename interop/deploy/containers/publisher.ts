@@ -9,8 +9,11 @@ for (let i = 0; !process.stdin.readableEnded; i++) {
   const body = `${prefix} ${i}`
   const reply = await fetch(url, { method: 'POST', body, signal: AbortSignal.timeout(30_000) })
     .then((response) => response.text())
-    .catch(String)
-  if (reply !== 'OK') break
+    .catch((error: Error) => `${error.message}: ${(error.cause as Error | undefined)?.message}`)
+  if (reply !== 'OK') {
+    console.error(reply)
+    break
+  }
   console.log(body)
   await sleep(10)
 }

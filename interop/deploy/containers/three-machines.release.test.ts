@@ -139,6 +139,8 @@ const LATER: Record<string, (engine: Engine) => Promise<void>> = {
     await survives(engine, 'replaced', async () => {
       await engine.podman('rm', '--force', '--time=0', 'b')
       await boot(engine, 'b')
+      // The publishers would otherwise try the former machine's MAC address until their connection times out.
+      await engine.run('ip', 'neighbour', 'flush', 'to', MACHINES.b)
       // As on a hardened machine.
       await engine.run(...on('b', 'echo umask 077 >/root/.bashrc'))
       await engine.run(...on('computer', RESUME + INSTALL.replace('$A $B $C', () => '$B')))

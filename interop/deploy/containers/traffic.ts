@@ -25,12 +25,15 @@ export async function publishDuring(
     const child = engine.spawn(process.execPath, script, url, address)
     const acknowledged: string[] = []
     createInterface(child.stdout).on('line', (line) => acknowledged.push(line))
-    return { child, acknowledged, closed: once(child, 'close') }
+    const errors: string[] = []
+    createInterface(child.stderr).on('line', (line) => errors.push(line))
+    return { child, acknowledged, errors, closed: once(child, 'close') }
   })
   try {
     const hasBegun = (): boolean =>
-      publishers.every(({ child, acknowledged }) => {
-        assert.equal(child.exitCode, null, `a publish failed: ${child.spawnargs.at(-1)}`)
+      publishers.every(({ child, acknowledged, errors }) => {
+        const failure = `a publish to ${child.spawnargs.at(-1)} failed: ${errors.join('\n')}`
+        assert.equal(child.exitCode, null, failure)
         return acknowledged.length >= BEFORE_THE_ACTION
       })
     await until('every node acknowledges publishes', hasBegun, WAIT)

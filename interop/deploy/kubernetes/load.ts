@@ -36,7 +36,8 @@ export interface Report {
 
 const TOPICS = ['invoices', 'orders']
 const CHANNELS = ['live', 'archive']
-const KEYS = 12
+/** Two hash to each of the six partitions, so every leader receives invoices. */
+const KEYS = [0, 1, 2, 3, 4, 5, 7, 8, 10, 14, 23, 34].map((number) => `customer-${number}`)
 const ORDER_PRODUCERS = 3
 /** Between the messages of a producer. */
 const MEAN_INTERVAL_MS = 500
@@ -188,7 +189,7 @@ async function answer(request: Request): Promise<Report | null> {
     isPlanned = request.isPlanned
     isPublishing = true
     publishing = Promise.all([
-      ...Array.from({ length: KEYS }, (_, i) => publishInvoices(`customer-${i}`)),
+      ...KEYS.map((key) => publishInvoices(key)),
       ...Array.from({ length: ORDER_PRODUCERS }, publishOrders),
     ])
   }

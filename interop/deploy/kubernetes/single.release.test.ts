@@ -59,18 +59,18 @@ test('a larger nsqd.storage needs a new StatefulSet, and the pod keeps running',
 // Last, since the load has no password.
 test('with users, clients need a password and the web UI logs in', async (_, release) => {
   const passwordHash = await release.run(
-    'echo secret | kubectl exec -i tsq-nsqd-0 -- tsq hash-password',
+    'echo long-secret | kubectl exec -i tsq-nsqd-0 -- tsq hash-password',
   )
   const users = [
     { name: 'shop', passwordHash, publishTo: ['orders'] },
     { name: 'ui', passwordHash, manage: ['.*'] },
   ]
   await release.run(`
-    kubectl create secret generic ui --from-literal=secret=ui:secret
+    kubectl create secret generic ui --from-literal=secret=ui:long-secret
     helm upgrade tsq deploy/helm/tsq --reuse-values --wait \\
       --set-json='auth.users=${JSON.stringify(users)}' --set=auth.nsqadminSecret=ui`)
   const publish = 'curl -sSf tsq-nsqd:4151/pub?topic=orders -d one'
-  await release.cluster.untilSucceeds(`${publish} --user shop:secret`)
+  await release.cluster.untilSucceeds(`${publish} --user shop:long-secret`)
   await assert.rejects(release.run(publish), /401/)
   await release.cluster.untilSucceeds(
     'curl -sSf tsq-nsqadmin:4171/api/topics/orders | grep archive',
