@@ -3,11 +3,19 @@ import { writeFileSync } from 'node:fs'
 import { after, test } from 'node:test'
 
 import { hashPassword } from '@tsq/daemon'
-import { NsqdProcess, TempFolder, until } from '@tsq/testing'
+import { NsqdProcess, startDaemon, TempFolder, until } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
-import { Outbox } from 'tsq'
+import { Outbox, startOutboxRelay } from 'tsq'
 
-import { connect, emptied, metric, outboxCommand, readAll, startRelay } from './setup.ts'
+import {
+  connect,
+  emptied,
+  metric,
+  outboxCommand,
+  readAll,
+  startRelay,
+  startRelayWith,
+} from './setup.ts'
 
 const skip = postgresMissing()
 const postgres = skip === false ? await TestPostgres.start() : undefined
@@ -185,4 +193,37 @@ test('a topic that nsqd refuses waits, and holds up no other', { skip }, async (
   await emptied(db, 'refused')
   assert.equal((await nsqd.topic('closed'))?.depth, 1_500)
   assert.equal((await relay.request('GET', '/ready')).status, 200)
+})
+
+test('a relay without an nsqd finds one that registers with nsqlookupd', { skip }, async () => {
+  await using db = await connect(url)
+  const tables = ['by_command', 'in_process']
+  for (const table of tables) {
+    await db.query((await outboxCommand('create', '--print', `--table=${table}`)).out)
+    await db.query(`INSERT INTO ${table} (topic, body) VALUES ('${table}', 'x')`)
+  }
+  await using lookupd = await startDaemon('nsqlookupd')
+  const address = lookupd.httpAddress
+  await using relay = await startRelayWith(
+    url,
+    '--table=by_command',
+    `--lookupd-http-address=${address}`,
+  )
+  await using local = await startOutboxRelay({
+    postgresUrl: url,
+    table: 'in_process',
+    lookupd: address,
+    logger: { debug() {}, info() {}, warn() {}, error() {} },
+  })
+  assert.equal((await relay.request('GET', '/ready')).status, 503)
+  assert.equal(local.problem, 'no nsqd is connected')
+
+  await using nsqd = await NsqdProcess.start({
+    flags: [`--lookupd-tcp-address=${lookupd.tcpAddress}`, '--broadcast-address=127.0.0.1'],
+  })
+  // A pool's default interval is a minute.
+  const patience = { timeoutMs: 25_000, everyMs: 100 }
+  for (const topic of tables) {
+    await until(`the row of ${topic}`, async () => (await nsqd.topic(topic))?.depth === 1, patience)
+  }
 })

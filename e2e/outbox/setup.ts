@@ -19,17 +19,25 @@ export function outboxCommand(
   })
 }
 
-export async function startRelay(
+export function startRelay(
   url: string,
   nsqd: NsqdProcess,
   ...flags: readonly string[]
 ): Promise<DaemonProcess> {
-  const addresses = [
-    `--postgres-url=${url}`,
+  return startRelayWith(
+    url,
     `--nsqd-tcp-address=${nsqd.tcpAddress}`,
     `--nsqd-http-address=${nsqd.httpAddress}`,
-    '--http-address=127.0.0.1:0',
-  ]
+    ...flags,
+  )
+}
+
+/** @param flags must name nsqd or nsqlookupd. */
+export async function startRelayWith(
+  url: string,
+  ...flags: readonly string[]
+): Promise<DaemonProcess> {
+  const addresses = [`--postgres-url=${url}`, '--http-address=127.0.0.1:0']
   const command = [process.execPath, TSQ, 'outbox', 'relay', ...addresses, ...flags]
   const relay = new DaemonProcess(command, ['HTTP'], { name: 'the relay' })
   await relay.listening()

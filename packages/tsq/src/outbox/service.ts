@@ -17,7 +17,7 @@ import { VERSION } from '@tsq/protocol'
 import { connectionOptionsOf } from '@tsq/tools'
 
 import { clusterOf, relayOptions, type RelayOptions, relayRules } from './options.ts'
-import { PRODUCER_DEFAULTS, Relay } from './relay/relay.ts'
+import { POOL_DEFAULTS, PRODUCER_DEFAULTS, Relay } from './relay/relay.ts'
 import { TopicCheck } from './relay/topic-check.ts'
 
 export const relay: Service = {
@@ -57,6 +57,7 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
   const authSecret = readNsqdSecret(cluster.secretFile)
   const producer = new ProducerPool({
     ...PRODUCER_DEFAULTS,
+    ...POOL_DEFAULTS,
     ...(authSecret !== '' && { authSecret, lookupdAuthorization: false }),
     ...connectionOptionsOf(options.producerOpt),
     nsqd: cluster.nsqd,

@@ -4,7 +4,7 @@ import { type Logger, Producer, ProducerPool } from '@tsq/client'
 import { postgresUrlProblem } from '@tsq/daemon/postgres'
 
 import { DEFAULT_TABLE, isTableName, TABLE_RULE } from '../names.ts'
-import { PRODUCER_DEFAULTS, Relay, type RelaySettings } from './relay.ts'
+import { POOL_DEFAULTS, PRODUCER_DEFAULTS, Relay, type RelaySettings } from './relay.ts'
 import type { OutboxRelay, OutboxRelayOptions } from './start-relay.ts'
 import { TopicCheck } from './topic-check.ts'
 
@@ -27,7 +27,12 @@ export async function startInProcess(given: OutboxRelayOptions): Promise<OutboxR
     throw new TypeError('an embedded broker takes neither lookupd nor nsqdHttp')
   const producer =
     broker === undefined
-      ? new ProducerPool({ ...common, nsqd: nsqd as string[] | undefined, lookupd })
+      ? new ProducerPool({
+          ...POOL_DEFAULTS,
+          ...common,
+          nsqd: nsqd as string[] | undefined,
+          lookupd,
+        })
       : new Producer({ ...common, nsqd: broker, keepConnected: true })
   const nodes = (): readonly { isConnected: boolean }[] =>
     producer instanceof Producer ? [producer] : producer.nodes

@@ -28,6 +28,11 @@ const UNKNOWN: Backlog = { lagSeconds: NaN, failed: NaN }
 
 /** How long a batch waits for a connection before a standby gets its turn, and the longest pause between attempts. */
 export const PRODUCER_DEFAULTS = { queueTimeoutMs: 5_000, reconnectMaxMs: 2_000 } as const
+/**
+ * A pool without nodes polls nsqlookupd faster only while a publish waits, but a relay without an nsqd publishes nothing. So this
+ * interval limits how long it stands by after a node has registered.
+ */
+export const POOL_DEFAULTS = { lookupdPollIntervalMs: 5_000 } as const
 
 export interface RelaySettings {
   readonly postgresUrl: string
