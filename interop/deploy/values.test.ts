@@ -57,7 +57,22 @@ test('a value without content is named, unless it is optional', withHelm, () => 
 
 test('values that an earlier release lacks have their defaults', withHelm, () => {
   // As in an upgrade with --reuse-values.
-  assert.equal(replicated('replication.standby=null,auth=null'), renderYaml('tsq', REPLICATED))
+  const absent = 'replication.standby=null,auth=null,fixedUser=null,nsqadmin.tolerations=null'
+  assert.equal(replicated(absent), renderYaml('tsq', REPLICATED))
+})
+
+test('the web UI takes a node selector and tolerations', withHelm, () => {
+  assert.match(
+    replicated('nsqadmin.nodeSelector.pool=web,nsqadmin.tolerations[0].key=web'),
+    /nodeSelector: \{"pool":"web"}\s+tolerations: \[\{"key":"web"}]\s+containers:\s+- name: nsqadmin/,
+  )
+})
+
+test('without fixedUser, no pod names a user or group, and none may run as root', withHelm, () => {
+  const ids = /runAsUser|runAsGroup|fsGroup:/
+  assert.match(replicated('fixedUser=true'), ids)
+  assert.doesNotMatch(replicated('fixedUser=false'), ids)
+  assert.match(replicated('fixedUser=false'), /runAsNonRoot: true/)
 })
 
 test('a secret that is listed twice is mounted once', withHelm, () => {

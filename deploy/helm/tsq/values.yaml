@@ -11,6 +11,9 @@ image:
 
 clusterDomain: cluster.local
 
+# Runs the pods as user and group 1000. Set it to false where the platform assigns them, as OpenShift does.
+fixedUser: true
+
 # Keeps the pods of nsqd, and those of NATS, on different machines: required or preferred.
 antiAffinity: required
 topologyKey: kubernetes.io/hostname
@@ -75,6 +78,8 @@ nsqadmin:
   enabled: true
   resources:
     requests: { cpu: 50m, memory: 128Mi }
+  nodeSelector: {}
+  tolerations: []
   extraArgs: []
   secrets: []
 

@@ -62,10 +62,12 @@ imagePullSecrets:
 {{- end }}
 securityContext:
   runAsNonRoot: true
+  {{- if ne (toString .Values.fixedUser) "false" }}
   runAsUser: 1000
   runAsGroup: 1000
   # New volumes, and those of NSQ, belong to root.
   fsGroup: 1000
+  {{- end }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
 {{- end }}

@@ -17,6 +17,12 @@ spec:
         {{- include "tsq.labels" $nsqadmin | nindent 8 }}
     spec:
       {{- include "tsq.pod" . | nindent 6 }}
+      {{- with .Values.nsqadmin.nodeSelector }}
+      nodeSelector: {{ toJson . }}
+      {{- end }}
+      {{- with .Values.nsqadmin.tolerations }}
+      tolerations: {{ toJson . }}
+      {{- end }}
       containers:
         - name: nsqadmin
           {{- include "tsq.image" . | nindent 10 }}
