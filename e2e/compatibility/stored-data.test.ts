@@ -17,6 +17,7 @@ import { checkFingerprints } from './parts/fingerprints.ts'
 import { checkHttpRecordings } from './parts/http-recordings.ts'
 import { checkLargeChannels } from './parts/large-channels.ts'
 import { checkOutbox } from './parts/outbox.ts'
+import { checkPadding } from './parts/padding.ts'
 import { checkReplayState } from './parts/replay-state.ts'
 import { checkScheduleRuns } from './parts/schedule-runs.ts'
 import { checkSchedules } from './parts/schedules.ts'
@@ -126,6 +127,7 @@ const CHECKS: Record<string, (folder: string, release: string) => Promise<void> 
   'http-recordings': checkHttpRecordings,
   'large-channels': checkLargeChannels,
   outbox: checkOutbox,
+  padding: checkPadding,
   'replay-state': checkReplayState,
   'schedule-runs': checkScheduleRuns,
   schedules: checkSchedules,

@@ -31,6 +31,7 @@ import { writeFingerprints } from './parts/fingerprints.ts'
 import { writeHttpRecordings } from './parts/http-recordings.ts'
 import { writeLargeChannels } from './parts/large-channels.ts'
 import { writeOutbox } from './parts/outbox.ts'
+import { writePadding } from './parts/padding.ts'
 import { writeReplayState } from './parts/replay-state.ts'
 import { writeScheduleRuns } from './parts/schedule-runs.ts'
 import { writeSchedules } from './parts/schedules.ts'
@@ -222,6 +223,7 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
     async (into) => writeCluster(release, into, await natsProgram(), hasClusterBackups),
   ],
   tenants: [hasClusterBackups, (into) => writeTenants(release, into)],
+  padding: [hasClusterBackups, (into) => writePadding(release, into)],
   fingerprints: [hasClusterBackups, (into) => writeFingerprints(release, into)],
 }
 
