@@ -10,6 +10,7 @@ import { VERSION } from '@tsq/protocol'
 import { repositoryFolder } from '../folders.ts'
 import { Machine } from './machine.ts'
 import { installNode, NODE_VERSIONS } from './node-versions.ts'
+import { useShop } from './shop.ts'
 
 /** As npm, Node and the daemons print one. */
 const WARNING = /npm warn|Warning:|WARNING:|ERROR:/
@@ -44,6 +45,8 @@ test("the README's line installs tsq into a project from a git URL", async () =>
   using machine = new Machine()
   await machine.run(readmeLine(/^npm install "\$TSQ_GIT".*/m))
   await machine.useCluster('tsq')
+  await machine.run('npm install pg@8.23.1 zod@4.6.7')
+  await useShop(machine)
 })
 
 test("the README's line installs the commands globally from a git URL", async () => {
