@@ -53,3 +53,13 @@ test('a message that is not found may be on that node', async (t) => {
     })
   }
 })
+
+test('a message that is not found may be in the rest of an unfinished restore', async (t) => {
+  const admin = await adminWith(t, { restoring: true })
+  for (const verb of ['findMessage', 'cancel'] as const) {
+    await assert.rejects(admin[verb]('orders', '0a40000000000001'), {
+      code: 'MESSAGE_NOT_FOUND',
+      message: /, but the restore of topic orders has not finished/,
+    })
+  }
+})

@@ -1,7 +1,8 @@
 // Dead letters and cancellation.
 
 import { type Params, statsParams } from '../transport.ts'
-import { mergePartitions } from '../../stats/partitions.ts'
+import { mergePartitions, partitionSummaries } from '../../stats/partitions.ts'
+import { statsIn } from '../../stats/shape/index.ts'
 import {
   flagIn,
   type Json,
@@ -31,7 +32,6 @@ import type {
   SettleDeadLettersOptions,
   TotalResult,
 } from '../types.ts'
-import { topicsIn } from './stats.ts'
 
 /** Dead letters per request: few enough for a response within the timeout. */
 const BATCH = 5_000
@@ -280,7 +280,10 @@ async function unsearched(
   return [...(partitions === undefined ? [] : [partitions]), ...reasons].join('; ') || undefined
 }
 
-/** Says which partitions none of these nodes leads, as during a failover. Failures are left to the operation's own requests. */
+/**
+ * Says which partitions none of these nodes leads, as during a failover, or that a restore has yet to write some. Failures are left to
+ * the operation's own requests.
+ */
 async function unseenPartitions(
   operation: Operation,
   nodes: readonly string[],
@@ -288,10 +291,14 @@ async function unseenPartitions(
 ): Promise<string | undefined> {
   const request = { method: 'GET', path: '/stats', params: statsParams(topic) } as const
   const reports = await Promise.allSettled(
-    nodes.map(async (node) => topicsIn(await operation.transport.request(node, request))),
+    nodes.map(
+      async (node) => statsIn(await operation.transport.request(node, request)).topics ?? [],
+    ),
   )
   const topics = reports.flatMap((report) => (report.status === 'fulfilled' ? report.value : []))
-  const all = mergePartitions(topics.flatMap(({ partitions = [] }) => partitions))
+  if (topics.some(({ restoring }) => restoring === true))
+    return `the restore of topic ${topic} has not finished`
+  const all = mergePartitions(topics.flatMap(partitionSummaries))
   const count = all.filter(({ depth }) => depth === null).length
   if (count === 0) return undefined
   return `${count} of ${all.length} partitions were not searched, because their leader is changing or was not asked`
