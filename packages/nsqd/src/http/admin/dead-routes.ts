@@ -46,7 +46,8 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
           )
           return { returned: count, ...rest }
         } catch (error) {
-          throw error instanceof PublishFailure ? new HttpError(503, 'EXITING') : error
+          if (!(error instanceof PublishFailure)) throw error
+          throw new HttpError(503, 'EXITING', {}, error.message)
         }
       },
     },

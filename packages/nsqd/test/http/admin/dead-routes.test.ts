@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { PublishFailure } from '@tsq/broker'
 import { Client, until } from '@tsq/testing'
 
 import type { Nsqd } from '../../../src/index.ts'
@@ -77,6 +78,21 @@ void test('dead letters are listed, returned to their channel and dropped', asyn
     (channel) => `${channel.name} ${channel.stats().depth}`,
   )
   assert.deepEqual(depths, ['billing 3', 'mail 4'])
+})
+
+void test('a return that the topic refuses says why, and keeps the dead letters', async (t) => {
+  const nsqd = await runNsqd(t)
+  await deadLetterAll(nsqd, ['{"id":1}'])
+  t.mock.method(nsqd.broker.find('orders')!, 'openPublisher', () => {
+    throw new PublishFailure('topic orders is being restored')
+  })
+  const { status, body } = await call(nsqd.httpAddress, 'POST', `/dead/return?${BILLING}`)
+  assert.equal(status, 503)
+  assert.deepEqual(JSON.parse(body), {
+    message: 'EXITING',
+    detail: 'topic orders is being restored',
+  })
+  assert.equal(((await getJson(nsqd, `/dead/list?${BILLING}`)) as Listed).messages.length, 1)
 })
 
 void test('invalid dead-letter requests get specific errors', async (t) => {
