@@ -127,7 +127,12 @@ function checkPermission(grant: Grant, { query }: HttpRequest, needed?: RoutePer
   if (needed === undefined || topic === undefined) return
   const channel = needed === 'subscribe' ? (query.get('channel') ?? '') : ''
   if (grant.allows(needed, topic, channel)) return
-  throw new HttpError(403, 'UNAUTHORIZED', {}, adviceFor(grant, needed, topic, channel))
+  throw new HttpError(
+    403,
+    'UNAUTHORIZED',
+    {},
+    adviceFor(grant, needed, topic, query.get('channel') ?? ''),
+  )
 }
 
 function adviceFor(
@@ -136,8 +141,12 @@ function adviceFor(
   topic: string,
   channel: string,
 ): string | undefined {
-  if (needed === 'manage' && grant.allows('publish', topic, ''))
+  // The settings of a channel need a permission for its topic.
+  const isSubscriber = channel !== '' && grant.allows('subscribe', topic, channel)
+  if (needed === 'manage' && (isSubscriber || grant.allows('publish', topic, '')))
     return 'this needs the permission "manage"'
+  if (needed === 'publish' && isSubscriber)
+    return 'this needs the permission "publish_only" or "manage"'
   if (needed !== 'subscribe' || channel !== '') return undefined
   return 'name a channel, or have the permission "subscribe" for all channels'
 }

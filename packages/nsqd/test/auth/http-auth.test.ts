@@ -69,6 +69,21 @@ void suite('HTTP with --http-auth', () => {
     }
   })
 
+  void test("tells a subscriber which permission its channel's settings need", async (t) => {
+    const { nsqd } = await startWithHttpAuth(t, [
+      { topic: 'out', channels: ['mine'], permissions: ['subscribe'] },
+    ])
+    for (const [method, needed] of [
+      ['GET', 'publish_only'],
+      ['PUT', 'manage'],
+    ]) {
+      const line = `${method} /topic/settings?topic=out&channel=mine`
+      const { status, text } = await call(nsqd, line, bearer('good'))
+      assert.equal(status, 403)
+      assert.match(text, new RegExp(`"UNAUTHORIZED".*needs the permission \\W+${needed}`))
+    }
+  })
+
   void test('grants the same permissions as over TCP', async (t) => {
     const { nsqd } = await startWithHttpAuth(t, [
       { topic: 'in', channels: ['.*'], permissions: ['publish'] },
