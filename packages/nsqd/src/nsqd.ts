@@ -35,6 +35,7 @@ import { warnOfLostOptions } from './embedded/saved-options.ts'
 import { gossipIdentity } from './gossip/identity.ts'
 import { withLookupDeletes, lookupRoutes } from './gossip/routes.ts'
 import { GossipTopicWatcher } from './gossip/topic-watcher.ts'
+import { reportUnfinishedRestore } from './offline/backup/staging.ts'
 import { importAtStart } from './offline/import/at-start.ts'
 import { awaitReplication } from './http/middleware/await-replication.ts'
 import { requireAuth } from './http/middleware/require-auth.ts'
@@ -127,6 +128,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     const lock = await lockDataPath(dataPath)
     let nsqd: Nsqd
     try {
+      reportUnfinishedRestore(lock.path, logger)
       await importAtStart(lock, options, logger)
       const resolved = { ...options, dataPath }
       const identity = (): NodeAddresses => nsqd.addresses

@@ -15,6 +15,7 @@ import {
   withDefaults,
 } from '@tsq/daemon'
 
+import { reportUnfinishedRestore } from '../offline/backup/staging.ts'
 import { importAtStart } from '../offline/import/at-start.ts'
 import { memoryBytes } from '../system/memory.ts'
 import { NodeFiles } from '../system/node-files.ts'
@@ -192,6 +193,7 @@ export async function openDurable(given: Partial<NsqdOptions>): Promise<Embedded
   const lock = await lockDataPath(dataPath)
   let broker: EmbeddedBroker
   try {
+    reportUnfinishedRestore(lock.path, logger)
     await importAtStart(lock, options, logger)
     saveOptions(lock.path, given, logger)
     const context = { files: new NodeFiles(), clock: new SystemClock(), lock, configured }

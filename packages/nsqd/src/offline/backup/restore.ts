@@ -12,9 +12,8 @@ import { BackupError, BackupReader, type Manifest } from './format.ts'
 import { writeIndexes } from './indexes.ts'
 import { type BackupReport, progressOf, reportOf, topicsIn } from './report.ts'
 import { encodeRestored, RESTORED_FILE } from './restored-file.ts'
+import { STAGING } from './staging.ts'
 
-/** Holds the files until they are verified. */
-const STAGING = '.restoring'
 /** What an empty data path may contain. */
 const HARMLESS = /^(?:\.tsq-lock.*|\.gossip-id|\.restoring|lost\+found)$/
 

@@ -168,6 +168,20 @@ void test('a restore refuses a running node, existing data and a damaged backup,
   )
 })
 
+void test('nsqd reports a restore that was killed, but not the remains of a complete one', async (t) => {
+  for (const [file, count] of [
+    ['.restoring/topics/t/x', 1],
+    ['.restoring/.tsq-lock', 0],
+  ] as const) {
+    const dataPath = await temporaryFolder(t)
+    write(dataPath, file)
+    const log: string[] = []
+    await (await runNsqd(t, { dataPath }, (line) => log.push(line))).close()
+    const reports = log.filter((line) => /ERROR: a restore .* did not finish/.test(line))
+    assert.equal(reports.length, count, file)
+  }
+})
+
 void test('damage that the original had is restored and reported', async (t) => {
   const nsqd = await runNsqd(t)
   await post(nsqd, '/pub?topic=orders', 'one')
