@@ -30,9 +30,11 @@ export interface ModelMessage {
    */
   queuePosition: 'none' | 'unknown' | 'delivered' | 'checkpointed'
   sequence: number
-  /** Whether a consumer has finished it at least once. */
-  wasFinished: boolean
   wasDelivered: boolean
+  /** The value of `order_by` at its last delivery. */
+  deliveredBy?: string
+  /** Whether the channel has discarded messages since it was published. That can happen before it is acknowledged. */
+  mayBeDiscarded?: boolean
 }
 
 /** The order of two messages of a key that were never delivered. It depends on nothing that happened to the channel. */
@@ -83,6 +85,7 @@ export class ChannelModel {
     message.expectation = 'in flight'
     message.owner = owner
     message.wasDelivered = true
+    message.deliveredBy = this.orderBy
     if (message.queuePosition === 'none') message.queuePosition = 'delivered'
     message.sequence = sequence
     return message
@@ -103,8 +106,12 @@ export class ChannelModel {
       )
       // A delayed publish goes after the messages already delivered.
       const joinedLater = message.isDelayed || (other.isDelayed && other.number < message.number)
+      // Unless it has been overtaken while the channel was not ordered by this key.
+      const wasOvertaken = other.deliveredBy !== this.orderBy && precedes(message, other)
       const mayGoFirst =
-        message.queuePosition !== 'none' || ['none', 'unknown'].includes(other.queuePosition)
+        wasOvertaken ||
+        message.queuePosition !== 'none' ||
+        ['none', 'unknown'].includes(other.queuePosition)
       assert.ok(mayGoFirst || !joinedLater, `${violation}, although that one was delivered first`)
     }
   }
@@ -112,6 +119,7 @@ export class ChannelModel {
   /** Called after a drop or expiry, since the counters do not identify the messages. */
   markPendingOptional(): void {
     for (const message of this.messages.values()) {
+      message.mayBeDiscarded = true
       if (message.expectation === 'pending') message.expectation = 'optional'
     }
   }

@@ -184,7 +184,6 @@ class Scenario {
         owner: 0,
         queuePosition: 'none',
         sequence: Infinity,
-        wasFinished: false,
         wasDelivered: false,
       })
     }
@@ -236,8 +235,8 @@ class Scenario {
       for (const model of this.#models.values()) {
         for (const [i, number] of numbers.entries()) {
           const message = model.messages.get(number)
-          if (message?.expectation !== 'optional' || message.wasFinished) continue
-          message.expectation = 'pending'
+          if (message?.expectation !== 'optional' || message.wasDelivered) continue
+          if (!message.mayBeDiscarded) message.expectation = 'pending'
           message.sequence = ticket.from + i
         }
       }
@@ -309,7 +308,6 @@ class Scenario {
     assert.equal(consumer.finish(delivery), 'done', `FIN ${number}`)
     consumer.held.delete(number)
     const message = consumer.model.messages.get(number)!
-    message.wasFinished = true
     settleAtCheckpoint(consumer.channel, message)
   }
 
