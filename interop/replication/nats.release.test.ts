@@ -185,6 +185,11 @@ test('replica streams on a NATS cluster', async (t) => {
     const before = (await replicaStreams.list()).length
     const made = Array.from({ length: 300 }, (_, i) => `${i}_many`)
     await Promise.all(made.map((streamName) => createSmall(connection, streamName)))
+    // A stream's leader confirms it before the meta leader, which lists the streams, may know of it.
+    await until('the meta leader knows all streams', async () => {
+      const names = await connection.request('$JS.API.STREAM.NAMES', '{"subject":"tsq.home.*"}')
+      return JSON.parse(names.toString()).total === before + made.length
+    })
     const listed = await replicaStreams.list()
     assert.equal(listed.length, before + made.length)
     assert.equal(new Set(listed.map(({ streamName }) => streamName)).size, listed.length)
