@@ -24,16 +24,18 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
   const namesWith = (field: keyof TopicReport): string[] => [
     ...new Set(reports.filter((one) => one[field] !== undefined).map((one) => one.topic_name)),
   ]
-  // That stalls every partition, and is reported once.
-  const isNatsDown = nodes.every(({ replication }) => replication?.state === 'no quorum')
   const partitioned = namesWith('partitions')
+  // Each of these stalls every partition, and is reported once.
+  const isNatsDown = nodes.every(({ replication }) => replication?.state === 'no quorum')
+  const restoring = namesWith('restoring')
+  const running = isNatsDown ? [] : partitioned.filter((topic) => !restoring.includes(topic))
   return [
     partitioned.flatMap((topic) => partitionFindings(topic, partitionsOf(nodes, topic))),
-    isNatsDown ? [] : partitioned.flatMap((topic) => stallFindings(nodes, topic)),
+    running.flatMap((topic) => stallFindings(nodes, topic)),
     partitioned.flatMap((topic) => handoverFindings(nodes, topic)),
     standbyFindings(nodes),
     resizeFindings(reports),
-    namesWith('restoring').map(restoreFinding),
+    restoring.map(restoreFinding),
     namesWith('missing_partitions').map((topic) => missingFinding(nodes, topic)),
     namesWith('settings_fingerprint').flatMap((topic) => settingsFindings(nodes, topic)),
   ].flatMap(limited)

@@ -166,6 +166,21 @@ test('a restore that was interrupted is reported until it has been run again', a
   assert.deepEqual(codes(cluster), [])
 })
 
+test('a publish that failed before an unfinished restore is not blamed on NATS', async () => {
+  const { cluster, timeline, leader } = await withMessage()
+  const { file } = await backUp(cluster)
+  const tool = new BackupTool(cluster.nats)
+  void tool.restore(file, { replaces: true, onProgress: () => tool.kill() })
+  await timeline.pass(25_000)
+  const all = reports(cluster)
+  const { partitions } = all.find(({ address }) => address !== leader.name)!.topics.get(TOPIC)!
+  Object.assign(partitions![0]!, { stalled_ms: 15_000, stalled_because: 'exiting' })
+  assert.deepEqual(
+    clusterFindings(all, []).map(({ code }) => code),
+    ['RESTORING'],
+  )
+})
+
 test('a leader that can send and not receive is reported as stalled, until that ends', async () => {
   const { cluster, timeline, leader } = await withMessage()
   leader.link.deafUntilMs = timeline.now + 7_000
