@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
 import { test, type TestContext } from 'node:test'
 
+import { hashPassword } from '@tsq/daemon'
 import type { Nsqd } from '@tsq/nsqd'
+import { TempFolder } from '@tsq/testing'
 
 import { startNsqd, tsq } from '../support/tsq.ts'
 
@@ -96,6 +99,20 @@ test("a copy gets the channel's settings, except a limit that would stop publish
     assert.match(text, /max_depth of slow is not copied/)
     assert.deepEqual(topic.settings.view().channels[name], { order_by: 'json:/k', rate })
   }
+})
+
+test("a subscriber can copy its channel, although it may not read the topic's settings", async (t) => {
+  const authorizations = [{ topic: 'orders', channels: ['.*'], permissions: ['subscribe'] }]
+  const users = [{ name: 'ann', password_hash: await hashPassword('a password'), authorizations }]
+  const nsqd = await startNsqd(t, undefined, { users, httpAuth: true })
+  nsqd.broker.topic('orders' as never).channel('slow' as never)
+  using folder = new TempFolder('secret')
+  writeFileSync(folder.at('secret'), 'ann:a password')
+  const login = `--nsqd-secret-file=${folder.at('secret')}`
+  const [code, text] = await channel(nsqd, 'copy', login, 'orders', 'slow', 'new')
+  assert.equal(code, 0, text)
+  assert.match(text, /any settings of slow are not copied/)
+  assert.equal(depthOf(nsqd, 'new'), 0)
 })
 
 test("a refused copy leaves the destination's settings and backlog as they were", async (t) => {

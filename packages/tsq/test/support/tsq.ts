@@ -51,7 +51,7 @@ export function wordsOf(line: string): string[] {
 let started = 0
 
 /** An nsqd for one test, inside this process. */
-export async function startNsqd(t: TestContext, nodeId = ++started): Promise<Nsqd> {
+export async function startNsqd(t: TestContext, nodeId = ++started, options = {}): Promise<Nsqd> {
   const folder = new TempFolder('tsq')
   const nsqd = await Nsqd.start({
     nodeId,
@@ -59,6 +59,7 @@ export async function startNsqd(t: TestContext, nodeId = ++started): Promise<Nsq
     tcpAddress: '127.0.0.1:0',
     httpAddress: '127.0.0.1:0',
     broadcastAddress: '127.0.0.1',
+    ...options,
   })
   t.after(async () => {
     await nsqd.close()

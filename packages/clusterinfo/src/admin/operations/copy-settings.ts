@@ -1,6 +1,7 @@
 // Gives the copy of a channel the settings of its source.
 
-import { objectIn } from '../../shapes.ts'
+import { SourceError } from '../../http/upstream-error.ts'
+import { type Json, objectIn } from '../../shapes.ts'
 import type { OnNode, Operation } from '../operation.ts'
 import { targetParams } from '../transport.ts'
 import type { NodeState } from './moving.ts'
@@ -31,7 +32,15 @@ export async function settingsToCopy(
         path: PATH,
         params: targetParams(topic, channel),
       })
-    const overrides = objectIn((await read())['channels'] ?? {}, 'channels')
+    const ofTopic = await read().catch((error: unknown): Json => {
+      // A subscriber may copy its channel, but not read the topic's settings.
+      if (!(error instanceof SourceError) || error.status !== 403) throw error
+      operation.warnings.push(
+        `${node}: any settings of ${source} are not copied, because that needs the permission "manage"`,
+      )
+      return {}
+    })
+    const overrides = objectIn(ofTopic['channels'] ?? {}, 'channels')
     const ofChannel = (name: string) =>
       Object.hasOwn(overrides, name) ? objectIn(overrides[name], name) : {}
     const entries = Object.entries(ofChannel(source)).filter(
