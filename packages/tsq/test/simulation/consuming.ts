@@ -57,6 +57,7 @@ class Worker {
   #calls = 0
   #runningBatches = 0
   #closedAtMs: number | undefined
+  #lastStartMs = 0
   #lastEndMs = 0
   #hasLostConnection = false
   #hasTasks = false
@@ -178,12 +179,15 @@ class Worker {
   }
 
   async #close(close = () => this.#consumer.close()): Promise<void> {
-    const { loop, history } = this.#context
+    const { loop, history, cluster } = this.#context
     const calledAtMs = loop.runningMs
     this.#onClosing()
     await close()
     if (this.#running.size > 0 && this.#mayTimeOut() && this.#options.closeTimeoutMs < 1_000) return
-    const idleMs = loop.runningMs - Math.max(calledAtMs, this.#lastEndMs)
+    // A task that outlasts its message is waited for until that times out.
+    const hasTaskLeft = this.#hasTasks && this.#running.size > 0
+    const timedOutMs = hasTaskLeft ? this.#lastStartMs + cluster.msgTimeoutMs : 0
+    const idleMs = loop.runningMs - Math.max(calledAtMs, this.#lastEndMs, timedOutMs)
     history.check(idleMs < CLOSE_SLACK_MS, 'close() waits only for other handlers', `${idleMs} ms`)
   }
 
@@ -346,7 +350,13 @@ class Worker {
         const { metFault, wasLate } = history.traces[message.data.n]!
         const usedMs = performance.now() - message.receivedAtMs
         const isLost = metFault || wasLate || (message.timeUntilTimeoutMs(true) ?? 0) <= usedMs
-        history.check(isLost, 'a bad message fails no other of its batch', `${message.data.n}`)
+        // A close() that has timed out takes the connection from the whole batch.
+        const isCutOff = message.isStale && this.#mayTimeOut()
+        history.check(
+          isLost || isCutOff,
+          'a bad message fails no other of its batch',
+          `${message.data.n}`,
+        )
         requeue(...given)
       }
     }
@@ -412,6 +422,7 @@ class Worker {
     const signal = random.chance(0.5) ? message.signal : undefined
     const { pausedMs } = loop
     this.#running.set(message, trace)
+    this.#lastStartMs = loop.runningMs
     trace.wasLate ||= timeouts > 1 && !this.#options.autoTouch
     if (timeouts > 0) await loop.sleep(timeouts * cluster.msgTimeoutMs)
     if (signal?.aborted === true) {
