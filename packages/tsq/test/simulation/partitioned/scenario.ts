@@ -17,6 +17,8 @@ const ADDRESSES = NODE_IDS.map((nodeId) => `10.0.0.${nodeId}:1`)
 const MILD_ACTIONS = ['tombstone', 'resize', 'cutDirect', 'resetDirect']
 const ALL_ACTIONS = [...MILD_ACTIONS, 'kill', 'stop', 'stall', 'isolate', 'elect']
 const ACTION_COUNT = 3
+/** Acknowledged invoices. */
+const BEFORE_THE_ACTIONS = 40
 const SETTLE_MS = 180_000
 
 export async function runPartitionedScenario(seed: number): Promise<Outcome> {
@@ -89,6 +91,8 @@ async function play(
   void publisher.run().then(() => (hasPublished = true))
 
   await loop.run(2_000)
+  // The publisher may have paused so far, and after the first failure no key moves to the gateway for a minute.
+  await loop.runUntil(() => publisher.acknowledged.size >= BEFORE_THE_ACTIONS, SETTLE_MS)
   for (let i = 0; i < ACTION_COUNT; i++) {
     const running = cluster.listening.filter(({ isStopping }) => !isStopping)
     if (running.length > 0) {
