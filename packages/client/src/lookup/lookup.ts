@@ -84,7 +84,8 @@ async function queryNodes(
 ): Promise<string[]> {
   const url = new URL(lookupd.url)
   if (url.pathname === '' || url.pathname === '/') url.pathname = path
-  if (topic !== undefined) url.searchParams.set('topic', topic)
+  // A consumer that is given this route wants every node, and nsqlookupd warns of a parameter that it ignores.
+  if (topic !== undefined && url.pathname !== '/nodes') url.searchParams.set('topic', topic)
   const { status, text } = await retryAfterPause(() => get(url, lookupd.ip, request))
   const address = lookupd.ip === undefined ? url.host : `${url.host} (${lookupd.ip})`
   if (status !== 200) {
