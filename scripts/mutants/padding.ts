@@ -34,6 +34,7 @@ export const PADDING_MUTANTS: readonly Mutant[] = [
   padding('pads for occasional writes', `${DISK}/padder.js`, 'isQuick && ', ''),
   padding('pads for large writes', `${DISK}/padder.js`, 'bytes <= MAX_WRITE_BYTES', 'true'),
   padding('leaves padding in an idle log', `${DISK}/padder.js`, 'this.#segments.trim();', ';'),
+  padding('removes padding in a short pause', `${DISK}/padder.js`, '>= IDLE_MS', '> MAX_PAUSE_MS'),
   padding(
     'pads beyond the size of a segment',
     `${DISK}/segments.js`,

@@ -7,8 +7,8 @@ import type { Segments } from './segments.ts'
 const MAX_WRITE_BYTES = 4096
 /** Writes further apart than this are not limited by their syncs. */
 const MAX_PAUSE_MS = 100
-/** How often a padded log is checked for whether it still needs its padding. */
-const CHECK_INTERVAL_MS = 1_000
+/** A log keeps its padding through shorter pauses, since a publisher that works in bursts would have to earn it again each time. */
+const IDLE_MS = 1_000
 
 const DEFAULTS: PaddingOptions = { afterWrites: 64, stepBytes: 64 * 1024 }
 
@@ -58,9 +58,9 @@ export class Padder {
 
   #checkLater(): void {
     const { clock } = this.#context
-    this.#stopTimer ??= clock.after(CHECK_INTERVAL_MS, () => {
+    this.#stopTimer ??= clock.after(IDLE_MS, () => {
       this.#stopTimer = undefined
-      if (clock.now() - this.#lastWriteMs > MAX_PAUSE_MS) this.#segments.trim()
+      if (clock.now() - this.#lastWriteMs >= IDLE_MS) this.#segments.trim()
       if (this.#segments.paddingBytes > 0) this.#checkLater()
     })
   }

@@ -85,6 +85,17 @@ test('padding is removed from an idle log, and at a shutdown', async () => {
   assert.deepEqual(reopen(lone.files), { bodies: lone.acknowledged, notes: [] })
 })
 
+test('a publisher that works in bursts keeps its padding between them', () => {
+  const lone = padded()
+  for (let i = 0; i < 10; i++) {
+    lone.broker.advance(900)
+    assert.ok(lone.excessBytes[0]! > 0)
+    lone.publish(5)
+  }
+  lone.broker.advance(2_000)
+  assert.deepEqual(lone.excessBytes, [0])
+})
+
 test('large and concurrent writes go into the padding, and then past it', () => {
   const lone = padded()
   for (let i = 0; i < 300; i++) {
