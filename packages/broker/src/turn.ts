@@ -122,9 +122,15 @@ export class Turn {
       this.#lastSource = source
     }
     if (this.#quietReads < QUIET_READS) this.#quietReads += 1
+    if (!this.beginIfQuiet()) return false
+    this.isAlone = true
+    return true
+  }
+
+  /** Like {@link beginAlone}, for other work that has a callback of the event loop to itself, such as the end of a sync. */
+  beginIfQuiet(): boolean {
     if (this.#quietReads < QUIET_READS || this.#isScheduled) return false
     this.#isScheduled = true
-    this.isAlone = true
     return true
   }
 

@@ -42,7 +42,7 @@ export interface LogContext {
 }
 
 export interface LogEvents {
-  /** More publishes have been acknowledged or have failed, outside of a commit. */
+  /** A sync has ended, so more publishes are acknowledged or have failed. Never called within a turn. */
   onAcked(): void
   /** The publishes of the messages `from`…`to` (exclusive) have failed. */
   onFailed(from: number, to: number): void

@@ -133,6 +133,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     }
     const events = {
       ...outcomes,
+      onAcked: (): void => this.#synced(),
       onDiskRead: (): void => this.#onDiskRead(),
       onDamagedCopy: this.leadership?.onDamage.bind(this.leadership),
       logger: this.logger,
@@ -187,6 +188,17 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     log.forEachPendingDeferred((sequence, dueMs) => deferred.push([sequence, dueMs]))
     this.intake.commit()
     this.fanout.committed(log.countBetween(before, log.committedSequence), deferred)
+  }
+
+  /** With few active connections, the responses are sent at once instead of in another callback. */
+  #synced(): void {
+    const { turn } = this.#host
+    const isQuiet = turn.beginIfQuiet()
+    try {
+      this.#acked()
+    } finally {
+      if (isQuiet) turn.run()
+    }
   }
 
   #acked(): void {

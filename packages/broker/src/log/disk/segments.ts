@@ -345,7 +345,7 @@ export class Segments {
   #syncSegment(segment: Segment, done: (error: Error | null) => void): void {
     let file: OpenFile
     try {
-      file = this.#open.use(segment.file, 'append')
+      file = this.#open.use(segment.file, 'append', this.#activeFile)
       if (this.#syncNames && !segment.isNameSynced) {
         this.#open.files.syncFolder(this.#folder)
         segment.isNameSynced = true
