@@ -101,19 +101,26 @@ test("a copy gets the channel's settings, except a limit that would stop publish
   }
 })
 
-test("a subscriber can copy its channel, although it may not read the topic's settings", async (t) => {
-  const authorizations = [{ topic: 'orders', channels: ['.*'], permissions: ['subscribe'] }]
-  const users = [{ name: 'ann', password_hash: await hashPassword('a password'), authorizations }]
-  const nsqd = await startNsqd(t, undefined, { users, httpAuth: true })
-  nsqd.broker.topic('orders' as never).channel('slow' as never)
-  using folder = new TempFolder('secret')
-  writeFileSync(folder.at('secret'), 'ann:a password')
-  const login = `--nsqd-secret-file=${folder.at('secret')}`
-  const [code, text] = await channel(nsqd, 'copy', login, 'orders', 'slow', 'new')
-  assert.equal(code, 0, text)
-  assert.match(text, /any settings of slow are not copied/)
-  assert.equal(depthOf(nsqd, 'new'), 0)
-})
+for (const permissions of [['subscribe'], ['subscribe', 'publish_only']]) {
+  test(`a user with ${permissions.join(' and ')} can copy a channel, but not its settings`, async (t) => {
+    const authorizations = [{ topic: 'orders', channels: ['.*'], permissions }]
+    const users = [{ name: 'ann', password_hash: await hashPassword('a password'), authorizations }]
+    const nsqd = await startNsqd(t, undefined, { users, httpAuth: true })
+    const topic = nsqd.broker.topic('orders' as never)
+    topic.changeSettings({ rate: 5 }, topic.channel('slow' as never).name)
+    topic.channel('old' as never)
+    using folder = new TempFolder('secret')
+    writeFileSync(folder.at('secret'), 'ann:a password')
+    const login = `--nsqd-secret-file=${folder.at('secret')}`
+    for (const name of ['new', 'old']) {
+      const [code, text] = await channel(nsqd, 'copy', login, 'orders', 'slow', name)
+      assert.equal(code, 0, text)
+      assert.match(text, /settings .*copied.* needs the permission "manage"/)
+      assert.equal(depthOf(nsqd, name), 0)
+      assert.equal(topic.settings.view().channels[name], undefined)
+    }
+  })
+}
 
 test("a refused copy leaves the destination's settings and backlog as they were", async (t) => {
   const nsqd = await start(t)

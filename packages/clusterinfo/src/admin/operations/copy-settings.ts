@@ -10,6 +10,7 @@ import { channelsIn } from './stats.ts'
 const PATH = '/topic/settings'
 /** These could discard the destination's backlog, so they are set only once the copy has replaced it. */
 const DISCARDING = new Set(['max_depth', 'when_full', 'ttl'])
+const NEEDS_MANAGE = 'because that needs the permission "manage"'
 
 type Change = OnNode<{ readonly values: Readonly<Record<string, unknown>> }>
 
@@ -34,10 +35,8 @@ export async function settingsToCopy(
       })
     const ofTopic = await read().catch((error: unknown): Json => {
       // A subscriber may copy its channel, but not read the topic's settings.
-      if (!(error instanceof SourceError) || error.status !== 403) throw error
-      operation.warnings.push(
-        `${node}: any settings of ${source} are not copied, because that needs the permission "manage"`,
-      )
+      if (!isForbidden(error)) throw error
+      operation.warnings.push(`${node}: any settings of ${source} are not copied, ${NEEDS_MANAGE}`)
       return {}
     })
     const overrides = objectIn(ofTopic['channels'] ?? {}, 'channels')
@@ -110,7 +109,7 @@ export async function undoSettings(
   }
 }
 
-/** Returns the nodes that made the change. */
+/** Returns the nodes that made the change, or on which the user may not make any. */
 export async function copySettings(
   operation: Operation,
   changes: readonly Change[],
@@ -129,7 +128,18 @@ export async function copySettings(
         params,
         body: bodies.get(node)!,
       })
-      .then(() => ({})),
+      .then(() => ({}))
+      .catch((error: unknown) => {
+        // With `publish_only`, a subscriber may read the settings, but not change them.
+        if (!isForbidden(error)) throw error
+        if (step !== 'undo')
+          operation.warnings.push(`${node}: no settings are copied to ${channel}, ${NEEDS_MANAGE}`)
+        return {}
+      }),
   )
   return changed.map(({ node }) => node)
+}
+
+function isForbidden(error: unknown): boolean {
+  return error instanceof SourceError && error.status === 403
 }
