@@ -14,6 +14,7 @@ const caughtBy =
   })
 const padding = caughtBy('broker/test/log/disk/padding')
 const blocking = caughtBy('broker/test/log/disk/blocking-syncs')
+const deleted = caughtBy('broker/test/log/disk/deleted-during-sync')
 const offline = caughtBy('nsqd/test/offline/padded-segments')
 
 /** One for each rule of padding and of blocking syncs. */
@@ -64,6 +65,18 @@ export const PADDING_MUTANTS: readonly Mutant[] = [
     `${DISK}/recovery.js`,
     'isPadded ? segment.bytes : fileBytes',
     'fileBytes',
+  ),
+  deleted(
+    'handles the failed sync of a deleted topic',
+    `${DISK}/log-writer.js`,
+    'this.#isDiscarded = true;',
+    ';',
+  ),
+  deleted(
+    'writes a new segment through an open file of an earlier one',
+    `${DISK}/segments.js`,
+    'this.#open.forget(segment.file);\n        this.list.push',
+    'this.list.push',
   ),
   offline(
     'a check reports padding',

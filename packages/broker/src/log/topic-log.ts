@@ -230,7 +230,7 @@ export class TopicLog extends ReadableLog {
   /** Closes without writing anything, because the topic is deleted. */
   discard(): void {
     this.#closed ??= Promise.resolve()
-    this.#writer?.stop()
+    this.#writer?.discard()
     this.blocks?.close()
     this.segments?.close()
     this.tail.rollBack()

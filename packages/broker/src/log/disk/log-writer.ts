@@ -44,6 +44,7 @@ export class LogWriter {
   #isSyncing = false
   #stopTimer: (() => void) | undefined
   #isStopped = false
+  #isDiscarded = false
   #onSyncDone: (() => void) | undefined
 
   constructor(
@@ -223,7 +224,7 @@ export class LogWriter {
         this.#syncFailed(error, from)
       }
       this.#onSyncDone?.()
-      if (this.#ackAfter === 'fsync') {
+      if (this.#ackAfter === 'fsync' && !this.#isDiscarded) {
         this.ackedSequence = Math.max(this.ackedSequence, to)
         if (this.#unsyncedMessages > 0) this.#sync()
         else this.ackedSequence = this.#tail.writtenSequence
@@ -249,6 +250,7 @@ export class LogWriter {
     if (this.#context.disk.failed(error)) {
       this.#events.logger.error(`sync failed - ${error.message}`)
     }
+    if (this.#isDiscarded) return
     if (this.#ackAfter === 'fsync') {
       this.#addFailed(from, this.#tail.writtenSequence, error)
     }
@@ -259,7 +261,7 @@ export class LogWriter {
 
   /** Writes and syncs pending messages, on a best-effort basis. */
   async finish(): Promise<void> {
-    this.stop()
+    this.#stop()
     this.#write()
     for (let i = 0; i < LAST_SYNCS && (this.#isSyncing || this.#unsyncedMessages > 0); i++) {
       await new Promise<void>((resolve) => {
@@ -270,8 +272,17 @@ export class LogWriter {
     this.#segments.seal()
   }
 
-  /** Stops the timer. Nothing is written any more unless {@link finish} does it. */
-  stop(): void {
+  /**
+   * Gives up what is unsynced. The end of a sync in progress then acknowledges nothing and touches no file, since a topic
+   * that is created again has files with the same names.
+   */
+  discard(): void {
+    this.#stop()
+    this.#isDiscarded = true
+    this.#unsyncedMessages = 0
+  }
+
+  #stop(): void {
     this.#isStopped = true
     this.#stopTimer?.()
     this.#padder?.stop()

@@ -294,6 +294,8 @@ export class Segments {
     // A deleted topic of the same name may still have to remove files with these names.
     this.#retryQueue.drop(segment.file)
     this.#retryQueue.drop(segment.indexFile)
+    // An open file with this name would be that topic's, and what is written to it would be lost.
+    this.#open.forget(segment.file)
     this.list.push(segment)
     this.#active = segment
     return segment
@@ -429,8 +431,9 @@ export class Segments {
   }
 
   close(): void {
+    // The files may belong to another log by the time that a sync ends, so nothing may be left to seal or trim.
+    this.#active = undefined
     this.#activeFile = undefined
-    // The files may belong to another log by the time that a sync ends.
     if (this.#trimAfterSync !== undefined) this.#trimAfterSync.length = 0
     for (const segment of this.list) this.#open.forget(segment.file)
   }
