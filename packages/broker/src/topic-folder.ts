@@ -248,6 +248,8 @@ export class TopicFolders {
   readonly #epochAfter: (name: TopicName, last: number) => number
   #epoch: number
   readonly #isEpochLost: boolean
+  /** The folders whose removal has got as far as renaming them. */
+  readonly #renamed = new WeakSet<TopicFolder>()
   #uncleanStops = 0
   #label = ''
   /** Whether the file `.running` has been written. Nothing may be published before. */
@@ -406,16 +408,24 @@ export class TopicFolders {
   adopt(draft: TopicFolder): TopicFolder {
     const final = path.join(this.root, encodeName(draft.name))
     this.#files.rename(draft.path, final)
-    if (this.#sync) this.#files.syncFolder(this.root)
+    try {
+      if (this.#sync) this.#files.syncFolder(this.root)
+    } catch (error) {
+      // Otherwise the folder would be in the way of the next attempt.
+      this.#files.rename(final, draft.path)
+      throw error
+    }
     return new TopicFolder(this.#files, final, draft.name, draft.epoch, draft.state, this.#sync)
   }
 
+  /** Can be called again after a failure. */
   remove(folder: TopicFolder): void {
     const doomed = path.join(
       this.root,
       `${DELETING_PREFIX}${folder.epoch}-${encodeName(folder.name)}`,
     )
-    this.#files.rename(folder.path, doomed)
+    if (!this.#renamed.has(folder)) this.#files.rename(folder.path, doomed)
+    this.#renamed.add(folder)
     if (this.#sync) this.#files.syncFolder(this.root)
     folder.replica?.topicDeleted()
     this.#files.removeFolderLater(doomed)

@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { inputOutput } from '../support/faulty-files.ts'
+import { faultyBroker, TOPIC } from '../support/manual-broker.ts'
+
+test('a topic can be created again after the sync of its deletion failed', () => {
+  const { faulty, broker, files } = faultyBroker({ ackAfter: 'fsync' })
+  faulty.fail('syncFolder', inputOutput, /^topics$/)
+  broker.delete(TOPIC)
+  assert.match(broker.notes.join(), /will retry/)
+  faulty.heal()
+  assert.equal(broker.publishAndRun(TOPIC, 'again'), 'acknowledged')
+  assert.doesNotMatch(files.allFiles().join(), /deleted/)
+})
+
+test('a topic can be created after the sync of its first creation failed', () => {
+  const { faulty, broker } = faultyBroker({ ackAfter: 'fsync' })
+  faulty.fail('syncFolder', inputOutput, /^topics$/)
+  assert.throws(() => broker.topic('other'), /EIO/)
+  faulty.heal()
+  assert.equal(broker.publishAndRun('other', 'first'), 'acknowledged')
+})
