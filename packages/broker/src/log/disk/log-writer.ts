@@ -42,6 +42,8 @@ export class LogWriter {
   #failure: PublishFailure | undefined
   #unsyncedMessages = 0
   #isSyncing = false
+  /** Whether another sync came due during the one in progress. */
+  #isSyncDue = false
   #stopTimer: (() => void) | undefined
   #isStopped = false
   #isDiscarded = false
@@ -202,6 +204,7 @@ export class LogWriter {
    * @param mayBlock whether it may be over on return. Only within a commit, whose caller looks for new acknowledgements.
    */
   #sync(mayBlock = false): void {
+    this.#isSyncDue = this.#isSyncing
     if (this.#isSyncing || this.#unsyncedMessages === 0) return
     this.#isSyncing = true
     this.#unsyncedMessages = 0
@@ -229,7 +232,7 @@ export class LogWriter {
         if (this.#unsyncedMessages > 0) this.#sync()
         else this.ackedSequence = this.#tail.writtenSequence
         if (!isBlocking) this.#events.onAcked()
-      }
+      } else if (this.#isSyncDue) this.#sync()
     }
     if (isBlocking) {
       done(this.#segments.syncActive())

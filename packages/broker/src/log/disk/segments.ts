@@ -386,8 +386,12 @@ export class Segments {
   /** Replaces adjacent sealed segments with the result of their compaction, if any. Changes no file. */
   replace(sources: readonly Segment[], result: Segment | undefined): void {
     const at = this.list.indexOf(sources[0]!)
+    const isUnsynced = sources.some((source) => this.#unsynced.includes(source))
     for (const source of sources) this.#forget(source)
-    if (result !== undefined) this.list.splice(at, 0, result)
+    if (result === undefined) return
+    this.list.splice(at, 0, result)
+    // Its content is synced, but not yet its name. Until then a power cut brings back the sources, without their last writes.
+    if (isUnsynced && this.#syncNames) this.#unsynced.push(result)
   }
 
   /** For a segment that is no longer in the list. Retries until the disk allows it. */
