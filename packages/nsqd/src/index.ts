@@ -16,16 +16,12 @@ export {
   warningsOf as warningsOfSettings,
   WHERE,
 } from '@tsq/broker'
+export { stayAlive, SystemClock } from './system/system-clock.ts'
 export { NSQ_VERSION, VERSION_TEXT } from './version.ts'
 export { backUp } from './offline/backup/backup.ts'
-export { identifyBackup } from './offline/backup/format.ts'
+export { identifyBackup } from './cluster-backup/envelope.ts'
 export type { BackupReport } from './offline/backup/report.ts'
 export { checkEmpty, restoreBackup, verifyBackup } from './offline/backup/restore.ts'
 export { checkDataPath, describeDataPath } from './offline/check/data-path.ts'
-export type {
-  ChannelReport,
-  DataPathReport,
-  Finding,
-  Progress,
-  TopicReport,
-} from './offline/check/report.ts'
+export type { ChannelReport, DataPathReport, Finding, TopicReport } from './offline/check/report.ts'
+export type { Progress } from './cluster-backup/progress.ts'

@@ -1,10 +1,10 @@
+import type { Clock } from '@tsq/broker'
 import { loadClientTls, type Logger, type OptionsOf, silentLogger, withDefaults } from '@tsq/daemon'
 
-import { BackupError } from '../offline/backup/format.ts'
 import { explainMissingLibrary, natsOptionsOf } from '../replication/connecting.ts'
 import { replicationOptions, replicationRules } from '../replication/options.ts'
-import { stayAlive, SystemClock } from '../system/system-clock.ts'
 import type { ClusterContext } from './context.ts'
+import { BackupError } from './envelope.ts'
 
 const CONNECT_MS = 10_000
 
@@ -50,6 +50,7 @@ export function connectionProblems(options: NatsConnectionOptions): string[] {
 export async function withCluster<T>(
   options: NatsConnectionOptions,
   name: string,
+  clock: Clock,
   work: (context: ClusterContext) => Promise<T>,
 ): Promise<T> {
   const { connectNats } = await import('../replication/nats/nats.ts').catch(explainMissingLibrary)
@@ -75,8 +76,5 @@ export async function withCluster<T>(
     throw new BackupError(`cannot connect to NATS: ${reasons}`, { cause })
   })
   const { replicaStreams, transport, maxRecordBytes } = link
-  const clock = new SystemClock()
-  return await stayAlive(
-    work({ replicaStreams, transport, maxRecordBytes, clock, random: Math.random }),
-  )
+  return await work({ replicaStreams, transport, maxRecordBytes, clock, random: Math.random })
 }

@@ -1,9 +1,9 @@
 import type { Clock } from '@tsq/broker'
 
 import { Deadline } from '../cluster/deadline.ts'
-import { BackupError } from '../offline/backup/format.ts'
 import type { StreamView } from '../replication/stream/replica-streams.ts'
 import type { Cluster, ClusterTransport } from '../replication/transport.ts'
+import { BackupError } from './envelope.ts'
 
 /** A backup or restore fails if NATS lets it make no progress for this long. */
 export const STALL_MS = 60_000

@@ -14,8 +14,8 @@
 
 import { createHash } from 'node:crypto'
 
-import { BackupReader, CLUSTER_VERSION, damaged, preambleOf } from '../offline/backup/format.ts'
 import * as json from '../replication/json-codec.ts'
+import { BackupReader, CLUSTER_VERSION, damaged, preambleOf } from './envelope.ts'
 
 export const FRAME = { start: 1, schedule: 2, shard: 3, record: 4, topic: 5, end: 6 } as const
 

@@ -8,6 +8,7 @@ export {
   withCluster,
 } from './connection.ts'
 export type { NatsConnectionOptions } from './connection.ts'
+export type { ClusterContext } from './context.ts'
 export { restoreCluster } from './restore.ts'
 export { summarize, verifyClusterBackup } from './saved.ts'
 export type { ClusterBackupReport } from './saved.ts'

@@ -14,8 +14,6 @@ import { deadTopicName, SILENT_LOGGER } from '@tsq/broker'
 
 import { Catalog, TOPICS } from '../cluster/catalog/catalog.ts'
 import type { Restore, TopicEntry } from '../cluster/catalog/entry.ts'
-import { BackupError } from '../offline/backup/format.ts'
-import type { OnProgress } from '../offline/check/report.ts'
 import { pause } from '../replication/retry.ts'
 import { StreamLost } from '../replication/stream/fenced-appender.ts'
 import { SCHEDULES } from '../schedules/entry.ts'
@@ -27,7 +25,9 @@ import {
   STALL_MS,
   viewOfShard,
 } from './context.ts'
+import { BackupError } from './envelope.ts'
 import { decodePart } from './format.ts'
+import type { OnProgress } from './progress.ts'
 import {
   beginRestore,
   type EntryContext,

@@ -10,8 +10,7 @@ import {
   type TopicEntry,
 } from '../cluster/catalog/entry.ts'
 import { restoredIdPrefix } from '../cluster/shards/stream-instances.ts'
-import { changed, type ScheduleEntry } from '../schedules/entry.ts'
-import { advance } from '../schedules/run.ts'
+import { advance, changed, type ScheduleEntry } from '../schedules/entry.ts'
 import type { SavedTopic } from './saved.ts'
 
 export interface EntryContext {

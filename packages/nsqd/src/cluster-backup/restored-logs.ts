@@ -1,10 +1,10 @@
 import { decodeCheckpoint, encodeChecked, encodeCheckpoint, type NamedState } from '@tsq/broker'
 
 import type { Restore } from '../cluster/catalog/entry.ts'
-import { damaged } from '../offline/backup/format.ts'
 import { Contents } from '../replication/reading/contents.ts'
 import { channelHead } from '../replication/record/entries.ts'
 import { ENTRY, type EntryKind, readRecord } from '../replication/record/record.ts'
+import { damaged } from './envelope.ts'
 import type { Frame } from './format.ts'
 import type { ShardLog } from './shard-logs.ts'
 import type { ShardWriter } from './shard-writer.ts'

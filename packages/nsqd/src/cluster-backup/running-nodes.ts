@@ -1,9 +1,9 @@
 import { STATUS, type Status, STATUS_SUBJECT } from '../cluster/peers/peers.ts'
 import { type Method, Requests } from '../cluster/peers/requests.ts'
-import { BackupError } from '../offline/backup/format.ts'
 import * as json from '../replication/json-codec.ts'
 import { pause } from '../replication/retry.ts'
 import { type ClusterContext, NEVER_ABORTED, randomId } from './context.ts'
+import { BackupError } from './envelope.ts'
 
 /** An idle node announces itself every 3 s. */
 const LISTEN_MS = 3_500

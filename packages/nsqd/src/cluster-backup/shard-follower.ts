@@ -1,9 +1,9 @@
 import { within } from '../cluster/deadline.ts'
-import { BackupError } from '../offline/backup/format.ts'
 import { type FetchedRecord, RecordFetcher } from '../replication/reading/record-fetcher.ts'
 import { FORMAT } from '../replication/term/owner-record.ts'
 import { lastOwnerOf } from '../replication/term/owners.ts'
 import { type ClusterContext, persistently, STALL_MS, viewOfShard } from './context.ts'
+import { BackupError } from './envelope.ts'
 import { ShardLogs } from './shard-logs.ts'
 
 /** Compaction may overtake the reader this often. */

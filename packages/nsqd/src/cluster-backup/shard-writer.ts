@@ -1,9 +1,10 @@
+import { versionText } from '@tsq/daemon'
+
 import { within } from '../cluster/deadline.ts'
 import { TAKE } from '../cluster/peers/messages.ts'
 import type { Status } from '../cluster/peers/peers.ts'
 import { LEASE_MS } from '../cluster/shards/shard-leader.ts'
 import { RELEASE_GRACE_MS } from '../cluster/shards/shards.ts'
-import { BackupError } from '../offline/backup/format.ts'
 import * as json from '../replication/json-codec.ts'
 import {
   ENTRY,
@@ -20,8 +21,8 @@ import {
   type OwnerRecord,
 } from '../replication/term/owner-record.ts'
 import { lastOwnerOf } from '../replication/term/owners.ts'
-import { VERSION_TEXT } from '../version.ts'
 import { type ClusterContext, NEVER_ABORTED, persistently, STALL_MS } from './context.ts'
+import { BackupError } from './envelope.ts'
 import type { RunningNodes } from './running-nodes.ts'
 
 /** Nodes claim a shard after six seconds without a record. */
@@ -37,7 +38,7 @@ const OWNER: OwnerRecord = {
   node: 'tsq restore',
   tcp: '',
   http: '',
-  version: VERSION_TEXT,
+  version: versionText('nsqd'),
   format: FORMAT,
 }
 

@@ -1,10 +1,10 @@
 import { parseTopicName } from '@tsq/protocol'
 
 import type { EntryKind } from '../cluster/catalog/catalog.ts'
-import { BackupError } from '../offline/backup/format.ts'
 import * as json from '../replication/json-codec.ts'
 import type { CatalogStore } from '../replication/transport.ts'
 import { type ClusterContext, persistently } from './context.ts'
+import { BackupError } from './envelope.ts'
 
 interface Named {
   readonly format: number

@@ -3,6 +3,7 @@ import { formatDuration, type TopicName } from '@tsq/protocol'
 import { beginChange } from './catalog/changes.ts'
 import type { TopicEntry } from './catalog/entry.ts'
 import { Deadline } from './deadline.ts'
+import { AmbiguousDeletion } from './errors.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners } from './owners.ts'
 import type { StoredTombstones } from './stored-tombstones.ts'
@@ -19,11 +20,6 @@ const RESTART_MS = 45_000
 const UNKNOWN_STOP_MS = 3_600_000
 /** A request may be a repetition of another for this long. */
 const REPEAT_MS = 3_600_000
-
-/** A request may mean a deletion or a tombstone. The message completes "cannot tell, because". */
-export class AmbiguousDeletion extends Error {
-  override readonly name = 'AmbiguousDeletion'
-}
 
 /** The requests for a topic that followed a tombstone, or may have. Times are on the monotonic clock. */
 interface EarlierRequests {

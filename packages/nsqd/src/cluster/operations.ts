@@ -6,16 +6,16 @@ import {
   applyChange,
   beginChange,
   type Change,
-  ChangeRefused,
   partition,
   type Partitioning,
 } from './catalog/changes.ts'
-import { allPartitions, type TopicEntry } from './catalog/entry.ts'
+import { allPartitions, PAUSE_MS, type TopicEntry } from './catalog/entry.ts'
 import { Deadline } from './deadline.ts'
+import { ChangeRefused, ResizeFailed } from './errors.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
 import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
-import { PAUSE_MS, ResizeFailed, Resizer } from './resizer.ts'
+import { Resizer } from './resizer.ts'
 
 /** For a topic without partitions. Long enough for a NATS election, and shorter than the commands' request timeout. */
 const WRITE_MS = 8_000

@@ -12,23 +12,26 @@ import type { TopicName } from '@tsq/protocol'
 import * as json from '../replication/json-codec.ts'
 import {
   beginChange,
-  ChangeRefused,
   checkFixed,
   finishResize,
-  hasApplied,
   type Placement,
-  type Settings,
   setResize,
+  type Settings,
 } from './catalog/changes.ts'
-import { type Layout, type TopicEntry, unfinishedRestore } from './catalog/entry.ts'
+import {
+  hasApplied,
+  type Layout,
+  PAUSE_MS,
+  type TopicEntry,
+  unfinishedRestore,
+} from './catalog/entry.ts'
 import { Deadline } from './deadline.ts'
+import { ChangeRefused, ResizeFailed } from './errors.ts'
 import { liveOwners, placement } from './owners.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
 import { NotDelivered } from '../replication/transport.ts'
 
-/** The default is shorter than the request timeout of `Admin`. */
-export const PAUSE_MS = { default: 5_000, minimum: 1_000, maximum: 3_600_000 } as const
 /** After its limit, a pause is left this long to the node that began it. */
 const ABANDONED_MS = 3_000
 const REQUEST_MS = 3_000
@@ -43,11 +46,6 @@ export interface ResizeProgress {
   readonly pausedMs: number
   /** Until it is given up. */
   readonly leftMs: number
-}
-
-/** The count is as before, and publishes are accepted. Another attempt may succeed. */
-export class ResizeFailed extends Error {
-  override readonly name = 'ResizeFailed'
 }
 
 export class Resizer {

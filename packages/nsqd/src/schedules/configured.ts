@@ -6,7 +6,8 @@ import type { Logger } from '@tsq/broker'
 import { hostPort, StartupError } from '@tsq/daemon'
 
 import type { NsqdOptions } from '../options/options.ts'
-import { checkName, type Definition, parseDefinition } from './definition.ts'
+import { checkName, parseDefinition } from './definition.ts'
+import type { Definition } from './entry.ts'
 import { ScheduleError } from './error.ts'
 
 const EVERY_NODE = '*'

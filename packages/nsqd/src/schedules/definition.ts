@@ -15,6 +15,7 @@ import {
 } from '@tsq/protocol'
 
 import { endsWithYear, YEAR_ADVICE } from './doubts.ts'
+import type { Definition } from './entry.ts'
 import { ScheduleError } from './error.ts'
 import { cronTimetable, intervalTimetable, type Timetable } from './timetable.ts'
 
@@ -29,20 +30,6 @@ const PLACEHOLDER = /\{\{\s*(due\w*)\s*\}\}/g
 const PLACEHOLDERS: Readonly<Record<string, (ms: number) => string>> = {
   due: (ms) => new Date(ms).toISOString(),
   due_ms: String,
-}
-
-/** In canonical form, so that equal definitions compare equal. It has `cron` and `zone`, or `everyMs`. */
-export interface Definition {
-  readonly topic: TopicName
-  readonly body: string
-  /** The `##key` header of its messages. */
-  readonly key?: string | undefined
-  readonly cron?: string | undefined
-  readonly zone?: string | undefined
-  readonly everyMs?: number | undefined
-  readonly missed: (typeof POLICIES)[number]
-  /** Set for `all`. */
-  readonly maxMissed?: number | undefined
 }
 
 type Given = Readonly<Record<string, unknown>>

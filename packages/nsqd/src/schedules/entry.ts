@@ -4,9 +4,22 @@ import type { TopicName } from '@tsq/protocol'
 
 import type { EntryKind } from '../cluster/catalog/catalog.ts'
 import * as json from '../replication/json-codec.ts'
-import type { Definition } from './definition.ts'
 
 const FORMAT = 1
+
+/** In canonical form, so that equal definitions compare equal. It has `cron` and `zone`, or `everyMs`. */
+export interface Definition {
+  readonly topic: TopicName
+  readonly body: string
+  /** The `##key` header of its messages. */
+  readonly key?: string | undefined
+  readonly cron?: string | undefined
+  readonly zone?: string | undefined
+  readonly everyMs?: number | undefined
+  readonly missed: 'once' | 'skip' | 'all'
+  /** Set for `all`. */
+  readonly maxMissed?: number | undefined
+}
 
 /** One period in which one process writes the logs of a shard. Without replication there is only one. */
 export interface Tenure {
@@ -116,4 +129,16 @@ export const SCHEDULES: EntryKind<ScheduleEntry> = {
 export function changed(entry: ScheduleEntry, nowMs: number): true {
   entry.version = Math.max(entry.version + 1, Math.floor(nowMs))
   return true
+}
+
+/** Records that a run's message is stored. */
+export function advance(entry: ScheduleEntry, { dueMs, isManual }: Run, nowMs: number): void {
+  entry.lastDueMs = dueMs
+  entry.runCount += 1
+  if (isManual) {
+    entry.requests = entry.requests.slice(1)
+  } else {
+    entry.afterMs = Math.max(entry.afterMs, dueMs)
+    entry.activeMs = nowMs
+  }
 }

@@ -9,12 +9,10 @@ import { Catalog } from '../cluster/catalog/catalog.ts'
 import type { Coordinator } from '../cluster/coordinator.ts'
 import { pause, retryForever } from '../replication/retry.ts'
 import type { CatalogStore } from '../replication/transport.ts'
-import type { Definition } from './definition.ts'
-import { changed, SCHEDULES, type ScheduleEntry } from './entry.ts'
+import { advance, changed, type Definition, type ScheduleEntry, SCHEDULES } from './entry.ts'
 import { ScheduleError } from './error.ts'
 import { FileStore } from './file-store.ts'
 import { localLogs, SCHEDULES_SHARD, shardLogs } from './logs.ts'
-import { advance } from './run.ts'
 import { Schedules, type SchedulesContext } from './schedules.ts'
 
 /** Other nodes' notifications trigger a read, and this poll covers lost ones. */

@@ -11,7 +11,7 @@ import type { TopicName } from '@tsq/protocol'
 
 import type { Catalog } from '../cluster/catalog/catalog.ts'
 import { messageOf, type ScheduledMessage } from './definition.ts'
-import { changed, type Run, type ScheduleEntry } from './entry.ts'
+import { advance, changed, type Run, type ScheduleEntry } from './entry.ts'
 import type { LogAccess, Logs } from './logs.ts'
 import { type Plan, planOf } from './plan.ts'
 
@@ -135,16 +135,4 @@ async function settle(
     return changed(entry, nowMs)
   })
   marks?.forget(name, run.id)
-}
-
-/** Records that a run's message is stored. */
-export function advance(entry: ScheduleEntry, { dueMs, isManual }: Run, nowMs: number): void {
-  entry.lastDueMs = dueMs
-  entry.runCount += 1
-  if (isManual) {
-    entry.requests = entry.requests.slice(1)
-  } else {
-    entry.afterMs = Math.max(entry.afterMs, dueMs)
-    entry.activeMs = nowMs
-  }
 }

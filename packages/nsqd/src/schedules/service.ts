@@ -5,7 +5,7 @@ import { withTimeout } from '@tsq/daemon'
 
 import type { Replication } from '../cluster/replication.ts'
 import type { NsqdOptions } from '../options/options.ts'
-import type { Definition } from './definition.ts'
+import type { Definition } from './entry.ts'
 import type { OpenContext, OpenSchedules } from './open.ts'
 import type { Schedules } from './schedules.ts'
 

@@ -6,8 +6,8 @@ import { test } from 'node:test'
 
 import { Random, SEED } from '@tsq/testing'
 
+import { BackupError } from '../../src/cluster-backup/envelope.ts'
 import { summarize, verifyClusterBackup } from '../../src/cluster-backup/saved.ts'
-import { BackupError } from '../../src/offline/backup/format.ts'
 import { verifyBackup } from '../../src/offline/backup/restore.ts'
 import { BackupTool } from '../cluster/backup-tool.ts'
 import { TOPIC } from '../cluster/simulation/clients.ts'

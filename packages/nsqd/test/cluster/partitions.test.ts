@@ -7,7 +7,7 @@ import { MemoryBroker } from '@tsq/broker/testing'
 import type { ChannelName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
-import { ChangeRefused } from '../../src/cluster/catalog/changes.ts'
+import { ChangeRefused } from '../../src/cluster/errors.ts'
 import { TestNode } from '../replication/nodes.ts'
 import { TOPIC } from './simulation/clients.ts'
 import { SimulatedCluster } from './simulation/cluster.ts'

@@ -3,8 +3,8 @@ import { mock, test } from 'node:test'
 
 import type { TopicName } from '@tsq/protocol'
 
-import { ChangeRefused, type Settings } from '../../src/cluster/catalog/changes.ts'
-import { ResizeFailed } from '../../src/cluster/resizer.ts'
+import type { Settings } from '../../src/cluster/catalog/changes.ts'
+import { ChangeRefused, ResizeFailed } from '../../src/cluster/errors.ts'
 import { TOPIC } from './simulation/clients.ts'
 import type { SimulatedCluster } from './simulation/cluster.ts'
 import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from './support.ts'

@@ -1,9 +1,11 @@
 // `tsq backup` and `tsq restore` with `--replicate-to`.
 
 import { print } from '@tsq/daemon/command'
+import { stayAlive, SystemClock } from '@tsq/nsqd'
 import {
   backUpCluster,
   type ClusterBackupReport,
+  type ClusterContext,
   type NatsConnectionOptions,
   restoreCluster,
   summarize,
@@ -29,7 +31,7 @@ export async function backUpFromNats(
   warn: Warn,
 ): Promise<boolean> {
   const write = writerOf(file)
-  const report = await withCluster(options, 'tsq backup', (context) =>
+  const report = await connected(options, 'tsq backup', (context) =>
     showingProgress(warn, (show) => backUpCluster(context, write, show)),
   )
   warn("messages of topics without partitions are not included; back up each node's data path too")
@@ -61,7 +63,7 @@ export async function restoreToNats(
   const backup = await showingProgress(warn, (show) =>
     verifyClusterBackup(read(0, size), size, show),
   )
-  const report = await withCluster(options, 'tsq restore', (context) =>
+  const report = await connected(options, 'tsq restore', (context) =>
     showingProgress(warn, (onProgress) =>
       restoreCluster(context, backup, read, { topics, replaces, isDryRun, onProgress }),
     ),
@@ -83,4 +85,12 @@ function conclude(verb: string, report: ClusterBackupReport, warn: Warn, say = p
   const caveat = problems.length === 0 ? '' : `, INCOMPLETE: ${counted(problems.length, 'problem')}`
   say(printable(`${verb} ${parts.join(', ')}, as of ${createdAt}${caveat}`))
   return problems.length === 0
+}
+
+function connected<T>(
+  options: NatsConnectionOptions,
+  name: string,
+  work: (context: ClusterContext) => Promise<T>,
+): Promise<T> {
+  return withCluster(options, name, new SystemClock(), (context) => stayAlive(work(context)))
 }

@@ -3,9 +3,11 @@
 import { MAX_PARTITIONS, SETTINGS, type RawValue } from '@tsq/broker'
 import { type ChannelName, EPOCH_LIMIT, idPrefix } from '@tsq/protocol'
 
+import { ChangeRefused } from '../errors.ts'
 import {
   allPartitions,
   channelIn,
+  hasApplied,
   type Layout,
   type Operation,
   type Partition,
@@ -13,6 +15,7 @@ import {
   type Scope,
   settingsOf,
   type TopicEntry,
+  withoutFingerprint,
 } from './entry.ts'
 
 /** A log that misses more operations than this skips the older ones. */
@@ -38,11 +41,6 @@ export type Change =
       readonly start?: Operation | undefined
     }
 
-/** The change conflicts with the topic's state, so repeating it will not help. */
-export class ChangeRefused extends Error {
-  override readonly name = 'ChangeRefused'
-}
-
 /** A topic or channel as one node has it. */
 export interface LocalScope {
   readonly settings: Settings
@@ -51,22 +49,6 @@ export interface LocalScope {
 
 export interface LocalChannel extends LocalScope {
   readonly name: ChannelName
-}
-
-/**
- * Whether the entry records a request. A client's id has the form `id:fingerprint`, since a script may use one id for several changes.
- *
- * Earlier releases know only the bare id, and one request may reach nodes of both kinds. So the bare id is recorded too, and without
- * any fingerprint beside it, it stands for every change.
- */
-export function hasApplied({ requests }: TopicEntry, requestId: string): boolean {
-  const bare = withoutFingerprint(requestId)
-  const known = requests.filter((id) => withoutFingerprint(id) === bare)
-  return known.includes(requestId) || (known.length === 1 && known[0] === bare)
-}
-
-function withoutFingerprint(requestId: string): string {
-  return requestId.replace(/:[\w-]+/, '')
 }
 
 /** Records requests that are older than those of the entry. */

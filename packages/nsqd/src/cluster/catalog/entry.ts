@@ -155,3 +155,22 @@ export function settingsOf(scope: Scope): Record<string, RawValue> {
     Object.entries(settingsSince(scope, 0)).filter(([, value]) => value !== null),
   )
 }
+
+/**
+ * Whether the entry records a request. A client's id has the form `id:fingerprint`, since a script may use one id for several changes.
+ *
+ * Earlier releases know only the bare id, and one request may reach nodes of both kinds. So the bare id is recorded too, and without
+ * any fingerprint beside it, it stands for every change.
+ */
+export function hasApplied({ requests }: TopicEntry, requestId: string): boolean {
+  const bare = withoutFingerprint(requestId)
+  const known = requests.filter((id) => withoutFingerprint(id) === bare)
+  return known.includes(requestId) || (known.length === 1 && known[0] === bare)
+}
+
+export function withoutFingerprint(requestId: string): string {
+  return requestId.replace(/:[\w-]+/, '')
+}
+
+/** How long a change of the partition count may pause publishes. The default is shorter than the request timeout of `Admin`. */
+export const PAUSE_MS = { default: 5_000, minimum: 1_000, maximum: 3_600_000 } as const

@@ -13,7 +13,7 @@ import {
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
-import { seekOf } from '../../cluster/catalog/apply.ts'
+import { seekOf } from '../../cluster/catalog/seek.ts'
 import { changeTopic, checkCatalog, isConfirmedByShards } from './cluster-changes.ts'
 import { withSaveTimeout } from './save-timeout.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'

@@ -4,7 +4,8 @@
 import type { Topic } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import { AmbiguousDeletion, type Departure } from '../../cluster/departure.ts'
+import type { Departure } from '../../cluster/departure.ts'
+import { AmbiguousDeletion } from '../../cluster/errors.ts'
 import { isFromNsqadmin } from '../admin/cluster-changes.ts'
 import type { HttpHost } from '../host.ts'
 import { paramsOf } from '../params.ts'

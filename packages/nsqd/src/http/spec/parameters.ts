@@ -25,7 +25,7 @@ import {
   type TopicName,
 } from '@tsq/protocol'
 
-import { PAUSE_MS } from '../../cluster/resizer.ts'
+import { PAUSE_MS } from '../../cluster/catalog/entry.ts'
 import { CONFIG_KEYS } from '../config-routes.ts'
 import {
   anyText,

@@ -4,9 +4,10 @@ import { promisify } from 'node:util'
 
 import { PADDING_BYTE } from '@tsq/broker'
 
+import { BackupError } from '../../cluster-backup/envelope.ts'
+import type { OnProgress } from '../../cluster-backup/progress.ts'
 import { NodeFiles } from '../../system/node-files.ts'
-import type { OnProgress } from '../check/report.ts'
-import { BackupError, encodeBackup, type Manifest } from './format.ts'
+import { encodeBackup, type Manifest } from './format.ts'
 import { type BackupReport, progressOf, reportOf } from './report.ts'
 import { Snapshot, type SnapshotFile } from './snapshot.ts'
 

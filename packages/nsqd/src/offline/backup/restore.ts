@@ -5,10 +5,12 @@ import path from 'node:path'
 import { lockDataPath } from '@tsq/daemon'
 import { formatSize } from '@tsq/protocol'
 
+import { BackupError, BackupReader } from '../../cluster-backup/envelope.ts'
+import type { OnProgress } from '../../cluster-backup/progress.ts'
 import { checkDataPath } from '../check/data-path.ts'
-import { type Finding, type OnProgress } from '../check/report.ts'
+import type { Finding } from '../check/report.ts'
 import { NodeFiles } from '../../system/node-files.ts'
-import { BackupError, BackupReader, type Manifest } from './format.ts'
+import { type Manifest, readManifest } from './format.ts'
 import { writeIndexes } from './indexes.ts'
 import { type BackupReport, progressOf, reportOf, topicsIn } from './report.ts'
 import { encodeRestored, RESTORED_FILE } from './restored-file.ts'
@@ -28,7 +30,7 @@ export async function verifyBackup(
   onProgress?: OnProgress,
 ): Promise<BackupReport> {
   const reader = new BackupReader(source)
-  const manifest = await reader.manifest()
+  const manifest = await readManifest(reader)
   const count = progressOf(manifest, onProgress)
   for (const file of manifest.files) {
     for await (const chunk of reader.content(file.bytes)) count(file.path, chunk.length)
@@ -49,7 +51,7 @@ export async function restoreBackup(
   onProgress?: OnProgress,
 ): Promise<RestoreReport> {
   const reader = new BackupReader(source)
-  const manifest = await reader.manifest()
+  const manifest = await readManifest(reader)
   const files = new NodeFiles()
   files.makeFolder(dataPath)
   await using lock = await lockDataPath(dataPath)

@@ -23,8 +23,8 @@ import {
 } from '@tsq/broker'
 import { parseTopicName } from '@tsq/protocol'
 
+import { BackupError } from '../../cluster-backup/envelope.ts'
 import { NodeFiles } from '../../system/node-files.ts'
-import { BackupError } from './format.ts'
 
 const MAX_ATTEMPTS = 50
 const OWNER_FILE = 'owner.json'

@@ -6,10 +6,11 @@ import { decodeName, DELETING_PREFIX, CREATING_PREFIX, parseSegmentName } from '
 import { lockDataPath, StartupError } from '@tsq/daemon'
 import { parseTopicName } from '@tsq/protocol'
 
+import type { OnProgress } from '../../cluster-backup/progress.ts'
 import { importState } from '../import/import-data-path.ts'
 import { hasNsqFiles, METADATA_FILE } from '../import/queue-files.ts'
 import { NodeFiles } from '../../system/node-files.ts'
-import type { DataPathReport, Finding, OnProgress, TopicReport } from './report.ts'
+import type { DataPathReport, Finding, TopicReport } from './report.ts'
 import { TopicCheck } from './topic-check.ts'
 
 /**

@@ -40,12 +40,3 @@ export interface DataPathReport {
   readonly bytes: number
   readonly messages: number
 }
-
-/** The progress of checking a data path. */
-export interface Progress {
-  readonly topic: string
-  readonly doneBytes: number
-  readonly totalBytes: number
-}
-
-export type OnProgress = (progress: Progress) => void

@@ -5,7 +5,7 @@ import { CREATING_PREFIX, type LogFiles, TopicFolders } from '@tsq/broker'
 import { DataPathError, type DataPathLock, lockDataPath } from '@tsq/daemon'
 import { isEphemeralName, parseTopicName, type TopicName } from '@tsq/protocol'
 
-import type { OnProgress } from '../check/report.ts'
+import type { OnProgress } from '../../cluster-backup/progress.ts'
 import { NodeFiles } from '../../system/node-files.ts'
 import { flockHolder } from './flock.ts'
 import {

@@ -2,7 +2,7 @@
 
 import type { Random } from '@tsq/testing'
 
-import { BackupError } from '../../../src/offline/backup/format.ts'
+import { BackupError } from '../../../src/cluster-backup/envelope.ts'
 import { BackupTool } from '../backup-tool.ts'
 import { FIRST_CHANNEL, subscribeEverywhere, TOPIC } from './clients.ts'
 import { SimulatedCluster } from './cluster.ts'

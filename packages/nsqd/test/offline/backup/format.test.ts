@@ -3,7 +3,8 @@ import { test } from 'node:test'
 
 import * as fc from '@tsq/testing/fast-check'
 
-import { BackupReader, encodeBackup } from '../../../src/offline/backup/format.ts'
+import { BackupReader } from '../../../src/cluster-backup/envelope.ts'
+import { encodeBackup, readManifest } from '../../../src/offline/backup/format.ts'
 import { verifyBackup } from '../../../src/index.ts'
 import { collect, sourceOf } from './support.ts'
 
@@ -26,7 +27,7 @@ void test('files round-trip, however the backup is split into chunks', async () 
       const at = cut % bytes.length
       const reader = new BackupReader(sourceOf(bytes.subarray(0, at), bytes.subarray(at)))
       const read = []
-      for (const file of (await reader.manifest()).files)
+      for (const file of (await readManifest(reader)).files)
         read.push(await collect(reader.content(file.bytes)))
       await reader.end()
       assert.deepEqual(read, contents)

@@ -5,18 +5,11 @@ import { SILENT_LOGGER } from '@tsq/broker'
 
 import type { ClusterInfo, PeerInfo } from '@nats-io/jetstream'
 
-import { roomForAdoptions } from '../../../src/load-replication.ts'
 import { ReplicaHealth } from '../../../src/replication/nats/replicas.ts'
 import { StreamLimit } from '../../../src/replication/nats/stream-limit.ts'
 
 const MIB = 1024 ** 2
 const GIB = 1024 ** 3
-
-void test('adoptions leave a tenth of the volume free, and at most 1 GiB', () => {
-  assert.equal(roomForAdoptions({ free: 900 * MIB, size: 1_000 * MIB }), 800 * MIB)
-  assert.equal(roomForAdoptions({ free: 50 * GIB, size: 100 * GIB }), 49 * GIB)
-  assert.equal(roomForAdoptions({ free: undefined, size: undefined }), undefined)
-})
 
 void test('publishes stop at three quarters of max_bytes, and resume a little below', () => {
   const limit = new StreamLimit(SILENT_LOGGER)

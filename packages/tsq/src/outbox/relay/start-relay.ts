@@ -1,6 +1,10 @@
-import type { Logger, ProducerPoolOptions } from '@tsq/client'
+import type { EmbeddedNsqd, Logger, ProducerPoolOptions } from '@tsq/client'
+import type { AdminBroker } from '@tsq/clusterinfo/admin'
 
-import type { EmbeddedBroker } from '../../open-broker.ts'
+/** What `openBroker` returns. */
+interface EmbeddedBroker extends EmbeddedNsqd, AdminBroker, AsyncDisposable {
+  close(): Promise<void>
+}
 
 export interface OutboxRelayOptions {
   /** The database, as for `--postgres-url`. The relay opens one connection of its own. */

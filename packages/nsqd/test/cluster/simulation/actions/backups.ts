@@ -2,7 +2,7 @@
 
 import type { TopicName } from '@tsq/protocol'
 
-import { BackupError } from '../../../../src/offline/backup/format.ts'
+import { BackupError } from '../../../../src/cluster-backup/envelope.ts'
 import { BackupTool } from '../../backup-tool.ts'
 import { FIRST_CHANNEL } from '../clients.ts'
 import type { SimulatedCluster } from '../cluster.ts'

@@ -4,7 +4,7 @@ import { PublishFailure } from '@tsq/broker'
 import { MemoryBroker } from '@tsq/broker/testing'
 import type { TopicName } from '@tsq/protocol'
 
-import { ChangeRefused } from '../../../../src/cluster/catalog/changes.ts'
+import { ChangeRefused } from '../../../../src/cluster/errors.ts'
 import { TOPIC } from '../clients.ts'
 import type { Action } from './action.ts'
 

@@ -1,0 +1,16 @@
+// Why the cluster refuses an operator's request.
+
+/** The change conflicts with the topic's state, so repeating it will not help. */
+export class ChangeRefused extends Error {
+  override readonly name = 'ChangeRefused'
+}
+
+/** The count is as before, and publishes are accepted. Another attempt may succeed. */
+export class ResizeFailed extends Error {
+  override readonly name = 'ResizeFailed'
+}
+
+/** A request may mean a deletion or a tombstone. The message completes "cannot tell, because". */
+export class AmbiguousDeletion extends Error {
+  override readonly name = 'AmbiguousDeletion'
+}
