@@ -36,6 +36,7 @@ test('the root, which a git URL installs, has the commands and dependency versio
   assert.deepEqual(Object.keys(bin), Object.keys(manifestOf('packages/tsq').bin!))
   const used = {
     ...manifestOf('packages/nsqd').dependencies,
+    ...manifestOf('packages/cluster').dependencies,
     ...manifestOf('packages/daemon').dependencies,
     ...manifestOf('packages/feeds').dependencies,
   }

@@ -1,5 +1,5 @@
 // Data that a release stored opens whole. write-fixture.ts shows how it was written; replication's formats have their
-// fixture in packages/nsqd/test/replication, and interop/replication opens the parts that need NATS.
+// fixture in packages/cluster/test/replication, and interop/replication opens the parts that need NATS.
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'

@@ -59,12 +59,16 @@ assert.ok(!existsSync(path.join(FIXTURES, name)), `the fixture ${name} exists, a
 using work = new TempFolder('fixture')
 /** The first release had only the log. */
 const hasFeeds = existsSync(path.join(release, 'packages/feeds'))
+/** Whether it is later than 0.3.0. */
+const hasClusterPackage = existsSync(path.join(release, 'packages/cluster'))
 /** Compaction, backups and format 2 of feeds came in the same release as partitions. */
-const hasPartitions = existsSync(path.join(release, 'packages/nsqd/src/cluster'))
+const hasPartitions =
+  hasClusterPackage || existsSync(path.join(release, 'packages/nsqd/src/cluster'))
 /** Whether it is 0.2.0 or later. */
 const hasSchedules = existsSync(path.join(release, 'packages/nsqd/src/schedules'))
 /** Whether it is later than 0.2.0. */
-const hasClusterBackups = existsSync(path.join(release, 'packages/nsqd/src/cluster-backup'))
+const hasClusterBackups =
+  hasClusterPackage || existsSync(path.join(release, 'packages/nsqd/src/cluster-backup'))
 
 function folder(part: string): string {
   mkdirSync(work.at(part), { recursive: true })

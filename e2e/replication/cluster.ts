@@ -1,5 +1,5 @@
 import { silentLogger } from '@tsq/daemon'
-import { connectNats, type NatsLink } from '@tsq/nsqd/nats'
+import { connectNats, type NatsLink } from '@tsq/cluster/nats'
 import { ReplicatedCluster } from '@tsq/testing/cluster'
 
 import { natsProgram } from './nats-program.ts'

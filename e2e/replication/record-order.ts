@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import type { NatsLink } from '@tsq/nsqd/nats'
-import { batchesIn } from '@tsq/nsqd/testing'
+import type { NatsLink } from '@tsq/cluster/nats'
+import { batchesIn } from '@tsq/cluster/testing'
 
 const POLL_MS = 500
 

@@ -44,7 +44,7 @@ test('with --replicate-to it names the package to install', async () => {
   using folder = new TempFolder('without-nats')
   await using nsqd = startWithout(/^@nats-io\//, folder.path, '--replicate-to=nats://127.0.0.1:1')
   assert.equal((await nsqd.ended).code, 1)
-  const manifest = readFileSync(path.join(packages, 'nsqd/package.json'), 'utf8')
+  const manifest = readFileSync(path.join(packages, 'cluster/package.json'), 'utf8')
   const { dependencies } = JSON.parse(manifest) as { dependencies: Record<string, string> }
   const version = dependencies['@nats-io/transport-node']
   const sentence = `npm install @nats-io/transport-node@${version}`

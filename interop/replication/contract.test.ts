@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { checkStreamContract, type StreamDamage } from '@tsq/cluster/testing'
 import { silentLogger } from '@tsq/daemon'
-import { connectNats, type NatsLink } from '@tsq/nsqd/nats'
-import { checkStreamContract, type StreamDamage } from '@tsq/nsqd/testing'
+import { connectNats, type NatsLink } from '@tsq/cluster/nats'
 import { NatsCluster, until } from '@tsq/testing'
 
 import { buildNatsServer } from '../build.ts'

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { silentLogger } from '@tsq/daemon'
-import { connectNats } from '@tsq/nsqd/nats'
+import { connectNats } from '@tsq/cluster/nats'
 import { NatsCluster, until } from '@tsq/testing'
 
 import { buildNatsServer } from '../build.ts'

@@ -8,7 +8,7 @@ import { nkeys } from '@nats-io/transport-node'
 import { Consumer } from '@tsq/client'
 import { createLogger, silentLogger } from '@tsq/daemon'
 import { backUp, Nsqd, type NsqdOptions, restoreBackup } from '@tsq/nsqd'
-import { connectNats, type NatsOptions } from '@tsq/nsqd/nats'
+import { connectNats, type NatsOptions } from '@tsq/cluster/nats'
 import { makeCertificates, NatsCluster, TempFolder, until } from '@tsq/testing'
 
 import { buildNatsServer } from '../build.ts'

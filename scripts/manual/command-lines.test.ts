@@ -5,7 +5,7 @@ import { readdirSync } from 'node:fs'
 import path from 'node:path'
 import { mock, test } from 'node:test'
 
-import { gossipRules } from '@tsq/clusterinfo/gossip'
+import { gossipRules } from '@tsq/gossip'
 import { resolveOptions } from '@tsq/daemon'
 import { type Command, runCommand, type Service } from '@tsq/daemon/command'
 import { nsqadminOptions, nsqadminRules } from '@tsq/nsqadmin'

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
-const BACKUP = 'nsqd/dist/src/cluster-backup'
-const COMPACTION = 'nsqd/dist/src/replication/compaction'
+const BACKUP = 'cluster/dist/src/backup'
+const COMPACTION = 'cluster/dist/src/replication/compaction'
 
 const caughtBy =
   (test: string) =>
@@ -10,14 +10,14 @@ const caughtBy =
     file,
     text,
     replacement,
-    caughtBy: `packages/nsqd/test/${test}.test.ts`,
+    caughtBy: `packages/${test}.test.ts`,
   })
-const backup = caughtBy('cluster-backup/backup')
-const restore = caughtBy('cluster-backup/restore')
-const otherTopics = caughtBy('cluster-backup/other-topics')
-const snapshots = caughtBy('cluster-backup/snapshots')
-const node = caughtBy('cluster/restored-node')
-const space = caughtBy('replication/compaction/distributions')
+const backup = caughtBy('nsqd/test/cluster-backup/backup')
+const restore = caughtBy('nsqd/test/cluster-backup/restore')
+const otherTopics = caughtBy('nsqd/test/cluster-backup/other-topics')
+const snapshots = caughtBy('nsqd/test/cluster-backup/snapshots')
+const node = caughtBy('nsqd/test/cluster/restored-node')
+const space = caughtBy('cluster/test/replication/compaction/distributions')
 
 /** One for each safety rule of backups and restores, and for the size of a stream. */
 export const BACKUP_MUTANTS: readonly Mutant[] = [
@@ -43,7 +43,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   ),
   snapshots(
     'reuses message ids after a snapshot',
-    'nsqd/dist/src/cluster/shards/stream-instances.js',
+    'cluster/dist/src/partitions/shards/stream-instances.js',
     'known === undefined || known.wasServed',
     'true',
   ),
@@ -67,7 +67,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   ),
   restore(
     'takes publishes during a restore',
-    'nsqd/dist/src/cluster/forwarding/router.js',
+    'cluster/dist/src/partitions/forwarding/router.js',
     '??= unfinishedRestore(entry)',
     '',
   ),
@@ -109,13 +109,13 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   ),
   node(
     'deletes a restored topic again',
-    'nsqd/dist/src/cluster/catalog/restored-node.js',
+    'cluster/dist/src/partitions/catalog/restored-node.js',
     '!this.#outranks(part, version)',
     'true',
   ),
   node(
     'lets a restore win over later deletions',
-    'nsqd/dist/src/cluster/catalog/restored-node.js',
+    'cluster/dist/src/partitions/catalog/restored-node.js',
     'version ?? catalog.get(name)',
     'catalog.get(name)',
   ),

@@ -87,7 +87,7 @@ const GATEWAY_MUTANTS: readonly Mutant[] = [
   ),
   {
     name: 'client: gateway: takes messages without a key, which then fill one partition',
-    file: 'nsqd/dist/src/cluster/forwarding/routed-publisher.js',
+    file: 'cluster/dist/src/partitions/forwarding/routed-publisher.js',
     text: 'this.partitionTag = undefined;',
     replacement: '',
     caughtBy: 'packages/nsqd/test/cluster/forwarding/partition-tags.test.ts',

@@ -15,7 +15,7 @@ import { REPLAY_MUTANTS } from './replay.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
 
 const SIMULATION = 'packages/nsqd/test/simulation/simulation.test.ts'
-const OPERATOR_ACTIONS = 'packages/nsqd/test/replication/operator-actions.test.ts'
+const OPERATOR_ACTIONS = 'packages/cluster/test/replication/operator-actions.test.ts'
 const SCORES_OVER_TIME = 'packages/feeds/test/rank/time.test.ts'
 const RANKED_PAGES = 'packages/feeds/test/rank/pages.test.ts'
 
@@ -160,49 +160,49 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lets two nodes own one stream',
-    file: 'nsqd/dist/src/replication/stream/fenced-appender.js',
+    file: 'cluster/dist/src/replication/stream/fenced-appender.js',
     text: 'if (found.number !== expected || !isSameRecord(found.record, record))',
     replacement: 'if (false)',
-    caughtBy: 'packages/nsqd/test/replication/stream/fenced-appender.test.ts',
+    caughtBy: 'packages/cluster/test/replication/stream/fenced-appender.test.ts',
   },
   {
     name: 'drops unreplicated messages on takeover',
-    file: 'nsqd/dist/src/replication/primary/coverage.js',
+    file: 'cluster/dist/src/replication/primary/coverage.js',
     text: 'isContinuous ? topic.end() : covered.end',
     replacement: 'topic.end()',
     caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: 'drops imported topics on takeover',
-    file: 'nsqd/dist/src/replication/primary/coverage.js',
+    file: 'cluster/dist/src/replication/primary/coverage.js',
     text: 'coverage.topics.get(epoch);',
     replacement: 'coverage.topics.get(epoch) ?? { end: topic.end(), channels: new Map() };',
     caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: 'drops a local replay on takeover',
-    file: 'nsqd/dist/src/replication/primary/coverage.js',
+    file: 'cluster/dist/src/replication/primary/coverage.js',
     text: 'streamIndex.missing(topic, topicIndex.end).length === 0',
     replacement: 'true',
     caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: 'resumes its stream although its data is an old backup',
-    file: 'nsqd/dist/src/replication/primary/divergence.js',
+    file: 'cluster/dist/src/replication/primary/divergence.js',
     text: 'hasData && term > this.#term',
     replacement: 'false',
     caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: "lets a copied data path take over a live node's stream",
-    file: 'nsqd/dist/src/replication/primary/liveness.js',
+    file: 'cluster/dist/src/replication/primary/liveness.js',
     text: 'now?.key === owner.key',
     replacement: 'false',
     caughtBy: OPERATOR_ACTIONS,
   },
   {
     name: 'resumes a stream that has lost records',
-    file: 'nsqd/dist/src/replication/primary/primary-stream.js',
+    file: 'cluster/dist/src/replication/primary/primary-stream.js',
     text: 'hasLostSince(ownerRecord, streamName, coverage.lastRecord)',
     replacement: 'false',
     caughtBy: OPERATOR_ACTIONS,

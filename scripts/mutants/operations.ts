@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const CLUSTER = 'nsqd/dist/src/cluster'
+const CLUSTER = 'cluster/dist/src/partitions'
 
 function mutantsCaughtBy(caughtBy: string) {
   return (name: string, file: string, text: string, replacement: string): Mutant => {

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
-const CLUSTER = 'nsqd/dist/src/cluster'
-const STREAM = 'nsqd/dist/src/replication/stream'
+const CLUSTER = 'cluster/dist/src/partitions'
+const STREAM = 'cluster/dist/src/replication/stream'
 
 const caughtBy =
   (test: string) =>
@@ -10,15 +10,15 @@ const caughtBy =
     file,
     text,
     replacement,
-    caughtBy: `packages/nsqd/test/${test}.test.ts`,
+    caughtBy: `packages/${test}.test.ts`,
   })
-const leadership = caughtBy('cluster/shards/leadership')
-const handover = caughtBy('cluster/shards/handover')
-const fullDisk = caughtBy('cluster/full-disk')
-const forwarder = caughtBy('cluster/forwarding/forwarder')
-const retransmission = caughtBy('cluster/peers/retransmission')
-const fallback = caughtBy('cluster/direct/fallback.full')
-const damaged = caughtBy('replication/reading/damaged-replicas')
+const leadership = caughtBy('nsqd/test/cluster/shards/leadership')
+const handover = caughtBy('nsqd/test/cluster/shards/handover')
+const fullDisk = caughtBy('nsqd/test/cluster/full-disk')
+const forwarder = caughtBy('nsqd/test/cluster/forwarding/forwarder')
+const retransmission = caughtBy('cluster/test/partitions/peers/retransmission')
+const fallback = caughtBy('nsqd/test/cluster/direct/fallback.full')
+const damaged = caughtBy('cluster/test/replication/reading/damaged-replicas')
 
 /** One for each safety rule of partitioned topics. */
 export const PARTITION_MUTANTS: readonly Mutant[] = [
@@ -43,13 +43,13 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   },
   damaged(
     'treats a record as lost when one replica lacks it',
-    'nsqd/dist/src/replication/reading/record-fetcher.js',
+    'cluster/dist/src/replication/reading/record-fetcher.js',
     'await this.#context.replicaStreams.recover(this.#streamName, number)',
     "await this.#context.replicaStreams.recover(this.#streamName, number).then((found) => 'cause' in found ? found : { cause: 'lost', end: number + 1 })",
   ),
   leadership(
     'leads from an incomplete local copy',
-    'nsqd/dist/src/replication/term/stream-restore.js',
+    'cluster/dist/src/replication/term/stream-restore.js',
     'readInto(this.folder, number)',
     'readInto(this.folder, Math.max(1, number - 3))',
   ),
@@ -91,7 +91,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   ),
   handover(
     'gives handlers no grace period',
-    'nsqd/dist/src/running-handlers.js',
+    'broker/dist/src/running-handlers.js',
     'clock.now() + graceMs',
     'clock.now()',
   ),
@@ -150,7 +150,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: `${CLUSTER}/peers/retransmission.js`,
     text: 'number <= last.number',
     replacement: 'number === last.number',
-    caughtBy: 'packages/nsqd/test/cluster/peers/retransmission.test.ts',
+    caughtBy: 'packages/cluster/test/partitions/peers/retransmission.test.ts',
   },
   fallback(
     'resends a batch whose direct connection broke',
@@ -178,7 +178,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: `${CLUSTER}/direct/tls-network.js`,
     text: 'rejectUnauthorized: true',
     replacement: 'rejectUnauthorized: false',
-    caughtBy: 'packages/nsqd/test/cluster/direct/tls-network.test.ts',
+    caughtBy: 'packages/cluster/test/partitions/direct/tls-network.test.ts',
   },
   leadership(
     'redelivers dead-lettered messages after a failover',

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import type { NatsLink } from '@tsq/nsqd/nats'
+import type { NatsLink } from '@tsq/cluster/nats'
 import { seizeStream } from '@tsq/nsqd/testing'
 
 import { timeUntil } from '../../cluster/time-until.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 
 import { Consumer, Producer } from '@tsq/client'
-import { type ReplicaTopic, replicaTopics } from '@tsq/nsqd/testing'
+import { type ReplicaTopic, replicaTopics } from '@tsq/cluster/testing'
 import { until } from '@tsq/testing'
 import type { ReplicatedCluster, ReplicatedNode } from '@tsq/testing/cluster'
 

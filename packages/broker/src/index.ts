@@ -122,3 +122,6 @@ export {
 } from './topic-folder.ts'
 export type { NamedState, TopicState } from './topic-folder.ts'
 export type { ClosedTopic } from './topic/closed-topic.ts'
+export { decodeRestored, encodeRestored, RESTORED_FILE } from './restored/restored-file.ts'
+export type { RestoredVersions } from './restored/restored-file.ts'
+export { allParts, finishHandlers, runningHandlers, waitOutGrace } from './running-handlers.ts'

@@ -16,7 +16,7 @@ import {
   text,
   textList,
 } from '@tsq/daemon'
-import { postgresUrlProblem } from '@tsq/daemon/postgres'
+import { postgresUrlProblem } from '@tsq/postgres'
 
 import { Groups } from './groups.ts'
 import { originProblem } from './http/cors.ts'

@@ -1,14 +1,12 @@
 import type { SecureContextOptions } from 'node:tls'
 
+import { explainMissingLibrary, listOf, natsOptionsOf, type Replication } from '@tsq/cluster'
 import type { Logger } from '@tsq/daemon'
 
 import type { NsqdOptions } from './options/options.ts'
 import { DiskSpace } from './stats/disk-space.ts'
 import { NodeFiles } from './system/node-files.ts'
 import { VERSION_TEXT } from './version.ts'
-import { explainMissingLibrary, natsOptionsOf } from './replication/connecting.ts'
-import { listOf } from './replication/options.ts'
-import type { Replication } from './cluster/replication.ts'
 
 const RESERVED_SHARE = 0.1
 const MAX_RESERVED_BYTES = 1024 ** 3
@@ -31,10 +29,9 @@ export async function replicationFor(
   logger: Logger,
 ): Promise<Replication | undefined> {
   if (options.replicateTo === '') return undefined
-  const [{ Replication: Started }, { TlsNetwork }, { connectNats }] = await Promise.all([
-    import('./cluster/replication.ts'),
-    import('./cluster/direct/tls-network.ts'),
-    import('./replication/nats/nats.ts').catch(explainMissingLibrary),
+  const [{ Replication: Started, TlsNetwork }, { connectNats }] = await Promise.all([
+    import('@tsq/cluster/node'),
+    import('@tsq/cluster/nats').catch(explainMissingLibrary),
   ])
   const { dataPath, nodeId } = options
   const disk = new DiskSpace(dataPath)

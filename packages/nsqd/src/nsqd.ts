@@ -1,8 +1,9 @@
 import os from 'node:os'
 import type { SecureContextOptions } from 'node:tls'
 
-import { Broker, TimeSlicer } from '@tsq/broker'
-import { gossipFor, type GossipMember } from '@tsq/clusterinfo/gossip'
+import { allParts, Broker, runningHandlers, TimeSlicer, waitOutGrace } from '@tsq/broker'
+import { type Replication, warnOfMissingPartitions } from '@tsq/cluster'
+import { gossipFor, type GossipMember } from '@tsq/gossip'
 import {
   clientCertificateGate,
   ConnectionMemory,
@@ -29,7 +30,6 @@ import { Access, type LoadedUsers, loadUsers } from './auth/access.ts'
 import { HttpAuth } from './auth/http-auth.ts'
 import { stayAlive, SystemClock } from './system/system-clock.ts'
 import { type DescriptorShares, shareDescriptors } from './system/descriptors.ts'
-import { warnOfMissingPartitions } from './cluster/missing-partitions.ts'
 import { Drain } from './drain.ts'
 import { warnOfLostOptions } from './embedded/saved-options.ts'
 import { gossipIdentity } from './gossip/identity.ts'
@@ -46,8 +46,6 @@ import { NodeFiles } from './system/node-files.ts'
 import { Lookupds } from './lookup/lookupds.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from './options/options.ts'
 import { type NodeAddresses, replicationFor } from './load-replication.ts'
-import type { Replication } from './cluster/replication.ts'
-import { allParts, runningHandlers, waitOutGrace } from './running-handlers.ts'
 import { type Configured, readConfigured, ScheduleService } from './schedules/service.ts'
 import { DiskSpace } from './stats/disk-space.ts'
 import { Lags } from './stats/lag.ts'

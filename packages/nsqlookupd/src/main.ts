@@ -1,4 +1,4 @@
-import { gossipRules } from '@tsq/clusterinfo/gossip'
+import { gossipRules } from '@tsq/gossip'
 import { runDaemon } from '@tsq/daemon'
 
 import { Nsqlookupd } from './nsqlookupd.ts'

@@ -1,6 +1,6 @@
 import os from 'node:os'
 
-import { gossipFor, type GossipMember, gossipRules } from '@tsq/clusterinfo/gossip'
+import { gossipFor, type GossipMember, gossipRules } from '@tsq/gossip'
 import {
   backgroundTimers,
   clientCertificateGate,

@@ -1,6 +1,6 @@
 import os from 'node:os'
 
-import { gossipOptions } from '@tsq/clusterinfo/gossip'
+import { gossipOptions } from '@tsq/gossip'
 import {
   connectionBytesOption,
   defineOptions,

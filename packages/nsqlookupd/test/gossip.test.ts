@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
-import { gossipFor } from '@tsq/clusterinfo/gossip'
+import { gossipFor } from '@tsq/gossip'
 import { silentLogger } from '@tsq/daemon'
 import { until } from '@tsq/testing'
 

@@ -68,11 +68,11 @@ export type {
   ScheduleTable,
   TopicSettings,
 } from './open-broker.ts'
-export { Outbox } from './outbox/outbox.ts'
-export type { OutboxMessageOptions, OutboxOptions } from './outbox/outbox.ts'
-export { startOutboxRelay } from './outbox/relay/start-relay.ts'
-export type { OutboxRelay, OutboxRelayOptions } from './outbox/relay/start-relay.ts'
-export type { OutboxClient, OutboxTransaction } from './outbox/transactions.ts'
+export { Outbox } from '@tsq/outbox'
+export type { OutboxMessageOptions, OutboxOptions } from '@tsq/outbox'
+export { startOutboxRelay } from '@tsq/outbox'
+export type { OutboxRelay, OutboxRelayOptions } from '@tsq/outbox'
+export type { OutboxClient, OutboxTransaction } from '@tsq/outbox'
 export { Admin, AdminError } from '@tsq/clusterinfo/admin'
 export type {
   AdminErrorCode,

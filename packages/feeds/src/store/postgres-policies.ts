@@ -2,12 +2,7 @@
 // may well let all of them pass, so then each statement is checked instead.
 
 import type { Logger } from '@tsq/daemon'
-import {
-  policyEffect,
-  type Query,
-  type Queryable,
-  unindexedPolicyEffect,
-} from '@tsq/daemon/postgres'
+import { policyEffect, type Query, type Queryable, unindexedPolicyEffect } from '@tsq/postgres'
 
 const REMEDY = 'give this role a policy FOR ALL USING (true)'
 

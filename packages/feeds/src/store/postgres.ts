@@ -9,7 +9,7 @@ import {
   type PostgresPool,
   type Query,
   skippedRowsOf,
-} from '@tsq/daemon/postgres'
+} from '@tsq/postgres'
 import type * as Postgres from 'pg'
 
 import { Policies } from './postgres-policies.ts'

@@ -1,4 +1,4 @@
-import { directoryRoutes, type GossipMember } from '@tsq/clusterinfo/gossip'
+import { directoryRoutes, type GossipMember } from '@tsq/gossip'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import { paramsOf } from '../http/params.ts'

@@ -1,5 +1,5 @@
 import type { Channel, Topic, TopicWatcher } from '@tsq/broker'
-import type { GossipMember } from '@tsq/clusterinfo/gossip'
+import type { GossipMember } from '@tsq/gossip'
 
 /** Announces this node's topic and channel changes over gossip, and passes each event to the next watcher. */
 export class GossipTopicWatcher implements TopicWatcher {

@@ -1,7 +1,7 @@
 import type { SecureContextOptions } from 'node:tls'
 
 import type { Channel, Clock, Topic, TopicWatcher } from '@tsq/broker'
-import type { GossipMember } from '@tsq/clusterinfo/gossip'
+import type { GossipMember } from '@tsq/gossip'
 import type { HttpClient, Logger } from '@tsq/daemon'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 

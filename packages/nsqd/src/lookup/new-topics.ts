@@ -1,5 +1,5 @@
 import type { Clock, Topic } from '@tsq/broker'
-import type { GossipMember } from '@tsq/clusterinfo/gossip'
+import type { GossipMember } from '@tsq/gossip'
 import { type ChannelName, formatDuration, parseChannelName } from '@tsq/protocol'
 
 /** The most channels that a new topic gets, however many an nsqlookupd returns. */

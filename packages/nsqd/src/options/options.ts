@@ -3,7 +3,8 @@ import os from 'node:os'
 import { crc32 } from 'node:zlib'
 
 import { BROKER_DEFAULTS } from '@tsq/broker'
-import { gossipOptions, gossipRules } from '@tsq/clusterinfo/gossip'
+import { replicationOptions, replicationRules } from '@tsq/cluster'
+import { gossipOptions, gossipRules } from '@tsq/gossip'
 import {
   addressList,
   boolean,
@@ -28,7 +29,6 @@ import { statisticsOptions, statisticsRules } from '../stats/options.ts'
 import { authUrl } from '../auth/auth-url.ts'
 import { AUTH, requiresAuth, userOptions } from '../auth/options.ts'
 import { lookupOptions, lookupRules } from '../lookup/options.ts'
-import { replicationOptions, replicationRules } from '../replication/options.ts'
 import { schedulesOption } from '../schedules/options.ts'
 import { tlsOptions } from '../tls/options.ts'
 import { topologyOptions } from '../topology.ts'

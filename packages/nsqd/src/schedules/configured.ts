@@ -3,11 +3,11 @@
 import os from 'node:os'
 
 import type { Logger } from '@tsq/broker'
+import type { Definition } from '@tsq/cluster/catalog'
 import { hostPort, StartupError } from '@tsq/daemon'
 
 import type { NsqdOptions } from '../options/options.ts'
 import { checkName, parseDefinition } from './definition.ts'
-import type { Definition } from './entry.ts'
 import { ScheduleError } from './error.ts'
 
 const EVERY_NODE = '*'

@@ -1,5 +1,6 @@
 // What a user says of a schedule, and its validation.
 
+import type { Definition } from '@tsq/cluster/catalog'
 import { nearest } from '@tsq/daemon'
 import {
   checkHeaders,
@@ -15,7 +16,6 @@ import {
 } from '@tsq/protocol'
 
 import { endsWithYear, YEAR_ADVICE } from './doubts.ts'
-import type { Definition } from './entry.ts'
 import { ScheduleError } from './error.ts'
 import { cronTimetable, intervalTimetable, type Timetable } from './timetable.ts'
 

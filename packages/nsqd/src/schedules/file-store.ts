@@ -9,8 +9,7 @@ import {
   type LogFiles,
   type Logger,
 } from '@tsq/broker'
-
-import type { CatalogStore, StoredValue } from '../replication/transport.ts'
+import type { CatalogStore, StoredValue } from '@tsq/cluster/catalog'
 
 const SUFFIX = '.json'
 

@@ -1,12 +1,11 @@
 // Which log takes a schedule's message, and whether this node writes that log. The node that does is the schedule's owner.
 
 import { type Broker, Partitioner, PublishFailure, type TopicPart } from '@tsq/broker'
+import { type Coordinator, settingsOf, unfinishedRestore } from '@tsq/cluster'
+import type { Tenure } from '@tsq/cluster/catalog'
 import { EPOCH_LIMIT, HEADERS_LENGTH_BYTES, idPrefix, type TopicName } from '@tsq/protocol'
 
-import { settingsOf, unfinishedRestore } from '../cluster/catalog/entry.ts'
-import type { Coordinator } from '../cluster/coordinator.ts'
 import type { ScheduledMessage } from './definition.ts'
-import type { Tenure } from './entry.ts'
 
 /** With replication, this shard has a log of each unpartitioned topic that has schedules. */
 export const SCHEDULES_SHARD = 0

@@ -3,13 +3,20 @@
 import { isDeepStrictEqual } from 'node:util'
 
 import type { Broker, LogFiles } from '@tsq/broker'
+import type { Coordinator } from '@tsq/cluster'
+import {
+  advance,
+  Catalog,
+  type CatalogStore,
+  changed,
+  type Definition,
+  pause,
+  retryForever,
+  type ScheduleEntry,
+  SCHEDULES,
+} from '@tsq/cluster/catalog'
 import type { TopicName } from '@tsq/protocol'
 
-import { Catalog } from '../cluster/catalog/catalog.ts'
-import type { Coordinator } from '../cluster/coordinator.ts'
-import { pause, retryForever } from '../replication/retry.ts'
-import type { CatalogStore } from '../replication/transport.ts'
-import { advance, changed, type Definition, type ScheduleEntry, SCHEDULES } from './entry.ts'
 import { ScheduleError } from './error.ts'
 import { FileStore } from './file-store.ts'
 import { localLogs, SCHEDULES_SHARD, shardLogs } from './logs.ts'

@@ -1,7 +1,8 @@
 // What a schedule does next, including the policies for missed runs.
 
+import type { Definition, ScheduleEntry } from '@tsq/cluster/catalog'
+
 import { timetableOf } from './definition.ts'
-import type { Definition, ScheduleEntry } from './entry.ts'
 import { lastDue, type Timetable } from './timetable.ts'
 
 /** A run that is later than this is missed. A failover or a restart takes less, and so costs no run. */

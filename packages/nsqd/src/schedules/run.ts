@@ -7,11 +7,10 @@
 // After a crash, the log's next writer does step 3. See ADR 26.
 
 import type { AckWaiter, Clock, Logger, TopicPart } from '@tsq/broker'
+import { advance, type Catalog, changed, type Run, type ScheduleEntry } from '@tsq/cluster/catalog'
 import type { TopicName } from '@tsq/protocol'
 
-import type { Catalog } from '../cluster/catalog/catalog.ts'
 import { messageOf, type ScheduledMessage } from './definition.ts'
-import { advance, changed, type Run, type ScheduleEntry } from './entry.ts'
 import type { LogAccess, Logs } from './logs.ts'
 import { type Plan, planOf } from './plan.ts'
 

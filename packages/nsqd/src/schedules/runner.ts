@@ -1,4 +1,5 @@
-import type { ScheduleEntry } from './entry.ts'
+import type { ScheduleEntry } from '@tsq/cluster/catalog'
+
 import { clockProblem, nextDueMs } from './plan.ts'
 import { type RunContext, step } from './run.ts'
 

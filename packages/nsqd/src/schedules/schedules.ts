@@ -1,11 +1,16 @@
 import { isDeepStrictEqual } from 'node:util'
 
+import {
+  changed,
+  Deadline,
+  type Definition,
+  type ScheduleEntry,
+  SCHEDULES,
+} from '@tsq/cluster/catalog'
 import type { TopicName } from '@tsq/protocol'
 
-import { Deadline } from '../cluster/deadline.ts'
 import { checkName, hasSameTiming, parseDefinition } from './definition.ts'
 import { doubtsOf } from './doubts.ts'
-import { changed, type Definition, type ScheduleEntry, SCHEDULES } from './entry.ts'
 import { ScheduleError } from './error.ts'
 import { clockProblem, isAhead } from './plan.ts'
 import { type RunContext, shardOf } from './run.ts'

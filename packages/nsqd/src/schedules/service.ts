@@ -1,11 +1,11 @@
 import path from 'node:path'
 
 import { type Broker, type LogFiles, type Logger, SCHEDULES_FOLDER } from '@tsq/broker'
+import type { Replication } from '@tsq/cluster'
+import type { Definition } from '@tsq/cluster/catalog'
 import { withTimeout } from '@tsq/daemon'
 
-import type { Replication } from '../cluster/replication.ts'
 import type { NsqdOptions } from '../options/options.ts'
-import type { Definition } from './entry.ts'
 import type { OpenContext, OpenSchedules } from './open.ts'
 import type { Schedules } from './schedules.ts'
 

@@ -1,8 +1,8 @@
+import type { ScheduleEntry } from '@tsq/cluster/catalog'
 import { formatDuration } from '@tsq/protocol'
 
 import { timetableOf } from './definition.ts'
 import { doubtsOf } from './doubts.ts'
-import type { ScheduleEntry } from './entry.ts'
 import type { Logs } from './logs.ts'
 import { shardOf } from './run.ts'
 import { dueTimes } from './timetable.ts'

@@ -1,13 +1,10 @@
 // What `/stats` and the metrics show of partitioned topics.
 
 import type { Topic, TopicPart } from '@tsq/broker'
+import { allPartitions, type Coordinator, type KnownBacklog, type StandbyState } from '@tsq/cluster'
 import type { PartitionSnapshot, TopicSnapshot } from '@tsq/clusterinfo/stats'
 
 import type { Lags } from './lag.ts'
-import { allPartitions } from '../cluster/catalog/entry.ts'
-import type { Coordinator } from '../cluster/coordinator.ts'
-import type { KnownBacklog } from '../cluster/peers/backlogs.ts'
-import type { StandbyState } from '../cluster/shards/standbys.ts'
 
 /** What this node adds to a topic's depths for the partitions without a leader. */
 export interface StaleDepths {

@@ -1,4 +1,10 @@
 import type { Broker, ConsumerChannel, Topic } from '@tsq/broker'
+import {
+  type Coordinator,
+  missingPartitions,
+  replicationSnapshot,
+  type ReplicationView,
+} from '@tsq/cluster'
 import type {
   ClientSnapshot,
   FailingSchedule,
@@ -12,9 +18,6 @@ import { processStats } from '@tsq/daemon'
 
 import { isRestoring, partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
 import type { Lag, Lags } from './lag.ts'
-import { replicationSnapshot, type ReplicationView } from '../replication/stats.ts'
-import type { Coordinator } from '../cluster/coordinator.ts'
-import { missingPartitions } from '../cluster/missing-partitions.ts'
 import type { Session } from '../session/session.ts'
 import type { DiskSpace } from './disk-space.ts'
 import { latencySnapshot } from './latency.ts'

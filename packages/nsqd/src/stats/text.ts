@@ -1,9 +1,9 @@
 import type { Steps } from '@tsq/broker'
+import { replicationLines } from '@tsq/cluster'
 import type { ChannelSnapshot, ClientSnapshot, TopicSnapshot } from '@tsq/clusterinfo/stats'
-import type { GossipView } from '@tsq/clusterinfo/gossip'
+import type { GossipView } from '@tsq/gossip'
 import { formatGoDuration } from '@tsq/daemon'
 
-import { replicationLines } from '../replication/stats.ts'
 import { latencyText } from './latency.ts'
 import { LongText } from './long-text.ts'
 import type { StatsInSteps } from './snapshot.ts'

@@ -4,12 +4,12 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 
+import { BackupError } from '@tsq/cluster'
+import { summarize, verifyClusterBackup } from '@tsq/cluster/backup'
+import { BackupTool } from '@tsq/cluster/testing'
 import { Random, SEED } from '@tsq/testing'
 
-import { BackupError } from '../../src/cluster-backup/envelope.ts'
-import { summarize, verifyClusterBackup } from '../../src/cluster-backup/saved.ts'
 import { verifyBackup } from '../../src/offline/backup/restore.ts'
-import { BackupTool } from '../cluster/backup-tool.ts'
 import { TOPIC } from '../cluster/simulation/clients.ts'
 import { clusterWith, subscribe } from '../cluster/support.ts'
 import {

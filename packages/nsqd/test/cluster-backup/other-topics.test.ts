@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { settingsOf } from '@tsq/cluster'
+import { BackupTool } from '@tsq/cluster/testing'
 import { type ChannelName, type TopicName } from '@tsq/protocol'
 
-import { settingsOf } from '../../src/cluster/catalog/entry.ts'
-import { BackupTool } from '../cluster/backup-tool.ts'
 import { TOPIC } from '../cluster/simulation/clients.ts'
 import type { SimulatedCluster } from '../cluster/simulation/cluster.ts'
 import { CHANNEL, clusterWith, idsOf, leaderOf, subscribe } from '../cluster/support.ts'

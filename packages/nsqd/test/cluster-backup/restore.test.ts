@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { locateMessage } from '@tsq/broker'
+import { BackupTool } from '@tsq/cluster/testing'
 
-import { BackupTool } from '../cluster/backup-tool.ts'
 import { send } from '../cluster/operator.ts'
 import { TOPIC } from '../cluster/simulation/clients.ts'
 import { CHANNEL, clusterWith, leaderOf, publishTo } from '../cluster/support.ts'

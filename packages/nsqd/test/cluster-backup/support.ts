@@ -1,9 +1,8 @@
 import assert from 'node:assert/strict'
 
+import { BackupTool, type ClusterRestoreOptions } from '@tsq/cluster/testing'
 import { SEED } from '@tsq/testing'
 
-import type { ClusterRestoreOptions } from '../../src/cluster-backup/restore.ts'
-import { BackupTool } from '../cluster/backup-tool.ts'
 import { TOPIC } from '../cluster/simulation/clients.ts'
 import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
 import { CHANNEL, publishTo } from '../cluster/support.ts'

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { STAND_DOWN_MS } from '@tsq/cluster/testing'
 import type { TopicName } from '@tsq/protocol'
 
-import { STAND_DOWN_MS } from '../../src/cluster/departure.ts'
 import { TOPIC } from './simulation/clients.ts'
 import type { SimulatedCluster } from './simulation/cluster.ts'
 import { clusterWith, publishTo } from './support.ts'

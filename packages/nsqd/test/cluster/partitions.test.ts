@@ -4,14 +4,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { MemoryBroker } from '@tsq/broker/testing'
+import { ChangeRefused } from '@tsq/cluster'
+import { MemoryCatalog, TestNode } from '@tsq/cluster/testing'
 import type { ChannelName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
-import { ChangeRefused } from '../../src/cluster/errors.ts'
-import { TestNode } from '../replication/nodes.ts'
 import { TOPIC } from './simulation/clients.ts'
 import { SimulatedCluster } from './simulation/cluster.ts'
-import { MemoryCatalog } from './simulation/nats.ts'
 import type { SimulatedNode } from './simulation/node.ts'
 
 const channel = 'c' as ChannelName

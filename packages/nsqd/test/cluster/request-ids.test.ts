@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { channelIn, settingsOf } from '@tsq/cluster'
+import { beginChange, emptyEntry } from '@tsq/cluster/testing'
 import type { TopicName } from '@tsq/protocol'
 
-import { beginChange } from '../../src/cluster/catalog/changes.ts'
-import { channelIn, emptyEntry, settingsOf } from '../../src/cluster/catalog/entry.ts'
 import { consume, publish } from '../cluster-backup/support.ts'
 import { type RequestOptions, send } from './operator.ts'
 import { TOPIC } from './simulation/clients.ts'

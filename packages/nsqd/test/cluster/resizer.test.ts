@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 
+import { ChangeRefused, ResizeFailed } from '@tsq/cluster'
+import type { Settings } from '@tsq/cluster/testing'
 import type { TopicName } from '@tsq/protocol'
 
-import type { Settings } from '../../src/cluster/catalog/changes.ts'
-import { ChangeRefused, ResizeFailed } from '../../src/cluster/errors.ts'
 import { TOPIC } from './simulation/clients.ts'
 import type { SimulatedCluster } from './simulation/cluster.ts'
 import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from './support.ts'

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { encodeRestored, RESTORED_FILE } from '@tsq/broker'
 import { SEED } from '@tsq/testing'
 
-import { encodeRestored, RESTORED_FILE } from '../../src/offline/backup/restored-file.ts'
 import { TOPIC } from './simulation/clients.ts'
 import { SimulatedCluster } from './simulation/cluster.ts'
 import type { SimulatedNode } from './simulation/node.ts'

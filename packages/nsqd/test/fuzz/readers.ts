@@ -15,12 +15,12 @@ import {
   UnsettledMessages,
 } from '@tsq/broker'
 import { MemoryBroker } from '@tsq/broker/testing'
+import { ENTRY, readRecord, RecordBuffer } from '@tsq/cluster/testing'
 import { HttpError, withDefaults } from '@tsq/daemon'
 import { batch, damage, type Random } from '@tsq/testing'
 
 import { checkBinary, splitLines } from '../../src/http/publish/mpub-body.ts'
 import { nsqdOptions } from '../../src/options/options.ts'
-import { ENTRY, readRecord, RecordBuffer } from '../../src/replication/record/record.ts'
 import { DeflateLayer } from '../../src/tcp/layers/deflate-layer.ts'
 import { SnappyLayer } from '../../src/tcp/layers/snappy-layer.ts'
 

@@ -4,7 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import { suite, test, type TestContext } from 'node:test'
 
-import type { GossipView } from '@tsq/clusterinfo/gossip'
+import type { GossipView } from '@tsq/gossip'
 import { Client, findFreePort, until } from '@tsq/testing'
 
 import type { Nsqd, NsqdOptions } from '../../src/index.ts'

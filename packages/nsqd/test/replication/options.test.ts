@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { topicFilter } from '@tsq/cluster/testing'
 import { resolveOptions } from '@tsq/daemon'
 
 import { nsqdOptions } from '../../src/index.ts'
-import { topicFilter } from '../../src/replication/options.ts'
 
 test('--replicated-topics matches whole names, and dead letters are always replicated', () => {
   const isReplicated = topicFilter('orders, billing-*')

@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { ADOPTED_MS, bodies, pass, TestNode, twoNodes } from '@tsq/cluster/testing'
 import { Admin } from '@tsq/clusterinfo/admin'
 import { TRANSPORT, type Transport } from '@tsq/clusterinfo'
 import { TimeSlicer } from '@tsq/broker'
 
 import { adminRoutes } from '../../src/http/admin/admin-routes.ts'
-import { ADOPTED_MS, bodies, pass, TestNode, twoNodes } from './nodes.ts'
 
 function adminOf(nodes: Readonly<Record<string, TestNode>>) {
   const transport: Transport = {

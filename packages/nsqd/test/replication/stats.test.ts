@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 
+import { messagesLeft, SettledStreams } from '@tsq/cluster/testing'
 import type { StatsSnapshot } from '@tsq/clusterinfo/stats'
 
 import type { Nsqd } from '../../src/nsqd.ts'
-import { SettledStreams } from '../../src/replication/adoption/settled.ts'
-import { messagesLeft } from '../../src/replication/stats.ts'
 import { get, post } from '../support/http.ts'
 import { runNsqd } from '../support/nsqd.ts'
 import { adoptedStream, fakeReplication, replicationMetricsText } from '../support/replication.ts'

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 
 import { ManualClock } from '@tsq/broker'
 import { MemoryBroker } from '@tsq/broker/testing'
+import { emptyDisk } from '@tsq/cluster/testing'
 import type { ChannelName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
@@ -12,7 +13,6 @@ import { parseDefinition } from '../../src/schedules/definition.ts'
 import { ScheduleService } from '../../src/schedules/service.ts'
 import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
 import { leaderOf } from '../cluster/support.ts'
-import { emptyDisk } from '../replication/disks.ts'
 import { collect, schedulesOf, startWithSchedules } from './simulation/scenario.ts'
 
 const JOB = { name: 'job' }

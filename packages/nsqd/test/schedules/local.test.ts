@@ -12,11 +12,11 @@ import {
   SCHEDULES_FOLDER,
 } from '@tsq/broker'
 import { FaultyFiles, MemoryBroker, noSpace } from '@tsq/broker/testing'
+import { emptyDisk, HARSHEST_CUT } from '@tsq/cluster/testing'
 
 import { parseDefinition } from '../../src/schedules/definition.ts'
 import type { Schedules } from '../../src/schedules/schedules.ts'
 import { ScheduleService } from '../../src/schedules/service.ts'
-import { emptyDisk, HARSHEST_CUT } from '../replication/disks.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

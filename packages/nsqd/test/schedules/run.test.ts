@@ -3,16 +3,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { Catalog, changed, SCHEDULES } from '@tsq/cluster/catalog'
+import { MemoryCatalog } from '@tsq/cluster/testing'
 import type { TopicName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
-import { Catalog } from '../../src/cluster/catalog/catalog.ts'
 import { parseDefinition } from '../../src/schedules/definition.ts'
-import { changed, SCHEDULES } from '../../src/schedules/entry.ts'
 import { localLogs } from '../../src/schedules/logs.ts'
 import { step } from '../../src/schedules/run.ts'
 import { SimulatedCluster } from '../cluster/simulation/cluster.ts'
-import { MemoryCatalog } from '../cluster/simulation/nats.ts'
 import type { SimulatedNode } from '../cluster/simulation/node.ts'
 import { leaderOf, untilStored } from '../cluster/support.ts'
 import { collect, schedulesOf, startWithSchedules } from './simulation/scenario.ts'

@@ -1,12 +1,6 @@
 // Helpers for tests outside this package, such as those that inspect or claim replica streams. Never published.
 
-export { batchesIn } from './batches-in.ts'
-export type { RecordBatch } from './batches-in.ts'
-export { replicaTopics } from './replica-topics.ts'
-export type { ReplicaTopic } from './replica-topics.ts'
 export { seizeStream } from './seize-stream.ts'
-export { checkStreamContract } from './stream-contract.ts'
-export type { StreamDamage } from './stream-contract.ts'
 export type { Transport, TransportEvents } from '../../src/session/transport.ts'
 export { MemoryNsqd } from './memory-nsqd.ts'
 export { ACTIONS as CLUSTER_ACTIONS } from '../cluster/simulation/actions/index.ts'

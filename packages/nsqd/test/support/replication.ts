@@ -1,7 +1,8 @@
 import { Histogram } from '@tsq/broker'
+import type { ReplicationView } from '@tsq/cluster'
+import type { AdoptedStream } from '@tsq/cluster/testing'
 import { Metrics } from '@tsq/daemon'
 
-import type { AdoptedStream, ReplicationView } from '../../src/replication/stats.ts'
 import { replicationMetrics } from '../../src/stats/metrics/replication-metrics.ts'
 
 /** A node that replicates only `orders`, and has adopted the backlog of node b1. */

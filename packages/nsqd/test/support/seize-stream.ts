@@ -1,8 +1,6 @@
+import { claimStream, lastOwnerOf, type ReplicaStreams } from '@tsq/cluster/testing'
 import { seededBytes } from '@tsq/testing'
 
-import type { ReplicaStreams } from '../../src/replication/stream/replica-streams.ts'
-import { claimStream } from '../../src/replication/term/claim.ts'
-import { lastOwnerOf } from '../../src/replication/term/owners.ts'
 import { SystemClock } from '../../src/system/system-clock.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { type GossipMember, nodeFields } from '@tsq/clusterinfo/gossip'
+import { type GossipMember, nodeFields } from '@tsq/gossip'
 import { goJson, hostPort } from '@tsq/daemon'
 
 import type { RegisteredNode, TopicRecord } from '../registry/records.ts'

@@ -1,4 +1,4 @@
-import { type GossipMember, gossipMetrics } from '@tsq/clusterinfo/gossip'
+import { type GossipMember, gossipMetrics } from '@tsq/gossip'
 import { Metrics, type Route } from '@tsq/daemon'
 
 import type { Registry } from '../registry/registry.ts'

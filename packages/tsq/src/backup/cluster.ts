@@ -11,7 +11,7 @@ import {
   summarize,
   verifyClusterBackup,
   withCluster,
-} from '@tsq/nsqd/cluster-backup'
+} from '@tsq/cluster/backup'
 import { formatSize } from '@tsq/protocol'
 
 import { counted, printable } from '../output.ts'

@@ -12,7 +12,7 @@ import {
   restoreBackup,
   verifyBackup,
 } from '@tsq/nsqd'
-import { connectionProblems, maxBytesOption, natsConnectionOptions } from '@tsq/nsqd/cluster-backup'
+import { connectionProblems, maxBytesOption, natsConnectionOptions } from '@tsq/cluster/backup'
 import { formatSize } from '@tsq/protocol'
 
 import { counted, printable } from '../output.ts'

@@ -13,12 +13,11 @@ import {
   versionText,
 } from '@tsq/daemon'
 import type { Service } from '@tsq/daemon/command'
+import { POOL_DEFAULTS, PRODUCER_DEFAULTS, Relay, TopicCheck } from '@tsq/outbox/relay'
 import { VERSION } from '@tsq/protocol'
 import { connectionOptionsOf } from '@tsq/tools'
 
 import { clusterOf, relayOptions, type RelayOptions, relayRules } from './options.ts'
-import { POOL_DEFAULTS, PRODUCER_DEFAULTS, Relay } from './relay/relay.ts'
-import { TopicCheck } from './relay/topic-check.ts'
 
 export const relay: Service = {
   options: relayOptions,

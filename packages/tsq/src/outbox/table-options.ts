@@ -1,8 +1,7 @@
 import { defineOptions, text } from '@tsq/daemon'
 import { CONNECTION } from '@tsq/daemon/command'
-import { postgresUrlProblem } from '@tsq/daemon/postgres'
-
-import { DEFAULT_TABLE, isTableName, TABLE_RULE } from './names.ts'
+import { DEFAULT_TABLE, isTableName, TABLE_RULE } from '@tsq/outbox/relay'
+import { postgresUrlProblem } from '@tsq/postgres'
 
 export const tableOptions = defineOptions({
   postgresUrl: text({

@@ -12,16 +12,19 @@ import {
   UsageError,
   type Verb,
 } from '@tsq/daemon/command'
+import {
+  accessTo,
+  type FailedRow,
+  FailedRows,
+  OutboxSession,
+  OutboxTable,
+  schemaSql,
+} from '@tsq/outbox/relay'
 
 import { counted, json, printable } from '../output.ts'
 import { withoutDefault } from '../selector.ts'
 import { confirm, isInteractive, safetyOptions } from '../safety.ts'
-import { accessTo } from './sql/access.ts'
-import { type FailedRow, FailedRows } from './sql/failed-rows.ts'
-import { schemaSql } from './sql/schema.ts'
-import { OutboxSession } from './sql/session.ts'
 import { tableOptions } from './table-options.ts'
-import { OutboxTable } from './sql/table.ts'
 
 const URL = '--postgres-url=postgres://app@db/shop'
 const GUIDE = 'See [the outbox guide](../../guides/messaging/outbox.md).'

@@ -15,7 +15,7 @@ const DOWNLOAD = 'https://nats.io/download'
 
 /** @throws {StartupError} if the program is missing or too old. */
 export async function checkNatsProgram(): Promise<void> {
-  const { isNatsServerTooOld, OLDEST_NATS_SERVER } = await import('@tsq/nsqd/nats')
+  const { isNatsServerTooOld, OLDEST_NATS_SERVER } = await import('@tsq/cluster/nats')
   const wanted = `${NATS_PROGRAM} ${OLDEST_NATS_SERVER} or later`
   let version: string
   try {

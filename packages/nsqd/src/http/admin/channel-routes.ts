@@ -1,7 +1,7 @@
 import type { Channel, Topic } from '@tsq/broker'
+import type { Change } from '@tsq/cluster'
 import type { HttpRequest, Route } from '@tsq/daemon'
 
-import type { Change } from '../../cluster/catalog/changes.ts'
 import { countUnfinished } from '../../unfinished.ts'
 import { changeTopic, isApplied } from './cluster-changes.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'

@@ -3,12 +3,10 @@
 import { createHash } from 'node:crypto'
 
 import type { Topic } from '@tsq/broker'
+import { type Change, ChangeRefused, hasApplied, ResizeFailed } from '@tsq/cluster'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName, parseTopicName } from '@tsq/protocol'
 
-import type { Change } from '../../cluster/catalog/changes.ts'
-import { hasApplied } from '../../cluster/catalog/entry.ts'
-import { ChangeRefused, ResizeFailed } from '../../cluster/errors.ts'
 import type { AdminHost } from '../params.ts'
 import { readersOf } from '../spec/parameter.ts'
 import { inCluster, maxPause } from '../spec/parameters.ts'

@@ -10,10 +10,10 @@ import {
   TopicFull,
   previewSeek,
 } from '@tsq/broker'
+import { seekOf } from '@tsq/cluster'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
-import { seekOf } from '../../cluster/catalog/seek.ts'
 import { changeTopic, checkCatalog, isConfirmedByShards } from './cluster-changes.ts'
 import { withSaveTimeout } from './save-timeout.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'

@@ -6,12 +6,11 @@ import {
   warningsOf,
   type RawValue,
 } from '@tsq/broker'
+import { channelIn, missingPartitions, settingsOf } from '@tsq/cluster'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 import { typographyHint } from '@tsq/protocol/values'
 
-import { channelIn, settingsOf } from '../../cluster/catalog/entry.ts'
-import { missingPartitions } from '../../cluster/missing-partitions.ts'
 import { settingProblems } from '../../options/topics.ts'
 import { changeTopic } from './cluster-changes.ts'
 import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'

@@ -1,6 +1,6 @@
+import type { Replication } from '@tsq/cluster'
 import { HttpError, type Route } from '@tsq/daemon'
 
-import type { Replication } from '../../cluster/replication.ts'
 import { isConfirmedByShards } from '../admin/cluster-changes.ts'
 
 /** Path prefixes of the routes that change topics, channels or single messages. */

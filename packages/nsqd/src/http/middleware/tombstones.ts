@@ -2,10 +2,9 @@
 // of messages for the whole cluster, so the node must know which is meant. If it cannot tell, it changes nothing.
 
 import type { Topic } from '@tsq/broker'
+import { AmbiguousDeletion, type Departure } from '@tsq/cluster'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
-import type { Departure } from '../../cluster/departure.ts'
-import { AmbiguousDeletion } from '../../cluster/errors.ts'
 import { isFromNsqadmin } from '../admin/cluster-changes.ts'
 import type { HttpHost } from '../host.ts'
 import { paramsOf } from '../params.ts'

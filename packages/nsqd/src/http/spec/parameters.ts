@@ -13,6 +13,7 @@ import {
   POSITION_SYNTAX,
   WHERE,
 } from '@tsq/broker'
+import { PAUSE_MS } from '@tsq/cluster'
 import { HttpError, parseGoInteger } from '@tsq/daemon'
 import {
   type ChannelName,
@@ -25,7 +26,6 @@ import {
   type TopicName,
 } from '@tsq/protocol'
 
-import { PAUSE_MS } from '../../cluster/catalog/entry.ts'
 import { CONFIG_KEYS } from '../config-routes.ts'
 import {
   anyText,

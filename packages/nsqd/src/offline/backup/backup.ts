@@ -3,9 +3,8 @@ import path from 'node:path'
 import { promisify } from 'node:util'
 
 import { PADDING_BYTE } from '@tsq/broker'
+import { BackupError, type OnProgress } from '@tsq/cluster'
 
-import { BackupError } from '../../cluster-backup/envelope.ts'
-import type { OnProgress } from '../../cluster-backup/progress.ts'
 import { NodeFiles } from '../../system/node-files.ts'
 import { encodeBackup, type Manifest } from './format.ts'
 import { type BackupReport, progressOf, reportOf } from './report.ts'

@@ -7,13 +7,7 @@
 
 import { createHash } from 'node:crypto'
 
-import {
-  BackupError,
-  BackupReader,
-  damaged,
-  NODE_VERSION,
-  preambleOf,
-} from '../../cluster-backup/envelope.ts'
+import { BackupError, type BackupReader, damaged, NODE_VERSION, preambleOf } from '@tsq/cluster'
 
 const MAX_MANIFEST_BYTES = 256 * 1024 * 1024
 /** Keeps a manifest from naming anything outside the data path. */

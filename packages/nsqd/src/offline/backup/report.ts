@@ -1,6 +1,6 @@
 import { decodeName } from '@tsq/broker'
+import type { OnProgress } from '@tsq/cluster'
 
-import type { OnProgress } from '../../cluster-backup/progress.ts'
 import type { Manifest } from './format.ts'
 
 /** What a backup holds. */

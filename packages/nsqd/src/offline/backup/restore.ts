@@ -2,18 +2,17 @@ import fs from 'node:fs'
 import { open } from 'node:fs/promises'
 import path from 'node:path'
 
+import { encodeRestored, RESTORED_FILE } from '@tsq/broker'
+import { BackupError, BackupReader, type OnProgress } from '@tsq/cluster'
 import { lockDataPath } from '@tsq/daemon'
 import { formatSize } from '@tsq/protocol'
 
-import { BackupError, BackupReader } from '../../cluster-backup/envelope.ts'
-import type { OnProgress } from '../../cluster-backup/progress.ts'
 import { checkDataPath } from '../check/data-path.ts'
 import type { Finding } from '../check/report.ts'
 import { NodeFiles } from '../../system/node-files.ts'
 import { type Manifest, readManifest } from './format.ts'
 import { writeIndexes } from './indexes.ts'
 import { type BackupReport, progressOf, reportOf, topicsIn } from './report.ts'
-import { encodeRestored, RESTORED_FILE } from './restored-file.ts'
 import { STAGING } from './staging.ts'
 
 /** What an empty data path may contain. */

@@ -21,9 +21,9 @@ import {
   SETTINGS_FILE,
   STATE_FILE,
 } from '@tsq/broker'
+import { BackupError } from '@tsq/cluster'
 import { parseTopicName } from '@tsq/protocol'
 
-import { BackupError } from '../../cluster-backup/envelope.ts'
 import { NodeFiles } from '../../system/node-files.ts'
 
 const MAX_ATTEMPTS = 50

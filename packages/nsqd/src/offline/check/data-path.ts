@@ -3,10 +3,10 @@ import path from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 
 import { decodeName, DELETING_PREFIX, CREATING_PREFIX, parseSegmentName } from '@tsq/broker'
+import type { OnProgress } from '@tsq/cluster'
 import { lockDataPath, StartupError } from '@tsq/daemon'
 import { parseTopicName } from '@tsq/protocol'
 
-import type { OnProgress } from '../../cluster-backup/progress.ts'
 import { importState } from '../import/import-data-path.ts'
 import { hasNsqFiles, METADATA_FILE } from '../import/queue-files.ts'
 import { NodeFiles } from '../../system/node-files.ts'

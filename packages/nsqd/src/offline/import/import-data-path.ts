@@ -2,10 +2,10 @@ import fs from 'node:fs'
 import path from 'node:path'
 
 import { CREATING_PREFIX, type LogFiles, TopicFolders } from '@tsq/broker'
+import type { OnProgress } from '@tsq/cluster'
 import { DataPathError, type DataPathLock, lockDataPath } from '@tsq/daemon'
 import { isEphemeralName, parseTopicName, type TopicName } from '@tsq/protocol'
 
-import type { OnProgress } from '../../cluster-backup/progress.ts'
 import { NodeFiles } from '../../system/node-files.ts'
 import { flockHolder } from './flock.ts'
 import {

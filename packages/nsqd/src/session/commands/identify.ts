@@ -1,8 +1,8 @@
+import { NODE_IDENTITY } from '@tsq/cluster'
 import { encodeResponse, ProtocolError } from '@tsq/protocol'
 
 import type { CommandContext } from '../command-context.ts'
 import { maxHandshakeBytes, negotiate } from '../identify/identity.ts'
-import { NODE_IDENTITY } from '../identify/node-greeting.ts'
 import { type Input, NEED_MORE, UPGRADE } from '../input.ts'
 import { OK_FRAME } from '../outbox.ts'
 

@@ -1,9 +1,9 @@
 import type { Broker, TimeSlicer } from '@tsq/broker'
-import type { GossipMember } from '@tsq/clusterinfo/gossip'
+import type { Replication } from '@tsq/cluster'
+import type { GossipMember } from '@tsq/gossip'
 import type { FastPathCounts } from '@tsq/daemon'
 
 import type { NsqdOptions } from '../../options/options.ts'
-import type { Replication } from '../../cluster/replication.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import type { DiskSpace } from '../disk-space.ts'
 import type { Lags } from '../lag.ts'

@@ -1,9 +1,9 @@
 import type { Topic } from '@tsq/broker'
+import { missingPartitions } from '@tsq/cluster'
 import type { PartitionSnapshot } from '@tsq/clusterinfo/stats'
 import type { Metrics, MetricSample } from '@tsq/daemon'
 
 import { countedBacklog, isRestoring, partitionSnapshots, resizeSnapshot } from '../cluster-view.ts'
-import { missingPartitions } from '../../cluster/missing-partitions.ts'
 import type { MetricsHost } from './metrics-host.ts'
 
 /** Registered only with `--replicate-to`. A topic has at most 12 series in each metric. */

@@ -1,6 +1,5 @@
+import type { ReplicationView } from '@tsq/cluster'
 import type { Metrics } from '@tsq/daemon'
-
-import type { ReplicationView } from '../../replication/stats.ts'
 
 /** Metrics of replica streams and adoption. Registered only with `--replicate-to`. */
 export function replicationMetrics(metrics: Metrics, view: ReplicationView): void {

@@ -1,5 +1,5 @@
 import type { Steps } from '@tsq/broker'
-import { gossipMetrics } from '@tsq/clusterinfo/gossip'
+import { gossipMetrics } from '@tsq/gossip'
 import { HttpReply, Metrics, METRICS_TYPE, type Route } from '@tsq/daemon'
 
 import { staleDepths } from '../cluster-view.ts'

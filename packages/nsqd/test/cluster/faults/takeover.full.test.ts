@@ -3,10 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { claimStream, lastOwnerOf } from '@tsq/cluster/testing'
 import { ProcessClock } from '@tsq/testing/simulation'
 
-import { claimStream } from '../../../src/replication/term/claim.ts'
-import { lastOwnerOf } from '../../../src/replication/term/owners.ts'
 import type { SimulatedNode } from '../simulation/node.ts'
 import {
   assertWithin,

@@ -1,18 +1,20 @@
 import type { MemoryFiles } from '@tsq/broker'
+import { allPartitions, type Change } from '@tsq/cluster'
+import {
+  decodeOwnerRecord,
+  ENTRY,
+  readRecord,
+  type ShardLeader,
+  SimulatedNats,
+  Volume,
+} from '@tsq/cluster/testing'
 import type { TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 import { Timeline } from '@tsq/testing/simulation'
 
-import type { Change } from '../../../src/cluster/catalog/changes.ts'
-import { allPartitions } from '../../../src/cluster/catalog/entry.ts'
-import type { ShardLeader } from '../../../src/cluster/shards/shard-leader.ts'
-import { decodeOwnerRecord } from '../../../src/replication/term/owner-record.ts'
-import { ENTRY, readRecord } from '../../../src/replication/record/record.ts'
 import { LEASE_MS } from '../faults/documented.ts'
 import { type ClientContext, TOPIC } from './clients.ts'
-import { Volume } from './disk.ts'
 import { History } from './history.ts'
-import { SimulatedNats } from './nats.ts'
 import { type Flags, SimulatedNode } from './node.ts'
 
 /** Nodes, NATS and clients on one simulated clock, driven by one seed. */

@@ -1,20 +1,23 @@
-import { Broker, type MemoryFiles, SCHEDULES_FOLDER } from '@tsq/broker'
+import { Broker, type MemoryFiles, SCHEDULES_FOLDER, waitOutGrace } from '@tsq/broker'
+import { Replication } from '@tsq/cluster/node'
+import {
+  emptyDisk,
+  Link,
+  type SimulatedNats,
+  SimulatedNetwork,
+  Volume,
+  VolumeFiles,
+} from '@tsq/cluster/testing'
 import { ConnectionMemory, silentLogger, withDefaults } from '@tsq/daemon'
 import type { TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 import { ProcessClock } from '@tsq/testing/simulation'
 
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
-import { Replication } from '../../../src/cluster/replication.ts'
-import { waitOutGrace } from '../../../src/running-handlers.ts'
 import { type OpenSchedules, openShared } from '../../../src/schedules/open.ts'
 import { Sessions } from '../../../src/session/sessions.ts'
 import type { Transport } from '../../../src/session/transport.ts'
-import { emptyDisk } from '../../replication/disks.ts'
 import { Connection, type ConnectionEvents } from './connection.ts'
-import { Volume, VolumeFiles } from './disk.ts'
-import { Link, type SimulatedNats } from './nats.ts'
-import { SimulatedNetwork } from './network.ts'
 
 export const MSG_TIMEOUT_MS = 5_000
 const ADOPTION_RESERVE_BYTES = 64 * 1024

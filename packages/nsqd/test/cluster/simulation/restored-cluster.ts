@@ -1,9 +1,9 @@
 // Restores a scenario's backup into a new cluster, and checks it against what the scenario's clients saw.
 
+import { BackupError } from '@tsq/cluster'
+import { BackupTool } from '@tsq/cluster/testing'
 import type { Random } from '@tsq/testing'
 
-import { BackupError } from '../../../src/cluster-backup/envelope.ts'
-import { BackupTool } from '../backup-tool.ts'
 import { FIRST_CHANNEL, subscribeEverywhere, TOPIC } from './clients.ts'
 import { SimulatedCluster } from './cluster.ts'
 import type { Message } from './history.ts'

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { BackupReader } from '@tsq/cluster'
 import * as fc from '@tsq/testing/fast-check'
 
-import { BackupReader } from '../../../src/cluster-backup/envelope.ts'
 import { encodeBackup, readManifest } from '../../../src/offline/backup/format.ts'
 import { verifyBackup } from '../../../src/index.ts'
 import { collect, sourceOf } from './support.ts'

@@ -1,12 +1,10 @@
 // What operators do to replicated nodes. Messages may be delivered twice afterwards, but none may be lost.
 
 import type { MemoryFiles } from '@tsq/broker'
+import { importTopic, MemoryStreams, StreamLink } from '@tsq/cluster/testing'
 import type { Random } from '@tsq/testing'
 import { Timeline } from '@tsq/testing/simulation'
 
-import { importTopic } from '../../replication/disks.ts'
-import { MemoryStreams } from '../../replication/stream/memory-streams.ts'
-import { StreamLink } from '../../replication/stream-link.ts'
 import { makeMessage } from '../model/message.ts'
 import { type Flags, KILLED, type Machine } from '../system/machine.ts'
 import { Process } from '../system/process.ts'

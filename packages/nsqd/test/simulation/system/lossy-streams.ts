@@ -1,7 +1,5 @@
+import { MemoryStreams, type RecordStream } from '@tsq/cluster/testing'
 import { Random } from '@tsq/testing'
-
-import type { RecordStream } from '../../../src/replication/stream/replica-streams.ts'
-import { MemoryStreams } from '../../replication/stream/memory-streams.ts'
 
 /** The replica streams of a NATS cluster that loses requests and responses, and delays records. */
 export class LossyStreams extends MemoryStreams {

@@ -1,8 +1,7 @@
 import { MemoryFiles, ManualClock } from '@tsq/broker'
+import type { MemoryStreams, StreamLink } from '@tsq/cluster/testing'
 
 import type { NsqdOptions } from '../../../src/options/options.ts'
-import type { MemoryStreams } from '../../replication/stream/memory-streams.ts'
-import type { StreamLink } from '../../replication/stream-link.ts'
 import type { Process } from './process.ts'
 
 /** The longest time between a change and its checkpoint. */

@@ -1,12 +1,12 @@
 import { Broker, type MemoryFiles } from '@tsq/broker'
+import type { Replication } from '@tsq/cluster'
+import { replicationOver, type StreamLink } from '@tsq/cluster/testing'
 import { ConnectionMemory, type Logger, withDefaults } from '@tsq/daemon'
 import { Random } from '@tsq/testing'
 import { START_WALL_MS, SteppedClock, type Timeline } from '@tsq/testing/simulation'
 
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
-import type { Replication } from '../../../src/cluster/replication.ts'
 import { type Sessions, sessionsFor } from '../../../src/session/sessions.ts'
-import { replicationOver, type StreamLink } from '../../replication/stream-link.ts'
 import type { Connection } from './connection.ts'
 import { Disk } from './disk.ts'
 

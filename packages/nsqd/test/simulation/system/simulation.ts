@@ -1,11 +1,11 @@
 import { setImmediate as turn } from 'node:timers/promises'
 
 import { PublishFailure, type TopicRule } from '@tsq/broker'
+import { StreamLink } from '@tsq/cluster/testing'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 import { START_WALL_MS, Timeline } from '@tsq/testing/simulation'
 
-import { StreamLink } from '../../replication/stream-link.ts'
 import { ConnectionModel } from '../model/connection-model.ts'
 import type { Message } from '../model/message.ts'
 import { Model } from '../model/model.ts'

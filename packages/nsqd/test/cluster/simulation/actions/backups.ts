@@ -1,9 +1,9 @@
 // Backups of the cluster while it runs, and restores into it or into a new one.
 
+import { BackupError } from '@tsq/cluster'
+import { BackupTool } from '@tsq/cluster/testing'
 import type { TopicName } from '@tsq/protocol'
 
-import { BackupError } from '../../../../src/cluster-backup/envelope.ts'
-import { BackupTool } from '../../backup-tool.ts'
 import { FIRST_CHANNEL } from '../clients.ts'
 import type { SimulatedCluster } from '../cluster.ts'
 import { checkRestore, restoreDespiteFaults } from '../restored-cluster.ts'

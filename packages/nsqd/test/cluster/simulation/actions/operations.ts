@@ -2,9 +2,9 @@
 
 import { PublishFailure } from '@tsq/broker'
 import { MemoryBroker } from '@tsq/broker/testing'
+import { ChangeRefused } from '@tsq/cluster'
 import type { TopicName } from '@tsq/protocol'
 
-import { ChangeRefused } from '../../../../src/cluster/errors.ts'
 import { TOPIC } from '../clients.ts'
 import type { Action } from './action.ts'
 

@@ -1,0 +1,34 @@
+// What every nsqd needs: flags, errors, types, and functions that read the cluster's state. None of the code that runs a
+// cluster is loaded from here.
+
+export {
+  BackupError,
+  BackupReader,
+  damaged,
+  identifyBackup,
+  NODE_VERSION,
+  preambleOf,
+} from './backup/envelope.ts'
+export type { OnProgress, Progress } from './backup/progress.ts'
+export type { Change } from './partitions/catalog/changes.ts'
+export {
+  allPartitions,
+  channelIn,
+  hasApplied,
+  PAUSE_MS,
+  settingsOf,
+  unfinishedRestore,
+} from './partitions/catalog/entry.ts'
+export { seekOf } from './partitions/catalog/seek.ts'
+export type { Coordinator } from './partitions/coordinator.ts'
+export type { Departure } from './partitions/departure.ts'
+export { NODE_IDENTITY } from './partitions/direct/greeting.ts'
+export { AmbiguousDeletion, ChangeRefused, ResizeFailed } from './partitions/errors.ts'
+export { missingPartitions, warnOfMissingPartitions } from './partitions/missing-partitions.ts'
+export type { KnownBacklog } from './partitions/peers/backlogs.ts'
+export type { StandbyState } from './partitions/shards/standbys.ts'
+export type { Replication } from './replication.ts'
+export { explainMissingLibrary, natsOptionsOf } from './replication/connecting.ts'
+export { listOf, replicationOptions, replicationRules } from './replication/options.ts'
+export { replicationLines, replicationSnapshot } from './replication/stats.ts'
+export type { ReplicationView } from './replication/stats.ts'

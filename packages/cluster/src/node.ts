@@ -1,0 +1,4 @@
+// The running cluster layer of one node. nsqd loads it only with `--replicate-to`.
+
+export { TlsNetwork } from './partitions/direct/tls-network.ts'
+export { Replication } from './replication.ts'

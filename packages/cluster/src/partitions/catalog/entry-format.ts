@@ -1,0 +1,104 @@
+// The JSON of a catalog entry. Each field's stored name is spelled out, so that renaming a property cannot change the format.
+//
+// Every node rewrites entries that other versions wrote. So unlike `json.object`, these codecs keep unknown fields, and the order of
+// all fields.
+
+import type { Position, RawValue } from '@tsq/broker'
+
+import { array, type Codec } from '../../json-codec.ts'
+import type {
+  ChannelEntry,
+  Layout,
+  Operation,
+  Partition,
+  Resize,
+  Restore,
+  TopicEntry,
+  Versioned,
+} from './entry.ts'
+
+type KeysOfUnion<T> = T extends unknown ? keyof T : never
+/** The stored name, with a codec if the value is an object or a list of them. */
+type Field = string | readonly [storedName: string, codec: Codec<unknown>]
+type Member = [name: string, value: unknown]
+
+function mapMembers(source: unknown, map: (...member: Member) => Member): unknown {
+  return Object.fromEntries(Object.entries(source as object).map((member) => map(...member)))
+}
+
+function object<T>(fields: Readonly<Record<KeysOfUnion<T>, Field>>): Codec<T> {
+  const all = Object.entries<Field>(fields).map(([property, field]) => {
+    const [stored, codec] = typeof field === 'string' ? [field] : field
+    return { property, stored, codec }
+  })
+  return {
+    encode: (source) =>
+      mapMembers(source, (name, value) => {
+        const { stored = name, codec } = all.find(({ property }) => property === name) ?? {}
+        return [stored, codec && value ? codec.encode(value) : value]
+      }),
+    decode: (json) =>
+      mapMembers(json, (name, value) => {
+        const { property = name, codec } = all.find(({ stored }) => stored === name) ?? {}
+        return [property, codec && value ? codec.decode(value) : value]
+      }) as T,
+  }
+}
+
+function versioned<T>(codec?: Codec<T>): Codec<Versioned<T>> {
+  return object<Versioned<unknown>>({
+    value: codec === undefined ? 'value' : ['value', codec],
+    version: 'version',
+  }) as Codec<Versioned<T>>
+}
+
+const SETTING = versioned<RawValue>()
+const SETTINGS: Codec<unknown> = {
+  encode: (all) =>
+    mapMembers(all, (name, one) => [name, SETTING.encode(one as Versioned<RawValue>)]),
+  decode: (all) => mapMembers(all, (name, one) => [name, SETTING.decode(one)]),
+}
+
+const SCOPE = {
+  name: 'name',
+  created: 'created',
+  deleted: 'deleted',
+  paused: ['paused', versioned<boolean>()],
+  settings: ['settings', SETTINGS],
+} as const
+
+const PARTITIONS = array(object<Partition>({ shard: 'shard', idPrefix: 'idPrefix' }))
+
+const LAYOUT = object<Layout>({
+  generation: 'generation',
+  partitions: ['partitions', PARTITIONS],
+  retired: ['retired', PARTITIONS],
+  formerCounts: 'formerCounts',
+  resize: ['resize', object<Resize>({ count: 'count', untilMs: 'untilMs', pauseMs: 'pauseMs' })],
+  isRestoring: 'isRestoring',
+  deleteRequests: 'deleteRequests',
+})
+
+const OPERATION = object<Operation>({
+  kind: 'kind',
+  channel: 'channel',
+  place: ['place', object<Position>({ kind: 'kind', ms: 'ms', id: 'id', name: 'name' })],
+  publishedMs: 'publishedMs',
+  keepsUnread: 'keepsUnread',
+})
+
+export const TOPIC_ENTRY = object<TopicEntry>({
+  ...SCOPE,
+  format: 'format',
+  version: 'version',
+  confirmed: 'confirmed',
+  channels: ['channels', array(object<ChannelEntry>(SCOPE))],
+  layout: ['layout', LAYOUT],
+  partitionCount: 'partitionCount',
+  operations: ['operations', array(versioned(OPERATION))],
+  requests: 'requests',
+  restore: [
+    'restore',
+    object<Restore>({ backup: 'backup', version: 'version', idPrefixes: 'idPrefixes' }),
+  ],
+})

@@ -1,0 +1,108 @@
+// Hot: the leader's side of forwarding.
+
+import { type AckWaiter, PublishFailure, TopicFull, type TopicPart } from '@tsq/broker'
+
+import * as json from '../../json-codec.ts'
+import { type Refusal, REFUSALS, type Target } from '../peers/messages.ts'
+import { BatchReader, DUPLICATE, KIND, NOT_FOUND, RESULT_BYTES } from './batch.ts'
+
+type Intake = TopicPart['intake']
+
+const NO_REFUSALS = json.toBytes(REFUSALS, [])
+const OUTDATED = 'the topic was deleted, or its partition count is changing'
+
+/**
+ * Appends a forwarded batch, and resolves to the response once the stream has its messages and the originals of its duplicates.
+ *
+ * @param find returns undefined if the target's layout has been replaced. If it throws, nothing has been appended.
+ * @throws {PublishFailure} if the outcome is unknown.
+ */
+export async function appendBatch(
+  batch: Buffer,
+  find: (target: Target) => TopicPart | undefined,
+): Promise<Buffer> {
+  const targets: { readonly target: Target; readonly part: TopicPart | undefined }[] = []
+  let count = 0
+  for (const reader = new BatchReader(batch); reader.next();) {
+    if (reader.kind === KIND.target) {
+      const target = reader.target()
+      targets.push({ target, part: find(target) })
+    } else count += 1
+  }
+  const results = Buffer.allocUnsafe(count * RESULT_BYTES)
+  const refusals: Refusal[] = []
+  /** After one refusal, the sender's later messages get the same. */
+  const refused = new Map<number, number>()
+  /** For each log, the first message to wait for. */
+  const awaited = new Map<TopicPart, number>()
+  let index = -1
+  let at = 0
+  for (const reader = new BatchReader(batch); reader.next();) {
+    if (reader.kind === KIND.target) {
+      index += 1
+      continue
+    }
+    let result = refused.get(reader.sender) ?? DUPLICATE
+    const { target, part } = targets[index]!
+    try {
+      if (result === DUPLICATE && reader.kind !== KIND.withdrawn) {
+        if (part === undefined) throw new PublishFailure(OUTDATED)
+        const next = part.endSequence
+        const from = publish(part.intake, target, batch, reader)
+        if (from === undefined) result = NOT_FOUND
+        else if (from < (awaited.get(part) ?? Infinity)) awaited.set(part, from)
+        if (part.endSequence > next) result = next
+      }
+    } catch (error) {
+      if (!(error instanceof PublishFailure)) throw error
+      // Senders share equal refusals, so that the response stays smaller than the batch.
+      const known = refusals.findIndex(({ reason }) => reason === error.message)
+      if (known < 0) refusals.push({ reason: error.message, isFull: error instanceof TopicFull })
+      result = known < 0 ? -refusals.length : -(known + 1)
+      refused.set(reader.sender, result)
+    }
+    at = results.writeDoubleBE(result, at)
+    at = results.writeUInt32BE(part?.idPrefixes[0] ?? 0, at)
+  }
+  await Promise.all(
+    Array.from(awaited, ([{ intake, endSequence }, from]) => stored(intake, from, endSequence)),
+  )
+  return Buffer.concat([
+    results,
+    refusals.length === 0 ? NO_REFUSALS : json.toBytes(REFUSALS, refusals),
+  ])
+}
+
+/** Returns the first message to wait for; undefined for a probe that found nothing. */
+function publish(
+  intake: Intake,
+  { channel }: Target,
+  batch: Buffer,
+  message: BatchReader,
+): number | undefined {
+  const { kind, start, end, delayMs } = message
+  if (kind === KIND.plainProbe || kind === KIND.probeWithHeaders) {
+    return intake.findDuplicate(batch, start, end, kind === KIND.probeWithHeaders)
+  }
+  const hasHeaders = kind === KIND.withHeaders
+  if (channel !== undefined) {
+    return intake.publishFor(channel, batch.subarray(start, end), hasHeaders)
+  }
+  return hasHeaders
+    ? intake.publishWithHeaders(batch, start, end, delayMs)
+    : intake.publish(batch, start, end, delayMs)
+}
+
+function stored(intake: Intake, from: number, to: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const waiter: AckWaiter = {
+      acked: () => {
+        const outcome = intake.outcomeOf(from, to)
+        if (outcome === 'pending') intake.awaitAck(waiter)
+        else if (outcome === 'acknowledged') resolve()
+        else reject(outcome)
+      },
+    }
+    waiter.acked()
+  })
+}

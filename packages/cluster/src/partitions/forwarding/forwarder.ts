@@ -1,0 +1,263 @@
+// Hot: gathers the messages for one shard.
+
+import { type Clock, PublishFailure, TopicFull } from '@tsq/broker'
+
+import * as json from '../../json-codec.ts'
+import { REFUSALS } from '../peers/messages.ts'
+import type { Leader, Peers } from '../peers/peers.ts'
+import type { Requests } from '../peers/requests.ts'
+import { NotDelivered } from '../../replication/transport.ts'
+import {
+  BatchWriter,
+  MESSAGE_HEADER_BYTES,
+  type MessageKind,
+  PREFIX_OFFSET,
+  RESULT_BYTES,
+} from './batch.ts'
+import { Probes } from './probes.ts'
+import type { Sender, ShardQueue } from './sender.ts'
+
+/** Publishes are refused while more than this is queued for one shard. */
+const MAX_WAITING_BYTES = 32 * 1024 * 1024
+const MAX_BATCH_BYTES = 256 * 1024
+/** The delay before an undelivered batch is sent again, unless a new leader announces itself sooner. */
+const RESEND_MS = 100
+/** How much longer than the quorum timeout the leader gets for its response. */
+const RESPONSE_MARGIN_MS = 3_000
+/** Publishes count as stalled once they have waited this long. A failover may take longer, and then shows briefly. */
+const STALLED_MS = 5_000
+/** Without further publishes, a failure stops counting as a stall after this long. */
+const FAILURE_KEPT_MS = 30_000
+
+/** A shard has a leader, and yet makes no progress. */
+export interface Stall {
+  readonly ms: number
+  readonly reason: string
+}
+
+/** Batches that have failed in a row. */
+interface Failures {
+  readonly sinceMs: number
+  readonly lastMs: number
+  readonly reason: string
+  /** Of the leader at that time. */
+  readonly term: number | undefined
+}
+
+class Batch {
+  readonly writer = new BatchWriter()
+  /** One element for each message. */
+  readonly senders: Sender[] = []
+  readonly numbers: number[] = []
+  readonly offsets: number[] = []
+  readonly sinceMs: number
+  probes: Probes | undefined
+  onDone: (() => void) | undefined
+
+  constructor(sinceMs: number) {
+    this.sinceMs = sinceMs
+  }
+}
+
+export interface ForwarderContext {
+  readonly clock: Clock
+  readonly peers: Peers
+  readonly requests: Requests
+  readonly quorumTimeoutMs: number
+}
+
+/**
+ * Sends messages to a shard's leader, one batch at a time so that they keep their order. A batch that certainly had no effect goes
+ * to the next leader. One with an unknown outcome fails, since another leader could store it a second time.
+ *
+ * The next batch leaves at once, because the leader holds its next record for the nodes that it has just responded to.
+ */
+export class Forwarder implements ShardQueue {
+  readonly #shard: number
+  readonly #context: ForwarderContext
+  readonly #batchBytes: number
+  /** The last one takes new messages. */
+  readonly #waiting: Batch[] = []
+  #waitingBytes = 0
+  #current: Batch | undefined
+  #failures: Failures | undefined
+  #isSending = false
+  #onLeaderChange: (() => void) | undefined
+
+  constructor(shard: number, context: ForwarderContext) {
+    this.#shard = shard
+    this.#context = context
+    this.#batchBytes = Math.min(MAX_BATCH_BYTES, context.requests.fragmentBytes)
+  }
+
+  /** Undefined while the leader confirms this node's publishes, or there are none. */
+  get stall(): Stall | undefined {
+    const failures = this.#recentFailures
+    const ms = this.#context.clock.now() - ((failures ?? this.#current)?.sinceMs ?? Infinity)
+    if (ms < STALLED_MS) return undefined
+    return { ms, reason: failures?.reason ?? 'its leader does not confirm publishes' }
+  }
+
+  get #recentFailures(): Failures | undefined {
+    const { clock, peers } = this.#context
+    const failures = this.#failures
+    if (failures === undefined || clock.now() - failures.lastMs > FAILURE_KEPT_MS) return undefined
+    return failures.term === peers.leaderOf(this.#shard)?.term ? failures : undefined
+  }
+
+  #recordFailure(batch: Batch, reason: string): void {
+    const { clock, peers } = this.#context
+    const { sinceMs } = this.#recentFailures ?? batch
+    const term = peers.leaderOf(this.#shard)?.term
+    this.#failures = { sinceMs, lastMs: clock.now(), reason, term }
+  }
+
+  /** Resolves once the messages that were added so far are stored or have failed. */
+  flushed(): Promise<void> {
+    const last = this.#waiting.at(-1) ?? this.#current
+    return new Promise((resolve) => (last === undefined ? resolve() : (last.onDone = resolve)))
+  }
+
+  add(
+    sender: Sender,
+    number: number,
+    target: Buffer,
+    kind: MessageKind,
+    delayMs: number,
+    source: Buffer,
+    start: number,
+    end: number,
+  ): void {
+    if (this.#waitingBytes > MAX_WAITING_BYTES) {
+      throw new PublishFailure(`too many bytes are waiting for the leader of shard ${this.#shard}`)
+    }
+    let batch = this.#waiting.at(-1)
+    const bytes = target.length + MESSAGE_HEADER_BYTES + end - start
+    if (batch === undefined || batch.writer.length + bytes > this.#batchBytes) {
+      this.#waiting.push((batch = new Batch(this.#context.clock.now())))
+    }
+    const { writer } = batch
+    this.#waitingBytes -= writer.length
+    batch.offsets.push(writer.add(target, kind, sender.id, delayMs, source, start, end))
+    this.#waitingBytes += writer.length
+    batch.senders.push(sender)
+    batch.numbers.push(number)
+    this.#sendSoon()
+  }
+
+  /**
+   * Holds back the message that was just added until another partition has checked it for a duplicate.
+   *
+   * @param prober forwards probes only. Two forwarders could otherwise wait for each other.
+   */
+  probeLast(
+    prober: Forwarder,
+    target: Buffer,
+    kind: MessageKind,
+    source: Buffer,
+    start: number,
+    end: number,
+  ): void {
+    const batch = this.#waiting.at(-1)!
+    batch.probes ??= new Probes(batch)
+    batch.probes.sendLast(prober, target, kind, source, start, end)
+  }
+
+  #sendSoon(): void {
+    if (this.#isSending) return
+    this.#isSending = true
+    this.#context.clock.soon(() => void this.#sendAll())
+  }
+
+  /** Must be called when a node has announced itself. */
+  statusChanged(): void {
+    this.#onLeaderChange?.()
+  }
+
+  async #sendAll(): Promise<void> {
+    for (let batch = this.#waiting.shift(); batch !== undefined; batch = this.#waiting.shift()) {
+      this.#current = batch
+      this.#waitingBytes -= batch.writer.length
+      const { senders, numbers } = batch
+      try {
+        if (batch.probes !== undefined) await batch.probes.done()
+        report(batch, await this.#deliver(batch))
+        this.#failures = undefined
+      } catch (cause) {
+        const failure = new PublishFailure((cause as Error).message, { cause })
+        this.#recordFailure(batch, failure.message)
+        senders.forEach((sender, i) => sender.failed(numbers[i]!, failure))
+      }
+      for (const sender of senders) sender.wake()
+      batch.onDone?.()
+    }
+    this.#current = undefined
+    this.#isSending = false
+  }
+
+  async #deliver({ writer, senders, numbers, offsets, sinceMs }: Batch): Promise<Buffer> {
+    const { clock, peers, quorumTimeoutMs } = this.#context
+    let reason = 'it has no leader'
+    do {
+      const leader = peers.leaderOf(this.#shard)
+      if (leader?.isServing === true) {
+        for (let i = 0; i < senders.length; i++) {
+          if (numbers[i]! > senders[i]!.failedNumber) writer.withdraw(offsets[i]!)
+        }
+        try {
+          return await this.#send(leader, writer.bytes)
+        } catch (error) {
+          reason = (error as Error).message
+          if (!(error instanceof NotDelivered)) break
+        }
+      }
+      await this.#pause(leader)
+    } while (clock.now() - sinceMs < quorumTimeoutMs)
+    throw new Error(`not confirmed by shard ${this.#shard}: ${reason}`)
+  }
+
+  /** Stops waiting once the leader has fallen silent and another has taken over. */
+  #send({ node, term }: Leader, body: Buffer): Promise<Buffer> {
+    const { peers, requests, quorumTimeoutMs } = this.#context
+    return new Promise((resolve, reject) => {
+      const timeoutMs = quorumTimeoutMs + RESPONSE_MARGIN_MS
+      let isAwaited = true
+      requests
+        .send(node.id, 'publish', this.#shard, body, timeoutMs, () => isAwaited)
+        .then(resolve, reject)
+      this.#onLeaderChange = (): void => {
+        const isReplaced = (peers.leaderOf(this.#shard)?.term ?? 0) > term
+        // After a handover the former leader's response may still be in flight.
+        if (!isReplaced || peers.all.some(({ id }) => id === node.id)) return
+        isAwaited = false
+        reject(new Error('its leader has changed'))
+      }
+    })
+  }
+
+  #pause(tried: Leader | undefined): Promise<void> {
+    const { clock, peers } = this.#context
+    return new Promise((resolve) => {
+      const cancel = clock.after(RESEND_MS, resolve)
+      this.#onLeaderChange = (): void => {
+        const leader = peers.leaderOf(this.#shard)
+        if (leader?.isServing !== true || (tried?.isServing && leader.term === tried.term)) return
+        cancel()
+        resolve()
+      }
+    })
+  }
+}
+
+function report({ senders, numbers }: Batch, response: Buffer): void {
+  const end = senders.length * RESULT_BYTES
+  const failures = json
+    .parse(REFUSALS, response.toString('utf8', end))
+    .map(({ reason, isFull }) => (isFull ? new TopicFull(reason) : new PublishFailure(reason)))
+  for (let i = 0; i < senders.length; i++) {
+    const at = i * RESULT_BYTES
+    const result = response.readDoubleBE(at)
+    if (result < 0) senders[i]!.failed(numbers[i]!, failures[-result - 1]!)
+    else senders[i]!.stored(numbers[i]!, result, response.readUInt32BE(at + PREFIX_OFFSET))
+  }
+}

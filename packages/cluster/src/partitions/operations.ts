@@ -1,0 +1,161 @@
+import { isDeadLetterTopic } from '@tsq/broker'
+import { type TopicName } from '@tsq/protocol'
+
+import * as json from '../json-codec.ts'
+import {
+  applyChange,
+  beginChange,
+  type Change,
+  partition,
+  type Partitioning,
+} from './catalog/changes.ts'
+import { allPartitions, PAUSE_MS, type TopicEntry } from './catalog/entry.ts'
+import { Deadline } from './deadline.ts'
+import { ChangeRefused, ResizeFailed } from './errors.ts'
+import type { OperationsContext } from './operations-context.ts'
+import { liveOwners, placement } from './owners.ts'
+import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
+import { Resizer } from './resizer.ts'
+
+/** For a topic without partitions. Long enough for a NATS election, and shorter than the commands' request timeout. */
+const WRITE_MS = 8_000
+const SYNC_MS = 3_000
+
+export interface ChangeOptions {
+  /** Makes a request that is sent to several nodes count once. */
+  readonly requestId?: string | undefined
+  /** How long a change of the partition count may pause publishes. */
+  readonly maxPauseMs?: number | undefined
+}
+
+/** Changes a topic in the whole cluster. */
+export class Operations {
+  readonly resizer: Resizer
+  readonly #context: OperationsContext
+
+  constructor(context: OperationsContext) {
+    this.#context = context
+    this.resizer = new Resizer(context)
+  }
+
+  /** A node id that no node has used, for the message ids of a new log in a shard. */
+  async spareNodeId(): Promise<number> {
+    return (await placement(this.#context)).spareNodeId
+  }
+
+  /**
+   * Resolves once the catalog and this node have the change, and the stream of every partition too.
+   *
+   * @throws {ChangeRefused}, {ResizeFailed}, or another error if time ran out. The change may then still take effect.
+   */
+  async change(name: TopicName, change: Change, options: ChangeOptions = {}): Promise<void> {
+    const { requestId = this.#newRequestId(), maxPauseMs = PAUSE_MS.default } = options
+    const { catalog, clock, quorumTimeoutMs, signal } = this.#context
+    const before = catalog.get(name)?.layout
+    const values = change.kind === 'set' ? change.values : {}
+    const isPartitioning = before === undefined && Boolean(values['partitions'])
+    if (before !== undefined && values['partitions']) {
+      const isOther =
+        values['partitions'] !== before.partitions.length || before.resize !== undefined
+      if (isOther) await this.resizer.resize(name, values, maxPauseMs, requestId)
+    }
+    const limitMs = before === undefined && !isPartitioning ? WRITE_MS : quorumTimeoutMs
+    const deadline = new Deadline(clock, limitMs, signal)
+    const write = async (): Promise<void> => {
+      const plan = isPartitioning ? await this.#plan(name, values) : undefined
+      await catalog.update(name, (entry) => {
+        if (!beginChange(entry, clock.wallMs(), requestId)) return false
+        checkCount(entry, values)
+        if (plan !== undefined && entry.layout === undefined) partition(entry, plan)
+        else applyChange(entry, change)
+        return true
+      })
+    }
+    await deadline.retry(
+      write,
+      (error) => error instanceof ChangeRefused || error instanceof ResizeFailed,
+    )
+    await this.#confirm(
+      name,
+      deadline,
+      allPartitions(before).map(({ shard }) => shard),
+    )
+  }
+
+  #newRequestId(): string {
+    return Math.floor(this.#context.random() * 2 ** 52).toString(36)
+  }
+
+  async #plan(name: TopicName, values: Partitioning['values']): Promise<Partitioning> {
+    if (isDeadLetterTopic(name)) {
+      throw new ChangeRefused('partitions: dead letters stay in the partition of their message')
+    }
+    const old = (await liveOwners(this.#context)).filter(({ catalog }) => catalog === undefined)
+    if (old.length > 0) {
+      const nodes = old.map(({ node }) => node).join(', ')
+      throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
+    }
+    return {
+      ...(await placement(this.#context)),
+      values,
+      local: this.#context.topics.describe(name),
+    }
+  }
+
+  /** @param formerShards those of a topic that may have just been deleted. */
+  async #confirm(name: TopicName, deadline: Deadline, formerShards: number[]): Promise<void> {
+    const { catalog } = this.#context
+    const written = catalog.get(name)!
+    if (written.layout !== undefined && written.confirmed < written.layout.generation) {
+      const revision = catalog.revisionOf(name)
+      await deadline.retry(() => this.#checkNodesHave(revision))
+      // They have added the channels that only they had.
+      await deadline.retry(() => catalog.refresh())
+    }
+    const { layout, version } = catalog.get(name)!
+    const shards = layout ? allPartitions(layout).map(({ shard }) => shard) : formerShards
+    await Promise.all(
+      shards.map((shard) => deadline.retry(() => this.#sync(shard, { topic: name, version }))),
+    )
+    if (layout === undefined) return
+    await deadline.retry(async () => {
+      await catalog.update(name, (entry) => {
+        const isNewer = entry.confirmed < version
+        entry.confirmed = version
+        return isNewer
+      })
+      if (catalog.get(name)!.confirmed < version) await catalog.refresh()
+    })
+  }
+
+  /** A node that does not know of the partitions would store publishes in its own log. */
+  async #checkNodesHave(revision: number): Promise<void> {
+    const behind = (await liveOwners(this.#context)).filter(({ catalog = 0 }) => catalog < revision)
+    if (behind.length === 0) return
+    throw new Error(`waiting for ${behind.map(({ node }) => node).join(', ')} to apply it`)
+  }
+
+  async #sync(shard: number, request: SyncRequest): Promise<void> {
+    const { peers, requests } = this.#context
+    const leader = peers.leaderOf(shard)
+    if (leader?.isServing !== true) throw new Error(`shard ${shard} has no leader`)
+    try {
+      await requests.send(
+        leader.node.id,
+        'sync',
+        shard,
+        json.toBytes(SYNC_REQUEST, request),
+        SYNC_MS,
+      )
+    } catch (cause) {
+      throw new Error(`not confirmed by shard ${shard}: ${(cause as Error).message}`, { cause })
+    }
+  }
+}
+
+/** @throws {ResizeFailed} if a concurrent request has set another partition count. */
+function checkCount({ layout }: TopicEntry, values: Partitioning['values']): void {
+  const count = layout?.partitions.length
+  if (count === undefined || !values['partitions'] || values['partitions'] === count) return
+  throw new ResizeFailed(`another request has just set ${count} partitions; repeat the change`)
+}

@@ -1,0 +1,120 @@
+// The JSON bodies that nodes exchange. Nodes of different releases share a cluster, so new fields must be optional.
+
+import type { ChannelName, TopicName } from '@tsq/protocol'
+
+import * as json from '../../json-codec.ts'
+
+const topicName = json.string as json.Codec<TopicName>
+const channelName = json.string as json.Codec<ChannelName>
+
+/** The body of a `sync` or `settle` request. */
+export interface SyncRequest {
+  readonly topic: TopicName
+  readonly version: number
+}
+
+export const SYNC_REQUEST = json.object<SyncRequest>({
+  topic: ['topic', topicName],
+  version: ['version', json.number],
+})
+
+/** Asks the successor of a shard to read the records below `end` of the stream with this key. */
+export interface Prepare {
+  readonly key: string
+  readonly end: number
+  /** The free disk space that the successor needs to begin. Older versions neither send nor check it. */
+  readonly neededBytes?: number
+}
+
+export const PREPARE = json.object<Prepare>({
+  key: ['key', json.string],
+  end: ['end', json.number],
+  neededBytes: ['neededBytes', json.optional(json.number)],
+})
+
+/** Asks a node to be the standby of a shard, and to read on. The response is empty, or the reason why it refuses. */
+export interface Follow extends Required<Prepare> {
+  readonly term: number
+  /** The random id of that term. */
+  readonly writer: string
+  /** The records up to this one are superseded by others below `end`. */
+  readonly purged: number
+}
+
+export const FOLLOW = json.object<Follow>({
+  key: ['key', json.string],
+  end: ['end', json.number],
+  neededBytes: ['neededBytes', json.number],
+  term: ['term', json.number],
+  writer: ['writer', json.string],
+  purged: ['purged', json.number],
+})
+
+/** Asks the successor to claim the shard, whose term has ended with record `last`. */
+export interface Take {
+  readonly key: string
+  readonly last: number
+  readonly term: number
+  /** The random id of that term. Earlier releases omit it. */
+  readonly writer?: string | undefined
+}
+
+export const TAKE = json.object<Take>({
+  key: ['key', json.string],
+  last: ['last', json.number],
+  term: ['term', json.number],
+  writer: ['writer', json.optional(json.string)],
+})
+
+/** The destination of the messages that follow it in a forwarded batch. */
+export interface Target {
+  readonly topic: TopicName
+  readonly generation: number
+  /** Set if only this channel gets them. */
+  readonly channel?: ChannelName | undefined
+  /** Added to a delay of 2^32 - 1 ms, the maximum of a message. Older leaders ignore it. */
+  readonly extraDelayMs?: number | undefined
+}
+
+export const TARGET = json.object<Target>({
+  topic: ['topic', topicName],
+  generation: ['generation', json.number],
+  channel: ['channel', json.optional(channelName)],
+  extraDelayMs: ['extraDelayMs', json.optional(json.number)],
+})
+
+/** Why a message was certainly not stored. */
+export interface Refusal {
+  readonly reason: string
+  readonly isFull: boolean
+}
+
+export const REFUSALS = json.array(
+  json.object<Refusal>({ reason: ['reason', json.string], isFull: ['isFull', json.boolean] }),
+)
+
+export interface Backlog {
+  readonly topic: string
+  readonly shard: number
+  /** Messages that no channel has received. */
+  readonly depth: number
+  /** Each durable channel's waiting messages and those in flight, which the next leader delivers again. Omitted if 0. */
+  readonly channels: readonly (readonly [name: string, depth: number])[]
+}
+
+export const BACKLOG = json.object<Backlog>({
+  topic: ['topic', json.string],
+  shard: ['shard', json.number],
+  depth: ['depth', json.number],
+  channels: ['channels', json.array(json.pair(json.string, json.number))],
+})
+
+export interface BacklogReport {
+  readonly node: string
+  readonly backlogs: readonly Backlog[]
+}
+
+export const BACKLOG_REPORT = json.object<BacklogReport>({
+  node: ['node', json.string],
+  backlogs: ['backlogs', json.array(BACKLOG)],
+})

@@ -1,0 +1,197 @@
+import type { Clock } from '@tsq/broker'
+
+import * as json from '../../json-codec.ts'
+import type { Bus } from '../../replication/transport.ts'
+
+export const STATUS_SUBJECT = 'status'
+/** A node counts as gone after this many missed announcements. */
+const MISSED_LIMIT = 3
+/**
+ * A node was cut off if no announcement, not even its own, arrives for this long beyond its interval. A move to another NATS
+ * server takes less: 3 s of silence, and up to a second until the next announcement.
+ */
+const CUT_OFF_MS = 4_500
+
+/** What a node announces. It steers requests and balancing, and decides nothing that safety depends on. */
+export interface Status {
+  /** Random for each process. */
+  readonly id: string
+  /** Its HTTP address. */
+  readonly address: string
+  readonly upMs: number
+  /** The time until its next announcement. */
+  readonly intervalMs: number
+  /** How far it has read the catalog. */
+  readonly catalog: number
+  /** Whether it takes on shards. It does not while it drains or stops, or with a failing disk. */
+  readonly isAvailable: boolean
+  /** Whether it is handing a shard over. */
+  readonly isMoving: boolean
+  readonly shards: readonly ShardStatus[]
+  /** Unix milliseconds. Older versions omit this and the following. */
+  readonly startedAt?: number
+  /** Its wall clock when it sent this, in Unix milliseconds. Only for a warning. */
+  readonly wallMs?: number
+  /** Its {@link FEATURES}, which may include some that this version does not know. */
+  readonly features?: readonly string[]
+  /** Set if it uses direct connections. */
+  readonly direct?: DirectEndpoint | undefined
+  /** The shards that it follows. Undefined without `--replicate-standby`. */
+  readonly standbys?: readonly StandbyStatus[] | undefined
+}
+
+export interface StandbyStatus {
+  readonly shard: number
+  /** Whether it has read the backlog, and now reads only what is new. */
+  readonly hasCaughtUp: boolean
+  /** The time since its last completed read began. */
+  readonly lagMs: number
+}
+
+const STANDBY_STATUS = json.object<StandbyStatus>({
+  shard: ['shard', json.number],
+  hasCaughtUp: ['hasCaughtUp', json.boolean],
+  lagMs: ['lagMs', json.number],
+})
+
+export interface DirectEndpoint {
+  /** The public key of the process. */
+  readonly key: string
+  /** Its TCP address, unless it has no port. */
+  readonly address?: string | undefined
+}
+
+const DIRECT_ENDPOINT = json.object<DirectEndpoint>({
+  key: ['key', json.string],
+  address: ['address', json.optional(json.string)],
+})
+
+export const FEATURES = ['resize', 'fair_by', 'schedules', 'schedule_keys', 'restore'] as const
+
+export interface ShardStatus {
+  readonly shard: number
+  /** 0 while it is being claimed. */
+  readonly term: number
+  readonly isServing: boolean
+}
+
+const SHARD_STATUS = json.object<ShardStatus>({
+  shard: ['shard', json.number],
+  term: ['term', json.number],
+  isServing: ['isServing', json.boolean],
+})
+
+export const STATUS = json.object<Status>({
+  id: ['id', json.string],
+  address: ['address', json.string],
+  upMs: ['upMs', json.number],
+  intervalMs: ['intervalMs', json.number],
+  catalog: ['catalog', json.number],
+  isAvailable: ['isAvailable', json.boolean],
+  isMoving: ['isMoving', json.boolean],
+  shards: ['shards', json.array(SHARD_STATUS)],
+  startedAt: ['startedAt', json.optional(json.number)],
+  wallMs: ['wallMs', json.optional(json.number)],
+  features: ['features', json.optional(json.array(json.string))],
+  direct: ['direct', json.optional(DIRECT_ENDPOINT)],
+  standbys: ['standbys', json.optional(json.array(STANDBY_STATUS))],
+})
+
+export interface Leader extends ShardStatus {
+  readonly node: Status
+}
+
+/** The other nodes of the cluster, as they last announced themselves. */
+export class Peers {
+  /** A node has announced itself. That may be this one. */
+  onStatus: (status: Status) => void = () => undefined
+  /** When this node last came back after it was cut off from NATS, or paused. */
+  returnedMs = -Infinity
+  readonly #bus: Bus
+  readonly #clock: Clock
+  readonly #own: () => Status
+  readonly #announced = new Map<string, { readonly status: Status; readonly untilMs: number }>()
+  #last: Status | undefined
+  /** When the next announcement must arrive. NATS also delivers this node's own. */
+  #dueMs = Infinity
+
+  constructor(bus: Bus, clock: Clock, own: () => Status) {
+    this.#bus = bus
+    this.#clock = clock
+    this.#own = own
+  }
+
+  start(): void {
+    this.#bus.subscribe(STATUS_SUBJECT, (body) => {
+      this.#noteContact()
+      const status = json.tryParse(STATUS, body)
+      if (status === undefined || status.id === this.self.id) return
+      const isNew = this.find(status.id) === undefined
+      const untilMs = this.#clock.now() + MISSED_LIMIT * status.intervalMs
+      this.#announced.set(status.id, { status, untilMs })
+      if (isNew) this.announce()
+      this.onStatus(status)
+    })
+    this.announce()
+  }
+
+  #noteContact(): void {
+    const now = this.#clock.now()
+    if (now - this.#dueMs > CUT_OFF_MS) this.returnedMs = now
+    this.#dueMs = now + this.self.intervalMs
+  }
+
+  announce(): void {
+    this.#last = this.#own()
+    this.#bus.publish(STATUS_SUBJECT, json.toBytes(STATUS, this.#last))
+    this.onStatus(this.#last)
+  }
+
+  /** This node's last announcement. */
+  get self(): Status {
+    return (this.#last ??= this.#own())
+  }
+
+  get others(): Status[] {
+    const now = this.#clock.now()
+    for (const [id, { untilMs }] of this.#announced) if (untilMs <= now) this.#announced.delete(id)
+    return Array.from(this.#announced.values(), ({ status }) => status)
+  }
+
+  /** Another node, unless it has fallen silent. */
+  find(id: string): Status | undefined {
+    const announced = this.#announced.get(id)
+    return announced !== undefined && announced.untilMs > this.#clock.now()
+      ? announced.status
+      : undefined
+  }
+
+  /** When another node last announced itself; -Infinity if it is unknown. */
+  heardMs(id: string): number {
+    const announced = this.#announced.get(id)
+    if (announced === undefined) return -Infinity
+    return announced.untilMs - MISSED_LIMIT * announced.status.intervalMs
+  }
+
+  get all(): Status[] {
+    return [this.self, ...this.others]
+  }
+
+  /** The node with the highest term of the shard. */
+  leaderOf(shard: number): Leader | undefined {
+    const now = this.#clock.now()
+    let leader = laterLeader(undefined, this.self, shard)
+    for (const { status, untilMs } of this.#announced.values()) {
+      if (untilMs > now) leader = laterLeader(leader, status, shard)
+    }
+    return leader
+  }
+}
+
+function laterLeader(known: Leader | undefined, node: Status, shard: number): Leader | undefined {
+  for (const led of node.shards) {
+    if (led.shard !== shard || led.term <= (known?.term ?? 0)) continue
+    return { shard, term: led.term, isServing: led.isServing, node }
+  }
+  return known
+}

@@ -1,0 +1,303 @@
+// Changes the partition count of a topic.
+//
+//   pause publishes ─► every partition settles its keys and checkpoints ─► resume with the new count
+//                      └─ not in time, or cancelled ─────────────────────► resume with the old count
+//
+// Both steps are compare-and-sets in the catalog, so several nodes may run the same change, and any may end it. Each node
+// measures times from when it first read them in the catalog, because the nodes' wall clocks may differ.
+
+import type { TopicPart } from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
+
+import * as json from '../json-codec.ts'
+import {
+  beginChange,
+  checkFixed,
+  finishResize,
+  type Placement,
+  setResize,
+  type Settings,
+} from './catalog/changes.ts'
+import {
+  hasApplied,
+  type Layout,
+  PAUSE_MS,
+  type TopicEntry,
+  unfinishedRestore,
+} from './catalog/entry.ts'
+import { Deadline } from './deadline.ts'
+import { ChangeRefused, ResizeFailed } from './errors.ts'
+import { liveOwners, placement } from './owners.ts'
+import type { OperationsContext } from './operations-context.ts'
+import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
+import { NotDelivered } from '../replication/transport.ts'
+
+/** After its limit, a pause is left this long to the node that began it. */
+const ABANDONED_MS = 3_000
+const REQUEST_MS = 3_000
+const CANCELLED = 'the change was cancelled'
+/** Ids are looked up in former partitions this much longer than `dedupe_for`. */
+const PROBE_MARGIN_MS = 60_000
+
+/** A change of the count that is in progress, as this node sees it. */
+export interface ResizeProgress {
+  readonly from: number
+  readonly to: number
+  readonly pausedMs: number
+  /** Until it is given up. */
+  readonly leftMs: number
+}
+
+export class Resizer {
+  readonly #context: OperationsContext
+  readonly #editing = new Set<TopicName>()
+  /** By topic: when this node first read the versions that began its pause and ended its former counts. */
+  readonly #seenMs = new Map<TopicName, Map<number, number>>()
+
+  constructor(context: OperationsContext) {
+    this.#context = context
+    context.requests.handle('settle', (shard, body) =>
+      this.#settle(shard, json.parse(SYNC_REQUEST, body)),
+    )
+  }
+
+  /** Call with every entry that is read. */
+  entryChanged({ name, layout }: TopicEntry): void {
+    const before = this.#seenMs.get(name)
+    const nowMs = this.#context.clock.now()
+    const versions = Object.values(layout?.formerCounts ?? {})
+    if (layout?.resize !== undefined) versions.push(layout.generation)
+    if (versions.length === 0) this.#seenMs.delete(name)
+    else this.#seenMs.set(name, new Map(versions.map((one) => [one, before?.get(one) ?? nowMs])))
+  }
+
+  #ageOf(name: TopicName, version: number): number {
+    const nowMs = this.#context.clock.now()
+    return nowMs - (this.#seenMs.get(name)?.get(version) ?? nowMs)
+  }
+
+  /** Undefined unless the topic's publishes are paused. */
+  progressOf(name: TopicName): ResizeProgress | undefined {
+    const layout = this.#context.catalog.get(name)?.layout
+    if (layout?.resize === undefined) return undefined
+    const { count, untilMs, pauseMs = untilMs - layout.generation } = layout.resize
+    const limitMs = Math.min(Math.max(pauseMs, PAUSE_MS.minimum), PAUSE_MS.maximum)
+    const pausedMs = this.#ageOf(name, layout.generation)
+    return { from: layout.partitions.length, to: count, pausedMs, leftMs: limitMs - pausedMs }
+  }
+
+  /**
+   * Resolves once the catalog has the count in `values`. The other values are only checked. The current count cancels a change
+   * that is in progress.
+   *
+   * @throws {ChangeRefused}, {ResizeFailed}, or another error if NATS did not respond. The change may then still take effect.
+   */
+  async resize(
+    name: TopicName,
+    values: Settings,
+    maxPauseMs: number,
+    requestId: string,
+  ): Promise<void> {
+    const { catalog, clock } = this.#context
+    const { partitions, ...others } = values
+    const count = Number(partitions)
+    checkFixed(catalog.get(name)!, others)
+    if (await this.#cancel(name, count, requestId)) return
+    const plan = await this.#retry(() => this.#plan()).catch((cause: unknown) => {
+      if (cause instanceof ChangeRefused) throw cause
+      throw new ResizeFailed((cause as Error).message, { cause })
+    })
+    await this.#edit(name, (entry, layout) => {
+      const restoring = unfinishedRestore(entry)
+      if (restoring !== undefined) throw new ResizeFailed(restoring)
+      const running = layout.resize?.count
+      if (running !== undefined && running !== count) {
+        throw new ResizeFailed(
+          `a change to ${running} partitions is in progress; to cancel it, set partitions=${layout.partitions.length}`,
+        )
+      }
+      if (running !== undefined || layout.partitions.length === count) return false
+      if (!beginChange(entry, clock.wallMs(), `${requestId}/pause`)) return false
+      setResize(entry, layout, { count, untilMs: clock.wallMs() + maxPauseMs, pauseMs: maxPauseMs })
+      return true
+    })
+    const paused = catalog.get(name)!.layout
+    const obstacle =
+      paused?.resize?.count === count ? await this.#finish(name, paused, plan) : undefined
+    const now = catalog.get(name)!.layout?.partitions.length
+    if (now === count) return
+    if (now === undefined) throw new ResizeFailed('the topic was deleted')
+    const advice = 'Let consumers catch up, or allow a longer pause (tsq: --max-pause)'
+    const cause =
+      obstacle === CANCELLED ? obstacle : `${obstacle ?? 'the change was given up'}. ${advice}`
+    throw new ResizeFailed(
+      `the topic still has ${now} partitions, and publishes have resumed: ${cause}`,
+    )
+  }
+
+  /** Returns whether the topic has this count now. It needs no other node, since one that is missing may be why the change is stuck. */
+  async #cancel(name: TopicName, count: number, requestId: string): Promise<boolean> {
+    const { catalog, clock, logger } = this.#context
+    if (catalog.get(name)!.layout?.partitions.length !== count) return false
+    let cancelled: number | undefined
+    await this.#edit(name, (entry, layout) => {
+      if (layout.resize === undefined || layout.partitions.length !== count) return false
+      // A repeated request must not cancel a later change.
+      if (hasApplied(entry, requestId)) return false
+      if (!beginChange(entry, clock.wallMs(), `${requestId}/cancel`)) return false
+      cancelled = layout.resize.count
+      setResize(entry, layout, undefined)
+      return true
+    })
+    if (cancelled !== undefined)
+      logger.warn(`the change of topic ${name} to ${cancelled} partitions was cancelled`)
+    return catalog.get(name)!.layout?.partitions.length === count
+  }
+
+  /** An older node would not look for duplicates in the former partitions. */
+  async #plan(): Promise<Placement> {
+    const { peers } = this.#context
+    const old = peers.all.filter(({ features }) => features?.includes('resize') !== true)
+    if (old.length > 0) {
+      const nodes = old.map(({ address }) => address).join(', ')
+      throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
+    }
+    const announced = new Set(peers.all.map(({ address }) => address))
+    const silent = (await liveOwners(this.#context)).filter(({ http }) => !announced.has(http))
+    if (silent.length === 0) return placement(this.#context)
+    throw new Error(
+      `waiting for ${silent.map(({ node }) => node).join(', ')} to respond or be adopted`,
+    )
+  }
+
+  /** Ends the pause. Returns why the count was not changed, if this node knows. */
+  async #finish(name: TopicName, paused: Layout, plan: Placement): Promise<string | undefined> {
+    const { clock } = this.#context
+    const obstacle = await this.#awaitSettled(name, paused)
+    await this.#edit(name, (entry, layout) => {
+      if (layout.generation !== paused.generation) return false
+      beginChange(entry, clock.wallMs())
+      if (obstacle === undefined) finishResize(entry, layout, plan)
+      else setResize(entry, layout, undefined)
+      return true
+    })
+    return obstacle
+  }
+
+  /** Returns undefined once all partitions are settled, and otherwise the reason. */
+  async #awaitSettled(topic: TopicName, paused: Layout): Promise<string | undefined> {
+    const { catalog, clock, peers, requests, signal } = this.#context
+    const endMs = clock.now() + this.progressOf(topic)!.leftMs
+    const deadline = new Deadline(clock, endMs - clock.now(), signal)
+    const body = json.toBytes(SYNC_REQUEST, { topic, version: paused.generation })
+    const isOver = (): boolean => catalog.get(topic)!.layout?.generation !== paused.generation
+    const settle = async (shard: number): Promise<void> => {
+      const leader = peers.leaderOf(shard)
+      if (leader?.isServing !== true) throw new Error('it has no leader')
+      await requests.send(leader.node.id, 'settle', shard, body, REQUEST_MS)
+    }
+    const obstacles = await Promise.all(
+      paused.partitions.map(({ shard }, partition) =>
+        deadline
+          .retry(() => settle(shard), isOver)
+          .catch((error: unknown) => `partition ${partition}: ${(error as Error).message}`),
+      ),
+    )
+    // Near the limit, another node that runs the same change may have given up first.
+    if (isOver() && endMs - clock.now() > ABANDONED_MS) return CANCELLED
+    return obstacles.find((one) => typeof one === 'string')
+  }
+
+  /** The leader's side. Resolves once the stream has the pause, and checkpoints without unfinished keyed messages. */
+  async #settle(shard: number, { topic, version }: SyncRequest): Promise<void> {
+    const led = this.#context.shards.led.get(shard)
+    await led?.sync(topic, version)
+    const part = led?.find(topic)
+    if (led === undefined || part === undefined) throw new NotDelivered('its leader is changing')
+    if (part.settings.forChannel().orderBy === 'off') return
+    const unsettled = unsettledIn(part)
+    if (unsettled !== undefined) throw new NotDelivered(unsettled)
+    // The next leader must not repeat a key's older messages while another partition delivers newer ones.
+    for (const channel of part.channels.values()) part.saver.saveChannel(channel)
+    await led.sync(topic, version)
+  }
+
+  /** Resumes publishes where the node that paused them has failed. Call once a second. */
+  resumeAbandoned(): void {
+    const { catalog, clock, logger } = this.#context
+    const isAbandoned = (name: TopicName): boolean =>
+      (this.progressOf(name)?.leftMs ?? 0) < -ABANDONED_MS
+    for (const { name } of catalog.entries) {
+      if (!isAbandoned(name) || this.#editing.has(name)) continue
+      logger.warn(`the change of topic ${name}'s partition count was abandoned; resuming publishes`)
+      this.#editLater(name, (entry, layout) => {
+        if (!isAbandoned(name)) return false
+        beginChange(entry, clock.wallMs())
+        setResize(entry, layout, undefined)
+        return true
+      })
+    }
+  }
+
+  /**
+   * The topic's former counts whose partitions may still have ids. The others are removed from the catalog, or every node that
+   * starts would probe them for another `windowMs`. Call once a second.
+   */
+  recentCounts(name: TopicName, windowMs: number): string[] {
+    const recent = (layout: Layout | undefined): [string, number][] =>
+      Object.entries(layout?.formerCounts ?? {}).filter(
+        ([, version]) => this.#ageOf(name, version) < windowMs + PROBE_MARGIN_MS,
+      )
+    const hasExpired = (layout: Layout | undefined): boolean =>
+      recent(layout).length < Object.keys(layout?.formerCounts ?? {}).length
+    const known = this.#context.catalog.get(name)?.layout
+    if (hasExpired(known) && !this.#editing.has(name)) {
+      // No log depends on it, so the version stays.
+      this.#editLater(name, (entry, layout) => {
+        entry.layout = { ...layout, formerCounts: Object.fromEntries(recent(layout)) }
+        return hasExpired(layout)
+      })
+    }
+    return recent(known).map(([count]) => count)
+  }
+
+  #editLater(name: TopicName, edit: (entry: TopicEntry, layout: Layout) => boolean): void {
+    this.#editing.add(name)
+    this.#edit(name, edit)
+      // A later call tries again.
+      .catch(() => undefined)
+      .finally(() => this.#editing.delete(name))
+  }
+
+  /** Updates the entry if the topic is still partitioned. */
+  #edit(name: TopicName, edit: (entry: TopicEntry, layout: Layout) => boolean): Promise<void> {
+    return this.#retry(() =>
+      this.#context.catalog.update(
+        name,
+        (entry) => entry.layout !== undefined && edit(entry, entry.layout),
+      ),
+    )
+  }
+
+  #retry<T>(attempt: () => Promise<T>): Promise<T> {
+    const { clock, quorumTimeoutMs, signal } = this.#context
+    return new Deadline(clock, quorumTimeoutMs, signal).retry(
+      attempt,
+      (error) => error instanceof ChangeRefused || error instanceof ResizeFailed,
+    )
+  }
+}
+
+/** Names the messages that a key's later ones must wait for. Deferred publishes are not among them. */
+function unsettledIn(part: TopicPart): string | undefined {
+  const { depth } = part.stats()
+  if (depth > 0) return `${depth} messages wait in the topic, which is paused or has no channel`
+  for (const channel of part.channels.values()) {
+    if (channel.order === undefined) continue
+    const stats = channel.stats()
+    const count = stats.depth + stats.inFlightCount
+    if (count > 0) return `channel ${channel.name} has ${count} unfinished messages`
+    if (channel.order.mayHaveKeys) return `channel ${channel.name} has messages waiting for a retry`
+  }
+  return undefined
+}

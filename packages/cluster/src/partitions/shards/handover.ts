@@ -1,0 +1,69 @@
+// A planned change of leader. The successor reads the stream while the leader still serves, so publishes wait only for the rest.
+//
+//   leader                              successor
+//   prepare(end) ─────────────────────► reads ahead      repeated until it has caught up
+//   stops delivering
+//   prepare(end) ─────────────────────► reads ahead      repeated while handlers run
+//   answers batches, checkpoints and releases
+//   take(last, term) ─────────────────► claims, reads the rest, announces itself
+
+import type { Clock } from '@tsq/broker'
+
+import * as json from '../../json-codec.ts'
+import { PREPARE, type Prepare, TAKE, type Take } from '../peers/messages.ts'
+import type { Requests } from '../peers/requests.ts'
+import { READ_MS } from './read-ahead.ts'
+import type { ShardLeader } from './shard-leader.ts'
+
+const REQUEST_MS = 3_000
+/** A successor that reads the newest records within this time has caught up. */
+const CAUGHT_UP_MS = 200
+
+export interface Successor {
+  readonly id: string
+  readonly requests: Requests
+  readonly neededBytes: number
+}
+
+/** Returns false if the successor refuses or does not respond. */
+export function requestReadAhead(
+  led: ShardLeader,
+  { id, requests, neededBytes }: Successor,
+): Promise<boolean> {
+  const prepare: Prepare = { key: led.localCopy.key, end: led.lastRecord + 1, neededBytes }
+  return requests.send(id, 'prepare', led.shard, json.toBytes(PREPARE, prepare), REQUEST_MS).then(
+    () => true,
+    () => false,
+  )
+}
+
+/**
+ * Lets the successor read ahead. Returns whether it caught up in time.
+ *
+ * @param isOver is told whether the successor has a backlog left to read, rather than merely being slow to respond.
+ */
+export async function prepareSuccessor(
+  clock: Clock,
+  led: ShardLeader,
+  successor: Successor,
+  isOver: (isBehind: boolean) => boolean,
+): Promise<boolean> {
+  let tookMs = 0
+  while (led.takesPublishes && !isOver(tookMs >= READ_MS)) {
+    const startMs = clock.now()
+    if (!(await requestReadAhead(led, successor))) return false
+    tookMs = clock.now() - startMs
+    if (tookMs < CAUGHT_UP_MS) return true
+  }
+  return false
+}
+
+/** Releases the shard and notifies the successor. If that is lost, the nodes' polls find the released shard. */
+export async function handOver(led: ShardLeader, successor: Successor | undefined): Promise<void> {
+  await led.release()
+  if (successor === undefined || !led.isReleased) return
+  const { id, requests } = successor
+  const { localCopy, lastRecord: last, term, writer } = led
+  const take: Take = { key: localCopy.key, last, term, writer }
+  await requests.send(id, 'take', led.shard, json.toBytes(TAKE, take), REQUEST_MS).catch(() => {})
+}

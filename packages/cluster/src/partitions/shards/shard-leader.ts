@@ -1,0 +1,401 @@
+import {
+  finishHandlers,
+  isDeadLetterTopic,
+  type Leadership,
+  ShardTopics,
+  TimeSlicer,
+  type TopicPart,
+} from '@tsq/broker'
+import type { TopicName } from '@tsq/protocol'
+
+import { StreamTerm, type TermState } from '../../replication/term/stream-term.ts'
+import { BrokerSource } from '../../replication/compaction/broker-source.ts'
+import type { Claim } from '../../replication/term/claim.ts'
+import { ALWAYS, applyEntry, IF_EMPTY, isDeleted, NEVER } from '../catalog/apply.ts'
+import { hasHadLog } from '../catalog/entry.ts'
+import { appendBatch } from '../forwarding/append.ts'
+import type { Stall } from '../forwarding/forwarder.ts'
+import type { Target } from '../peers/messages.ts'
+import { NotDelivered } from '../../replication/transport.ts'
+import type { LocalCopy } from './local-copy.ts'
+import type { ShardContext } from './context.ts'
+import { restoredIdPrefix } from './stream-instances.ts'
+
+/** How long a leader may deliver after it sent a record that was then acknowledged. No later leader delivers sooner. */
+export const LEASE_MS = 4_000
+const CHECK_MS = 5
+/** A restore is given up after this many polls, a second apart, at which NATS took this node's writes but failed its reads. */
+const MAX_UNREADABLE_POLLS = 60
+
+/** One term of this node as the leader of a shard. It sends heartbeats from the claim on, and takes publishes while `serving` or `finishing`. */
+export class ShardLeader implements Leadership {
+  readonly shard: number
+  readonly localCopy: LocalCopy
+  /** Called when {@link state} has changed. */
+  onChange: () => void = () => undefined
+  readonly #context: ShardContext
+  readonly #claim: Claim
+  /** Until then the former leader may still deliver. */
+  readonly #formerLeaseEndMs: number
+  readonly #term: StreamTerm
+  readonly #slicer: TimeSlicer
+  #topics: ShardTopics | undefined
+  #hasFailed = false
+  #isDeliveryHeld = false
+  #openBatches = 0
+  #unreadablePolls = 0
+
+  constructor(context: ShardContext, localCopy: LocalCopy, claim: Claim, formerLeaseEndMs: number) {
+    this.shard = localCopy.shard
+    this.localCopy = localCopy
+    this.#context = context
+    this.#claim = claim
+    this.#formerLeaseEndMs = formerLeaseEndMs
+    this.#slicer = new TimeSlicer(context.clock)
+    this.#term = new StreamTerm(context, claim, () => context.ownerRecord())
+    this.#term.onLost = () => this.#abandon('another node has taken over')
+    this.#term.onRecord = () => this.#resumeHeldDelivery()
+    void this.#waitOutFormerLease().then(() => this.#resumeHeldDelivery())
+  }
+
+  #resumeHeldDelivery(): void {
+    if (!this.#isDeliveryHeld || this.#hasEnded) return
+    this.#isDeliveryHeld = false
+    this.#topics?.resumeDelivery()
+  }
+
+  get #hasFormerLeaseEnded(): boolean {
+    return this.#context.clock.now() >= this.#formerLeaseEndMs
+  }
+
+  #waitOutFormerLease(): Promise<void> {
+    return this.#waitFor(() => this.#hasFormerLeaseEnded, Infinity)
+  }
+
+  get state(): TermState {
+    return this.#term.state
+  }
+
+  /** Whether the term ended by {@link release}, so that no lease remains. */
+  get isReleased(): boolean {
+    return this.#term.outcome === 'stopped'
+  }
+
+  get term(): number {
+    return this.#claim.term.number
+  }
+
+  /** Tells this term from another with the same number, which NATS has forgotten. */
+  get writer(): string {
+    return Buffer.from(this.#claim.term.writer).toString('hex')
+  }
+
+  get lastRecord(): number {
+    return this.#term.writer.last
+  }
+
+  get purgedRecord(): number {
+    return this.#term.purgedRecord
+  }
+
+  get streamBytes(): number {
+    return this.#term.bytes
+  }
+
+  get takesPublishes(): boolean {
+    return this.state === 'serving' || this.state === 'finishing'
+  }
+
+  /** Whether its logs have nothing that failed to reach the stream. */
+  get isServing(): boolean {
+    return this.takesPublishes && !this.#hasFailed
+  }
+
+  get #hasLease(): boolean {
+    const sinceMs = this.#context.clock.now() - this.#term.writer.lastConfirmedMs
+    return sinceMs < LEASE_MS && !this.#hasFailed
+  }
+
+  /** Set while it serves without a lease, and so neither delivers nor takes publishes. */
+  get stall(): Stall | undefined {
+    const ms = this.#context.clock.now() - this.#term.writer.lastConfirmedMs
+    if (!this.takesPublishes || ms < LEASE_MS) return undefined
+    return { ms, reason: 'NATS does not acknowledge the writes of its leader' }
+  }
+
+  get mayDeliver(): boolean {
+    if (this.takesPublishes && this.#hasLease && this.#hasFormerLeaseEnded) return true
+    this.#isDeliveryHeld = true
+    return false
+  }
+
+  get takesDeadLetters(): boolean {
+    return this.#context.disk.takesDeadLetters
+  }
+
+  onStorageFailure(): void {
+    this.#fail(this.#term.writer.refusal ?? 'the local copy cannot be written')
+  }
+
+  onDamage(file: string): void {
+    this.#fail(`${file} in the local copy is damaged, so the shard is restored again`)
+  }
+
+  #fail(reason: string): void {
+    if (this.#hasFailed) return
+    this.#hasFailed = true
+    this.#context.clock.soon(() => this.end(reason))
+  }
+
+  find(topic: string): TopicPart | undefined {
+    return this.takesPublishes ? this.#topics?.find(topic) : undefined
+  }
+
+  // ---- Start ----------------------------------------------------------------------------------------------------
+
+  /** Rebuilds the logs from the stream and serves them. Returns why that failed, if it did, which ends the term. */
+  async restore(): Promise<string | undefined> {
+    const { broker, clock, logger } = this.#context
+    const startMs = clock.now()
+    try {
+      const streamIndex = await this.localCopy.complete(this.#claim)
+      if (this.state !== 'restoring') return undefined
+      const topics = new ShardTopics(broker, {
+        label: `SHARD(${this.shard})`,
+        dataPath: this.localCopy.folder,
+        files: this.#context.files,
+        leadership: this,
+        catalogVersionOf: (name) => this.#context.catalog.get(name)?.version ?? 0,
+        isPartitioned: (name) => this.#context.catalog.get(name)?.layout !== undefined,
+        renewedPrefixOf: this.#context.instances.renewedPrefixes(this.shard),
+        replicator: this.#term.replicator(
+          (last) => Math.max(last, ...streamIndex.topics.keys()) + 1,
+        ),
+      })
+      this.#topics = topics
+      await this.#slicer.run(topics.open(this.localCopy.preparedIds))
+      if (this.state !== 'restoring') return undefined
+      this.#term.begin(streamIndex, new BrokerSource(() => topics.parts))
+    } catch (error) {
+      if (this.state !== 'restoring') return undefined
+      const failure = `cannot restore shard ${this.shard} - ${(error as Error).message}`
+      logger.error(failure)
+      await this.release()
+      return failure
+    }
+    this.updateAll()
+    this.#topics.resumeDelivery()
+    const ms = Math.round(clock.now() - startMs)
+    logger.info(`leading shard ${this.shard} in term ${this.term}, restored in ${ms} ms`)
+    this.onChange()
+    return undefined
+  }
+
+  /** Runs once a second. The heartbeats of a node that cannot read would keep every other node from claiming the shard. */
+  checkRestore(): void {
+    if (this.state !== 'restoring') return
+    const { pageFailure } = this.localCopy
+    if (pageFailure === undefined) this.#unreadablePolls = 0
+    else if (this.#hasLease && ++this.#unreadablePolls >= MAX_UNREADABLE_POLLS) {
+      this.localCopy.giveUp(`this node cannot read from NATS: ${pageFailure}`)
+    }
+  }
+
+  // ---- The catalog ----------------------------------------------------------------------------------------------
+
+  updateAll(): void {
+    if (!this.takesPublishes) return
+    const partitioned = this.#context.catalog.entries.filter(({ layout }) => layout !== undefined)
+    for (const { name } of [...this.#topics!.parts, ...partitioned]) this.update(name)
+  }
+
+  /** Creates, deletes or updates the topic's log in this shard, and joins it to the broker's topic. */
+  update(name: TopicName): void {
+    if (!this.takesPublishes || this.#hasFailed) return
+    try {
+      this.#update(this.#topics!, name)
+      if (this.#context.disk.isBroken) this.onStorageFailure()
+    } catch (error) {
+      const { message } = error as Error
+      this.#context.logger.error(`cannot update topic ${name} in shard ${this.shard} - ${message}`)
+      this.onStorageFailure()
+    }
+  }
+
+  #update(topics: ShardTopics, name: TopicName): void {
+    const entry = this.#context.catalog.get(name)
+    let part = topics.find(name)
+    // Earlier releases create a log of dead letters without a version, so it may be newer than the deletion of its topic.
+    const may = isDeadLetterTopic(name) && part?.catalogVersion === undefined ? IF_EMPTY : ALWAYS
+    if (part !== undefined && entry !== undefined && isDeleted(part, entry, may)) {
+      topics.remove(name)
+      part = undefined
+    }
+    const partition = entry?.layout?.partitions.find(({ shard }) => shard === this.shard)
+    if (part === undefined && partition !== undefined) {
+      if (!this.#hasLease && hasHadLog(entry!, this.shard)) {
+        // Another node may lead by now, so a log that this copy lacks need not be missing from the stream.
+        void this.#waitFor(() => this.#hasLease, Infinity).then(() => this.update(name))
+        return
+      }
+      const isLost = hasHadLog(entry!, this.shard)
+      if (isLost) this.#reportMissingLog(name)
+      // A new log counts from the start, so it would issue the lost one's ids again.
+      const { random } = this.#context.broker
+      part = topics.create(name, isLost ? restoredIdPrefix(random(), random()) : partition.idPrefix)
+      applyEntry(part, entry!, NEVER)
+    }
+    if (part === undefined || topics.isJoined(part)) return
+    // The previous leader knew more of the catalog. Joining now would apply older settings and channels.
+    if (this.#isAhead(part)) return
+    if (entry !== undefined) applyEntry(part, entry, may)
+    topics.join(part)
+  }
+
+  #reportMissingLog(name: TopicName): void {
+    const what = `NATS has lost the partition of topic ${name} in shard ${this.shard}`
+    this.#context.logger.error(`${what}: its messages are lost, and it starts empty`)
+    this.#context.metrics.addLoss({ what })
+  }
+
+  /** Gives an unpartitioned topic a log in this shard, unless it has one. @throws {NotDelivered}, or file system errors. */
+  addLog(name: TopicName, idPrefix: number): void {
+    this.#checkServing()
+    if (this.#topics!.find(name) !== undefined) return
+    const part = this.#topics!.create(name, idPrefix)
+    const entry = this.#context.catalog.get(name)
+    if (entry !== undefined) applyEntry(part, entry, NEVER)
+    this.update(name)
+  }
+
+  /** The logs that are not served because the catalog lags behind them. */
+  get aheadOfCatalog(): TopicPart[] {
+    if (!this.takesPublishes) return []
+    return this.#topics!.parts.filter((part) => this.#isAhead(part))
+  }
+
+  #isAhead({ name, catalogVersion = 0 }: TopicPart): boolean {
+    return catalogVersion > (this.#context.catalog.get(name)?.version ?? 0)
+  }
+
+  /** Resolves once the stream has this version of a topic's entry. @throws {NotDelivered} */
+  async sync(topic: TopicName, version: number): Promise<void> {
+    const { catalog } = this.#context
+    if ((catalog.get(topic)?.version ?? 0) < version) await catalog.refresh()
+    this.#checkServing()
+    if ((catalog.get(topic)?.version ?? 0) < version) throw new NotDelivered('its catalog lags')
+    // It could still deliver from a channel that was paused or emptied, and would take a confirmed partition that it lacks for lost.
+    if (!this.#hasFormerLeaseEnded) throw new NotDelivered('its former leader may still deliver')
+    this.update(topic)
+    await this.#term.writer.written()
+    if (this.#hasFailed) throw new NotDelivered('its leader is stepping down')
+  }
+
+  /** Resolves once everything done so far is in the stream. @throws {StreamLost} */
+  async written(): Promise<void> {
+    try {
+      await this.#term.writer.written()
+    } catch (error) {
+      // The last record of a handover follows all others.
+      if (!this.#term.isStopRecorded) throw error
+    }
+  }
+
+  // ---- Publishing -----------------------------------------------------------------------------------------------
+
+  /** Appends a forwarded batch. @throws {NotDelivered} if nothing was appended. */
+  async append(batch: Buffer): Promise<Buffer> {
+    this.#checkServing()
+    if (!this.#hasLease) throw new NotDelivered('its leader has no quorum of NATS servers')
+    this.#openBatches += 1
+    this.#term.writer.countBatch()
+    try {
+      return await appendBatch(batch, (target) => this.#partitionOf(target))
+    } finally {
+      this.#openBatches -= 1
+    }
+  }
+
+  #checkServing(): void {
+    if (!this.isServing) throw new NotDelivered('its leader is changing')
+  }
+
+  #partitionOf({ topic, generation }: Target): TopicPart | undefined {
+    const { catalog } = this.#context
+    const entry = catalog.get(topic)
+    const part = this.#topics!.find(topic)
+    const known = entry?.version ?? 0
+    if (known < Math.max(generation, part?.catalogVersion ?? 0)) {
+      catalog.refresh().catch(() => undefined)
+      throw new NotDelivered('its catalog lags')
+    }
+    return entry!.layout?.generation === generation ? part : undefined
+  }
+
+  // ---- End ------------------------------------------------------------------------------------------------------
+
+  /** Durable channels deliver nothing more. Publishes and responses are still taken. */
+  holdDeliveries(): void {
+    if (this.#term.setFinishing(true)) this.onChange()
+    for (const part of this.#servedParts) part.setHandingOver(true)
+  }
+
+  resumeDeliveries(): void {
+    if (this.#term.setFinishing(false)) this.onChange()
+    for (const part of this.#servedParts) part.setHandingOver(false)
+  }
+
+  /** Holds back deliveries and waits for those in flight. Returns how many are left at `endMs`. */
+  finishHandlers(endMs: number): Promise<number> {
+    this.holdDeliveries()
+    return finishHandlers(this.#context.clock, () => this.#servedParts, endMs)
+  }
+
+  get #servedParts(): readonly TopicPart[] {
+    return this.takesPublishes ? this.#topics!.parts : []
+  }
+
+  /** Ends the term with a last checkpoint and a record that lets any node claim the shard at once. Messages in flight are redelivered. */
+  async release(): Promise<void> {
+    // The next leader delivers at once.
+    if (!this.#hasFormerLeaseEnded) await this.#waitOutFormerLease()
+    if (!this.#term.beginClosing()) return
+    this.onChange()
+    await this.#waitFor(() => this.#openBatches === 0, this.#context.quorumTimeoutMs)
+    if (this.#hasEnded) return
+    this.#close()
+    await this.#term.stop(0)
+    if (this.isReleased) this.onChange()
+  }
+
+  get #hasEnded(): boolean {
+    return this.state === 'ended'
+  }
+
+  async #waitFor(isDone: () => boolean, limitMs: number): Promise<void> {
+    const { clock } = this.#context
+    const endMs = clock.now() + limitMs
+    while (!this.#hasEnded && !isDone() && clock.now() < endMs) {
+      await new Promise<void>((resolve) => clock.after(CHECK_MS, resolve))
+    }
+  }
+
+  /** Ends the term at once. Everything that was acknowledged is in the stream, so the local copy is never used again. */
+  end(reason: string): void {
+    if (!this.#hasEnded) this.#abandon(reason)
+  }
+
+  #abandon(reason: string): void {
+    this.#hasFailed = true
+    this.#context.logger.warn(`no longer leading shard ${this.shard}: ${reason}`)
+    this.#term.close()
+    this.#close()
+    this.onChange()
+  }
+
+  #close(): void {
+    this.#slicer.stop()
+    this.localCopy.close()
+    void this.#topics?.close()
+  }
+}

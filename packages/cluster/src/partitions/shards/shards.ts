@@ -1,0 +1,266 @@
+import * as json from '../../json-codec.ts'
+import type { StreamView } from '../../replication/stream/replica-streams.ts'
+import { claimStream } from '../../replication/term/claim.ts'
+import { FOLLOW, PREPARE, SYNC_REQUEST, TAKE } from '../peers/messages.ts'
+import type { Peers, ShardStatus, StandbyStatus } from '../peers/peers.ts'
+import type { Requests } from '../peers/requests.ts'
+import { NotDelivered } from '../../replication/transport.ts'
+import { ReadAhead } from './read-ahead.ts'
+import { ShardLeader } from './shard-leader.ts'
+import { FormerFolders } from './local-copy.ts'
+import { Moves } from './moves.ts'
+import { ShardDisk } from './shard-disk.ts'
+import { Standbys, type StandbyState } from './standbys.ts'
+import { Vacancies, type VacanciesHost, type Vacancy } from './vacancies.ts'
+import type { ShardContext } from './context.ts'
+
+export const POLL_MS = 1_000
+/** A node whose own topics stay closed for this many polls has no subscribers, and so gives up its shards. */
+const CLOSED_POLLS = 5
+/** After a shard could not be restored, the node claims none for this long. */
+const BACKOFF_MS = 15_000
+/** How long handlers may finish before a shard is released to `tsq restore`. */
+export const RELEASE_GRACE_MS = 5_000
+
+/** The shards that this node leads. It claims those without a leader and hands its own over. */
+export class Shards implements VacanciesHost {
+  readonly led = new Map<number, ShardLeader>()
+  /** Whether to hand all shards over and take on none, as in a drain. */
+  standsDown: () => boolean = () => false
+  readonly #context: ShardContext
+  readonly #peers: Peers
+  readonly #vacancies: Vacancies
+  readonly #standbys: Standbys
+  readonly #readAhead: ReadAhead
+  readonly #formerFolders: FormerFolders
+  readonly #claims = new Map<number, Promise<void>>()
+  readonly #moves: Moves
+  readonly #stopping = new AbortController()
+  #stopped: Promise<void> | undefined
+  /** By shard, why this node could not restore it. */
+  readonly #failures = new Map<number, string>()
+  #closedPolls = 0
+  #claimsAfterMs = 0
+  #isPolling = false
+
+  constructor(given: Omit<ShardContext, 'disk'>, peers: Peers, requests: Requests) {
+    const disk = new ShardDisk(given.broker, given.files)
+    const context = { ...given, disk, files: disk.files }
+    this.#context = context
+    this.#peers = peers
+    this.#moves = new Moves(context, peers, requests, this)
+    this.#vacancies = new Vacancies(context, peers, this)
+    this.#standbys = new Standbys(context, peers, requests)
+    this.#readAhead = new ReadAhead(context)
+    this.#formerFolders = new FormerFolders(context)
+    requests.handle('publish', async (shard, body) => this.#leading(shard).append(body))
+    requests.handle('sync', async (shard, body) => {
+      const { topic, version } = json.parse(SYNC_REQUEST, body)
+      await this.#leading(shard).sync(topic, version)
+    })
+    requests.handle('prepare', async (shard, body) => {
+      this.#checkAvailable()
+      await this.#readAhead.prepare(shard, json.parse(PREPARE, body))
+    })
+    requests.handle('take', async (shard, body) => {
+      this.#checkAvailable()
+      const take = json.parse(TAKE, body)
+      this.startClaim(shard, async () => ({ ...take, leaseEndMs: -Infinity }))
+    })
+    requests.handle('follow', async (shard, body) => {
+      this.#checkAvailable()
+      if (!this.mayClaim(shard)) throw new NotDelivered('it is taking the shard over')
+      return Buffer.from(this.#readAhead.follow(shard, json.parse(FOLLOW, body)) ?? '')
+    })
+    requests.handle('release', async (shard) => {
+      const led = this.#leading(shard)
+      await led.finishHandlers(context.clock.now() + RELEASE_GRACE_MS)
+      context.logger.info(`releasing shard ${shard} for a restore`)
+      await led.release()
+    })
+  }
+
+  #leading(shard: number): ShardLeader {
+    const led = this.led.get(shard)
+    if (led === undefined) throw new NotDelivered('its leader is changing')
+    return led
+  }
+
+  #checkAvailable(): void {
+    if (!this.isAvailable) throw new NotDelivered('the node takes on no shards')
+  }
+
+  get isLeaving(): boolean {
+    return this.#stopping.signal.aborted || this.#context.broker.isDraining || this.standsDown()
+  }
+
+  get isAvailable(): boolean {
+    return this.#mayClaim && this.#context.broker.failure() === undefined
+  }
+
+  /** With a full disk it takes only shards that would otherwise have no leader. */
+  get #mayClaim(): boolean {
+    const { disk, clock } = this.#context
+    if (this.isLeaving || disk.isBroken || this.#closedPolls >= CLOSED_POLLS) return false
+    return clock.now() >= this.#claimsAfterMs
+  }
+
+  /** Why a shard has no leader, if this node has failed to restore it. */
+  get failure(): string | undefined {
+    return this.#failures.values().next().value
+  }
+
+  get isMoving(): boolean {
+    return this.#moves.isMoving
+  }
+
+  /** Undefined unless this node follows shards. */
+  get standbys(): StandbyStatus[] | undefined {
+    return this.#context.isStandby ? this.#readAhead.standbys : undefined
+  }
+
+  /** The standby of a shard that this node leads. */
+  standbyOf(led: ShardLeader): StandbyState | undefined {
+    return this.#standbys.stateOf(led)
+  }
+
+  /** Deletes the copies that this node keeps as a standby, if that frees this much disk space. */
+  dropStandbys(wantedBytes: number): void {
+    this.#readAhead.giveWay(wantedBytes)
+  }
+
+  get lateHandoverEndMs(): number {
+    return this.#moves.lateHandoverEndMs
+  }
+
+  get status(): ShardStatus[] {
+    return [...new Set([...this.led.keys(), ...this.#claims.keys()])].map((shard) => {
+      const led = this.led.get(shard)
+      return { shard, term: led?.term ?? 0, isServing: led?.takesPublishes === true }
+    })
+  }
+
+  /** Deletes the local copies of an earlier process, whose space the node may need in order to start. @throws what NATS reports. */
+  async removeFormerFolders(): Promise<void> {
+    const former = this.#formerFolders.names
+    if (former.length > 0)
+      this.#formerFolders.check(former, await this.#context.replicaStreams.list())
+  }
+
+  // ---- Claiming -------------------------------------------------------------------------------------------------
+
+  /** Runs once a second, and when a topic is partitioned. @param used the shards that have partitions. */
+  async poll(used: readonly number[]): Promise<void> {
+    const closedBecause = this.#context.broker.replicator?.closedBecause
+    this.#closedPolls = closedBecause === undefined ? 0 : this.#closedPolls + 1
+    for (const led of this.led.values()) {
+      if (this.#closedPolls >= CLOSED_POLLS) led.end(`the topics are closed - ${closedBecause}`)
+      else led.updateAll()
+      led.checkRestore()
+    }
+    if (this.isAvailable) this.#readAhead.dropAbandoned(this.#peers)
+    else this.#readAhead.dropAll()
+    this.#readAhead.keepReserve()
+    for (const shard of this.#failures.keys()) {
+      if (this.#peers.leaderOf(shard)?.isServing === true) this.#failures.delete(shard)
+    }
+    this.#moves.balance()
+    this.#standbys.poll(this.led.values())
+    this.#vacancies.poll()
+    if (this.#isPolling) return
+    this.#isPolling = true
+    try {
+      const former = this.#formerFolders.names
+      const sentMs = this.#context.clock.now()
+      const views = await this.#context.replicaStreams.list()
+      this.#formerFolders.check(former, views)
+      this.#observeInstances(views)
+      for (const view of views) this.#checkStream(view)
+      this.#vacancies.listed(used, views, sentMs)
+    } catch {
+      // The next poll tries again.
+    } finally {
+      this.#isPolling = false
+    }
+  }
+
+  /** A stream that was deleted and created again has other records under the same numbers. */
+  #checkStream(view: StreamView): void {
+    const led = this.led.get(Number(view.streamName))
+    if (view.hasLeader && led !== undefined && led.localCopy.key !== view.key) {
+      led.end('its stream was replaced')
+    }
+  }
+
+  mayClaim(shard: number): boolean {
+    return this.#mayClaim && !this.led.has(shard) && !this.#claims.has(shard)
+  }
+
+  onLeaderless(shard: number, view: StreamView): void {
+    // A claim may follow before the next listing.
+    this.#observeInstances([view])
+    this.#readAhead.readRest(shard, view)
+  }
+
+  #observeInstances(views: readonly StreamView[]): void {
+    const isServed = (shard: number): boolean => this.#peers.leaderOf(shard)?.isServing === true
+    this.#context.instances.observe(views, isServed)
+  }
+
+  startClaim(shard: number, find: () => Promise<Vacancy>): void {
+    if (this.led.has(shard) || this.#claims.has(shard)) return
+    const claiming = this.#claim(shard, find)
+      .catch((error: unknown) => {
+        if (this.#stopping.signal.aborted) return
+        this.#context.logger.warn(`cannot claim shard ${shard} yet - ${(error as Error).message}`)
+      })
+      .finally(() => this.#claims.delete(shard))
+    this.#claims.set(shard, claiming)
+  }
+
+  async #claim(shard: number, find: () => Promise<Vacancy>): Promise<void> {
+    const context = this.#context
+    const vacancy = await find()
+    const { last, term, leaseEndMs } = vacancy
+    const request = { streamName: String(shard), last, term: term + 1 }
+    const claim = await claimStream(context, request, context.ownerRecord(), this.#stopping.signal)
+    // Its leader is alive, or another node was faster.
+    if (claim === undefined) return
+    const led = new ShardLeader(context, this.#readAhead.take(shard, vacancy), claim, leaseEndMs)
+    this.led.set(shard, led)
+    led.onChange = () => {
+      if (led.state === 'ended') {
+        this.led.delete(shard)
+        this.#formerFolders.add(led.localCopy, led.lastRecord)
+      }
+      this.#peers.announce()
+    }
+    this.#peers.announce()
+    void this.#restore(led)
+  }
+
+  async #restore(led: ShardLeader): Promise<void> {
+    const failure = await led.restore()
+    if (failure === undefined) return
+    this.#failures.set(led.shard, failure)
+    this.#claimsAfterMs = this.#context.clock.now() + BACKOFF_MS
+  }
+
+  // ---- Handing over ---------------------------------------------------------------------------------------------
+
+  /** Begins to hand all shards over, and takes on no more. @param graceEndMs until when handlers may run. */
+  beginStop(graceEndMs: number): void {
+    if (this.#stopped !== undefined) return
+    this.#stopping.abort(new Error('nsqd is shutting down'))
+    this.#peers.announce()
+    this.#readAhead.dropAll()
+    this.#vacancies.stop()
+    this.#stopped = this.#moves.stop(graceEndMs)
+  }
+
+  /** Resolves once all shards are handed over. Without {@link beginStop}, handlers get no time. */
+  async stop(): Promise<void> {
+    this.beginStop(this.#context.clock.now())
+    await this.#stopped
+  }
+}

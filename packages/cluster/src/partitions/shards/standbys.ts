@@ -1,0 +1,122 @@
+import * as json from '../../json-codec.ts'
+import { FOLLOW, type Follow } from '../peers/messages.ts'
+import type { Peers, Status } from '../peers/peers.ts'
+import type { Requests } from '../peers/requests.ts'
+import type { ShardContext } from './context.ts'
+import { ROOM_FACTOR } from './moves.ts'
+import { standbyOf } from './placement.ts'
+import type { ShardLeader } from './shard-leader.ts'
+
+const REQUEST_MS = 1_000
+/** A node that has refused a shard is not asked again for this long. */
+const REFUSED_MS = 60_000
+const NO_CANDIDATE = 'no other node with --replicate-standby can take on shards'
+
+/** What a leader knows of the standby of its shard. */
+export interface StandbyState {
+  /** Undefined while no node follows the shard. */
+  readonly address: string | undefined
+  /** Whether it has read the backlog. */
+  readonly hasCaughtUp: boolean
+  /** For how long no node has had a current copy. */
+  readonly lagMs: number
+  /** Why no node follows the shard, if that is known. */
+  readonly problem: string | undefined
+}
+
+interface Choice {
+  id: string | undefined
+  /** When a standby last had everything that it was asked to read. At first, the start of the term. */
+  currentMs: number
+  /** By node, its last refusal. */
+  readonly refusals: Map<string, { readonly atMs: number; readonly text: string }>
+}
+
+const load = ({ shards, standbys = [] }: Status): number => shards.length + standbys.length
+
+/** The leader's side: chooses a standby for each of its shards, and tells it how far to read. */
+export class Standbys {
+  readonly #context: ShardContext
+  readonly #peers: Peers
+  readonly #requests: Requests
+  readonly #choices = new Map<ShardLeader, Choice>()
+
+  constructor(context: ShardContext, peers: Peers, requests: Requests) {
+    this.#context = context
+    this.#peers = peers
+    this.#requests = requests
+  }
+
+  /** Runs once a second. */
+  poll(leaders: Iterable<ShardLeader>): void {
+    for (const led of this.#choices.keys()) if (!led.takesPublishes) this.#choices.delete(led)
+    const nodes = this.#peers.others.filter((node) => node.isAvailable && node.standbys)
+    for (const led of leaders) {
+      if (!led.takesPublishes) continue
+      const choice = this.#choices.get(led) ?? this.#newChoice()
+      this.#choices.set(led, choice)
+      const node = this.#choose(led.shard, choice, nodes)
+      choice.id = node?.id
+      if (node === undefined) continue
+      const copy = node.standbys!.find(({ shard }) => shard === led.shard)
+      if (copy?.hasCaughtUp === true) choice.currentMs = this.#peers.heardMs(node.id) - copy.lagMs
+      void this.#ask(led, choice, node)
+    }
+  }
+
+  /** Undefined if the shard is not meant to have a standby: neither this node nor another has the flag. */
+  stateOf(led: ShardLeader): StandbyState | undefined {
+    const { clock, isStandby } = this.#context
+    const { others } = this.#peers
+    const choice = this.#choices.get(led)
+    if (choice === undefined || !(isStandby || others.some(({ standbys }) => standbys))) {
+      return undefined
+    }
+    const node = others.find(({ id }) => id === choice.id)
+    const copy = node?.standbys?.find(({ shard }) => shard === led.shard)
+    const refusals = Array.from(choice.refusals.values(), ({ text }) => text).join('; ')
+    return {
+      address: copy && node?.address,
+      hasCaughtUp: copy?.hasCaughtUp === true,
+      lagMs: clock.now() - choice.currentMs,
+      problem: copy ? undefined : refusals || (node ? undefined : NO_CANDIDATE),
+    }
+  }
+
+  #newChoice(): Choice {
+    return { id: undefined, currentMs: this.#context.clock.now(), refusals: new Map() }
+  }
+
+  /** Keeps to a node that has a copy. New ones are spread, so that this node's shards do not all fall to one other. */
+  #choose(shard: number, { id, refusals }: Choice, nodes: readonly Status[]): Status | undefined {
+    const now = this.#context.clock.now()
+    for (const [other, { atMs }] of refusals) if (now - atMs >= REFUSED_MS) refusals.delete(other)
+    const choices = [...this.#choices.values()]
+    const chosen = (node: Status): number => choices.filter((one) => one.id === node.id).length
+    const ranked = nodes
+      .filter((node) => !refusals.has(node.id))
+      .toSorted(
+        (a, b) => +(b.id === id) - +(a.id === id) || chosen(a) - chosen(b) || load(a) - load(b),
+      )
+    return standbyOf(shard, ranked) ?? ranked[0]
+  }
+
+  async #ask(led: ShardLeader, choice: Choice, { id, address }: Status): Promise<void> {
+    const { clock, logger } = this.#context
+    const follow: Follow = {
+      key: led.localCopy.key,
+      term: led.term,
+      writer: led.writer,
+      end: led.lastRecord + 1,
+      purged: led.purgedRecord,
+      neededBytes: ROOM_FACTOR * led.streamBytes,
+    }
+    // A lost request needs no handling: the next one follows, and a node that is gone stops announcing itself.
+    const refusal = await this.#requests
+      .send(id, 'follow', led.shard, json.toBytes(FOLLOW, follow), REQUEST_MS)
+      .then(String, () => '')
+    if (refusal === '') return
+    choice.refusals.set(id, { atMs: clock.now(), text: `${address}: ${refusal}` })
+    logger.warn(`${address} cannot be the standby of shard ${led.shard}: ${refusal}`)
+  }
+}

@@ -1,0 +1,301 @@
+import path from 'node:path'
+import type { Duplex } from 'node:stream'
+
+import {
+  type Broker,
+  type LogFiles,
+  type Logger,
+  PrefixedLogger,
+  type Replicator,
+} from '@tsq/broker'
+import { withTimeout } from '@tsq/daemon'
+
+import { Coordinator } from './partitions/coordinator.ts'
+import type { Network } from './partitions/direct/network.ts'
+import type { Cluster } from './replication/transport.ts'
+import type { AdoptedStream } from './replication/adoption/adopted-stream.ts'
+import { Adoptions } from './replication/adoption/adoptions.ts'
+import { ReplicationMetrics } from './replication/metrics.ts'
+import { type Node, PrimaryStream } from './replication/primary/primary-stream.ts'
+import type { StreamContext } from './replication/term/stream-term.ts'
+import { LIMITS, type Limits } from './replication/compaction/due.ts'
+import type { ReplicationOptions } from './replication/options.ts'
+import type { ClusterView, StreamState, ReplicationView } from './replication/stats.ts'
+
+export interface ReplicationContext {
+  readonly node: Node
+  readonly files: LogFiles
+  readonly logger: Logger
+  /** Undefined without direct forwarding. */
+  readonly network?: Network | undefined
+  /** Tests set smaller ones. */
+  readonly limits?: Limits
+  /** Resolves once connected. @throws {StartupError} if the server is unsuitable for replica streams. */
+  connect(signal: AbortSignal, onFailure: (reason: string) => void): Promise<Cluster>
+  /** Undefined if the system does not report it. */
+  freeBytes(): number | undefined
+}
+
+type Settings = ReplicationOptions & { readonly syncTimeoutMs: number }
+
+/** Replicates this node's topics to a JetStream cluster, and adopts the backlog of dead nodes. */
+export class Replication implements ReplicationView {
+  readonly #settings: Settings
+  readonly #context: ReplicationContext
+  readonly #stopping = new AbortController()
+  readonly #own: PrimaryStream
+  readonly totals = new ReplicationMetrics(() => this.#broker?.clock.now() ?? 0)
+  /** Undefined until the replicated topics have been opened. */
+  coordinator: Coordinator | undefined
+  #cluster: Cluster | undefined
+  #broker: Broker | undefined
+  #adoptions: Adoptions | undefined
+  #running: Promise<void> | undefined
+  #onOpen: ((coordinator: Coordinator) => void) | undefined
+
+  constructor(settings: Settings, context: ReplicationContext) {
+    this.#settings = settings
+    this.#context = context
+    this.#own = new PrimaryStream(context.node, settings.replicatedTopics, this.#stopping.signal)
+  }
+
+  /** For the broker. */
+  get replicator(): Replicator {
+    return this.#own
+  }
+
+  /**
+   * Opens the replicated topics. Without a quorum, this resolves after `--quorum-timeout` and they open once there is one.
+   *
+   * @param stopping ends the wait early.
+   * @throws {StartupError} with a sentence for the operator.
+   */
+  async start(broker: Broker, stopping?: AbortSignal): Promise<void> {
+    this.#broker = broker
+    const { quorumTimeoutMs } = this.#settings
+    const opened = this.#open(broker)
+    let cancel: (() => void) | undefined
+    const late = new Promise<'late'>((resolve) => {
+      cancel = broker.clock.after(quorumTimeoutMs, () => resolve('late'))
+      if (stopping?.aborted) resolve('late')
+      stopping?.addEventListener('abort', () => resolve('late'))
+    })
+    const first = await Promise.race([opened, late])
+    cancel?.()
+    if (first !== 'late') return
+    if (!stopping?.aborted)
+      this.#logger.error(
+        'no quorum of NATS servers: replicated topics stay closed until there is one',
+      )
+    opened.catch((error: unknown) => {
+      if (!this.#stopping.signal.aborted) this.#logger.error((error as Error).message)
+    })
+  }
+
+  async #open(broker: Broker): Promise<void> {
+    const { signal } = this.#stopping
+    const cluster = await this.#context.connect(signal, (reason) => this.#own.failedToOpen(reason))
+    this.#cluster = cluster
+    cluster.enableReserve?.(broker.clock)
+    const { quorumTimeoutMs, syncTimeoutMs, adoptAfterMs } = this.#settings
+    const context: StreamContext = {
+      replicaStreams: cluster.replicaStreams,
+      clock: broker.clock,
+      turn: broker.turn,
+      files: this.#context.files,
+      recordBytes: cluster.maxRecordBytes,
+      limits: this.#context.limits ?? LIMITS,
+      quorumTimeoutMs,
+      syncTimeoutMs,
+      metrics: this.totals,
+      logger: this.#logger,
+    }
+    const { transport } = cluster
+    const { dataPath } = this.#context.node
+    const { network } = this.#context
+    const coordinator =
+      transport &&
+      new Coordinator({
+        broker,
+        transport,
+        network,
+        streams: context,
+        own: this.#own,
+        dataPath,
+        isStandby: this.#settings.replicateStandby === true,
+      })
+    await coordinator?.readCatalog(signal)
+    // The polls try again.
+    await coordinator?.shards.removeFormerFolders().catch(() => undefined)
+    await this.#own.open(broker, context)
+    signal.throwIfAborted()
+    coordinator?.start()
+    this.coordinator = coordinator
+    const folder = path.join(dataPath, 'adopted')
+    const options = {
+      folder,
+      adoptAfterMs,
+      freeBytes: () => this.#context.freeBytes(),
+      onNoRoom: (bytes: number) => coordinator?.shards.dropStandbys(bytes),
+    }
+    this.#adoptions = new Adoptions(this.#own, broker, context, options, signal)
+    this.#running = this.#adoptions.run()
+    if (coordinator !== undefined) this.#onOpen?.(coordinator)
+  }
+
+  /** Calls back once the replicated topics have been opened, or at once. */
+  whenOpen(run: (coordinator: Coordinator) => void): void {
+    if (this.coordinator === undefined) this.#onOpen = run
+    else run(this.coordinator)
+  }
+
+  get #logger(): Logger {
+    return new PrefixedLogger(this.#context.logger, 'REPLICATION: ')
+  }
+
+  /** Call when this node's addresses become known or change. */
+  announce(): void {
+    this.#own.term?.writer.writeOwnerRecord()
+    this.coordinator?.peers.announce()
+  }
+
+  /** The adopted streams that also hold a topic, and so are affected by changes to it. */
+  adoptedWith(topic: string): Pick<AdoptedStream, 'written'>[] {
+    return [...(this.#adoptions?.adopted.values() ?? [])].filter((stream) => stream.has(topic))
+  }
+
+  /** The same for the shards that this node leads. */
+  shardsWith(topic: string): Pick<AdoptedStream, 'written'>[] {
+    return [...(this.coordinator?.shards.led.values() ?? [])].filter((led) => led.find(topic))
+  }
+
+  /**
+   * Resolves once everything done so far is replicated.
+   *
+   * @param adopted other streams that must have it.
+   * @returns false after `--quorum-timeout`. The writes may still succeed.
+   */
+  async written(adopted: readonly Pick<AdoptedStream, 'written'>[] = []): Promise<boolean> {
+    const own = this.#own.term?.writer
+    if (own === undefined || this.#broker === undefined) return true
+    const isWritten = Promise.all([own, ...adopted].map((stream) => stream.written())).then(
+      () => true,
+      () => false,
+    )
+    return withTimeout(this.#broker.clock, this.#settings.quorumTimeoutMs, isWritten, () => false)
+  }
+
+  /** Takes over a connection from another node. Returns false if it accepts none now. */
+  acceptNode(connection: Duplex): boolean {
+    return this.#context.network?.accept?.(connection) === true
+  }
+
+  /** Stops adopting and closes the direct connections. The topics are served until the broker is closed. */
+  beginStop(): void {
+    this.#stopping.abort(new Error('nsqd is shutting down'))
+    this.#context.network?.close()
+  }
+
+  /**
+   * Records a graceful shutdown in all owned streams. The broker must be closed.
+   *
+   * @param isDrained whether the backlog is empty, so that other nodes need not wait before adopting.
+   */
+  async stop(isDrained: boolean): Promise<void> {
+    this.beginStop()
+    await this.#running
+    const waitMs = isDrained ? 0 : this.#settings.adoptStoppedAfterMs
+    await Promise.all([this.#own.term?.stop(waitMs), this.#adoptions?.stop(waitMs)])
+    await this.#cluster?.close()
+  }
+
+  // ---- Stats ----------------------------------------------------------------------------------------------------
+
+  get streamName(): string | undefined {
+    return this.#own.term?.name
+  }
+
+  get #fullBecause(): string | undefined {
+    return this.#cluster?.replicaStreams.fullBecause?.(this.streamName ?? '')
+  }
+
+  get state(): StreamState {
+    const term = this.#own.term
+    if (this.#fullBecause !== undefined) return 'full'
+    if (term === undefined) return 'connecting'
+    if (term.writer.isWaitingLong) return 'no quorum'
+    return term.unreplicatedBytes > 0 ? 'stating' : 'open'
+  }
+
+  /** Whether publishes to replicated topics are refused now. */
+  get isRefusing(): boolean {
+    return (this.#own.closedBecause ?? this.#own.term?.writer.refusal) !== undefined
+  }
+
+  get replicas(): ReplicationView['replicas'] {
+    return this.streamName === undefined
+      ? undefined
+      : this.#cluster?.replicaStreams.replicasOf?.(this.streamName)
+  }
+
+  get error(): string {
+    if (this.state === 'connecting') return this.#own.openError
+    return this.state === 'no quorum' ? (this.#cluster?.error ?? '') : (this.#fullBecause ?? '')
+  }
+
+  get term(): number {
+    return this.#own.term?.writer.term ?? 0
+  }
+
+  get isSynced(): boolean | undefined {
+    return this.#cluster?.isSynced
+  }
+
+  get streamBytes(): number {
+    return this.#own.term?.bytes ?? 0
+  }
+
+  get waitingBytes(): number {
+    return this.#own.term?.writer.waitingBytes ?? 0
+  }
+
+  get unreplicatedBytes(): number {
+    return this.#own.term?.unreplicatedBytes ?? 0
+  }
+
+  get sinceOkMs(): number | undefined {
+    const writer = this.#own.term?.writer
+    return writer && this.#broker!.clock.now() - writer.lastAckedMs
+  }
+
+  get adopted(): ReplicationView['adopted'] {
+    if (this.#adoptions === undefined) return []
+    const { adopted, settled } = this.#adoptions
+    return [...adopted.values(), ...settled.list(this.#broker!.clock.now())]
+  }
+
+  get silent(): ReplicationView['silent'] {
+    return this.#adoptions?.silent ?? []
+  }
+
+  get cluster(): ClusterView {
+    const { files, node } = this.#context
+    const { losses, strandedFolders } = this.totals
+    // An operator deals with such a folder by moving it.
+    for (const folder of strandedFolders) {
+      if (files.list(folder).length === 0) strandedFolders.delete(folder)
+    }
+    return {
+      address: node.identity().http,
+      peers: this.#adoptions?.owners.all ?? [],
+      isStandingDown: this.coordinator?.departure.isStandingDown === true,
+      shardError: this.coordinator?.shards.failure,
+      losses,
+      strandedFolders: [...strandedFolders],
+    }
+  }
+
+  isReplicated(topic: string): boolean {
+    return this.#own.isReplicated(topic)
+  }
+}

@@ -1,0 +1,139 @@
+// Owner records start and end a term. Their body is JSON.
+
+import * as json from '../../json-codec.ts'
+
+/**
+ * Incremented when a version may write something that older ones cannot read. An nsqd adopts only streams whose format it knows.
+ */
+export const FORMAT = 2
+
+/** The highest reserved epoch of each node id. That node's new topics start after it. */
+export type Epochs = Readonly<Record<string, number>>
+
+/** Identifies the owner of a stream. */
+export interface OwnerRecord {
+  /** A random id of the owner's data path. */
+  readonly key: string
+  /** The owner's name in logs: its TCP address. */
+  readonly node: string
+  readonly nodeId: number
+  readonly tcp: string
+  readonly http: string
+  readonly version: string
+  readonly format: number
+  readonly epochs: Epochs
+  /**
+   * Streams that were adopted, fully delivered and deleted. Without this list, a returning node would assume that its stream was
+   * deleted by mistake, and deliver everything again.
+   */
+  readonly settled: readonly string[]
+  /**
+   * For this stream and the settled ones: the last record that their adopters received without a gap. NATS may have lost later ones,
+   * for example when it was restored from a backup. Older versions omit it.
+   */
+  readonly adoptedUpTo?: Readonly<Record<string, number>> | undefined
+  /** For the same streams: the record from which `--replicated-topics` last differed, which may have removed topics. */
+  readonly reselectedAt?: Readonly<Record<string, number>> | undefined
+  /** The earlier stream of the owner's data path that this one replaces, with its messages copied from the local log. */
+  readonly replaces?: string | undefined
+  /** The owner's `Presence.id`. Older versions omit it. */
+  readonly process?: string | undefined
+  /** The revision of the catalog that the owner has applied. Versions without a catalog omit it. */
+  readonly catalog?: number | undefined
+  /** For an adopted stream: the HTTP address of the node that created it. */
+  readonly from?: string
+  /** Set by a graceful shutdown: how long other nodes must wait before adopting the stream. */
+  readonly waitMs?: number
+  /** The stream is retired: it has unreadable records, and stays in NATS until an operator deletes it. */
+  readonly isRetired?: boolean
+}
+
+/**
+ * Only `format` and `epochs` are required. A record in a newer format must still be recognized, or its stream would appear to have
+ * no owner.
+ */
+const OWNER_RECORD = json.object<OwnerRecord>({
+  key: ['key', json.withFallback(json.string, '')],
+  nodeId: ['nodeId', json.withFallback(json.number, -1)],
+  node: ['node', json.withFallback(json.string, '')],
+  tcp: ['tcp', json.withFallback(json.string, '')],
+  http: ['http', json.withFallback(json.string, '')],
+  version: ['version', json.withFallback(json.string, '')],
+  process: ['process', json.withFallback(json.optional(json.string), undefined)],
+  catalog: ['catalog', json.withFallback(json.optional(json.number), undefined)],
+  format: ['format', json.number],
+  epochs: ['epochs', json.numbersByKey],
+  settled: ['settled', json.withFallback(json.array(json.string), [])],
+  adoptedUpTo: ['adoptedUpTo', json.withFallback(json.optional(json.numbersByKey), undefined)],
+  reselectedAt: ['reselectedAt', json.withFallback(json.optional(json.numbersByKey), undefined)],
+  replaces: ['replaces', json.withFallback(json.optional(json.string), undefined)],
+  from: ['from', json.withFallback(json.optional(json.string), undefined)],
+  waitMs: ['waitMs', json.withFallback(json.optional(json.number), undefined)],
+  isRetired: ['isRetired', json.withFallback(json.optional(json.boolean), undefined)],
+})
+
+export function encodeOwnerRecord(ownerRecord: OwnerRecord): Buffer {
+  return json.toBytes(OWNER_RECORD, ownerRecord)
+}
+
+/** Undefined if the body is not an owner record. */
+export function decodeOwnerRecord(body: Buffer): OwnerRecord | undefined {
+  return json.tryParse(OWNER_RECORD, body)
+}
+
+/** How many settled streams are remembered. */
+const MAX_SETTLED = 1_000
+
+/** Owner-record fields that a node copies into its own stream before it deletes an adopted one. */
+export type InheritedState = Pick<
+  OwnerRecord,
+  'epochs' | 'settled' | 'adoptedUpTo' | 'reselectedAt'
+>
+
+export const NO_INHERITED_STATE: InheritedState = { epochs: {}, settled: [] }
+
+export function mergeInheritedStates(...all: readonly InheritedState[]): InheritedState {
+  const settled = [...new Set(all.flatMap((inherited) => inherited.settled))].slice(-MAX_SETTLED)
+  const adoptedUpTo: Record<string, number> = {}
+  const reselectedAt: Record<string, number> = {}
+  for (const streamName of settled) {
+    const first = Math.max(...all.map((inherited) => inherited.reselectedAt?.[streamName] ?? 0))
+    if (first > 0) reselectedAt[streamName] = first
+    const last = Math.min(
+      ...all.map((inherited) => inherited.adoptedUpTo?.[streamName] ?? Infinity),
+    )
+    if (last < Infinity) adoptedUpTo[streamName] = last
+  }
+  return {
+    epochs: mergeEpochs(...all.map(({ epochs }) => epochs)),
+    settled,
+    adoptedUpTo,
+    reselectedAt,
+  }
+}
+
+/** Whether an owner record shows that a stream no longer had everything that it held at record `last`. */
+export function hasLostSince(
+  { adoptedUpTo, reselectedAt }: InheritedState,
+  streamName: string,
+  last: number,
+): boolean {
+  return (adoptedUpTo?.[streamName] ?? Infinity) < last || (reselectedAt?.[streamName] ?? 0) > last
+}
+
+/** Records that an adopter received a stream only up to record `last`. */
+export function withAdoption(owner: OwnerRecord, streamName: string, last: number): OwnerRecord {
+  const upTo = Math.min(last, owner.adoptedUpTo?.[streamName] ?? Infinity)
+  return { ...owner, adoptedUpTo: { ...owner.adoptedUpTo, [streamName]: upTo } }
+}
+
+/** The higher reservation of each node. */
+function mergeEpochs(...all: readonly Epochs[]): Epochs {
+  const merged: Record<string, number> = {}
+  for (const epochs of all) {
+    for (const [nodeId, epoch] of Object.entries(epochs)) {
+      merged[nodeId] = Math.max(merged[nodeId] ?? 0, epoch)
+    }
+  }
+  return merged
+}

@@ -1,0 +1,7 @@
+// What applications use. Importing it loads no database driver.
+
+export { Outbox } from './outbox.ts'
+export type { OutboxMessageOptions, OutboxOptions } from './outbox.ts'
+export { startOutboxRelay } from './relay/start-relay.ts'
+export type { OutboxRelay, OutboxRelayOptions } from './relay/start-relay.ts'
+export type { OutboxClient, OutboxTransaction } from './transactions.ts'
