@@ -1,6 +1,7 @@
-import { EPOCH_LIMIT, type TopicName } from '@tsq/protocol'
+import type { TopicName } from '@tsq/protocol'
 
 import type { Broker } from '../broker.ts'
+import { deadLetterIdPrefix } from '../id-ranges.ts'
 import type { Replicator } from '../replicator.ts'
 import { recoverDeadLetters } from '../dead/recovery.ts'
 import { isDeadLetterTopic, KEPT } from '../dead/format.ts'
@@ -19,9 +20,6 @@ const UNSYNCED = {
   syncEvery: Number.MAX_SAFE_INTEGER,
   syncTimeoutMs: 60_000,
 } as const
-
-/** Dead letters are selected by their own id or their message's, so the two must differ. Partitions count epochs down from the top. */
-const DEAD_LETTER_BIT = EPOCH_LIMIT / 2
 
 export interface ShardTopicsOptions {
   /** The prefix of log lines. */
@@ -143,7 +141,7 @@ export class ShardTopics extends MountedDataPath {
     if (part?.channels.has(KEPT) === true) return part
     try {
       if (part === undefined) {
-        part = this.create(name, idPrefix ^ DEAD_LETTER_BIT)
+        part = this.create(name, deadLetterIdPrefix(idPrefix))
         // So that no earlier deletion or empty applies to it.
         part.setCatalogVersion(this.#catalogVersionOf(name))
       }

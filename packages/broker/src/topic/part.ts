@@ -1,14 +1,9 @@
 // Hot: commit runs in every turn in which something was published.
 
-import {
-  type ChannelName,
-  EPOCH_LIMIT,
-  idPrefix,
-  isEphemeralName,
-  type TopicName,
-} from '@tsq/protocol'
+import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import { TopicSaver } from '../checkpoint/topic-saver.ts'
+import { ownIdPrefix } from '../id-ranges.ts'
 import type { TopicReplica } from '../replicator.ts'
 import { Channel } from '../channel/channel.ts'
 import type { ChannelHost } from '../channel/host.ts'
@@ -110,7 +105,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.leadership = host.leadership
     this.catalogVersion = folder?.state.catalogVersion
     const keptPrefix = this.traits.keepsIdPrefix ? folder?.state.idPrefixes[0] : undefined
-    this.#idPrefix = keptPrefix ?? idPrefix(host.nodeId, epoch % EPOCH_LIMIT)
+    this.#idPrefix = keptPrefix ?? ownIdPrefix(host.nodeId, epoch)
     this.idPrefixes = [this.#idPrefix]
     this.intake = new Intake(this, host, this.#idPrefix)
     /** Publish results from the log and its replica. */

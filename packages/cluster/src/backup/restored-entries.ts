@@ -1,5 +1,7 @@
 // How a restore edits the entries of topics and schedules.
 
+import { restoredIdPrefix } from '@tsq/broker'
+
 import { addRequests, applyChange, beginChange } from '../partitions/catalog/changes.ts'
 import {
   channelIn,
@@ -9,7 +11,6 @@ import {
   settingsOf,
   type TopicEntry,
 } from '../partitions/catalog/entry.ts'
-import { restoredIdPrefix } from '../partitions/shards/stream-instances.ts'
 import { advance, changed, type ScheduleEntry } from '../partitions/catalog/schedule-entry.ts'
 import type { SavedTopic } from './saved.ts'
 

@@ -1,9 +1,15 @@
 // Which log takes a schedule's message, and whether this node writes that log. The node that does is the schedule's owner.
 
-import { type Broker, Partitioner, PublishFailure, type TopicPart } from '@tsq/broker'
+import {
+  type Broker,
+  Partitioner,
+  PublishFailure,
+  scheduleIdPrefix,
+  type TopicPart,
+} from '@tsq/broker'
 import { type Coordinator, settingsOf, unfinishedRestore } from '@tsq/cluster'
 import type { Tenure } from '@tsq/cluster/catalog'
-import { EPOCH_LIMIT, HEADERS_LENGTH_BYTES, idPrefix, type TopicName } from '@tsq/protocol'
+import { HEADERS_LENGTH_BYTES, type TopicName } from '@tsq/protocol'
 
 import type { ScheduledMessage } from './definition.ts'
 
@@ -79,9 +85,8 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
     }
     async function open(name: TopicName, message: ScheduledMessage): Promise<TopicPart> {
       if (find(name) === undefined && catalog.get(name)?.layout === undefined) {
-        // Below the epochs of partitions, which count down from the top.
-        const epoch = Math.floor((0.75 + broker.random() / 8) * EPOCH_LIMIT)
-        leader!.addLog(name, idPrefix(await coordinator.operations.spareNodeId(), epoch))
+        const share = broker.random()
+        leader!.addLog(name, scheduleIdPrefix(await coordinator.operations.spareNodeId(), share))
       }
       const entry = catalog.get(name)
       const restoring = entry && unfinishedRestore(entry)

@@ -1,7 +1,7 @@
 // The changes that can be made to a catalog entry. They only edit the entry.
 
-import { MAX_PARTITIONS, SETTINGS, type RawValue } from '@tsq/broker'
-import { type ChannelName, EPOCH_LIMIT, idPrefix } from '@tsq/protocol'
+import { MAX_PARTITIONS, partitionIdPrefix, type RawValue, SETTINGS } from '@tsq/broker'
+import type { ChannelName } from '@tsq/protocol'
 
 import { ChangeRefused } from '../errors.ts'
 import {
@@ -213,10 +213,7 @@ function atLeast(entry: TopicEntry, count: number, placement: Placement): Partit
     .filter((shard) => !existing.some((one) => one.shard === shard))
     .toSorted((a, b) => load(a) - load(b))
     .slice(0, Math.max(0, count - existing.length))
-    .map((shard) => {
-      const epoch = EPOCH_LIMIT - 1 - (entry.partitionCount++ % EPOCH_LIMIT)
-      return { shard, idPrefix: idPrefix(spareNodeId, epoch) }
-    })
+    .map((shard) => ({ shard, idPrefix: partitionIdPrefix(spareNodeId, entry.partitionCount++) }))
   return [...existing, ...added]
 }
 

@@ -2,6 +2,7 @@ import {
   finishHandlers,
   isDeadLetterTopic,
   type Leadership,
+  restoredIdPrefix,
   ShardTopics,
   TimeSlicer,
   type TopicPart,
@@ -19,7 +20,6 @@ import type { Target } from '../peers/messages.ts'
 import { NotDelivered } from '../../replication/transport.ts'
 import type { LocalCopy } from './local-copy.ts'
 import type { ShardContext } from './context.ts'
-import { restoredIdPrefix } from './stream-instances.ts'
 
 /** How long a leader may deliver after it sent a record that was then acknowledged. No later leader delivers sooner. */
 export const LEASE_MS = 4_000

@@ -7,18 +7,13 @@
 
 import { createHash } from 'node:crypto'
 
-import { EPOCH_LIMIT, idPrefix, NODE_ID_LIMIT, type TopicName } from '@tsq/protocol'
+import { restoredIdPrefix } from '@tsq/broker'
+import { NODE_ID_LIMIT, type TopicName } from '@tsq/protocol'
 
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 
 /** The low part of the prefix's node id is the shard, so that the partitions of a topic differ. */
 const SHARD_SLOTS = 16
-
-/** An id prefix in the range that only restored and replaced logs use. Both numbers are from 0 up to 1, exclusive. */
-export function restoredIdPrefix(nodeShare: number, epochShare: number): number {
-  const epoch = Math.floor((0.625 + epochShare / 8) * EPOCH_LIMIT)
-  return idPrefix(Math.floor(nodeShare * NODE_ID_LIMIT), epoch)
-}
 
 export class StreamInstances {
   readonly #byShard = new Map<number, { readonly instance: string; wasServed: boolean }>()

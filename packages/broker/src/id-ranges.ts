@@ -1,0 +1,56 @@
+// Which message ids each kind of log issues. The ranges are stored in logs and in the catalog, so they cannot change.
+//
+// An id is a prefix (a node id and an epoch) and a sequence number, which a log never issues twice. A response names a message by
+// its id alone, so the logs of one topic need different prefixes. Logs of different topics may share one.
+//
+//   log                          node id             epoch
+//   a node's own, or adopted     its --node-id       counts up from 0
+//   dead letters in a shard      that of its source  that of its source, without the top bit: below 8192
+//   restored or replaced         random              random, 10240 to 12287
+//   of schedules, in a shard     spare               random, 12288 to 14335
+//   a partition                  spare               counts down from 16383
+//
+// Why the prefixes differ:
+//
+// - A node's own logs each take a new epoch from a stored counter. With replication, that also passes the epochs that the replica
+//   streams record for its node id, so a node that has lost its disk does not repeat them.
+// - A spare node id is one that no replica stream records, which separates a shard's logs from those of the nodes. If a node takes
+//   that id later, its epochs start at the other end.
+// - The kinds of logs in shards have disjoint epochs. The catalog counts a topic's partitions, so each has its own epoch.
+// - A restore cannot know which prefixes the lost cluster has issued since the backup. It draws from two million that are reserved
+//   for it, so here a collision is improbable rather than impossible.
+//
+// The two counters are not confined. A node reaches the ranges of the shards after 10,240 topics and wraps after 16,384, and a topic
+// reaches that of schedules after 2,048 partitions. From then on, a collision needs an equal node id as well as an equal epoch.
+
+import { EPOCH_LIMIT, idPrefix, NODE_ID_LIMIT } from '@tsq/protocol'
+
+const DEAD_LETTER_BIT = 8_192
+const RESTORED_START = 10_240
+const SCHEDULES_START = 12_288
+const RANDOM_EPOCHS = 2_048
+
+export function ownIdPrefix(nodeId: number, epoch: number): number {
+  return idPrefix(nodeId, epoch % EPOCH_LIMIT)
+}
+
+/** @param earlier how many partitions the topic has had before this one. */
+export function partitionIdPrefix(spareNodeId: number, earlier: number): number {
+  return idPrefix(spareNodeId, EPOCH_LIMIT - 1 - (earlier % EPOCH_LIMIT))
+}
+
+/** @param epochShare from 0 up to 1, exclusive. */
+export function scheduleIdPrefix(spareNodeId: number, epochShare: number): number {
+  return idPrefix(spareNodeId, SCHEDULES_START + Math.floor(epochShare * RANDOM_EPOCHS))
+}
+
+/** Both numbers are from 0 up to 1, exclusive. */
+export function restoredIdPrefix(nodeShare: number, epochShare: number): number {
+  const nodeId = Math.floor(nodeShare * NODE_ID_LIMIT)
+  return idPrefix(nodeId, RESTORED_START + Math.floor(epochShare * RANDOM_EPOCHS))
+}
+
+/** Dead letters are selected by their own id or by their message's, so the two must differ. */
+export function deadLetterIdPrefix(sourcePrefix: number): number {
+  return sourcePrefix ^ DEAD_LETTER_BIT
+}
