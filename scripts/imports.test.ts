@@ -270,6 +270,8 @@ const NSQD_ORDER = [
   'gossip',
   'embedded',
   'load-replication.ts',
+  'discovery.ts',
+  'listeners.ts',
   'nsqd.ts',
   'main.ts',
   'index.ts',

@@ -1,0 +1,118 @@
+import type { Clock } from '@tsq/broker'
+import type { ConnectionMemory } from '@tsq/daemon'
+import {
+  clientCertificateGate,
+  type FastPathCounts,
+  HttpServer,
+  type Logger,
+  plainHttpGate,
+  type Route,
+  TlsAcceptor,
+  tlsRequiredBy,
+  type TlsSettings,
+} from '@tsq/daemon'
+
+import type { Access } from './auth/access.ts'
+import { HttpAuth } from './auth/http-auth.ts'
+import type { DescriptorShares } from './system/descriptors.ts'
+import { withLookupDeletes, lookupRoutes } from './gossip/routes.ts'
+import { awaitReplication } from './http/middleware/await-replication.ts'
+import { requireAuth } from './http/middleware/require-auth.ts'
+import type { HttpHost } from './http/host.ts'
+import { nsqdRoutes } from './http/routes.ts'
+import type { NsqdOptions } from './options/options.ts'
+import type { Sessions } from './session/sessions.ts'
+import { TcpServer } from './tcp/tcp-server.ts'
+import { openKeyLog } from './tls/key-log.ts'
+
+export interface ListenersContext {
+  readonly options: NsqdOptions
+  readonly logger: Logger
+  readonly clock: Clock
+  readonly tls: TlsSettings | undefined
+  readonly descriptors: DescriptorShares
+  readonly memory: ConnectionMemory
+  readonly sessions: Sessions
+}
+
+/** The TCP, HTTP and HTTPS ports of an nsqd. Each is undefined until it listens, or if it is off. */
+export class Listeners {
+  tcp: TcpServer | undefined
+  http: HttpServer | undefined
+  https: HttpServer | undefined
+  readonly #context: ListenersContext
+
+  constructor(context: ListenersContext) {
+    this.#context = context
+  }
+
+  /** If one port fails, the others stay open until {@link close}. */
+  async open(routes: Route[]): Promise<void> {
+    // Both at once: a client that finds one port open expects the other to be open too.
+    const ports = await Promise.allSettled([this.#openTcp(), this.#openHttp(routes)])
+    for (const port of ports) if (port.status === 'rejected') throw port.reason
+  }
+
+  async #openTcp(): Promise<void> {
+    const { options, logger, clock, tls, descriptors, sessions } = this.#context
+    const onSecret = openKeyLog(options.tlsKeyLog, tls !== undefined, logger)
+    this.tcp = await TcpServer.start(sessions, {
+      address: options.tcpAddress,
+      maxConnections: descriptors.tcp,
+      tls: tls && new TlsAcceptor(tls, clock, onSecret),
+      sharesReadBuffer: options.sharedReadBuffer,
+      logger,
+    })
+    logger.info(`TCP: listening on ${this.tcp.address}`)
+  }
+
+  async #openHttp(routes: Route[]): Promise<void> {
+    const { options, logger, tls, descriptors, memory } = this.#context
+    const fastPath = options.httpFastPath ? { writesDirectly: options.sharedReadBuffer } : undefined
+    const shared = { routes, logger, memory, maxConnections: descriptors.http, fastPath }
+    if (tls !== undefined && options.httpsAddress !== '') {
+      this.https = await HttpServer.start({
+        ...shared,
+        address: options.httpsAddress,
+        tls: tls.server,
+        gate: clientCertificateGate(tls),
+      })
+      logger.info(`HTTPS: listening on ${this.https.address}`)
+    }
+    if (options.httpAddress === '') return
+    const isTlsRequired = tlsRequiredBy(options) === 'true'
+    this.http = await HttpServer.start({
+      ...shared,
+      address: options.httpAddress,
+      ...(isTlsRequired ? { gate: plainHttpGate(() => this.httpsPort) } : {}),
+    })
+    logger.info(`HTTP: listening on ${this.http.address}`)
+  }
+
+  get httpsPort(): number {
+    return this.https?.port ?? 0
+  }
+
+  /** Requests to `/pub` and `/mpub`, over HTTP and HTTPS. */
+  get httpPublishes(): FastPathCounts {
+    const total = (path: keyof FastPathCounts): number =>
+      (this.http?.fastPathCounts[path] ?? 0) + (this.https?.fastPathCounts[path] ?? 0)
+    return { fast: total('fast'), standard: total('standard') }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.tcp?.close(), this.http?.close(), this.https?.close()])
+  }
+}
+
+/** Every HTTP route, behind the middleware that the node's features need. */
+export function routesOf(nsqd: HttpHost, { authenticator }: Access): Route[] {
+  const { replication, gossip } = nsqd
+  let routes = nsqdRoutes(nsqd)
+  if (gossip !== undefined) routes = withLookupDeletes(routes, gossip)
+  if (replication !== undefined) routes = awaitReplication(routes, replication)
+  if (nsqd.options.httpAuth && authenticator !== undefined) {
+    routes = requireAuth(routes, new HttpAuth(authenticator), nsqd.logger)
+  }
+  return gossip === undefined ? routes : [...routes, ...lookupRoutes(gossip)]
+}
