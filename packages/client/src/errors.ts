@@ -32,17 +32,6 @@ export abstract class NsqError extends Error {
   }
 }
 
-/** Returns what was thrown as an `Error`. Some libraries throw plain objects, and under Jest Node's errors are of another realm. */
-export function asError(thrown: unknown): Error {
-  if (thrown instanceof Error) return thrown
-  try {
-    const { message } = Object(thrown) as { message?: unknown }
-    return new Error(typeof message === 'string' ? message : String(thrown), { cause: thrown })
-  } catch {
-    return new Error('a value that cannot be converted to text was thrown', { cause: thrown })
-  }
-}
-
 export interface ErrorDetails {
   readonly address?: string | undefined
   readonly cause?: unknown

@@ -1,3 +1,5 @@
+import { isObject } from '@tsq/protocol'
+
 /** Parses a JSON object; returns undefined when the text is anything else. */
 export function parseObject(text: string): Readonly<Record<string, unknown>> | undefined {
   try {
@@ -6,9 +8,4 @@ export function parseObject(text: string): Readonly<Record<string, unknown>> | u
   } catch {
     return undefined
   }
-}
-
-/** Whether a value is an object with named fields: neither null nor an array. */
-export function isObject(found: unknown): found is Readonly<Record<string, unknown>> {
-  return typeof found === 'object' && found !== null && !Array.isArray(found)
 }

@@ -1,5 +1,7 @@
 import { EventEmitter } from 'node:events'
-import { asError } from './errors.ts'
+
+import { asError } from '@tsq/protocol'
+
 import { silentLogger, type Logger } from './logger.ts'
 
 /**

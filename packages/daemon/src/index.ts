@@ -92,7 +92,14 @@ export type { MemoryHolder } from './net/connection-memory.ts'
 export { descriptorOf, writeDirectly } from './net/direct-write.ts'
 export { ReadBuffer } from './net/read-buffer.ts'
 export { StatusLine } from './process/status-line.ts'
-export { backgroundTimers, MAX_TIMER_MS, retry, systemTimers, withTimeout } from './timers.ts'
+export {
+  backgroundTimers,
+  MAX_TIMER_MS,
+  retry,
+  systemTimers,
+  untilAborted,
+  withTimeout,
+} from './timers.ts'
 export type { Timers } from './timers.ts'
 export { readSecretFile, readTextFile } from './files/text-file.ts'
 export { makeFolder } from './files/make-folder.ts'

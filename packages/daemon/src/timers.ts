@@ -70,3 +70,13 @@ export async function retry<T>(
     }
   }
 }
+
+/** Stops waiting for the work when the signal is aborted. The work itself continues. @throws the abort reason. */
+export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const stop = (): void => reject(signal.reason as Error)
+    if (signal.aborted) stop()
+    signal.addEventListener('abort', stop)
+    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', stop))
+  })
+}

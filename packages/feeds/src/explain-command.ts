@@ -5,8 +5,9 @@ import path from 'node:path'
 import { boolean, defineOptions, type OptionsOf, readTextFile, text } from '@tsq/daemon'
 import { argument, defineVerb, print, printJson, repeated, UsageError } from '@tsq/daemon/command'
 import { explain, toMoment } from '@tsq/expression'
+import { isObject } from '@tsq/protocol'
 
-import { type Activity, isObject } from './activity/activity.ts'
+import type { Activity } from './activity/activity.ts'
 import { explainScores } from './rank/explain.ts'
 import { parseRanking, parseVariables, type Ranking } from './rank/ranking.ts'
 

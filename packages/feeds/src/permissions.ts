@@ -1,6 +1,6 @@
 // What a user token may do with a feed. Server tokens are limited only by their claims.
 
-import { isObject } from './activity/activity.ts'
+import { isObject } from '@tsq/protocol'
 
 export const PERMISSION_MODES = ['open', 'stream'] as const
 export type PermissionMode = (typeof PERMISSION_MODES)[number]

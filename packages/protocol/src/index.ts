@@ -45,6 +45,7 @@ export {
   writeMessageId,
 } from './ids.ts'
 export { encodeError, encodeFrame, encodeResponse, FrameError, readFrame } from './frames.ts'
+export { asError, isObject } from './unknown.ts'
 export { crc32c } from './crc32c.ts'
 export type { FrameView } from './frames.ts'
 export {

@@ -2,6 +2,8 @@
 //
 // `damaged` is written to replicas and adopted topics while the original file is damaged.
 
+import { isObject } from '@tsq/protocol'
+
 import { decodeChecked } from '../checked-json.ts'
 import { parseSettingsJson } from './overrides.ts'
 
@@ -38,8 +40,4 @@ export function decodeSettings(content: Buffer): SettingsFile | undefined {
     checksum: crc === undefined ? 'absent' : checksum,
     isMarkedDamaged: damaged === true,
   }
-}
-
-function isObject(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

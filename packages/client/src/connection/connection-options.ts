@@ -1,7 +1,6 @@
 import { hostname } from 'node:os'
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
-import { VERSION } from '@tsq/protocol'
-import { isObject } from '../json.ts'
+import { isObject, VERSION } from '@tsq/protocol'
 import { silentLogger, type Logger } from '../logger.ts'
 import { flag, integer, text, custom, type GivenOptions, type OptionsOf } from '../options.ts'
 

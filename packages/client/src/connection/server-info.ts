@@ -1,4 +1,6 @@
-import { isObject, parseObject } from '../json.ts'
+import { isObject } from '@tsq/protocol'
+
+import { parseObject } from '../json.ts'
 
 /**
  * What nsqd reported about itself in its IDENTIFY response.

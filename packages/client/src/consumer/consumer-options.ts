@@ -1,8 +1,10 @@
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
+
+import { isObject } from '@tsq/protocol'
+
 import type { BackoffStrategy } from '../backoff.ts'
 import { connectionOptions, connectionRules } from '../connection/connection-options.ts'
 import type { EmbeddedNsqd } from '../connection/embedded-nsqd.ts'
-import { isObject } from '../json.ts'
 import { tracingOption } from '../otel/hooks.ts'
 import { isSchema, type Schema, SCHEMA_KIND } from '../schema.ts'
 import type { Message } from './message.ts'

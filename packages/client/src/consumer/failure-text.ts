@@ -1,9 +1,7 @@
 // What a dead letter says about a failure. Neither function throws, whatever a handler has thrown.
 
 import { types } from 'node:util'
-import { truncateReqError } from '@tsq/protocol'
-import { asError } from '../errors.ts'
-import { isObject } from '../json.ts'
+import { asError, isObject, truncateReqError } from '@tsq/protocol'
 
 const MAX_CAUSES = 8
 /** What nsqd stores. */

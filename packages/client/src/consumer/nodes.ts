@@ -1,9 +1,10 @@
 // The nsqd that a consumer connects to. Configured nodes are retried forever, discovered nodes as long as an nsqlookupd
 // lists them.
 
+import { asError } from '@tsq/protocol'
+
 import { parseAddress, type Address } from '../connection/address.ts'
 import { reconnectDelayMs, type ReconnectLimits } from '../backoff.ts'
-import { asError } from '../errors.ts'
 
 /** A connection to a node. */
 export interface NodeConnection {

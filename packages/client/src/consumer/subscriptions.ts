@@ -1,11 +1,11 @@
 // All connections of a consumer: finds nsqd, subscribes at each, and keeps ReadyControl and the counters up to date.
 
-import type { ChannelName, TopicName } from '@tsq/protocol'
+import { asError, type ChannelName, type TopicName } from '@tsq/protocol'
 import { exponentialBackoff, fullJitterBackoff, type BackoffStrategy } from '../backoff.ts'
 import type { Address } from '../connection/address.ts'
 import { Connection } from '../connection/connection.ts'
 import { disconnectChannel } from '../diagnostics.ts'
-import { asError, ServerError, type NsqError } from '../errors.ts'
+import { type NsqError, ServerError } from '../errors.ts'
 import { lookUpTopic } from '../lookup/lookup.ts'
 import { LookupPoller } from '../lookup/lookup-poller.ts'
 import type { Reporter } from '../reporter.ts'

@@ -1,6 +1,8 @@
 // Polls several nsqlookupd in parallel.
 
-import { asError, LookupError } from '../errors.ts'
+import { asError } from '@tsq/protocol'
+
+import { LookupError } from '../errors.ts'
 import type { LookupTarget } from './lookup.ts'
 import { LookupNames, type Resolve } from './lookup-names.ts'
 

@@ -1,7 +1,6 @@
 import { EventEmitter } from 'node:events'
-import { isValidName } from '@tsq/protocol'
+import { asError, isValidName } from '@tsq/protocol'
 import { addressKey } from '../connection/address.ts'
-import { asError } from '../errors.ts'
 import { Producer } from '../producer/producer.ts'
 import { Reporter } from '../reporter.ts'
 import { connectionOptionsOf, type ConnectionConfigOptions } from './options.ts'

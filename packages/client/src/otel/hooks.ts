@@ -1,6 +1,7 @@
 // What the client needs of a tracer. It is the only file of this folder that the client itself imports.
 
-import { isObject } from '../json.ts'
+import { isObject } from '@tsq/protocol'
+
 import { custom } from '../options.ts'
 
 /** @internal */

@@ -19,9 +19,9 @@ import {
   type Tracer,
   type TracerProvider,
 } from '@opentelemetry/api'
-import { VERSION } from '@tsq/protocol'
+import { asError, VERSION } from '@tsq/protocol'
 
-import { asError, NsqError } from '../errors.ts'
+import { NsqError } from '../errors.ts'
 import { flag, custom, resolveOptions } from '../options.ts'
 import { isThenable } from '../thenable.ts'
 import type { TracedDelivery, TracedMessage, TracedPublish, Tracing } from './hooks.ts'

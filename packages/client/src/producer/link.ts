@@ -2,12 +2,14 @@
 //
 //   idle ─► connecting ─► connected ─► waiting (to reconnect) ─► connecting …   any ─► closed
 
+import { asError } from '@tsq/protocol'
+
 import { reconnectDelayMs } from '../backoff.ts'
 import type { Address } from '../connection/address.ts'
 import type { Extensions } from '../connection/connection-options.ts'
 import { Connection } from '../connection/connection.ts'
 import { disconnectChannel } from '../diagnostics.ts'
-import { asError, type NsqError } from '../errors.ts'
+import type { NsqError } from '../errors.ts'
 import type { Reporter } from '../reporter.ts'
 import { startTimeout, type Ticker } from '../timers.ts'
 import { Pipeline, type CloseReason } from './pipeline.ts'

@@ -1,7 +1,9 @@
 // Hot: counts the publishes that have been accepted and have not settled, and settles each exactly once.
 
+import { asError } from '@tsq/protocol'
+
 import { onAbort } from '../abort.ts'
-import { asError, QueueFullError } from '../errors.ts'
+import { QueueFullError } from '../errors.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { Publish } from './publish.ts'
 

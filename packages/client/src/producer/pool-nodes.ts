@@ -3,8 +3,9 @@
 // A restarted nsqlookupd lists no nodes, then some, until all have registered again. So a reachable node that is missing from
 // a response stays in the pool for a while.
 
+import { asError } from '@tsq/protocol'
+
 import { parseAddress, type Address } from '../connection/address.ts'
-import { asError } from '../errors.ts'
 import { LookupPoller } from '../lookup/lookup-poller.ts'
 import { lookUpNodes } from '../lookup/lookup.ts'
 import type { Link } from './link.ts'

@@ -4,9 +4,11 @@
 //              ▲                            │
 //              └──── unread, or retried ────┘
 
+import { asError } from '@tsq/protocol'
+
 import type { Body } from '../body.ts'
 import type { Address } from '../connection/address.ts'
-import { asError, ClosedError, OutcomeUnknownError, QueueTimeoutError } from '../errors.ts'
+import { ClosedError, OutcomeUnknownError, QueueTimeoutError } from '../errors.ts'
 import type { Reporter } from '../reporter.ts'
 import { startTimeout, Ticker, tickMsOf } from '../timers.ts'
 import { Link, type LinkChange, type LinkHost } from './link.ts'

@@ -1,9 +1,11 @@
 // The routing of a producer: every publish goes to its one nsqd, and none is retried.
 
+import { asError } from '@tsq/protocol'
+
 import { onAbort } from '../abort.ts'
 import type { Address } from '../connection/address.ts'
 import { publishChannel } from '../diagnostics.ts'
-import { asError, ConnectionError, NsqError } from '../errors.ts'
+import { ConnectionError, NsqError } from '../errors.ts'
 import type { Reporter } from '../reporter.ts'
 import type { Link, LinkChange } from './link.ts'
 import type { ProducerSettings } from './producer-options.ts'

@@ -1,8 +1,7 @@
 // Deflate and snappy as layers between a connection and its socket. Every write is flushed.
 
 import { constants, createDeflateRaw, createInflateRaw } from 'node:zlib'
-import { SnappyDecoder, SnappyEncoder, type SnappyCodec } from '@tsq/protocol'
-import { asError } from '../errors.ts'
+import { asError, type SnappyCodec, SnappyDecoder, SnappyEncoder } from '@tsq/protocol'
 import type { Transport, TransportSink } from './transport.ts'
 
 /** A layer: bytes to send are passed to `write`, received bytes to `receive`. */

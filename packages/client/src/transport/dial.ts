@@ -5,9 +5,11 @@ import dns, { type LookupAddress } from 'node:dns'
 import { isIP, Socket, type SocketConnectOpts } from 'node:net'
 import type { Duplex } from 'node:stream'
 
+import { asError } from '@tsq/protocol'
+
 import { onAbort } from '../abort.ts'
 import type { Address } from '../connection/address.ts'
-import { asError, ClosedError, ConnectionError } from '../errors.ts'
+import { ClosedError, ConnectionError } from '../errors.ts'
 import { startTimeout, type Ticker } from '../timers.ts'
 
 /** The system's resolver commonly waits 5 s for a name server before it tries the next. */

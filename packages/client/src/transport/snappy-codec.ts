@@ -1,8 +1,7 @@
 // The codec for the snappy framing in @tsq/protocol: the native snappy package if it is installed, otherwise
 // JavaScript.
 
-import { crc32c, type SnappyCodec } from '@tsq/protocol'
-import { isObject } from '../json.ts'
+import { crc32c, isObject, type SnappyCodec } from '@tsq/protocol'
 import { compressBlock, uncompressBlock } from './snappy-block.ts'
 
 /** The part of the snappy package that is used. */

@@ -1,9 +1,10 @@
 import type { Duplex } from 'node:stream'
 import { connect as connectTls, type ConnectionOptions as TlsOptions } from 'node:tls'
 
+import { asError } from '@tsq/protocol'
 import { withTrust } from '@tsq/protocol/tls'
 import type { Address } from '../connection/address.ts'
-import { asError, ConnectionError } from '../errors.ts'
+import { ConnectionError } from '../errors.ts'
 import type { Transport } from './transport.ts'
 
 /**

@@ -23,16 +23,6 @@ export async function pause(clock: Clock, ms: number, signal: AbortSignal): Prom
   })
 }
 
-/** Stops waiting for the work when the signal is aborted. The work itself continues. @throws the abort reason. */
-export function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const stop = (): void => reject(signal.reason as Error)
-    if (signal.aborted) stop()
-    signal.addEventListener('abort', stop)
-    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', stop))
-  })
-}
-
 /**
  * Retries once a second until it succeeds.
  *

@@ -1,4 +1,5 @@
 import { isLosslessNumber, stringifyJson } from '@tsq/daemon/json'
+import { isObject } from '@tsq/protocol'
 
 import { type FeedId, MAX_NAME_LENGTH, parseFeedId } from '../feed-id.ts'
 import { refuse } from '../feed-error.ts'
@@ -184,10 +185,6 @@ export function optionalText(given: Record<string, unknown>, name: string): stri
 
 function isNested(value: unknown): value is object {
   return typeof value === 'object' && value !== null && !isLosslessNumber(value)
-}
-
-export function isObject(value: unknown): value is Record<string, unknown> {
-  return isNested(value) && !Array.isArray(value)
 }
 
 /** Formats a value for an error message. */

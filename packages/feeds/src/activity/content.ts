@@ -8,9 +8,9 @@
 // removes one target, so that concurrent changes to different targets all take effect.
 
 import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { isObject } from '@tsq/protocol'
 
 import type { FeedId } from '../feed-id.ts'
-import { isObject } from './activity.ts'
 import type { Activity } from './activity.ts'
 
 /** A field that was set, or unset if `value` is absent. */

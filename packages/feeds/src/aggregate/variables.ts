@@ -1,6 +1,8 @@
 // The variables of an aggregation format: the fields of the activity, and the feed that it is added to.
 
-import { type Activity, isObject, STANDARD_FIELDS } from '../activity/activity.ts'
+import { isObject } from '@tsq/protocol'
+
+import { type Activity, STANDARD_FIELDS } from '../activity/activity.ts'
 import { type FeedId, slugOf, userOf } from '../feed-id.ts'
 
 export interface Scope {

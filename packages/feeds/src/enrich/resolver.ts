@@ -1,8 +1,9 @@
 // Builds one enriched activity or reaction. Each lookup is written by itself; `BatchedGets` combines them.
 
 import { parseJson } from '@tsq/daemon/json'
+import { isObject } from '@tsq/protocol'
 
-import { type Activity, isObject } from '../activity/activity.ts'
+import type { Activity } from '../activity/activity.ts'
 import { isId } from '../activity/ids.ts'
 import { responseFields } from '../activity/response-format.ts'
 import {

@@ -3,8 +3,9 @@ import { isDeepStrictEqual } from 'node:util'
 
 import type { HttpRequest } from '@tsq/daemon'
 import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { isObject } from '@tsq/protocol'
 
-import { checkDepth, describe, isObject } from '../activity/activity.ts'
+import { checkDepth, describe } from '../activity/activity.ts'
 import { FeedError, refuse } from '../feed-error.ts'
 import { emptyListAsObject, knownName, parseFlag } from './clients/spellings.ts'
 import { refuseName } from './params.ts'

@@ -1,8 +1,8 @@
 // Parses the JSON messages of the command and job topics. Publishers are trusted, so only the structure is validated.
 
 import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { isObject } from '@tsq/protocol'
 
-import { isObject } from '../activity/activity.ts'
 import type { Command, Job } from '../commands/command.ts'
 import { parseFeedId } from '../feed-id.ts'
 import { isId } from '../activity/ids.ts'

@@ -5,8 +5,8 @@ import { hostname } from 'node:os'
 
 import { Consumer, Producer } from '@tsq/client'
 import { type Logger, StartupError } from '@tsq/daemon'
+import { isObject } from '@tsq/protocol'
 
-import { isObject } from '../activity/activity.ts'
 import { Stamps } from '../activity/ids.ts'
 import { FAILING_OVER, RECONNECTING } from './reconnecting.ts'
 

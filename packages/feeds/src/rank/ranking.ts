@@ -1,6 +1,6 @@
 import { type Checked, check, ExpressionError, type FunctionDefinition } from '@tsq/expression'
+import { isObject } from '@tsq/protocol'
 
-import { isObject } from '../activity/activity.ts'
 import { FeedError } from '../feed-error.ts'
 import { DEFAULT_LIMITS } from '../limits.ts'
 import { type DecaySettings, decayFunction } from './decay.ts'

@@ -1,6 +1,7 @@
 // Checks what clients send before Faye sees it, and limits what each of them can hold.
 
-import { isObject } from '../activity/activity.ts'
+import { isObject } from '@tsq/protocol'
+
 import { FeedError } from '../feed-error.ts'
 import { authenticate, type Secrets } from '../http/access.ts'
 import type { Adapter, Message } from './faye.ts'

@@ -1,4 +1,5 @@
 import type { Clock, Topic } from '@tsq/broker'
+import { untilAborted } from '@tsq/daemon'
 import type { GossipMember } from '@tsq/gossip'
 import { type ChannelName, formatDuration, parseChannelName } from '@tsq/protocol'
 
@@ -139,14 +140,9 @@ export class NewTopics {
 }
 
 /** Resolves when the promise settles or the signal is aborted. */
-export function untilOrAborted(promise: Promise<unknown>, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      signal.removeEventListener('abort', end)
-      resolve()
-    }
-    if (signal.aborted) resolve()
-    else signal.addEventListener('abort', end)
-    promise.then(end, end)
-  })
+export async function untilOrAborted(
+  promise: Promise<unknown>,
+  signal: AbortSignal,
+): Promise<void> {
+  await untilAborted(promise, signal).catch(() => undefined)
 }

@@ -1,5 +1,5 @@
 import { ConnectionError, ServerError } from '@tsq/client'
-import { withLimitHint } from '@tsq/protocol'
+import { asError, withLimitHint } from '@tsq/protocol'
 
 /** A tool can't start or continue. The message is printed as one line and the exit code is 1. */
 export class FatalError extends Error {
@@ -20,7 +20,7 @@ export function connectProblem(address: string, error: unknown): string {
 /** The message of an error. If nsqd reported an exceeded limit, it also names the flag. */
 export function errorText(error: unknown): string {
   if (error instanceof ServerError) return withLimitHint(error.message)
-  return error instanceof Error ? error.message : String(error)
+  return asError(error).message
 }
 
 const REASONS: Readonly<Record<string, string>> = {

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 
+import { asError } from '@tsq/protocol'
+
 /** A URL or nsqd that messages are sent to. */
 export interface Destination<M> {
   /** As written on the command line. */
@@ -82,8 +84,4 @@ export class Destinations<M> {
   #hasShare(index: number): boolean {
     return (this.#running[index]?.size ?? 0) >= this.#share
   }
-}
-
-function asError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown), { cause: thrown })
 }

@@ -3,7 +3,9 @@
 
 import { AsyncResource } from 'node:async_hooks'
 import { performance } from 'node:perf_hooks'
-import { asError } from '../../errors.ts'
+
+import { asError } from '@tsq/protocol'
+
 import type { Reporter } from '../../reporter.ts'
 import { invalid, type Schema, type SchemaResult, validateJson } from '../../schema.ts'
 import { isThenable } from '../../thenable.ts'

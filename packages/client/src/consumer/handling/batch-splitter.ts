@@ -5,7 +5,9 @@
 // messages, drawn at random, tell the two apart: if those fail too, the rest fail without being tried.
 
 import { performance } from 'node:perf_hooks'
-import { asError } from '../../errors.ts'
+
+import { asError } from '@tsq/protocol'
+
 import { isThenable } from '../../thenable.ts'
 import { TOUCH_AT_START_AFTER } from '../deliveries.ts'
 import type { Message } from '../message.ts'

@@ -3,8 +3,10 @@
 import { AsyncResource } from 'node:async_hooks'
 // The global `performance` is a getter, which costs as much as reading the clock.
 import { performance } from 'node:perf_hooks'
+
+import { asError } from '@tsq/protocol'
+
 import { messageEndChannel, messageStartChannel } from '../../diagnostics.ts'
-import { asError } from '../../errors.ts'
 import { isThenable } from '../../thenable.ts'
 import type { Batches } from './batches.ts'
 import { asyncStack } from './async-stack.ts'

@@ -1,6 +1,8 @@
 // Publishes values as JSON. While an asynchronous schema validates one, later ones wait, so that they keep their order.
 
-import { ArgumentError, asError, QueueFullError } from '../../errors.ts'
+import { asError } from '@tsq/protocol'
+
+import { ArgumentError, QueueFullError } from '../../errors.ts'
 import {
   invalid,
   isSchema,

@@ -1,6 +1,7 @@
 import path from 'node:path'
 
 import type { Broker } from '@tsq/broker'
+import { untilAborted } from '@tsq/daemon'
 
 import { AdoptedStream, ownerIn, type TakenStream } from './adopted-stream.ts'
 import { claimStream } from '../term/claim.ts'
@@ -10,7 +11,7 @@ import type { PrimaryStream } from '../primary/primary-stream.ts'
 import type { StreamContext } from '../term/stream-term.ts'
 import { FORMAT, NO_INHERITED_STATE, withAdoption } from '../term/owner-record.ts'
 import { type LastOwner, lastOwnerOf } from '../term/owners.ts'
-import { pause, untilAborted } from '../retry.ts'
+import { pause } from '../retry.ts'
 import { KnownOwners } from './known-owners.ts'
 import { SettledStreams } from './settled.ts'
 import { VanishedStreams } from './vanished-streams.ts'

@@ -1,5 +1,5 @@
 import { type Clock, Holes, type Logger } from '@tsq/broker'
-import { retry } from '@tsq/daemon'
+import { retry, untilAborted } from '@tsq/daemon'
 
 import {
   type Gap,
@@ -7,7 +7,7 @@ import {
   type StoredRecord,
   StreamGone,
 } from '../stream/replica-streams.ts'
-import { pause, untilAborted } from '../retry.ts'
+import { pause } from '../retry.ts'
 import { type StreamRecord, readRecord } from '../record/record.ts'
 
 const RETRY_MS = 1_000

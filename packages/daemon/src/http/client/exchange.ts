@@ -5,6 +5,7 @@ import { type Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import type { Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 
+import { asError } from '@tsq/protocol'
 import { withTrust } from '@tsq/protocol/tls'
 import { MAX_TIMER_MS } from '../../timers.ts'
 
@@ -84,8 +85,4 @@ function exchangeOnce<T>(
     })
     request.end(options.body)
   })
-}
-
-function asError(reason: unknown): Error {
-  return reason instanceof Error ? reason : new Error(String(reason))
 }

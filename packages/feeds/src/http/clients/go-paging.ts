@@ -4,8 +4,8 @@
 //   id_lt => [ id ] ":" base64url(JSON object of parameters)
 
 import type { HttpRequest } from '@tsq/daemon'
+import { isObject } from '@tsq/protocol'
 
-import { isObject } from '../../activity/activity.ts'
 import { refuse } from '../../feed-error.ts'
 
 /** Returns the query of `next`. For the Go client, the `dropped` parameters are copied into `id_lt`. */

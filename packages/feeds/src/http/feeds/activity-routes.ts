@@ -1,12 +1,12 @@
 import type { Route } from '@tsq/daemon'
 import { parseJson, stringifyJson } from '@tsq/daemon/json'
+import { isObject } from '@tsq/protocol'
 
 import {
   type Activity,
   checkChange,
   checkSize,
   describe,
-  isObject,
   optionalText,
   parseTargets,
   requireTime,

@@ -1,6 +1,7 @@
 import { stringifyJson } from '@tsq/daemon/json'
+import { isObject } from '@tsq/protocol'
 
-import { type Activity, isObject, parseActivity } from '../../activity/activity.ts'
+import { type Activity, parseActivity } from '../../activity/activity.ts'
 import { timeOfId } from '../../activity/ids.ts'
 import { addedAt } from '../../activity/membership.ts'
 import { responseJson, withOrigin } from '../../activity/response-format.ts'

@@ -2,8 +2,9 @@ import { randomUUID } from 'node:crypto'
 
 import type { Route } from '@tsq/daemon'
 import { stringifyJson } from '@tsq/daemon/json'
+import { isObject } from '@tsq/protocol'
 
-import { describe, isObject, optionalText } from '../../activity/activity.ts'
+import { describe, optionalText } from '../../activity/activity.ts'
 import { refuse } from '../../feed-error.ts'
 import { type Data, ENTRY_ID, isLive, readRecords, type Values } from '../../records/record.ts'
 import { entryView, splitEntryName } from '../../records/views.ts'

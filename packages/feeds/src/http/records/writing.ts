@@ -1,8 +1,9 @@
 // What the routes of users, collections and reactions share: checking input, and changing records through the queue.
 
 import { stringifyJson } from '@tsq/daemon/json'
+import { isObject } from '@tsq/protocol'
 
-import { checkDepth, describe, isObject, optionalText } from '../../activity/activity.ts'
+import { checkDepth, describe, optionalText } from '../../activity/activity.ts'
 import type { CommandBody } from '../../commands/command.ts'
 import { FeedError, forbid, notFound, refuse } from '../../feed-error.ts'
 import type { Limits } from '../../limits.ts'
