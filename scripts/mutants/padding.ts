@@ -66,17 +66,12 @@ export const PADDING_MUTANTS: readonly Mutant[] = [
     'isPadded ? segment.bytes : fileBytes',
     'fileBytes',
   ),
-  deleted(
-    'handles the failed sync of a deleted topic',
-    `${DISK}/log-writer.js`,
-    'this.#isDiscarded = true;',
-    ';',
-  ),
+  deleted('goes on syncing a deleted topic', `${DISK}/log-writer.js`, 'this.syncs.close();', ';'),
   deleted(
     'writes a new segment through an open file of an earlier one',
-    `${DISK}/segments.js`,
-    'this.#open.forget(segment.file);\n        this.list.push',
-    'this.list.push',
+    'broker/dist/src/log/topic-files.js',
+    'shared.openFiles.through(this)',
+    'shared.openFiles',
   ),
   offline(
     'a check reports padding',
@@ -92,8 +87,8 @@ export const PADDING_MUTANTS: readonly Mutant[] = [
   ),
   blocking(
     'blocks before the name of a segment is synced',
-    `${DISK}/log-writer.js`,
-    ' && this.#segments.isOnlyActiveUnsynced',
+    'broker/dist/src/log/sync/sync-cycle.js',
+    ' && segments.isActiveEnough(from)',
     '',
   ),
   blocking(

@@ -18,6 +18,8 @@ import { decodeChecked, encodeChecked } from './checked-json.ts'
 import type { TopicReplica } from './replicator.ts'
 import type { LastRetention } from './history/last-retention.ts'
 import { isMissing, type LogFiles } from './log/files.ts'
+import type { LogContext } from './log/context.ts'
+import { TopicFiles } from './log/topic-files.ts'
 import { refuseNewer } from './newer-format.ts'
 import { isMark, type Mark } from './publishing/marks.ts'
 import { SETTINGS_FILE } from './settings/topic-settings.ts'
@@ -88,7 +90,9 @@ export class TopicFolder {
   skipsUnchanged = false
   readonly #files: LogFiles
   readonly #sync: boolean
-  #state: TopicState
+  /** Shared with the views that {@link open} returns. */
+  #saved: { state: TopicState }
+  #handle: TopicFiles | undefined
 
   constructor(
     files: LogFiles,
@@ -102,22 +106,38 @@ export class TopicFolder {
     this.path = folder
     this.name = name
     this.epoch = epoch
-    this.#state = state
+    this.#saved = { state }
     this.#sync = sync
+  }
+
+  /** Begins an incarnation of the topic, and revokes any earlier one. Returns its handle, and the folder as seen through it. */
+  open(shared: LogContext): { files: TopicFiles; folder: TopicFolder } {
+    this.revoke()
+    const files = new TopicFiles(shared)
+    this.#handle = files
+    const folder = new TopicFolder(files, this.path, this.name, this.epoch, this.state, this.#sync)
+    folder.#saved = this.#saved
+    folder.replica = this.replica
+    return { files, folder }
+  }
+
+  /** Revokes the latest handle. A topic that failed to open has not done that itself. */
+  revoke(): void {
+    this.#handle?.revoke()
   }
 
   /** The state that was last written. */
   get state(): TopicState {
-    return this.#state
+    return this.#saved.state
   }
 
   /** A higher version is durable when this returns. @throws file system errors. */
   writeState(state: TopicState): void {
     const content = this.encode(state)
-    const sync = this.#sync || state.version > this.#state.version
+    const sync = this.#sync || state.version > this.#saved.state.version
     const file = path.join(this.path, STATE_FILE)
     if (sync || !this.#isUnchanged(file, [content])) this.#files.replace(file, content, sync)
-    this.#state = state
+    this.#saved.state = state
     this.replica?.takeState(content)
   }
 
@@ -141,7 +161,7 @@ export class TopicFolder {
   /** The checkpoints by channel; undefined for one that should be there and is not. */
   readChannels(): Map<string, Buffer | undefined> {
     const channels = new Map<string, Buffer | undefined>()
-    for (const name of this.#state.channels) channels.set(name, undefined)
+    for (const name of this.#saved.state.channels) channels.set(name, undefined)
     for (const file of this.#files.list(this.path)) {
       if (!file.endsWith(CHANNEL_SUFFIX)) continue
       const name = decodeName(file.slice(0, -CHANNEL_SUFFIX.length))
@@ -420,6 +440,7 @@ export class TopicFolders {
 
   /** Can be called again after a failure. */
   remove(folder: TopicFolder): void {
+    folder.revoke()
     const doomed = path.join(
       this.root,
       `${DELETING_PREFIX}${folder.epoch}-${encodeName(folder.name)}`,
@@ -432,7 +453,9 @@ export class TopicFolders {
   }
 
   /** The same topic under a new epoch, which is persisted with the next state. */
-  renew({ path: folder, name, state }: TopicFolder): TopicFolder {
+  renew(old: TopicFolder): TopicFolder {
+    old.revoke()
+    const { path: folder, name, state } = old
     const epoch = this.#useEpoch(this.#epochAfter(name, this.#epoch))
     return new TopicFolder(this.#files, folder, name, epoch, state, this.#sync)
   }

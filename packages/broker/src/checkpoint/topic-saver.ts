@@ -239,7 +239,7 @@ export class TopicSaver {
   }
 
   #removalOf(channel: ChannelName): string {
-    return `remove channel ${this.#topic.name} ${channel}`
+    return `remove channel ${channel}`
   }
 
   // ---- The topic itself -----------------------------------------------------------------------------------------
@@ -251,8 +251,9 @@ export class TopicSaver {
    */
   saveState(saved?: () => void): void {
     if (saved !== undefined) this.#stateWaiters.add(saved)
-    const error = this.#context.retryQueue.attempt(this.#savingOfState, () => this.#writeState())
+    const error = this.#context.retryQueue.attempt('save state', () => this.#writeState())
     if (error !== undefined) this.#failed('writing topic.json', error)
+    else if (this.#topic.isExiting) this.#stateWaiters.end()
   }
 
   /**
@@ -283,28 +284,15 @@ export class TopicSaver {
       this.#folder?.writeSettings(this.#topic.settings.encode())
       this.settingsError = undefined
     }
-    const error = this.#context.retryQueue.attempt(this.#savingOfSettings, write)
+    const error = this.#context.retryQueue.attempt('save settings', write)
     this.settingsError = error
     if (error !== undefined) this.#failed('writing settings.json', error)
   }
 
-  /** The topic is deleted. Its folder may soon belong to another of the same name. */
-  stop(): void {
-    this.#context.retryQueue.drop(this.#savingOfState)
-    this.#context.retryQueue.drop(this.#savingOfSettings)
+  /** The topic is deleted, so nothing more will be written. */
+  releaseWaiters(): void {
     this.#stateWaiters.end()
-    for (const name of this.#removals.keys()) {
-      this.#context.retryQueue.drop(this.#removalOf(name))
-      this.#removed(name)
-    }
-  }
-
-  get #savingOfSettings(): string {
-    return `save settings of topic ${this.#topic.name}`
-  }
-
-  get #savingOfState(): string {
-    return `save topic ${this.#topic.name}`
+    for (const name of this.#removals.keys()) this.#removed(name)
   }
 
   #writeState(): void {

@@ -65,7 +65,7 @@ export class TopicLog extends ReadableLog {
    * @param isPending whether a message of the range, end exclusive, is still needed.
    */
   unsyncedSinceMs(isPending: (from: number, to: number) => boolean): number {
-    return this.#writer?.unsynced.sinceMs(isPending) ?? Infinity
+    return this.#writer?.syncs.unsyncedSinceMs(isPending) ?? Infinity
   }
 
   /** Messages below are as durable as `--ack-after` requires and replicated, or have failed ({@link failureOf}). */

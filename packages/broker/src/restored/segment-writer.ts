@@ -3,18 +3,21 @@ import type { LogContext } from '../log/context.ts'
 import type { Segment } from '../log/disk/segment.ts'
 import type { Holes } from '../log/holes.ts'
 import { Segments } from '../log/disk/segments.ts'
+import { TopicFiles } from '../log/topic-files.ts'
 import type { WrittenRun } from '../log/disk/write-batches.ts'
 
 /** Writes a series of batches with ascending sequence numbers to segments. */
 export class SegmentWriter {
   endSequence: number
+  readonly #files: TopicFiles
   readonly #segments: Segments
   readonly #runs: WrittenRun[] = []
   #pendingBytes = 0
 
   /** @param list the existing segments, ascending. */
   constructor(folder: string, context: LogContext, list: Segment[] = []) {
-    this.#segments = new Segments(folder, list, context)
+    this.#files = new TopicFiles(context)
+    this.#segments = new Segments(folder, list, this.#files.context)
     this.endSequence = this.#segments.endSequence
   }
 
@@ -72,11 +75,11 @@ export class SegmentWriter {
   close(): void {
     this.write()
     this.#segments.seal()
-    this.#segments.close()
+    this.#files.revoke()
   }
 
   /** Closes the files without flushing. */
   discard(): void {
-    this.#segments.close()
+    this.#files.revoke()
   }
 }

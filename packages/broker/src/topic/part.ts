@@ -15,6 +15,7 @@ import { keepLostRetention, type LastRetention, retentionOf } from '../history/l
 import { moveTo, ResolvedPosition } from '../history/positions.ts'
 import { LogCleaner } from '../history/log-cleaner.ts'
 import { Retention } from '../history/retention.ts'
+import type { TopicFiles } from '../log/topic-files.ts'
 import { TopicLog } from '../log/topic-log.ts'
 import type { TopicStats } from '../publishing/outcomes.ts'
 import type { TopicValues } from '../settings/table.ts'
@@ -75,6 +76,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   catalogVersion: number | undefined
   lastRetention: LastRetention | undefined
   readonly #host: PartHost
+  readonly #files: TopicFiles | undefined
   readonly #idPrefix: number
   readonly #owner: PartOwner | undefined
   /** While messages are kept for late channels: the channels that have had them. */
@@ -119,7 +121,10 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     }
     this.settings = new TopicSettings(name, host.topicRules, folder?.readSettings())
     this.settings.logFileProblems(this.logger)
-    this.saver = new TopicSaver(this, folder, host.logContext)
+    const opened = folder?.open(host.logContext)
+    this.#files = opened?.files
+    const context = this.#files?.context ?? host.logContext
+    this.saver = new TopicSaver(this, opened?.folder, context)
     this.lastRetention = this.traits.recordsRetention ? folder?.state.retention : undefined
     const warning = keepLostRetention(name, this.settings, this.lastRetention)
     if (warning !== undefined) {
@@ -133,7 +138,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
       onDamagedCopy: this.leadership?.onDamage.bind(this.leadership),
       logger: this.logger,
     }
-    this.log = new TopicLog(folder?.path, host.logContext, events, this.replica)
+    this.log = new TopicLog(folder?.path, context, events, this.replica)
     this.fanout = new Fanout(this, host.channelLimits)
     this.retention = new Retention(this.log, host, () => this.#expire())
     this.retention.isBacklog = this.cleaner.isBacklog
@@ -146,7 +151,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.applyTtl()
     if (folder === undefined) return
     if (!this.traits.restoresIdsInSlices) doAll(this.restoreIds())
-    host.compactor.add(this, host.logContext)
+    host.compactor.add(this, context)
   }
 
   /** Rebuilds the deduplication window from the log. */
@@ -495,7 +500,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.isExiting = true
     this.#host.compactor.remove(this)
     this.retention.stop()
-    this.saver.stop()
+    this.#files?.revoke()
+    this.saver.releaseWaiters()
     for (const channel of this.channels.values()) {
       channel.exit()
       channel.saves.waiters.end()

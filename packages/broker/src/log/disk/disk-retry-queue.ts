@@ -13,10 +13,28 @@ export class DiskRetryQueue {
   readonly #slicer: TimeSlicer
   /** Defined from the moment a round is scheduled until it ends. */
   #cancel: (() => void) | undefined
+  /** The queue that runs the rounds: this one, unless it is a scope. */
+  readonly #root: DiskRetryQueue
+  /** The root and those of its scopes that may have tasks. */
+  readonly #queues: Set<DiskRetryQueue>
+  #isRevoked = false
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, root?: DiskRetryQueue) {
     this.#clock = clock
-    this.#slicer = TimeSlicer.paced(clock)
+    this.#root = root ?? this
+    this.#slicer = root === undefined ? TimeSlicer.paced(clock) : root.#slicer
+    this.#queues = root === undefined ? new Set() : root.#queues
+  }
+
+  /** A queue with its own task names, which is retried and closed with this one. */
+  scope(): DiskRetryQueue {
+    return new DiskRetryQueue(this.#clock, this.#root)
+  }
+
+  /** Cancels the pending tasks, and all later ones. */
+  revoke(): void {
+    this.#isRevoked = true
+    this.#tasks.clear()
   }
 
   /**
@@ -25,6 +43,7 @@ export class DiskRetryQueue {
    * @param task throws when it fails.
    */
   attempt(what: string, task: () => void): Error | undefined {
+    if (this.#isRevoked) return undefined
     this.#tasks.delete(what)
     try {
       task()
@@ -37,8 +56,10 @@ export class DiskRetryQueue {
 
   /** Adds a task that has already failed. */
   add(what: string, task: () => void): void {
+    if (this.#isRevoked) return
     this.#tasks.set(what, task)
-    this.#scheduleRound()
+    this.#queues.add(this)
+    this.#root.#scheduleRound()
   }
 
   /** Cancels a pending task. */
@@ -61,7 +82,7 @@ export class DiskRetryQueue {
     if (this.#cancel !== undefined || this.#slicer.isStopped) return
     const endRound = (): void => {
       this.#cancel = undefined
-      if (this.#tasks.size > 0) this.#scheduleRound()
+      if (this.#queues.size > 0) this.#scheduleRound()
     }
     this.#cancel = this.#clock.after(RETRY_MS, () =>
       this.#slicer.start(this.#retryAll(), endRound, endRound),
@@ -69,6 +90,13 @@ export class DiskRetryQueue {
   }
 
   *#retryAll(): Steps<void> {
+    for (const queue of this.#queues) {
+      yield* queue.#retryOwn()
+      if (queue.#tasks.size === 0) this.#queues.delete(queue)
+    }
+  }
+
+  *#retryOwn(): Steps<void> {
     // A copy, since tasks that fail again are added at the end.
     for (const [what, task] of new Map(this.#tasks)) {
       // It may have been dropped in the meantime.

@@ -1,6 +1,6 @@
 // Hot: `commit` runs once a turn for every topic that got a message.
 
-import { isDefect } from '../../assert.ts'
+import { assert, isDefect } from '../../assert.ts'
 import type { TopicReplica } from '../../replicator.ts'
 import { PublishFailure } from '../../publishing/outcomes.ts'
 import type { AckAfter, LogContext, LogEvents } from '../context.ts'
@@ -8,7 +8,7 @@ import { Holes } from '../holes.ts'
 import { Padder } from './padder.ts'
 import type { Segments } from './segments.ts'
 import type { Tail } from '../memory/tail.ts'
-import { Unsynced } from './unsynced.ts'
+import { SyncCycle } from '../sync/sync-cycle.ts'
 
 /** With `--ack-after=memory`, this much buffered data triggers a write before `--sync-timeout`. */
 const MEMORY_FLUSH_BYTES = 1024 * 1024
@@ -27,7 +27,7 @@ export class LogWriter {
   defect: Error | undefined
   /** Forces the next commit to write, even with `--ack-after=memory`. */
   isWriteForced = false
-  readonly unsynced = new Unsynced()
+  readonly syncs: SyncCycle
   readonly #tail: Tail
   readonly #segments: Segments
   readonly #holes: Holes
@@ -40,13 +40,8 @@ export class LogWriter {
   readonly #failed = new Holes()
   /** Why the last write or sync failed. */
   #failure: PublishFailure | undefined
-  #unsyncedMessages = 0
-  #isSyncing = false
-  /** Whether another sync came due during the one in progress. */
-  #isSyncDue = false
   #stopTimer: (() => void) | undefined
   #isStopped = false
-  #isDiscarded = false
   #onSyncDone: (() => void) | undefined
 
   constructor(
@@ -66,6 +61,10 @@ export class LogWriter {
     this.#holes = holes
     this.#context = context
     this.#events = events
+    this.syncs = new SyncCycle(tail, segments, context, {
+      onSyncEnd: (error, hasBlocked): void => this.#syncEnded(error, hasBlocked),
+      logger: events.logger,
+    })
     const canPad = context.openFiles.files.writevAt !== undefined
     if (canPad && ackAfter === 'fsync' && replica === undefined)
       this.#padder = new Padder(segments, context)
@@ -74,7 +73,7 @@ export class LogWriter {
 
   /** The tail has moved on to `sequence`. */
   jumpTo(sequence: number): void {
-    this.ackedSequence = sequence
+    if (this.#ackAfter !== 'fsync' || !this.syncs.isSyncing) this.ackedSequence = sequence
     this.#segments.seal()
   }
 
@@ -100,7 +99,6 @@ export class LogWriter {
     const tail = this.#tail
     if (tail.runCount === 0) return
     const { clock, metrics } = this.#context
-    const { syncEvery } = this.#context.options
     const start = clock.now()
     try {
       this.#writeRuns()
@@ -110,19 +108,23 @@ export class LogWriter {
       return
     }
     this.defect = undefined
-    this.#padder?.written(tail.pendingBytes, tail.runCount === 1 && !this.#isSyncing, start)
+    this.#padder?.written(tail.pendingBytes, tail.runCount === 1 && !this.syncs.isSyncing, start)
     metrics.commits += 1
     metrics.writeTimes.record(clock.now() - start)
-    this.#unsyncedMessages += tail.endSequence - tail.writtenSequence
-    this.unsynced.written(tail.writtenSequence, start)
+    this.syncs.written(tail.endSequence - tail.writtenSequence, start)
     try {
       this.#replica?.takeBatches(tail.runs, tail.runCount)
     } finally {
-      // Even if the replica throws, these messages must not be written to the segment twice.
+      // Even if the replica throws, these messages must be synced, and not be written to the segment twice.
       tail.markWritten()
+      this.#scheduleSync()
     }
-    if (this.#ackAfter === 'fsync') this.#sync(this.#padder?.isInStreak === true)
-    else if (this.#unsyncedMessages >= syncEvery) this.#sync()
+  }
+
+  #scheduleSync(): void {
+    const { syncEvery } = this.#context.options
+    if (this.#ackAfter === 'fsync') this.syncs.due(this.#padder?.isInStreak === true)
+    else if (this.syncs.waitingCount >= syncEvery) this.syncs.due()
     else this.#startTimer()
   }
 
@@ -160,7 +162,7 @@ export class LogWriter {
     this.#addFailed(from, end, error)
     this.#holes.add(from, end)
     this.#tail.jumpTo(end)
-    if (!this.#isSyncing) this.ackedSequence = end
+    if (!this.syncs.isSyncing) this.ackedSequence = end
   }
 
   #addFailed(from: number, to: number, error: Error): void {
@@ -183,9 +185,8 @@ export class LogWriter {
   syncAgain(sequence: number): void {
     if (this.#ackAfter !== 'fsync' || sequence >= this.ackedSequence) return
     this.ackedSequence = sequence
-    this.#segments.syncAgain(sequence)
-    this.#unsyncedMessages += this.#tail.writtenSequence - sequence
-    this.#sync()
+    this.syncs.rewind(sequence)
+    this.syncs.due()
   }
 
   #startTimer(): void {
@@ -194,95 +195,41 @@ export class LogWriter {
     this.#stopTimer = clock.after(options.syncTimeoutMs, () => {
       this.#stopTimer = undefined
       if (this.#ackAfter === 'memory') this.#write()
-      this.#sync()
+      this.syncs.due()
     })
   }
 
-  /**
-   * Starts a sync, unless one is in progress, which then starts the next.
-   *
-   * @param mayBlock whether it may be over on return. Only within a commit, whose caller looks for new acknowledgements.
-   */
-  #sync(mayBlock = false): void {
-    this.#isSyncDue = this.#isSyncing
-    if (this.#isSyncing || this.#unsyncedMessages === 0) return
-    this.#isSyncing = true
-    this.#unsyncedMessages = 0
-    this.unsynced.syncBegins()
-    const from = this.ackedSequence
-    const to = this.#tail.writtenSequence
-    const { clock, metrics, blockingSyncs } = this.#context
-    const start = clock.now()
-    const isBlocking =
-      blockingSyncs?.begin(mayBlock && this.#segments.isOnlyActiveUnsynced, start) === true
-    const done = (error: Error | null): void => {
-      const end = clock.now()
-      this.#isSyncing = false
-      blockingSyncs?.end(isBlocking, start, end)
-      if (error === null) {
-        metrics.syncTimes.record(end - start)
-        this.unsynced.synced()
-      } else {
-        metrics.syncFailures += 1
-        this.#syncFailed(error, from)
-      }
-      this.#onSyncDone?.()
-      if (this.#ackAfter === 'fsync' && !this.#isDiscarded) {
-        this.ackedSequence = Math.max(this.ackedSequence, to)
-        if (this.#unsyncedMessages > 0) this.#sync()
-        else this.ackedSequence = this.#tail.writtenSequence
-        if (!isBlocking) this.#events.onAcked()
-      } else if (this.#isSyncDue) this.#sync()
-    }
-    if (isBlocking) {
-      done(this.#segments.syncActive())
-      return
-    }
-    try {
-      this.#segments.syncLater(done)
-    } catch (error) {
-      clock.soon(() => done(error as Error))
-    }
-  }
-
-  /**
-   * Starts a new segment instead of retrying the sync. A retry would prove nothing, because the kernel may have dropped
-   * the pages that it could not write.
-   */
-  #syncFailed(error: Error, from: number): void {
-    if (this.#context.disk.failed(error)) {
-      this.#events.logger.error(`sync failed - ${error.message}`)
-    }
-    if (this.#isDiscarded) return
-    if (this.#ackAfter === 'fsync') {
-      this.#addFailed(from, this.#tail.writtenSequence, error)
-    }
-    this.#unsyncedMessages = 0
-    this.unsynced.syncFailed(this.#tail.writtenSequence)
-    this.#segments.abandonUnsynced()
+  #syncEnded(error: Error | null, hasBlocked: boolean): void {
+    this.#onSyncDone?.()
+    if (this.#ackAfter !== 'fsync') return
+    const { syncs } = this
+    const { writtenSequence } = this.#tail
+    if (error !== null) this.#addFailed(this.ackedSequence, writtenSequence, error)
+    // Failed writes leave numbers that no sync will cover.
+    const acked = syncs.isSyncing ? syncs.syncedSequence : writtenSequence
+    assert(acked >= this.ackedSequence, 'no acknowledgement is taken back')
+    this.ackedSequence = acked
+    // A sync blocks only within a commit, whose caller looks for new acknowledgements.
+    if (!hasBlocked) this.#events.onAcked()
   }
 
   /** Writes and syncs pending messages, on a best-effort basis. */
   async finish(): Promise<void> {
     this.#stop()
     this.#write()
-    for (let i = 0; i < LAST_SYNCS && (this.#isSyncing || this.#unsyncedMessages > 0); i++) {
-      await new Promise<void>((resolve) => {
-        this.#onSyncDone = resolve
-        this.#sync()
-      })
+    for (let i = 0; i < LAST_SYNCS; i++) {
+      this.syncs.due()
+      if (!this.syncs.isSyncing) break
+      await new Promise<void>((resolve) => (this.#onSyncDone = resolve))
     }
     this.#segments.seal()
   }
 
-  /**
-   * Gives up what is unsynced. The end of a sync in progress then acknowledges nothing and touches no file, since a topic
-   * that is created again has files with the same names.
-   */
+  /** Gives up what is unsynced. The end of a sync in progress then acknowledges nothing. */
   discard(): void {
     this.#stop()
-    this.#isDiscarded = true
-    this.#unsyncedMessages = 0
+    this.syncs.close()
+    this.#onSyncDone?.()
   }
 
   #stop(): void {

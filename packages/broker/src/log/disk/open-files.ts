@@ -27,7 +27,10 @@ export class OpenFiles {
   checkpointSyncs = new Limiter(1)
   readonly #limit: number
   readonly #onDefect: OnDefect
-  #open = new Map<string, OpenFile>()
+  /** By mode and name. */
+  readonly #open = new Map<string, OpenFile>()
+  /** The open files of all views, and where each is listed. */
+  #all = new Map<OpenFile, { readonly view: OpenFiles; readonly key: string }>()
   #uses = { count: 0 }
 
   constructor(files: LogFiles, limit: number, onDefect: OnDefect = rethrow) {
@@ -36,10 +39,10 @@ export class OpenFiles {
     this.#limit = Math.max(limit, 8)
   }
 
-  /** Opens other paths through another file system, within the same limit. */
+  /** A view that opens files through `files`. It shares the limit, but no open file. */
   through(files: LogFiles): OpenFiles {
     const view = new OpenFiles(files, this.#limit, this.#onDefect)
-    view.#open = this.#open
+    view.#all = this.#all
     view.#uses = this.#uses
     view.blockReads = this.blockReads
     view.checkpointSyncs = this.checkpointSyncs
@@ -47,7 +50,7 @@ export class OpenFiles {
   }
 
   get count(): number {
-    return this.#open.size
+    return this.#all.size
   }
 
   /**
@@ -65,10 +68,11 @@ export class OpenFiles {
     let open = this.#open.get(key)
     if (mode === 'read') open ??= this.#open.get(`append ${file}`)
     if (open === undefined) {
-      if (this.#open.size >= this.#limit) this.#closeOldest()
+      if (this.#all.size >= this.#limit) this.#closeOldest()
       const descriptor = this.files.open(file, mode)
       open = { file, descriptor, files: this.files, isOpen: true, pins: 0, lastUse: 0 }
       this.#open.set(key, open)
+      this.#all.set(open, { view: this, key })
     }
     open.lastUse = ++this.#uses.count
     return open
@@ -76,14 +80,21 @@ export class OpenFiles {
 
   /** Closes a file in all modes, as soon as it is not pinned. */
   forget(file: string): void {
-    for (const mode of ['append', 'read', 'update']) {
-      const key = `${mode} ${file}`
-      const open = this.#open.get(key)
-      if (open === undefined) continue
-      this.#open.delete(key)
-      open.isOpen = false
-      if (open.pins === 0) this.#close(open)
-    }
+    for (const mode of ['append', 'read', 'update']) this.#forget(`${mode} ${file}`)
+  }
+
+  /** Like {@link forget}, for all files of this view. */
+  forgetAll(): void {
+    for (const key of this.#open.keys()) this.#forget(key)
+  }
+
+  #forget(key: string): void {
+    const open = this.#open.get(key)
+    if (open === undefined) return
+    this.#open.delete(key)
+    this.#all.delete(open)
+    open.isOpen = false
+    if (open.pins === 0) this.#close(open)
   }
 
   /** Pins the file until the returned callback is called. What `done` throws does not end the process. */
@@ -108,12 +119,8 @@ export class OpenFiles {
   }
 
   #closeOldest(): void {
-    const idle = [...this.#open.entries()].filter(([, open]) => open.pins === 0)
-    idle.sort(([, a], [, b]) => a.lastUse - b.lastUse)
-    for (const [key, open] of idle.slice(0, Math.ceil(this.#limit / 8))) {
-      this.#open.delete(key)
-      open.isOpen = false
-      this.#close(open)
-    }
+    const idle = [...this.#all].filter(([open]) => open.pins === 0)
+    idle.sort(([a], [b]) => a.lastUse - b.lastUse)
+    for (const [, { view, key }] of idle.slice(0, Math.ceil(this.#limit / 8))) view.#forget(key)
   }
 }

@@ -35,10 +35,6 @@ export class Segments {
   #paddedFile: OpenFile | undefined
   /** Segments whose padding is removed when the sync in progress ends; undefined between syncs. */
   #trimAfterSync: Segment[] | undefined
-  /** Segments that were sealed since the last sync. */
-  #unsynced: Segment[] = []
-  /** Those of the last sync. */
-  #syncing: Segment[] = []
   /** Segments whose failed sync is not recorded in their index yet. */
   readonly #unrecorded = new Set<Segment>()
 
@@ -230,7 +226,6 @@ export class Segments {
     this.#activeFile = undefined
     if (segment.bytes === 0) return
     this.#trim(segment)
-    this.#unsynced.push(segment)
     try {
       segment.writeIndex(this.#open.files, false)
     } catch {
@@ -238,15 +233,13 @@ export class Segments {
     }
   }
 
-  /** After a failed sync: seals the active segment and marks all unsynced segments as doubtful. */
-  abandonUnsynced(): void {
-    if (this.#active !== undefined) this.#active.isDoubtful = true
-    this.seal()
-    for (const segment of [...this.#syncing, ...this.#unsynced]) {
+  /** After a failed sync: marks the segments with messages from `sequence` on as doubtful, and seals the active one. */
+  abandonFrom(sequence: number): void {
+    for (const segment of this.#from(sequence)) {
       segment.isDoubtful = true
       this.#unrecorded.add(segment)
     }
-    this.#unsynced = []
+    this.seal()
     try {
       this.#recordDoubtful()
     } catch {
@@ -274,11 +267,11 @@ export class Segments {
     segment.isNameSynced = true
   }
 
-  /** Syncs the messages from `sequence` on again. */
-  syncAgain(sequence: number): void {
-    this.#unsynced = this.list.filter(
-      (segment) => segment.endSequence > sequence && segment !== this.#active,
-    )
+  /** The segments that hold messages from `sequence` on. */
+  #from(sequence: number): Segment[] {
+    let at = this.list.length
+    while (at > 0 && this.list[at - 1]!.endSequence > sequence) at -= 1
+    return this.list.slice(at)
   }
 
   #segmentFor(firstSequence: number): Segment {
@@ -291,24 +284,18 @@ export class Segments {
     const segment = new Segment(this.#folder, firstSequence)
     this.#open.files.makeFolder(this.#folder)
     this.#recordDoubtful()
-    // A deleted topic of the same name may still have to remove files with these names.
-    this.#retryQueue.drop(segment.file)
-    this.#retryQueue.drop(segment.indexFile)
-    // An open file with this name would be that topic's, and what is written to it would be lost.
-    this.#open.forget(segment.file)
     this.list.push(segment)
     this.#active = segment
     return segment
   }
 
-  /** Whether {@link syncActive} is enough to sync everything written so far. */
-  get isOnlyActiveUnsynced(): boolean {
-    return this.#unsynced.length === 0 && this.#active?.isNameSynced === true
+  /** Whether {@link syncActive} is enough to sync the messages from `sequence` on. */
+  isActiveEnough(sequence: number): boolean {
+    return this.#active?.isNameSynced === true && this.#active.firstSequence <= sequence
   }
 
   /** Blocks until the active segment is synced. Returns the error, like {@link syncLater}. */
   syncActive(): Error | null {
-    this.#syncing = []
     try {
       const file = this.#open.use(this.#active!.file, 'append', this.#activeFile)
       this.#open.files.sync(file.descriptor)
@@ -318,12 +305,9 @@ export class Segments {
     }
   }
 
-  /** Syncs everything written so far. Only one call may be in progress; `done` gets the first error. */
-  syncLater(done: (error: Error | null) => void): void {
-    const segments = [...this.#unsynced]
-    if (this.#active !== undefined) segments.push(this.#active)
-    this.#unsynced = []
-    this.#syncing = segments
+  /** Syncs the messages from `sequence` on. Only one call may be in progress; `done` gets the first error. */
+  syncLater(sequence: number, done: (error: Error | null) => void): void {
+    const segments = this.#from(sequence)
     let left = segments.length
     let failure: Error | null = null
     if (left === 0) {
@@ -345,18 +329,18 @@ export class Segments {
   }
 
   #syncSegment(segment: Segment, done: (error: Error | null) => void): void {
-    let file: OpenFile
+    let end = done
     try {
-      file = this.#open.use(segment.file, 'append', this.#activeFile)
+      const file = this.#open.use(segment.file, 'append', this.#activeFile)
       if (this.#syncNames && !segment.isNameSynced) {
         this.#open.files.syncFolder(this.#folder)
         segment.isNameSynced = true
       }
+      end = this.#open.pinUntil(file, done)
+      this.#open.files.syncLater(file.descriptor, end)
     } catch (error) {
-      this.#clock.soon(() => done(error as Error))
-      return
+      this.#clock.soon(() => end(error as Error))
     }
-    this.#open.files.syncLater(file.descriptor, this.#open.pinUntil(file, done))
   }
 
   /**
@@ -386,12 +370,8 @@ export class Segments {
   /** Replaces adjacent sealed segments with the result of their compaction, if any. Changes no file. */
   replace(sources: readonly Segment[], result: Segment | undefined): void {
     const at = this.list.indexOf(sources[0]!)
-    const isUnsynced = sources.some((source) => this.#unsynced.includes(source))
     for (const source of sources) this.#forget(source)
-    if (result === undefined) return
-    this.list.splice(at, 0, result)
-    // Its content is synced, but not yet its name. Until then a power cut brings back the sources, without their last writes.
-    if (isUnsynced && this.#syncNames) this.#unsynced.push(result)
+    if (result !== undefined) this.list.splice(at, 0, result)
   }
 
   /** For a segment that is no longer in the list. Retries until the disk allows it. */
@@ -405,7 +385,7 @@ export class Segments {
     })
   }
 
-  /** Renames the file first: a topic created again may need a file of the same name before this one is gone. */
+  /** Renames the file first: a removal in progress cannot be revoked, and a topic that is created again may need the name. */
   #removeLater(file: string): void {
     const { files } = this.#open
     const gone = file + GONE_SUFFIX
@@ -430,15 +410,10 @@ export class Segments {
     segment.isRemoved = true
     const at = this.list.indexOf(segment)
     if (at !== -1) this.list.splice(at, 1)
-    this.#unsynced = this.#unsynced.filter((other) => other !== segment)
     this.#open.forget(segment.file)
   }
 
   close(): void {
-    // The files may belong to another log by the time that a sync ends, so nothing may be left to seal or trim.
-    this.#active = undefined
-    this.#activeFile = undefined
-    if (this.#trimAfterSync !== undefined) this.#trimAfterSync.length = 0
     for (const segment of this.list) this.#open.forget(segment.file)
   }
 }

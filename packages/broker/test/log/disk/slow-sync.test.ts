@@ -65,7 +65,9 @@ test('a publish whose segment is compacted before its sync waits for the new nam
   const segments = broker.topic(TOPIC).own.log.segments!
   const source = segments.active!
   segments.seal()
-  segments.replace([source], new Segment(TOPIC_FOLDER, source.firstSequence))
+  const result = new Segment(TOPIC_FOLDER, source.firstSequence)
+  result.endSequence = source.endSequence
+  segments.replace([source], result)
   const outcomes: string[] = []
   t.mock.method(files, 'syncFolder', () => outcomes.push(broker.outcome(TOPIC, ticket)))
   release()
