@@ -55,6 +55,8 @@ export interface CommandEntry {
   /** As typed: `tsq topic list`. */
   readonly name: string
   readonly summary: string
+  /** What its parent's help lists it under; `Commands` by default. */
+  readonly heading?: string
   readonly load?: () => Promise<Command>
 }
 

@@ -41,12 +41,11 @@ export function commandHelp(
   command?: Command,
 ): string {
   const { args = {}, examples = [], notes = [] } = command ?? {}
-  const children = [...childrenOf(table, name)].map(([word, child]) => [word, child.summary])
   return [
     `Usage: ${synopsis(name, command)}`,
     `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`,
     ...notes.map((note) => wrap(note.replace(/\[([^\]]+)\]\([^)]+\)/g, '$1'))),
-    section('Commands', alignColumns(children)),
+    ...commandSections([...childrenOf(table, name)]),
     section(
       'Arguments',
       Object.entries(args).map(([word, { doc }]) => `${word}\n${wrap(doc, 6)}`),
@@ -61,6 +60,18 @@ export function commandHelp(
   ]
     .filter(Boolean)
     .join('\n\n')
+}
+
+/** One section for each heading, with the columns aligned across all. */
+function commandSections(children: readonly (readonly [string, CommandEntry])[]): string[] {
+  const lines = alignColumns(children.map(([word, { summary }]) => [word, summary]))
+  const headings = children.map(([, { heading = 'Commands' }]) => heading)
+  return [...new Set(headings)].map((heading) =>
+    section(
+      heading,
+      lines.filter((_, i) => headings[i] === heading),
+    ),
+  )
 }
 
 function section(title: string, lines: readonly string[]): string {
