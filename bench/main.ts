@@ -7,11 +7,12 @@ import { join } from 'node:path'
 
 import { NatsCluster } from '@tsq/testing'
 
+import { helpText, parseOptions, UsageError } from './command-line.ts'
 import type { Comparison } from './comparisons.ts'
 import { conditions } from './machine.ts'
 import { METRICS } from './metrics.ts'
 import { killRunningNsqds } from './nsqd.ts'
-import { UsageError, helpText, parseOptions, PLAIN, type Options } from './options.ts'
+import { type Options, PLAIN } from './options.ts'
 import { report, type Row } from './report.ts'
 import { targetsFor, type Target } from './targets.ts'
 import type { Workload } from './workloads/workload.ts'

@@ -2,10 +2,7 @@
 
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import type { Options } from './options.ts'
-
-export const ACK_LEVELS = ['memory', 'write', 'fsync'] as const
-export type AckLevel = (typeof ACK_LEVELS)[number]
+import type { AckLevel, Options } from './options.ts'
 
 const DEFAULT_ACK_LEVEL: AckLevel = 'write'
 

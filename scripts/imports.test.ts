@@ -233,22 +233,56 @@ test('the broker uses no socket, process, timer or disk', () => {
   assert.deepEqual(reached, [])
 })
 
-test('the files of the broker import each other without cycles, types included', () => {
-  const imports = importsIn(path.join(packagesFolder, 'broker/src')).filter(({ from }) =>
-    from.startsWith('.'),
-  )
+test('source files import each other without cycles, types included', () => {
+  const folders = [...packages.map((name) => `${name}/src`), '../bench']
+  const imported = new Map<string, string[]>()
+  for (const { file, from } of folders.flatMap((one) =>
+    importsIn(path.join(packagesFolder, one)),
+  )) {
+    if (!from.startsWith('.')) continue
+    imported.set(file, [...(imported.get(file) ?? []), path.resolve(path.dirname(file), from)])
+  }
   const done = new Set<string>()
   const visit = (file: string, chain: readonly string[]): void => {
     assert.ok(!chain.includes(file), [...chain.slice(chain.indexOf(file)), file].join('\n'))
     if (done.has(file)) return
-    for (const { from } of imports.filter((one) => one.file === file)) {
-      visit(path.resolve(path.dirname(file), from), [...chain, file])
-    }
+    for (const next of imported.get(file) ?? []) visit(next, [...chain, file])
     done.add(file)
   }
-  for (const { file } of imports) visit(file, [])
-  assert.ok(done.size > 100)
+  for (const file of imported.keys()) visit(file, [])
+  assert.ok(done.size > 1_000)
 })
+
+test('replication does not import partitions, and neither imports backups', () => {
+  const folder = path.join(packagesFolder, 'cluster/src')
+  const order = [
+    'json-codec.ts',
+    'replication',
+    'partitions',
+    'replication.ts',
+    'backup',
+    'node.ts',
+    'index.ts',
+  ]
+  assertImportOrder(folder, order)
+})
+
+/** Each folder or file may import only those before it, and the `leaves`. */
+function assertImportOrder(folder: string, order: readonly string[], leaves?: RegExp): void {
+  const rank = (file: string): number => {
+    const name = path.relative(folder, file).split(path.sep).join('/')
+    if (leaves?.test(name) === true) return -1
+    const index = order.indexOf(name.split('/')[0]!)
+    assert.notEqual(index, -1, `${name} is not in the order`)
+    return index
+  }
+  const imports = importsIn(folder).filter(({ from }) => /^\..*\.ts$/.test(from))
+  assert.ok(imports.length > 100)
+  const upward = imports.filter(
+    ({ file, from }) => rank(path.resolve(path.dirname(file), from)) > rank(file),
+  )
+  assert.deepEqual(upward.map(describe), [])
+}
 
 /** The folders and files of `nsqd/src`. Each may import only those before it. */
 const NSQD_ORDER = [
@@ -277,23 +311,12 @@ const NSQD_ORDER = [
   'index.ts',
 ]
 /** Declarations of flags and of a connection. They import only each other, so they are outside the order. */
-const NSQD_LEAVES = /^(\w+\/options|auth\/(?:auth-url|grant|user-table)|session\/transport)\.ts$/
+const NSQD_LEAVES =
+  /^(?!options\/)(\w+\/options|auth\/(?:auth-url|grant|user-table)|session\/transport)\.ts$/
 
 test('the folders of nsqd import each other in one direction, types included', () => {
   const folder = path.join(packagesFolder, 'nsqd/src')
-  const rank = (file: string): number => {
-    const name = path.relative(folder, file).split(path.sep).join('/')
-    if (NSQD_LEAVES.test(name) && !name.startsWith('options/')) return -1
-    const index = NSQD_ORDER.indexOf(name.split('/')[0]!)
-    assert.notEqual(index, -1, `${name} is not in the order`)
-    return index
-  }
-  const imports = importsIn(folder).filter(({ from }) => /^\..*\.ts$/.test(from))
-  assert.ok(imports.length > 100)
-  const upward = imports.filter(
-    ({ file, from }) => rank(path.resolve(path.dirname(file), from)) > rank(file),
-  )
-  assert.deepEqual(upward.map(describe), [])
+  assertImportOrder(folder, NSQD_ORDER, NSQD_LEAVES)
 })
 
 test('the core of memberlist uses no socket, process or timer', () => {

@@ -3,8 +3,9 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
+import { parseOptions } from '../command-line.ts'
 import type { Form } from '../generators/job.ts'
-import { parseOptions, PLAIN } from '../options.ts'
+import { PLAIN } from '../options.ts'
 import { startable } from '../targets.ts'
 import { deadLetter } from '../workloads/dead-letter.ts'
 import { deferred } from '../workloads/deferred.ts'

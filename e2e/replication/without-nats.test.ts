@@ -1,4 +1,4 @@
-// An nsqd without replication does not load the NATS client.
+// An nsqd without replication loads neither the NATS client nor the code that runs a cluster.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -8,11 +8,19 @@ import { Client, DaemonProcess, TempFolder } from '@tsq/testing'
 
 const packages = path.resolve(import.meta.dirname, '../../../packages')
 const NSQD = path.join(packages, 'tsq/bin/nsqd.js')
+/** The flags, errors, constants and plain functions that the main entry point of `@tsq/cluster` exports. */
+const ALWAYS_LOADED = [
+  'index',
+  'backup/envelope',
+  'partitions/(catalog/entry|catalog/seek|direct/greeting|errors|missing-partitions)',
+  'replication/(connecting|options|stats|stream/replica-streams)',
+]
 
-/** An nsqd in which modules with a matching name cannot be resolved, as if they were not installed. */
+/** An nsqd in which modules with a matching URL cannot be resolved, as if they were not installed. */
 function startWithout(missing: RegExp, dataPath: string, ...flags: string[]): DaemonProcess {
   const resolve = `export async function resolve(name, context, next) {
-    if (!${missing}.test(name)) return next(name, context)
+    const found = await next(name, context)
+    if (!${missing}.test(found.url)) return found
     throw Object.assign(new Error('cannot find ' + name), { code: 'ERR_MODULE_NOT_FOUND' })
   }`
   const hooks = asModule(resolve)
@@ -28,10 +36,10 @@ function asModule(source: string): string {
   return `data:text/javascript,${encodeURIComponent(source)}`
 }
 
-test('without --replicate-to an nsqd runs without the NATS client installed', async () => {
+test('without --replicate-to an nsqd runs without the NATS client and the cluster layer', async () => {
   using folder = new TempFolder('without-nats')
-  // The library, and our own modules that use it.
-  await using nsqd = startWithout(/^@nats-io\/|^\..*\/nats\//, folder.path)
+  const missing = new RegExp(`/@nats-io/|/cluster/dist/src/(?!(${ALWAYS_LOADED.join('|')}).js)`)
+  await using nsqd = startWithout(missing, folder.path)
   await nsqd.listening()
   using client = await Client.open(nsqd.tcpAddress)
   assert.equal(await client.publish('orders', 'order 1'), 'OK')
@@ -42,7 +50,7 @@ test('without --replicate-to an nsqd runs without the NATS client installed', as
 
 test('with --replicate-to it names the package to install', async () => {
   using folder = new TempFolder('without-nats')
-  await using nsqd = startWithout(/^@nats-io\//, folder.path, '--replicate-to=nats://127.0.0.1:1')
+  await using nsqd = startWithout(/@nats-io\//, folder.path, '--replicate-to=nats://127.0.0.1:1')
   assert.equal((await nsqd.ended).code, 1)
   const manifest = readFileSync(path.join(packages, 'cluster/package.json'), 'utf8')
   const { dependencies } = JSON.parse(manifest) as { dependencies: Record<string, string> }

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { type TestContext } from 'node:test'
 import { RunningLookupd } from '../daemons/nsqlookupd.ts'
-import { type Outcome, ScriptRunner } from './runner.ts'
+import type { Outcome } from './mask.ts'
+import { ScriptRunner } from './runner.ts'
 import { makeScript, type Step } from './script.ts'
 import { prepareOrSkip } from '../skip.ts'
 

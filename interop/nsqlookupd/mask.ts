@@ -1,7 +1,6 @@
 // Removes what may differ between two runs of the same nsqlookupd: ports, times and order. Also removes the one
 // difference that scripts often meet: NSQ's keeps ephemeral names after their last nsqd has gone.
 
-import type { Outcome } from './runner.ts'
 import type { HttpResponse } from '../daemons/nsqlookupd.ts'
 
 /** What the peer at an address is called. */
@@ -124,4 +123,11 @@ function isLeftOver(
   const isEphemeral = topic.endsWith('#ephemeral') || channel?.endsWith('#ephemeral') === true
   const key = channel === undefined ? `topic:${topic}:` : `channel:${topic}:${channel}`
   return isEphemeral && !carried.has(key)
+}
+
+/** The result of one step. */
+export interface Outcome {
+  readonly response: unknown
+  /** Ephemeral names without registrations, which were omitted. */
+  readonly leftOver: readonly string[]
 }

@@ -1,19 +1,12 @@
 // Runs a script against one nsqlookupd, and returns its responses in a comparable form.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { maskResponse, maskDebug, type Naming } from './mask.ts'
+import { maskDebug, maskResponse, type Naming, type Outcome } from './mask.ts'
 import { LookupdPeer } from './peer.ts'
 import type { RunningLookupd } from '../daemons/nsqlookupd.ts'
 import { SCRIPT_TOPICS, type Step } from './script.ts'
 
 const FORGET_LIMIT_MS = 10_000
-
-/** The result of one step. */
-export interface Outcome {
-  readonly response: unknown
-  /** Ephemeral names without registrations, which were omitted. */
-  readonly leftOver: readonly string[]
-}
 
 /** One nsqlookupd with the peers a script connects to it. */
 export class ScriptRunner {

@@ -3,5 +3,5 @@
 export { Outbox } from './outbox.ts'
 export type { OutboxMessageOptions, OutboxOptions } from './outbox.ts'
 export { startOutboxRelay } from './relay/start-relay.ts'
-export type { OutboxRelay, OutboxRelayOptions } from './relay/start-relay.ts'
+export type { OutboxRelay, OutboxRelayOptions } from './relay/types.ts'
 export type { OutboxClient, OutboxTransaction } from './transactions.ts'

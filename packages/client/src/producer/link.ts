@@ -15,7 +15,7 @@ import { startTimeout, type Ticker } from '../timers.ts'
 import { Pipeline, type CloseReason } from './pipeline.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { ProducerEvents } from './producer-events.ts'
-import type { Publish } from './publish.ts'
+import type { Destination, Publish } from './publish.ts'
 
 /** How long a node is not considered down while it is being rechecked. */
 const RECHECK_GRACE_MS = 250
@@ -38,7 +38,7 @@ export type LinkChange =
 
 export class Link {
   readonly address: string
-  state: 'idle' | 'connecting' | 'connected' | 'waiting' | 'closed' = 'idle'
+  state: Destination['state'] = 'idle'
   /** Set while connected. */
   pipeline: Pipeline | undefined
   readonly #target: Address

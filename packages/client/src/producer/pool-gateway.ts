@@ -10,7 +10,7 @@ import { homeOf } from '@tsq/protocol'
 import type { Link } from './link.ts'
 import type { Pipeline } from './pipeline.ts'
 import type { PoolSettings } from './pool-options.ts'
-import type { Publish } from './publish.ts'
+import type { Destination, Publish } from './publish.ts'
 
 /** With more in flight at the gateway, batches are large anyway, and the other nodes share the work. */
 const MAX_MESSAGES = 1_024
@@ -42,7 +42,7 @@ export class PoolGateway {
    * but a publish through another could overtake it. Only keys that were in flight at the gateway are added, and no other is
    * diverted until they have been removed.
    */
-  readonly #pins = new Map<string, Link>()
+  readonly #pins = new Map<string, Destination>()
   #suspendedUntilMs = -Infinity
 
   constructor({ maxPendingMessages, maxPendingBytes }: PoolSettings) {
@@ -84,8 +84,9 @@ export class PoolGateway {
       for (const [name, link] of pins) if (!isConnecting(link)) pins.delete(name)
     }
     const name = pinName(publish)
-    const link = pins.get(name)
-    if (link === undefined || (!link.isDown && links.includes(link))) return link
+    const pinned = pins.get(name)
+    if (pinned === undefined) return undefined
+    for (const link of links) if (link === pinned && !link.isDown) return link
     pins.delete(name)
     return undefined
   }
@@ -133,6 +134,6 @@ function pinName({ topic, key }: Publish): string {
   return `${topic} ${key!}`
 }
 
-function isConnecting(link: Link): boolean {
+function isConnecting(link: Destination): boolean {
   return link.pipeline === undefined && link.state !== 'closed' && !link.isDown
 }

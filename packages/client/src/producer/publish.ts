@@ -1,8 +1,14 @@
 // Hot: one object per publish, from the call to its response.
 
 import { ArgumentError, NotSupportedError } from '../errors.ts'
-import type { Link } from './link.ts'
 import type { Outbox } from '../transport/outbox.ts'
+
+/** A link to a node, as a publish refers to it. */
+export interface Destination {
+  readonly state: 'idle' | 'connecting' | 'connected' | 'waiting' | 'closed'
+  readonly isDown: boolean
+  readonly pipeline: object | undefined
+}
 
 /** A failed attempt that a pool retried. */
 export interface Failure {
@@ -29,7 +35,7 @@ export class Publish {
   /** The key, or else the id: what a pool routes by. */
   key: string | undefined = undefined
   /** Set while a pool sends it to another node than that of its key. */
-  declare divertedTo?: Link | undefined
+  declare divertedTo?: Destination | undefined
 
   /** Its position in call order. */
   sequence = 0

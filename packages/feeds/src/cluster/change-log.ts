@@ -5,7 +5,7 @@ import { timeOfId } from '../activity/ids.ts'
 import { COUNTS, nameOf, TIMELINES, within } from '../store/keys.ts'
 import type { Observer } from '../store/observed.ts'
 import type { Change, StoreReads } from '../store/store.ts'
-import type { Notice } from './coordinator.ts'
+import type { Loss, Notice } from './coordinator.ts'
 
 export const LOG = 'log '
 const ENTRIES_PER_READ = 100
@@ -19,16 +19,6 @@ export interface LogEntry {
   readonly clock: string
   readonly changes: readonly (readonly [key: string, value?: string])[]
   readonly notice?: Notice
-}
-
-/** The store no longer has writes that this process has seen in it. */
-export interface Loss {
-  /** A lower bound: the last writes may not have been seen. */
-  readonly writes: number
-  /** The time of the last write that it still has; undefined if there is none or it is not known. */
-  readonly sinceMs: number | undefined
-  /** The time of the last write that was seen. */
-  readonly untilMs: number
 }
 
 export interface LogListener {

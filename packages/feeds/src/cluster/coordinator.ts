@@ -4,7 +4,6 @@ import type { Stamps } from '../activity/ids.ts'
 import type { Observer } from '../store/observed.ts'
 import type { Store, StoreReads } from '../store/store.ts'
 import type { FeedChange } from '../timelines/updates.ts'
-import type { Loss } from './change-log.ts'
 
 /** What the writer reports to all processes after a batch. */
 export interface Notice {
@@ -48,4 +47,14 @@ export interface Coordinator {
   catchUp(): Promise<void> | undefined
   /** Stops campaigning, ends the term and closes the store. */
   close(): Promise<void>
+}
+
+/** The store no longer has writes that this process has seen in it. */
+export interface Loss {
+  /** A lower bound: the last writes may not have been seen. */
+  readonly writes: number
+  /** The time of the last write that it still has; undefined if there is none or it is not known. */
+  readonly sinceMs: number | undefined
+  /** The time of the last write that was seen. */
+  readonly untilMs: number
 }

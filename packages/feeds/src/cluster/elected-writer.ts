@@ -9,8 +9,8 @@ import { type Logger, StartupError } from '@tsq/daemon'
 
 import type { Observer } from '../store/observed.ts'
 import type { SharedStore } from '../store/shared-store.ts'
-import { ChangeLog, type Loss } from './change-log.ts'
-import type { Candidate, Coordinator } from './coordinator.ts'
+import { ChangeLog } from './change-log.ts'
+import type { Candidate, Coordinator, Loss } from './coordinator.ts'
 import { FencedTerm } from './fenced-term.ts'
 import { FIRST_HEAD, type Head, HEAD_KEY } from './head.ts'
 

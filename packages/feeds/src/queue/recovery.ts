@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Consumer, NotSupportedError, Producer, ServerError } from '@tsq/client'
 import type { Logger } from '@tsq/daemon'
 
-import type { Loss } from '../cluster/change-log.ts'
+import type { Loss } from '../cluster/coordinator.ts'
 import type { Stats } from '../stats.ts'
 import { commandTopic } from './queue.ts'
 import { RECONNECTING } from './reconnecting.ts'

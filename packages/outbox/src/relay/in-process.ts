@@ -5,8 +5,8 @@ import { postgresUrlProblem } from '@tsq/postgres'
 
 import { DEFAULT_TABLE, isTableName, TABLE_RULE } from '../names.ts'
 import { POOL_DEFAULTS, PRODUCER_DEFAULTS, Relay, type RelaySettings } from './relay.ts'
-import type { OutboxRelay, OutboxRelayOptions } from './start-relay.ts'
 import { TopicCheck } from './topic-check.ts'
+import type { OutboxRelay, OutboxRelayOptions } from './types.ts'
 
 const OPTIONS =
   'postgresUrl, table, nsqd, lookupd, nsqdHttp, pollIntervalMs, maxMessageBytes, producer, logger'

@@ -4,8 +4,6 @@ import type { ClosedTopic } from '@tsq/broker'
 
 import type { ReplicationSource, SourceTopic } from '../compaction/source.ts'
 import type { StreamIndex, TopicIndex } from '../compaction/stream-index.ts'
-import type { SavedState } from '../stream/state-file.ts'
-import type { LastOwner } from '../term/owners.ts'
 
 /** The stream held every pending message of a topic below `end`, for these channels. */
 export interface TopicCoverage {
@@ -45,25 +43,6 @@ export function coverageOf(streamIndex: StreamIndex, source: ReplicationSource):
     topics.set(topic.epoch, topicCoverage(topic.name, streamIndex.topics.get(topic.epoch)!))
   }
   return { topics, lastRecord: streamIndex.last }
-}
-
-/**
- * By topic, up to which sequence number a data path's messages were published by a run that applied the cluster's catalog.
- *
- * @param isContinuous as for {@link discardCovered}.
- */
-export function followedEnds(
-  saved: SavedState | undefined,
-  owner: LastOwner | undefined,
-  isContinuous: boolean,
-): (topic: string) => number {
-  const record = owner?.ownerRecord
-  // Early releases replicate without a catalog.
-  if (saved === undefined || (record?.key === saved.key && record.catalog === undefined))
-    return () => 0
-  if (isContinuous) return () => Infinity
-  const ends = new Map(Array.from(saved.coverage.topics.values(), ({ name, end }) => [name, end]))
-  return (topic) => ends.get(topic) ?? 0
 }
 
 /**

@@ -7,6 +7,7 @@ import { buildConnector, Client, type Dispatcher } from 'undici'
 import { hasBody, type Header, latencyOf } from '../../http/exchange.ts'
 import type { Step } from '../correlate/correlator.ts'
 import type { Plan } from './planner.ts'
+import type { Reply } from './reply.ts'
 import { headersAt, type Rewritten } from './rewriter.ts'
 import { StreamEnd } from './stream-end.ts'
 import { type HttpTarget, reasonOf, tlsAdviceFor } from './targets.ts'
@@ -15,15 +16,6 @@ const RETRY_MS = 100
 const SWEEP_MS = 100
 const MAX_HEAD_BYTES = 1 << 20
 const EMPTY = Buffer.alloc(0)
-
-export interface Reply {
-  readonly status: number
-  /** Empty unless the sender keeps responses. */
-  readonly headers: readonly Header[]
-  readonly body: Buffer
-  readonly isWhole: boolean
-  readonly latencyUs: number
-}
 
 export type Result =
   | { readonly kind: 'answered'; readonly reply: Reply }

@@ -1,0 +1,21 @@
+import type { SavedState } from '../stream/state-file.ts'
+import type { LastOwner } from '../term/owners.ts'
+
+/**
+ * By topic, up to which sequence number a data path's messages were published by a run that applied the cluster's catalog.
+ *
+ * @param isContinuous as for `discardCovered`.
+ */
+export function followedEnds(
+  saved: SavedState | undefined,
+  owner: LastOwner | undefined,
+  isContinuous: boolean,
+): (topic: string) => number {
+  const record = owner?.ownerRecord
+  // Early releases replicate without a catalog.
+  if (saved === undefined || (record?.key === saved.key && record.catalog === undefined))
+    return () => 0
+  if (isContinuous) return () => Infinity
+  const ends = new Map(Array.from(saved.coverage.topics.values(), ({ name, end }) => [name, end]))
+  return (topic) => ends.get(topic) ?? 0
+}

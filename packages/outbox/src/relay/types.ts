@@ -1,0 +1,42 @@
+import type { EmbeddedNsqd, Logger, ProducerPoolOptions } from '@tsq/client'
+import type { AdminBroker } from '@tsq/clusterinfo/admin'
+
+/** What `openBroker` returns. */
+interface EmbeddedBroker extends EmbeddedNsqd, AdminBroker, AsyncDisposable {
+  close(): Promise<void>
+}
+
+export interface OutboxRelayOptions {
+  /** The database, as for `--postgres-url`. The relay opens one connection of its own. */
+  readonly postgresUrl: string
+  /** `tsq_outbox` by default. */
+  readonly table?: string | undefined
+  /** nsqd to publish to: `host:port`, several, or an embedded broker. */
+  readonly nsqd?: string | readonly string[] | EmbeddedBroker | undefined
+  /** nsqlookupd to discover nsqd from. */
+  readonly lookupd?: string | readonly string[] | undefined
+  /** The HTTP address of each `nsqd`, to check that topics deduplicate. */
+  readonly nsqdHttp?: string | readonly string[] | undefined
+  /** How often to look for new rows while the outbox is empty; 100 by default. */
+  readonly pollIntervalMs?: number | undefined
+  /** Larger rows are set aside; 1 MiB by default. It should equal nsqd's limit. */
+  readonly maxMessageBytes?: number | undefined
+  /** Options of the connections to nsqd. */
+  readonly producer?: Pick<ProducerPoolOptions, 'authSecret' | 'tls'> | undefined
+  /** By default, warnings and errors go to standard error. */
+  readonly logger?: Logger | undefined
+}
+
+/** A relay in this process. */
+export interface OutboxRelay extends AsyncDisposable {
+  /** Whether this relay publishes. The others stand by. */
+  readonly isActive: boolean
+  /** Why it is not ready, as for `/ready`; undefined if it is. */
+  readonly problem: string | undefined
+  /** The age of the oldest row that is due; NaN while that cannot be told. */
+  readonly lagSeconds: number
+  /** Rows that were set aside; NaN while PostgreSQL cannot be read. */
+  readonly failedRows: number
+  /** Waits for the publishes in flight and deletes their rows. */
+  close(): Promise<void>
+}
