@@ -7,6 +7,7 @@ import { CHANNEL_SETTINGS, SETTINGS } from '@tsq/nsqd'
 import { httpReference, openApiDocument } from '@tsq/nsqd/http-reference'
 
 import { commandPages } from './command-reference.ts'
+import { withMetricTables } from './metrics-reference.ts'
 
 const folder = path.resolve(import.meta.dirname, '../../docs/reference')
 
@@ -19,6 +20,7 @@ const markdownPages = [
 ]
 const pages = [
   ...markdownPages.map(({ file, text }) => ({ file, text: markGenerated(text) })),
+  { file: 'metrics.md', text: withMetricTables(read(path.join(folder, 'metrics.md'))) },
   { file: 'nsqd-openapi.json', text: `${JSON.stringify(openApiDocument(), undefined, 2)}\n` },
 ]
 

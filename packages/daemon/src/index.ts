@@ -70,7 +70,7 @@ export type { ListenAddress } from './net/listen-address.ts'
 
 export { DepthTrend, drainMs } from './depth-trend.ts'
 export { Metrics, METRICS_TYPE } from './metrics.ts'
-export type { Durations, MetricSample } from './metrics.ts'
+export type { Durations, MetricDescription, MetricSample } from './metrics.ts'
 
 export { DataPathError, lockDataPath } from './files/data-path-lock.ts'
 export type { DataPathLock } from './files/data-path-lock.ts'

@@ -16,6 +16,11 @@ interface Metric<T = number> {
   readonly read: () => T | Iterable<MetricSample<T>>
 }
 
+/** What the manual says of a metric. */
+export interface MetricDescription extends Omit<Metric, 'read'> {
+  readonly type: 'gauge' | 'counter' | 'histogram'
+}
+
 /** A collection of measured durations. */
 export interface Durations {
   readonly count: number
@@ -32,17 +37,21 @@ const BOUNDS_MS = BOUNDS_SECONDS.map((seconds) => seconds * MS_PER_SECOND)
 
 /** The content of `GET /metrics`, in Prometheus' text format. */
 export class Metrics {
+  readonly descriptions: MetricDescription[] = []
   readonly #metrics: (() => Iterable<string>)[] = []
 
   gauge(metric: Metric): void {
+    this.descriptions.push({ ...metric, type: 'gauge' })
     this.#metrics.push(() => plainLines('gauge', metric))
   }
 
   counter(metric: Metric): void {
+    this.descriptions.push({ ...metric, type: 'counter' })
     this.#metrics.push(() => plainLines('counter', metric))
   }
 
   histogram(metric: Metric<Durations>): void {
+    this.descriptions.push({ ...metric, type: 'histogram' })
     this.#metrics.push(() => histogramLines(metric))
   }
 

@@ -16,6 +16,7 @@ export {
   warningsOf as warningsOfSettings,
   WHERE,
 } from '@tsq/broker'
+export { registerMetrics } from './stats/metrics/route.ts'
 export { stayAlive, SystemClock } from './system/system-clock.ts'
 export { NSQ_VERSION, VERSION_TEXT } from './version.ts'
 export { backUp } from './offline/backup/backup.ts'

@@ -18,11 +18,16 @@ export interface MetricsSource {
 /** GET /metrics, in Prometheus' text format. */
 export function metricsRoute(source: MetricsSource): Route {
   const metrics = new Metrics()
+  registerMetrics(metrics, source)
+  return metrics.route()
+}
+
+/** Reads no value yet. */
+export function registerMetrics(metrics: Metrics, source: MetricsSource): void {
   registryMetrics(metrics, source)
   trafficMetrics(metrics, source)
   if (source.gossip !== undefined) gossipMetrics(metrics, 'nsqlookupd', source.gossip)
   metrics.addProcess()
-  return metrics.route()
 }
 
 function registryMetrics(metrics: Metrics, { registry }: MetricsSource): void {

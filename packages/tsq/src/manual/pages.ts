@@ -1,4 +1,5 @@
-// The command table, for the generator of the reference pages.
+// The command table and the relay's metrics, for the generator of the reference pages.
 
 export { commands } from '../commands.ts'
+export { relayMetrics } from '../outbox/metrics.ts'
 export { CLIENT_OPTION_FLAGS, loadCommands, type LoadedEntry } from './words.ts'

@@ -5,7 +5,6 @@ import { readNsqdSecret } from '@tsq/clusterinfo'
 import {
   HttpServer,
   type Logger,
-  Metrics,
   probeRoutes,
   runDaemon,
   type Running,
@@ -17,6 +16,7 @@ import { POOL_DEFAULTS, PRODUCER_DEFAULTS, Relay, TopicCheck } from '@tsq/outbox
 import { VERSION } from '@tsq/protocol'
 import { connectionOptionsOf } from '@tsq/tools'
 
+import { relayMetrics } from './metrics.ts'
 import { clusterOf, relayOptions, type RelayOptions, relayRules } from './options.ts'
 
 export const relay: Service = {
@@ -78,7 +78,7 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
   const isConnected = (): boolean => producer.nodes.some((node) => node.isConnected)
   const context = { options, producer, isConnected, topicCheck, logger }
   const started = (running = await Relay.start(context))
-  const routes = [...probeRoutes(() => started.whyNotReady()), metricsOf(started).route()]
+  const routes = [...probeRoutes(() => started.whyNotReady()), relayMetrics(started).route()]
   const address = options.httpAddress
   const http = address === '' ? undefined : await HttpServer.start({ address, routes, logger })
   if (http !== undefined) logger.info(`HTTP: listening on ${http.address}`)
@@ -90,35 +90,4 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
       await Promise.all([producer.close(), http?.close()])
     },
   }
-}
-
-function metricsOf(source: Relay): Metrics {
-  const metrics = new Metrics()
-  metrics.gauge({
-    name: 'outbox_lag_seconds',
-    help: 'age of the oldest row in the outbox that is due; NaN while PostgreSQL cannot be read or hides rows',
-    read: () => source.backlog.lagSeconds,
-  })
-  metrics.gauge({
-    name: 'outbox_failed_rows',
-    help: 'rows that were set aside; NaN while PostgreSQL cannot be read',
-    read: () => source.backlog.failed,
-  })
-  metrics.gauge({
-    name: 'outbox_active',
-    help: '1 on the relay that publishes, 0 on a standby',
-    read: () => Number(source.isActive),
-  })
-  metrics.gauge({
-    name: 'outbox_refused_topics',
-    help: 'topics whose rows wait because their last publish failed',
-    read: () => source.refusedAt.size,
-  })
-  metrics.counter({
-    name: 'outbox_published_total',
-    help: 'rows that nsqd acknowledged to this relay',
-    read: () => source.publishedCount,
-  })
-  metrics.addProcess()
-  return metrics
 }

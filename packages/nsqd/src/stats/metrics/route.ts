@@ -15,6 +15,31 @@ import { TopicMetrics } from './topic-metrics.ts'
 /** GET /metrics, in Prometheus' text format. It only reads values that are tracked anyway. */
 export function metricsRoute(nsqd: MetricsHost): Route {
   const metrics = new Metrics()
+  const refresh = registerMetrics(metrics, nsqd)
+  function* scrape(): Steps<HttpReply> {
+    yield* refresh()
+    const text = new LongText()
+    for (const line of metrics.lines()) {
+      text.add(line)
+      yield
+    }
+    return new HttpReply({ contentType: METRICS_TYPE, body: yield* text.finish() })
+  }
+  let inProgress: Promise<HttpReply> | undefined
+  return {
+    method: 'GET',
+    path: '/metrics',
+    quiet: true,
+    // Requests that arrive during a scrape share its response.
+    handle: () =>
+      (inProgress ??= nsqd.slicer.run(scrape()).finally(() => {
+        inProgress = undefined
+      })),
+  }
+}
+
+/** Reads no value yet. Returns what must run before each scrape. */
+export function registerMetrics(metrics: Metrics, nsqd: MetricsHost): () => Steps<void> {
   const { metricsMaxSeries, e2eLatencyPercentiles } = nsqd.options
   brokerMetrics(metrics, nsqd)
   const topics = new TopicMetrics(metrics, {
@@ -34,25 +59,8 @@ export function metricsRoute(nsqd: MetricsHost): Route {
   })
   const refreshSchedules = scheduleMetrics(metrics, nsqd)
   processMetrics(metrics)
-  function* scrape(): Steps<HttpReply> {
+  return function* refresh() {
     yield* topics.refresh(nsqd.broker.list())
     yield* refreshSchedules()
-    const text = new LongText()
-    for (const line of metrics.lines()) {
-      text.add(line)
-      yield
-    }
-    return new HttpReply({ contentType: METRICS_TYPE, body: yield* text.finish() })
-  }
-  let inProgress: Promise<HttpReply> | undefined
-  return {
-    method: 'GET',
-    path: '/metrics',
-    quiet: true,
-    // Requests that arrive during a scrape share its response.
-    handle: () =>
-      (inProgress ??= nsqd.slicer.run(scrape()).finally(() => {
-        inProgress = undefined
-      })),
   }
 }
