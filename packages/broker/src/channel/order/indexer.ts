@@ -65,9 +65,9 @@ export class Indexer {
   readonly #memory: MemoryAccount
   /** The messages that were in flight when the rebuild began. */
   readonly #inFlight = new NumberQueue()
-  /** The messages with cells from that time that are indexed at their place in the log. */
+  /** The messages with cells that are indexed at their place in the log. */
   readonly #earlier = new SequenceSet()
-  /** Messages with cells that have been held since, and have no entry. Most are delayed publishes that came due. */
+  /** Messages with cells that have been held since the rebuild began, and have no entry. Most are delayed publishes that came due. */
   readonly #arrivals = new NumberQueue()
   /** Every message of `Window.held` with a lower sequence number is indexed. */
   #indexedEnd = 0
@@ -298,6 +298,9 @@ export class Indexer {
     } else if (isKeyed && dueMs > 0) {
       this.#add(sequence, chunk, false)
       this.dueOrder.add(sequence, dueMs)
+    } else if (isKeyed && !this.#earlier.has(sequence)) {
+      // It may have to wait for a delayed publish, which would be behind it among the arrivals.
+      this.#earlier.add(sequence)
     } else {
       const step = isKeyed ? this.#stepBefore(sequence, chunk) : 'clear'
       if (step !== 'clear') return step
