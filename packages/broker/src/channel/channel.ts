@@ -173,7 +173,7 @@ export class Channel
 
   #requeueFrom(subscriber: Subscriber, wasAlone: boolean): void {
     for (const sequence of this.#window.inFlightOf(subscriber.id, subscriber.inFlight)) {
-      if (this.#host.isStopping) this.#retries.deliverSoon(sequence)
+      if (this.#host.isStopping) this.#retries.interrupted(sequence)
       else this.#retries.connectionLost(sequence, subscriber, wasAlone)
     }
     this.checkpoints.markChanged()

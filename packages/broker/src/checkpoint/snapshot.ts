@@ -1,4 +1,4 @@
-import { type Cells, DEFERRED } from '../channel/window/cells.ts'
+import { type Cells, DEFERRED, IN_FLIGHT } from '../channel/window/cells.ts'
 import type { WindowChanges } from '../channel/window/changes.ts'
 import type { SequenceSet } from '../channel/window/sequence-set.ts'
 import { PAGE_SPAN } from '../channel/window/straggler-page.ts'
@@ -34,8 +34,16 @@ export class Snapshot {
   /** How many messages have been encoded. */
   messageCount = 0
   readonly #window: WindowView
+  readonly #countsInFlight: boolean
 
-  constructor(window: WindowView, position: ChannelPosition, wallOffsetMs: number) {
+  /** @param countsInFlight whether the stored attempts include a delivery that has no response yet. */
+  constructor(
+    window: WindowView,
+    position: ChannelPosition,
+    wallOffsetMs: number,
+    countsInFlight = true,
+  ) {
+    this.#countsInFlight = countsInFlight
     this.position = position
     this.wallOffsetMs = wallOffsetMs
     this.changes = window.watch()
@@ -137,7 +145,8 @@ export class Snapshot {
     const { cells } = source
     const due = cells.state[slot] === DEFERRED ? cells.deadline[slot]! : 0
     const dueMs = due === 0 ? 0 : Math.round(due + this.wallOffsetMs)
-    encoder.add(sequence, dueMs, cells.attempts[slot]!, cells.deliveredAt[slot] !== 0)
+    const uncounted = !this.#countsInFlight && cells.state[slot] === IN_FLIGHT ? 1 : 0
+    encoder.add(sequence, dueMs, cells.attempts[slot]! - uncounted, cells.deliveredAt[slot] !== 0)
     this.messageCount += 1
   }
 }

@@ -3,6 +3,8 @@ import type { SaveState } from '../../checkpoint/save-state.ts'
 import { Snapshot } from '../../checkpoint/snapshot.ts'
 import type { Clock } from '../../clock.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
+import type { ChannelValues } from '../../settings/table.ts'
+import { countsInterruptions } from '../responses/failures.ts'
 import type { ChannelState } from '../state.ts'
 import { DEFERRED, WAITING } from '../window/cells.ts'
 import { SequenceSet } from '../window/sequence-set.ts'
@@ -14,6 +16,7 @@ interface SavingChannel {
   readonly isEphemeral: boolean
   readonly isExiting: boolean
   readonly saves: SaveState
+  readonly settings: ChannelValues
 }
 
 /** Converts between a channel's state and its checkpoint, and knows whether the last one is current. */
@@ -76,7 +79,7 @@ export class Checkpoints {
     const offsetMs = this.wallOffsetMs
     const writtenMs = Math.floor(this.#clock.now() + offsetMs)
     const position = { cursor, absorbed: deferral.absorbedSequence, isPaused, epoch, writtenMs }
-    return new Snapshot(window, position, offsetMs)
+    return new Snapshot(window, position, offsetMs, countsInterruptions(this.#channel.settings))
   }
 
   /** Resumes from a checkpoint. Messages that were in flight are queued for redelivery. */

@@ -9,5 +9,13 @@ export function waitAfter(attempts: number, { retry }: ChannelValues): number {
   return retry === 'off' ? 0 : Math.min(retry.maxMs, retry.minMs * 2 ** (attempts - 1))
 }
 
+/**
+ * Whether a delivery that a restart, a crash or a handover of nsqd cuts short raises the attempt count. As in NSQ it does, unless
+ * that would use up `max_attempts`.
+ */
+export function countsInterruptions({ maxAttempts }: ChannelValues): boolean {
+  return maxAttempts === 0
+}
+
 /** By default, go-nsq and pynsq discard a message whose attempt count is higher. */
 export const CLIENT_MAX_ATTEMPTS = 5

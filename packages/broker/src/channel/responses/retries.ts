@@ -8,7 +8,7 @@ import type { Subscriber } from '../../subscriber.ts'
 import { DEAD_LETTERING, WAITING } from '../window/cells.ts'
 import type { Messages } from '../messages.ts'
 import type { Wakeups } from '../wakeups.ts'
-import { CLIENT_MAX_ATTEMPTS, type Failure, waitAfter } from './failures.ts'
+import { CLIENT_MAX_ATTEMPTS, countsInterruptions, type Failure, waitAfter } from './failures.ts'
 import type { Redelivery } from '../delivery/redelivery.ts'
 import type { ChannelState } from '../state.ts'
 import type { ReportedFailure } from '../window/outcomes.ts'
@@ -111,6 +111,12 @@ export class Retries<C extends RetryingChannel> {
     else this.#messages.defer(sequence, due)
     // Last, because the mark replaces the owner.
     if (isSuspect) this.#window.markSuspect(sequence)
+  }
+
+  /** nsqd stops serving the log while the message is in flight. */
+  interrupted(sequence: number): void {
+    if (!countsInterruptions(this.#channel.settings)) this.#window.uncount(sequence)
+    this.deliverSoon(sequence)
   }
 
   /** How long a lost message waits beyond its timeout, in message timeouts. */
