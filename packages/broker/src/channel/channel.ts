@@ -119,7 +119,7 @@ export class Channel
     this.#retries = new Retries<Channel>(this, host, shared, state)
     this.#responses = new Responses(this, shared, state, this.#retries)
     this.#depth = new ChannelDepth(host, state, this.#backlog)
-    this.#expiry = new Expiry(shared.clock, state, onChanged)
+    this.#expiry = new Expiry(shared.clock, state, this.#retries, onChanged)
     this.#scheduling = new Scheduling(shared, state, {
       limits: shared.limits,
       expiry: this.#expiry,
@@ -135,7 +135,7 @@ export class Channel
       onEmptied: () => this.#onEmptied(),
     })
     this.usage = new LogUsage(this, state, host, this.#expiry)
-    this.settler = new Settler(state, this.#expiry, onChanged)
+    this.settler = new Settler(state, onChanged)
     const delivery = new Delivery(host, shared, state, this.#expiry)
     this.#dispatcher = new Dispatcher(
       state,
@@ -215,6 +215,7 @@ export class Channel
     if (this.#host.mayDeliver(this)) {
       const released = this.#deferral.limit(this.#host.releasedSequence)
       const { keys, rate, isolation } = this.#scheduling
+      this.#expiry.passUnread(released)
       keys?.beforeDelivery(released)
       if (!this.isPaused) this.#dispatcher.run(released, keys, rate, isolation)
       if (keys?.afterDelivery() === true && this.#dispatcher.hasReady) this.#wakeups.requestTurn()

@@ -6,7 +6,7 @@ import type { ChannelTimes } from './time/channel-times.ts'
 import type { HeldMessages } from './order/held-messages.ts'
 import type { ChannelCounts } from './stats/stats.ts'
 import { isTransition, STATE_COUNT, UNREAD } from './transitions.ts'
-import { DEFERRED, HELD, IN_FLIGHT, SETTLED, WAITING } from './window/cells.ts'
+import { DEAD_LETTERING, DEFERRED, HELD, IN_FLIGHT, SETTLED, WAITING } from './window/cells.ts'
 import type { Order } from './window/order.ts'
 import type { ResponseOutcome } from './window/outcomes.ts'
 import type { SequenceSet } from './window/sequence-set.ts'
@@ -185,6 +185,8 @@ export class Messages {
     this.#inState[to]! += 1
     if (to === HELD) this.#held.add(sequence)
     if (from === IN_FLIGHT) this.order?.returned(sequence)
+    // It has expired, so no restart can bring it back, and its key need not wait for the dead letter.
+    else if (to === DEAD_LETTERING) this.order?.settled(sequence)
   }
 
   /** Defers a message in flight, or one that was just added as `DEFERRED`. @param due on the broker's clock. */

@@ -37,6 +37,11 @@ export class Wakeups {
     this.#schedule()
   }
 
+  /** The cursor waits for dead letters. Each requests a turn when it is stored. */
+  restCursor(): void {
+    this.#hasCursorYielded = true
+  }
+
   get mayMoveCursor(): boolean {
     return !this.#hasCursorYielded && (this.#diskReaders & FOR_CURSOR) === 0
   }

@@ -155,11 +155,6 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
         continue
       }
       const start = chunk.offsetOf(sequence)
-      if (this.#channel.settler.settleExpired(chunk, sequence, start)) {
-        this.#errors.delete(sequence)
-        for (let i = 0; i < FIELDS; i++) waiting.shift()
-        continue
-      }
       const letter = encodeDeadLetter(chunk.bytes, start, chunk.hasHeaders(sequence), {
         from: `${this.#host.name}/${this.#channel.name}`,
         epoch: this.#channel.epoch,

@@ -204,6 +204,12 @@ export const channelTable = {
     doc: 'maximum messages in flight on this nsqd for each value of fair_by',
   }),
   fairWeights,
+  whenExpired: choice({
+    name: 'when_expired',
+    choices: ['drop', 'dead_letter'],
+    default: 'drop',
+    doc: 'what happens to a message that outlives its TTL: it is dropped, or dead-lettered with the reason "expired"',
+  }),
 }
 
 type Table = Readonly<Record<string, Setting<unknown>>>

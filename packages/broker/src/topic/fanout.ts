@@ -151,6 +151,8 @@ export class Fanout {
     if (channels.size > 0 && !this.isPaused) return
     const all = [...channels.values()].map((channel) => channel.settings)
     if (all.length === 0) all.push(settings.forChannel())
+    // Only a channel has dead letters.
+    if (channels.size === 0 && all[0]!.whenExpired === 'dead_letter') return
     const longest = Math.max(...all.map(({ ttl }) => (typeof ttl === 'number' ? ttl : Infinity)))
     const oldestMs = nowMs - longest
     let end = endOfExpired(log, this.endSequence, nowMs, longest)

@@ -84,7 +84,9 @@ export class Delivery {
     const chunkEnd = chunk.endSequence
     const sequence = this.#window.cursor
     const start = fresh.offset
-    const count = fresh.take(Math.min(wanted, limit - sequence))
+    const count = fresh.take(this.#expiry.unexpiredIn(Math.min(wanted, limit - sequence)))
+    // The first has expired since it was checked.
+    if (count === 0) return false
     const { log } = this.#host
     const isFromMemory = sequence >= log.tailSequence
     if (subscriber.sampleRate > 0) this.#deliverSample(subscriber, chunk, start, count)
@@ -115,6 +117,7 @@ export class Delivery {
     const { generation, endSequence } = chunk
     const { log } = this.#host
     let left = wanted
+    let unexpiredEnd = 0
     // Indexing may start a disk read, for which the pool may evict this chunk.
     while (
       left > 0 &&
@@ -125,10 +128,10 @@ export class Delivery {
     ) {
       const start = fresh.offset
       const isFromMemory = window.cursor >= log.tailSequence
-      const max =
-        subscriber.sampleRate > 0
-          ? 0
-          : this.#expiry.unexpiredIn(Math.min(left, end - window.cursor))
+      if (window.cursor >= unexpiredEnd) {
+        unexpiredEnd = window.cursor + this.#expiry.unexpiredIn(Math.min(left, end - window.cursor))
+      }
+      const max = subscriber.sampleRate > 0 ? 0 : unexpiredEnd - window.cursor
       const count = scheduler.claimAtCursor(chunk, start, max)
       fresh.take(Math.max(count, 1))
       if (count === 0) {
@@ -221,7 +224,7 @@ export class Delivery {
       if (chunk === undefined) continue
       const start = chunk.offsetOf(sequence)
       if (this.#expiry.hasExpired(chunk, sequence, start)) {
-        this.#messages.settle(redelivery.shift(), 'expired')
+        this.#expiry.expire(redelivery.shift())
         continue
       }
       if (!run.reserve(chunk.bytes, start, Math.min(wanted, redelivery.length))) break
@@ -251,9 +254,10 @@ export class Delivery {
       if (run.count === count) skipped += 1
     }
     this.#logLost()
+    const waitsForDeadLetters = run.count === 0 && this.#expiry.room === 0
     run.send(subscriber)
     scheduler.frames.prefetch()
-    if (skipped < MAX_SKIPPED) return true
+    if (skipped < MAX_SKIPPED) return !waitsForDeadLetters
     this.#wakeups.requestTurn()
     return false
   }
@@ -281,7 +285,8 @@ export class Delivery {
     }
     const { bytes, offset, hasHeaders } = frames
     if (this.#expiry.isExpired(bytes, offset, hasHeaders, frames.dueMs)) {
-      messages.settle(sequence, 'expired')
+      if (this.#expiry.room === 0) return false
+      this.#expiry.expire(sequence)
       return true
     }
     if (!this.#run.reserve(bytes, offset, wanted)) return false

@@ -1,6 +1,6 @@
 // Hot if a channel or its messages have a TTL: runs for every slice that is delivered.
 
-import { frameBytesAt, HeaderFinder } from '@tsq/protocol'
+import { frameBytesAt } from '@tsq/protocol'
 
 import type { Clock } from '../../clock.ts'
 import { BATCH_SPAN_MS } from '../../log/batch.ts'
@@ -9,20 +9,28 @@ import { publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import type { Deferral } from '../time/deferral.ts'
-import type { FreshFrames } from './fresh-frames.ts'
+import { type FreshFrames, MAX_SLICE_BYTES } from './fresh-frames.ts'
+import { ownTtlAt } from './own-ttl.ts'
 import type { Redelivery } from './redelivery.ts'
 import type { Messages } from '../messages.ts'
 import type { Wakeups } from '../wakeups.ts'
 import type { HeldMessages } from '../order/held-messages.ts'
 import type { ChannelState } from '../state.ts'
+import { DEAD_LETTERING } from '../window/cells.ts'
 import type { WindowView } from '../window/window.ts'
 
-const OWN_TTL = '##ttl'
 /** The maximum number of expired messages skipped per turn. */
 const MAX_PASSES = 8_192
 /** The maximum number of messages awaiting redelivery that expire per call. */
 const MAX_DROPPED = 65_536
-const ZERO = 0x30
+/** While this many messages wait for their dead letters, expired ones stay where they are, and take no memory. */
+export const MAX_DEAD_LETTERING = 4_096
+
+interface DeadLettering {
+  /** False for an ephemeral channel. */
+  readonly storesDeadLetters: boolean
+  expired(sequence: number): void
+}
 
 /** The end of the whole segments below `released` that are older than `ttlMs`; 0 if there are none. */
 export function endOfExpired(
@@ -43,7 +51,7 @@ export function endOfExpired(
   return end
 }
 
-/** Skips messages that have outlived their TTL. */
+/** Drops or dead-letters the messages that have outlived their TTL. */
 export class Expiry {
   readonly #log: TopicLog
   readonly #clock: Clock
@@ -55,14 +63,18 @@ export class Expiry {
   readonly #messages: Messages
   readonly #wakeups: Wakeups
   readonly #onExpired: () => void
-  readonly #ownTtl = new HeaderFinder(OWN_TTL)
+  readonly #retries: DeadLettering
   /** Infinity if only per-message TTLs apply. */
   #ttlMs = Infinity
   #isOff = false
   /** Held messages below have expired, unless they were deferred. 0 once they are all dropped. */
   #heldEnd = 0
+  /** The same for unread messages that need dead letters. */
+  #unreadEnd = 0
+  #makesDeadLetters = false
 
-  constructor(clock: Clock, channel: ChannelState, onExpired: () => void) {
+  constructor(clock: Clock, channel: ChannelState, retries: DeadLettering, onExpired: () => void) {
+    this.#retries = retries
     this.#log = channel.log
     this.#clock = clock
     this.#window = channel.window
@@ -75,7 +87,9 @@ export class Expiry {
     this.#onExpired = onExpired
   }
 
-  apply({ ttl }: ChannelValues): void {
+  apply({ ttl, whenExpired }: ChannelValues): void {
+    this.#makesDeadLetters = whenExpired === 'dead_letter' && this.#retries.storesDeadLetters
+    this.#unreadEnd = 0
     this.#ttlMs = typeof ttl === 'number' ? ttl : Infinity
     this.#isOff = ttl === 'off'
     this.#heldEnd = 0
@@ -86,11 +100,18 @@ export class Expiry {
     return this.#ttlMs
   }
 
+  /** How many more messages without cells may expire now. The channel gets a turn when that grows. */
+  get room(): number {
+    if (!this.#makesDeadLetters) return Infinity
+    return Math.max(0, MAX_DEAD_LETTERING - this.#messages.countOf(DEAD_LETTERING))
+  }
+
   /**
    * Moves the cursor past expired messages.
    *
    * @param end of the run of frames at the cursor, as returned by `FreshFrames.seek`.
-   * @returns the end of the next unexpired run, or 0 if none is available now.
+   * @returns the end of the next run whose first message has not expired, or 0 if none is available now. For the others see
+   * {@link unexpiredIn}.
    */
   passFresh(end: number, released: number): number {
     let left = MAX_PASSES
@@ -98,9 +119,12 @@ export class Expiry {
     while (runEnd !== 0) {
       const count = this.#expiredIn(runEnd, left)
       if (count === 0) return runEnd
-      const passed = this.#fresh.take(count)
-      this.#messages.discardNext(passed, 'expired')
-      this.#onExpired()
+      if (this.room === 0) {
+        this.#wakeups.restCursor()
+        return 0
+      }
+      const passed = this.#fresh.take(Math.min(count, this.room))
+      this.#expireNext(passed)
       left -= passed
       if (left <= 0) {
         this.#wakeups.yieldCursor()
@@ -116,7 +140,6 @@ export class Expiry {
     const { chunk, offset } = this.#fresh
     const { cursor } = this.#window
     const hasOwn = !this.#isOff && chunk!.hasHeaders(cursor)
-    // Timestamps only increase, so the check stops at the first unexpired frame.
     if (!hasOwn && this.#ttlMs === Infinity) return 0
     const now = this.#clock.wallMs()
     const end = Math.min(runEnd, cursor + max)
@@ -129,14 +152,20 @@ export class Expiry {
     return sequence - cursor
   }
 
-  /** How many of the `max` messages at the cursor come before the first expired one. Their TTLs may differ. */
+  /**
+   * How many of the `max` messages at the cursor come before the first expired one. It may stop at the end of a slice. Each is
+   * checked, since their TTLs may differ, and the clock may have been set back between them.
+   */
   unexpiredIn(max: number): number {
     const { chunk, offset } = this.#fresh
-    if (this.#isOff || !chunk!.hasHeaders(this.#window.cursor)) return max
+    const hasHeaders = chunk!.hasHeaders(this.#window.cursor)
+    if (!this.#mayExpire(hasHeaders)) return max
+    const { bytes } = chunk!
     const now = this.#clock.wallMs()
     let count = 0
-    for (let at = offset; count < max && !this.#isOver(chunk!.bytes, at, true, now, 0); count++) {
-      at += frameBytesAt(chunk!.bytes, at)
+    for (let at = offset; count < max && at - offset < MAX_SLICE_BYTES; count++) {
+      if (this.#isOver(bytes, at, hasHeaders, now, 0)) break
+      at += frameBytesAt(bytes, at)
     }
     return count
   }
@@ -160,15 +189,8 @@ export class Expiry {
 
   /** @param dueMs when a deferred message came due, in Unix ms. Its TTL starts then. */
   #isOver(bytes: Buffer, offset: number, hasOwn: boolean, now: number, dueMs: number): boolean {
-    const ttlMs = hasOwn ? Math.min(this.#ttlMs, this.#ownTtlAt(bytes, offset)) : this.#ttlMs
-    return now - Math.max(publishedMsAt(bytes, offset), dueMs) > ttlMs
-  }
-
-  #ownTtlAt(bytes: Buffer, offset: number): number {
-    if (!this.#ownTtl.findInFrame(bytes, offset)) return Infinity
-    let ms = 0
-    for (let at = this.#ownTtl.start; at < this.#ownTtl.end; at++) ms = ms * 10 + bytes[at]! - ZERO
-    return ms
+    const ttlMs = hasOwn ? Math.min(this.#ttlMs, ownTtlAt(bytes, offset)) : this.#ttlMs
+    return ttlMs < Infinity && now - Math.max(publishedMsAt(bytes, offset), dueMs) > ttlMs
   }
 
   /**
@@ -183,6 +205,11 @@ export class Expiry {
     this.#heldEnd = end
     const { cursor, droppedAhead } = this.#window
     if (end <= cursor) return
+    if (this.#makesDeadLetters) {
+      this.#unreadEnd = end
+      this.#wakeups.requestTurn()
+      return
+    }
     const ahead = this.#deferral.aheadCount + droppedAhead.countIn(cursor, end)
     this.#deferral.jumpTo(end)
     this.#messages.countSettled(
@@ -192,14 +219,23 @@ export class Expiry {
     this.#onExpired()
   }
 
-  /** Expires some of the held messages in the segments that {@link passSegments} found. Returns whether more are left. */
+  /** Dead-letters some of the unread messages in the segments that {@link passSegments} found. */
+  passUnread(released: number): void {
+    if (this.#unreadEnd === 0 || !this.#wakeups.mayMoveCursor) return
+    const end = Math.min(this.#unreadEnd, released)
+    const hasUnexpired = this.passFresh(this.#fresh.seek(end), end) !== 0
+    if (hasUnexpired || this.#window.cursor >= end) this.#unreadEnd = 0
+    this.#onExpired()
+  }
+
+  /** Expires some of the held messages in those segments. Returns whether more can follow at once. */
   passHeld(): boolean {
     if (this.#heldEnd === 0) return false
     const { held } = this.#window
-    let count = 0
-    for (; count < MAX_PASSES && held.next() < this.#heldEnd; count++) this.#expire(held.next())
-    if (count < MAX_PASSES) this.#heldEnd = 0
-    return this.#heldEnd !== 0
+    const max = Math.min(MAX_PASSES, this.room)
+    for (let i = 0; i < max && held.next() < this.#heldEnd; i++) this.expire(held.next())
+    if (held.next() >= this.#heldEnd) this.#heldEnd = 0
+    return this.#heldEnd !== 0 && this.room > 0
   }
 
   /** Like {@link #dropRedeliveries}, for those that the key scheduler has taken from that queue. */
@@ -208,7 +244,7 @@ export class Expiry {
       let sequence = waiting.next()
       for (let i = 0; i < MAX_DROPPED / 4 && sequence < end; i++) {
         if (this.#clock.now() - this.#waitsSince(sequence) > this.#ttlMs) {
-          this.#expire(sequence)
+          this.expire(sequence)
         }
         sequence = waiting.next(sequence + 1)
       }
@@ -222,7 +258,7 @@ export class Expiry {
       if (sequence === 0 || sequence >= end) return
       if (this.#clock.now() - this.#waitsSince(sequence) <= this.#ttlMs) return
       this.#redelivery.shift()
-      this.#expire(sequence)
+      this.expire(sequence)
     }
   }
 
@@ -236,8 +272,22 @@ export class Expiry {
     return now
   }
 
-  #expire(sequence: number): void {
-    this.#messages.settle(sequence, 'expired')
+  /** For a message that is held, or has been taken from the redelivery queue. */
+  expire(sequence: number): void {
+    if (this.#makesDeadLetters) this.#retries.expired(sequence)
+    else this.#messages.settle(sequence, 'expired')
+    this.#onExpired()
+  }
+
+  /** The same for the `count` messages at the cursor. */
+  #expireNext(count: number): void {
+    if (this.#makesDeadLetters) {
+      const { cursor } = this.#window
+      this.#messages.holdNext(count)
+      for (let i = 0; i < count; i++) this.#retries.expired(cursor + i)
+    } else {
+      this.#messages.discardNext(count, 'expired')
+    }
     this.#onExpired()
   }
 }

@@ -1,7 +1,7 @@
 import type { ChannelValues } from '../../settings/table.ts'
 
-/** Why a delivery failed, as recorded in a dead letter. */
-export const FAILURES = ['requeued', 'timed out', 'connection lost', 'rejected'] as const
+/** Why a message was dead-lettered. */
+export const FAILURES = ['requeued', 'timed out', 'connection lost', 'rejected', 'expired'] as const
 export type Failure = (typeof FAILURES)[number]
 
 /** The backoff after failed delivery number `attempts`, if the client requests no delay. */

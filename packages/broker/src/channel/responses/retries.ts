@@ -154,13 +154,21 @@ export class Retries<C extends RetryingChannel> {
 
   // ---- Dead letters ---------------------------------------------------------------------------------------------
 
+  get storesDeadLetters(): boolean {
+    return !this.#channel.isEphemeral && !this.#host.log.isEphemeral
+  }
+
+  expired(sequence: number): void {
+    this.#deadLetter(sequence, 'expired', undefined)
+  }
+
   #deadLetter(
     sequence: number,
     why: Failure,
     consumer: Subscriber | undefined,
     report?: ReportedFailure,
   ): void {
-    if (this.#channel.isEphemeral || this.#host.log.isEphemeral) {
+    if (!this.storesDeadLetters) {
       this.#channel.settler.settleDead(sequence, false)
       return
     }

@@ -12,7 +12,7 @@ export const DEFERRED = 3
 export const HELD = 4
 /** Has come due, and is delivered when the cursor reaches it. */
 export const DUE = 6
-/** Has used up its attempts, and its dead letter is not stored yet. */
+/** Has failed for the last time or has expired, and its dead letter is not stored yet. */
 export const DEAD_LETTERING = 7
 
 const NO_TIMES = new Float64Array(0)

@@ -368,7 +368,7 @@ export class KeyIndex {
     }
     if (this.#inherited.size > 0) this.#disinherit(sequence)
     const state = entries.stateOf(sequence)
-    if (state === ABSENT) return
+    if (state === ABSENT || state === REMOVED) return
     const key = this.orderKeyOf(sequence)
     const lane = this.laneOf(sequence)
     this.#endFresh(sequence)

@@ -1,0 +1,33 @@
+// Hot: runs for every message with headers that is delivered.
+
+import { extensionBytesAt, HeaderFinder, HEADERS_AT, MESSAGE_BODY_OFFSET } from '@tsq/protocol'
+
+const NAME = '##ttl'
+const FINDER = new HeaderFinder(NAME)
+const QUOTED = Buffer.from(`"${NAME}"`)
+const LAST = QUOTED.length - 1
+const ZERO = 0x30
+
+/** For the Boyer-Moore-Horspool search: how far the name can move on when its end is over this byte. */
+const SHIFTS = new Uint8Array(256).fill(QUOTED.length)
+for (let i = 0; i < LAST; i++) SHIFTS[QUOTED[i]!] = LAST - i
+
+/** The TTL in the headers of the frame at `offset`, in milliseconds; Infinity if they have none. */
+export function ownTtlAt(bytes: Buffer, offset: number): number {
+  if (!mentionsTtl(bytes, offset) || !FINDER.findInFrame(bytes, offset)) return Infinity
+  let ms = 0
+  for (let at = FINDER.start; at < FINDER.end; at++) ms = ms * 10 + bytes[at]! - ZERO
+  return ms
+}
+
+/** Most headers have no TTL, and ruling that out is much cheaper than parsing them. */
+function mentionsTtl(bytes: Buffer, offset: number): boolean {
+  const start = offset + MESSAGE_BODY_OFFSET
+  const end = start + extensionBytesAt(bytes, start)
+  for (let at = start + HEADERS_AT + LAST; at < end; at += SHIFTS[bytes[at]!]!) {
+    let matched = 0
+    while (matched <= LAST && bytes[at - matched] === QUOTED[LAST - matched]) matched += 1
+    if (matched > LAST) return true
+  }
+  return false
+}
