@@ -423,6 +423,11 @@ export class Channel
     return this.#backlog.bytes(needed)
   }
 
+  /** Whether it must refuse publishes at `max_depth` despite `drop_largest`. */
+  get isLargestUnknown(): boolean {
+    return this.#backlog.isLargestUnknown(this.scheduler)
+  }
+
   /** Includes the adopted channels joined to it. */
   stats(): ChannelStats {
     const own = this.#depth.stats()

@@ -61,7 +61,7 @@ export function refuseWhenFull(topic: LimitedPart): void {
 
   function refuse(where: string, limits: ChannelValues, messages: number, channel?: Channel): void {
     const { maxDepth, whenFull } = limits
-    if (whenFull !== 'refuse') return
+    if (whenFull !== 'refuse' && channel?.isLargestUnknown !== true) return
     let bytes = 0
     if (maxDepth.bytes < Infinity) {
       const { unreleasedBytes } = topic.fanout
@@ -73,6 +73,7 @@ export function refuseWhenFull(topic: LimitedPart): void {
     if (messages < maxDepth.messages && bytes < maxDepth.bytes) return
     const waiting = bytes > 0 ? `${bytes} bytes` : String(messages)
     const max = channelTable.maxDepth.write(maxDepth)
-    throw new TopicFull(`${where} is full: ${waiting} waiting, max_depth is ${max}`)
+    const why = whenFull === 'refuse' ? '' : ', and its key index is too small for drop_largest'
+    throw new TopicFull(`${where} is full: ${waiting} waiting, max_depth is ${max}${why}`)
   }
 }

@@ -222,3 +222,10 @@ export type ChannelValues = ValuesOf<typeof channelTable> & {
   /** Set while the stored settings are unknown. */
   readonly isDamaged?: true
 }
+
+/** What a full channel compares its keys by. Undefined unless it drops from the largest. */
+export function keyUsageUnitOf(settings: ChannelValues): keyof MaxDepth | undefined {
+  const hasKeys = settings.orderBy !== 'off' || settings.fairBy !== 'off'
+  if (!hasKeys || settings.whenFull !== 'drop_largest') return undefined
+  return settings.maxDepth.bytes < Infinity ? 'bytes' : 'messages'
+}

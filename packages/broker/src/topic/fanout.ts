@@ -3,6 +3,7 @@
 import type { Channel } from '../channel/channel.ts'
 import { endOfExpired } from '../channel/delivery/expiry.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
+import { keyUsageUnitOf } from '../settings/table.ts'
 import type { PartState } from './part-state.ts'
 import { UnreleasedLimit } from './unreleased-limit.ts'
 
@@ -132,13 +133,15 @@ export class Fanout {
     }
   }
 
-  /** Applies `max_depth` to unreleased messages if no channel has `when_full=refuse`. Their keys are unknown, so the oldest go. */
+  /** Applies `max_depth` to unreleased messages if every channel would drop the oldest. */
   dropOldest(): void {
     const { channels, log, settings } = this.#part
     if (!this.#part.hasMaxDepth || this.isOnHold || this.#part.isEphemeral) return
     const durable = [...channels.values()].filter(({ isEphemeral }) => !isEphemeral)
     const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
     if (all.length === 0 || all.some(({ whenFull }) => whenFull === 'refuse')) return
+    // Their keys are unknown until they are released.
+    if (all.some((one) => keyUsageUnitOf(one) !== undefined)) return
     const { releasedSequence: from, endSequence: end } = this
     const limit = (this.#unreleasedLimit ??= new UnreleasedLimit(log))
     const oldest = all.map(({ maxDepth }) => limit.firstWithin(from, end, maxDepth))

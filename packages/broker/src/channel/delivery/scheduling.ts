@@ -1,5 +1,5 @@
 import { CHANNEL_DEFAULTS } from '../../settings/overrides.ts'
-import type { ChannelValues } from '../../settings/table.ts'
+import { type ChannelValues, keyUsageUnitOf } from '../../settings/table.ts'
 import { Isolation } from './isolation.ts'
 import { Rate } from './rate.ts'
 import type { ChannelContext } from '../host.ts'
@@ -31,7 +31,8 @@ export class Scheduling {
     if (settings.rate !== before.rate) this.#setRate(settings.rate)
     const seed = like?.keys?.seed ?? this.keys?.seed
     const hasSameKeys = settings.orderBy === before.orderBy && settings.fairBy === before.fairBy
-    if (!hasSameKeys || seed !== this.keys?.seed) {
+    const hasSameUnit = keyUsageUnitOf(settings) === keyUsageUnitOf(before)
+    if (!hasSameKeys || !hasSameUnit || seed !== this.keys?.seed) {
       this.#setKeys(settings, seed)
     } else if (policyOf(settings) !== policyOf(before)) {
       this.keys?.setPolicy(settings)
@@ -66,6 +67,6 @@ export class Scheduling {
   }
 }
 
-function policyOf({ maxPerKey, fairWeights, whenFull }: ChannelValues): string {
-  return `${maxPerKey} ${whenFull} ${fairWeights.join()}`
+function policyOf({ maxPerKey, fairWeights }: ChannelValues): string {
+  return `${maxPerKey} ${fairWeights.join()}`
 }

@@ -1,4 +1,5 @@
 import type { KeyIndex } from './index/key-index.ts'
+import { USAGE_BYTES_PER_KEY } from './index/key-usage.ts'
 
 /** The share of the node's memory that all indexes together may take. */
 export const INDEX_SHARE = 1 / 8
@@ -6,6 +7,7 @@ export const INDEX_SHARE = 1 / 8
 const RESERVED = 1 / 8
 /** About how much memory an entry takes. */
 const ENTRY_BYTES = 24
+const ENTRY_WITH_USAGE_BYTES = 44
 
 /** What the key indexes of all channels take, and may take. */
 export interface IndexMemory {
@@ -19,19 +21,22 @@ export interface IndexMemory {
 export class MemoryAccount {
   readonly #memory: IndexMemory
   readonly #index: KeyIndex
+  readonly #entryBytes: number
   #bytes = 0
 
   constructor(memory: IndexMemory, index: KeyIndex) {
     this.#memory = memory
     this.#index = index
+    this.#entryBytes = index.usage === undefined ? ENTRY_BYTES : ENTRY_WITH_USAGE_BYTES
     memory.users += 1
   }
 
   update(): void {
-    const { entries, keys, lanes, isEmpty } = this.#index
+    const { entries, keys, lanes, usage, isEmpty } = this.#index
+    const usageBytes = (usage?.keyCount ?? 0) * USAGE_BYTES_PER_KEY
     const bytes = isEmpty
       ? 0
-      : entries.count * ENTRY_BYTES + keys.records.bytes + lanes.records.bytes
+      : entries.count * this.#entryBytes + usageBytes + keys.records.bytes + lanes.records.bytes
     this.#memory.bytes += bytes - this.#bytes
     this.#bytes = bytes
   }
@@ -40,10 +45,12 @@ export class MemoryAccount {
   get room(): number {
     const { bytes, users, maxBytes } = this.#memory
     if (maxBytes === Infinity) return Infinity
-    const { keys, lanes, groups } = this.#index
+    const { keys, lanes, groups, usage } = this.#index
     const share = Math.min((maxBytes * RESERVED) / users - this.#bytes, maxBytes - bytes)
     const free = Math.max(maxBytes * (1 - RESERVED) - bytes, share)
-    const worstCase = ENTRY_BYTES + keys.records.recordBytes + lanes.records.recordBytes
+    const usageBytes = usage === undefined ? 0 : USAGE_BYTES_PER_KEY
+    const worstCase =
+      this.#entryBytes + usageBytes + keys.records.recordBytes + lanes.records.recordBytes
     // Records that were freed are still counted. An index that once had many keys must be able to use them again.
     const reusable = (groups.end - 1 - groups.count) * groups.recordBytes
     return Math.floor((free + Math.min(reusable, maxBytes - bytes)) / worstCase)

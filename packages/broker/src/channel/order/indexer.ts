@@ -56,6 +56,8 @@ export interface IndexerContext {
  */
 export class Indexer {
   readonly dueOrder: DueOrder
+  /** Infinity with `drop_largest`, which must know every key. */
+  readonly maxReadyKeys: number
   /** If a delayed publish has joined its key while the topic withheld messages, the first of those. */
   joinedEarlyAt: number | undefined
   readonly #frames: FrameFinder
@@ -81,6 +83,7 @@ export class Indexer {
     this.#index = index
     this.#state = state
     this.#context = context
+    this.maxReadyKeys = index.usage === undefined ? MAX_READY_KEYS : Infinity
     this.#frames = new FrameFinder(state, FOR_INDEX)
     this.#memory = new MemoryAccount(context.limits.indexMemory, index)
     this.dueOrder = new DueOrder(index, state, context.clock)
@@ -105,13 +108,13 @@ export class Indexer {
   }
 
   get isPaused(): boolean {
-    return this.isFull || this.#index.readyKeys >= MAX_READY_KEYS
+    return this.isFull || this.#index.readyKeys >= this.maxReadyKeys
   }
 
   /** Whether another message can be indexed in this turn. */
   canAdd(): boolean {
     if (this.#allowance <= 0) this.#allowance = this.#room()
-    return this.#budget > 0 && this.#allowance > 0 && this.#index.readyKeys < MAX_READY_KEYS
+    return this.#budget > 0 && this.#allowance > 0 && this.#index.readyKeys < this.maxReadyKeys
   }
 
   #room(): number {

@@ -12,11 +12,12 @@ import { KeyIndex } from './index/key-index.ts'
 import { lanePolicyOf } from './index/key-reader.ts'
 import type { KeyHash } from './index/key-records.ts'
 import { KeyedFrames } from './keyed-frames.ts'
-import { LargestFirst } from './largest-first.ts'
-import { Lookahead, MAX_READY_KEYS } from './lookahead.ts'
+import { Lookahead } from './lookahead.ts'
 
 /** How many keys are unblocked or given a new weight per turn. */
 const MAX_AT_ONCE = 4_096
+/** A full index is rebuilt if more than this share of its entries is of dropped messages. */
+const MAX_REMOVED_SHARE = 1 / 8
 
 export interface SchedulerContext extends IndexerContext {
   releasedSequence(): number
@@ -30,8 +31,6 @@ export class KeyScheduler implements Order {
   readonly frames: KeyedFrames
   readonly lookahead: Lookahead
   readonly seed: number
-  /** Undefined unless `when_full` is `drop_largest`. */
-  largest: LargestFirst | undefined
   /** Whether an ordering key must wait for messages in another log. Call {@link unblock} when that may have changed. */
   isBlocked: ((key: KeyHash) => boolean) | undefined
   /** Called when the index has forgotten all keys. */
@@ -61,7 +60,6 @@ export class KeyScheduler implements Order {
     this.#indexer = new Indexer(this.index, state, context)
     this.frames = new KeyedFrames(this.index, state)
     this.lookahead = new Lookahead(context.clock)
-    this.#setWhenFull(settings)
     state.log.expectRandomReads()
   }
 
@@ -103,15 +101,18 @@ export class KeyScheduler implements Order {
       : false
   }
 
-  /** Applies `max_per_key`, `fair_weights` and `when_full`. */
+  /** Applies `max_per_key` and `fair_weights`. */
   setPolicy(settings: ChannelValues): void {
     this.index.lanes.setPolicy(lanePolicyOf(settings, this.index.fairKey))
     this.#reweighFrom = 1
-    this.#setWhenFull(settings)
   }
 
-  #setWhenFull({ whenFull }: ChannelValues): void {
-    this.largest = whenFull === 'drop_largest' ? new LargestFirst(this.index) : undefined
+  /** A dropped message keeps its entry until those ahead of it in its queue have left. Frees such entries if they are in the way. */
+  reclaimDropped(): void {
+    const { removedCount, count } = this.index.entries
+    if (removedCount <= count * MAX_REMOVED_SHARE || !this.isFull) return
+    this.restart()
+    this.#state.wakeups.requestTurn()
   }
 
   // ---- Dispatch -------------------------------------------------------------------------------------------------
@@ -121,10 +122,10 @@ export class KeyScheduler implements Order {
    * them with those of another log. Otherwise a message is indexed only if it has to wait, or if `Lookahead` says so.
    */
   get #indexesAll(): boolean {
-    const { fairKey, onKeyDone } = this.index
+    const { fairKey, usage, onKeyDone } = this.index
     return (
       fairKey !== undefined ||
-      this.largest !== undefined ||
+      usage !== undefined ||
       this.isBlocked !== undefined ||
       onKeyDone !== undefined
     )
@@ -138,7 +139,7 @@ export class KeyScheduler implements Order {
     if (this.#reweighFrom < Infinity) this.#reweigh()
     if (this.#unblockFrom < Infinity) this.#unblockSome()
     this.#indexer.beginTurn()
-    this.#runIndexer(this.#indexesAll ? MAX_READY_KEYS : 0)
+    this.#runIndexer(this.#indexesAll ? this.#indexer.maxReadyKeys : 0)
   }
 
   /** Messages that the topic has withheld may belong before a delayed publish that joined its key meanwhile. */
@@ -158,7 +159,7 @@ export class KeyScheduler implements Order {
     const hasConsumers = this.#context.hasConsumers()
     this.#runIndexer(
       this.#indexesAll
-        ? MAX_READY_KEYS
+        ? this.#indexer.maxReadyKeys
         : this.lookahead.limit(this.index.readyKeys, unread, hasConsumers),
     )
     this.#indexer.endTurn()

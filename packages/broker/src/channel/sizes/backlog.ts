@@ -5,7 +5,7 @@ import type { Redelivery } from '../delivery/redelivery.ts'
 import type { Messages } from '../messages.ts'
 import type { HeldMessages } from '../order/held-messages.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
-import type { LargestFirst } from '../order/largest-first.ts'
+import type { KeyUsage } from '../order/index/key-usage.ts'
 import type { ChannelState } from '../state.ts'
 import { UnreadBytes } from './unread-bytes.ts'
 import { WaitingBytes } from './waiting-bytes.ts'
@@ -14,7 +14,7 @@ import type { WindowView } from '../window/window.ts'
 /** The maximum number of delivered or held messages dropped per call. */
 const MAX_AT_ONCE = 10_000
 
-/** Counts a channel's waiting messages, and drops the oldest when the backlog exceeds its limit. */
+/** Counts a channel's waiting messages, and drops some when the backlog exceeds its limit. */
 export class Backlog {
   readonly #host: { readonly log: TopicLog; readonly releasedSequence: number }
   /** The backlog limit of an ephemeral channel; undefined for a durable one. */
@@ -115,10 +115,11 @@ export class Backlog {
   /** Returns whether anything was dropped, in which case the caller should call again. */
   dropExcess(keys: KeyScheduler | undefined): boolean {
     if (this.#limit === undefined) return false
-    if (keys?.largest !== undefined) {
-      // The largest key may be among the messages that are about to be indexed.
-      if (!keys.isCaughtUp) return false
-      if (this.#dropLargest(this.#limit, keys.largest, keys.index.waitingCount)) return true
+    if (keys?.index.usage !== undefined) {
+      if (this.#dropLargest(keys.index.usage)) return true
+      keys.reclaimDropped()
+      // An ephemeral channel cannot refuse publishes, so it drops the oldest of what its index cannot take.
+      if (this.#memQueueSize === undefined || !keys.isCaughtUp) return false
     }
     if (this.#dropWaitingBytes(this.#limit.bytes)) return true
     const hasDroppedHeld = this.#dropHeld(this.#limit.messages)
@@ -128,23 +129,27 @@ export class Backlog {
     return this.#dropFresh(this.#limit) || hasDropped || hasDroppedHeld
   }
 
-  /** @param indexed how many waiting messages the index has. */
-  #dropLargest(max: MaxDepth, largest: LargestFirst, indexed: number): boolean {
-    const bytes = this.#waitingBytes
-    const waiting = this.#held.count + this.#redelivery.length + this.freshCount
-    const room = bytes === undefined ? 0 : max.bytes - (this.bytes(max.bytes) - bytes.total)
-    // A full index is refilled before it runs out of large keys.
-    const most = Math.min(waiting > indexed ? Math.ceil(indexed / 4) : indexed, MAX_AT_ONCE)
+  /**
+   * Drops only while the indexed messages alone exceed the limit. The others can only lower what each key may keep, so these
+   * messages would be dropped whatever their keys are.
+   */
+  #dropLargest(usage: KeyUsage): boolean {
     let dropped = 0
-    for (; dropped < most; dropped++) {
-      const isTooLarge = bytes !== undefined && bytes.total - bytes.deferred > room
-      if (!isTooLarge && waiting - dropped <= max.messages) break
-      if (dropped === 0) largest.compare()
-      const sequence = largest.next()
-      if (sequence === Infinity) break
-      this.#messages.settle(sequence, 'dropped')
+    for (; dropped < MAX_AT_ONCE && this.#isExceededBy(usage); dropped++) {
+      this.#messages.settle(usage.nextToDrop, 'dropped')
     }
     return dropped > 0
+  }
+
+  #isExceededBy({ count, total }: KeyUsage): boolean {
+    const { messages, bytes } = this.#limit!
+    return count > messages || (this.#waitingBytes !== undefined && total > bytes)
+  }
+
+  /** Whether `drop_largest` cannot tell what to drop, because the index is full before the limit is reached. */
+  isLargestUnknown(keys: KeyScheduler | undefined): boolean {
+    if (this.#limit === undefined || keys?.index.usage === undefined) return false
+    return keys.isFull && !this.#isExceededBy(keys.index.usage)
   }
 
   /** Drops held and requeued messages, which are older than new ones, while the backlog exceeds `max` bytes. */

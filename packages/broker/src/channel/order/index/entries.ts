@@ -42,6 +42,17 @@ const SIZE = 2
 const PLACE = 3
 /** Only if there are two keys. */
 const SECOND_KEY = 4
+// The words that follow for `KeyUsage`, counted from the first of them.
+/** The low 32 bits of the distances to the message's neighbors in its key's list; 0 for none. */
+export const OLDER = 0
+export const NEWER = 1
+/** The high 16 bits of both. */
+const HIGH_BITS = 2
+/** How much of `max_depth` it uses. */
+const USAGE = 3
+const USAGE_WORDS = 4
+
+type Side = typeof OLDER | typeof NEWER
 
 /** A page begins with a bit for each of its sequence numbers, then the number of bits set before each word. */
 const HEADER_WORDS = 2 * PAGE_WORDS
@@ -74,6 +85,7 @@ export class Entries {
   /** How many are `REMOVED`. Kept by the users. */
   removedCount = 0
   readonly #stride: number
+  readonly #usageStart: number
   readonly #pages = new Map<number, Page>()
   /** Is not repacked or deleted, since more entries will follow. */
   #newest: Page | undefined
@@ -83,8 +95,9 @@ export class Entries {
   #words: Int32Array = new Int32Array(0)
   #at = 0
 
-  constructor(hasTwoKeys: boolean) {
-    this.#stride = hasTwoKeys ? 5 : 4
+  constructor(hasTwoKeys: boolean, hasUsage = false) {
+    this.#usageStart = hasTwoKeys ? 5 : 4
+    this.#stride = this.#usageStart + (hasUsage ? USAGE_WORDS : 0)
   }
 
   /** Adds an entry in the state `AWAY`. */
@@ -100,7 +113,7 @@ export class Entries {
     words[at + NEXT] = 0
     words[at + SIZE] = Math.min(frameBytes, MAX_SIZE) << 8
     words[at + PLACE] = 0
-    if (this.#stride > SECOND_KEY) words[at + SECOND_KEY] = secondKey
+    if (this.#usageStart > SECOND_KEY) words[at + SECOND_KEY] = secondKey
     page.count += 1
     this.count += 1
   }
@@ -183,6 +196,31 @@ export class Entries {
     const high = (distance - (distance | 0)) / 2 ** 32
     this.#write(sequence, NEXT, distance)
     this.#write(sequence, SIZE, (this.#read(sequence, SIZE) & ~0xff) | (high & 0xff))
+  }
+
+  /** Must follow {@link add} if the entries have usage. */
+  initUsage(sequence: number, usage: number): void {
+    for (let word = 0; word < USAGE; word++) this.#write(sequence, this.#usageStart + word, 0)
+    this.#write(sequence, this.#usageStart + USAGE, usage)
+  }
+
+  usageOf(sequence: number): number {
+    return this.#read(sequence, this.#usageStart + USAGE)
+  }
+
+  /** 0 for none. */
+  neighborOf(sequence: number, side: Side): number {
+    const high = (this.#read(sequence, this.#usageStart + HIGH_BITS) << (16 * side)) >> 16
+    const distance = this.#read(sequence, this.#usageStart + side) + high * 2 ** 32
+    return distance === 0 ? 0 : sequence + distance
+  }
+
+  setNeighbor(sequence: number, side: Side, neighbor: number): void {
+    const distance = neighbor === 0 ? 0 : neighbor - sequence
+    const high = (distance - (distance | 0)) / 2 ** 32
+    const others = this.#read(sequence, this.#usageStart + HIGH_BITS) & (0xffff << (16 * side))
+    this.#write(sequence, this.#usageStart + side, distance)
+    this.#write(sequence, this.#usageStart + HIGH_BITS, others | ((high << 16) >>> (16 * side)))
   }
 
   /** @param rank how many messages were added to its queue before it. It may have overflowed. */

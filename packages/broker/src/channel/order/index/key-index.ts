@@ -3,7 +3,7 @@
 import { frameBytesAt } from '@tsq/protocol'
 
 import type { Chunk } from '../../../log/memory/chunk.ts'
-import type { ChannelValues } from '../../../settings/table.ts'
+import { type ChannelValues, keyUsageUnitOf } from '../../../settings/table.ts'
 import { HELD } from '../../window/cells.ts'
 import { SequenceSet } from '../../window/sequence-set.ts'
 import type { WindowView } from '../../window/window.ts'
@@ -24,6 +24,7 @@ import {
 import { DirectKeys } from './direct-keys.ts'
 import { KeyReader, lanePolicyOf } from './key-reader.ts'
 import type { KeyHash, KeyRecords } from './key-records.ts'
+import { KeyUsage } from './key-usage.ts'
 import { Lanes, type Position } from './lanes.ts'
 import { OrderedKeys } from './ordered-keys.ts'
 
@@ -52,6 +53,8 @@ export class KeyIndex {
   readonly orderKey: KeyReader | undefined
   /** Undefined without `fair_by`. */
   readonly fairKey: KeyReader | undefined
+  /** Undefined unless `when_full` is `drop_largest`. No message is direct then. */
+  readonly usage: KeyUsage | undefined
   /** The messages in the state `BLOCKED`. */
   readonly blocked = new SequenceSet()
   /** The indexed messages of `Window.held`. */
@@ -78,6 +81,7 @@ export class KeyIndex {
   #lane = 0
   readonly #hash = new Int32Array(3)
   readonly #isSameKey: boolean
+  readonly #isUsageInBytes: boolean
   #unorderedLane = 0
   #orderedLane = 0
 
@@ -90,7 +94,10 @@ export class KeyIndex {
     // The header is the ordering key, so it does not replace another field that `fair_by` names.
     const header = fairBy === 'key' || this.#isSameKey ? KEY_HEADER : undefined
     if (fairBy !== 'off') this.fairKey = new KeyReader(fairBy, header, seed)
-    this.entries = new Entries(orderBy !== 'off' && fairBy !== 'off')
+    const unit = keyUsageUnitOf(settings)
+    this.#isUsageInBytes = unit === 'bytes'
+    this.entries = new Entries(orderBy !== 'off' && fairBy !== 'off', unit !== undefined)
+    if (unit !== undefined) this.usage = new KeyUsage(this.entries)
     this.keys = new OrderedKeys(this.entries)
     this.lanes = new Lanes(this.entries, lanePolicyOf(settings, this.fairKey))
   }
@@ -116,9 +123,9 @@ export class KeyIndex {
     return this.fairKey === undefined ? this.keys.records : this.lanes.records
   }
 
-  /** The lane of the messages without a key if there is no `fair_by`; otherwise, or before it is needed, 0. */
-  get unorderedLane(): number {
-    return this.#unorderedLane
+  /** Which of the {@link groups} a message belongs to; 0 for none. */
+  #groupOf(sequence: number): number {
+    return this.fairKey === undefined ? this.orderKeyOf(sequence) : this.laneOf(sequence)
   }
 
   /** How many messages of one of the {@link groups} are in flight. */
@@ -128,12 +135,6 @@ export class KeyIndex {
     const isActive =
       first !== 0 && (this.#direct.has(first) || this.entries.stateOf(first) === ACTIVE)
     return this.#busyKeys.get(id) ?? (isActive ? 1 : 0)
-  }
-
-  /** How many of its other messages are indexed. */
-  waitingIn(id: number): number {
-    const count = this.groups.referencesOf(id)
-    return count === 0 ? 0 : count - this.inFlightIn(id)
   }
 
   /** The messages that cannot be delivered now because of their key. */
@@ -301,6 +302,10 @@ export class KeyIndex {
     this.entries.add(sequence, this.orderKey === undefined ? lane : key, lane, flags, size)
     this.entries.setState(sequence, JOINING)
     if (isFresh) this.freshCount += 1
+    if (this.usage !== undefined) {
+      this.entries.initUsage(sequence, this.#isUsageInBytes ? size : 1)
+      if (isFresh || this.isHeld(sequence)) this.usage.add(this.#groupOf(sequence), sequence, false)
+    }
     return hasKeys
   }
 
@@ -326,6 +331,7 @@ export class KeyIndex {
 
   /** Takes the message from `Lanes.next` for delivery. */
   take(sequence: number): void {
+    this.usage?.delete(this.#groupOf(sequence), sequence)
     this.#endFresh(sequence)
     this.entries.setState(sequence, ACTIVE)
     this.lanes.take()
@@ -355,8 +361,10 @@ export class KeyIndex {
   requeue(sequence: number, position: Position): boolean {
     this.returned(sequence)
     const state = this.entries.stateOf(sequence)
+    if (state === ABSENT) return false
     if (state === AWAY) this.#admit(sequence, position)
-    return state !== ABSENT
+    this.usage?.add(this.#groupOf(sequence), sequence, true)
+    return true
   }
 
   /** Forgets a message that is settled, and admits the next one with its ordering key. */
@@ -369,6 +377,7 @@ export class KeyIndex {
     if (this.#inherited.size > 0) this.#disinherit(sequence)
     const state = entries.stateOf(sequence)
     if (state === ABSENT || state === REMOVED) return
+    this.usage?.delete(this.#groupOf(sequence), sequence)
     const key = this.orderKeyOf(sequence)
     const lane = this.laneOf(sequence)
     this.#endFresh(sequence)
@@ -409,6 +418,7 @@ export class KeyIndex {
     this.entries.clear()
     this.keys.clear()
     this.lanes.clear()
+    this.usage?.clear()
     this.blocked.clear()
     this.freshCount = 0
     this.#direct.clear()
