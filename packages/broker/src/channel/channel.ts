@@ -36,6 +36,7 @@ import type { ChannelState } from './state.ts'
 import type { ChannelCounts, ChannelStats } from './stats/stats.ts'
 import type { Dispatchable } from '../turn.ts'
 import { ChannelWarnings } from './stats/warnings.ts'
+import { DEFERRED } from './window/cells.ts'
 import type { WindowView } from './window/window.ts'
 
 /**
@@ -421,6 +422,16 @@ export class Channel
   /** The size of the same messages. It is never too high, and may be too low if it is less than `needed`. */
   waitingBytes(needed = 0): number {
     return this.#backlog.bytes(needed)
+  }
+
+  /** No less than the number of released messages that count towards a `max_depth` that drops. */
+  get maxDroppableCount(): number {
+    return this.pendingCount - this.inFlightCount - this.#messages.countOf(DEFERRED)
+  }
+
+  /** The same for their size. */
+  get maxDroppableBytes(): number {
+    return this.#backlog.maxDroppableBytes
   }
 
   /** Whether it must refuse publishes at `max_depth` despite `drop_largest`. */

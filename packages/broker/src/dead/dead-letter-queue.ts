@@ -7,6 +7,7 @@ import { isWaiting } from '../channel/operations/dropping.ts'
 import { sequenceOf } from '../history/positions.ts'
 import { type FoundFrame, LogReader } from '../peek/log-reader.ts'
 import { type PeekedMessage, type PeekLimits, showMessage } from '../peek/peek.ts'
+import { checkRoomToReturn, TopicFull } from '../publishing/max-depth.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import type { Publisher } from '../publishing/publisher.ts'
 import type { Steps } from '../steps.ts'
@@ -14,6 +15,7 @@ import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import { KEPT, readMessage } from './format.ts'
 import { deadIdOf, type DeadLetterSelector, DeadLetterFilter } from './filter.ts'
+import { ReturnTargets } from './return-targets.ts'
 
 /** How many dead letters are processed per step. */
 const STEP = 512
@@ -32,6 +34,8 @@ export interface Taken {
   readonly left: number
   /** For a filter that has more matches: the id of the last one removed, as `after` for the next call. */
   readonly last?: string
+  /** Set if some were not returned because the channel is at its `max_depth`. */
+  readonly full?: true
 }
 
 /** A dead letter that is being removed from the queue. */
@@ -47,7 +51,7 @@ interface Returned {
   readonly sequence: number
 }
 
-/** Claims a dead letter, or returns false to leave it and all later ones. */
+/** Claims a dead letter, or returns false to leave it and all later ones of its log. */
 type Take = (letter: Claimed, frame: FoundFrame) => boolean
 
 /** Lists, drops and returns the waiting dead letters of a channel. Dead letters in flight to a consumer are skipped. */
@@ -106,7 +110,9 @@ export class DeadLetterQueue {
    * Republishes the oldest matching dead letters to one channel only, then removes them. Resolves once the removal
    * would survive a crash. An earlier crash may leave dead letters whose messages were already returned.
    *
-   * @throws {PublishFailure} if none could be returned.
+   * Those that would make the channel drop messages at `max_depth` are kept.
+   *
+   * @throws {PublishFailure} if none could be returned for another reason.
    */
   async return(
     topic: Topic,
@@ -116,18 +122,29 @@ export class DeadLetterQueue {
   ): Promise<Taken> {
     const letters: Claimed[] = []
     const returned: Returned[] = []
-    const publisher = topic.openPublisher()
+    const targets = new ReturnTargets(topic)
+    const drops = topic.settings.forChannel(channel).whenFull !== 'refuse'
+    /** The logs and publishers without room. A smaller message must not overtake the one that they refused. */
+    const full = new Set<Publisher['intake']>()
     let failure: PublishFailure | undefined
+    const refused = (intake: Publisher['intake'], error: PublishFailure): void => {
+      if (drops && error instanceof TopicFull) full.add(intake)
+      else failure = error
+    }
     const publish: Take = (letter, { bytes, start, hasHeaders }) => {
-      if (letters.length >= limit) return false
+      if (letters.length >= limit || failure !== undefined) return false
       const message = readMessage(bytes, start, hasHeaders)
-      const { intake } = partitionOf(topic, letter, deadIdOf(bytes, start, hasHeaders)) ?? publisher
+      const part = targets.partFor(letter.dead, deadIdOf(bytes, start, hasHeaders))
+      const { intake } = part ?? targets.publisherFor(message)
+      if (full.has(intake)) return false
       try {
+        // For a routed message the partition's leader checks this.
+        if (part !== undefined) checkRoomToReturn(part, channel, message.bytes.length)
         const sequence = intake.publishFor(channel, message.bytes, message.hasHeaders, true)
         returned.push({ intake, sequence })
       } catch (error) {
         if (!(error instanceof PublishFailure)) throw error
-        failure = error
+        refused(intake, error)
         return false
       }
       letters.push(letter)
@@ -141,7 +158,7 @@ export class DeadLetterQueue {
       const stored = letters.filter((_, i) => {
         const { intake, sequence } = returned[i]!
         const outcome = intake.outcomeOf(sequence, sequence + 1)
-        if (outcome instanceof PublishFailure) failure = outcome
+        if (outcome instanceof PublishFailure) refused(intake, outcome)
         return outcome === 'acknowledged'
       })
       if (stored.length === 0 && failure !== undefined) throw failure
@@ -151,7 +168,8 @@ export class DeadLetterQueue {
       return {
         count: stored.length,
         left: left + failed,
-        ...(failed === 0 && lastOf(stored, choice, left)),
+        ...(full.size > 0 && { full: true }),
+        ...(failed + full.size === 0 && lastOf(stored, choice, left)),
       }
     } finally {
       release(letters)
@@ -170,7 +188,6 @@ export class DeadLetterQueue {
     const filter = new DeadLetterFilter(choice)
     let matching = 0
     let taken = 0
-    let isFull = false
     let readError: Error | undefined
     const onReadError = (error: Error): boolean => {
       if (!filter.matchesAll) readError = error
@@ -182,7 +199,8 @@ export class DeadLetterQueue {
       ? -1
       : this.#parts.findIndex((part) => sequenceOf(part, after) !== undefined)
     for (const [i, dead] of this.#parts.entries()) {
-      if (i < first || (isFull && first !== -1)) continue
+      if (i < first) continue
+      let isFull = false
       const from = i === first ? sequenceOf(dead, after)! + 1 : 0
       const kept = dead.channels.get(KEPT)
       if (kept === undefined) continue
@@ -212,12 +230,6 @@ function lastOf(
   const last = letters.at(-1)
   if (last === undefined || left === 0 || new DeadLetterFilter(choice).matchesAll) return {}
   return { last: last.dead.intake.idOf(last.sequence) }
-}
-
-/** The partition that a dead letter came from. Undefined if it predates partitioning or recreation; it is then routed by its key. */
-function partitionOf({ parts }: Topic, { dead }: Claimed, id = ''): TopicPart | undefined {
-  const part = dead.leadership && parts.find(({ leadership }) => leadership === dead.leadership)
-  return part !== undefined && sequenceOf(part, id) !== undefined ? part : undefined
 }
 
 /** Visits each waiting dead letter from `from` on, oldest first, until a callback returns false. */

@@ -1,7 +1,13 @@
-import { type ChannelName, isEphemeralName } from '@tsq/protocol'
+import {
+  type ChannelName,
+  HEADERS_KIND_BYTES,
+  isEphemeralName,
+  MESSAGE_BODY_OFFSET,
+} from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
 import { type ResolvedPosition, previewSeek } from '../history/positions.ts'
+import { BATCH_HEADER_BYTES } from '../log/batch.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { type ChannelValues, channelTable } from '../settings/table.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
@@ -38,13 +44,47 @@ export function checkRoomFrom(all: PartSet, channel: ChannelName, start: Resolve
 }
 
 function bytesFrom(log: TopicLog, from: number): number {
-  const bytes = new UnreadBytes(log)
-  while (!bytes.measure(from, log.endSequence));
-  return bytes.count(from, log.endSequence)
+  return new UnreadBytes(log).countAll(from, log.endSequence)
 }
 
 export interface LimitedPart extends PartState {
   readonly fanout: { readonly unreleasedBytes: UnreadBytes }
+}
+
+/**
+ * Checks that returning a dead letter makes the channel drop nothing. A channel that refuses publishes takes any number.
+ *
+ * @param messageBytes the size of its headers and body.
+ * @throws {TopicFull}
+ */
+export function checkRoomToReturn(
+  topic: LimitedPart,
+  name: ChannelName,
+  messageBytes: number,
+): void {
+  const { log, releasedSequence, fanout } = topic
+  const channel = topic.channels.get(name)
+  if (channel === undefined || channel.settings.whenFull === 'refuse') return
+  const { maxDepth } = channel.settings
+  const count = channel.maxDroppableCount + log.countBetween(releasedSequence, log.endSequence)
+  let bytes = MESSAGE_BODY_OFFSET + HEADERS_KIND_BYTES + messageBytes
+  if (maxDepth.bytes < Infinity) {
+    bytes += channel.maxDroppableBytes + unwrittenBytes(log, channel.cursor)
+    bytes += fanout.unreleasedBytes.countAll(releasedSequence, log.endSequence)
+  }
+  if (count < maxDepth.messages && bytes <= maxDepth.bytes) return
+  const max = channelTable.maxDepth.write(maxDepth)
+  throw new TopicFull(`${topic.name}/${name} has no room for dead letters, max_depth is ${max}`)
+}
+
+/** The most that the messages from `from` on which are only in memory will take on disk. */
+function unwrittenBytes(log: TopicLog, from: number): number {
+  let at = log.holes.skip(Math.max(from, log.segments?.endSequence ?? 0))
+  let bytes = log.countBetween(at, log.endSequence) * BATCH_HEADER_BYTES
+  for (let chunk; (chunk = log.chunkAt(at)) !== undefined; at = log.holes.skip(chunk.endSequence)) {
+    bytes += chunk.length - chunk.offsetOf(at)
+  }
+  return bytes
 }
 
 /** For a durable topic. Ephemeral channels are exempt, because they drop messages instead. @throws {TopicFull} */

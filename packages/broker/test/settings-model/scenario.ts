@@ -119,6 +119,7 @@ class Scenario {
   // ---- Steps ----------------------------------------------------------------------------------------------------
 
   #publish(count: number, delayMs: number): void {
+    if (this.#mayRefuse()) return
     const numbers: number[] = []
     const bodies = Array.from({ length: count }, () => {
       this.#published += 1
@@ -132,8 +133,13 @@ class Scenario {
     this.#unacknowledged.push({ ticket, numbers })
   }
 
+  #mayRefuse(): boolean {
+    return CHANNELS.some((name) => this.#channel(name).isLargestUnknown)
+  }
+
   /** Publishes a single-channel message. */
   #publishFor(name: Name): void {
+    if (this.#mayRefuse()) return
     this.#published += 1
     const number = this.#published
     const text = this.#addMessage(number, true)

@@ -220,7 +220,7 @@ void suite('ttl', () => {
     assert.equal(broker.c.stats().expiredCount, 2)
   })
 
-  void test('and messages in flight: they expire only if they fail after the TTL', () => {
+  void test('and messages in flight: a last failure after the TTL still makes a dead letter', () => {
     const broker = withSettings({ ttl: '30s', max_attempts: 1 })
     const consumer = broker.consume('c', { msgTimeoutMs: HOUR_MS })
     broker.pub('finished', 'failed')
@@ -231,7 +231,7 @@ void suite('ttl', () => {
     broker.run()
     assert.deepEqual(consumer.take(), [])
     const { finishCount, expiredCount, deadCount } = broker.c.stats()
-    assert.deepEqual([finishCount, expiredCount, deadCount], [1, 1, 0])
+    assert.deepEqual([finishCount, expiredCount, deadCount], [1, 0, 1])
   })
 
   void test('and dead letters: expired messages are not dead-lettered, and dead letters do not expire', () => {

@@ -93,6 +93,16 @@ export class Backlog {
     return known + this.#unread.count(cursor, this.#scannedEnd)
   }
 
+  /** The size that a dropping limit is compared with. Unlike {@link bytes} it is too high, not too low, while sizes are being read. */
+  get maxDroppableBytes(): number {
+    const waiting = this.#waitingBytes
+    if (waiting?.isMeasured !== true || !this.#deferral.isComplete) {
+      return this.#host.log.diskBytesBetween(0, Infinity)
+    }
+    const unread = this.#unread.countAll(this.#window.cursor, this.#scannedEnd)
+    return waiting.total - waiting.deferred + unread
+  }
+
   /** Does a turn's share of reading sizes. It begins at half the limit, so that they are known when it is reached. */
   measure(): void {
     if (this.#maxBytes === Infinity) return

@@ -86,6 +86,12 @@ export class UnreadBytes {
     return this.#countPart(from, Math.min(this.#start, to)) + this.#bytes + last
   }
 
+  /** Like {@link count}, however long it takes. For an operator's request. */
+  countAll(from: number, to: number): number {
+    while (!this.measure(from, to));
+    return this.count(from, to)
+  }
+
   /** The lowest sequence number from which at most `max` bytes remain; a lower one if finding it takes another call. */
   firstWithin(from: number, to: number, max: number): number {
     if (this.upperBound(from) <= max) return from

@@ -48,6 +48,11 @@ export class WaitingBytes implements SizeObserver {
     this.#frames = new FrameFinder(state, FOR_SIZES)
   }
 
+  /** Whether {@link total} is exact. */
+  get isMeasured(): boolean {
+    return this.#unmeasured.length + this.#unmeasuredPages.size === 0
+  }
+
   changed(sequence: number, state: number): void {
     if (state === SETTLED || state === IN_FLIGHT) {
       this.#set(sequence, 0)

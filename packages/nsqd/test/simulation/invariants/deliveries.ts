@@ -46,6 +46,10 @@ export const DELIVERY_INVARIANTS: Readonly<
     tracked === undefined ||
     message.isContested ||
     (attempts > tracked.durableAttempts && attempts <= tracked.attempts + 1) ||
+    // With `max_attempts`, a delivery that nsqd itself cut short does not count.
+    (tracked.wasInterrupted &&
+      attempts === tracked.durableAttempts &&
+      model.rulesOf(message.topic).maxAttempts < Infinity) ||
     // After a restart, a message on its last attempt is delivered with that attempt number again.
     tracked.isExhausted ||
     attempts === model.rulesOf(message.topic).maxAttempts,

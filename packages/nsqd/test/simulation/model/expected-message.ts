@@ -28,6 +28,8 @@ export class ExpectedMessage {
   /** How often it was delivered, and how many of these deliveries nsqd must remember. */
   attempts = 0
   durableAttempts = 0
+  /** The process that served it has ended since its last delivery. */
+  wasInterrupted = false
   /** The time and attempt number of each delivery that nsqd must remember. */
   #deliveries: [atMs: number, attempts: number][] = []
   /** The time of its first ordered delivery that nsqd must remember; -Infinity if there is none. */
@@ -79,6 +81,7 @@ export class ExpectedMessage {
     this.mayBeRedelivered = false
     // If it was cancelled, a power cut has undone that.
     this.isCancelled = false
+    this.wasInterrupted = false
     this.attempts = attempts
     this.durableAttempts = attempts
     this.deliveredMs = nowMs
@@ -131,6 +134,7 @@ export class ExpectedMessage {
    * Changes up to `durableMs` survive, and later ones may. `operatorDurableMs` is the same for operators' changes.
    */
   interrupted({ durableMs, operatorDurableMs, isPowerCut }: Interruption): void {
+    this.wasInterrupted = true
     this.release()
     const settledDurableMs = this.isDropped ? operatorDurableMs : durableMs
     const isCertain = this.isCancelled && !isPowerCut

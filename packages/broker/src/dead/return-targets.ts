@@ -1,0 +1,47 @@
+import { HEADERS_LENGTH_BYTES } from '@tsq/protocol'
+
+import { sequenceOf } from '../history/positions.ts'
+import { Partitioner } from '../publishing/partitioner.ts'
+import type { Publisher } from '../publishing/publisher.ts'
+import type { TopicPart } from '../topic/part.ts'
+import type { Topic } from '../topic/topic.ts'
+import type { Message } from './format.ts'
+
+/** Chooses where the messages of one return of dead letters are published. */
+export class ReturnTargets {
+  readonly #topic: Topic
+  readonly #publisher: Publisher
+  readonly #partitioner: Partitioner
+  readonly #byPartition = new Map<number, Publisher>()
+
+  constructor(topic: Topic) {
+    const { partitions, dedupeBy } = topic.settings.forTopic()
+    this.#topic = topic
+    this.#publisher = topic.openPublisher()
+    this.#partitioner = new Partitioner(partitions, topic.settings.forChannel().orderBy, dedupeBy)
+  }
+
+  /**
+   * The log on this node that a message goes back to. Undefined if it must be routed, because its dead letter predates the
+   * topic's partitions.
+   */
+  partFor(dead: TopicPart, messageId = ''): TopicPart | undefined {
+    const { own, parts } = this.#topic
+    const part = dead.leadership && parts.find(({ leadership }) => leadership === dead.leadership)
+    if (part !== undefined && sequenceOf(part, messageId) !== undefined) return part
+    return this.#publisher.intake === own.intake ? own : undefined
+  }
+
+  /**
+   * After one refusal a publisher reports all later messages as failed, even those that other partitions have stored. They would
+   * be returned twice, so no publisher serves two partitions.
+   */
+  publisherFor({ bytes, hasHeaders }: Message): Publisher {
+    const headers = hasHeaders ? HEADERS_LENGTH_BYTES : 0
+    const body = hasHeaders ? headers + bytes.readUInt16BE(0) : 0
+    const partition = this.#partitioner.partitionOf(bytes, headers, body, bytes.length)
+    const publisher = this.#byPartition.get(partition) ?? this.#topic.openPublisher()
+    if (partition !== -1) this.#byPartition.set(partition, publisher)
+    return publisher
+  }
+}
