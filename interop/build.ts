@@ -58,6 +58,16 @@ export function buildGoWorker(): Promise<string> {
   return buildGo('worker', './worker')
 }
 
+/** Builds a program of one file, with the pinned go-nsq, and returns its path beside that file. */
+export async function buildGoFile(file: string): Promise<string> {
+  await probe('go', ['version'], 'Go')
+  const output = file.replace(/\.go$/, '')
+  const args = ['build', '-mod=readonly', '-trimpath', '-buildvcs=false', '-o', output, file]
+  const env = { ...process.env, CGO_ENABLED: '0' }
+  await run('go', args, { cwd: join(interopFolder, 'go'), env, timeout: BUILD_TIMEOUT_MS })
+  return output
+}
+
 /** Builds nats-server 2.15.3 and gives its path. */
 export function buildNatsServer(): Promise<string> {
   return buildGo('nats-server', 'github.com/nats-io/nats-server/v2', 'nats-server')

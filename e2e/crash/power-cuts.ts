@@ -87,7 +87,7 @@ async function verify(
   const reports = `${check.stdout}${nsqd.output}`
     .split('\n')
     .filter((line) => /^problem|damaged|are lost/.test(line))
-  // XFS may keep the name of a checkpoint without its content; see docs/guarantees.md.
+  // XFS may keep the name of a checkpoint without its content; see docs/reference/messaging.md.
   assert.deepEqual(
     reports.filter((line) => kind !== 'xfs' || !line.includes('checkpoint')),
     [],

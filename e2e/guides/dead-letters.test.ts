@@ -7,5 +7,5 @@ const UNTIL_DEAD = `$& &
 until [[ $(tsq dead list orders billing) == *': 2 dead letters'* ]]; do sleep 0.2; done
 kill $!; wait $!`
 
-test('the commands of "Dead letters" do what it says', (t) =>
-  followGuide(t, 'messaging/dead-letters.md', { adapt: [[/^tsq to-http .*\n.*/m, UNTIL_DEAD]] }))
+test('the commands of "Retries and dead letters" do what it says', (t) =>
+  followGuide(t, 'build/retries.md', { adapt: [[/^tsq to-http .*\n.*/m, UNTIL_DEAD]] }))

@@ -14,6 +14,7 @@ const GUIDES = path.resolve(import.meta.dirname, '../../../docs/guides')
 const MODULES = path.resolve(import.meta.dirname, '../../../node_modules')
 const COMMANDS = /^```sh\n(?<commands>.*?)^```\n(?:\n```text\n(?<printed>.*?)^```\n)?/gms
 const CONFIGURATION = /^```toml\n(.*?)^```\n/gms
+const PROGRAM = /^```mjs\n\/\/ (\S+\.mjs)\n(.*?)^```\n/gms
 const END_OF_BLOCK = '\u001E'
 const MAX_MS = 180_000
 
@@ -62,13 +63,21 @@ export function blocksIn(text: string): Block[] {
   }))
 }
 
+/** Turns each `mjs` block that opens with its file name in a comment into a command that saves it. */
+function withProgramsSaved(text: string): string {
+  return text.replaceAll(PROGRAM, (_, file: string, code: string) => {
+    const escaped = code.replaceAll(/[$\\`]/g, '\\$&')
+    return ['```sh', `cat > ${file} <<END`, `${escaped}END`, '```', ''].join('\n')
+  })
+}
+
 /** Follows a guide that starts with `tsq up`. Its `toml` blocks are the file `nsqd.cfg`. */
 export async function followGuide(
   t: TestContext,
   name: string,
   options: Options = {},
 ): Promise<void> {
-  const text = readGuide(name)
+  const text = withProgramsSaved(readGuide(name))
   const folder = project(t, options)
   const configuration = Array.from(text.matchAll(CONFIGURATION), ([, toml]) => toml)
   writeFileSync(folder.at('nsqd.cfg'), configuration.join('\n'))

@@ -2,4 +2,4 @@ import { test } from 'node:test'
 
 import { followGuide } from './guide.ts'
 
-test('the commands of "Replay" do what it says', (t) => followGuide(t, 'messaging/replay.md'))
+test('the commands of "Replay" do what it says', (t) => followGuide(t, 'build/replay.md'))

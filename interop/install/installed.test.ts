@@ -44,16 +44,18 @@ const guide = (name: string): string => `docs/guides/${name}.md`
 /** In this order, on one cluster. The other examples are fragments of the reader's program, or need a framework. */
 const EXAMPLES: readonly Examples.Example[] = [
   { page: 'README.md', number: 1, prints: /^{"id":1}\n$/ },
-  { page: guide('client/publish'), number: 1, prints: /^$/ },
-  { page: guide('client/publish'), number: 3, prints: /^$/ },
-  { page: guide('client/consume'), number: 1, prints: /^{ id: 1 }\n/ },
-  { page: guide('client/typed-messages'), number: 1, prints: /^1 EUR\n$/ },
-  { page: guide('client/testing'), number: 1, isTyped: true, prints: /^billed 1\n$/ },
-  { page: guide('client/testing'), number: 3, isTyped: true, prints: /^(?:#|ℹ) pass 1$/m },
-  { page: guide('messaging/headers'), number: 1, prints: /source: 'web'.* c7 order-17\n/s },
+  { page: guide('build/publish'), number: 1, prints: /^$/ },
+  { page: guide('build/publish'), number: 2, prints: /^$/ },
+  { page: guide('build/consume'), number: 1, prints: /^{ id: 1 }\n/ },
+  { page: guide('build/typed-messages'), number: 1, prints: /^1 EUR\n$/ },
+  { page: guide('build/testing'), number: 2, isTyped: true, prints: /^billed 1\n$/ },
+  { page: guide('build/testing'), number: 1, isTyped: true, prints: /^(?:#|ℹ) pass 1$/m },
+  { page: guide('build/headers'), number: 1, prints: /source: 'web'.* c7 order-17\n/s },
+  { page: guide('build/delays-and-schedules'), number: 1, prints: /^[\da-f]{16}\n$/ },
+  { page: guide('build/delays-and-schedules'), number: 2, prints: /^(?:{"due":"\S+Z"}\n){3}$/ },
   { page: guide('migrate/from-bullmq'), number: 1, prints: /^sent to ann@example\.com\n$/ },
-  { page: guide('migrate/one-process-to-cluster'), number: 1, prints: /^billed {"id":1}\n$/ },
-  { page: guide('operate/admin-api'), number: 1, prints: /^1\n$/ },
+  { page: guide('start/choosing-a-setup'), number: 1, prints: /^billed {"id":1}\n$/ },
+  { page: guide('run/administration'), number: 1, prints: /^1\n$/ },
 ]
 
 const machine = new Machine()
@@ -87,7 +89,7 @@ test('the examples of the guides compile in strict mode and do what they say', a
 })
 
 test('a guide with a program among its commands works', (t) =>
-  followGuide(t, 'messaging/order-and-duplicates.md', { modules }))
+  followGuide(t, 'build/order-and-duplicates.md', { modules }))
 
 test('the example application works', { skip: postgresMissing() }, () => useShop(machine))
 
