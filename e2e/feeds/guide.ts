@@ -4,7 +4,7 @@ import path from 'node:path'
 import { DaemonProcess, TempFolder } from '@tsq/testing'
 
 export const ROOT = path.resolve(import.meta.dirname, '../../..')
-export const GUIDES = path.join(ROOT, 'docs/guides/feeds')
+export const GUIDES = path.join(ROOT, 'docs/guides/companions')
 export const [KEY, SECRET] = ['app', '0123456789abcdef0123456789abcdef']
 const TSQ = [process.execPath, path.join(ROOT, 'packages/tsq/bin/tsq.js')]
 

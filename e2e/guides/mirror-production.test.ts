@@ -17,5 +17,5 @@ until grep -qs Ctrl-C record.log; do kill -0 $!; sleep 0.1; done`,
 test(
   'the commands of "Mirror production into staging" do what it says',
   { skip: whyNoCapture() },
-  (t) => followWithOwnNodes(t, 'traffic/mirror-production.md', { adapt }),
+  (t) => followWithOwnNodes(t, 'companions/mirror-production.md', { adapt }),
 )
