@@ -22,5 +22,5 @@ ${waitForResponse(4251, '/nodes', THREE_NODES)}`,
   ['kill $third', `${waitForResponse(4251, '/channels?topic=orders', '*billing*')}\n$&`],
 ]
 
-test('the commands of "A cluster without nsqlookupd" do what it says', (t) =>
-  followWithOwnNodes(t, 'operate/gossip.md', { adapt }))
+test('the commands of the discovery guide do what it says', (t) =>
+  followWithOwnNodes(t, 'run/discovery.md', { adapt }))

@@ -7,6 +7,8 @@ import { test } from 'node:test'
 
 import { repositoryFolder } from '../folders.ts'
 
+const guide = readFileSync(join(repositoryFolder, 'docs/guides/run/machines.md'), 'utf8')
+
 test('systemd never gives up restarting a unit', () => {
   const folder = join(repositoryFolder, 'contrib/systemd')
   for (const unit of readdirSync(folder)) {
@@ -16,6 +18,11 @@ test('systemd never gives up restarting a unit', () => {
 })
 
 test('the guide has nothing that zsh reads as a modifier, such as $host:t', () => {
-  const guide = join(repositoryFolder, 'docs/guides/operate/three-machines.md')
-  assert.doesNotMatch(readFileSync(guide, 'utf8'), /\$\w+:[a-z&]/i)
+  assert.doesNotMatch(guide, /\$\w+:[a-z&]/i)
+})
+
+test('the guide makes each nsqd a standby, and gives NATS syncing and a disk limit', () => {
+  assert.match(guide, /^replicate_standby = true$/m)
+  assert.match(guide, /^jetstream \{.* sync_interval: always, max_file_store: \$NATS_DISK \}$/m)
+  assert.match(guide, /^NATS_DISK=\d+GB$/m)
 })

@@ -1,4 +1,4 @@
-// Runs the commands of "Invoices on three machines", and switches off the machine that it names.
+// Runs the commands of the partitions guide, and switches off the machine that it names.
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { ReplicatedCluster } from '@tsq/testing/cluster'
@@ -29,7 +29,7 @@ test('invoices on three machines', async (t) => {
         }),
     )
 
-  const [before, after] = readGuide('messaging/partitions.md').split('Switch off `c`.')
+  const [before, after] = readGuide('run/partitions.md').split('Switch off `c`.')
   await follow(before!)
   await Promise.all([cluster.nodes[2]!.lose(), cluster.nats.servers[2]!.lose()])
   await follow(after!)

@@ -1,4 +1,4 @@
-# A plain machine, with what docs/guides/operate/three-machines.md requires and nothing of tsq.
+# A plain machine, with what docs/guides/run/machines.md requires and nothing of tsq.
 
 FROM node:24-slim
 RUN apt-get update \

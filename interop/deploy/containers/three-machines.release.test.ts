@@ -20,7 +20,7 @@ const { packAll } = (await import(
   join(repositoryFolder, 'scripts/dist/release/packages.js')
 )) as typeof Packages
 
-const PAGE = 'docs/guides/operate/three-machines.md'
+const PAGE = 'docs/guides/run/machines.md'
 const MACHINES = { a: '10.0.0.11', b: '10.0.0.12', c: '10.0.0.13' }
 const NODES = Object.values(MACHINES).map((address) => `${address}:4151`)
 const [KEYS, CONFIGURE, INSTALL, CHECK] = codeBlocks(PAGE, 'sh') as [string, string, string, string]

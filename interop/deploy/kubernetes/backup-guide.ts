@@ -6,7 +6,7 @@ import { join } from 'node:path'
 
 import { repositoryFolder } from '../../folders.ts'
 
-const guide = readFileSync(join(repositoryFolder, 'docs/guides/operate/backups.md'), 'utf8')
+const guide = readFileSync(join(repositoryFolder, 'docs/guides/run/backups.md'), 'utf8')
 const section = guide.slice(guide.indexOf('\n## In Kubernetes\n'))
 const blocks = Array.from(section.matchAll(/^```bash\n(.*?)^```$/gms), ([, commands]) => commands!)
 assert.equal(blocks.length, 6, 'the guide has other steps than the tests know')
