@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
-import { anchorsIn, linksIn, pagesIn, repository } from './markdown.ts'
+import { anchorsIn, filesIn, type Link, linksIn, pagesIn, read, repository } from './markdown.ts'
 
 test('every page is in docs/README.md, or in a README.md below it that is', () => {
   const listed = new Set(['docs/README.md'])
@@ -22,9 +22,21 @@ test('every page is in docs/README.md, or in a README.md below it that is', () =
 test('relative links and their anchors resolve', () => {
   const links = pagesIn().flatMap((page) => linksIn(page).map((link) => ({ page, ...link })))
   assert.ok(links.length > 200, `only ${links.length} links found`)
-  const broken = links.filter(({ file, anchor }) => {
-    if (!existsSync(path.join(repository, file))) return true
-    return anchor !== undefined && !anchorsIn(file).has(anchor)
-  })
-  assert.deepEqual(broken, [])
+  assert.deepEqual(links.filter(isBroken), [])
 })
+
+test('pages that code, messages, alerts and the web UIs name exist, with their anchors', () => {
+  const links = filesIn('', /\.(?:tsx?|html|ya?ml|tpl|txt|json|service|cfg)$/).flatMap((source) =>
+    Array.from(
+      read(source).matchAll(/(?<![\w-])(docs\/[\w./-]+\.md)(?:#([\w-]+))?/g),
+      ([, file, anchor]) => ({ source, file: file!, anchor }),
+    ),
+  )
+  assert.ok(links.length > 20, `only ${links.length} links found`)
+  assert.deepEqual(links.filter(isBroken), [])
+})
+
+function isBroken({ file, anchor }: Link): boolean {
+  if (!existsSync(path.join(repository, file))) return true
+  return anchor !== undefined && !anchorsIn(file).has(anchor)
+}

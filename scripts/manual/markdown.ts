@@ -5,7 +5,17 @@ import path from 'node:path'
 
 export const repository = path.resolve(import.meta.dirname, '../../..')
 
-const FOLDERS = ['bench', 'contrib', 'docs', 'e2e', 'examples', 'interop', 'packages', 'scripts']
+const FOLDERS = [
+  'bench',
+  'contrib',
+  'deploy',
+  'docs',
+  'e2e',
+  'examples',
+  'interop',
+  'packages',
+  'scripts',
+]
 const NOT_SOURCE = /^(?:\..*|dist|node_modules)$/
 const CODE_BLOCK = /^ *```(\w*)\n(.*?)^ *```$/gms
 
@@ -21,11 +31,16 @@ export function read(file: string): string {
 
 /** The Markdown files under a folder, relative to the repository. */
 export function pagesIn(folder = ''): string[] {
+  return filesIn(folder, /\.md$/)
+}
+
+/** The source files under a folder whose names match. */
+export function filesIn(folder: string, name: RegExp): string[] {
   return readdirSync(path.join(repository, folder), { withFileTypes: true }).flatMap((entry) => {
     const file = path.posix.join(folder, entry.name)
-    if (!entry.isDirectory()) return file.endsWith('.md') ? [file] : []
+    if (!entry.isDirectory()) return name.test(file) ? [file] : []
     const isSource = folder === '' ? FOLDERS.includes(file) : !NOT_SOURCE.test(entry.name)
-    return isSource ? pagesIn(file) : []
+    return isSource ? filesIn(file, name) : []
   })
 }
 

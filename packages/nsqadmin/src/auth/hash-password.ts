@@ -11,7 +11,7 @@ export const hashPasswordCommand = defineVerb({
   options: {},
   examples: ['< password.txt'],
   notes: [
-    'It prompts for the password or reads one line from standard input. Use the hash as `password_hash` in the [users of nsqd](../../guides/operate/auth.md#users), or for nsqadmin as in `users = ["alice:admin:scrypt$..."]`.',
+    'It prompts for the password or reads one line from standard input. Use the hash as `password_hash` in the [users of nsqd](../../guides/run/security.md#users), or for nsqadmin as in `users = ["alice:admin:scrypt$..."]`.',
   ],
   async run() {
     const password = await readPassword()

@@ -88,7 +88,7 @@ const NAMES = {
   ),
 }
 
-/** The names that a filter can use. docs/guides/traffic/http.md describes them. */
+/** The names that a filter can use. docs/guides/companions/capturing.md#http-traffic describes them. */
 const names: ReadonlyMap<string, Name<ExchangeView>> = new Map(Object.entries(NAMES))
 
 const common = languageWith(names)

@@ -45,5 +45,5 @@ const NAMES = {
   mid_stream: state(({ event }) => event.session.connection.isMidStream),
 }
 
-/** The names that a filter can use. docs/guides/traffic/capturing.md describes them. */
+/** The names that a filter can use. docs/guides/companions/capturing.md describes them. */
 export const filterNames: ReadonlyMap<string, Name<EventView>> = new Map(Object.entries(NAMES))

@@ -122,7 +122,7 @@ export const recordingConvert = {
   ...recordingCut,
   examples: ['shop.tsqrec --output=shop.har', 'requests_0.gor --output=shop.tsqrec'],
   notes: [
-    "It writes [HTTP traffic](../../guides/traffic/http.md#formats) as a recording, in goreplay's format or as HAR, by the name of the output.",
+    "It writes [HTTP traffic](../traffic.md#formats) as a recording, in goreplay's format or as HAR, by the name of the output.",
   ],
 }
 

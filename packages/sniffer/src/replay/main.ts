@@ -38,12 +38,12 @@ export function defineReplay<Given>(flags: ClientFlags<Given>): Verb {
       `shop.tsqrec --to=http://staging:8080 --correlate --compare --ignore='**.updated_at' --html=report.html`,
     ],
     notes: [
-      'Each publish is scheduled relative to the start of the replay, so delays do not accumulate. While a target is down, publishes are retried; those that may have arrived before count as `maybe twice`. The exit code is 0 only if every publish was acknowledged and, with `--strict`, the [input is complete](../../guides/traffic/capturing.md).',
+      'Each publish is scheduled relative to the start of the replay, so delays do not accumulate. While a target is down, publishes are retried; those that may have arrived before count as `maybe twice`. The exit code is 0 only if every publish was acknowledged and, with `--strict`, the [input is complete](../../guides/companions/capturing.md).',
       'With `--state`, repeating the command resumes it. After a kill, the last second may be published twice.',
       '`--live` mirrors publishes to the local nsqd with a delay of three seconds. Publishes more than ten seconds late are dropped and counted, and publishes to the target itself are skipped.',
       'Publishing to an nsqd that the recording came from requires `--same-cluster`. To redeliver messages that a topic still has, use `tsq channel seek` instead.',
       "`--producer-opt` takes the same options as in NSQ's tools, except that `client_id` is ignored.",
-      'With a URL in `--to`, an HTTP recording or `--protocol=http`, it [replays HTTP requests](../../guides/traffic/test-a-new-version.md), and the flags for publishes apply to requests. A request that may have arrived is never sent again. The exit code is 0 only if every request was answered and `--compare` found no difference.',
+      'With a URL in `--to`, an HTTP recording or `--protocol=http`, it [replays HTTP requests](../../guides/companions/test-a-new-version.md), and the flags for publishes apply to requests. A request that may have arrived is never sent again. The exit code is 0 only if every request was answered and `--compare` found no difference.',
       'SIGINT waits for outstanding responses; a second SIGINT gives up on them after one second.',
     ],
     run({ options: values, args: { file: files }, ignore, warn }) {

@@ -64,7 +64,7 @@ export const list = defineVerb({
   args,
   examples: ['orders billing --where=json:/customer=c7 --json'],
   notes: [
-    'With `--json` each body is a string of up to 1 MiB: `body`, or `bodyBase64` if it is not UTF-8. See [the dead letters guide](../../guides/messaging/dead-letters.md).',
+    'With `--json` each body is a string of up to 1 MiB: `body`, or `bodyBase64` if it is not UTF-8. See [the dead letters guide](../../guides/build/retries.md#dead-letters).',
   ],
   run(call) {
     const { topic, channel, ids } = call.args

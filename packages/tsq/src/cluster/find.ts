@@ -20,7 +20,7 @@ export const find = defineVerb({
   args: { ...topicArgs, id: argument('the message id, as returned by POST /pub?answer=id') },
   examples: ['orders 18a423ccc1669000'],
   notes: [
-    'The exit code is 1 if no nsqd knows the message. See [the guide](../../guides/messaging/peek.md#find-a-message).',
+    'The exit code is 1 if no nsqd knows the message. See [the guide](../../guides/build/replay.md#find-a-message).',
   ],
   run: (call) =>
     onCluster(

@@ -53,7 +53,7 @@ export const seek = defineVerb({
   isDestructive: true,
   examples: ['orders billing 2h --keep-unread', 'orders billing end --dry-run'],
   notes: [
-    'The channel receives every message from the position on. Older messages that it has not finished are skipped, unless `--keep-unread` is given. See [the replay guide](../../guides/messaging/replay.md).',
+    'The channel receives every message from the position on. Older messages that it has not finished are skipped, unless `--keep-unread` is given. See [the replay guide](../../guides/build/replay.md).',
   ],
   run(call) {
     const { topic, channel, position } = call.args

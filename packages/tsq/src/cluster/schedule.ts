@@ -18,7 +18,7 @@ import { withoutDefault } from '../selector.ts'
 import { clusterOptions, onCluster, topicArgs } from './nodes.ts'
 
 const group = 'Schedule'
-const GUIDE = 'See [the schedules guide](../../guides/messaging/schedules.md).'
+const GUIDE = 'See [the schedules guide](../../guides/build/delays-and-schedules.md#schedules).'
 const args = { name: argument('the name of the schedule') }
 
 const option = (flag: string, doc: string) =>

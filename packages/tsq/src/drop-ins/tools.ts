@@ -4,7 +4,7 @@ import * as tools from '@tsq/tools'
 import { confirm, isInteractive } from '../safety.ts'
 
 const SOURCE = '--topic=orders --lookupd-http-address=lookup1:4161'
-const RELAYING = 'See [relaying messages](../../guides/traffic/relaying.md).'
+const RELAYING = 'See [relaying messages](../../guides/companions/relaying.md).'
 const CONSUMER_NOTES = [
   'It retries a message indefinitely, whereas NSQ 1.3.0 discards it after five attempts. `--consumer-opt=max_attempts,5` restores that limit.',
   'SIGINT and SIGTERM shut it down gracefully: it completes its in-flight messages and exits within 30 s.',
@@ -51,7 +51,7 @@ export const toFile: Service = {
   hasVersion: true,
   examples: [`${SOURCE} --output-dir=archive --gzip`],
   notes: [
-    'A message is finished only after its line is synced to disk. SIGHUP closes the current file. See [archiving](../../guides/traffic/archiving.md).',
+    'A message is finished only after its line is synced to disk. SIGHUP closes the current file. See [archiving](../../guides/companions/archiving.md).',
     '`--datetime-format` expands `%Y` `%y` `%m` `%d` `%H` `%I` `%M` `%S` `%p` `%B` `%b` `%A` `%a` `%Z` `%z` and `%%`, and leaves other text unchanged.',
     ...CONSUMER_NOTES,
   ],

@@ -27,7 +27,7 @@ export const relay: Service = {
     '--postgres-url=postgres://app@db/shop --lookupd-http-address=lookupd:4161 --http-address=0.0.0.0:4182',
   ],
   notes: [
-    'Run any number of relays: one is active and the others stand by. See [the outbox guide](../../guides/messaging/outbox.md).',
+    'Run any number of relays: one is active and the others stand by. See [the outbox guide](../../guides/build/outbox.md).',
     'The database, the table, the secret file and the addresses of nsqd and nsqlookupd default to `TSQ_CLI_<FLAG>`, as for the other verbs.',
     'SIGINT and SIGTERM wait for the publishes in flight and delete their rows.',
   ],

@@ -27,7 +27,7 @@ import { confirm, isInteractive, safetyOptions } from '../safety.ts'
 import { tableOptions } from './table-options.ts'
 
 const URL = '--postgres-url=postgres://app@db/shop'
-const GUIDE = 'See [the outbox guide](../../guides/messaging/outbox.md).'
+const GUIDE = 'See [the outbox guide](../../guides/build/outbox.md).'
 const group = 'Selection'
 
 const topic = withoutDefault(

@@ -11,14 +11,14 @@ const MAX_CHOICES_SHOWN = 5
 const INTRODUCTION = `# nsqd HTTP API
 
 nsqd serves these routes on \`--http-address\` (port 4151) and \`--https-address\`. Each request acts on that node only; to act
-on a cluster, use the \`tsq\` command or [Admin](../guides/operate/admin-api.md). [nsqd-openapi.json](nsqd-openapi.json)
+on a cluster, use the \`tsq\` command or [Admin](../guides/run/administration.md#from-a-program). [nsqd-openapi.json](nsqd-openapi.json)
 describes the same routes in OpenAPI 3.1.
 
 Parameters go in the query string. A route that discards messages refuses a selector or \`dry_run\` that it would not
 honour. **NSQ and older versions of tsq ignore unknown parameters**, so check \`features\` in \`/info\` before you rely on
 \`dry_run\` or \`keep_unread\`.
 
-With [\`--http-auth\`](../guides/operate/auth.md), a route needs the permission listed, or any valid secret if none is listed.
+With [\`--http-auth\`](../guides/run/security.md), a route needs the permission listed, or any valid secret if none is listed.
 After \`NOT_REPLICATED\` or \`NOT_SAVED\` a change may be in effect on this node without being durable yet.
 
 An error has an [Error](#error) body. Any route may respond with these:`
