@@ -56,3 +56,8 @@ export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K
   }
   return groups
 }
+
+/** A check that could not be made. It does not count against the cluster's health, and never passes for a good result. */
+export function notChecked(what: string, why: string, next: string): Finding {
+  return { code: 'NOT_CHECKED', level: 'notice', cause: `Not checked: ${what}. ${why}`, next }
+}
