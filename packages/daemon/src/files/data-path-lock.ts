@@ -14,6 +14,9 @@
 // Where the socket cannot be installed (no sockets or hard links on the file system, a path too long, another user's
 // stale socket in a sticky directory), <dir>/.tsq-lock-file is locked with flock instead. That file is never removed,
 // and every process that finds it locks it too, so the two methods exclude each other.
+//
+// A full disk may have no room for either name, yet nsqd must start so that consumers can free it. The folder itself is
+// then locked with flock, and the socket is installed as soon as it fits.
 
 import { randomBytes } from 'node:crypto'
 import * as nodeFs from 'node:fs'
@@ -28,6 +31,7 @@ const LOCK_FILE_NAME = '.tsq-lock-file'
 /** `sun_path` holds 108 bytes with the final zero on Linux, 104 on others. */
 const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103
 const MAX_ATTEMPTS = 20
+const FULL_RETRY_MS = 100
 const PROBE_TIMEOUT_MS = 1_000
 /** Sockets left by processes that were killed while starting are removed when they are older than this. */
 const ORPHAN_AGE_MS = 60_000
@@ -97,6 +101,8 @@ class Lock implements DataPathLock {
   #hasAbstractName = false
   #socketInode: number | undefined
   #fileDescriptor: number | undefined
+  #retryTimer: NodeJS.Timeout | undefined
+  #retrying: Promise<void> | undefined
   #releasing: Promise<void> | undefined
 
   constructor(folder: Folder, fs: LockFs) {
@@ -138,11 +144,13 @@ class Lock implements DataPathLock {
 
   async #lockWithoutSocket(socketError: unknown): Promise<void> {
     this.#fs.accessSync(this.path, nodeFs.constants.W_OK)
-    const isLocked = this.#lockFile()
+    const lacksRoom = isFull(socketError) && this.#inodeOf(LOCK_FILE_NAME) === undefined
+    const isLocked = this.#lockFile(lacksRoom ? '.' : LOCK_FILE_NAME)
     if (this.#inodeOf(LOCK_NAME) !== undefined) {
       const owner = await this.#probe(LOCK_NAME)
       if (owner.kind === 'alive') throw inUse(this.#folder, owner.pid)
     }
+    if (lacksRoom) this.#lockSocketLater()
     if (isLocked) return
     if (!this.#hasAbstractName) throw socketError
     process.emitWarning(
@@ -151,9 +159,28 @@ class Lock implements DataPathLock {
     )
   }
 
+  #lockSocketLater(): void {
+    if (this.#releasing !== undefined) return
+    const retry = async (): Promise<void> => {
+      const kept = this.#servers.length
+      try {
+        await this.#lockSocket()
+      } catch (error) {
+        await closeServers(this.#servers.splice(kept))
+        if (isFull(error)) this.#lockSocketLater()
+        else
+          process.emitWarning(
+            `${this.path} is not locked against other containers or hosts: ${(error as Error).message}`,
+            'TsqWarning',
+          )
+      }
+    }
+    this.#retryTimer = setTimeout(() => void (this.#retrying = retry()), FULL_RETRY_MS).unref()
+  }
+
   /** Returns false if flock is unavailable. */
-  #lockFile(): boolean {
-    const result = lockFile(join(this.path, LOCK_FILE_NAME))
+  #lockFile(name = LOCK_FILE_NAME): boolean {
+    const result = lockFile(`${this.path}/${name}`)
     if (result === 'busy') throw inUse(this.#folder, 'unknown')
     if (result === 'unsupported') return false
     this.#fileDescriptor = result
@@ -185,6 +212,8 @@ class Lock implements DataPathLock {
   }
 
   async #release(): Promise<void> {
+    clearTimeout(this.#retryTimer)
+    if (this.#retrying !== undefined) await this.#retrying
     if (this.#fileDescriptor !== undefined) this.#fs.closeSync(this.#fileDescriptor)
     // Unlink before closing the socket, so that a clean shutdown never exposes a stale lock.
     if (this.#socketInode !== undefined && this.#inodeOf(LOCK_NAME) === this.#socketInode) {
@@ -434,6 +463,10 @@ function tryUnlink(path: string, fs: LockFs): void {
 async function closeServers(servers: readonly Server[]): Promise<void> {
   const closed = servers.map((server) => new Promise((resolve) => server.close(resolve)))
   await Promise.all(closed)
+}
+
+function isFull(error: unknown): boolean {
+  return ['ENOSPC', 'EDQUOT'].includes(codeOf(error))
 }
 
 function codeOf(error: unknown): string {

@@ -10,7 +10,7 @@ const O_EXLOCK = /darwin|bsd/.test(process.platform) ? 0x20 : 0
 const TIMEOUT_MS = 10_000
 
 /**
- * Creates a file if necessary and locks it exclusively.
+ * Creates a file if necessary and locks it exclusively. A folder can be locked too.
  *
  * @returns the descriptor that holds the lock, or why there is none.
  * @throws if the file cannot be opened.
@@ -39,7 +39,8 @@ function open(path: string): number {
   try {
     return openSync(path, flags | O_CREAT | O_RDWR)
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EACCES' || !existsSync(path)) throw error
+    const { code } = error as NodeJS.ErrnoException
+    if ((code !== 'EACCES' && code !== 'EISDIR') || !existsSync(path)) throw error
     return openSync(path, flags | O_RDONLY)
   }
 }

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
-import { commandMissing, LINUX_ONLY } from '@tsq/testing'
+import { commandMissing, LINUX_ONLY, until } from '@tsq/testing'
 import { DataPathError, type LockFs, lockDataPath } from '../../src/files/data-path-lock.ts'
 import { Child } from '../support/child.ts'
 
@@ -275,3 +275,22 @@ test('Windows is refused with a clear error', async (t) => {
 function raise(error: Error): never {
   throw error
 }
+
+test(
+  'a full disk is locked without a new file, and gets the socket once it fits',
+  { skip: process.platform === 'linux' && commandMissing('flock', 'apt-get install util-linux') },
+  async (t) => {
+    const dir = folder(t)
+    const error = Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' })
+    const full = (): LockFs => ({ ...elsewhere(), linkSync: () => raise(error) })
+    const files = full()
+    const lock = await lockDataPath(dir, files)
+    assert.deepEqual(fs.readdirSync(dir), [])
+    await assert.rejects(lockDataPath(dir, full()), inUse(dir, 'unknown'))
+    Object.assign(files, { linkSync: fs.linkSync })
+    await until('the socket is installed', () => fs.existsSync(join(dir, '.tsq-lock')))
+    await assert.rejects(lockDataPath(dir, elsewhere()), inUse(dir, process.pid))
+    await lock.release()
+    assert.deepEqual(fs.readdirSync(dir), [])
+  },
+)
