@@ -1,6 +1,6 @@
 #!/bin/bash
 # Usage: tsq-health PORT/ROUTE...
-# Exits with 0 if one of the routes responds with 200. The engine records the output.
+# Exits with 0 if one of the routes responds with 200, or reports a full disk. The engine records the output.
 #
 # A check runs within the container's CPU and memory limits, so it does not start Node.js.
 
@@ -21,5 +21,8 @@ for target; do
   [[ $status == 403 && $target == */ping ]] && request "${target%%/*}" live
   echo "$target: $status${body:+ $body}"
   [[ $status == 200 ]] && exit 0
+  # Only consumers can free the space, and an unhealthy container is restarted or gets no connections.
+  [[ $body == 'NOK - disk not writable' ]] && request "${target%%/*}" ping
+  [[ $body =~ ^NOK\ -\ (ENOSPC|EDQUOT) ]] && exit 0
 done
 exit 1

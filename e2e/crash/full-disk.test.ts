@@ -1,20 +1,12 @@
 import assert from 'node:assert/strict'
-import {
-  closeSync,
-  openSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs'
+import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
 import { Client, NsqdProcess, until } from '@tsq/testing'
 
 import { consume, leaveBacklog } from './backlog.ts'
-import { SmallDisk } from './small-disk.ts'
+import { fillUp, SmallDisk } from './small-disk.ts'
 
 test('a full disk fails publishes, lets consumers continue, and recovers by itself', async (t) => {
   using disk = SmallDisk.mount(4 << 20)
@@ -128,17 +120,6 @@ test('history is deleted to free a full disk, and no publish fails', async (t) =
     t.diagnostic(sizes(disk.path))
   }
 })
-
-function fillUp(folder: string): void {
-  const filler = openSync(path.join(folder, 'filler'), 'a')
-  try {
-    for (;;) writeSync(filler, Buffer.alloc(4096))
-  } catch (error) {
-    assert.equal((error as NodeJS.ErrnoException).code, 'ENOSPC')
-  } finally {
-    closeSync(filler)
-  }
-}
 
 function sizes(folder: string): string {
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' })

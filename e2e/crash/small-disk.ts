@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { closeSync, fsyncSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 
@@ -33,5 +33,23 @@ export class SmallDisk implements Disposable {
   [Symbol.dispose](): void {
     spawnSync('umount', [this.path], { stdio: 'ignore' })
     rmSync(this.path, { recursive: true, force: true })
+  }
+}
+
+/** Takes all free space of a file system, as another program might. */
+export function fillUp(folder: string): void {
+  const filler = openSync(path.join(folder, 'filler'), 'a')
+  try {
+    // A sync returns the blocks that the file system had set aside for the writes.
+    for (const bytes of [65_536, 4_096, 1_024]) {
+      try {
+        for (;;) writeSync(filler, Buffer.alloc(bytes))
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error
+      }
+      fsyncSync(filler)
+    }
+  } finally {
+    closeSync(filler)
   }
 }

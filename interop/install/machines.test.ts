@@ -78,6 +78,10 @@ void test('tsq-health reports what each route answered, and asks /live if /ping 
   for (const [route, status, body, code, said] of [
     ['ping', 200, 'OK', 0, '200 OK'],
     ['ping', 503, 'NOK - draining', 1, '503 NOK - draining'],
+    ['ping', 500, 'NOK - ENOSPC: write', 0, '500 NOK - ENOSPC: write'],
+    ['ready', 503, 'NOK - disk not writable', 0, '503 NOK - disk not writable'],
+    ['ping', 500, 'NOK - EIO: write', 1, '500 NOK - EIO: write'],
+    ['ready', 503, 'NOK - disk not writable', 1, '503 NOK - disk not writable'],
     ['ping', 403, 'TLS_REQUIRED', 0, '200 OK'],
     ['ready', 403, 'FORBIDDEN', 1, '403 FORBIDDEN'],
   ] as const) {

@@ -7,6 +7,7 @@ import { Checkpointer } from './checkpoint/checkpointer.ts'
 import { type Clock, GuardedClock } from './clock.ts'
 import { Compactor } from './compaction/compactor.ts'
 import { DiskPressure } from './compaction/disk-pressure.ts'
+import { DiskReserve, FOR_DEAD_LETTERS } from './compaction/disk-reserve.ts'
 import { ClosedTopic } from './topic/closed-topic.ts'
 import type { Replicator } from './replicator.ts'
 import type { Channel } from './channel/channel.ts'
@@ -79,6 +80,7 @@ export class Broker implements TopicHost {
   readonly alarms: Alarms
   readonly checkpointer: Checkpointer
   readonly compactor: Compactor
+  readonly reserve: DiskReserve
   readonly logContext: LogContext
   readonly channelLimits: ChannelLimits
   readonly memoryLimits: MemoryLimits
@@ -177,6 +179,7 @@ export class Broker implements TopicHost {
         padding: options.padding,
       },
     }
+    this.reserve = new DiskReserve(options, this.logContext, this.compactor, this.logger)
     this.#folders = new TopicFolders(
       files,
       options.dataPath,
@@ -194,6 +197,7 @@ export class Broker implements TopicHost {
       else this.#open(folder, this.#uncleanStops)
     }
     if (this.#uncleanStops > 0) this.#recoverDeadLetters()
+    this.reserve.start()
   }
 
   get size(): number {
@@ -245,6 +249,8 @@ export class Broker implements TopicHost {
   }
 
   deadTopic(name: TopicName): TopicPart {
+    // Its files must not take the last blocks, which compaction needs.
+    if (!this.#topics.has(name)) this.reserve.admit(0, FOR_DEAD_LETTERS)
     return this.internalTopic(name).own
   }
 
@@ -417,9 +423,9 @@ export class Broker implements TopicHost {
 
   // ---- Health ---------------------------------------------------------------------------------------------------
 
-  /** The last disk error; undefined while the disk is healthy. */
+  /** The last disk error, or that only the reserve is left; undefined while the disk is healthy. */
   failure(): Error | undefined {
-    return this.logContext.disk.failure
+    return this.logContext.disk.failure ?? this.reserve.failure
   }
 
   /** Why all publishes are refused; undefined while they are not. */
@@ -433,7 +439,7 @@ export class Broker implements TopicHost {
 
   #watchDisk(dataPath: string): void {
     const { disk } = this.logContext
-    const pressure = new DiskPressure(dataPath, this.logContext, this.compactor, this.logger)
+    const pressure = new DiskPressure(dataPath, this)
     disk.beforeWrite = (bytes): void => pressure.beforeWrite(bytes)
     disk.onFull = (): boolean => pressure.makeRoom()
     disk.onRecovered = (): void => {
@@ -452,6 +458,7 @@ export class Broker implements TopicHost {
   async close(): Promise<void> {
     this.checkpointer.close()
     this.alarms.close()
+    this.reserve.close()
     this.logContext.disk.close()
     this.logContext.retryQueue.close()
     this.turn.run()

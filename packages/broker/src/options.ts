@@ -12,6 +12,8 @@ export interface BrokerOptions {
   /** Whether a sync that a lone publisher waits for may block the event loop. */
   readonly blockingSync: boolean
   readonly maxBytesPerFile: number
+  /** Publishes are refused if they would leave less free space; 0 for no reserve, and -1 to size it by the disk. */
+  readonly diskReserve: number
   readonly maxOpenFiles: number
   readonly syncEvery: number
   readonly syncTimeoutMs: number
@@ -41,6 +43,7 @@ export const BROKER_DEFAULTS = {
   ackAfter: 'write',
   blockingSync: false,
   maxBytesPerFile: 100 * MIB,
+  diskReserve: -1,
   maxOpenFiles: 512,
   syncEvery: 2_500,
   syncTimeoutMs: 2_000,

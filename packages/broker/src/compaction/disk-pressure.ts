@@ -1,7 +1,9 @@
 import type { Logger } from '../logger.ts'
 import type { LogContext } from '../log/context.ts'
+import { writableBytesOf } from '../log/files.ts'
 import type { CompactedPart } from './compacted-part.ts'
 import type { Compactor } from './compactor.ts'
+import type { DiskReserve } from './disk-reserve.ts'
 
 /** Free space is checked after a quarter of it has been written, within these limits. */
 const MIN_CHECK_BYTES = 64 * 1024
@@ -10,19 +12,28 @@ const MAX_CHECK_BYTES = 16 * 1024 * 1024
 const BACKOFF_FACTOR = 20
 const WARN_INTERVAL_MS = 60_000
 
+interface PressureHost {
+  readonly logContext: LogContext
+  readonly compactor: Compactor
+  readonly reserve: DiskReserve
+  readonly logger: Logger
+}
+
 /** Frees space on a disk that is nearly or completely full. */
 export class DiskPressure {
   readonly #dataPath: string
   readonly #context: LogContext
   readonly #compactor: Compactor
+  readonly #reserve: DiskReserve
   readonly #logger: Logger
   #bytesUntilCheck = 0
   #nextAttemptMs = 0
   #nextWarningMs = 0
 
-  constructor(dataPath: string, context: LogContext, compactor: Compactor, logger: Logger) {
+  constructor(dataPath: string, { logContext, compactor, reserve, logger }: PressureHost) {
     this.#dataPath = dataPath
-    this.#context = context
+    this.#context = logContext
+    this.#reserve = reserve
     this.#compactor = compactor
     this.#logger = logger
   }
@@ -33,17 +44,18 @@ export class DiskPressure {
     if (this.#bytesUntilCheck > 0) return
     const { clock, openFiles, options } = this.#context
     const space = openFiles.files.space?.(this.#dataPath)
-    const freeBytes = (space?.freeBytes ?? Infinity) - bytes
+    const freeBytes = writableBytesOf(space) - bytes
     this.#bytesUntilCheck = Math.min(Math.max(freeBytes / 4, MIN_CHECK_BYTES), MAX_CHECK_BYTES)
     if (space === undefined) return
-    const reserveBytes = Math.min(options.maxBytesPerFile * 0.75, space.totalBytes / 3)
+    const wantedBytes = Math.min(options.maxBytesPerFile * 0.75, space.totalBytes / 3) - freeBytes
     const startMs = clock.now()
-    if (freeBytes >= reserveBytes || startMs < this.#nextAttemptMs) return
-    if (this.#reclaim(reserveBytes - freeBytes)) return
-    this.#nextAttemptMs = clock.now() + (clock.now() - startMs) * BACKOFF_FACTOR
+    if (wantedBytes > 0 && startMs >= this.#nextAttemptMs && !this.#reclaim(wantedBytes)) {
+      this.#nextAttemptMs = clock.now() + (clock.now() - startMs) * BACKOFF_FACTOR
+    }
+    if (freeBytes < this.#reserve.bytes) this.#reserve.check()
   }
 
-  /** A write has failed for lack of space. Returns whether any was freed. History goes only if nothing else can. */
+  /** A write does not fit. Returns whether any was freed. History goes only if nothing else can. */
   makeRoom(): boolean {
     const hadDraft = this.#compactor.hasTask
     return (

@@ -18,6 +18,7 @@ export interface RunVisitor {
 /**
  * Visits the live messages of a segment, reading only the index blocks that have some. Ends early if the segment is deleted.
  *
+ * @param from earlier messages are skipped.
  * @throws file system errors, and for damage near a live message: delivery reports the loss, and compaction must not
  * hide it.
  */
@@ -26,28 +27,34 @@ export function* visitLiveRuns(
   segment: Segment,
   live: LiveMessages,
   visitor: RunVisitor,
+  from = 0,
 ): Steps<void> {
   for (let index = 0; index < segment.indexEntryCount && !segment.isRemoved; index++) {
     const { firstSequence, endSequence, fromByte, toByte } = segment.blockAt(index)
-    if (live.next(firstSequence) >= endSequence) continue
+    if (live.next(Math.max(firstSequence, from)) >= endSequence) continue
     // Opened again after each pause, in which the file may have been closed.
     const { descriptor } = open.use(segment.file, 'read')
     const range = { fromByte, fileBytes: toByte, lowestSequence: firstSequence }
     const scanner = new BatchScanner(open.files, descriptor, { checkFrames: true, ...range })
-    while (scanner.next() && scanner.isUnbroken) visitBatch(scanner, live, visitor)
+    while (scanner.next() && scanner.isUnbroken) visitBatch(scanner, live, visitor, from)
     if (!scanner.isUnbroken) throw new Error(`corrupt data in bytes ${fromByte}-${toByte}`)
     yield
   }
 }
 
-function visitBatch(scanner: BatchScanner, live: LiveMessages, visitor: RunVisitor): void {
+export function visitBatch(
+  scanner: BatchScanner,
+  live: LiveMessages,
+  visitor: RunVisitor,
+  lowest = 0,
+): void {
   const { firstSequence, count, dueMs, hasHeaders } = scanner.header
   const batchEnd = firstSequence + count
   const isDeferred = dueMs !== 0
   const frames = scanner.frames()
   let offset = 0
   for (let sequence = firstSequence; sequence < batchEnd;) {
-    const from = Math.min(live.next(sequence, isDeferred), batchEnd)
+    const from = Math.min(live.next(Math.max(sequence, lowest), isDeferred), batchEnd)
     if (isDeferred && from > sequence) visitor.deadDeferred?.(sequence, from)
     if (from === batchEnd) return
     const start = offset + framesBytes(frames, offset, from - sequence)

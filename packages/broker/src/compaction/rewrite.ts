@@ -4,20 +4,31 @@
 //   2. remove <first>.index                           the index is rebuilt
 //   3. rename the draft to <first>.log                either file has all live messages of the first segment
 //   4. sync the folder, then delete the other files   they are recognised as superseded (log/disk/superseded.ts)
+//
+// Without room for that, it splits a segment at a cut (cut.ts) and rewrites only the end:
+//
+//   1. write <cut>.log.compacting and sync it         the draft is removed
+//   2. rename it to <cut>.log, sync the folder        it is recognised as superseded
+//   3. shorten the last batch, if the cut is in it    the rest of the batch is reported as damage, and nothing is lost
+//   4. truncate the source and sync it
 
 import path from 'node:path'
 
+import { assert } from '../assert.ts'
 import { BATCH_HEADER_BYTES, type Batched, writeBatchHeader } from '../log/batch.ts'
 import type { LogContext } from '../log/context.ts'
 import type { LogFiles } from '../log/files.ts'
 import { publishedMsAt } from '../log/reading/frame-time.ts'
+import { BatchScanner } from '../log/reading/scan.ts'
 import { Holes } from '../log/holes.ts'
 import { DRAFT_SUFFIX, Segment } from '../log/disk/segment.ts'
 import type { Segments } from '../log/disk/segments.ts'
 import { writeFully } from '../log/disk/write-batches.ts'
 import type { CompactedPart } from './compacted-part.ts'
+import { type Cut, shortenBatch } from './cut.ts'
 import type { LiveMessages } from './live-messages.ts'
-import { visitLiveRuns } from './live-runs.ts'
+import { type RunVisitor, visitLiveRuns } from './live-runs.ts'
+import type { SpareIndexes } from './spare-indexes.ts'
 import type { Task } from './task.ts'
 
 /** How much is buffered per write. */
@@ -39,13 +50,17 @@ export class Rewrite {
   readonly #pending: Buffer[] = []
   #writtenBytes = 0
 
-  /** @param isUrgent whether the space must be free when the task ends. */
+  /**
+   * @param isUrgent whether the space must be free when the task ends.
+   * @param from where the result begins. For {@link split}, the sequence number of the cut.
+   */
   constructor(
     topic: CompactedPart,
     context: LogContext,
     sources: readonly Segment[],
     live: LiveMessages,
     isUrgent: boolean,
+    from = sources[0]!.firstSequence,
   ) {
     this.#topic = topic
     this.#context = context
@@ -55,7 +70,7 @@ export class Rewrite {
     this.#live = live
     this.#isUrgent = isUrgent
     this.#folder = path.dirname(sources[0]!.file)
-    this.#result = new Segment(this.#folder, sources[0]!.firstSequence)
+    this.#result = new Segment(this.#folder, from)
     this.#draft = this.#result.file + DRAFT_SUFFIX
     this.#end = sources.at(-1)!.endSequence
   }
@@ -65,11 +80,12 @@ export class Rewrite {
    *
    * @throws file system errors.
    */
-  *run(): Task<void> {
+  *run(spare?: SpareIndexes): Task<void> {
     const { retryQueue, openFiles } = this.#context
     retryQueue.drop(this.#draft)
     this.#files.remove(this.#draft)
     try {
+      spare?.release(this.#draft)
       yield* this.#writeDraft()
       if (this.#sources.some(({ isRemoved }) => isRemoved)) return
       if (!this.#live.isValidFor(this.#result.firstSequence, this.#end)) return
@@ -91,38 +107,115 @@ export class Rewrite {
   }
 
   /**
-   * For a disk without room for a draft: truncates the only source after its last index block with a live message.
+   * Truncates the only source, after moving the live messages beyond the cut to a new segment. Must run without pauses.
    *
+   * @returns what is left of the source.
    * @throws file system errors.
    */
-  truncate(): void {
+  *split({ sequence, offset, liveBytes, batchOffset }: Cut, spare: SpareIndexes): Task<Segment> {
+    const { openFiles, retryQueue } = this.#context
+    const files = this.#files
     const source = this.#sources[0]!
-    // Channels count the deferred messages ahead of them, which this does not read.
-    if (source.isRemoved || (this.#end > this.#live.cursor && source.deferredBatches > 0)) return
-    let kept = source.indexEntryCount
-    while (kept > 1 && this.#live.next(source.blockAt(kept - 1).firstSequence) >= this.#end)
-      kept -= 1
-    if (kept === source.indexEntryCount) return
-    this.#files.remove(source.indexFile)
-    this.#files.syncFolder(this.#folder)
-    const { descriptor } = this.#context.openFiles.use(source.file, 'append')
-    // The result is no longer among the segments that await a sync.
-    this.#files.sync(descriptor)
-    this.#files.truncate(descriptor, source.indexOffsetAt(kept))
-    this.#result.scan(this.#files, descriptor, false)
-    this.#result.isDoubtful = source.isDoubtful
-    this.#switchOver()
+    const { file } = this.#result
+    const head = new Segment(this.#folder, source.firstSequence)
+    head.isDoubtful = source.isDoubtful
+    const descriptor = files.open(source.file, 'append')
+    try {
+      // The head is no longer among the segments that await a sync.
+      files.sync(descriptor)
+      this.#scanHead(head, descriptor, sequence, offset)
+      try {
+        if (liveBytes > 0) yield* this.#writeEnd(spare)
+        // An index that stays would name another length, which looks like damage.
+        spare.remove(source.indexFile)
+        files.syncFolder(this.#folder)
+        if (batchOffset === undefined) files.truncate(descriptor, offset)
+        else shortenBatch(openFiles, source, batchOffset, sequence)
+      } catch (error) {
+        for (const left of [this.#draft, file]) retryQueue.attempt(left, () => files.remove(left))
+        throw error
+      }
+      this.#switchOver(head)
+      if (batchOffset !== undefined) {
+        files.sync(descriptor)
+        files.truncate(descriptor, offset)
+      }
+      files.sync(descriptor)
+      return head
+    } finally {
+      files.close(descriptor)
+    }
+  }
+
+  /**
+   * Like {@link split}, for a cut from `findCutInPlace`. The live messages stay where they were until their copies are synced,
+   * so a crash damages only finished ones.
+   */
+  *moveInPlace({ sequence, offset, liveBytes }: Cut, spare: SpareIndexes): Task<Segment> {
+    const files = this.#files
+    const source = this.#sources[0]!
+    const descriptor = files.open(source.file, 'update')
+    try {
+      this.#scanHead(this.#result, descriptor, sequence, offset)
+      this.#result.isDoubtful = source.isDoubtful
+      this.#writtenBytes = offset
+      const visitor: RunVisitor = { live: (run, frames) => this.#add(run, frames) }
+      yield* visitLiveRuns(this.#context.openFiles, source, this.#live, visitor, sequence)
+      assert(this.#result.bytes === offset + liveBytes, 'the live messages fit as planned')
+      spare.remove(source.indexFile)
+      files.syncFolder(this.#folder)
+      writeFully(files, descriptor, [Buffer.concat(this.#pending)], liveBytes, offset)
+      files.sync(descriptor)
+      this.#switchOver()
+      files.truncate(descriptor, this.#result.bytes)
+      files.sync(descriptor)
+      return this.#result
+    } finally {
+      files.close(descriptor)
+    }
+  }
+
+  /** Indexes the source up to a cut. This comes first, so that nothing can fail between the cut and the switch. */
+  #scanHead(head: Segment, descriptor: number, sequence: number, offset: number): void {
+    const scanner = new BatchScanner(this.#files, descriptor, { checkFrames: false })
+    while (head.bytes < offset) {
+      if (!scanner.next() || !scanner.isUnbroken)
+        throw new Error(`corrupt data at byte ${head.bytes}`)
+      const { firstSequence, dueMs, skipped } = scanner.header
+      const count = Math.min(scanner.header.count, sequence - firstSequence)
+      const bytes = Math.min(scanner.validEnd, offset) - scanner.offset
+      head.addBatch(bytes, { firstSequence, count, dueMs }, skipped)
+    }
+  }
+
+  *#writeEnd(spare: SpareIndexes): Task<void> {
+    const { openFiles, retryQueue } = this.#context
+    const { file, indexFile } = this.#result
+    for (const left of [this.#draft, file, indexFile]) retryQueue.finish(left)
+    try {
+      spare.release(this.#draft)
+      yield* this.#writeDraft()
+    } finally {
+      openFiles.forget(this.#draft)
+    }
+    this.#files.rename(this.#draft, file)
   }
 
   *#writeDraft(): Task<void> {
     const { openFiles } = this.#context
     for (const source of this.#sources) {
-      yield* visitLiveRuns(openFiles, source, this.#live, {
-        live: (run, frames) => this.#add(run, frames),
-        deadDeferred: (from, to) => {
-          if (to > this.#live.cursor) this.#deadDeferred.add(from, to)
+      yield* visitLiveRuns(
+        openFiles,
+        source,
+        this.#live,
+        {
+          live: (run, frames) => this.#add(run, frames),
+          deadDeferred: (from, to) => {
+            if (to > this.#live.cursor) this.#deadDeferred.add(from, to)
+          },
         },
-      })
+        this.#result.firstSequence,
+      )
     }
     if (this.#result.bytes === 0) return
     this.#flush()
@@ -173,11 +266,13 @@ export class Rewrite {
     }
   }
 
-  /** Makes the log and its channels use the result. */
-  #switchOver(): void {
+  /** Makes the log and its channels use the result. @param head what a split leaves of the source. */
+  #switchOver(head?: Segment): void {
     const { log, channels, saver } = this.#topic
     const result = this.#result
-    this.#segments.replace(this.#sources, result.bytes > 0 ? result : undefined)
+    const { list } = this.#segments
+    this.#segments.replace(this.#sources, head ?? (result.bytes > 0 ? result : undefined))
+    if (head !== undefined && result.bytes > 0) list.splice(list.indexOf(head) + 1, 0, result)
     this.#deadDeferred.subtract(log.holes)
     log.holes.addSorted(result.gaps)
     log.holes.addSorted([[result.endSequence, this.#end]])
@@ -193,7 +288,7 @@ export class Rewrite {
     const { metrics } = this.#context
     const sourceBytes = this.#sources.reduce((sum, { bytes }) => sum + bytes, 0)
     metrics.compactions += 1
-    metrics.reclaimedBytes += Math.max(sourceBytes - result.bytes, 0)
+    metrics.reclaimedBytes += Math.max(sourceBytes - result.bytes - (head?.bytes ?? 0), 0)
   }
 
   *#cleanUp(): Task<void> {
@@ -219,8 +314,6 @@ export class Rewrite {
     this.#context.retryQueue.attempt(
       `finish compaction of ${result.file} up to ${this.#end}`,
       () => {
-        // The folder may belong to another topic by now. Otherwise the next start cleans up.
-        if (this.#topic.log.isClosed) return
         if (!isSynced) this.#files.syncFolder(this.#folder)
         for (const source of this.#sources.slice(1)) {
           this.#segments.removeFiles(source, this.#isUrgent || !isSynced)

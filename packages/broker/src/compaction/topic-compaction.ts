@@ -6,11 +6,13 @@ import type { LogContext } from '../log/context.ts'
 import { isFull } from '../log/disk/disk-health.ts'
 import type { Segment } from '../log/disk/segment.ts'
 import type { Segments } from '../log/disk/segments.ts'
+import { writableBytesOf } from '../log/files.ts'
 import type { Steps } from '../steps.ts'
 import type { CompactedPart } from './compacted-part.ts'
 import { LiveMessages } from './live-messages.ts'
 import { type LiveSize, measureLive } from './live-runs.ts'
 import { Rewrite } from './rewrite.ts'
+import { Shrink } from './shrink.ts'
 import type { Task } from './task.ts'
 
 /** A segment is rewritten once at most this share of it is live. So no more is copied than is freed. */
@@ -108,30 +110,15 @@ export class TopicCompaction {
       const liveBytes = yield* this.#sizeIfSparse(segment, live, end, true)
       if (liveBytes === undefined) continue
       try {
-        if (yield* this.#rewriteIfRoom(segment, liveBytes, live)) continue
-        new Rewrite(this.#topic, this.#context, [segment], live, true).truncate()
+        yield* new Shrink(this.#topic, this.#context, segment, liveBytes, live).run()
       } catch (error) {
         this.#failed([segment], error as Error)
       }
     }
   }
 
-  /** Returns false if there is no room for the draft. */
-  *#rewriteIfRoom(segment: Segment, liveBytes: number, live: LiveMessages): Task<boolean> {
-    if (liveBytes > this.#freeBytes(segment) + this.#smallBytes) return false
-    try {
-      // The rewrite removes it anyway, and on a full disk its blocks may be all the room there is.
-      this.#context.openFiles.files.remove(segment.indexFile)
-      yield* new Rewrite(this.#topic, this.#context, [segment], live, true).run()
-      return true
-    } catch (error) {
-      if (isFull(error as Error)) return false
-      throw error
-    }
-  }
-
   #freeBytes({ file }: Segment): number {
-    return this.#context.openFiles.files.space?.(path.dirname(file))?.freeBytes ?? Infinity
+    return writableBytesOf(this.#context.openFiles.files.space?.(path.dirname(file)))
   }
 
   #candidates(end: number, minActiveBytes: number): Segment[] {

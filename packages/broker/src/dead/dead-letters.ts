@@ -7,9 +7,11 @@ import { NumberQueue } from '../channel/queues.ts'
 import { FOR_DEAD_LETTER, type Wakeups } from '../channel/wakeups.ts'
 import type { WindowView } from '../channel/window/window.ts'
 import type { Clock } from '../clock.ts'
+import { isFull } from '../log/disk/disk-health.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from '../publishing/outcomes.ts'
 import type { Subscriber } from '../subscriber.ts'
+import type { PartTraits } from '../topic/part-kind.ts'
 import { type ErrorText, ErrorTexts } from './error-texts.ts'
 import { encodeDeadLetter } from './format.ts'
 import type { Settler } from '../channel/responses/settler.ts'
@@ -51,6 +53,7 @@ export interface DeadLetterSource {
 /** What dead-lettering needs of the source topic. */
 export interface DeadLetterHost<C> {
   readonly name: TopicName
+  readonly traits: PartTraits
   readonly log: TopicLog
   /** The channel's dead-letter topic. @throws {PublishFailure} */
   deadTopic(channel: C): DeadLetterTopic
@@ -61,6 +64,8 @@ export interface DeadLetterHost<C> {
 /**
  * Publishes messages that used up their attempts to the channel's dead-letter topic. A message stays pending until its
  * dead letter is acknowledged. Failed publishes are retried.
+ *
+ * If the retry finds no room either, the messages release their ordering keys, since only later messages can free space.
  */
 export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, AlarmTarget {
   alarmAt = Infinity
@@ -83,6 +88,10 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   /** The number of dead letters whose messages may still be listed in the last checkpoint. */
   #unsaved = 0
   #retryAt = 0
+  /** Since when no dead letter has fitted on the disk; Infinity while they do. */
+  #fullSinceMs = Infinity
+  /** How much of `#waiting` has released its keys since the last attempt. */
+  #releasedLength = 0
 
   constructor(
     channel: C,
@@ -124,14 +133,28 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   /** Publishes pending dead letters. */
   send(): void {
     if (this.#waiting.length === 0 || this.#wakeups.isWaitingForDisk(FOR_DEAD_LETTER)) return
-    if (this.#clock.now() < this.#retryAt) return
+    const now = this.#clock.now()
+    if (now >= this.#retryAt) this.#attempt()
+    if (now < this.#retryAt && now >= this.#fullSinceMs + RETRY_MS) this.#releaseKeys()
+  }
+
+  #releaseKeys(): void {
+    for (; this.#releasedLength < this.#waiting.length; this.#releasedLength += FIELDS) {
+      this.#channel.settler.releaseKey(this.#waiting.at(this.#releasedLength))
+    }
+  }
+
+  #attempt(): void {
+    // An index that was rebuilt meanwhile has the keys again.
+    this.#releasedLength = 0
     try {
       this.#moveTo(this.#host.deadTopic(this.#channel))
       this.#sendSome(this.#topic!)
     } catch (error) {
       if (!(error instanceof PublishFailure)) throw error
-      this.#tryLater()
+      this.#tryLater(error)
     }
+    if (this.#sent.length > 0) this.#topic!.intake.awaitAck(this)
   }
 
   /** The dead-letter topic may have been deleted and recreated. */
@@ -172,7 +195,6 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
       this.#sent.push(number)
       for (let i = 0; i < FIELDS; i++) this.#sent.push(waiting.shift())
     }
-    if (this.#sent.length > 0) topic.intake.awaitAck(this)
     if (waiting.length > 0 && left === 0 && this.#unsaved < MAX_UNSAVED) this.#wakeups.requestTurn()
   }
 
@@ -204,12 +226,13 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
         this.#errors.delete(sent.peek())
         this.#channel.settler.settleDead(sent.shift(), false)
         for (let i = 1; i < FIELDS; i++) sent.shift()
+        this.#fullSinceMs = Infinity
         settled += 1
         last = letter
       } else {
         for (let i = 0; i < FIELDS; i++) this.#waiting.push(sent.shift())
         this.#unsaved -= 1
-        this.#tryLater()
+        this.#tryLater(outcome)
       }
     }
     if (sent.length > 0) this.#topic!.intake.awaitAck(this)
@@ -226,7 +249,12 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     if (this.#unsaved >= MAX_UNSAVED) this.#host.channelAwaitsSave(this.#channel)
   }
 
-  #tryLater(): void {
+  #tryLater({ cause }: PublishFailure): void {
+    const { traits, log } = this.#host
+    // A partition's dead letters wait in memory instead, and its order must hold through a failover.
+    const lacksRoom = !traits.spillsToMemory && isFull(cause instanceof Error ? cause : log.failure)
+    this.#fullSinceMs = lacksRoom ? Math.min(this.#fullSinceMs, this.#clock.now()) : Infinity
+    if (lacksRoom) this.#wakeups.requestTurn()
     this.#retryAt = this.#clock.now() + RETRY_MS
     this.#alarms.set(this, this.#retryAt)
   }
@@ -240,6 +268,8 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   clear(): void {
     this.#unsaved -= this.#sent.length / (FIELDS + 1)
     this.#waiting.clear()
+    this.#releasedLength = 0
+    this.#fullSinceMs = Infinity
     this.#sent.clear()
     this.#errors.clear()
     if (this.#unsaved === 0) this.#hold.from = Infinity

@@ -57,6 +57,13 @@ export interface LogFiles {
 export interface DiskSpace {
   readonly freeBytes: number
   readonly totalBytes: number
+  /** Set if this process may write more than `freeBytes`, as root may on ext4. */
+  readonly writableBytes?: number
+}
+
+/** Infinity if it is unknown. */
+export function writableBytesOf(space: DiskSpace | undefined): number {
+  return space?.writableBytes ?? space?.freeBytes ?? Infinity
 }
 
 export function isMissing(error: unknown): boolean {

@@ -120,6 +120,11 @@ export abstract class ReadableLog {
     return this.segments?.bytes ?? 0
   }
 
+  /** The size of the messages that are appended but not written yet. */
+  get unwrittenBytes(): number {
+    return this.tail.pendingBytes
+  }
+
   get segmentCount(): number {
     return this.segments?.list.length ?? 0
   }

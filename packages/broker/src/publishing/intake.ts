@@ -3,11 +3,18 @@
 import {
   type ChannelName,
   HEADERS_LENGTH_BYTES,
+  MESSAGE_FRAME_HEADER_BYTES,
   MESSAGE_ID_BYTES,
   type TimestampNs,
   writeMessageId,
 } from '@tsq/protocol'
 
+import {
+  type DiskReserve,
+  FOR_DEAD_LETTERS,
+  FOR_PUBLISH,
+  FOR_RETURN,
+} from '../compaction/disk-reserve.ts'
 import { KEPT } from '../dead/format.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
@@ -42,6 +49,7 @@ export class Intake {
   refusedCount = 0
   readonly #topic: IntakePart
   readonly #host: PartHost
+  readonly #reserve: DiskReserve | undefined
   readonly #idPrefix: number
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
   readonly #waiters = new Set<AckWaiter>()
@@ -58,6 +66,7 @@ export class Intake {
   constructor(topic: IntakePart, host: PartHost, idPrefix: number) {
     this.#topic = topic
     this.#host = host
+    this.#reserve = topic.isEphemeral ? undefined : host.reserve
     this.#idPrefix = idPrefix
   }
 
@@ -105,8 +114,8 @@ export class Intake {
    * Publishes the message that is in `source` from `start` to `end`. Its body is copied.
    *
    * @param delayMs 0 to deliver it at once.
-   * @param isContinued whether earlier messages of the same batch were published, in which case `max_depth` is not
-   * checked.
+   * @param isContinued whether earlier messages of the same batch were published, in which case `max_depth` and the
+   * disk reserve are not checked.
    * @returns the first sequence number whose acknowledgement this publish depends on. A duplicate is not stored.
    * @throws {PublishFailure}
    */
@@ -121,6 +130,7 @@ export class Intake {
     if (first > 0 && !this.#topic.isExiting) return this.#repeated(first)
     if (delayMs > 0 && !isContinued) this.#admitDeferred()
     this.#open(isContinued ? 0 : 1, this.#host.refusal)
+    this.#takeSpace(1, end - start, isContinued)
     const sequence = this.#append(source, start, end, this.#dueAfter(delayMs))
     this.#duplicates?.stored(sequence)
     return sequence
@@ -172,6 +182,7 @@ export class Intake {
     if (first > 0 && !this.#topic.isExiting) return this.#repeated(first)
     if (delayMs > 0 && !isContinued) this.#admitDeferred()
     this.#open(isContinued ? 0 : 1, this.#host.refusal)
+    this.#takeSpace(1, end - start, isContinued)
     const sequence = this.#appendWithHeaders(source, start, end, this.#dueAfter(delayMs))
     this.#duplicates?.stored(sequence)
     return sequence
@@ -193,6 +204,7 @@ export class Intake {
    * @throws {PublishFailure}
    */
   publishDeadLetter(letter: Buffer): void {
+    this.#takeSpace(1, letter.length, false, FOR_DEAD_LETTERS)
     this.#topic.ensureChannel(KEPT)
     this.#open(0, this.#host.ownRefusal)
     this.#topic.log.forceWrite()
@@ -210,6 +222,7 @@ export class Intake {
    */
   publishFor(channel: ChannelName, message: Buffer, hasHeaders: boolean, isOwn = false): number {
     this.#open(isOwn ? 0 : 1, isOwn ? this.#host.ownRefusal : this.#host.refusal)
+    this.#takeSpace(1, message.length, false, isOwn ? FOR_RETURN : FOR_PUBLISH)
     if (isOwn) this.#topic.log.forceWrite()
     const dueMs = singleChannelMarkerOf(channel)
     return hasHeaders
@@ -227,6 +240,7 @@ export class Intake {
   publishMarked(publisher: string, id: string, message: Buffer, hasHeaders = false): number {
     const { log, marks, saver } = this.#topic
     this.#open(1, this.#host.refusal)
+    this.#takeSpace(1, message.length, false)
     const sequence = log.endSequence
     marks.add({ publisher, id, sequence })
     try {
@@ -263,23 +277,21 @@ export class Intake {
   ): number {
     const next = this.#topic.log.endSequence
     if (this.#duplicates === undefined || this.#topic.isExiting) {
-      this.#appendMany(source, start, count, bodyBytes, isContinued)
+      this.#open(isContinued ? 0 : count, this.#host.refusal)
+      this.#takeSpace(count, bodyBytes, isContinued)
+      this.#appendMany(source, start, count, bodyBytes)
       return next
     }
-    const first = this.#duplicates.publishNew(source, start, count, next, (from, some, bytes) =>
-      this.#appendMany(source, from, some, bytes, isContinued),
-    )
+    const first = this.#duplicates.publishNew(source, start, count, next, (from, some, bytes) => {
+      this.#open(isContinued ? 0 : some, this.#host.refusal)
+      // For the whole batch, so that it is not refused halfway.
+      if (this.#topic.log.endSequence === next) this.#takeSpace(count, bodyBytes, isContinued)
+      this.#appendMany(source, from, some, bytes)
+    })
     return Math.min(next, this.#pendingFrom(first))
   }
 
-  #appendMany(
-    source: Buffer,
-    start: number,
-    count: number,
-    bodyBytes: number,
-    isContinued: boolean,
-  ): void {
-    this.#open(isContinued ? 0 : count, this.#host.refusal)
+  #appendMany(source: Buffer, start: number, count: number, bodyBytes: number): void {
     this.#topic.log.appendMany(source, start, count, this.#stamp, this.#idPrefix)
     this.messageCount += count
     this.messageBytes += bodyBytes
@@ -309,6 +321,13 @@ export class Intake {
     if (this.isDirty) return
     this.isDirty = true
     this.#host.turn.addTopic(this.#topic)
+  }
+
+  /** @throws {PublishFailure} if the messages would leave less than `share` of the disk reserve. */
+  #takeSpace(count: number, bodyBytes: number, isContinued: boolean, share = FOR_PUBLISH): void {
+    const bytes = count * MESSAGE_FRAME_HEADER_BYTES + bodyBytes
+    if (isContinued) this.#reserve?.charge(bytes)
+    else this.#reserve?.admit(bytes, share)
   }
 
   #admitDeferred(): void {
@@ -351,6 +370,11 @@ export class Intake {
   /** Calls `waiter.acked()` once, when more publishes are no longer pending. */
   awaitAck(waiter: AckWaiter): void {
     this.#waiters.add(waiter)
+  }
+
+  /** Whether a publisher waits for an outcome. */
+  get hasWaiters(): boolean {
+    return this.#waiters.size > 0
   }
 
   /** Notifies the waiters that some publishes are no longer pending. */

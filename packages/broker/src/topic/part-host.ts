@@ -5,6 +5,7 @@ import type { ChannelLimits } from '../channel/host.ts'
 import type { Checkpointer } from '../checkpoint/checkpointer.ts'
 import type { Clock } from '../clock.ts'
 import type { Compactor } from '../compaction/compactor.ts'
+import type { DiskReserve } from '../compaction/disk-reserve.ts'
 import type { Replicator } from '../replicator.ts'
 import type { DeadLetterTopic } from '../dead/dead-letters.ts'
 import type { LogContext } from '../log/context.ts'
@@ -35,6 +36,8 @@ export interface PartHost {
   readonly replicator: Replicator | undefined
   /** Only the host of a shard has it. */
   readonly leadership?: Leadership
+  /** Only the broker has it. A shard refuses all publishes while the disk is full, and keeps dead letters in memory. */
+  readonly reserve?: DiskReserve
   /** Why all publishes are refused; undefined while they are not. */
   readonly refusal: string | undefined
   /** The same for nsqd's internal publishes, which are accepted while draining. */

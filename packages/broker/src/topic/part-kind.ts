@@ -28,6 +28,8 @@ export interface PartTraits {
   readonly releasesAfterReplication: boolean
   /** Whether its history is replicated too, because the next leader serves it and reads the ids to deduplicate from it. */
   readonly replicatesHistory: boolean
+  /** Whether what a full disk refuses is kept in memory instead. */
+  readonly spillsToMemory: boolean
 }
 
 export const PART_TRAITS: Readonly<Record<PartKind, PartTraits>> = {
@@ -40,6 +42,7 @@ export const PART_TRAITS: Readonly<Record<PartKind, PartTraits>> = {
     restoresIdsInSlices: false,
     releasesAfterReplication: false,
     replicatesHistory: false,
+    spillsToMemory: false,
   },
   adopted: {
     appliesTopicSettings: false,
@@ -50,6 +53,7 @@ export const PART_TRAITS: Readonly<Record<PartKind, PartTraits>> = {
     restoresIdsInSlices: false,
     releasesAfterReplication: false,
     replicatesHistory: false,
+    spillsToMemory: false,
   },
   partition: {
     appliesTopicSettings: true,
@@ -60,5 +64,6 @@ export const PART_TRAITS: Readonly<Record<PartKind, PartTraits>> = {
     restoresIdsInSlices: true,
     releasesAfterReplication: true,
     replicatesHistory: true,
+    spillsToMemory: true,
   },
 }

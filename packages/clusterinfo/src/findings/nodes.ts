@@ -42,7 +42,9 @@ export function nodeFindings({ address, health, node, replication }: NodeReport)
       'DISK_FAILING',
       'error',
       `${address} refuses publishes: ${health.replace(/^NOK - /, '')}.`,
-      'Free disk space or repair the disk; nsqd then recovers by itself.',
+      node?.disk_full === true
+        ? 'Let consumers catch up, return or drop dead letters, or enlarge the disk; nsqd then recovers by itself.'
+        : 'Free disk space or repair the disk; nsqd then recovers by itself.',
     )
   } else if (free < Math.min(MIN_FREE_SHARE * (node?.disk_size_bytes ?? 0), AMPLE_FREE_BYTES)) {
     add(

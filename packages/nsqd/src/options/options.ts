@@ -123,6 +123,13 @@ export const nsqdOptions = defineOptions({
     group: STORAGE,
     doc: 'size at which a new log segment is started',
   }),
+  diskReserve: size({
+    flag: 'disk-reserve',
+    default: BROKER_DEFAULTS.diskReserve,
+    min: -1,
+    group: STORAGE,
+    doc: 'free disk space below which publishes are refused, kept for checkpoints, dead letters and compaction; 0 for none, -1 for 1/16 of the space that nsqd can use, up to 128 MiB',
+  }),
   syncEvery: integer({
     flag: 'sync-every',
     default: BROKER_DEFAULTS.syncEvery,
@@ -199,7 +206,7 @@ export const nsqdOptions = defineOptions({
     default: 20_000,
     min: 0,
     group: MESSAGES,
-    doc: 'how long a graceful shutdown waits for messages in flight on ordered channels and replicated topics',
+    doc: 'how long a graceful shutdown waits for messages in flight on ordered channels and replicated topics, and for publishes to be synced',
   }),
   maxMsgSize: size({
     flag: 'max-msg-size',

@@ -1,4 +1,4 @@
-import type { Broker, ConsumerChannel, Topic } from '@tsq/broker'
+import { type Broker, type ConsumerChannel, isFull, type Topic } from '@tsq/broker'
 import {
   type Coordinator,
   missingPartitions,
@@ -193,6 +193,8 @@ function nodeSnapshot({ broker, topics, disk, upMs }: StatsSource): NodeSnapshot
       .reduce((sum, { log }) => sum + log.diskBytes, 0),
     disk_free_bytes: disk.free ?? null,
     disk_size_bytes: disk.size ?? null,
+    disk_reserve_bytes: broker.reserve.bytes,
+    disk_full: isFull(broker.failure()),
     time_ms: Math.round(broker.clock.wallMs()),
     up_ms: Math.round(upMs),
     ...(lostMessages > 0 && { lost_message_count: lostMessages }),

@@ -5,13 +5,22 @@ export interface VolumeSpace {
   /** What a process without privileges may still write. */
   readonly freeBytes: number
   readonly totalBytes: number
+  /** Set if this process may also use the blocks that are reserved for root. */
+  readonly writableBytes?: number
 }
 
 /** Node reports `frsize` only in its newest versions. */
-type Statfs = Pick<StatsFs, 'type' | 'bsize' | 'blocks' | 'bavail'> & { readonly frsize?: number }
+type Statfs = Pick<StatsFs, 'type' | 'bsize' | 'blocks' | 'bavail'> & {
+  readonly frsize?: number
+  readonly bfree?: number
+}
 
 /** Linux's type for FUSE file systems, virtiofs among them. */
 const FUSE = 0x65735546
+/** The types of ext4, and of overlayfs, which reports the numbers of the file system below. */
+const WITH_ROOT_BLOCKS = new Set([0xef53, 0x794c7630])
+/** Free blocks that ext4 withholds even from root: 2 % of the device, whose size is a little more than is reported. */
+const WITHHELD = { share: 0.025, maxBlocks: 4_096 }
 const STAT_TIMEOUT_MS = 2_000
 
 /** By folder, for the file systems that `stat` had to be asked about. */
@@ -23,10 +32,18 @@ const fuseUnits = new Map<string, number | undefined>()
  *
  * @returns undefined if the file system reports zeros, as some network and FUSE ones do.
  */
-export function volumeSpace(folder: string, stats: Statfs): VolumeSpace | undefined {
+export function volumeSpace(
+  folder: string,
+  stats: Statfs,
+  isRoot = process.geteuid?.() === 0,
+): VolumeSpace | undefined {
   if (stats.blocks === 0) return undefined
   const unit = stats.frsize || (stats.type === FUSE && fuseUnit(folder)) || stats.bsize
-  return { freeBytes: stats.bavail * unit, totalBytes: stats.blocks * unit }
+  const space = { freeBytes: stats.bavail * unit, totalBytes: stats.blocks * unit }
+  if (!isRoot || !WITH_ROOT_BLOCKS.has(stats.type)) return space
+  const withheld = Math.min(Math.ceil(stats.blocks * WITHHELD.share), WITHHELD.maxBlocks)
+  const blocks = (stats.bfree ?? 0) - withheld
+  return blocks > stats.bavail ? { ...space, writableBytes: blocks * unit } : space
 }
 
 function fuseUnit(folder: string): number | undefined {

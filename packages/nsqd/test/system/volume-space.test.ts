@@ -30,3 +30,9 @@ test('bsize is the unit of other file systems, and where stat fails', () => {
 test('a file system that reports zeros has no known size', () => {
   assert.equal(volumeSpace(FOLDER, { ...VIRTIOFS, blocks: 0, bavail: 0 }), undefined)
 })
+
+test('root may write to the reserved blocks of an ext4 volume that has no others', () => {
+  const ext4 = { type: 0xef53, bsize: 4_096, blocks: 1_000_000, bavail: 0, bfree: 14_096 }
+  assert.equal(volumeSpace(FOLDER, ext4, true)?.writableBytes, 10_000 * 4_096)
+  assert.equal(volumeSpace(FOLDER, ext4, false)?.writableBytes, undefined)
+})

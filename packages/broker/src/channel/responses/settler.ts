@@ -11,6 +11,11 @@ export class Settler {
     this.#onChanged = onChanged
   }
 
+  /** Lets the next message with the same ordering key go, although this one still waits for its dead letter. */
+  releaseKey(sequence: number): void {
+    this.#state.messages.order?.settled(sequence)
+  }
+
   /** Called when a message's dead letter is stored, or the message turns out to be lost. */
   settleDead(sequence: number, isLost: boolean): void {
     this.#state.messages.settle(sequence, isLost ? 'dropped' : 'dead')

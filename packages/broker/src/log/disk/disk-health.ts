@@ -56,13 +56,18 @@ export class DiskHealth {
   /** Frees space if a write failed because the disk is full. Returns whether to retry the write. */
   makeRoomAfter(error: Error | undefined): boolean {
     if (!isFull(error) || !this.#canFreeSpace) return false
+    this.#canFreeSpace = this.makeRoom()
+    return this.#canFreeSpace
+  }
+
+  /** Frees space at once. Returns whether any was freed. */
+  makeRoom(): boolean {
     this.#isMakingRoom = true
     try {
-      this.#canFreeSpace = this.onFull()
+      return this.onFull()
     } finally {
       this.#isMakingRoom = false
     }
-    return this.#canFreeSpace
   }
 
   /** Schedules a probe, even if no write has failed. */

@@ -1,13 +1,16 @@
 // Compaction merges adjacent segments by replacing the first and then deleting the others. A crash in between leaves
-// segments that begin inside the merged one.
+// segments that begin inside the merged one. So does a crash during a split, before the source is truncated.
+
+import path from 'node:path'
 
 import { BATCH_HEADER_BYTES, isBatchCompacted } from '../batch.ts'
 import type { LogFiles } from '../files.ts'
 import { BatchScanner } from '../reading/scan.ts'
+import { Segment } from './segment.ts'
 
 /**
- * Whether the segment that begins at `firstSequence` has been merged into `previous`. Overlap alone is no proof, since
- * damage or a stray file can cause it too: `previous` must come from compaction and pass all its checksums.
+ * Whether the segment that begins at `firstSequence` has nothing live that `previous` lacks. Overlap alone is no proof, since
+ * damage or a stray file can cause it too: one of them must come from compaction, and `previous` must pass all its checksums.
  *
  * @throws file system errors.
  */
@@ -16,12 +19,21 @@ export function isSuperseded(
   firstSequence: number,
   previous: { readonly file: string; readonly endSequence: number },
 ): boolean {
-  if (firstSequence >= previous.endSequence || !isCompacted(files, previous.file)) return false
-  const descriptor = files.open(previous.file, 'read')
+  if (firstSequence >= previous.endSequence) return false
+  const { file } = new Segment(path.dirname(previous.file), firstSequence)
+  const isLeftOver =
+    isCompacted(files, previous.file) ||
+    (isCompacted(files, file) && endIfIntact(files, file) <= previous.endSequence)
+  return isLeftOver && endIfIntact(files, previous.file) < Infinity
+}
+
+/** The sequence number after a segment's last message; Infinity if it is damaged. */
+function endIfIntact(files: LogFiles, file: string): number {
+  const descriptor = files.open(file, 'read')
   try {
     const scanner = new BatchScanner(files, descriptor, { checkFrames: true })
     while (scanner.next());
-    return scanner.isUnbroken
+    return scanner.isUnbroken ? scanner.header.firstSequence + scanner.header.count : Infinity
   } finally {
     files.close(descriptor)
   }

@@ -39,6 +39,8 @@ const NODE = object(
     disk_size_bytes: nullable(integer()),
   },
   {
+    disk_reserve_bytes: integer('The free space below which publishes are refused.'),
+    disk_full: boolean('Whether publishes are refused for lack of disk space.'),
     time_ms: integer("The node's wall clock, in Unix milliseconds."),
     up_ms: integer('The time since its start, on a monotonic clock.'),
     lost_message_count: integer('Messages that could not be read from disk since then.'),

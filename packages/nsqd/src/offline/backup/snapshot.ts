@@ -6,7 +6,7 @@
 // 3. Open the newer segments and note all sizes. No checkpoint is ahead of its log, and a message that a checkpoint
 //    has settled by dead-lettering is in the log of the dead letters. Also note where a segment's padding
 //    begins: what nsqd writes there later is not part of the view.
-// 4. Start again if a topic or channel was created or deleted in the meantime.
+// 4. Start again if a topic or channel was created or deleted in the meantime, or a segment was split.
 
 import fs from 'node:fs'
 import path from 'node:path'
@@ -15,6 +15,7 @@ import {
   decodeName,
   decodeState,
   findPadding,
+  isCompacted,
   isMissing,
   parseSegmentName,
   SCHEDULES_FOLDER,
@@ -101,8 +102,23 @@ export class Snapshot implements Disposable {
     for (const root of roots) this.#copyRootFiles(root)
     return (
       this.#topicsIn(this.#roots()).join() === topics.join() &&
+      !topics.some((topic) => this.#hasMissedSplit(topic)) &&
       topics.every((topic, i) => shapeOf(this.#read(`${topic}/${STATE_FILE}`)) === shapes[i])
     )
+  }
+
+  /** Whether messages may have moved from an open segment to a new one before its size was noted. */
+  #hasMissedSplit(topic: string): boolean {
+    return this.#list(topic).some((name) => {
+      const file = `${topic}/${name}`
+      if (parseSegmentName(name) === undefined || this.#descriptors.has(file)) return false
+      try {
+        return isCompacted(this.#system, path.join(this.#dataPath, file))
+      } catch (error) {
+        if (isMissing(error)) return true
+        throw error
+      }
+    })
   }
 
   /** The node's own topics, and those of each failed node that it has adopted completely. */

@@ -1,3 +1,4 @@
+import { isFull } from '@tsq/broker'
 import type { Metrics, MetricSample } from '@tsq/daemon'
 
 import { NSQ_VERSION } from '../../version.ts'
@@ -30,6 +31,16 @@ export function brokerMetrics(metrics: Metrics, nsqd: MetricsHost): void {
     name: 'nsqd_disk_size_bytes',
     help: 'size of the file system of the data path',
     read: () => nsqd.disk.size ?? [],
+  })
+  metrics.gauge({
+    name: 'nsqd_disk_reserve_bytes',
+    help: 'free space below which publishes are refused',
+    read: () => nsqd.broker.reserve.bytes,
+  })
+  metrics.gauge({
+    name: 'nsqd_disk_full',
+    help: '1 while publishes are refused for lack of disk space',
+    read: () => Number(isFull(nsqd.broker.failure())),
   })
   metrics.gauge({ name: 'nsqd_topics', help: 'topics', read: () => nsqd.broker.size })
   metrics.gauge({

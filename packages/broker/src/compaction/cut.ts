@@ -1,0 +1,139 @@
+import { BATCH_HEADER_BYTES, isBatchCompacted, writeBatchHeader } from '../log/batch.ts'
+import type { OpenFiles } from '../log/disk/open-files.ts'
+import type { Segment } from '../log/disk/segment.ts'
+import { framesBytes } from '../log/memory/tail.ts'
+import { BatchScanner } from '../log/reading/scan.ts'
+import type { LiveMessages } from './live-messages.ts'
+import { visitBatch } from './live-runs.ts'
+
+/** The unit in which file systems typically allocate. */
+export const BLOCK_BYTES = 4_096
+/** A write within one sector is atomic, even in a power cut. */
+const SECTOR_BYTES = 512
+/** The start of a batch header, with all that changes when the batch is shortened: CRC, length and count. */
+const CHANGED_BYTES = 16
+/** Less than a rewrite buffers. */
+const MAX_IN_PLACE_BYTES = 128 * 1024
+
+/** A place at which a segment can be truncated, once the live messages after it are in another file. */
+export interface Cut {
+  /** The first message that is cut off, and its offset in the file. */
+  readonly sequence: number
+  readonly offset: number
+  /** The size of the other file. */
+  readonly liveBytes: number
+  /** Set if the cut is within a batch: where that begins. */
+  readonly batchOffset?: number
+}
+
+/**
+ * Finds the next cut on the way to freeing the most space, copying at most `roomBytes`. It removes either whole batches or a
+ * part of the last one, since each of these takes one atomic write.
+ *
+ * @param mayShorten whether a batch's header may be overwritten.
+ * @throws file system errors, and for damage.
+ */
+export function findCut(
+  open: OpenFiles,
+  segment: Segment,
+  live: LiveMessages,
+  roomBytes: number,
+  mayShorten: boolean,
+): Cut | undefined {
+  let best: Cut | undefined
+  let bestGain = 0
+  let betweenBatches: Cut | undefined
+  for (const cut of cutsFromEnd(open, segment, live)) {
+    const { offset, liveBytes, batchOffset } = cut
+    if (liveBytes > roomBytes || offset === 0) break
+    if (batchOffset === undefined) betweenBatches = cut
+    else if (!mayShorten || (batchOffset % SECTOR_BYTES) + CHANGED_BYTES > SECTOR_BYTES) continue
+    const gain = blocksOf(segment.bytes) - blocksOf(offset) - blocksOf(liveBytes)
+    // As for a rewrite, at most three times as much is copied as is freed.
+    if (gain <= bestGain || 3 * gain < blocksOf(liveBytes)) continue
+    best = betweenBatches ?? cut
+    bestGain = gain
+  }
+  return best
+}
+
+/**
+ * Finds a cut that needs no room at all: the finished batches that follow it can be overwritten with all later live messages.
+ *
+ * @throws as {@link findCut}.
+ */
+export function findCutInPlace(
+  open: OpenFiles,
+  segment: Segment,
+  live: LiveMessages,
+): Cut | undefined {
+  let best: Cut | undefined
+  /** The start of the nearest batch with a live message. */
+  let nextLive = { offset: segment.bytes, liveBytes: 0 }
+  for (const cut of cutsFromEnd(open, segment, live)) {
+    if (cut.liveBytes > MAX_IN_PLACE_BYTES || cut.offset === 0) break
+    if (cut.batchOffset !== undefined) continue
+    if (cut.liveBytes > nextLive.liveBytes) nextLive = cut
+    else if (cut.offset + cut.liveBytes <= nextLive.offset) best = cut
+  }
+  return best
+}
+
+export function blocksOf(bytes: number): number {
+  return Math.ceil(bytes / BLOCK_BYTES)
+}
+
+/** The start of each batch and the end of each run of live messages, last first. */
+function* cutsFromEnd(open: OpenFiles, segment: Segment, live: LiveMessages): Iterable<Cut> {
+  let bytesAfter = 0
+  for (let index = segment.indexEntryCount - 1; index >= 0; index--) {
+    const { firstSequence, endSequence, fromByte, toByte } = segment.blockAt(index)
+    if (index > 0 && live.next(firstSequence) >= endSequence) {
+      yield { sequence: firstSequence, offset: fromByte, liveBytes: bytesAfter }
+      continue
+    }
+    const { descriptor } = open.use(segment.file, 'read')
+    const range = { fromByte, fileBytes: toByte, lowestSequence: firstSequence }
+    const scanner = new BatchScanner(open.files, descriptor, { checkFrames: true, ...range })
+    const found: [place: Omit<Cut, 'liveBytes'>, bytesBefore: number][] = []
+    let bytes = 0
+    while (scanner.next() && scanner.isUnbroken) {
+      const batchOffset = scanner.offset
+      const toFileOffset = batchOffset + BATCH_HEADER_BYTES - scanner.frames().byteOffset
+      found.push([{ sequence: scanner.header.firstSequence, offset: batchOffset }, bytes])
+      visitBatch(scanner, live, {
+        live(run, frames) {
+          bytes += BATCH_HEADER_BYTES + frames.length
+          const offset = toFileOffset + frames.byteOffset + frames.length
+          const sequence = run.firstSequence + run.count
+          if (offset < scanner.validEnd) found.push([{ sequence, offset, batchOffset }, bytes])
+        },
+      })
+    }
+    if (!scanner.isUnbroken) throw new Error(`corrupt data in bytes ${fromByte}-${toByte}`)
+    bytesAfter += bytes
+    for (const [place, bytesBefore] of found.toReversed()) {
+      yield { ...place, liveBytes: bytesAfter - bytesBefore }
+    }
+  }
+}
+
+/** Overwrites the header of a batch, so that it ends before `sequence`. @throws file system errors. */
+export function shortenBatch(
+  open: OpenFiles,
+  segment: Segment,
+  batchOffset: number,
+  sequence: number,
+): void {
+  const { files } = open
+  const { descriptor } = open.use(segment.file, 'update')
+  const scanner = new BatchScanner(files, descriptor, { checkFrames: true, fromByte: batchOffset })
+  if (!scanner.next() || !scanner.isUnbroken) throw new Error(`corrupt data at byte ${batchOffset}`)
+  const kept = { ...scanner.header, count: sequence - scanner.header.firstSequence }
+  const frames = scanner.frames().subarray(0, framesBytes(scanner.frames(), 0, kept.count))
+  const header = Buffer.alloc(BATCH_HEADER_BYTES)
+  files.read(descriptor, header, header.length, batchOffset)
+  writeBatchHeader(header, 0, frames, kept, kept.skipped, isBatchCompacted(header))
+  if (files.writevAt!(descriptor, [header.subarray(0, CHANGED_BYTES)], batchOffset) < CHANGED_BYTES)
+    throw new Error(`short write at byte ${batchOffset}`)
+}

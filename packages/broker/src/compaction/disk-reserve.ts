@@ -1,0 +1,181 @@
+// Hot: `admit` runs for every publish. See docs/dev/adr/0038-disk-reserve.md.
+
+import type { LogContext } from '../log/context.ts'
+import { writableBytesOf } from '../log/files.ts'
+import type { Logger } from '../logger.ts'
+import type { BrokerOptions } from '../options.ts'
+import { PublishFailure } from '../publishing/outcomes.ts'
+import type { Compactor } from './compactor.ts'
+
+const MIB = 1024 * 1024
+/** The default reserve is this share of the capacity, which is the free space plus the size of the logs. */
+const DEFAULT_SHARE = 1 / 16
+const MAX_DEFAULT_BYTES = 128 * MIB
+/** A segment is sealed at this share of the capacity, so that its dead letters fit into the reserve until it is deleted. */
+const SEGMENT_SHARE = 1 / 32
+const MIN_SEGMENT_BYTES = MIB / 4
+/** Free space is measured after this share of the reserve has been admitted. A full disk must regain as much to recover. */
+const MARGIN_SHARE = 1 / 8
+const MAX_MARGIN_BYTES = 16 * MIB
+const POLL_MS = 1_000
+
+/** The share of the reserve that each kind of write leaves free. Checkpoints and compaction may use all of it. */
+export const FOR_PUBLISH = 1
+export const FOR_DEAD_LETTERS = 1 / 2
+/** A returned message replaces its larger dead letter, so it must fit when dead letters no longer do. */
+export const FOR_RETURN = 1 / 4
+
+/** Refuses writes before the disk is full, since consumers need space in order to free any. */
+export class DiskReserve {
+  /** Set from a refusal until there is room again. Its code is `ENOSPC`. */
+  failure: Error | undefined
+  /** The size of the reserve; 0 if it is off, or the file system does not report its free space. */
+  bytes = 0
+  readonly #options: BrokerOptions
+  readonly #context: LogContext
+  readonly #compactor: Compactor
+  readonly #logger: Logger
+  /** As last measured, less what has been admitted. */
+  #freeBytes = Infinity
+  #bytesUntilMeasured = 0
+  /** The largest write refused since the last poll. */
+  #refusedBytes = 0
+  #cancelPoll: (() => void) | undefined
+  #isClosed = false
+
+  constructor(options: BrokerOptions, context: LogContext, compactor: Compactor, logger: Logger) {
+    this.#options = options
+    this.#context = context
+    this.#compactor = compactor
+    this.#logger = logger
+  }
+
+  /** Must be called once the logs are open. */
+  start(): void {
+    this.#measure()
+    if (this.bytes > 0 && this.bytes < this.#options.diskReserve) {
+      this.#logger.warn(
+        `DISK: --disk-reserve exceeds half of the volume, using ${inMegabytes(this.bytes)}`,
+      )
+    }
+    this.check()
+  }
+
+  /**
+   * Accounts for a message that is about to be appended to a log. Compacts and deletes history if that makes it fit.
+   *
+   * @param share of the reserve that must stay free.
+   * @throws {PublishFailure}
+   */
+  admit(bytes: number, share: number): void {
+    if (bytes > this.#bytesUntilMeasured || this.#freeBytes - bytes < this.bytes * share) {
+      // A return is in the middle of reading a segment, which compaction would replace.
+      const mayFree = this.failure === undefined && share !== FOR_RETURN
+      if (!this.#hasRoom(bytes, share, mayFree)) {
+        this.#refusedBytes = Math.max(this.#refusedBytes, bytes)
+        const cause = this.#fail()
+        throw new PublishFailure(cause.message, { cause })
+      }
+    }
+    this.charge(bytes)
+  }
+
+  /** Accounts for a message that cannot be refused. */
+  charge(bytes: number): void {
+    this.#freeBytes -= bytes
+    this.#bytesUntilMeasured -= bytes
+  }
+
+  /** Notices the space taken without {@link admit}: by partitions, adopted logs and other programs. */
+  check(): void {
+    if (this.failure === undefined && !this.#hasRoom(0, FOR_PUBLISH, true)) this.#fail()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#cancelPoll?.()
+  }
+
+  get #marginBytes(): number {
+    return Math.min(this.bytes * MARGIN_SHARE, MAX_MARGIN_BYTES)
+  }
+
+  get #logBytes(): number {
+    return this.#compactor.topics.reduce((sum, { log }) => sum + log.diskBytes, 0)
+  }
+
+  #hasRoom(bytes: number, share: number, mayFree: boolean): boolean {
+    const { clock, disk } = this.#context
+    const endMs = clock.now() + POLL_MS
+    this.#measure()
+    while (this.#freeBytes - bytes < this.bytes * share) {
+      if (!mayFree || clock.now() > endMs) return false
+      const capacity = this.#freeBytes + this.#logBytes
+      const hasFreed = disk.makeRoom()
+      this.#measure()
+      if (!hasFreed) return this.#freeBytes - bytes >= this.bytes * share
+      // Some file systems report freed blocks late, which must not cost more history.
+      this.#freeBytes = Math.max(this.#freeBytes, capacity - this.#logBytes)
+    }
+    return true
+  }
+
+  #measure(): void {
+    const { dataPath, diskReserve, maxBytesPerFile } = this.#options
+    const space = diskReserve === 0 ? undefined : this.#context.openFiles.files.space?.(dataPath)
+    this.#freeBytes = writableBytesOf(space)
+    if (space === undefined) {
+      this.bytes = 0
+      this.#bytesUntilMeasured = MAX_MARGIN_BYTES
+      return
+    }
+    const capacity = this.#freeBytes + this.#logBytes
+    this.bytes = Math.floor(
+      diskReserve > 0
+        ? Math.min(diskReserve, space.totalBytes / 2)
+        : Math.min(capacity * DEFAULT_SHARE, MAX_DEFAULT_BYTES),
+    )
+    this.#bytesUntilMeasured = this.#marginBytes
+    const segmentBytes = Math.max(capacity * SEGMENT_SHARE, MIN_SEGMENT_BYTES)
+    for (const { log } of this.#compactor.topics) {
+      this.#freeBytes -= log.unwrittenBytes
+      const activeBytes = log.segments!.active?.bytes ?? 0
+      if (segmentBytes < maxBytesPerFile && activeBytes >= segmentBytes) log.seal()
+    }
+  }
+
+  #fail(): Error {
+    if (this.failure !== undefined) return this.failure
+    const text = 'ENOSPC: no space left on device outside --disk-reserve'
+    this.failure = Object.assign(new Error(text), { code: 'ENOSPC' })
+    const [free, reserve] = [this.#freeBytes, this.bytes].map(inMegabytes)
+    this.#logger.error(
+      `DISK: full, refusing publishes until consumers free space (${free} free, --disk-reserve is ${reserve})`,
+    )
+    this.#pollLater()
+    return this.failure
+  }
+
+  #pollLater(): void {
+    if (this.#isClosed) return
+    this.#cancelPoll = this.#context.clock.after(POLL_MS, () => {
+      try {
+        this.#poll()
+      } finally {
+        if (this.failure !== undefined) this.#pollLater()
+      }
+    })
+  }
+
+  #poll(): void {
+    const wantedBytes = Math.max(this.#marginBytes, Math.min(this.#refusedBytes, this.bytes))
+    this.#refusedBytes = 0
+    if (!this.#hasRoom(wantedBytes, FOR_PUBLISH, true)) return
+    this.failure = undefined
+    this.#logger.info(`DISK: ${inMegabytes(this.#freeBytes)} free, accepting publishes again`)
+  }
+}
+
+function inMegabytes(bytes: number): string {
+  return `${(Math.max(bytes, 0) / MIB).toFixed(1)} MiB`
+}

@@ -1,0 +1,112 @@
+import path from 'node:path'
+
+import type { LogContext } from '../log/context.ts'
+import { isFull } from '../log/disk/disk-health.ts'
+import type { Segment } from '../log/disk/segment.ts'
+import { writableBytesOf } from '../log/files.ts'
+import type { CompactedPart } from './compacted-part.ts'
+import { findCut, findCutInPlace } from './cut.ts'
+import type { LiveMessages } from './live-messages.ts'
+import { Rewrite } from './rewrite.ts'
+import { ENOUGH_BYTES, SpareIndexes } from './spare-indexes.ts'
+import type { Task } from './task.ts'
+
+/** With more room, moving messages in place gains nothing that a split could not. */
+const NO_ROOM_BYTES = 32 * 1024
+
+/** Frees a segment's space at once. Without room for a rewrite it cuts off the end, which makes room to cut off more. */
+export class Shrink {
+  readonly #topic: CompactedPart
+  readonly #context: LogContext
+  readonly #live: LiveMessages
+  readonly #spare: SpareIndexes
+  /** Whether a cut may move live messages. */
+  readonly #mayMove: boolean
+  /** What is left of the segment, and about how much of that is live. */
+  #head: Segment
+  #liveBytes: number
+  /** The size of the last copy that was tried. */
+  #triedBytes = 0
+  /** Lowered when a copy does not fit, since the reported space is not exact and ignores quotas. */
+  #maxBytes = Infinity
+
+  /** @throws file system errors. */
+  constructor(
+    topic: CompactedPart,
+    context: LogContext,
+    segment: Segment,
+    liveBytes: number,
+    live: LiveMessages,
+  ) {
+    this.#topic = topic
+    this.#context = context
+    this.#head = segment
+    this.#liveBytes = liveBytes
+    this.#live = live
+    this.#mayMove = context.disk.isRoomWanted && !topic.traits.spillsToMemory
+    const needsIndexes = this.#mayMove && this.#freeBytes < ENOUGH_BYTES
+    this.#spare = new SpareIndexes(
+      context.openFiles.files,
+      needsIndexes ? topic.log.segments!.list : [],
+    )
+  }
+
+  /** Must run without pauses. @throws file system errors. */
+  *run(): Task<void> {
+    try {
+      while (!this.#head.isRemoved) {
+        try {
+          if (!(yield* this.#step())) return
+        } catch (error) {
+          if (!isFull(error as Error) || this.#triedBytes === 0) throw error
+          this.#maxBytes = Math.floor(this.#triedBytes / 2)
+        }
+      }
+    } finally {
+      this.#spare.close()
+    }
+  }
+
+  /** Returns whether another step may free more. */
+  *#step(): Task<boolean> {
+    const { openFiles } = this.#context
+    const [head, live, spare] = [this.#head, this.#live, this.#spare]
+    const roomBytes = Math.min(this.#roomBytes, this.#maxBytes)
+    if (this.#liveBytes <= roomBytes) {
+      this.#triedBytes = this.#liveBytes
+      yield* this.#rewrite().run(spare)
+      return false
+    }
+    this.#triedBytes = 0
+    // Channels count the deferred messages ahead of them, which a cut does not read.
+    if (head.endSequence > live.cursor && head.deferredBatches > 0) return false
+    const mayOverwrite = this.#mayMove && openFiles.files.writevAt !== undefined
+    const cut = findCut(openFiles, head, live, this.#mayMove ? roomBytes : 0, mayOverwrite)
+    if (cut === undefined) {
+      const isLastResort = mayOverwrite && roomBytes < NO_ROOM_BYTES
+      const inPlace = isLastResort ? findCutInPlace(openFiles, head, live) : undefined
+      if (inPlace === undefined) return false
+      this.#head = yield* this.#rewrite().moveInPlace(inPlace, spare)
+    } else {
+      this.#triedBytes = cut.liveBytes
+      this.#head = yield* this.#rewrite(cut.sequence).split(cut, spare)
+      this.#liveBytes = Math.max(this.#liveBytes - cut.liveBytes, 0)
+    }
+    this.#maxBytes = Infinity
+    return true
+  }
+
+  #rewrite(from?: number): Rewrite {
+    return new Rewrite(this.#topic, this.#context, [this.#head], this.#live, true, from)
+  }
+
+  get #roomBytes(): number {
+    const bytes = this.#freeBytes + this.#spare.bytes
+    // A disk that reports no space may still take a little.
+    return bytes <= 0 || this.#topic.traits.spillsToMemory ? bytes + ENOUGH_BYTES : bytes
+  }
+
+  get #freeBytes(): number {
+    return writableBytesOf(this.#context.openFiles.files.space?.(path.dirname(this.#head.file)))
+  }
+}

@@ -1,0 +1,63 @@
+import { ManualClock } from '../../src/in-memory/manual-clock.ts'
+import type { DiskSpace } from '../../src/log/files.ts'
+import { noSpace } from '../support/faulty-files.ts'
+import { DATA_PATH } from '../support/manual-broker.ts'
+import { RecordingFiles } from '../support/recording-files.ts'
+import { StoredFile, StoredFolder, type StoredNode } from '../support/stored-nodes.ts'
+
+const BLOCK_BYTES = 4_096
+
+/** A disk of a given size that allocates whole blocks, and can show what a crash would leave. */
+export class FiniteDisk extends RecordingFiles {
+  readonly totalBytes: number
+  /** Taken by another program. */
+  foreignBytes = 0
+  /** How many writes did not fit. */
+  refusals = 0
+  readonly #root: StoredFolder
+
+  constructor(totalBytes: number) {
+    const root = new StoredFolder()
+    super(new ManualClock(), { writesBeforeReplacing: true, blockBytes: BLOCK_BYTES }, root)
+    this.#root = root
+    this.totalBytes = totalBytes
+    this.makeFolder(DATA_PATH)
+    this.syncFolder('/')
+  }
+
+  space(): DiskSpace {
+    const { totalBytes, foreignBytes } = this
+    return { freeBytes: totalBytes - foreignBytes - usedBytes(this.#root), totalBytes }
+  }
+
+  /** Another program takes every free byte. */
+  fillUp(): void {
+    this.foreignBytes += this.space().freeBytes
+  }
+
+  override writev(descriptor: number, buffers: readonly Uint8Array[]): number {
+    this.#allocate(descriptor, buffers, this.size(descriptor))
+    return super.writev(descriptor, buffers)
+  }
+
+  override writevAt(descriptor: number, buffers: readonly Uint8Array[], position: number): number {
+    this.#allocate(descriptor, buffers, position)
+    return super.writevAt(descriptor, buffers, position)
+  }
+
+  #allocate(descriptor: number, buffers: readonly Uint8Array[], position: number): void {
+    const end = buffers.reduce((sum, { length }) => sum + length, position)
+    if (roundUp(end) - roundUp(this.size(descriptor)) <= this.space().freeBytes) return
+    this.refusals += 1
+    throw noSpace()
+  }
+}
+
+function roundUp(bytes: number): number {
+  return Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES
+}
+
+function usedBytes(node: StoredNode): number {
+  if (node instanceof StoredFile) return roundUp(node.content.length)
+  return [...node.entries.values()].reduce((sum, entry) => sum + usedBytes(entry), 0)
+}
