@@ -100,8 +100,13 @@ export class Listeners {
     return { fast: total('fast'), standard: total('standard') }
   }
 
-  async close(): Promise<void> {
-    await Promise.all([this.tcp?.close(), this.http?.close(), this.https?.close()])
+  /** @param answered once this resolves, connections get a limited time to close. */
+  async close(answered: Promise<void>): Promise<void> {
+    await Promise.all([
+      this.tcp?.close(answered),
+      this.http?.close(answered),
+      this.https?.close(answered),
+    ])
   }
 }
 

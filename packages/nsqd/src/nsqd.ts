@@ -40,6 +40,7 @@ import { observeCollections } from './stats/memory.ts'
 import type { StatsSource } from './stats/snapshot.ts'
 import type { Statsd } from './stats/statsd.ts'
 import { expandPrefix } from './stats/statsd-lines.ts'
+import { finishPublishes, hasPendingPublishes } from './session/pending-publishes.ts'
 import { type Sessions, sessionsFor } from './session/sessions.ts'
 import { StreamTransport } from './tcp/stream-transport.ts'
 import { type Certificates, loadCertificates, watchCertificates } from './tls/certificates.ts'
@@ -159,6 +160,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   async #shutDown(): Promise<void> {
     // 1. Running handlers finish and other nodes take over the shards, while clients are still served.
     const coordinator = this.replication?.coordinator
+    const graceEndMs = this.broker.clock.now() + this.options.shutdownGraceMs
     await waitOutGrace(this.broker, this.options.shutdownGraceMs, coordinator?.shards)
     if (coordinator !== undefined) await coordinator.handOver()
     await this.schedules.close()
@@ -171,7 +173,8 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.replication?.beginStop()
     // 3. No new connections. Commands that were read are committed and answered.
     this.broker.turn.run()
-    await Promise.all([this.#listeners.close(), this.#statsd?.close(), left])
+    const answered = finishPublishes(this.broker, this.#sessions, graceEndMs)
+    await Promise.all([this.#listeners.close(answered), this.#statsd?.close(), left])
     this.#lookupClient.close()
     this.#authClient.close()
     this.access.close()
@@ -382,8 +385,10 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     return this.#closing !== undefined
   }
 
-  /** How long {@link close} would now wait for consumers at most. */
+  /** How long {@link close} would now wait for consumers and publishes at most. */
   get closeGraceMs(): number {
-    return runningHandlers(allParts(this.broker)) > 0 ? this.options.shutdownGraceMs : 0
+    const waits =
+      runningHandlers(allParts(this.broker)) > 0 || hasPendingPublishes(this.broker, this.#sessions)
+    return waits ? this.options.shutdownGraceMs : 0
   }
 }

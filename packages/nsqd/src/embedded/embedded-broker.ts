@@ -21,6 +21,7 @@ import { memoryBytes } from '../system/memory.ts'
 import { NodeFiles } from '../system/node-files.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../options/options.ts'
 import { type Configured, readConfigured, ScheduleService } from '../schedules/service.ts'
+import { finishPublishes } from '../session/pending-publishes.ts'
 import { type Sessions, sessionsFor } from '../session/sessions.ts'
 import { stayAlive, SystemClock } from '../system/system-clock.ts'
 import { StreamTransport } from '../tcp/stream-transport.ts'
@@ -44,6 +45,7 @@ export class EmbeddedBroker implements AsyncDisposable {
   readonly #sessions: Sessions
   readonly #schedules: ScheduleService
   readonly #lock: DataPathLock | undefined
+  readonly #graceMs: number
   readonly #startedAt = new Date()
   /** Admin requests in progress. */
   readonly #requests = new Set<Promise<unknown>>()
@@ -63,6 +65,7 @@ export class EmbeddedBroker implements AsyncDisposable {
     const { files, clock, lock, configured } = context
     this.address = lock === undefined ? 'broker in memory' : `broker at ${lock.path}`
     this.#lock = lock
+    this.#graceMs = options.shutdownGraceMs
     this.#broker = new Broker(
       { ...options, prefersNear: false },
       { files, clock, random: Math.random, logger, memoryBytes: memoryBytes() },
@@ -142,7 +145,8 @@ export class EmbeddedBroker implements AsyncDisposable {
     if (this.#requests.size > 0) await Promise.allSettled(this.#requests)
     await stayAlive(this.#schedules.close())
     this.#broker.turn.run()
-    await this.#sessions.close()
+    const endMs = this.#broker.clock.now() + this.#graceMs
+    await stayAlive(this.#sessions.close(finishPublishes(this.#broker, this.#sessions, endMs)))
     await this.#broker.close()
     await this.#lock?.release()
   }

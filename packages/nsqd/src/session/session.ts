@@ -52,6 +52,8 @@ const MAX_UNREAD_BYTES = 1024 * 1024
 const MAX_TURN_BYTES = 1024 * 1024
 /** How long a peer may take to read a fatal error and close the connection. */
 const LINGER_MS = 1_000
+/** How long a fatal error waits behind the responses to earlier publishes. */
+const MAX_REPLY_WAIT_MS = 60_000
 
 /** What sessions need from their nsqd. */
 export interface SessionHost {
@@ -331,6 +333,10 @@ export class Session
     return isOpen && this.#outbox.frameBytes < MAX_TURN_BYTES && !this.#outbox.isPushedBack()
   }
 
+  get hasPendingReplies(): boolean {
+    return this.#outbox.hasReplies
+  }
+
   send(frames: Uint8Array, lender: Lender | undefined): void {
     this.#outbox.push(frames, lender)
     this.#changed()
@@ -368,8 +374,11 @@ export class Session
       case 'upgrading':
         this.#beginUpgrade()
         break
-      case 'ending':
       case 'failed':
+        this.#destroyAfter(LINGER_MS)
+        this.#transport.end()
+        break
+      case 'ending':
         this.#transport.end()
         break
       case 'open':
@@ -454,10 +463,14 @@ export class Session
     this.#transport.discardInput()
     if (frame !== undefined) this.#outbox.reply(frame)
     this.#leave()
-    this.flush()
     this.#heartbeat.stop()
+    this.#destroyAfter(MAX_REPLY_WAIT_MS)
+    this.flush()
+  }
+
+  #destroyAfter(ms: number): void {
     this.#cancelTimer()
-    this.#cancelTimer = this.#host.clock.after(LINGER_MS, () => this.#transport.destroy())
+    this.#cancelTimer = this.#host.clock.after(ms, () => this.#transport.destroy())
   }
 
   /** The client sends no more commands: removes it from its channel and from statistics. */
@@ -481,6 +494,11 @@ export class Session
   end(): void {
     if (this.#phase !== 'failed') this.#phase = 'ending'
     this.subscriber.readyCount = 0
+    // A further publish would be stored without a response. A consumer's last responses still count.
+    if (this.state === 'init' || this.#outbox.hasReplies) {
+      this.#reader.stop()
+      this.#transport.discardInput()
+    }
     this.flush()
   }
 

@@ -51,9 +51,14 @@ export class Sessions implements Iterable<Session> {
     return session
   }
 
-  /** Sends the outstanding responses and closes every session. The caller must keep the process alive until then. */
-  async close(): Promise<void> {
+  /**
+   * Sends the outstanding responses and closes every session. The caller must keep the process alive until then.
+   *
+   * @param answered resolves when no response is worth waiting for any longer.
+   */
+  async close(answered?: Promise<void>): Promise<void> {
     for (const session of this.#open) session.end()
+    if (answered !== undefined) await answered
     if (this.#open.size > 0) await this.#emptied()
     for (const session of this.#open) session.close()
   }

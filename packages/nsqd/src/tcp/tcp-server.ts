@@ -64,9 +64,9 @@ export class TcpServer {
   }
 
   /** Stops accepting, answers the commands already read and closes every connection. */
-  async close(): Promise<void> {
+  async close(answered?: Promise<void>): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    await this.#sessions.close()
+    await this.#sessions.close(answered)
     await closed
   }
 }

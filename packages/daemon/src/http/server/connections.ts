@@ -110,16 +110,18 @@ export class Connections {
   }
 
   /** Stops listening and closes idle connections at once, the others after the time limit. */
-  async close(timers: Timers, timeoutMs: number): Promise<void> {
-    const cancelDeadline = timers.after(timeoutMs, () => {
-      for (const { socket } of this.#open) socket.destroy()
-    })
-    await new Promise<void>((resolve) => {
+  async close(timers: Timers, timeoutMs: number, after?: Promise<void>): Promise<void> {
+    const closed = new Promise<void>((resolve) => {
       this.#server.close(() => resolve())
       this.#server.closeIdleConnections()
       // Node treats only connections that had a request as idle.
       for (const { isUsed, socket } of this.#open) if (!isUsed) socket.destroy()
     })
+    if (after !== undefined) await after
+    const cancelDeadline = timers.after(timeoutMs, () => {
+      for (const { socket } of this.#open) socket.destroy()
+    })
+    await closed
     cancelDeadline()
   }
 }

@@ -154,10 +154,18 @@ export class HttpServer implements AsyncDisposable {
     this.#server.emit('connection', stream)
   }
 
-  /** Stops accepting, closes idle connections, and waits a limited time for requests in progress. Idempotent. */
-  close(): Promise<void> {
+  /**
+   * Stops accepting, closes idle connections, and waits a limited time for requests in progress. Idempotent.
+   *
+   * @param after that time begins when this resolves.
+   */
+  close(after?: Promise<void>): Promise<void> {
     this.#fastPath?.close()
-    return (this.#closing ??= this.#connections.close(this.#closeTimers, this.#closeTimeoutMs))
+    return (this.#closing ??= this.#connections.close(
+      this.#closeTimers,
+      this.#closeTimeoutMs,
+      after,
+    ))
   }
 
   [Symbol.asyncDispose](): Promise<void> {
