@@ -68,7 +68,9 @@ function settingsText(): string {
         '- With `when_full=refuse`, publishes to the whole topic fail while one channel is at `max_depth`: `E_PUB_FAILED` over TCP, ' +
           '503 `TOPIC_FULL` over HTTP. The limit is checked once per turn of the event loop and a batch is accepted whole, so it can be exceeded slightly.',
         '- With `drop_oldest` or `drop_largest`, only the full channel loses messages. Deferred messages are kept and do not count.',
-        '- `drop_largest` drops the oldest messages of the `fair_by` or `order_by` key that has the most waiting. Without keys, and while the topic is paused, it is the same as `drop_oldest`.',
+        '- `drop_largest` drops the oldest messages of the `fair_by` or `order_by` key that uses most of the limit, in messages or bytes. Without keys it is the same as `drop_oldest`.',
+        '- `drop_largest` drops nothing until it knows the keys. A topic that is paused or has no channel keeps everything, and the limit applies afterwards. If the key index fills before `max_depth` is reached, publishes are refused at `max_depth`.',
+        '- A return of dead letters to a channel that drops stops at `max_depth`, and keeps the rest.',
         '- Messages in flight do not count. The backlog of a paused topic counts for each of its channels, and a topic without channels counts as one channel.',
         '- Ephemeral channels always drop the oldest, at `--mem-queue-size` or `max_depth`, whichever is less. A limit in bytes does not apply to ephemeral topics.',
       ].join('\n'),

@@ -376,7 +376,7 @@ export interface PeekResult {
 
 /** Selects dead letters; all by default. */
 export interface DeadChoice {
-  /** `requeued`, `rejected`, `timed out` or `connection lost` */
+  /** `requeued`, `rejected`, `timed out`, `connection lost` or `expired` */
   readonly why?: string
   /** A value in the body: `json:/customer/id=c7` */
   readonly where?: string

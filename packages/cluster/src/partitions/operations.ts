@@ -53,6 +53,7 @@ export class Operations {
     const { catalog, clock, quorumTimeoutMs, signal } = this.#context
     const before = catalog.get(name)?.layout
     const values = change.kind === 'set' ? change.values : {}
+    this.#checkSupported(values)
     const isPartitioning = before === undefined && Boolean(values['partitions'])
     if (before !== undefined && values['partitions']) {
       const isOther =
@@ -82,6 +83,14 @@ export class Operations {
     )
   }
 
+  /** An older node would drop the expired messages, and may apply no further settings of a topic with one that it does not know. */
+  #checkSupported(values: Partitioning['values']): void {
+    if (!Object.hasOwn(values, 'when_expired')) return
+    const nodes = this.#context.peers.lacking('when_expired').join(', ')
+    if (nodes === '') return
+    throw new ChangeRefused(`when_expired: upgrade every nsqd first; too old: ${nodes}`)
+  }
+
   #newRequestId(): string {
     return Math.floor(this.#context.random() * 2 ** 52).toString(36)
   }
@@ -95,11 +104,10 @@ export class Operations {
       const nodes = old.map(({ node }) => node).join(', ')
       throw new ChangeRefused(`partitions: upgrade every nsqd first; too old: ${nodes}`)
     }
-    return {
-      ...(await placement(this.#context)),
-      values,
-      local: this.#context.topics.describe(name),
-    }
+    const placed = await placement(this.#context)
+    const local = this.#context.topics.describe(name)
+    for (const { settings } of [local, ...local.channels]) this.#checkSupported(settings)
+    return { ...placed, values, local }
   }
 
   /** @param formerShards those of a topic that may have just been deleted. */

@@ -290,7 +290,7 @@ export class Admin implements Disposable {
     )
   }
 
-  /** Republishes the selected dead letters to this channel only. */
+  /** Republishes the selected dead letters to this channel only. Keeps those that would make it drop messages at `max_depth`. */
   returnDeadLetters(
     topic: string,
     channel: string,

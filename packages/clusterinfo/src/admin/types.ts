@@ -180,7 +180,7 @@ export interface DeadLetterFilter {
   readonly ids?: readonly string[] | undefined
   /** A value in the JSON body: `json:/customer/id=c7`. */
   readonly where?: string | undefined
-  /** How the last delivery failed: `requeued`, `rejected`, `timed out` or `connection lost`. */
+  /** Why it was dead-lettered: `requeued`, `rejected`, `timed out`, `connection lost` or `expired`. */
   readonly why?: string | undefined
   /** Only on this nsqd, named as in results. */
   readonly node?: string | undefined
@@ -235,6 +235,8 @@ export interface SettledDeadLetters {
   readonly count: number
   /** How many matching dead letters remain. */
   readonly left: number
+  /** Set if some were not returned because the channel is at its `max_depth`. */
+  readonly isFull?: true
 }
 
 /** What has become of a message in one channel. */

@@ -56,6 +56,7 @@ describe('a dead letter', () => {
   it('reports how many were returned and how many remain', () => {
     assert.equal(outcomeText(12, 0), 'Returned 12.')
     assert.equal(outcomeText(12, 3), 'Returned 12. 3 remain or have failed again.')
+    assert.equal(outcomeText(0, 3), 'Returned none. 3 remain.')
     assert.equal(outcomeText(0, 0), 'Returned none: they were already returned or dropped.')
   })
 })

@@ -18,7 +18,7 @@ import {
 } from './nodes.ts'
 
 const group = 'Selection'
-const WHY = '"requeued", "rejected", "timed out" or "connection lost"'
+const WHY = '"requeued", "rejected", "timed out", "connection lost" or "expired"'
 const SHOWN_CHARACTERS = 60
 const MAX_JSON_BODY_BYTES = 1 << 20
 
@@ -38,7 +38,7 @@ const selectors = {
       flag: 'why',
       default: '',
       group,
-      doc: `only dead letters whose last delivery ended as ${WHY}`,
+      doc: `only dead letters with the reason ${WHY}`,
       check: (value) => (value === '' || parseFailure(value) ? undefined : `must be ${WHY}`),
     }),
   ),
@@ -142,7 +142,8 @@ function linesOfLetter({ id, headers, body }: DeadLetter): string[] {
   const whole = body.toString()
   const shown = whole.length > SHOWN_CHARACTERS ? `${whole.slice(0, SHOWN_CHARACTERS)}…` : whole
   const errorLines = error === '' ? [] : error.split(/\r?\n/).map((line) => `    ${line}`)
-  return [`  ${id}  ${at}  ${by}  ${why} at delivery ${attempts}  ${shown}`, ...errorLines]
+  const cause = why === 'expired' ? why : `${by}  ${why} at delivery ${attempts}`
+  return [`  ${id}  ${at}  ${cause}  ${shown}`, ...errorLines]
 }
 
 function jsonOf({ body, ...letter }: DeadLetter): object {

@@ -137,3 +137,14 @@ test('tsq cancel removes a message, and reports the channels for which it is too
     'tsq cancel: no nsqd has message 0123456789abcdef',
   ])
 })
+
+test('tsq dead return keeps the dead letters that do not fit, and says so', async (t) => {
+  const nsqd = await startNsqd(t)
+  await makeDeadLetters(nsqd, ['1', '2', '3'])
+  nsqd.broker.find('orders')!.changeSettings({ max_depth: 2, when_full: 'drop_oldest' })
+  const [, output] = await run(nsqd, 'dead return', '--yes', 'orders', 'billing')
+  assert.match(output, /2 messages returned, 1 left/)
+  assert.match(output, /orders\/billing is at its max_depth/)
+  const again = await post(nsqd, '/dead/return?topic=orders&channel=billing')
+  assert.deepEqual(JSON.parse(again), { returned: 0, left: 1, full: true })
+})

@@ -5,6 +5,7 @@ import { MemoryBroker } from '../../support/memory-broker.ts'
 import {
   body,
   deliveryOf,
+  drain,
   finish,
   nameOf,
   ORDER,
@@ -153,4 +154,17 @@ test('a queue of due messages is delivered without further timers', () => {
     assert.equal(received(broker, consumer), name)
     finish(consumer, name)
   }
+})
+
+test('a delayed publish that came due during a pause precedes a later single-channel message', () => {
+  const broker = orderedBroker()
+  broker.t.setPaused(true)
+  publishLater(broker, 'x1', 100)
+  broker.advance(1_000)
+  broker.t.intake.publishFor(broker.c.name, Buffer.from(body('x2')), false)
+  publish(broker, 'x3')
+  broker.t.setPaused(false)
+  // The channel's turn comes before the overdue timer.
+  broker.c.dispatch()
+  assert.equal(drain(broker), 'x1 x2 x3')
 })

@@ -1,6 +1,12 @@
 // Hot: the leader's side of forwarding.
 
-import { type AckWaiter, PublishFailure, TopicFull, type TopicPart } from '@tsq/broker'
+import {
+  type AckWaiter,
+  checkRoomToReturn,
+  PublishFailure,
+  TopicFull,
+  type TopicPart,
+} from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
 import { type Refusal, REFUSALS, type Target } from '../peers/messages.ts'
@@ -48,7 +54,7 @@ export async function appendBatch(
       if (result === DUPLICATE && reader.kind !== KIND.withdrawn) {
         if (part === undefined) throw new PublishFailure(OUTDATED)
         const next = part.endSequence
-        const from = publish(part.intake, target, batch, reader)
+        const from = publish(part, target, batch, reader)
         if (from === undefined) result = NOT_FOUND
         else if (from < (awaited.get(part) ?? Infinity)) awaited.set(part, from)
         if (part.endSequence > next) result = next
@@ -75,17 +81,19 @@ export async function appendBatch(
 
 /** Returns the first message to wait for; undefined for a probe that found nothing. */
 function publish(
-  intake: Intake,
-  { channel }: Target,
+  part: TopicPart,
+  { channel, isReturn }: Target,
   batch: Buffer,
   message: BatchReader,
 ): number | undefined {
+  const { intake } = part
   const { kind, start, end, delayMs } = message
   if (kind === KIND.plainProbe || kind === KIND.probeWithHeaders) {
     return intake.findDuplicate(batch, start, end, kind === KIND.probeWithHeaders)
   }
   const hasHeaders = kind === KIND.withHeaders
   if (channel !== undefined) {
+    if (isReturn === true) checkRoomToReturn(part, channel, end - start)
     return intake.publishFor(channel, batch.subarray(start, end), hasHeaders)
   }
   return hasHeaders

@@ -1,7 +1,7 @@
 // Hot: every message of a partitioned topic is written to a batch, and read from it by the leader.
 //
 // batch    => (target message*)*
-// target   => kind(uint8 = 1) size(uint32) JSON { topic, generation, channel?, extraDelayMs? }
+// target   => kind(uint8 = 1) size(uint32) JSON { topic, generation, channel?, extraDelayMs?, isReturn? }
 // message  => kind(uint8) size(uint32) sender(uint32) delay(uint32, ms) bytes
 // response => (result(float64) idPrefix(uint32))* JSON [ refusal ]
 //

@@ -32,7 +32,7 @@ export interface Routes {
   readonly isClosed: boolean
   readonly refusal: string | undefined
   readonly target: Buffer
-  targetFor(channel: ChannelName): Buffer
+  targetFor(channel: ChannelName, isReturn?: boolean): Buffer
   /** Undefined for a message with neither a key nor an id. */
   forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder | undefined
   anyForwarder(): Forwarder
@@ -93,9 +93,10 @@ export class RoutedPublisher implements Publisher, Sender {
     return first
   }
 
-  publishFor(channel: ChannelName, message: Buffer, hasHeaders: boolean): number {
+  publishFor(channel: ChannelName, message: Buffer, hasHeaders: boolean, isOwn?: boolean): number {
     const kind = hasHeaders ? KIND.withHeaders : KIND.plain
-    return this.#forward(this.#routes.targetFor(channel), kind, message, 0, message.length, 0)
+    const target = this.#routes.targetFor(channel, isOwn)
+    return this.#forward(target, kind, message, 0, message.length, 0)
   }
 
   #forward(

@@ -93,8 +93,8 @@ export class Router implements TopicRouter, Routes {
     return probers
   }
 
-  targetFor(channel: ChannelName | undefined): Buffer {
-    return encodeTarget({ topic: this.name, generation: this.generation, channel })
+  targetFor(channel: ChannelName | undefined, isReturn?: boolean): Buffer {
+    return encodeTarget({ topic: this.name, generation: this.generation, channel, isReturn })
   }
 
   forwarderFor(source: Buffer, headers: number, body: number, end: number): Forwarder | undefined {

@@ -74,6 +74,8 @@ export interface Target {
   readonly channel?: ChannelName | undefined
   /** Added to a delay of 2^32 - 1 ms, the maximum of a message. Older leaders ignore it. */
   readonly extraDelayMs?: number | undefined
+  /** Set for returned dead letters, which a full channel must refuse instead of dropping messages. Older leaders ignore it. */
+  readonly isReturn?: boolean | undefined
 }
 
 export const TARGET = json.object<Target>({
@@ -81,6 +83,7 @@ export const TARGET = json.object<Target>({
   generation: ['generation', json.number],
   channel: ['channel', json.optional(channelName)],
   extraDelayMs: ['extraDelayMs', json.optional(json.number)],
+  isReturn: ['isReturn', json.optional(json.boolean)],
 })
 
 /** Why a message was certainly not stored. */

@@ -66,7 +66,14 @@ const DIRECT_ENDPOINT = json.object<DirectEndpoint>({
   address: ['address', json.optional(json.string)],
 })
 
-export const FEATURES = ['resize', 'fair_by', 'schedules', 'schedule_keys', 'restore'] as const
+export const FEATURES = [
+  'resize',
+  'fair_by',
+  'schedules',
+  'schedule_keys',
+  'restore',
+  'when_expired',
+] as const
 
 export interface ShardStatus {
   readonly shard: number
@@ -175,6 +182,12 @@ export class Peers {
 
   get all(): Status[] {
     return [this.self, ...this.others]
+  }
+
+  /** The addresses of the nodes that are too old for a feature. */
+  lacking(feature: (typeof FEATURES)[number]): string[] {
+    const old = this.all.filter(({ features }) => features?.includes(feature) !== true)
+    return old.map(({ address }) => address)
   }
 
   /** The node with the highest term of the shard. */

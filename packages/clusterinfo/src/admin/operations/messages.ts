@@ -165,7 +165,14 @@ export async function settleDeadLetters(
     })
   }
   operation.expectTarget(nodes, topic, channel)
-  return { ...operation.result(nodes), count: sum(nodes, 'count'), left: sum(nodes, 'left') }
+  const full = nodes.filter(({ isFull }) => isFull)
+  for (const { node } of full) {
+    operation.warnings.push(
+      `${node}: ${topic}/${channel} is at its max_depth, so the remaining dead letters are kept; return them once it has room`,
+    )
+  }
+  const totals = { count: sum(nodes, 'count'), left: sum(nodes, 'left') }
+  return { ...operation.result(nodes), ...totals, ...(full.length > 0 && { isFull: true }) }
 }
 
 /** Refuses an id that several nodes have, and warns of one that none has. */
@@ -248,6 +255,8 @@ async function settleOnNode(
     left = after !== undefined && reported > 0 ? Math.max(left - taken, reported) : reported
     after = typeof json['last'] === 'string' ? { after: json['last'] } : undefined
     count += taken
+    // After a whole batch, other partitions may still have room.
+    if (json['full'] === true && taken < Number(batch.limit)) return { count, left, isFull: true }
     goal = Math.min(goal, count + left)
     if (taken <= 0 || count >= goal || performance.now() >= deadline) return { count, left }
   }

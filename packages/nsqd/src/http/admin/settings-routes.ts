@@ -59,6 +59,8 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           change(topic, withCatalogValues(request, values, channel), channel),
         )
         const warnings = [...warningsOf(given), ...fairnessWarnings(topic, channel, values)]
+        if (values['when_expired'] === 'dead_letter')
+          warnings.push(...ignoredBy(topic, 'when_expired'))
         const scope = channel === undefined ? '' : `channel(${channel}): `
         for (const text of warnings) topic.logger.warn(scope + text)
         if (values['partitions'])
@@ -103,10 +105,13 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       const isUnused = maxPerKey > 0 || fairWeights.length > 0
       return isUnused ? ['max_per_key and fair_weights have no effect without fair_by'] : []
     }
-    const peers = topic.isReplicated ? (nsqd.replication?.coordinator?.peers.all ?? []) : []
-    return peers
-      .filter(({ features }) => features?.includes('fair_by') !== true)
-      .map(({ address }) => `${address} ignores fair_by until it is upgraded`)
+    return ignoredBy(topic, 'fair_by')
+  }
+
+  function ignoredBy(topic: Topic, setting: 'fair_by' | 'when_expired'): string[] {
+    const peers = topic.isReplicated ? nsqd.replication?.coordinator?.peers : undefined
+    const old = peers?.lacking(setting) ?? []
+    return old.map((address) => `${address} ignores ${setting} until it is upgraded`)
   }
 
   /** Removing this node's override brings back the cluster's value. */

@@ -339,6 +339,8 @@ const TABLE = {
     'POST /dead/return': {
       summary: 'Return dead letters to their channel',
       ...settling,
+      notes:
+        'A channel that drops messages at `max_depth` takes only those that fit. A dry run counts all that match.',
       returns: ['Returned'],
     },
     'POST /dead/drop': { summary: 'Discard dead letters', ...settling, returns: ['Dropped'] },

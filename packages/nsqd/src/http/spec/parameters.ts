@@ -206,11 +206,11 @@ export const deadFilter: {
   ),
   why: checked(
     {
-      ...text('How the last delivery failed.'),
-      enum: ['requeued', 'rejected', 'timed out', 'connection lost'],
+      ...text('Why the message was dead-lettered.'),
+      enum: ['requeued', 'rejected', 'timed out', 'connection lost', 'expired'],
     },
     parseFailure,
-    '"requeued", "rejected", "timed out" or "connection lost"',
+    '"requeued", "rejected", "timed out", "connection lost" or "expired"',
   ),
 }
 

@@ -124,7 +124,10 @@ export const SCHEMAS = {
     messages: list(ref('Message')),
     left: integer('Matching dead letters that are not listed.'),
   }),
-  Returned: object({ returned: integer(), left }, { last }),
+  Returned: object(
+    { returned: integer(), left },
+    { last, full: boolean('Set if some were kept because the channel is at its `max_depth`.') },
+  ),
   Dropped: object({ dropped: integer(), left }, { last }),
   Discarded: object({
     messages: integer('Unfinished messages that would be discarded, counted once per channel.'),

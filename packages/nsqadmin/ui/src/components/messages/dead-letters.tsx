@@ -24,7 +24,7 @@ import { QueryResult, Link, Warnings } from '../ui.tsx'
 type Return = (letters?: readonly PeekedMessage[]) => void
 
 const NONE: ReadonlySet<string> = new Set()
-const REASONS = ['requeued', 'rejected', 'timed out', 'connection lost']
+const REASONS = ['requeued', 'rejected', 'timed out', 'connection lost', 'expired']
 
 interface DeadLettersProps {
   readonly topic: string

@@ -19,6 +19,7 @@ const SENTENCES: Readonly<Record<string, string>> = {
   rejected: 'Its consumer rejected it',
   'timed out': 'Its consumer did not respond in time',
   'connection lost': 'Its consumer lost the connection',
+  expired: 'It expired before a consumer finished it',
 }
 
 export function causeOf({ headers = {} }: Pick<PeekedMessage, 'headers'>): DeadLetterCause {
@@ -31,7 +32,10 @@ export function causeOf({ headers = {} }: Pick<PeekedMessage, 'headers'>): DeadL
   const limit = why === 'rejected' ? '' : ', the last one allowed'
   return {
     why: why || 'unknown',
-    sentence: attempts === '' ? `${what}.` : `${what} at delivery ${attempts}${limit}.`,
+    sentence:
+      attempts === '' || why === 'expired'
+        ? `${what}.`
+        : `${what} at delivery ${attempts}${limit}.`,
     error: textOf(headers['##dead_error']),
     attempts,
     at: Number.isNaN(at) ? undefined : at,
@@ -44,6 +48,7 @@ function textOf(value: unknown): string {
 
 /** The result of returning dead letters. */
 export function outcomeText(count: number, left: number): string {
+  if (count === 0 && left > 0) return `Returned none. ${left} remain.`
   if (count === 0) return 'Returned none: they were already returned or dropped.'
   return left === 0
     ? `Returned ${count}.`
