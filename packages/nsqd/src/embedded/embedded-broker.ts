@@ -144,6 +144,7 @@ export class EmbeddedBroker implements AsyncDisposable {
   async #shutDown(): Promise<void> {
     if (this.#requests.size > 0) await Promise.allSettled(this.#requests)
     await stayAlive(this.#schedules.close())
+    this.#broker.isStopping = true
     this.#broker.turn.run()
     const endMs = this.#broker.clock.now() + this.#graceMs
     await stayAlive(this.#sessions.close(finishPublishes(this.#broker, this.#sessions, endMs)))
