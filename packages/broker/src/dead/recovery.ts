@@ -47,11 +47,22 @@ export function recoverDeadLetters(topics: readonly TopicPart[], ackAfter: AckAf
       const ofChannel = `/${channel.epoch}`
       const ids = byFrom.get(`${topic.name}/${channel.name}`) ?? []
       const deadLettered = numbersOf(ids.filter((id) => id.endsWith(ofChannel)))
+      restoreReleased(topic, (deadLettered.findLast((one) => topic.log.exists(one)) ?? 0) + 1)
       const isChanged = channel.admin.settleDeadLettered(
         deadLettered.filter((one) => topic.log.exists(one)),
       )
       if (isChanged) topic.saver.saveChannel(channel, true)
     }
+  }
+}
+
+/** A paused topic releases its expired messages. After a crash, their dead letters may be the only record of that. */
+function restoreReleased({ fanout, channels }: TopicPart, end: number): void {
+  if (end <= fanout.releasedSequence) return
+  fanout.releasedSequence = end
+  for (const channel of channels.values()) {
+    channel.scanDeferred()
+    channel.admin.scanBelow(end)
   }
 }
 

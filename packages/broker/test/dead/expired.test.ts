@@ -44,6 +44,16 @@ test('a kill before the next checkpoint makes no second dead letter', () => {
   assert.deepEqual(deadLetters(next), ['old'])
 })
 
+test('after a kill, a paused topic does not release dead-lettered messages again', () => {
+  const broker = withSettings(SETTINGS)
+  const { c, t } = broker
+  t.setPaused(true)
+  broker.pub('old')
+  for (let i = 0; i < 60_000 && c.stats().deadCount === 0; i++) broker.advance(1)
+  const next = broker.afterKill()
+  assert.deepEqual([next.t.stats().depth, deadLetters(next)], [0, ['old']])
+})
+
 test('a topic keeps expired messages for the dead letters of its first channel', () => {
   const broker = withSettings(SETTINGS)
   broker.pub('old')

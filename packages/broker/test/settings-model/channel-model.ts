@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 
 import type { Channel } from '../../src/channel/channel.ts'
+import { DEAD_LETTERING } from '../../src/channel/window/cells.ts'
 
 /**
  * - `pending`: must eventually be delivered.
@@ -116,8 +117,18 @@ export class ChannelModel {
     }
   }
 
-  /** Called after a drop or expiry, since the counters do not identify the messages. */
-  markPendingOptional(): void {
+  /** After a drop or expiry any pending message may be gone, since the counters do not identify them. */
+  observeDiscards(channel: Channel): void {
+    const { droppedCount, expiredCount, deadCount } = channel.stats()
+    const before = this.discardedCount
+    this.discardedCount = droppedCount + expiredCount
+    if (channel.settings.whenExpired === 'dead_letter') {
+      this.discardedCount += deadCount
+      channel.view().window.forEachUnsettled((_, state) => {
+        if (state === DEAD_LETTERING) this.discardedCount += 1
+      })
+    }
+    if (this.discardedCount <= before) return
     for (const message of this.messages.values()) {
       message.mayBeDiscarded = true
       if (message.expectation === 'pending') message.expectation = 'optional'

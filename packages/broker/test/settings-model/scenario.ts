@@ -68,6 +68,7 @@ class Scenario {
       tailBytes: 2 * 1024 * 1024,
       maxMsgTimeoutMs: 10_000,
       maxReqTimeoutMs: 20_000,
+      topics: seed % 4 === 1 ? [{ match: TOPIC, when_expired: 'dead_letter' }] : [],
     }
     this.#broker = new MemoryBroker(this.#options, freshFiles())
     for (const name of CHANNELS) this.#channel(name)
@@ -228,11 +229,7 @@ class Scenario {
   #observe(): void {
     this.#observeAcks()
     this.#observeTimeouts()
-    for (const [name, model] of this.#models) {
-      const { droppedCount, expiredCount } = this.#channel(name).stats()
-      if (droppedCount + expiredCount > model.discardedCount) model.markPendingOptional()
-      model.discardedCount = droppedCount + expiredCount
-    }
+    for (const [name, model] of this.#models) model.observeDiscards(this.#channel(name))
   }
 
   #observeAcks(): void {

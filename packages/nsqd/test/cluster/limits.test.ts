@@ -58,9 +58,12 @@ for (const end of ['stop', 'kill'] as const) {
     const deliveries = subscribe(cluster, ({ node, respond }) => {
       if (node !== leader) respond('REQ')
     })
-    await cluster.timeline.pass(5_000)
-    await cluster.timeline.wait(Promise.resolve(leader[end]()))
-    await cluster.timeline.pass(30_000)
+    for (let second = 0; second < 60; second++) {
+      await cluster.timeline.pass(1_000)
+      // A timeout would count.
+      if (deliveries.length === 1) deliveries[0]!.respond('TOUCH')
+      if (second === 3) void leader[end]()
+    }
     assert.deepEqual(idsOf(deliveries), [1, 1, 1])
   })
 }
