@@ -26,7 +26,9 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
   ]
   const partitioned = namesWith('partitions')
   // Each of these stalls every partition, and is reported once.
-  const isNatsDown = nodes.every(({ replication }) => replication?.state === 'no quorum')
+  const isNatsDown = nodes.every(
+    ({ replication }) => replication?.state === 'no quorum' || replication?.state === 'full',
+  )
   const restoring = namesWith('restoring')
   const running = isNatsDown ? [] : partitioned.filter((topic) => !restoring.includes(topic))
   return [

@@ -24,7 +24,7 @@ const MAX_BATCH_BYTES = 256 * 1024
 const RESEND_MS = 100
 /** How much longer than the quorum timeout the leader gets for its response. */
 const RESPONSE_MARGIN_MS = 3_000
-/** Publishes count as stalled once they have waited this long. A failover may take longer, and then shows briefly. */
+/** Publishes count as stalled once they have waited this long for one leader. */
 const STALLED_MS = 5_000
 /** Without further publishes, a failure stops counting as a stall after this long. */
 const FAILURE_KEPT_MS = 30_000
@@ -35,13 +35,12 @@ export interface Stall {
   readonly reason: string
 }
 
-/** Batches that have failed in a row. */
-interface Failures {
+/** The attempts to reach one leader since its last confirmation. */
+interface Unconfirmed {
+  readonly term: number
   readonly sinceMs: number
-  readonly lastMs: number
-  readonly reason: string
-  /** Of the leader at that time. */
-  readonly term: number | undefined
+  /** The last batch that failed. */
+  failure?: { readonly atMs: number; readonly reason: string }
 }
 
 class Batch {
@@ -80,7 +79,7 @@ export class Forwarder implements ShardQueue {
   readonly #waiting: Batch[] = []
   #waitingBytes = 0
   #current: Batch | undefined
-  #failures: Failures | undefined
+  #unconfirmed: Unconfirmed | undefined
   #isSending = false
   #onLeaderChange: (() => void) | undefined
 
@@ -92,24 +91,19 @@ export class Forwarder implements ShardQueue {
 
   /** Undefined while the leader confirms this node's publishes, or there are none. */
   get stall(): Stall | undefined {
-    const failures = this.#recentFailures
-    const ms = this.#context.clock.now() - ((failures ?? this.#current)?.sinceMs ?? Infinity)
-    if (ms < STALLED_MS) return undefined
-    return { ms, reason: failures?.reason ?? 'its leader does not confirm publishes' }
+    if (this.#current === undefined && this.#isFailureOver) return undefined
+    const { clock, peers } = this.#context
+    const { term, sinceMs = Infinity, failure } = this.#unconfirmed ?? {}
+    const ms = clock.now() - sinceMs
+    if (ms < STALLED_MS || term !== peers.leaderOf(this.#shard)?.term) return undefined
+    return { ms, reason: failure?.reason ?? 'its leader does not confirm publishes' }
   }
 
-  get #recentFailures(): Failures | undefined {
+  /** A failure while this node was cut off says nothing about the leader. */
+  get #isFailureOver(): boolean {
     const { clock, peers } = this.#context
-    const failures = this.#failures
-    if (failures === undefined || clock.now() - failures.lastMs > FAILURE_KEPT_MS) return undefined
-    return failures.term === peers.leaderOf(this.#shard)?.term ? failures : undefined
-  }
-
-  #recordFailure(batch: Batch, reason: string): void {
-    const { clock, peers } = this.#context
-    const { sinceMs } = this.#recentFailures ?? batch
-    const term = peers.leaderOf(this.#shard)?.term
-    this.#failures = { sinceMs, lastMs: clock.now(), reason, term }
+    const atMs = this.#unconfirmed?.failure?.atMs ?? Infinity
+    return atMs <= peers.returnedMs || clock.now() - atMs > FAILURE_KEPT_MS
   }
 
   /** Resolves once the messages that were added so far are stored or have failed. */
@@ -177,15 +171,18 @@ export class Forwarder implements ShardQueue {
   async #sendAll(): Promise<void> {
     for (let batch = this.#waiting.shift(); batch !== undefined; batch = this.#waiting.shift()) {
       this.#current = batch
+      if (this.#isFailureOver) this.#unconfirmed = undefined
       this.#waitingBytes -= batch.writer.length
       const { senders, numbers } = batch
       try {
         if (batch.probes !== undefined) await batch.probes.done()
         report(batch, await this.#deliver(batch))
-        this.#failures = undefined
+        this.#unconfirmed = undefined
       } catch (cause) {
         const failure = new PublishFailure((cause as Error).message, { cause })
-        this.#recordFailure(batch, failure.message)
+        if (this.#unconfirmed !== undefined) {
+          this.#unconfirmed.failure = { atMs: this.#context.clock.now(), reason: failure.message }
+        }
         senders.forEach((sender, i) => sender.failed(numbers[i]!, failure))
       }
       for (const sender of senders) sender.wake()
@@ -201,6 +198,8 @@ export class Forwarder implements ShardQueue {
     do {
       const leader = peers.leaderOf(this.#shard)
       if (leader?.isServing === true) {
+        if (this.#unconfirmed?.term !== leader.term)
+          this.#unconfirmed = { term: leader.term, sinceMs: clock.now() }
         for (let i = 0; i < senders.length; i++) {
           if (numbers[i]! > senders[i]!.failedNumber) writer.withdraw(offsets[i]!)
         }
