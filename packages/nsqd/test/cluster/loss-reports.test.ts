@@ -7,7 +7,8 @@ import type { TopicName } from '@tsq/protocol'
 
 import { backUp } from '../cluster-backup/support.ts'
 import { TOPIC } from './simulation/clients.ts'
-import { clusterWith, leaderOf } from './support.ts'
+import type { SimulatedCluster } from './simulation/cluster.ts'
+import { clusterWith, leaderOf, publishTo } from './support.ts'
 
 test('a leader that was replaced does not report the partitions of its successor as lost', async () => {
   const cluster = await clusterWith({ partitions: 1 })
@@ -44,4 +45,64 @@ test('a backup tells a new partition that has no stream yet from an old one that
   assert.deepEqual((await backUp(cluster)).report.problems, [
     `NATS lacked partition 0 of topic ${TOPIC}, in shard 0`,
   ])
+})
+
+/** Returns the function that rolls shard 0 back to its current state. */
+function snapshotOf({ nats }: SimulatedCluster): () => void {
+  const stream = nats.shards.byName.get('0')!
+  const older = { ...stream, records: new Map(stream.records) }
+  return () => void nats.shards.byName.set('0', older)
+}
+
+async function publishSome(cluster: SimulatedCluster, from: number): Promise<void> {
+  for (let id = from; id < from + 50; id++)
+    assert.ok(await publishTo(cluster, leaderOf(cluster)!, { id, key: 0 }))
+  await cluster.timeline.pass(1_500)
+}
+
+const lossesOf = ({ listening }: SimulatedCluster): string[] =>
+  listening.flatMap(({ replication }) => replication.totals.losses.map(({ what }) => what))
+const ROLLED_BACK = 'NATS has lost the latest acknowledged records of shard 0'
+
+for (const isRolledBack of [true, false]) {
+  for (const when of [
+    'keeps running',
+    'restarts at once',
+    'returns after a successor has written more',
+  ]) {
+    test(`a leader that ${when} reports ${isRolledBack ? 'a rollback' : 'no loss without a rollback'}`, async () => {
+      const cluster = await clusterWith({ partitions: 1 })
+      const rollBack = snapshotOf(cluster)
+      let node = leaderOf(cluster)!
+      await publishSome(cluster, 0)
+      if (when !== 'keeps running') node.kill()
+      if (isRolledBack) rollBack()
+      if (when.startsWith('returns')) {
+        await cluster.timeline.pass(15_000)
+        await publishSome(cluster, 100)
+      }
+      if (when !== 'keeps running') node = cluster.restart(node)
+      await cluster.timeline.pass(25_000)
+      assert.deepEqual(lossesOf(cluster), isRolledBack ? [ROLLED_BACK] : [])
+      await publishSome(cluster, 200)
+
+      node.kill()
+      node = cluster.restart(node)
+      await cluster.timeline.pass(15_000)
+      assert.equal(node.replication.cluster.strandedFolders.length, isRolledBack ? 1 : 0)
+    })
+  }
+}
+
+test('a rollback over several terms is reported', async () => {
+  const cluster = await clusterWith({ partitions: 1 })
+  const rollBack = snapshotOf(cluster)
+  for (let i = 0; i < 3; i++) {
+    await cluster.timeline.wait(leaderOf(cluster)!.coordinator.shards.led.get(0)!.release())
+    await cluster.timeline.pass(10_000)
+  }
+  await publishSome(cluster, 0)
+  rollBack()
+  await cluster.timeline.pass(35_000)
+  assert.deepEqual(lossesOf(cluster), [ROLLED_BACK])
 })

@@ -18,6 +18,7 @@ import { appendBatch } from '../forwarding/append.ts'
 import type { Stall } from '../forwarding/forwarder.ts'
 import type { Target } from '../peers/messages.ts'
 import { NotDelivered } from '../../replication/transport.ts'
+import { type Acknowledged, AcknowledgedFile } from './acknowledged.ts'
 import type { LocalCopy } from './local-copy.ts'
 import type { ShardContext } from './context.ts'
 
@@ -39,6 +40,8 @@ export class ShardLeader implements Leadership {
   readonly #formerLeaseEndMs: number
   readonly #term: StreamTerm
   readonly #slicer: TimeSlicer
+  readonly #acknowledgedFile: AcknowledgedFile
+  #saveFailure: string | undefined
   #topics: ShardTopics | undefined
   #hasFailed = false
   #isDeliveryHeld = false
@@ -52,6 +55,7 @@ export class ShardLeader implements Leadership {
     this.#claim = claim
     this.#formerLeaseEndMs = formerLeaseEndMs
     this.#slicer = new TimeSlicer(context.clock)
+    this.#acknowledgedFile = new AcknowledgedFile(context.files, localCopy.folder)
     this.#term = new StreamTerm(context, claim, () => context.ownerRecord())
     this.#term.onLost = () => this.#abandon('another node has taken over')
     this.#term.onRecord = () => this.#resumeHeldDelivery()
@@ -92,6 +96,25 @@ export class ShardLeader implements Leadership {
 
   get lastRecord(): number {
     return this.#term.writer.last
+  }
+
+  get acknowledged(): Acknowledged {
+    return { term: this.term, writer: this.writer, record: this.lastRecord }
+  }
+
+  /** Runs once a second, and at the end of the term. */
+  saveAcknowledged(): void {
+    if (this.#topics === undefined) return
+    try {
+      this.#acknowledgedFile.save(this.acknowledged)
+      this.#saveFailure = undefined
+    } catch (error) {
+      if (this.#saveFailure !== undefined) return
+      this.#saveFailure = (error as Error).message
+      this.#context.logger.warn(
+        `cannot save the position of shard ${this.shard} - ${this.#saveFailure}`,
+      )
+    }
   }
 
   get purgedRecord(): number {

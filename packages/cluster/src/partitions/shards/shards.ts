@@ -7,7 +7,7 @@ import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../../replication/transport.ts'
 import { ReadAhead } from './read-ahead.ts'
 import { ShardLeader } from './shard-leader.ts'
-import { FormerFolders } from './local-copy.ts'
+import { FormerFolders } from './former-folders.ts'
 import { Moves } from './moves.ts'
 import { ShardDisk } from './shard-disk.ts'
 import { Standbys, type StandbyState } from './standbys.ts'
@@ -144,7 +144,7 @@ export class Shards implements VacanciesHost {
   async removeFormerFolders(): Promise<void> {
     const former = this.#formerFolders.names
     if (former.length > 0)
-      this.#formerFolders.check(former, await this.#context.replicaStreams.list())
+      await this.#formerFolders.check(former, await this.#context.replicaStreams.list())
   }
 
   // ---- Claiming -------------------------------------------------------------------------------------------------
@@ -157,6 +157,7 @@ export class Shards implements VacanciesHost {
       if (this.#closedPolls >= CLOSED_POLLS) led.end(`the topics are closed - ${closedBecause}`)
       else led.updateAll()
       led.checkRestore()
+      led.saveAcknowledged()
     }
     if (this.isAvailable) this.#readAhead.dropAbandoned(this.#peers)
     else this.#readAhead.dropAll()
@@ -171,11 +172,15 @@ export class Shards implements VacanciesHost {
     this.#isPolling = true
     try {
       const former = this.#formerFolders.names
+      const stalled = [...this.led.values()]
+        .filter(({ stall }) => stall !== undefined)
+        .map((led) => [led, led.lastRecord] as const)
       const sentMs = this.#context.clock.now()
       const views = await this.#context.replicaStreams.list()
-      this.#formerFolders.check(former, views)
+      void this.#formerFolders.check(former, views)
       this.#observeInstances(views)
       for (const view of views) this.#checkStream(view)
+      for (const [led, record] of stalled) this.#checkEnd(led, record, views)
       this.#vacancies.listed(used, views, sentMs)
     } catch {
       // The next poll tries again.
@@ -189,6 +194,14 @@ export class Shards implements VacanciesHost {
     const led = this.led.get(Number(view.streamName))
     if (view.hasLeader && led !== undefined && led.localCopy.key !== view.key) {
       led.end('its stream was replaced')
+    }
+  }
+
+  /** A leader cannot append to a stream that was rolled back. If the view only lags, this costs a failover. */
+  #checkEnd(led: ShardLeader, stalledAt: number, views: readonly StreamView[]): void {
+    const view = views.find(({ streamName }) => streamName === String(led.shard))
+    if (view?.hasLeader === true && led.lastRecord === stalledAt && view.last < stalledAt) {
+      led.end('its stream lacks acknowledged records')
     }
   }
 
@@ -230,8 +243,9 @@ export class Shards implements VacanciesHost {
     this.led.set(shard, led)
     led.onChange = () => {
       if (led.state === 'ended') {
+        led.saveAcknowledged()
         this.led.delete(shard)
-        this.#formerFolders.add(led.localCopy, led.lastRecord)
+        this.#formerFolders.add(led.localCopy.folder, led.acknowledged)
       }
       this.#peers.announce()
     }
