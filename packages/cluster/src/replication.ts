@@ -97,6 +97,7 @@ export class Replication implements ReplicationView {
     const cluster = await this.#context.connect(signal, (reason) => this.#own.failedToOpen(reason))
     this.#cluster = cluster
     cluster.enableReserve?.(broker.clock)
+    cluster.health?.start(broker.clock)
     const { quorumTimeoutMs, syncTimeoutMs, adoptAfterMs } = this.#settings
     const context: StreamContext = {
       replicaStreams: cluster.replicaStreams,
@@ -249,6 +250,10 @@ export class Replication implements ReplicationView {
 
   get isSynced(): boolean | undefined {
     return this.#cluster?.isSynced
+  }
+
+  get nats(): ReplicationView['nats'] {
+    return this.#cluster?.health?.snapshot
   }
 
   get streamBytes(): number {

@@ -1,7 +1,7 @@
 // The replication state behind `/stats` and `/metrics`.
 
 import type { Topic } from '@tsq/broker'
-import type { ReplicationSnapshot } from '@tsq/clusterinfo/stats'
+import type { NatsSnapshot, ReplicationSnapshot } from '@tsq/clusterinfo/stats'
 
 import type { KnownOwner } from './adoption/known-owners.ts'
 import type { ReplicationMetrics, ReplicationTotals } from './metrics.ts'
@@ -29,6 +29,8 @@ export interface ReplicationView {
   readonly isSynced: boolean | undefined
   /** Of this node's replica stream; undefined while NATS does not report them. */
   readonly replicas?: Replicas | undefined
+  /** Undefined until a NATS server has been connected. */
+  readonly nats?: NatsSnapshot | undefined
   /** The size of this node's replica stream. */
   readonly streamBytes: number
   /** Written here and not acknowledged yet. */
@@ -106,6 +108,7 @@ export function messagesLeft(topics: Iterable<Pick<Topic, 'stats' | 'channels'>>
 
 /** `replication` in `/stats?format=json`. */
 export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot {
+  const { nats } = view
   return {
     home: view.streamName ?? null,
     state: view.state,
@@ -136,6 +139,7 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
       why,
       due_ms: dueMs ?? null,
     })),
+    ...(nats && { nats }),
     ...(view.cluster && clusterSnapshot(view.cluster)),
   }
 }

@@ -1,6 +1,7 @@
 // What replication and partitioned topics need of NATS. Tests substitute a simulated cluster.
 
 import type { Clock } from '@tsq/broker'
+import type { NatsSnapshot } from '@tsq/clusterinfo/stats'
 
 import type { ReplicaStreams } from './stream/replica-streams.ts'
 
@@ -16,6 +17,8 @@ export interface Cluster {
   readonly error: string
   /** Turns on `ReplicaStreams.reserveStorage` and `ReplicaStreams.fullBecause`, until `close`. */
   enableReserve?(clock: Clock): void
+  /** Checks the servers from `start` until `close`. */
+  readonly health?: { readonly snapshot: NatsSnapshot; start(clock: Clock): void }
   close(): Promise<void>
 }
 

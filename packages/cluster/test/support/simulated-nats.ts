@@ -110,6 +110,10 @@ export class Link implements Bus {
       transport: { shards: this.#streams(nats.shards), catalog, schedules, bus: this },
       maxRecordBytes: PAYLOAD_BYTES,
       isSynced: true,
+      health: {
+        snapshot: { servers: [], monitor_errors: [], streams: [], streams_age_ms: 0 },
+        start: () => undefined,
+      },
       error: '',
       close: async () => this.close(),
     }

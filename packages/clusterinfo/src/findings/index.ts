@@ -1,5 +1,6 @@
 import type { Finding } from './finding.ts'
 import { gossipFindings } from './gossip.ts'
+import { natsFindings } from './nats.ts'
 import { clockFindings, nodeFindings, type Unreachable, unreachableFinding } from './nodes.ts'
 import { replicationFindings } from './replication.ts'
 import type { NodeReport } from './report.ts'
@@ -19,6 +20,7 @@ export function clusterFindings(
   return [
     ...unreachable.map(unreachableFinding),
     ...replicationFindings(nodes),
+    ...natsFindings(nodes),
     ...gossipFindings(nodes),
     ...nodes.flatMap(nodeFindings),
     ...clockFindings(nodes),

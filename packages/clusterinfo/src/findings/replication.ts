@@ -2,7 +2,7 @@
 
 import { formatSize } from '@tsq/protocol'
 
-import type { AdoptedStream, ReplicationSnapshot } from '../stats/shape/index.ts'
+import type { AdoptedStream, NatsSnapshot, ReplicationSnapshot } from '../stats/shape/index.ts'
 import {
   countText,
   type Finding,
@@ -16,8 +16,7 @@ import type { NodeReport } from './report.ts'
 
 /** Reaching NATS may take a moment after the start. */
 const STARTING_MS = 20_000
-/** Of a stream's three NATS servers. */
-const QUORUM = 2
+const REPLICAS = 3
 
 /** @param nodes those that responded to the last sample. */
 export function replicationFindings(
@@ -35,7 +34,7 @@ export function replicationFindings(
   const isResponding = (address: string): boolean => nodes.some((node) => node.address === address)
   const describeFailure = (address: string): string =>
     isResponding(address) ? `${nameOf(address)} was unresponsive.` : `${nameOf(address)} is down.`
-  const degraded = reports.filter(({ available_replicas: available }) => available === QUORUM)
+  const degraded = [...leaderlessFindings(reports), ...replicaFindings(reports, nameOf)]
   const damaged = damagedFindings(reports, nameOf)
   const isHealthy =
     reports.every(({ state }) => state === 'open' || state === 'stating') &&
@@ -43,7 +42,7 @@ export function replicationFindings(
     damaged.length === 0
   return [
     ...quorumFindings(reports, nameOf),
-    ...replicaFindings(degraded, nameOf),
+    ...degraded,
     ...damaged,
     ...silentFindings(reports, nameOf, describeFailure),
     ...unreplicatedFindings(reports, nameOf),
@@ -130,15 +129,49 @@ function quorumFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[
   return found
 }
 
-/** @param nodes those with no replica to spare. */
-function replicaFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[] {
-  if (nodes.length === 0) return []
-  const names = [...new Set(nodes.flatMap((node) => node.unavailable_servers))].slice(0, MAX_NAMED)
-  const servers = names.length === 0 ? 'the missing server' : names.join(', ')
-  const cause =
-    `Only two of three NATS servers hold the messages of ${namesOf(nodes, nameOf)}. ` +
-    'The next NATS failure stops publishing to replicated topics.'
-  const next = `Restart or replace ${servers}.`
+function sharedStreams(nodes: readonly Replicating[]): NatsSnapshot['streams'] {
+  return nodes.flatMap(({ nats }) => nats?.streams ?? [])
+}
+
+function streamNames(streams: NatsSnapshot['streams']): string[] {
+  return [...new Set(streams.map(({ name }) => (name.startsWith('shard') ? name : `the ${name}`)))]
+}
+
+/** A shard or the catalog can lose its quorum while the nodes' own streams keep theirs. */
+function leaderlessFindings(nodes: readonly Replicating[]): Finding[] {
+  if (nodes.some(({ state }) => state === 'no quorum')) return []
+  const leaderless = sharedStreams(nodes).filter((one) => one.available_replicas === 0)
+  if (leaderless.length === 0) return []
+  const cause = `NATS has no quorum for ${listed(streamNames(leaderless))}, so nothing can be written there.`
+  return [{ code: 'NO_QUORUM', level: 'error', cause, next: quorumAdvice(nodes), link: '/nodes' }]
+}
+
+function isDegraded({
+  available_replicas: count,
+}: Pick<Replicating, 'available_replicas'>): boolean {
+  return count !== null && count > 0 && count < REPLICAS
+}
+
+/** One finding for all streams with no replica to spare. */
+function replicaFindings(all: readonly Replicating[], nameOf: NameOf): Finding[] {
+  const writing = all.filter(({ state }) => state !== 'no quorum')
+  const nodes = writing.filter(isDegraded)
+  const shared = sharedStreams(writing).filter(isDegraded)
+  const streams = [...nodes, ...shared]
+  if (streams.length === 0) return []
+  const names = [...new Set(streams.flatMap((one) => one.unavailable_servers))].slice(0, MAX_NAMED)
+  const holders = streams.some((one) => one.available_replicas === 1)
+    ? 'one of three NATS servers holds'
+    : 'two of three NATS servers hold'
+  const held =
+    nodes.length > 0 ? `the messages of ${namesOf(nodes, nameOf)}` : listed(streamNames(shared))
+  const cause = `Only ${holders} ${held}. The next NATS failure stops publishing to replicated topics.`
+  const servers = names.join(', ')
+  let next = `Restart or replace ${servers}.`
+  if (names.length === 0)
+    next = 'Add the missing server, or set the stream to three replicas with "nats stream edit".'
+  else if (nodes.length === 0)
+    next = `Let ${servers} catch up. If it does not, read its log, and restart or replace it.`
   return [{ code: 'NATS_SERVER_MISSING', level: 'warning', cause, next, link: linkToAll(nodes) }]
 }
 

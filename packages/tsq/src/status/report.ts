@@ -1,6 +1,6 @@
 // What `tsq status --json` prints.
 
-import type { ClusterStatus, Finding, NodeReport } from '@tsq/clusterinfo'
+import { type ClusterStatus, type Finding, natsServersOf, type NodeReport } from '@tsq/clusterinfo'
 
 import type { CheckedDaemon } from './daemons.ts'
 
@@ -30,11 +30,23 @@ export interface NodeStatus {
 }
 
 export interface NatsStatus {
-  /** The fewest servers, of three, that can acknowledge a node's writes. Null if no node knows. */
+  /** The fewest servers, of three, that can acknowledge the writes to a node's stream, a shard or the catalog. Null if no node knows. */
   readonly availableServers: number | null
   readonly unavailableServers: readonly string[]
   /** Whether every node that responded can write. */
   readonly isWritable: boolean
+  readonly servers: readonly NatsServerStatus[]
+}
+
+/** A field is null if it was not checked. */
+export interface NatsServerStatus {
+  readonly name: string
+  readonly version: string | null
+  readonly isSynced: boolean | null
+  /** The unused part of its `max_file_store`. */
+  readonly storageFreeBytes: number | null
+  /** The age of these values. */
+  readonly ageMs: number | null
 }
 
 export interface PartitionStatus {
@@ -88,10 +100,18 @@ function nodeStatus({ address, health, upMs, clock, node, replication }: NodeRep
 function natsStatus(nodes: readonly NodeReport[]): NatsStatus | null {
   const all = nodes.flatMap(({ replication }) => replication ?? [])
   if (all.length === 0) return null
-  const available = all.flatMap((one) => one.available_replicas ?? [])
+  const streams = [...all, ...all.flatMap(({ nats }) => nats?.streams ?? [])]
+  const available = streams.flatMap((one) => one.available_replicas ?? [])
   return {
     availableServers: available.length === 0 ? null : Math.min(...available),
-    unavailableServers: [...new Set(all.flatMap((one) => one.unavailable_servers))],
+    unavailableServers: [...new Set(streams.flatMap((one) => one.unavailable_servers))],
     isWritable: all.every(({ state }) => state === 'open' || state === 'stating'),
+    servers: natsServersOf(nodes).map((server) => ({
+      name: server.name,
+      version: server.version ?? null,
+      isSynced: server.synced ?? null,
+      storageFreeBytes: server.storage_free_bytes ?? null,
+      ageMs: server.age_ms ?? null,
+    })),
   }
 }

@@ -20,6 +20,7 @@ export function reportLines(report: Report): string[] {
       ...lookupds.map(({ address, health }) => `nsqlookupd ${address}: ${health}`),
       ...(nats === null ? [] : [natsLine(nats)]),
     ],
+    nats === null || nats.servers.length === 0 ? [] : serverTable(nats),
     partitions.length === 0 ? [] : leaderTable(partitions),
     ...report.findings.map(({ level, cause, next }) => [
       `${level}: ${cause}`,
@@ -69,6 +70,18 @@ function natsLine({ availableServers, unavailableServers, isWritable }: NatsStat
     ...(unavailableServers.length === 0 ? [] : [`missing ${unavailableServers.join(', ')}`]),
   ]
   return `NATS: ${parts.join(', ')}`
+}
+
+function serverTable({ servers }: NatsStatus): string[] {
+  const unknown = 'not checked'
+  const rows = servers.map(({ name, version, isSynced, storageFreeBytes, ageMs }) => [
+    name,
+    version ?? unknown,
+    isSynced === null ? unknown : isSynced ? 'yes' : 'no',
+    storageFreeBytes === null ? unknown : formatSize(storageFreeBytes),
+    ageMs === null ? '-' : `${formatDuration(Math.ceil(ageMs / 1_000) * 1_000)} ago`,
+  ])
+  return alignColumns([['SERVER', 'VERSION', 'SYNCS', 'STORAGE-FREE', 'CHECKED'], ...rows])
 }
 
 function leaderTable(partitions: readonly PartitionStatus[]): string[] {

@@ -15,7 +15,7 @@ import {
 import { ENTRY, RECORD_HEADER_BYTES } from '../record/record.ts'
 import { codeOf, ERROR, type NatsRequests, parseResponse, reasonOf } from './api.ts'
 import { Names } from './names.ts'
-import { ReplicaHealth } from './replicas.ts'
+import { ReplicaHealth } from './health/replicas.ts'
 import { type Reserve, StorageFull } from './reserve.ts'
 import { StreamLimit } from './stream-limit.ts'
 import { listStreams, rangeOf } from './stream-list.ts'
@@ -35,7 +35,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   /** When an append to any stream last succeeded. */
   #taken = { ms: -Infinity }
 
-  readonly #replicas = new ReplicaHealth()
+  readonly health = new ReplicaHealth()
   readonly #maxBytes: number
   readonly #logger: Logger
   /** For this node's replica stream, or for the shards that it has led. */
@@ -86,7 +86,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   }
 
   replicasOf(streamName: string): Replicas | undefined {
-    return this.#replicas.of(streamName)
+    return this.health.of(streamName)
   }
 
   async list(): Promise<StreamView[]> {
@@ -105,9 +105,14 @@ export class JetStreamReplicas implements ReplicaStreams {
         const streamName = this.#names.streamNameOf(name)
         if (streamName !== undefined) views.push(leaderlessView(streamName))
       }
+      this.health.update(
+        clusters,
+        views.filter(({ hasLeader }) => !hasLeader).map(({ streamName }) => streamName),
+      )
       return views
-    } finally {
-      this.#replicas.update(clusters)
+    } catch (error) {
+      this.health.failed()
+      throw error
     }
   }
 

@@ -1,14 +1,13 @@
 import { connect } from 'node:net'
-import { connect as connectTls, type ConnectionOptions, type SecureContextOptions } from 'node:tls'
+import { connect as connectTls, type ConnectionOptions } from 'node:tls'
 import { addAbortSignal } from 'node:stream'
 
-import { hostPort, HttpClient, type Logger, StartupError } from '@tsq/daemon'
+import { hostPort, StartupError } from '@tsq/daemon'
 
 const DEFAULT_PORT = 4222
 const MAX_PORT = 65_535
 const GREETING_MS = 2_000
 const MAX_GREETING_BYTES = 64 * 1024
-const MONITOR_MS = 5_000
 
 /** The version that replication was tested with. Older ones can lose acknowledged writes. */
 const OLDEST = [2, 15, 3]
@@ -55,6 +54,7 @@ export function parseNatsAddress(text: string): NatsAddress | undefined {
 
 /** The `INFO` message that a NATS server sends on connect. */
 export interface Greeting {
+  readonly server_name?: string
   readonly version: string
   readonly max_payload: number
   readonly jetstream?: boolean
@@ -133,50 +133,4 @@ export function isTooOld(version: string): boolean {
   const parts = version.split(/[.-]/).map(Number)
   const differing = OLDEST.findIndex((wanted, i) => parts[i] !== wanted)
   return differing !== -1 && !(parts[differing]! > OLDEST[differing]!)
-}
-
-/**
- * Checks that the servers sync JetStream's files before they acknowledge. Only their monitoring ports report that.
- *
- * @param monitors `host:port` or URLs.
- * @returns undefined unless all of them responded.
- * @throws {StartupError} when one does not sync.
- */
-export async function checkSyncing(
-  monitors: readonly string[],
-  logger: Logger,
-  tls?: SecureContextOptions,
-): Promise<true | undefined> {
-  const client = new HttpClient({ connectTimeoutMs: MONITOR_MS, requestTimeoutMs: MONITOR_MS, tls })
-  const responses = await Promise.all(
-    monitors.map(async (monitor) => {
-      const url = new URL('/varz', monitor.includes('://') ? monitor : `http://${monitor}`)
-      const isSyncing = await fetchIsSyncing(client, url, logger)
-      if (isSyncing !== false) return isSyncing
-      const wanted = 'set sync_interval: always in its jetstream block'
-      throw new StartupError(
-        `the NATS server monitored at ${url.origin} does not sync before it acknowledges: ${wanted}`,
-      )
-    }),
-  )
-  return responses.length > 0 && responses.every(Boolean) ? true : undefined
-}
-
-interface Monitored {
-  readonly jetstream?: { readonly config?: { readonly sync_always?: boolean } }
-}
-
-async function fetchIsSyncing(
-  client: HttpClient,
-  url: URL,
-  logger: Logger,
-): Promise<boolean | undefined> {
-  try {
-    const { text } = await client.request(url, { method: 'GET' })
-    const { jetstream } = JSON.parse(text) as Monitored
-    return jetstream?.config?.sync_always === true
-  } catch (error) {
-    logger.warn(`REPLICATION: ${url.origin} does not report whether it syncs`, { err: error })
-    return undefined
-  }
 }

@@ -1,8 +1,9 @@
+import { addAbortListener, setMaxListeners } from 'node:events'
 import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConnectionOptions, SecureContextOptions } from 'node:tls'
 
-import { hostPort, type Logger, maskSecrets, StartupError } from '@tsq/daemon'
+import { hostPort, HttpClient, type Logger, maskSecrets, StartupError } from '@tsq/daemon'
 import { type Clock, PrefixedLogger } from '@tsq/broker'
 import { jetstreamManager, type StreamAPI } from '@nats-io/jetstream'
 import {
@@ -19,12 +20,14 @@ import { type DirectQuery, type NatsResponse, type NatsRequests, reasonOf } from
 import { NatsBus } from './bus.ts'
 import { CatalogBucket } from './catalog-bucket.ts'
 import { DirectReads } from './direct-reads.ts'
+import { monitorUrl, readMonitor } from './health/monitor.ts'
+import { NatsHealth } from './health/nats-health.ts'
+import { ServerChecks } from './health/server-checks.ts'
 import { JetStreamReplicas } from './jetstream.ts'
 import { authenticatorsFor, type LoginOptions } from './login.ts'
 import { Names } from './names.ts'
 import {
   checkServer,
-  checkSyncing,
   type Greeting,
   MIN_PAYLOAD_BYTES,
   type NatsAddress,
@@ -46,6 +49,7 @@ const SPARE_BYTES = 1024
 const API_PREFIX = '$JS.API.'
 
 const CONNECT_MS = 2_000
+const MONITOR_MS = 5_000
 const RETRY_MS = 500
 const PING_MS = 3_000
 const MAX_UNANSWERED_PINGS = 2
@@ -96,6 +100,8 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
   maxResponseBytes = Infinity
   readonly replicaStreams: JetStreamReplicas
   readonly transport: ClusterTransport & { shards: JetStreamReplicas; bus: NatsBus }
+  readonly health: NatsHealth
+  readonly #checks: ServerChecks
   readonly #options: NatsOptions
   readonly #servers: readonly NatsAddress[]
   readonly #closing = new AbortController()
@@ -106,7 +112,6 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
   #reads: DirectReads | undefined
   #server = ''
   #maxPayload = 0
-  #isSynced: boolean | undefined
   #staying: Promise<void> = Promise.resolve()
   #isLeaving = false
   /** Why there is no connection. */
@@ -139,6 +144,28 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       bus: new NatsBus(names, this),
     }
     this.#next = Math.floor(Math.random() * this.#servers.length)
+    const client = new HttpClient({
+      connectTimeoutMs: MONITOR_MS,
+      requestTimeoutMs: MONITOR_MS,
+      tls: options.tls,
+    })
+    this.#checks = new ServerChecks({
+      addresses: this.#servers,
+      monitors: options.monitor.map(monitorUrl),
+      domain: options.domain ?? '',
+      logger: this.#logger,
+      now: () => performance.now(),
+      readGreeting: (address) => this.#greetingOf(address),
+      readMonitor: (url) => this.#untilClosed((signal) => readMonitor(client, url, signal)),
+    })
+    this.health = new NatsHealth({
+      nats: this,
+      names,
+      servers: this.#checks,
+      nodes: this.replicaStreams.health,
+      shards: this.transport.shards.health,
+    })
+    setMaxListeners(0, this.#closing.signal)
   }
 
   static async connect(options: NatsOptions): Promise<NatsLink> {
@@ -149,7 +176,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     signal?.addEventListener('abort', giveUp)
     try {
       if (monitor.length === 0) logger.warn(`REPLICATION: ${UNKNOWN_SYNCING}`)
-      nats.#isSynced = await checkSyncing(monitor, logger, options.tls)
+      await nats.#checks.checkAtStartup()
       nats.#staying = nats.#stayConnected(await nats.#connect())
       return nats
     } finally {
@@ -168,7 +195,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
 
   /** Whether every server syncs before it acknowledges; undefined unless all of them responded. */
   get isSynced(): boolean | undefined {
-    return this.#isSynced
+    return this.#checks.isSynced
   }
 
   /** NATS's reason for rejecting the last record; empty if it was accepted. */
@@ -253,16 +280,22 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
 
   #greetingOf(address: NatsAddress): Promise<Greeting> {
     const { isTlsFirst, tls } = this.#options
-    return readGreeting(
-      address,
-      this.#closing.signal,
-      isTlsFirst ? tlsFor(address.host, tls) : undefined,
+    return this.#untilClosed((signal) =>
+      readGreeting(address, signal, isTlsFirst ? tlsFor(address.host, tls) : undefined),
     )
+  }
+
+  /** Gives a request its own signal, since on Node 20 `AbortSignal.any` leaks memory on one that lives long. */
+  async #untilClosed<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const controller = new AbortController()
+    using _ = addAbortListener(this.#closing.signal, () => controller.abort())
+    return await request(controller.signal)
   }
 
   /** Disconnects and stops reconnecting. */
   async close(): Promise<void> {
     this.replicaStreams.reserve?.stop()
+    this.health.stop()
     this.#closing.abort()
     await this.#connection?.close()
     await this.#staying
@@ -292,17 +325,6 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
         return
       }
       logger.info(`REPLICATION: connected to ${this.#server}`)
-      void this.#recheckSyncing()
-    }
-  }
-
-  async #recheckSyncing(): Promise<void> {
-    const { monitor, logger } = this.#options
-    try {
-      this.#isSynced = await checkSyncing(monitor, logger, this.#options.tls)
-    } catch (error) {
-      this.#isSynced = false
-      logger.error(`REPLICATION: ${(error as Error).message}`)
     }
   }
 

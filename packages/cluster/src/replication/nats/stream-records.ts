@@ -11,7 +11,7 @@ import type { StreamInfo } from '@nats-io/jetstream'
 import { readRecord } from '../record/record.ts'
 import { type Gap, type StoredRecord, StreamGone } from '../stream/replica-streams.ts'
 import { codeOf, type DirectQuery, ERROR, type NatsRequests, parseResponse } from './api.ts'
-import { replicasIn } from './replicas.ts'
+import { replicasIn } from './health/replicas.ts'
 import { rangeOf } from './stream-list.ts'
 
 /** Heartbeats are so short that their number must be limited too. */

@@ -5,7 +5,7 @@ import { SILENT_LOGGER } from '@tsq/broker'
 
 import type { ClusterInfo, PeerInfo } from '@nats-io/jetstream'
 
-import { ReplicaHealth } from '../../../src/replication/nats/replicas.ts'
+import { ReplicaHealth } from '../../../src/replication/nats/health/replicas.ts'
 import { StreamLimit } from '../../../src/replication/nats/stream-limit.ts'
 
 const MIB = 1024 ** 2
@@ -27,7 +27,7 @@ void test('publishes stop at three quarters of max_bytes, and resume a little be
 
 function poll(health: ReplicaHealth, ...peers: readonly Partial<PeerInfo>[]): unknown {
   const replicas = peers.map((peer, i) => ({ name: `n${i}`, current: true, active: 1e6, ...peer }))
-  health.update(new Map([['stream', { replicas } as ClusterInfo]]))
+  health.update(new Map([['stream', { replicas } as ClusterInfo]]), [])
   return health.of('stream')
 }
 
@@ -46,7 +46,7 @@ void test('a replica counts as unavailable after two polls: offline, silent, far
     assert.deepEqual(poll(health, {}, peer), { available: 2, unavailable: ['n1'] })
     assert.deepEqual(poll(health, {}), { available: 2, unavailable: [] })
     assert.deepEqual(poll(health, {}, {}), whole)
-    health.update(new Map())
+    health.update(new Map(), [])
     assert.equal(health.of('stream'), undefined)
   }
 })

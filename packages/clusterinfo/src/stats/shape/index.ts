@@ -4,7 +4,14 @@
 import type { Json } from '../../shapes.ts'
 import { boolean, integer, list, name, nullable, object, ref, text, type TypeOf } from './fields.ts'
 import { CHANNEL, CLIENT, LAG, PARTITION, RESIZE, TOPIC } from './queues.ts'
-import { ADOPTED_STREAM, LOSS, REPLICATION, SILENT_STREAM } from './replication.ts'
+import {
+  ADOPTED_STREAM,
+  LOSS,
+  NATS,
+  NATS_SERVER,
+  REPLICATION,
+  SILENT_STREAM,
+} from './replication.ts'
 
 export type {
   ChannelSnapshot,
@@ -14,7 +21,13 @@ export type {
   PartitionSnapshot,
   TopicSnapshot,
 } from './queues.ts'
-export type { AdoptedStream, ReplicationSnapshot, SilentStream } from './replication.ts'
+export type {
+  AdoptedStream,
+  NatsServerSnapshot,
+  NatsSnapshot,
+  ReplicationSnapshot,
+  SilentStream,
+} from './replication.ts'
 
 /** Further items are not shown. */
 const MAX_ITEMS = 100
@@ -111,6 +124,8 @@ export const STATS_SCHEMAS = {
   ReplicationStats: { ...REPLICATION.schema, description: 'With `--replicate-to`.' },
   AdoptedStream: ADOPTED_STREAM.schema,
   SilentStream: SILENT_STREAM.schema,
+  NatsStats: NATS.schema,
+  NatsServer: NATS_SERVER.schema,
   Loss: LOSS.schema,
   GossipStats: { ...GOSSIP.schema, description: 'With `--gossip-address`.' },
 }

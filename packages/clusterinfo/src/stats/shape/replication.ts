@@ -53,6 +53,38 @@ export const LOSS = object(
   },
 )
 
+export const NATS_SERVER = object(
+  { name: text() },
+  {
+    age_ms: integer('The time since the other fields were read.'),
+    version: text(),
+    required_version: text('Set if the server is too old.'),
+    synced: boolean('Whether it syncs before it acknowledges.'),
+    storage_limit_bytes: integer('Its `max_file_store`.'),
+    storage_free_bytes: integer('The unused part of that limit. Its disk may have less.'),
+    certificate_expires_in_ms: integer('Negative once it has expired.'),
+  },
+  {
+    description:
+      'A field is absent if it was not checked. Those after the version need `--replicate-monitor`.',
+  },
+)
+
+export const NATS = object({
+  servers: list(ref('NatsServer', NATS_SERVER), undefined, MAX_ITEMS),
+  monitor_errors: list(text(), 'Why monitoring ports could not be read.', MAX_ITEMS),
+  streams: list(
+    object({
+      name: text(),
+      available_replicas: integer(),
+      unavailable_servers: list(text(), undefined, MAX_SERVERS),
+    }),
+    'The shards, the catalog and the schedules, each with `name`, `available_replicas` (0 without a NATS leader) and `unavailable_servers`.',
+    MAX_ITEMS,
+  ),
+  streams_age_ms: nullable(integer('The time since NATS listed them; null if that failed.')),
+})
+
 export const REPLICATION = object(
   {
     home: nullable(text("The name of this node's replica stream.")),
@@ -82,6 +114,7 @@ export const REPLICATION = object(
       "The other replica streams that may have messages, each with its `home` and its last owner's `address`.",
       MAX_PEERS,
     ),
+    nats: ref('NatsStats', NATS),
     standing_down: boolean('It leads no shards because of a tombstone.'),
     shard_error: text('Why it could not restore a shard that has no leader.'),
     losses: list(ref('Loss', LOSS), 'The latest data that NATS was found to have lost.', MAX_ITEMS),
@@ -96,3 +129,5 @@ export const REPLICATION = object(
 export type ReplicationSnapshot = TypeOf<typeof REPLICATION>
 export type AdoptedStream = TypeOf<typeof ADOPTED_STREAM>
 export type SilentStream = TypeOf<typeof SILENT_STREAM>
+export type NatsSnapshot = TypeOf<typeof NATS>
+export type NatsServerSnapshot = TypeOf<typeof NATS_SERVER>

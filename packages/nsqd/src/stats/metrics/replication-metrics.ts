@@ -1,9 +1,12 @@
 import type { ReplicationView } from '@tsq/cluster'
 import type { Metrics } from '@tsq/daemon'
 
+import { natsMetrics } from './nats-metrics.ts'
+
 /** Metrics of replica streams and adoption. Registered only with `--replicate-to`. */
 export function replicationMetrics(metrics: Metrics, view: ReplicationView): void {
   streamMetrics(metrics, view)
+  natsMetrics(metrics, view)
   metrics.gauge({
     name: 'nsqd_replication_silent_homes',
     help: 'failed nodes whose backlog has not been adopted yet, as seen by this node',
@@ -27,6 +30,11 @@ function streamMetrics(metrics: Metrics, view: ReplicationView): void {
     name: 'nsqd_replication_up',
     help: '1 while the replica stream is writable; otherwise publishes to replicated topics are refused',
     read: () => Number(view.state === 'open' || view.state === 'stating'),
+  })
+  metrics.gauge({
+    name: 'nsqd_replication_full',
+    help: '1 while the replica stream is not writable because NATS is out of storage',
+    read: () => Number(view.state === 'full'),
   })
   metrics.gauge({
     name: 'nsqd_replication_available_replicas',

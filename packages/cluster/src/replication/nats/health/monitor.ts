@@ -1,0 +1,58 @@
+// Reads a NATS server's monitoring port. Nothing else reports whether it syncs, or how much room it has.
+
+import type { HttpClient } from '@tsq/daemon'
+
+export interface Monitored {
+  readonly name: string
+  readonly version: string
+  readonly isSynced: boolean
+  /** Its `max_file_store`. By default NATS derives that from the free disk space at its start. */
+  readonly limitBytes: number | undefined
+  readonly usedBytes: number | undefined
+  /** When the first of its certificates for clients and routes expires, in Unix milliseconds. */
+  readonly certificateEndMs: number | undefined
+}
+
+interface Listener {
+  readonly tls_cert_not_after?: string
+}
+
+interface Varz extends Listener {
+  readonly server_name?: string
+  readonly version?: string
+  readonly cluster?: Listener
+  readonly jetstream?: {
+    readonly config?: { readonly sync_always?: boolean; readonly max_storage?: number }
+    readonly stats?: { readonly storage?: number }
+  }
+}
+
+/** @param monitor `host:port` or a URL. */
+export function monitorUrl(monitor: string): URL {
+  return new URL('/varz', monitor.includes('://') ? monitor : `http://${monitor}`)
+}
+
+/** @throws {Error} unless a server with JetStream responds. */
+export async function readMonitor(
+  client: HttpClient,
+  url: URL,
+  signal: AbortSignal,
+): Promise<Monitored> {
+  const { status, text } = await client.request(url, { method: 'GET', signal })
+  if (status !== 200) throw new Error(`response ${status}`)
+  const varz = JSON.parse(text) as Varz
+  const { config, stats } = varz.jetstream ?? {}
+  // A server opens this port before it starts JetStream.
+  if (config === undefined) throw new Error('JetStream is not running')
+  const ends = [varz, varz.cluster]
+    .map((listener) => Date.parse(listener?.tls_cert_not_after ?? ''))
+    .filter((ms) => ms > 0)
+  return {
+    name: varz.server_name ?? url.host,
+    version: varz.version ?? '',
+    isSynced: config.sync_always === true,
+    limitBytes: config.max_storage,
+    usedBytes: stats?.storage,
+    certificateEndMs: ends.length === 0 ? undefined : Math.min(...ends),
+  }
+}

@@ -1,0 +1,90 @@
+import type { ClusterInfo } from '@nats-io/jetstream'
+import type { Clock } from '@tsq/broker'
+import type { NatsSnapshot } from '@tsq/clusterinfo/stats'
+
+import type { NatsRequests } from '../api.ts'
+import type { Names } from '../names.ts'
+import { listStreams } from '../stream-list.ts'
+import { ReplicaHealth } from './replicas.ts'
+import type { ServerChecks } from './server-checks.ts'
+
+const POLL_MS = 4_000
+const CATALOGS = ['catalog', 'schedules'] as const
+
+export interface NatsHealthContext {
+  readonly nats: NatsRequests
+  readonly names: Names
+  readonly servers: ServerChecks
+  /** Failure detection lists these streams anyway. */
+  readonly nodes: ReplicaHealth
+  readonly shards: ReplicaHealth
+}
+
+/** Keeps checking that NATS protects what it acknowledges. */
+export class NatsHealth {
+  readonly #context: NatsHealthContext
+  readonly #catalogs = new ReplicaHealth()
+  #cancel: (() => void) | undefined
+  #isStopped = false
+
+  constructor(context: NatsHealthContext) {
+    this.#context = context
+  }
+
+  start(clock: Pick<Clock, 'after'>): void {
+    void this.#poll(clock)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#cancel?.()
+  }
+
+  async #poll(clock: Pick<Clock, 'after'>): Promise<void> {
+    const { servers, nodes } = this.#context
+    for (const name of nodes.unavailableServers) servers.forget(name)
+    await Promise.all([servers.poll(), this.#listCatalogs()])
+    if (this.#isStopped) return
+    servers.logChanges()
+    this.#cancel = clock.after(POLL_MS, () => this.start(clock))
+  }
+
+  async #listCatalogs(): Promise<void> {
+    const { nats, names } = this.#context
+    const led = new Map<string, ClusterInfo | undefined>()
+    const leaderless: string[] = []
+    try {
+      for (const catalog of CATALOGS) {
+        const found = await listStreams(nats, names.catalogSubject(catalog, '*'))
+        const name = names.catalogStream(catalog)
+        const stream = found.led.find(({ config }) => config.name === name)
+        if (stream !== undefined) led.set(catalog, stream.cluster)
+        else if (found.leaderless.includes(name)) leaderless.push(catalog)
+      }
+      this.#catalogs.update(led, leaderless)
+    } catch {
+      this.#catalogs.failed()
+    }
+  }
+
+  get snapshot(): NatsSnapshot {
+    const { servers, nodes, shards } = this.#context
+    const catalogs = this.#catalogs
+    // Shards are listed only in a cluster that has some.
+    const ageMs = Math.max(shards.ageMs ?? 0, catalogs.ageMs ?? Infinity)
+    const streams = [
+      ...shards.all.map(([shard, replicas]) => [`shard ${shard}`, replicas] as const),
+      ...catalogs.all,
+    ]
+    return {
+      servers: servers.snapshots([nodes, shards, catalogs].flatMap((one) => one.servers)),
+      monitor_errors: servers.errors,
+      streams: streams.map(([name, { available, unavailable }]) => ({
+        name,
+        available_replicas: available,
+        unavailable_servers: unavailable,
+      })),
+      streams_age_ms: ageMs === Infinity ? null : Math.round(ageMs),
+    }
+  }
+}

@@ -1,0 +1,159 @@
+import type { Logger } from '@tsq/broker'
+import type { NatsServerSnapshot } from '@tsq/clusterinfo/stats'
+import { StartupError } from '@tsq/daemon'
+
+import { reasonOf } from '../api.ts'
+import { type Greeting, isTooOld, type NatsAddress, OLDEST_NATS_SERVER } from '../nats-server.ts'
+import type { Monitored } from './monitor.ts'
+
+/** How long the greeting of a suitable server is reused. One that requires TLS logs an error for each greeting that is read. */
+const GREETING_KEPT_MS = { plain: 30_000, tls: 3_600_000 }
+
+export interface ServerChecksContext {
+  readonly addresses: readonly NatsAddress[]
+  readonly monitors: readonly URL[]
+  /** `--replicate-domain` */
+  readonly domain: string
+  readonly logger: Logger
+  /** A monotonic clock. */
+  now(): number
+  readGreeting(address: NatsAddress): Promise<Greeting>
+  readMonitor(url: URL): Promise<Monitored>
+}
+
+type Dated<T> = T & { readonly atMs: number }
+
+/** The version of every NATS server, and what the monitoring ports report. A server that does not respond counts as not checked. */
+export class ServerChecks {
+  readonly #context: ServerChecksContext
+  readonly #greetings = new Map<NatsAddress, Dated<Greeting>>()
+  readonly #monitored = new Map<URL, Dated<Monitored>>()
+  readonly #errors = new Map<URL, string>()
+  #logged = new Set<string>()
+
+  constructor(context: ServerChecksContext) {
+    this.#context = context
+  }
+
+  /** Whether every monitored server syncs before it acknowledges; undefined if that could not be checked. */
+  get isSynced(): boolean | undefined {
+    if (this.#unsynced.length > 0) return false
+    return this.#monitored.size > 0 && this.#errors.size === 0 ? true : undefined
+  }
+
+  /** Why monitoring ports could not be read. */
+  get errors(): string[] {
+    return Array.from(this.#errors, ([url, reason]) => `${url.origin}: ${reason}`)
+  }
+
+  get #unsynced(): string[] {
+    return [...this.#monitored]
+      .filter(([, { isSynced }]) => !isSynced)
+      .map(
+        ([url]) =>
+          `the NATS server monitored at ${url.origin} does not sync before it acknowledges: set sync_interval: always in its jetstream block`,
+      )
+  }
+
+  /** @throws {StartupError} if a server responds and does not sync. */
+  async checkAtStartup(): Promise<void> {
+    await Promise.all(this.#context.monitors.map((url) => this.#monitor(url)))
+    const [problem] = this.#unsynced
+    if (problem !== undefined) throw new StartupError(problem)
+    this.logChanges()
+  }
+
+  async poll(): Promise<void> {
+    const { addresses, monitors } = this.#context
+    await Promise.all([
+      ...addresses.map((address) => this.#greet(address)),
+      ...monitors.map((url) => this.#monitor(url)),
+    ])
+  }
+
+  /** Call for a server that was unavailable, since it may return with another version. */
+  forget(name: string): void {
+    for (const [address, greeting] of this.#greetings) {
+      if (greeting.server_name === name) this.#greetings.delete(address)
+    }
+  }
+
+  async #greet(address: NatsAddress): Promise<void> {
+    const context = this.#context
+    const known = this.#greetings.get(address)
+    const keptMs = GREETING_KEPT_MS[known?.tls_required === true ? 'tls' : 'plain']
+    if (known !== undefined && !isTooOld(known.version) && context.now() - known.atMs < keptMs)
+      return
+    const greeting = await context.readGreeting(address).catch(() => undefined)
+    if (typeof greeting?.version === 'string')
+      this.#greetings.set(address, { ...greeting, atMs: context.now() })
+    else this.#greetings.delete(address)
+  }
+
+  async #monitor(url: URL): Promise<void> {
+    try {
+      const monitored = await this.#context.readMonitor(url)
+      this.#monitored.set(url, { ...monitored, atMs: this.#context.now() })
+      this.#errors.delete(url)
+    } catch (error) {
+      this.#monitored.delete(url)
+      this.#errors.set(url, reasonOf(error))
+    }
+  }
+
+  /** Logs each problem once, until it has been resolved. */
+  logChanges(): void {
+    const { logger } = this.#context
+    const old = this.snapshots([])
+      .filter((server) => server.required_version !== undefined)
+      .map(
+        ({ name, version }) =>
+          `NATS server ${name} is version ${version}; replicated topics need ${OLDEST_NATS_SERVER} or later`,
+      )
+    const errors = [...this.#unsynced, ...old]
+    const warnings = Array.from(
+      this.#errors,
+      ([url, reason]) => `${url.origin} does not report whether it syncs - ${reason}`,
+    )
+    for (const line of errors) if (!this.#logged.has(line)) logger.error(line)
+    for (const line of warnings) if (!this.#logged.has(line)) logger.warn(line)
+    this.#logged = new Set([...errors, ...warnings])
+  }
+
+  /** @param holders the servers that have replicas. They are listed even if nothing else is known of them. */
+  snapshots(holders: readonly string[]): NatsServerSnapshot[] {
+    const { domain } = this.#context
+    const servers = new Map<string, NatsServerSnapshot>(holders.map((name) => [name, { name }]))
+    for (const [{ url }, greeting] of this.#greetings) {
+      const name = greeting.server_name ?? url
+      const isLeaf = domain !== '' && greeting.domain !== domain
+      // A leaf node stores nothing, so only its version matters.
+      if (!isLeaf || isTooOld(greeting.version)) servers.set(name, this.#versionOf(name, greeting))
+    }
+    for (const monitored of this.#monitored.values()) {
+      const { name, isSynced, limitBytes = 0, usedBytes, certificateEndMs } = monitored
+      servers.set(name, {
+        ...this.#versionOf(name, monitored),
+        synced: isSynced,
+        ...(limitBytes > 0 &&
+          usedBytes !== undefined && {
+            storage_limit_bytes: limitBytes,
+            storage_free_bytes: Math.max(limitBytes - usedBytes, 0),
+          }),
+        ...(certificateEndMs !== undefined && {
+          certificate_expires_in_ms: certificateEndMs - Date.now(),
+        }),
+      })
+    }
+    return [...servers.values()].toSorted((a, b) => a.name.localeCompare(b.name))
+  }
+
+  #versionOf(name: string, { version, atMs }: Dated<{ version: string }>): NatsServerSnapshot {
+    return {
+      name,
+      age_ms: Math.round(this.#context.now() - atMs),
+      ...(version !== '' && { version }),
+      ...(version !== '' && isTooOld(version) && { required_version: OLDEST_NATS_SERVER }),
+    }
+  }
+}

@@ -1,0 +1,113 @@
+// Findings about each NATS server. A node may monitor only the server on its own machine, so the nodes' reports are combined.
+
+import { formatSize } from '@tsq/protocol'
+
+import type { NatsServerSnapshot } from '../stats/shape/index.ts'
+import { type Finding, groupBy, listed, notChecked } from './finding.ts'
+import type { NodeReport } from './report.ts'
+import { certificateFindings, isAlmostFull } from './resources.ts'
+
+type Nodes = readonly Pick<NodeReport, 'replication'>[]
+
+/** The latest report of each server, preferably from its monitoring port. */
+export function natsServersOf(nodes: Nodes): NatsServerSnapshot[] {
+  const reports = nodes
+    .flatMap(({ replication }) => replication?.nats?.servers ?? [])
+    .toSorted(
+      (a, b) =>
+        Number(a.synced === undefined) - Number(b.synced === undefined) ||
+        (a.age_ms ?? Number.MAX_VALUE) - (b.age_ms ?? Number.MAX_VALUE),
+    )
+  return Array.from(groupBy(reports, ({ name }) => name).values(), ([best]) => best!).toSorted(
+    (a, b) => a.name.localeCompare(b.name),
+  )
+}
+
+export function natsFindings(nodes: Nodes): Finding[] {
+  const servers = natsServersOf(nodes)
+  const found: Finding[] = []
+  const unsynced = servers.filter(({ synced }) => synced === false)
+  // Earlier releases do not say which server.
+  if (
+    unsynced.length > 0 ||
+    nodes.some(({ replication }) => replication?.synced === false && !replication.nats)
+  ) {
+    found.push({
+      code: 'NATS_NOT_SYNCING',
+      level: 'warning',
+      cause: `NATS does not sync before it acknowledges on ${namesOf(unsynced) || 'some server'}, so a power cut can lose acknowledged messages.`,
+      next: 'Set "sync_interval: always" in the jetstream block there, and restart one server at a time.',
+    })
+  }
+  const old = servers.filter((server) => server.required_version !== undefined)
+  if (old.length > 0) {
+    found.push({
+      code: 'NATS_TOO_OLD',
+      level: 'warning',
+      cause: `NATS is too old on ${listed(old.map(({ name, version }) => `${name} (${version})`))}, and can lose acknowledged messages.`,
+      next: `Upgrade to ${old[0]!.required_version} or later, one server at a time.`,
+    })
+  }
+  const tight = servers.filter((one) =>
+    isAlmostFull(one.storage_free_bytes, one.storage_limit_bytes),
+  )
+  if (tight.length > 0 && !nodes.some(({ replication }) => replication?.state === 'full')) {
+    found.push({
+      code: 'NATS_ALMOST_FULL',
+      level: 'notice',
+      cause: `NATS has little storage left on ${listed(tight.map((one) => `${one.name} (${formatSize(one.storage_free_bytes!)})`))}.`,
+      next: 'Let consumers catch up, or raise max_file_store.',
+    })
+  }
+  const certificates = servers.flatMap(({ name, certificate_expires_in_ms: leftMs }) =>
+    leftMs === undefined ? [] : [{ owner: name, leftMs }],
+  )
+  return [
+    ...found,
+    ...certificateFindings(
+      'The NATS certificate',
+      certificates,
+      'Replace it, and run "nats-server --signal reload".',
+    ),
+    ...uncheckedFindings(nodes, servers),
+  ]
+}
+
+function namesOf(servers: readonly NatsServerSnapshot[]): string {
+  return listed(servers.map(({ name }) => name))
+}
+
+function uncheckedFindings(nodes: Nodes, servers: readonly NatsServerSnapshot[]): Finding[] {
+  const replicating = nodes.flatMap(({ replication }) => replication ?? [])
+  if (replicating.length === 0) return []
+  const reports = replicating.flatMap(({ nats }) => nats ?? [])
+  if (reports.length === 0) {
+    const isConnecting = replicating.every(({ state }) => state === 'connecting')
+    const [why, next] = isConnecting
+      ? ['No nsqd is connected to them.', '']
+      : ['This version of nsqd does not report them.', 'Upgrade nsqd.']
+    return [notChecked('the NATS servers', why, next)]
+  }
+  const found: Finding[] = []
+  const unmonitored = servers.filter(({ synced }) => synced === undefined)
+  if (unmonitored.length > 0) {
+    const errors = [...new Set(reports.flatMap((one) => one.monitor_errors))]
+    const unknown = unmonitored.filter(({ version }) => version === undefined)
+    const versions = unknown.length === 0 ? '' : `, and its version on ${namesOf(unknown)}`
+    found.push(
+      notChecked(
+        `syncing and free space of NATS on ${namesOf(unmonitored)}${versions}`,
+        errors.length > 0
+          ? `Cannot read ${listed(errors)}.`
+          : 'No nsqd that responded has the monitoring address.',
+        'Check that each server is running, and that its monitoring port is in --replicate-monitor of some nsqd.',
+      ),
+    )
+  }
+  if (reports.every((one) => one.streams_age_ms === null)) {
+    found.push(
+      notChecked('the replicas of the shards and the catalog', 'NATS has not listed them.', ''),
+    )
+  }
+  return found
+}
