@@ -409,9 +409,15 @@ export class TopicFolders {
     return this.#files.list(this.root).includes(folder) ? path.join(this.root, folder) : undefined
   }
 
+  /** Can be called again after a failure, also one to open the topic. */
   create(name: TopicName): TopicFolder {
     const draft = this.draft(name)
     draft.writeState(FRESH_STATE)
+    const final = path.join(this.root, encodeName(name))
+    // An earlier attempt may have left its folder, which has no messages, channels or settings.
+    const left = this.#files.list(final)
+    if (left.length > 0 && left.every((file) => file.startsWith(STATE_FILE)))
+      this.#files.removeFolder(final)
     return this.adopt(draft)
   }
 
@@ -428,13 +434,7 @@ export class TopicFolders {
   adopt(draft: TopicFolder): TopicFolder {
     const final = path.join(this.root, encodeName(draft.name))
     this.#files.rename(draft.path, final)
-    try {
-      if (this.#sync) this.#files.syncFolder(this.root)
-    } catch (error) {
-      // Otherwise the folder would be in the way of the next attempt.
-      this.#files.rename(final, draft.path)
-      throw error
-    }
+    if (this.#sync) this.#files.syncFolder(this.root)
     return new TopicFolder(this.#files, final, draft.name, draft.epoch, draft.state, this.#sync)
   }
 

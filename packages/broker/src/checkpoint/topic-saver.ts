@@ -201,11 +201,11 @@ export class TopicSaver {
     const folder = this.#folder!
     if (saves.isSyncQueued) return
     saves.isSyncQueued = true
-    const { checkpointSyncs } = this.#context.openFiles
-    checkpointSyncs.run(() => {
+    const { backgroundSyncs } = this.#context.openFiles
+    backgroundSyncs.run(() => {
       saves.isSyncQueued = false
       folder.syncChannelLater(name, (error) => {
-        checkpointSyncs.release()
+        backgroundSyncs.release()
         if (error === null || channel.isExiting || this.#topic.isExiting) return
         // The kernel may have dropped the pages, so only a new file can be trusted.
         saves.file.end()

@@ -76,12 +76,14 @@ export class TopicLog extends ReadableLog {
 
   /**
    * Continues at `end`, or at the log's own end if that is higher. After unclean shutdowns it also skips sequence
-   * numbers that may have been assigned and lost, so that no id is reused.
+   * numbers that may have been assigned and lost, so that no id is reused, and syncs what was acknowledged before its sync.
    */
   resumeAfter(end: number, uncleanStops: number): void {
     const known = Math.max(end, this.tail.endSequence)
     const stops = this.isEndLost ? Math.max(uncleanStops, 1) : uncleanStops
     this.#jumpTo(stops === 0 ? known : firstSafeSequence(known, stops))
+    if (uncleanStops > 0 && this.context.options.ackAfter !== 'fsync')
+      this.#writer?.syncs.syncRecovered()
   }
 
   /** Continues at another sequence number. Everything between becomes a hole. */

@@ -24,7 +24,7 @@ export class OpenFiles {
   readonly files: LogFiles
   blockReads = new Limiter(MAX_BLOCK_READS)
   /** One at a time, so that they leave threads for the syncs that publishers wait for. */
-  checkpointSyncs = new Limiter(1)
+  backgroundSyncs = new Limiter(1)
   readonly #limit: number
   readonly #onDefect: OnDefect
   /** By mode and name. */
@@ -45,7 +45,7 @@ export class OpenFiles {
     view.#all = this.#all
     view.#uses = this.#uses
     view.blockReads = this.blockReads
-    view.checkpointSyncs = this.checkpointSyncs
+    view.backgroundSyncs = this.backgroundSyncs
     return view
   }
 

@@ -9,6 +9,7 @@ import type { Logger } from '../../logger.ts'
 import type { LogContext } from '../context.ts'
 import type { Segments } from '../disk/segments.ts'
 import type { Tail } from '../memory/tail.ts'
+import { syncRecovered } from './recovered-segments.ts'
 import {
   CLEAN,
   CLOSED,
@@ -110,6 +111,11 @@ export class SyncCycle {
     this.#enter(TRANSITIONS[this.#state].due, mayBlock)
   }
 
+  /** Syncs what a crashed process has written. No publish waits for that, so it runs beside the cycle. */
+  syncRecovered(): void {
+    syncRecovered(this.#context.openFiles, this.#segments.list, (error) => this.#report(error))
+  }
+
   /** Gives up what is unsynced. */
   close(): void {
     this.#enter(CLOSED)
@@ -153,15 +159,11 @@ export class SyncCycle {
   }
 
   #end(error: Error | null, startMs: number, hasBlocked: boolean): void {
-    const { clock, metrics, disk, blockingSyncs } = this.#context
+    const { clock, metrics, blockingSyncs } = this.#context
     const endMs = clock.now()
     blockingSyncs?.end(hasBlocked, startMs, endMs)
-    if (error === null) {
-      metrics.syncTimes.record(endMs - startMs)
-    } else {
-      metrics.syncFailures += 1
-      if (disk.failed(error)) this.#events.logger.error(`sync failed - ${error.message}`)
-    }
+    if (error === null) metrics.syncTimes.record(endMs - startMs)
+    else this.#report(error)
     const row = TRANSITIONS[this.#state]
     const next = error === null ? row.success : row.failure
     if (next === CLOSED) return
@@ -170,6 +172,12 @@ export class SyncCycle {
     this.#syncingSinceMs = Infinity
     this.#enter(next)
     this.#events.onSyncEnd(error, hasBlocked)
+  }
+
+  #report(error: Error): void {
+    const { metrics, disk } = this.#context
+    metrics.syncFailures += 1
+    if (disk.failed(error)) this.#events.logger.error(`sync failed - ${error.message}`)
   }
 
   /** A retry would prove nothing, because the kernel may have dropped the pages that it could not write. */

@@ -1,9 +1,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { HARSHEST_CUT } from '../../../src/in-memory/memory-files.ts'
 import { Segment } from '../../../src/log/disk/segment.ts'
 import { LonePublisher } from '../../support/lone-publisher.ts'
-import { TOPIC, TOPIC_FOLDER } from '../../support/manual-broker.ts'
+import {
+  bodiesOf,
+  CHANNEL,
+  drain,
+  faultyBroker,
+  ManualBroker,
+  TOPIC,
+  TOPIC_FOLDER,
+} from '../../support/manual-broker.ts'
 
 /** Holds the next sync of the log until the returned function is called. */
 function holdNextSync({ broker, files }: LonePublisher): () => void {
@@ -72,4 +81,26 @@ test('a publish whose segment is compacted before its sync waits for the new nam
   t.mock.method(files, 'syncFolder', () => outcomes.push(broker.outcome(TOPIC, ticket)))
   release()
   assert.deepEqual([...outcomes, broker.outcome(TOPIC, ticket)], ['pending', 'acknowledged'])
+})
+
+test('a restart syncs what the killed process had acknowledged', () => {
+  const { broker, files } = faultyBroker({ maxBytesPerFile: 1 })
+  files.writeBack(() => true)
+  for (const body of ['a', 'b', 'c']) broker.publishAndRun(TOPIC, body)
+  const left = files.afterKill()
+  new ManualBroker(left).run()
+  const next = new ManualBroker(left.afterPowerCut(HARSHEST_CUT))
+  assert.deepEqual(bodiesOf(drain(next, TOPIC, CHANNEL)), ['a', 'b', 'c'])
+})
+
+test('skipping sequence numbers during a sync acknowledges nothing', () => {
+  const lone = new LonePublisher()
+  const { broker } = lone
+  const release = holdNextSync(lone)
+  const ticket = broker.publish(TOPIC, 'syncing')
+  broker.run()
+  broker.topic(TOPIC).own.log.resumeAfter(100, 0)
+  assert.equal(broker.outcome(TOPIC, ticket), 'pending')
+  release()
+  assert.equal(broker.outcome(TOPIC, ticket), 'acknowledged')
 })
