@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import { CapturedPackets } from '../src/capture/captured-packets.ts'
 import { NsqDecoder } from '../src/nsq/decoder.ts'
 import { Reassembly } from '../src/tcp/reassembly.ts'
@@ -71,7 +73,7 @@ for (const [name, segments] of Object.entries(conversations)) {
 
   test(`${name}: split, duplicated and reordered`, () => {
     const [begin, sent, end] = [segments.slice(0, 3), segments.slice(3, -3), segments.slice(-3)]
-    for (let seed = 1; seed <= RUNS; seed++) {
+    for (let seed = SEED; seed < SEED + RUNS; seed++) {
       const mixed = damaged(recut(sent, seed), seed, { twice: 0.2, shuffledWithin: 8 })
       assertSame(eventsOf([...begin, ...mixed, ...end]), `seed ${seed}`)
     }

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import { CapturedPackets } from '../src/capture/captured-packets.ts'
 import { NsqDecoder } from '../src/nsq/decoder.ts'
 import { Reassembly } from '../src/tcp/reassembly.ts'
@@ -56,7 +58,7 @@ const LOSSES: readonly (readonly [string, Damage, number?])[] = [
 
 for (const [kind, make] of Object.entries(KINDS)) {
   test(`${kind}: duplicated, resegmented and reordered packets change no event`, () => {
-    for (let seed = 1; seed <= RUNS; seed++) {
+    for (let seed = SEED; seed < SEED + RUNS; seed++) {
       const segments = segmentsOf(make(seed))
       const clean = eventsOf(segments)
       assert.ok(clean.length > 300)
@@ -70,7 +72,7 @@ for (const [kind, make] of Object.entries(KINDS)) {
   for (const [name, damage, snapLength] of LOSSES) {
     test(`${kind}: ${name}: every reported event is real`, () => {
       let reported = 0
-      for (let seed = 1; seed <= RUNS; seed++) {
+      for (let seed = SEED; seed < SEED + RUNS; seed++) {
         const segments = segmentsOf(make(seed))
         const events = eventsOf(damaged(segments, seed, damage), snapLength).filter(isTimed)
         assertNoFalseEvents(events, truthIn(eventsOf(segments)), `seed ${seed}`)

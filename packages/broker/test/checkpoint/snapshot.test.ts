@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import { DEFERRED, IN_FLIGHT, SETTLED, WAITING } from '../../src/channel/window/cells.ts'
 import { Window } from '../../src/channel/window/window.ts'
@@ -124,7 +124,7 @@ function appendTo(file: Uint8Array[]): Store {
 
 for (const format of ['plain', 'compact'] as const) {
   test(`a ${format} checkpoint and its changes hold the state at which each began`, () => {
-    for (let seed = 1; seed <= 2; seed++) {
+    for (let seed = SEED; seed < SEED + 2; seed++) {
       const source = new Source(seed)
       const chain = new CheckpointChain()
       const file: Uint8Array[] = []

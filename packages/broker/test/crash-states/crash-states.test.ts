@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import { Segments } from '../../src/log/disk/segments.ts'
 import { TopicFolder } from '../../src/topic-folder.ts'
 import { runScenario } from './scenario.ts'
@@ -12,7 +14,7 @@ test('the durability guarantees hold after a crash or power cut at any moment', 
   const appends = t.mock.method(TopicFolder.prototype, 'appendToChannel')
   const paddings = t.mock.method(Segments.prototype, 'pad')
   let states = 0
-  for (let seed = 1; states < STATES; seed++) states += await runScenario(seed)
+  for (let seed = SEED; states < STATES; seed++) states += await runScenario(seed)
   assert.ok(rewrites.mock.callCount() > 0, 'some crashes interrupt a compaction')
   assert.ok(paddings.mock.callCount() > 0, 'some crashes interrupt a write into padding')
   assert.ok(appends.mock.callCount() > 0, 'some crashes interrupt a frame of changes')

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import { Duplicates } from '../../src/dedupe/duplicates.ts'
 import { MAX_STAGED, PublishedIds } from '../../src/dedupe/published-ids.ts'
@@ -28,7 +28,7 @@ function randomBody(random: Random, ids: number): string {
 }
 
 test('a batch has the same effect as its messages one by one', () => {
-  for (let seed = 1; seed <= 8; seed++) {
+  for (let seed = SEED; seed < SEED + 8; seed++) {
     const random = new Random(seed)
     const clock = new ManualClock()
     const dedupeCount = random.pick([5, 100, 2_100])

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import { PublishedIds } from '../../src/dedupe/published-ids.ts'
 
@@ -59,7 +59,7 @@ test('growing the table keeps all known ids', () => {
 })
 
 test('PublishedIds behaves like a list of recent ids', () => {
-  for (let seed = 1; seed <= 30; seed++) {
+  for (let seed = SEED; seed < SEED + 30; seed++) {
     const random = new Random(seed)
     const limit = random.between(1, 40)
     const ids = new Ids(limit)

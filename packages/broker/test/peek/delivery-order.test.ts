@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import { peekChannel } from '../../src/peek/peek.ts'
 import { doAll } from '../../src/steps.ts'
@@ -35,7 +35,7 @@ function peek(broker: MemoryBroker, limit = 100): string {
 
 for (const settings of SETTINGS) {
   test(`lists what a consumer then gets, with ${JSON.stringify(settings)}`, () => {
-    for (let seed = 1; seed <= 12; seed++) {
+    for (let seed = SEED; seed < SEED + 12; seed++) {
       const random = new Random(seed)
       const broker = orderedBroker(settings)
       const pick = (): string | undefined => random.pick(['a', 'a', 'a', 'b', 'c', 'd', undefined])

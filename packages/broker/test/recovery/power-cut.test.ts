@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
-import { Random } from '@tsq/testing'
+import { Random, SEED } from '@tsq/testing'
 
 import type { BrokerOptions } from '../../src/options.ts'
 import {
@@ -146,16 +146,17 @@ function run(seed: number, options: Partial<BrokerOptions>): Harness {
 
 test('with --ack-after=fsync acknowledged messages survive power cuts', () => {
   let acked = 0
-  for (let seed = 1; seed <= 60; seed++) acked += run(seed, { ackAfter: 'fsync' }).acked.size
+  for (let seed = SEED; seed < SEED + 60; seed++)
+    acked += run(seed, { ackAfter: 'fsync' }).acked.size
   assert.ok(acked > 1_000, `${acked}`)
 })
 
 test('with --ack-after=write a power cut invents no message and reuses no id', () => {
-  for (let seed = 1; seed <= 30; seed++) run(seed, { ackAfter: 'write' })
+  for (let seed = SEED; seed < SEED + 30; seed++) run(seed, { ackAfter: 'write' })
 })
 
 test('with --ack-after=memory a power cut invents no message and reuses no id', () => {
-  for (let seed = 1; seed <= 30; seed++) run(seed, { ackAfter: 'memory' })
+  for (let seed = SEED; seed < SEED + 30; seed++) run(seed, { ackAfter: 'memory' })
 })
 
 test('with --ack-after=fsync pausing and unpausing a channel survive a power cut', () => {
@@ -199,7 +200,7 @@ test('with --ack-after=write a power cut loses only unsynced messages', () => {
   broker.advance(500)
   broker.publish(TOPIC, 'four')
   broker.run()
-  for (let seed = 1; seed <= 100; seed++) {
+  for (let seed = SEED; seed < SEED + 100; seed++) {
     const next = new ManualBroker(files.afterPowerCut(new Random(seed), true))
     const recovered = bodiesOf(drain(next, TOPIC, 'billing')).map((body) => body.split(' ')[0]!)
     assert.deepEqual(

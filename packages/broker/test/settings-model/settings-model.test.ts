@@ -1,10 +1,12 @@
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import { runScenario } from './scenario.ts'
 
 const STEPS = 6_000
 
 test('under any changes of settings, every pending message is delivered accordingly', async () => {
   let steps = 0
-  for (let seed = 1; steps < STEPS; seed++) steps += await runScenario(seed)
+  for (let seed = SEED; steps < STEPS; seed++) steps += await runScenario(seed)
 })

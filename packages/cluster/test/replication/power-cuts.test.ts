@@ -1,9 +1,11 @@
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import { cutPower } from './power-cuts.ts'
 
 const SEEDS = 5
 
 test('a replicated topic keeps every acknowledged message after a power cut at any moment', async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) await cutPower(seed)
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) await cutPower(seed)
 })

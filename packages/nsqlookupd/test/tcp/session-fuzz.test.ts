@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { ConnectionMemory, silentLogger } from '@tsq/daemon'
 import { MAGIC_V1 } from '@tsq/protocol'
-import { damage, ManualTimers, oddLookupCommands, Random } from '@tsq/testing'
+import { damage, ManualTimers, oddLookupCommands, Random, SEED } from '@tsq/testing'
 
 import { Registry } from '../../src/registry/registry.ts'
 import { Counters } from '../../src/stats/counters.ts'
@@ -65,7 +65,7 @@ test('malformed, fragmented commands close the connection and leave no state', (
     self: { broadcastAddress: 'here', tcpPort: 1, httpPort: 2, httpsPort: 0 },
     sessionClosed: () => undefined,
   }
-  for (let seed = 1; seed <= CONNECTIONS; seed++) {
+  for (let seed = SEED; seed < SEED + CONNECTIONS; seed++) {
     const random = new Random(seed)
     const socket = new QuietSocket()
     // It has all that a session uses of one.

@@ -2,11 +2,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { encodeResponse, withPartitionTag } from '@tsq/protocol'
+import { SEED } from '@tsq/testing'
 
 import { findFrame } from '../../src/nsq/resync/frame-search.ts'
 import { startAnywhere, type Kind, KINDS, decodeWithHoles } from './resync.ts'
 
-const SEEDS = [1, 2]
+const SEEDS = [SEED, SEED + 1]
 
 for (const kind of Object.keys(KINDS) as Kind[]) {
   test(`${kind}: decoding resyncs from any starting point`, () => {
