@@ -14,6 +14,7 @@ import { PADDING_MUTANTS } from './padding.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
 import { REPLAY_MUTANTS } from './replay.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
+import { STORAGE_MUTANTS } from './storage.ts'
 
 const SIMULATION = 'packages/nsqd/test/simulation/simulation.test.ts'
 const OPERATOR_ACTIONS = 'packages/cluster/test/replication/operator-actions.test.ts'
@@ -33,6 +34,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CHANNEL_MUTANTS,
   ...LIMIT_MUTANTS,
   ...PADDING_MUTANTS,
+  ...STORAGE_MUTANTS,
   {
     name: 'does not check the CRC of a batch',
     file: 'broker/dist/src/log/batch.js',

@@ -65,6 +65,8 @@ export class MemoryFiles implements LogFiles {
   #descriptors = 0
   /** The clock of the process that uses the files. `readLater` and `syncLater` call back through its `soon`. */
   clock: Pick<Clock, 'soon'>
+  /** Decides when `syncLater` ends. */
+  delay = (finish: () => void): void => this.clock.soon(finish)
 
   constructor(clock: Pick<Clock, 'soon'>) {
     this.clock = clock
@@ -108,6 +110,20 @@ export class MemoryFiles implements LogFiles {
       return isAnyWritten
     }
     write(this.#root, '/')
+  }
+
+  /** Makes all names durable, as a commit of the file system's journal does. */
+  commitJournal(): void {
+    for (const node of nodesIn(this.#root)) {
+      if (node instanceof MemoryFolder) node.syncedEntries = new Map(node.entries)
+    }
+  }
+
+  /** The size of all files. */
+  get usedBytes(): number {
+    let bytes = 0
+    for (const node of nodesIn(this.#root)) if (node instanceof MemoryFile) bytes += node.length
+    return bytes
   }
 
   /** Sets a file's content from outside; it counts as synced. */
@@ -216,7 +232,7 @@ export class MemoryFiles implements LogFiles {
     const file = this.#file(descriptor)
     // Only what was written before the call must be synced.
     const { length } = file
-    this.clock.soon(() => {
+    this.delay(() => {
       file.syncedLength = Math.max(file.syncedLength, Math.min(length, file.length))
       done(null)
     })
@@ -299,6 +315,13 @@ export class MemoryFiles implements LogFiles {
     if (file === undefined) throw fileError('EBADF', String(descriptor))
     return file
   }
+}
+
+/** The folder and everything in it. */
+function nodesIn(folder: MemoryFolder): MemoryNode[] {
+  const nodes: MemoryNode[] = [folder]
+  for (const node of nodes) if (node instanceof MemoryFolder) nodes.push(...node.entries.values())
+  return nodes
 }
 
 function namesIn(file: string): string[] {

@@ -36,15 +36,15 @@ export class ObservedChannel {
    * Called when a new process has opened the channel.
    *
    * @param settled how many stay settled.
-   * @param keepsMessages whether all other acknowledged messages survived.
+   * @param isKept whether another acknowledged message must have survived.
    */
-  restart(settled: number, keepsMessages: boolean): void {
+  restart(settled: number, isKept: (body: string) => boolean): void {
     this.settled.length = settled
     this.written = settled
     this.synced = settled
     this.stable = settled
     this.appending = undefined
-    if (!keepsMessages) this.pending.clear()
+    for (const body of this.pending) if (!isKept(body)) this.pending.delete(body)
   }
 }
 
@@ -87,6 +87,8 @@ export class Observations {
   readonly ids = new Map<string, string>()
   /** All bodies ever published, by topic name. */
   readonly bodies = new Map<string, Set<string>>()
+  /** For each acknowledged body, the Unix ms after which `--sync-timeout` has put it on the device. */
+  readonly syncedMs = new Map<string, number>()
 
   addTopic(name: string): ObservedTopic {
     const topic = new ObservedTopic(name)
@@ -103,7 +105,8 @@ export class Observations {
     }
   }
 
-  acknowledged({ channels, bodies }: Publish): void {
+  acknowledged({ channels, bodies }: Publish, syncedMs: number): void {
+    for (const body of bodies) this.syncedMs.set(body, syncedMs)
     for (const channel of channels) {
       for (const body of bodies) if (!channel.settled.includes(body)) channel.pending.add(body)
     }

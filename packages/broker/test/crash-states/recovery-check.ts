@@ -50,17 +50,14 @@ export class RecoveryCheck {
     return this.#crash === 'kill' || this.#ackAfter === 'fsync'
   }
 
-  get #keepsMessages(): boolean {
-    return this.#ackAfter !== 'memory' && this.#keepsMetadata
-  }
-
-  check(alsoPublishes: boolean): void {
+  /** @param isKept whether an acknowledged message must have survived. */
+  check(isKept: (body: string) => boolean, alsoPublishes: boolean): void {
     this.#checkWarnings()
     if (this.#keepsMetadata) this.#checkMetadata()
     this.#consumeAll()
     this.#checkFormats()
     for (const topic of this.#observed.topics.values()) {
-      for (const channel of topic.channels.values()) this.#checkChannel(topic, channel)
+      for (const channel of topic.channels.values()) this.#checkChannel(topic, channel, isKept)
     }
     if (alsoPublishes) this.#checkNewMessage()
     // Frees its memory.
@@ -148,14 +145,16 @@ export class RecoveryCheck {
     }
   }
 
-  #checkChannel(topic: ObservedTopic, channel: ObservedChannel): void {
+  #checkChannel(
+    topic: ObservedTopic,
+    channel: ObservedChannel,
+    isKept: (body: string) => boolean,
+  ): void {
     const at = `${topic.name}/${channel.name}`
     const reader = this.#consumers.get(at)
-    if (reader === undefined) return
-    const bodies = new Set(reader.deliveries.map(({ body }) => body))
-    if (this.#keepsMessages) {
-      for (const body of channel.pending)
-        assert.ok(bodies.has(body), `${at}: lost ${abbreviate(body)}`)
+    const bodies = new Set(reader?.deliveries.map(({ body }) => body))
+    for (const body of channel.pending) {
+      if (isKept(body)) assert.ok(bodies.has(body), `${at}: lost ${abbreviate(body)}`)
     }
     if (isCheckpointLost(this.#broker, topic.name, channel.name)) return
     const checkpointed = this.#crash === 'kill' ? channel.written : channel.synced

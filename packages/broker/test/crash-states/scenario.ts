@@ -6,7 +6,7 @@ import path from 'node:path'
 import { Random } from '@tsq/testing'
 
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
-import type { AckAfter } from '../../src/log/context.ts'
+import { DRAFT_SUFFIX } from '../../src/log/disk/segment.ts'
 import type { BrokerOptions } from '../../src/options.ts'
 import type { Topic } from '../../src/topic/topic.ts'
 import { DATA_PATH, ManualBroker, type PublishTicket } from '../support/manual-broker.ts'
@@ -19,6 +19,7 @@ import {
 } from './observations.ts'
 import { type Change, RecordingFiles } from '../support/recording-files.ts'
 import type { Consumer } from '../support/consumer.ts'
+import { seededLatency, syncedWithinMs } from '../support/disk-latency.ts'
 
 const RUNS = 3
 const TOPICS = ['orders', 'orders', 'jobs']
@@ -30,6 +31,12 @@ const LARGE_COUNT = 2_000
 interface PendingPublish extends Publish {
   readonly found: Topic
   readonly ticket: PublishTicket
+}
+
+interface Remains {
+  readonly files: RecordingFiles
+  /** Whether an acknowledged message must be in them. */
+  readonly isKept: (body: string) => boolean
 }
 
 /** Checks the crash states of one scenario and returns their number. */
@@ -46,7 +53,8 @@ class Scenario {
   readonly #random: Random
   /** A separate random source for crashes, so that checking more of them does not change the scenario. */
   readonly #crashRandom: Random
-  readonly #options: Partial<BrokerOptions> & { readonly ackAfter: AckAfter }
+  readonly #options: Partial<BrokerOptions> & Pick<BrokerOptions, 'ackAfter' | 'syncTimeoutMs'>
+  readonly #maxLatencyMs: number
   readonly #observed = new Observations()
   #files: RecordingFiles
   #broker!: ManualBroker
@@ -66,11 +74,13 @@ class Scenario {
       ackAfter: random.pick(['write', 'fsync', 'fsync', 'memory']),
       maxBytesPerFile: random.pick([600, 3_000, 100_000]),
       syncEvery: random.pick([1, 5, 50]),
+      syncTimeoutMs: random.pick([200, 2_000]),
       // Taken from the seed, like the large channels, so that every fourth scenario has the usual values and no padding.
       ...(seed % 4 !== 0 && {
         padding: { afterWrites: 1, stepBytes: seed % 2 === 0 ? 700 : 5_000 },
       }),
     }
+    this.#maxLatencyMs = random.pick([0, 20, 500, 3_000])
     const disk = {
       writesBeforeReplacing: random.chance(0.5),
       blockBytes: random.pick([512, 4096]),
@@ -101,7 +111,7 @@ class Scenario {
       this.#observe()
       this.#throwFailure()
     }
-    if (this.#random.chance(0.3)) await this.#broker.close()
+    if (this.#random.chance(0.3)) await this.#broker.close(this.#maxLatencyMs)
     this.#throwFailure()
     this.#crash()
   }
@@ -114,19 +124,30 @@ class Scenario {
     // A violation is stored and thrown later, because the broker would treat it as a disk error.
     if (this.#failure !== undefined) return
     try {
-      if (!change.kind.startsWith('sync')) this.#checkRecovery('kill', this.#files.afterKill())
-      for (let i = 0; i < POWER_CUTS_PER_CHANGE; i++)
-        this.#checkRecovery('power cut', this.#powerCut())
+      if (!change.kind.startsWith('sync')) this.#checkRecovery('kill')
+      for (let i = 0; i < POWER_CUTS_PER_CHANGE; i++) this.#checkRecovery('power cut')
     } catch (error) {
       this.#failure = error as Error
     }
   }
 
-  #powerCut(): RecordingFiles {
-    return this.#files.afterPowerCut(this.#crashRandom, this.#crashRandom.chance(0.5))
+  /** What a crash would leave now. */
+  #after(crash: Crash): Remains {
+    const { ackAfter } = this.#options
+    const isKill = crash === 'kill'
+    const isOrdered = isKill || this.#crashRandom.chance(0.5)
+    const files = isKill
+      ? this.#files.afterKill()
+      : this.#files.afterPowerCut(this.#crashRandom, isOrdered)
+    if (ackAfter === 'fsync' || (ackAfter === 'write' && isKill))
+      return { files, isKept: () => true }
+    // Only `fsync` syncs names itself. The other levels rely on the file system's journal.
+    const nowMs = this.#clock.wallMs()
+    return { files, isKept: (body) => isOrdered && this.#observed.syncedMs.get(body)! < nowMs }
   }
 
-  #checkRecovery(crash: Crash, files: RecordingFiles): void {
+  #checkRecovery(crash: Crash): void {
+    const { files, isKept } = this.#after(crash)
     this.states += 1
     const recoveryCheck = new RecoveryCheck(
       crash,
@@ -135,19 +156,19 @@ class Scenario {
       this.#options,
       this.#clock.wallMs(),
     )
-    recoveryCheck.check(this.#crashRandom.chance(0.25))
+    recoveryCheck.check(isKept, this.#crashRandom.chance(0.25))
   }
 
   #throwFailure(): void {
     if (this.#failure !== undefined) throw this.#failure
   }
 
-  #recordCheckpoints({ kind, file }: Change): void {
+  #recordCheckpoints({ kind, file, isOutdated }: Change): void {
     const folder = kind === 'sync folder' ? file : path.dirname(file)
     const topic = this.#observed.topics.get(path.basename(folder))
     if (topic === undefined) return
     for (const channel of topic.channels.values()) {
-      const isOwn = path.basename(file) === `${channel.name}.channel`
+      const isOwn = path.basename(file) === `${channel.name}.channel` && isOutdated !== true
       if (kind === 'write' && isOwn) channel.appending = channel.settled.length
       else channel.endAppend()
       if (kind === 'rename' && isOwn) channel.written = channel.settled.length
@@ -161,6 +182,7 @@ class Scenario {
   #start(): void {
     this.#files.onChange = (change) => this.#onFileChange(change)
     this.#clock = new ManualClock(this.#clock.wallMs())
+    this.#files.delay = seededLatency(this.#clock, this.#random, this.#maxLatencyMs)
     this.#broker = new ManualBroker(this.#files, this.#options, this.#clock)
     this.#throwFailure()
   }
@@ -169,17 +191,17 @@ class Scenario {
   #crash(): void {
     const crash = this.#random.pick(['kill', 'power cut'] as const)
     this.#files.onChange = () => undefined
-    this.#files = crash === 'kill' ? this.#files.afterKill() : this.#powerCut()
+    const { files, isKept } = this.#after(crash)
+    this.#files = files
     this.#unacknowledged = []
     this.#consumers.clear()
     this.#changes.push(crash)
-    this.#observeRecovery(crash)
+    this.#observeRecovery(crash, isKept)
   }
 
   /** Updates the observations with what survived the crash. */
-  #observeRecovery(crash: Crash): void {
+  #observeRecovery(crash: Crash, isKept: Remains['isKept']): void {
     const { ackAfter } = this.#options
-    const keepsMessages = ackAfter === 'fsync' || (ackAfter === 'write' && crash === 'kill')
     const broker = new ManualBroker(this.#files.afterKill(), this.#options)
     const { topics, ids } = this.#observed
     this.#observed.damageWarnings = broker.notes
@@ -199,10 +221,7 @@ class Scenario {
         const channel = topic.channels.get(name) ?? topic.add(name)
         channel.isPaused = isPaused
         const isLost = isCheckpointLost(broker, topic.name, name)
-        channel.restart(
-          isLost ? 0 : crash === 'kill' ? channel.written : channel.synced,
-          keepsMessages,
-        )
+        channel.restart(isLost ? 0 : crash === 'kill' ? channel.written : channel.synced, isKept)
       }
     }
   }
@@ -235,15 +254,41 @@ class Scenario {
       [1, () => this.#publishOneByOne(topic)],
       [15, () => void broker.clock.step()],
       [3, () => broker.run()],
-      [2, () => broker.advance(random.pick([50, 1_100, 2_100]))],
+      [3, () => this.#pass(random.pick([50, 1_100, 2_100, 9_000]))],
       [8, () => this.#consume(topic, channel)],
       [0.5, () => this.#leaveStragglers(topic)],
       [1, () => this.#useEphemeral(topic)],
       [1, () => this.#pause(topic, channel)],
       [0.7, () => this.#empty(topic, channel)],
       [0.3, () => this.#delete(topic, channel)],
+      [0.3, () => this.#recreate(topic)],
     ])()
   }
+
+  #pass(ms: number, isDone = (): boolean => false): void {
+    this.#broker.pass(ms, () => {
+      this.#observe()
+      return isDone()
+    })
+    // Time alone makes messages due on the device, without any change to a file.
+    this.#checkRecovery('power cut')
+  }
+
+  /** Deletes a topic while it syncs, if a publish starts a sync, and publishes to its successor. */
+  #recreate(topic: ObservedTopic): void {
+    const broker = this.#broker
+    const { name } = topic
+    for (let i = 0; i < 2; i++) {
+      this.#publish(topic)
+      broker.turn.run()
+    }
+    this.#delete(topic, undefined)
+    this.#changeMetadata(name, () => broker.topic(name))
+    const successor = this.#observed.addTopic(name)
+    this.#consume(successor, undefined)
+    this.#publish(successor)
+  }
+
   /** Runs a metadata change. Until it returns, both the old and the new state are valid. */
   #changeMetadata(topic: string, run: () => void): void {
     this.#observed.changing.add(topic)
@@ -276,8 +321,7 @@ class Scenario {
   #publishOneByOne(topic: ObservedTopic): void {
     for (let i = 0; i < 3; i++) {
       this.#publish(topic)
-      this.#broker.run()
-      this.#observe()
+      this.#pass(2 * this.#maxLatencyMs, () => this.#unacknowledged.length === 0)
     }
   }
 
@@ -324,7 +368,7 @@ class Scenario {
     }
     if (this.#random.chance(0.3)) broker.compactor.reclaim(Infinity)
     // Leaves the rewrite unfinished, so that the next steps happen in the middle of it.
-    else broker.clock.advance(3_000)
+    else this.#pass(3_000, () => this.#changes.at(-1)!.endsWith(DRAFT_SUFFIX))
   }
 
   #useEphemeral(topic: ObservedTopic): void {
@@ -381,10 +425,12 @@ class Scenario {
   // ---- Observations ---------------------------------------------------------------------------------------------
 
   #observe(): void {
+    const syncedMs =
+      this.#clock.wallMs() + syncedWithinMs(this.#options.syncTimeoutMs, this.#maxLatencyMs)
     this.#unacknowledged = this.#unacknowledged.filter((publish) => {
       const { found, ticket, bodies } = publish
       const outcome = found.intake.outcomeOf(ticket.end - bodies.length, ticket.end)
-      if (outcome === 'acknowledged') this.#observed.acknowledged(publish)
+      if (outcome === 'acknowledged') this.#observed.acknowledged(publish, syncedMs)
       return outcome === 'pending'
     })
     for (const reader of this.#consumers.values()) this.#recordIds(reader)

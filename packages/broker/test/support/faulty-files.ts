@@ -166,7 +166,7 @@ export class FaultyFiles implements LogFiles {
   syncLater(descriptor: number, done: (error: Error | null) => void): void {
     const error = this.#errorOf('syncLater', this.#nameOf(descriptor))
     if (error === undefined) this.#inner.syncLater(descriptor, done)
-    else this.clock.soon(() => done(error))
+    else this.#inner.delay(() => done(error))
   }
 
   syncFolder(folder: string): void {

@@ -126,17 +126,33 @@ export class ManualBroker extends Broker {
     this.clock.run()
   }
 
+  /**
+   * Like {@link advance}, but runs the work of each timer before the next one fires.
+   *
+   * @param isDone asked after each callback, to end early.
+   */
+  pass(ms: number, isDone = (): boolean => false): void {
+    const { clock } = this
+    const endMs = clock.now() + ms
+    while (!isDone()) {
+      if (clock.step()) continue
+      if (clock.now() >= endMs) return
+      clock.advance(Math.max(Math.min(clock.nextMs, endMs) - clock.now(), 0))
+    }
+  }
+
   override onDefect(error: unknown): void {
     if (!this.logsInternalErrors) throw error
     super.onDefect(error)
   }
 
-  /** Shuts down gracefully. */
-  override async close(): Promise<void> {
+  /** Shuts down gracefully. @param stepMs how much time passes between turns, for a disk with latency. */
+  override async close(stepMs = 0): Promise<void> {
     const closing = { isDone: false }
     const closed = super.close().finally(() => (closing.isDone = true))
     while (!closing.isDone) {
       this.clock.run()
+      this.pass(stepMs)
       await turn()
     }
     await closed

@@ -18,6 +18,8 @@ import {
 export interface Change {
   readonly kind: 'write' | 'truncate' | 'sync' | 'create' | 'rename' | 'remove' | 'sync folder'
   readonly file: string
+  /** For a sync: whether the file has grown or been replaced since it began. */
+  readonly isOutdated?: boolean
 }
 
 export interface Disk {
@@ -33,6 +35,8 @@ export class RecordingFiles implements LogFiles {
   clock: Pick<Clock, 'soon'>
   /** Runs after each change, and in the middle of writes. */
   onChange: (change: Change) => void = () => undefined
+  /** Decides when a sync or a removal in the background ends. */
+  delay = (finish: () => void): void => this.clock.soon(finish)
   readonly disk: Disk
   readonly #root: StoredFolder
   readonly #open = new Map<number, { readonly file: string; readonly node: StoredFile }>()
@@ -46,6 +50,19 @@ export class RecordingFiles implements LogFiles {
     this.clock = clock
     this.disk = disk
     this.#root = root
+  }
+
+  get usedBytes(): number {
+    return this.#root.bytes
+  }
+
+  get openCount(): number {
+    return this.#open.size
+  }
+
+  /** Ends a process. Unlike in {@link afterKill}, what it has not synced can still be lost. */
+  closeAll(): void {
+    this.#open.clear()
   }
 
   /** The files after a process crash, which loses no completed write. */
@@ -155,22 +172,36 @@ export class RecordingFiles implements LogFiles {
   }
 
   sync(descriptor: number): void {
-    const { file, node } = this.#opened(descriptor)
-    if (node.isResized) this.#journalled = this.#changes
-    node.sync()()
-    this.onChange({ kind: 'sync', file })
+    this.beginSync(descriptor)()
   }
 
   syncLater(descriptor: number, done: (error: Error | null) => void): void {
+    this.#later(this.beginSync(descriptor), done)
+  }
+
+  /** The returned function must run when the sync succeeds. */
+  protected beginSync(descriptor: number): () => void {
     const { file, node } = this.#opened(descriptor)
+    const { length } = node.content
     const synced = node.sync()
     // Both ext4 and XFS commit their journal on a sync, unless the file was only overwritten.
     const changes = node.isResized ? this.#changes : 0
-    this.clock.soon(() => {
+    return () => {
       synced()
       this.#journalled = Math.max(this.#journalled, changes)
-      this.onChange({ kind: 'sync', file })
-      done(null)
+      const isOutdated = node.content.length !== length || this.#find(file) !== node
+      this.onChange({ kind: 'sync', file, isOutdated })
+    }
+  }
+
+  #later(act: () => void, done: (error: Error | null) => void): void {
+    this.delay(() => {
+      try {
+        act()
+      } catch (error) {
+        return done(error as Error)
+      }
+      return done(null)
     })
   }
 
@@ -193,7 +224,7 @@ export class RecordingFiles implements LogFiles {
     let isComplete = false
     try {
       for (const part of parts) {
-        this.writev(descriptor, [part])
+        for (let at = 0; at < part.length;) at += this.writev(descriptor, [part.subarray(at)])
         yield
       }
       if (sync) node.sync()()
@@ -227,10 +258,9 @@ export class RecordingFiles implements LogFiles {
   }
 
   syncFolderLater(folder: string, done: (error: Error | null) => void): void {
-    this.clock.soon(() => {
+    this.#later(() => {
       if (this.#find(folder) !== undefined) this.syncFolder(folder)
-      done(null)
-    })
+    }, done)
   }
 
   rename(from: string, to: string): void {
@@ -259,8 +289,7 @@ export class RecordingFiles implements LogFiles {
   }
 
   removeLater(file: string, done: (error: Error | null) => void): void {
-    this.remove(file)
-    done(null)
+    this.#later(() => this.remove(file), done)
   }
 
   removeFolder(folder: string): void {
@@ -269,7 +298,10 @@ export class RecordingFiles implements LogFiles {
   }
 
   removeFolderLater(folder: string): void {
-    this.removeFolder(folder)
+    this.#later(
+      () => this.removeFolder(folder),
+      () => undefined,
+    )
   }
 
   // ---- Looking up -----------------------------------------------------------------------------------------------

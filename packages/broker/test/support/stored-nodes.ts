@@ -28,9 +28,8 @@ export class StoredFile {
   #unchangedBytes = 0
   /** The lengths that the file has had since the last sync. */
   #lengths: number[] = []
-  #truncations = 0
-  /** Where the file was overwritten since the last sync began, as the lowest offset. */
-  #overwrittenFrom = Infinity
+  /** The syncs in progress, oldest first, each with the lowest offset that was overwritten or truncated since it began. */
+  readonly #syncs: { changedFrom: number; isTruncated: boolean }[] = []
 
   /** Creates a file that is already synced. */
   static of(content: Buffer): StoredFile {
@@ -68,8 +67,7 @@ export class StoredFile {
     if (inside > 0) {
       this.#bytes = Buffer.from(this.content)
       this.#bytes.set(part.subarray(0, inside), position)
-      this.#unchangedBytes = Math.min(this.#unchangedBytes, position)
-      this.#overwrittenFrom = Math.min(this.#overwrittenFrom, position)
+      this.#changed(position)
     }
     if (inside < part.length) this.append(part.subarray(inside))
   }
@@ -78,20 +76,29 @@ export class StoredFile {
     if (length >= this.#length) return
     this.#bytes = Buffer.from(this.#bytes.subarray(0, length))
     this.#length = length
-    this.#unchangedBytes = Math.min(this.#unchangedBytes, length)
+    this.#changed(length)
     this.#lengths = [length]
-    this.#truncations += 1
+    for (const sync of this.#syncs) sync.isTruncated = true
+  }
+
+  #changed(offset: number): void {
+    this.#unchangedBytes = Math.min(this.#unchangedBytes, offset)
+    for (const sync of this.#syncs) sync.changedFrom = Math.min(sync.changedFrom, offset)
   }
 
   /** Starts a sync. The returned function must run when it completes. */
   sync(): () => void {
     const { content } = this
-    const truncations = this.#truncations
-    this.#overwrittenFrom = Infinity
+    const sync = { changedFrom: content.length, isTruncated: false }
+    this.#syncs.push(sync)
     return () => {
-      if (truncations !== this.#truncations) return
+      const at = this.#syncs.indexOf(sync)
+      // A later sync has overtaken it.
+      if (at === -1) return
+      this.#syncs.splice(0, at + 1)
       this.#synced = content
-      this.#unchangedBytes = Math.min(content.length, this.#overwrittenFrom)
+      this.#unchangedBytes = sync.changedFrom
+      if (sync.isTruncated) return
       this.#lengths = this.#lengths.filter((length) => length > content.length)
     }
   }
@@ -127,6 +134,14 @@ export class StoredFolder {
 
   get entries(): Entries {
     return this.#versions.at(-1)!.entries
+  }
+
+  /** The size of all files in it. */
+  get bytes(): number {
+    let bytes = 0
+    for (const node of this.entries.values())
+      bytes += node instanceof StoredFile ? node.content.length : node.bytes
+    return bytes
   }
 
   /** Changes several names atomically. A name without a node is removed. */

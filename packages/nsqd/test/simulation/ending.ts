@@ -39,6 +39,7 @@ async function repairFaults(sim: Simulation): Promise<void> {
   for (const connection of sim.connections) connection.isBlocked = false
   for (const client of sim.clients) client.connection?.reset()
   for (const machine of sim.machines) {
+    machine.totalBytes = Infinity
     machine.process?.disk.heal()
     machine.process?.disk.dieAfter(Infinity, 0)
     // A node that is down must survive its next start.

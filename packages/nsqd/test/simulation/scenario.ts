@@ -7,6 +7,7 @@ import { FAULTS } from './steps/faults.ts'
 import { MAINTENANCE } from './steps/maintenance.ts'
 import { OPERATOR_OPERATIONS } from './steps/operators.ts'
 import type { Operations } from './steps/operation.ts'
+import { SYNC_OPERATIONS } from './steps/syncs.ts'
 import { type Settings, settingsOf } from './system/settings.ts'
 
 export const OPERATIONS: Operations = {
@@ -16,6 +17,7 @@ export const OPERATIONS: Operations = {
   ...FAULTS,
   ...CLUSTER_FAULTS,
   ...MAINTENANCE,
+  ...SYNC_OPERATIONS,
 }
 
 /** Fewer steps for scenarios with thousands of clients, where each step involves hundreds. */

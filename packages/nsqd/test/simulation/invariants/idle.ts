@@ -15,7 +15,7 @@ export const IDLE_INVARIANTS: Readonly<Record<string, (sim: Simulation) => strin
       const held = sim.machines[0]!.process!.broker.find(topicModel.topic)!.stats().depth
       const count = countUnfinished(channel) + held
       let min = 0
-      let max = topicModel.countForOthers(channel.name)
+      let max = topicModel.countForOthers(channel.name) + unsyncedDeadLetters(sim, model)
       for (const tracked of model.tracked.values()) {
         if (mustBePresent(tracked, sim.model)) min += 1
         if (tracked.isAllowed) max += 1
@@ -30,7 +30,7 @@ export const IDLE_INVARIANTS: Readonly<Record<string, (sim: Simulation) => strin
       const { broker } = sim.machines[0]!.process!
       const kept = broker.find(deadTopicName(topic, channel.name)!)?.channels.get(KEPT)
       if (kept === undefined) return undefined
-      let max = 0
+      let max = unsyncedDeadLetters(sim, model)
       for (const { isAllowed, isExhausted, earlierDeadLetters } of model.tracked.values()) {
         max += earlierDeadLetters + (isAllowed || isExhausted ? 1 : 0)
       }
@@ -64,6 +64,13 @@ export const IDLE_INVARIANTS: Readonly<Record<string, (sim: Simulation) => strin
       if (isOrdered && inFlightCount + deferredCount > 0) return undefined
       return depth > 0 && isServed && !channel.isPaused ? `${depth} messages wait` : undefined
     }),
+}
+
+/** With `--ack-after=fsync`, a message stays in its channel until its dead letter is synced. */
+function unsyncedDeadLetters(sim: Simulation, { topic, name }: ChannelModel): number {
+  const dead = deadTopicName(topic, name)
+  const log = dead && sim.machines[0]!.process!.broker.find(dead)?.own.log
+  return log?.countBetween(log.ackedSequence, log.committedSequence) ?? 0
 }
 
 function ofChannels(

@@ -51,8 +51,8 @@ export class Model {
    * True until a disk failure, power cut or adoption allows nsqd to store a repeated publish or a dead letter twice.
    */
   isClean: boolean
-  /** Whether a disk was full, so that retained history may have been deleted. */
-  hasLostHistory = false
+  /** Whether a disk is small or was full, so that retained history may have been deleted. */
+  hasLostHistory: boolean
   deliveries = 0
   /** The final drain has begun, which removes all rate limits. */
   isEnding = false
@@ -70,10 +70,11 @@ export class Model {
   readonly #now: () => number
   readonly #rules: Readonly<Record<string, Rules>>
 
-  constructor({ nodes, expectedAckAfter, rules, options }: Settings, now: () => number) {
+  constructor({ nodes, expectedAckAfter, rules, options, disk }: Settings, now: () => number) {
     this.maxMsgTimeoutMs = options.maxMsgTimeoutMs!
     this.isReplicated = nodes > 1
-    this.isClean = nodes === 1 && expectedAckAfter !== 'memory'
+    this.isClean = nodes === 1 && expectedAckAfter !== 'memory' && disk.totalBytes === Infinity
+    this.hasLostHistory = disk.totalBytes < Infinity
     this.#rules = rules
     this.#now = now
   }
@@ -390,6 +391,16 @@ export class Model {
     topicModel.channels.delete(name)
     topicModel.changedMs = this.#now()
     channel.changedMs = this.#now()
+  }
+
+  topicDeleted(nodeId: number, topic: string): void {
+    const topicModel = this.topicModel(nodeId, topic)
+    for (const name of topicModel.channels.keys()) this.channelDeleted(nodeId, topic, name)
+    for (const message of this.#messagesOf(topicModel)) message.mayBeLost = true
+    topicModel.unreleased.clear()
+    topicModel.maybeReleased.clear()
+    topicModel.isPaused = false
+    this.ordered(nodeId, topic, this.rulesOf(topic).isOrdered)
   }
 
   /** @param channel excludes messages that are addressed to other channels. */

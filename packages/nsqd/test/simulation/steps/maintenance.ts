@@ -74,6 +74,8 @@ export const MAINTENANCE: Operations = {
     const timeline = new Timeline()
     const copy = new Process({
       ...sim.settings,
+      volume: { hasJournal: false, totalBytes: () => Infinity, onFull: () => undefined },
+      maxLatencyMs: 0,
       nodeId: random.pick([machine.nodeId, 100 + number]),
       files: machine.files.afterKill(),
       timeline,

@@ -1,9 +1,17 @@
-import type { Steps } from '@tsq/broker'
-import { FaultyFiles } from '@tsq/broker/testing'
+import type { LogFiles, MemoryFiles, Steps } from '@tsq/broker'
+import { FaultyFiles, noSpace } from '@tsq/broker/testing'
 
 /** Thrown by disk changes once the process has died. Whatever the process does afterwards is ignored. */
 export class ProcessDied extends Error {
   override readonly name = 'ProcessDied'
+}
+
+/** The properties of a disk that outlive a process. */
+export interface Volume {
+  readonly hasJournal: boolean
+  totalBytes(): number
+  /** Called when a write does not fit. */
+  onFull(): void
 }
 
 /** A process's view of the disk. The process can die in any call that changes something, including in the middle of a write. */
@@ -17,6 +25,35 @@ export class Disk extends FaultyFiles {
   #callsLeft = Infinity
   /** The fraction of the fatal call that takes effect, from 0 to 1. */
   #fraction = 0
+  readonly #files: MemoryFiles
+  readonly #volume: Volume
+
+  constructor(files: MemoryFiles, volume: Volume) {
+    super(files)
+    this.#files = files
+    this.#volume = volume
+  }
+
+  get willDie(): boolean {
+    return this.#callsLeft < Infinity
+  }
+
+  space(): ReturnType<NonNullable<LogFiles['space']>> {
+    const totalBytes = this.#volume.totalBytes()
+    if (totalBytes === Infinity) return undefined
+    return { totalBytes, freeBytes: totalBytes - this.#files.usedBytes }
+  }
+
+  #checkSpace(parts: readonly Uint8Array[]): void {
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0)
+    if (this.#isDead || bytes <= (this.space()?.freeBytes ?? Infinity)) return
+    this.#volume.onFull()
+    throw noSpace()
+  }
+
+  #commitJournal(): void {
+    if (this.#volume.hasJournal && !this.#isDead) this.#files.commitJournal()
+  }
 
   /** The process survives `calls` more calls, and dies in the next after completing `fraction` of it. */
   dieAfter(calls: number, fraction: number): void {
@@ -54,6 +91,7 @@ export class Disk extends FaultyFiles {
   }
 
   override writev(descriptor: number, buffers: readonly Uint8Array[]): number {
+    this.#checkSpace(buffers)
     if (!this.#isLast()) return super.writev(descriptor, buffers)
     const whole = Buffer.concat(buffers)
     const part = whole.subarray(0, Math.floor(whole.length * this.#fraction))
@@ -67,24 +105,33 @@ export class Disk extends FaultyFiles {
 
   override sync(descriptor: number): void {
     this.#change(() => {
-      if (!this.ignoresSyncs) super.sync(descriptor)
+      if (this.ignoresSyncs) return
+      super.sync(descriptor)
+      this.#commitJournal()
     })
   }
 
   override syncLater(descriptor: number, done: (error: Error | null) => void): void {
+    const finish = (error: Error | null): void => {
+      if (error === null) this.#commitJournal()
+      done(error)
+    }
     this.#change(() => {
       if (this.ignoresSyncs) this.clock.soon(() => done(null))
-      else super.syncLater(descriptor, done)
+      else super.syncLater(descriptor, finish)
     })
   }
 
   override syncFolder(folder: string): void {
     this.#change(() => {
-      if (!this.ignoresSyncs) super.syncFolder(folder)
+      if (this.ignoresSyncs) return
+      super.syncFolder(folder)
+      this.#commitJournal()
     })
   }
 
   override *replaceInSteps(file: string, parts: readonly Uint8Array[], sync: boolean): Steps<void> {
+    this.#checkSpace(parts)
     const isLast = this.#isLast()
     if (!isLast || this.#fraction >= 0.5) {
       yield* super.replaceInSteps(file, parts, sync && !this.ignoresSyncs)
@@ -105,7 +152,7 @@ export class Disk extends FaultyFiles {
   }
 
   override removeLater(file: string, done: (error: Error | null) => void): void {
-    this.#change(() => super.removeLater(file, done))
+    this.#change(() => this.#files.delay(() => super.removeLater(file, done)))
   }
 
   override removeFolder(folder: string): void {
@@ -114,6 +161,6 @@ export class Disk extends FaultyFiles {
 
   override removeFolderLater(folder: string): void {
     // Not awaited by the caller, so a ProcessDied would go uncaught.
-    if (!this.#isDead) super.removeFolder(folder)
+    if (!this.#isDead) this.#files.delay(() => super.removeFolder(folder))
   }
 }

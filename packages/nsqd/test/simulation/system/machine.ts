@@ -33,6 +33,8 @@ export interface Flags extends Partial<
 export class Machine {
   readonly nodeId: number
   files = new MemoryFiles(new ManualClock())
+  /** The size of its disk. */
+  totalBytes = Infinity
   process: Process | undefined
   link: StreamLink | undefined
   crash = KILLED

@@ -1,4 +1,5 @@
 import { Broker, type MemoryFiles } from '@tsq/broker'
+import { seededLatency } from '@tsq/broker/testing'
 import type { Replication } from '@tsq/cluster'
 import { replicationOver, type StreamLink } from '@tsq/cluster/testing'
 import { ConnectionMemory, type Logger, withDefaults } from '@tsq/daemon'
@@ -8,7 +9,7 @@ import { START_WALL_MS, SteppedClock, type Timeline } from '@tsq/testing/simulat
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { type Sessions, sessionsFor } from '../../../src/session/sessions.ts'
 import type { Connection } from './connection.ts'
-import { Disk } from './disk.ts'
+import { Disk, type Volume } from './disk.ts'
 
 export const DATA_PATH = '/data'
 
@@ -21,6 +22,8 @@ const DEFAULTS = withDefaults(nsqdOptions, {}, nsqdRules)
 export interface ProcessOptions {
   readonly nodeId: number
   readonly files: MemoryFiles
+  readonly volume: Volume
+  readonly maxLatencyMs: number
   readonly timeline: Timeline
   readonly wallMs: number
   readonly seed: number
@@ -54,7 +57,8 @@ export class Process {
     // Time 0 means "never", so no process may run at it.
     const skewMs = start.wallMs - START_WALL_MS - timeline.now
     this.clock = new SteppedClock(timeline, skewMs, timeline.now - 1)
-    this.disk = new Disk(files)
+    files.delay = seededLatency(this.clock, new Random(start.seed + 1), start.maxLatencyMs)
+    this.disk = new Disk(files, start.volume)
     this.disk.clock = this.clock
     this.disk.onDeath = () => this.die()
     if (start.dieAfter !== undefined) this.disk.dieAfter(...start.dieAfter)

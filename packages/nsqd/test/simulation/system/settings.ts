@@ -35,6 +35,14 @@ export const NO_RULES: Rules = {
 export const ORDERED = { order_by: 'json:/key' }
 export const UNORDERED = { order_by: 'off' }
 
+export interface DiskSettings {
+  /** The longest time that a sync or a removal in the background takes. */
+  readonly maxLatencyMs: number
+  readonly totalBytes: number
+  /** Whether a sync also stores all earlier changes of names, as on ext4 and XFS. Only `fsync` promises anything without that. */
+  readonly hasJournal: boolean
+}
+
 /** The configuration of a scenario. */
 export interface Settings {
   /** With more than one, topics are replicated. */
@@ -45,7 +53,8 @@ export interface Settings {
   readonly clientsPerStep: number
   /** By topic. */
   readonly rules: Readonly<Record<string, Rules>>
-  readonly options: Partial<NsqdOptions> & Pick<NsqdOptions, 'ackAfter'>
+  readonly options: Partial<NsqdOptions> & Pick<NsqdOptions, 'ackAfter' | 'syncTimeoutMs'>
+  readonly disk: DiskSettings
   /** How many messages a channel holds back at most because of their keys. */
   readonly maxHeld: number
   /** The durability that the model expects. It equals `--ack-after`, unless a test checks that a violation is detected. */
@@ -81,6 +90,7 @@ export function settingsOf(random: Random): Settings {
       ackAfter,
       maxBytesPerFile: random.pick([1_000, 10_000, 1_000_000]),
       syncEvery: random.pick([1, 50, 2_500]),
+      syncTimeoutMs: 2_000,
       // With a small one, channels that lag read from the disk.
       tailBytesPerTopic: random.pick([1, 1024 * 1024]),
       maxReqTimeoutMs: MAX_DELAY_MS,
@@ -90,6 +100,11 @@ export function settingsOf(random: Random): Settings {
     },
     maxHeld: random.pick([2, 5, 100_000]),
     expectedAckAfter: ackAfter,
+    disk: {
+      maxLatencyMs: random.pick(isReplicated ? [0, 20] : [0, 20, 500, 5_000]),
+      totalBytes: !isReplicated && random.chance(0.1) ? 200_000 : Infinity,
+      hasJournal: !isReplicated && ackAfter !== 'fsync' && random.chance(0.7),
+    },
   }
 }
 

@@ -16,6 +16,7 @@ import { LossyStreams } from './lossy-streams.ts'
 import { type Crash, KILLED, Machine, RECOVERY_MS } from './machine.ts'
 import { DATA_PATH, Process } from './process.ts'
 import { CHANNELS, type Settings, TOPICS, topicSettingsOf } from './settings.ts'
+import { SyncDeadlines } from './sync-deadlines.ts'
 
 /** With `--ack-after=memory` a message is written this long after it was acknowledged, unless something is wrong. */
 const MEMORY_MS = 2_100
@@ -38,12 +39,14 @@ export class Simulation {
   /** The offset of the wall clocks from elapsed time. */
   wallOffsetMs = 0
   readonly #timeline = new Timeline(0)
+  readonly #deadlines: SyncDeadlines
   readonly #connections = new Set<Connection>()
   /** Whether promises may be pending, so that settling must yield to the event loop. */
   #mayHavePromises: boolean
 
   private constructor(settings: Settings) {
     this.settings = settings
+    this.#deadlines = new SyncDeadlines(settings)
     this.model = new Model(settings, () => this.nowMs)
     this.machines = Array.from({ length: settings.nodes }, (_, i) => new Machine(i + 1))
     this.replicaStreams = settings.nodes > 1 ? new LossyStreams() : undefined
@@ -60,6 +63,7 @@ export class Simulation {
     const sim = new Simulation(settings)
     for (const machine of sim.machines) {
       machine.files.makeFolder(DATA_PATH)
+      machine.totalBytes = settings.disk.totalBytes
       sim.#start(machine)
     }
     await sim.createTopics(sim.machines)
@@ -78,20 +82,22 @@ export class Simulation {
   }
 
   /** Returns false while the node takes no new topics. */
-  #createTopics({ nodeId, process }: Machine): boolean {
+  #createTopics(machine: Machine): boolean {
     try {
-      for (const name of TOPICS) {
-        const topic = process!.broker.topic(name as TopicName)
-        if (this.replicaStreams === undefined)
-          topic.changeSettings(topicSettingsOf(this.settings.rules[name]!))
-        for (const channel of CHANNELS) {
-          topic.channel(channel as ChannelName)
-          this.model.channelCreated(nodeId, name, channel)
-        }
-      }
+      for (const name of TOPICS) this.createTopic(machine, name)
       return true
     } catch {
       return false
+    }
+  }
+
+  createTopic({ nodeId, process }: Machine, name: string): void {
+    const topic = process!.broker.topic(name as TopicName)
+    if (this.replicaStreams === undefined)
+      topic.changeSettings(topicSettingsOf(this.settings.rules[name]!))
+    for (const channel of CHANNELS) {
+      topic.channel(channel as ChannelName)
+      this.model.channelCreated(nodeId, name, channel)
     }
   }
 
@@ -260,10 +266,18 @@ export class Simulation {
     machine.crash = KILLED
     const { nats = this.replicaStreams, ...flags } = machine.flags
     machine.link = nats === undefined || nats === 'off' ? undefined : new StreamLink(nats)
+    const { hasJournal, maxLatencyMs } = this.settings.disk
+    this.#deadlines.starts(machine, this.nowMs)
     try {
       machine.process = new Process({
         nodeId: flags.nodeId ?? nodeId,
         files,
+        volume: {
+          hasJournal,
+          totalBytes: () => machine.totalBytes,
+          onFull: () => void (machine.lastFaultMs = Infinity),
+        },
+        maxLatencyMs,
         timeline: this.#timeline,
         wallMs: START_WALL_MS + this.nowMs + this.wallOffsetMs,
         seed: this.random.below(2 ** 32),
@@ -321,8 +335,10 @@ export class Simulation {
   }
 
   /** Whether `--ack-after` guarantees that an acknowledged message survives this crash. */
-  #isKept(machine: Machine, { ackedMs }: Message): boolean {
+  #isKept(machine: Machine, message: Message): boolean {
     if (this.replicaStreams !== undefined) return true
+    if (this.#deadlines.isSynced(machine, message, this.nowMs)) return true
+    const { ackedMs } = message
     if (machine.crash.afterPowerCut !== undefined) return this.#isSynced(machine)
     if (this.settings.expectedAckAfter !== 'memory') return true
     return ackedMs < this.nowMs - MEMORY_MS && machine.lastFaultMs < ackedMs

@@ -1,0 +1,73 @@
+import type { Mutant } from './mutant.ts'
+
+const caughtBy =
+  (test: string) =>
+  (name: string, file: string, text: string, replacement: string): Mutant => ({
+    name: `storage: ${name}`,
+    file: `broker/dist/src/${file}.js`,
+    text,
+    replacement,
+    caughtBy: `packages/${test}.test.ts`,
+  })
+const lifecycle = caughtBy('broker/test/crash-states/lifecycle.full')
+const crashStates = caughtBy('broker/test/crash-states/crash-states')
+const simulation = caughtBy('nsqd/test/simulation/simulation')
+
+/** Bugs in the log's files and syncs. Random models must catch them all. */
+export const STORAGE_MUTANTS: readonly Mutant[] = [
+  lifecycle(
+    'a deleted topic starts another sync',
+    'log/disk/log-writer',
+    'this.syncs.close();',
+    ';',
+  ),
+  lifecycle(
+    "a deleted topic changes its successor's files",
+    'log/topic-files',
+    'this.#isRevoked = true;',
+    'return;',
+  ),
+  lifecycle(
+    'a failed creation makes the name unusable',
+    'topic-folder',
+    'this.#files.removeFolder(final);',
+    ';',
+  ),
+  lifecycle(
+    'a failed deletion makes the name unusable',
+    'topic-folder',
+    'this.#renamed.add(folder);',
+    ';',
+  ),
+  lifecycle(
+    'skips a sync that comes due during another',
+    'log/disk/log-writer',
+    'this.#write();\n            this.syncs.due();',
+    'this.#write(); if (!this.syncs.isSyncing) this.syncs.due();',
+  ),
+  lifecycle(
+    'acknowledges before the name of a compacted segment is synced',
+    'log/disk/segments',
+    'this.list.splice(at, 0, result);',
+    'this.list.splice(at, 0, Object.assign(result, { isNameSynced: true }));',
+  ),
+  lifecycle(
+    'syncs only the last segment',
+    'log/disk/segments',
+    'this.list.slice(at)',
+    'this.list.slice(-1)',
+  ),
+  simulation(
+    'does not sync what a killed process wrote',
+    'log/topic-log',
+    'this.#writer?.syncs.syncRecovered();',
+    ';',
+  ),
+  simulation(
+    'syncs a second late',
+    'log/disk/log-writer',
+    'options.syncTimeoutMs',
+    'options.syncTimeoutMs + 1_000',
+  ),
+  crashStates('ignores --sync-timeout', 'log/disk/log-writer', 'options.syncTimeoutMs', '60_000'),
+]
