@@ -12,8 +12,8 @@ export const BLOCK_BYTES = 4_096
 const SECTOR_BYTES = 512
 /** The start of a batch header, with all that changes when the batch is shortened: CRC, length and count. */
 const CHANGED_BYTES = 16
-/** Less than a rewrite buffers. */
-const MAX_IN_PLACE_BYTES = 128 * 1024
+/** Fewer bytes than a rewrite buffers. Each run takes a sync. */
+const MAX_IN_PLACE = { bytes: 128 * 1024, runs: 32 }
 
 /** A place at which a segment can be truncated, once the live messages after it are in another file. */
 export interface Cut {
@@ -22,6 +22,8 @@ export interface Cut {
   readonly offset: number
   /** The size of the other file. */
   readonly liveBytes: number
+  /** How many batches it has. */
+  readonly runs: number
   /** Set if the cut is within a batch: where that begins. */
   readonly batchOffset?: number
 }
@@ -69,10 +71,13 @@ export function findCutInPlace(
 ): Cut | undefined {
   let best: Cut | undefined
   /** The start of the nearest batch with a live message. */
-  let nextLive = { offset: segment.bytes, liveBytes: 0 }
+  let nextLive = { offset: segment.bytes, liveBytes: 0, runs: 0 }
   for (const cut of cutsFromEnd(open, segment, live)) {
-    if (cut.liveBytes > MAX_IN_PLACE_BYTES || cut.offset === 0) break
+    if (cut.liveBytes > MAX_IN_PLACE.bytes || cut.runs > MAX_IN_PLACE.runs || cut.offset === 0)
+      break
     if (cut.batchOffset !== undefined) continue
+    // The copy of a batch's first run would hide the original, which has the others.
+    if (cut.runs > nextLive.runs + 1) break
     if (cut.liveBytes > nextLive.liveBytes) nextLive = cut
     else if (cut.offset + cut.liveBytes <= nextLive.offset) best = cut
   }
@@ -86,34 +91,43 @@ export function blocksOf(bytes: number): number {
 /** The start of each batch and the end of each run of live messages, last first. */
 function* cutsFromEnd(open: OpenFiles, segment: Segment, live: LiveMessages): Iterable<Cut> {
   let bytesAfter = 0
+  let runsAfter = 0
   for (let index = segment.indexEntryCount - 1; index >= 0; index--) {
     const { firstSequence, endSequence, fromByte, toByte } = segment.blockAt(index)
     if (index > 0 && live.next(firstSequence) >= endSequence) {
-      yield { sequence: firstSequence, offset: fromByte, liveBytes: bytesAfter }
+      yield { sequence: firstSequence, offset: fromByte, liveBytes: bytesAfter, runs: runsAfter }
       continue
     }
     const { descriptor } = open.use(segment.file, 'read')
     const range = { fromByte, fileBytes: toByte, lowestSequence: firstSequence }
     const scanner = new BatchScanner(open.files, descriptor, { checkFrames: true, ...range })
-    const found: [place: Omit<Cut, 'liveBytes'>, bytesBefore: number][] = []
+    const found: [
+      place: Omit<Cut, 'liveBytes' | 'runs'>,
+      bytesBefore: number,
+      runsBefore: number,
+    ][] = []
     let bytes = 0
+    let runs = 0
     while (scanner.next() && scanner.isUnbroken) {
       const batchOffset = scanner.offset
       const toFileOffset = batchOffset + BATCH_HEADER_BYTES - scanner.frames().byteOffset
-      found.push([{ sequence: scanner.header.firstSequence, offset: batchOffset }, bytes])
+      found.push([{ sequence: scanner.header.firstSequence, offset: batchOffset }, bytes, runs])
       visitBatch(scanner, live, {
         live(run, frames) {
+          runs += 1
           bytes += BATCH_HEADER_BYTES + frames.length
           const offset = toFileOffset + frames.byteOffset + frames.length
           const sequence = run.firstSequence + run.count
-          if (offset < scanner.validEnd) found.push([{ sequence, offset, batchOffset }, bytes])
+          if (offset < scanner.validEnd)
+            found.push([{ sequence, offset, batchOffset }, bytes, runs])
         },
       })
     }
     if (!scanner.isUnbroken) throw new Error(`corrupt data in bytes ${fromByte}-${toByte}`)
     bytesAfter += bytes
-    for (const [place, bytesBefore] of found.toReversed()) {
-      yield { ...place, liveBytes: bytesAfter - bytesBefore }
+    runsAfter += runs
+    for (const [place, bytesBefore, runsBefore] of found.toReversed()) {
+      yield { ...place, liveBytes: bytesAfter - bytesBefore, runs: runsAfter - runsBefore }
     }
   }
 }

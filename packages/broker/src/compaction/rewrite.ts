@@ -44,7 +44,7 @@ export class Rewrite {
   readonly #isUrgent: boolean
   readonly #folder: string
   readonly #result: Segment
-  readonly #draft: string
+  #draft: string
   readonly #end: number
   readonly #deadDeferred = new Holes()
   readonly #pending: Buffer[] = []
@@ -80,12 +80,11 @@ export class Rewrite {
    *
    * @throws file system errors.
    */
-  *run(spare?: SpareIndexes): Task<void> {
+  *run(): Task<void> {
     const { retryQueue, openFiles } = this.#context
     retryQueue.drop(this.#draft)
     this.#files.remove(this.#draft)
     try {
-      spare?.release(this.#draft)
       yield* this.#writeDraft()
       if (this.#sources.some(({ isRemoved }) => isRemoved)) return
       if (!this.#live.isValidFor(this.#result.firstSequence, this.#end)) return
@@ -132,7 +131,8 @@ export class Rewrite {
         if (batchOffset === undefined) files.truncate(descriptor, offset)
         else shortenBatch(openFiles, source, batchOffset, sequence)
       } catch (error) {
-        for (const left of [this.#draft, file]) retryQueue.attempt(left, () => files.remove(left))
+        for (const left of [file + DRAFT_SUFFIX, file])
+          retryQueue.attempt(left, () => files.remove(left))
         throw error
       }
       this.#switchOver(head)
@@ -164,8 +164,13 @@ export class Rewrite {
       assert(this.#result.bytes === offset + liveBytes, 'the live messages fit as planned')
       spare.remove(source.indexFile)
       files.syncFolder(this.#folder)
-      writeFully(files, descriptor, [Buffer.concat(this.#pending)], liveBytes, offset)
-      files.sync(descriptor)
+      let position = offset
+      // One at a time: recovery ignores every original that a copy with a higher sequence number precedes.
+      for (const batch of this.#pending) {
+        writeFully(files, descriptor, [batch], batch.length, position)
+        files.sync(descriptor)
+        position += batch.length
+      }
       this.#switchOver()
       files.truncate(descriptor, this.#result.bytes)
       files.sync(descriptor)
@@ -192,13 +197,17 @@ export class Rewrite {
     const { openFiles, retryQueue } = this.#context
     const { file, indexFile } = this.#result
     for (const left of [this.#draft, file, indexFile]) retryQueue.finish(left)
+    const reused = spare.take()
+    this.#draft = reused ?? this.#draft
     try {
-      spare.release(this.#draft)
       yield* this.#writeDraft()
+      this.#files.rename(this.#draft, file)
+    } catch (error) {
+      if (reused !== undefined) spare.giveBack(reused)
+      throw error
     } finally {
       openFiles.forget(this.#draft)
     }
-    this.#files.rename(this.#draft, file)
   }
 
   *#writeDraft(): Task<void> {

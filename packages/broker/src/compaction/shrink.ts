@@ -13,6 +13,8 @@ import type { Task } from './task.ts'
 
 /** With more room, moving messages in place gains nothing that a split could not. */
 const NO_ROOM_BYTES = 32 * 1024
+/** The size of the next attempt after a copy that did not fit. */
+const RETRY_SHARE = 2 / 3
 
 /** Frees a segment's space at once. Without room for a rewrite it cuts off the end, which makes room to cut off more. */
 export class Shrink {
@@ -59,11 +61,12 @@ export class Shrink {
           if (!(yield* this.#step())) return
         } catch (error) {
           if (!isFull(error as Error) || this.#triedBytes === 0) throw error
-          this.#maxBytes = Math.floor(this.#triedBytes / 2)
+          this.#maxBytes = Math.floor(this.#triedBytes * RETRY_SHARE)
         }
       }
     } finally {
-      this.#spare.close()
+      // Otherwise the next attempt needs them.
+      if (this.#head.isRemoved) this.#spare.close()
     }
   }
 
@@ -74,7 +77,8 @@ export class Shrink {
     const roomBytes = Math.min(this.#roomBytes, this.#maxBytes)
     if (this.#liveBytes <= roomBytes) {
       this.#triedBytes = this.#liveBytes
-      yield* this.#rewrite().run(spare)
+      spare.release()
+      yield* this.#rewrite().run()
       return false
     }
     this.#triedBytes = 0

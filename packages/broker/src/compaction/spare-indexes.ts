@@ -28,17 +28,27 @@ export class SpareIndexes {
     }
   }
 
+  /** Empties the files. @throws file system errors. */
+  release(): void {
+    for (const file of this.#whole.keys()) this.#empty(file)
+  }
+
   /**
-   * Empties the files, and renames one to `draft`: XFS creates no file on a disk that still has room for some writes.
+   * Releases the files, and returns one of them to write a draft in. XFS creates no file on a disk that still takes some writes.
    *
    * @throws file system errors.
    */
-  release(draft: string): void {
-    for (const file of this.#whole.keys()) this.#empty(file)
-    const [reused] = this.#emptied
-    if (reused === undefined) return
-    this.#files.rename(reused, draft)
-    this.#emptied.delete(reused)
+  take(): string | undefined {
+    this.release()
+    const [file] = this.#emptied
+    if (file !== undefined) this.#emptied.delete(file)
+    return file
+  }
+
+  /** Takes back a file that is no longer needed. @throws file system errors. */
+  giveBack(file: string): void {
+    this.#whole.set(file, 0)
+    this.#empty(file)
   }
 
   /** Removes an outdated index, unless it is empty and may yet become a draft. @throws file system errors. */

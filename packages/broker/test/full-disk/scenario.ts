@@ -53,7 +53,7 @@ function planOf(random: Random): Plan {
     filledBy,
     keyed: random.pick([{}, { order_by: 'json:/key' }, { fair_by: 'json:/key' }]),
     failingShare: random.pick([0, 0.01, 0.2, 0.2]),
-    maxBatch: random.pick([3, 40, 300]),
+    maxBatch: random.pick([1, 3, 40, 300]),
     restarts: random.chance(0.5),
     options: {
       maxBytesPerFile: random.pick([100 * KIB, diskBytes / 4, 100 * diskBytes]),

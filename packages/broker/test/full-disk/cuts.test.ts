@@ -1,0 +1,55 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Random } from '@tsq/testing'
+
+import { CHANNEL, ManualBroker, TOPIC } from '../support/manual-broker.ts'
+import type { RecordingFiles } from '../support/recording-files.ts'
+import { FiniteDisk } from './finite-disk.ts'
+
+const BODIES = Array.from({ length: 121 }, (_, i) => `${i}`.padEnd(1_000))
+/** The last message is among them, so that truncation alone frees nothing. */
+const LIVE = new Set(BODIES.filter((_, i) => i % 6 === 0))
+
+for (const [how, batch, freeBytes] of [
+  ['between batches', 5, 4_096],
+  ['within a batch', BODIES.length, 4_096],
+  ['in place', 1, 0],
+] as const) {
+  test(`a segment that fills the disk is cut ${how}, and a crash at any point loses nothing`, () => {
+    const random = new Random(1)
+    const disk = new FiniteDisk(1024 * 1024)
+    const broker = new ManualBroker(disk, { ackAfter: 'fsync' })
+    const consumer = broker.subscribe(TOPIC, CHANNEL)
+    for (let at = 0; at < BODIES.length; at += batch) {
+      broker.publishMany(TOPIC, BODIES.slice(at, at + batch))
+      broker.advance(200)
+    }
+    for (const delivery of consumer.take()) if (!LIVE.has(delivery.body)) consumer.finish(delivery)
+    disk.fillUp()
+    disk.foreignBytes -= freeBytes
+    const crashes: RecordingFiles[] = []
+    disk.onChange = () => {
+      crashes.push(
+        disk.afterKill(),
+        disk.afterPowerCut(random, true),
+        disk.afterPowerCut(random, false),
+      )
+    }
+    broker.logContext.disk.makeRoom()
+    assert.ok(disk.space().freeBytes > 80_000)
+
+    for (const files of crashes) {
+      const next = new ManualBroker(files)
+      const reader = next.subscribe(TOPIC, CHANNEL)
+      next.run()
+      assert.deepEqual(
+        reader
+          .takeBodies()
+          .filter((body) => LIVE.has(body))
+          .toSorted(),
+        [...LIVE].toSorted(),
+      )
+    }
+  })
+}
