@@ -295,6 +295,7 @@ const NSQD_ORDER = [
   'lookup',
   'tls',
   'auth',
+  'flow',
   'session',
   'tcp',
   'offline',

@@ -79,7 +79,7 @@ describe('an operator in a browser', () => {
 
   it('is warned of consumers that finish nothing', async () => {
     await view.open('/')
-    await page.getByText('consumers of channel hung of stuck finish nothing').waitFor()
+    await page.getByText(/channel hung of stuck .* its consumers finish nothing/).waitFor()
     assert.equal(await page.getByRole('link', { name: 'tsq', exact: true }).count(), 1)
     assert.equal(await page.title(), 'Overview · tsq')
   })

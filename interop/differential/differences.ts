@@ -17,7 +17,7 @@ export interface Difference {
 }
 
 const TOPOLOGY_KEYS = ['topology_region', 'topology_zone', 'global_msg_count']
-const LAG_KEYS = ['lag', 'node']
+const LAG_KEYS = ['lag', 'node', 'flow']
 
 const SELECTOR_REFUSALS = [
   'parameter "channel" is not supported here; this route takes topic, dry_run, cluster, request_id',

@@ -125,9 +125,11 @@ class Survey {
   result(lookupds: readonly string[], registered: readonly string[]): ClusterStatus {
     const nodes = this.#reports
     const unreachable = this.#failed
+    const topics = totalsOf([...this.#nodes.values()].flatMap((node) => node.topics))
     const findings = clusterFindings(
       nodes,
       unreachable.map(({ node, kind, message }) => ({ node, kind, error: message })),
+      topics,
     )
     if (nodes.length === 0 && unreachable.length === 0) {
       const cause = 'No nsqd is registered with nsqlookupd.'
@@ -139,13 +141,12 @@ class Survey {
       const cause = `The cluster also has ${listed(unaskedPeers)}, which this report does not cover.`
       findings.push({ code: 'NOT_ASKED', level: 'notice', cause, next: 'Add --whole-cluster.' })
     }
-    const homeless = registered.filter((name) => !nodes.some(({ topics }) => topics.has(name)))
+    const homeless = registered.filter((name) => !nodes.some((node) => node.topics.has(name)))
     if (homeless.length > 0 && nodes.length > 0 && unreachable.length === 0) {
       const cause = `nsqlookupd knows the topic ${listed(homeless)}, which no running nsqd has. A node that has stopped may hold its messages.`
       const next = 'Start that node. If the topic is no longer used, delete it.'
       findings.push({ code: 'TOPIC_WITHOUT_NODE', level: 'notice', cause, next })
     }
-    const topics = totalsOf([...this.#nodes.values()].flatMap((node) => node.topics))
     return { lookupds, nodes, unreachable, absent: this.#absent, topics, findings }
   }
 }

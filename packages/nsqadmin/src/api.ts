@@ -153,6 +153,8 @@ export interface NodeProblem {
 export interface Warning {
   /** `done`: a problem has been resolved. */
   readonly level: 'warning' | 'error' | 'done'
+  /** Set on a warning that `tsq status` calls a notice. The cluster is healthy despite it. */
+  readonly notice?: boolean
   readonly text: string
   /** What to do about it. */
   readonly next?: string

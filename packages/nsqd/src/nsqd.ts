@@ -25,6 +25,7 @@ import { stayAlive, SystemClock } from './system/system-clock.ts'
 import { shareDescriptors } from './system/descriptors.ts'
 import { Drain } from './drain.ts'
 import { warnOfLostOptions } from './embedded/saved-options.ts'
+import { FlowMonitor } from './flow/monitor.ts'
 import { reportUnfinishedRestore } from './offline/backup/staging.ts'
 import { importAtStart } from './offline/import/at-start.ts'
 import type { HttpHost } from './http/host.ts'
@@ -64,6 +65,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   /** Runs long work, such as statistics, in time slices so that it does not delay messages. */
   readonly slicer = new TimeSlicer(new SystemClock())
   readonly lookupds: Lookupds
+  readonly flow: FlowMonitor
   readonly lags: Lags
   readonly disk: DiskSpace
   /** Undefined without `--replicate-to`. */
@@ -169,6 +171,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.broker.isStopping = true
     const isDrained = this.isDraining && this.messagesLeft === 0
     this.#drain.close()
+    this.flow.close()
     const left = this.#discovery.leave()
     this.replication?.beginStop()
     // 3. No new connections. Commands that were read are committed and answered.
@@ -241,6 +244,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     const memory = new ConnectionMemory(
       Math.max(options.connectionBytes, MIN_BUFFERED_BODIES * options.maxBodySize),
     )
+    this.flow = new FlowMonitor(this.broker)
     this.lags = new Lags(this.broker.clock)
     this.disk = new DiskSpace(options.dataPath)
     const timeouts = {
@@ -261,6 +265,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       options,
       logger,
       memory,
+      refusals: this.flow.refusals,
       auth: this.access.authenticator,
       acceptNode: (transport) =>
         transport instanceof StreamTransport && replication?.acceptNode(transport.stream) === true,
@@ -374,6 +379,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       schedules: this.schedules,
       percentiles: this.options.e2eLatencyPercentiles,
       sessions: this.#sessions,
+      flow: this.flow,
       lags: this.lags,
       disk: this.disk,
       replication: this.replication,

@@ -439,6 +439,11 @@ export class Channel
     return this.#backlog.isLargestUnknown(this.scheduler)
   }
 
+  /** Of its own log only. */
+  ownStats(): ChannelStats {
+    return this.#depth.stats()
+  }
+
   /** Includes the adopted channels joined to it. */
   stats(): ChannelStats {
     const own = this.#depth.stats()

@@ -48,6 +48,8 @@ export abstract class ReadableLog {
   protected readonly isEndLost: boolean = false
   readonly #reader: SegmentReader | undefined
   readonly #times: LogTimes | undefined
+  /** Messages that could not be read. */
+  lostCount = 0
   readonly #events: LogEvents
 
   constructor(
@@ -79,6 +81,7 @@ export abstract class ReadableLog {
         onLoaded: () => events.onDiskRead(),
         onDamage: (segment, fromByte, toByte, from, to) => {
           if (events.onDamagedCopy) return events.onDamagedCopy(segment.file)
+          this.lostCount += to - from
           context.metrics.lostMessages += to - from
           events.logger.error(describeDamage(segment, fromByte, toByte, from, to))
         },

@@ -21,7 +21,7 @@ export interface ChannelView {
   /** Messages that wait for another delivery. */
   readonly redelivery: Redelivery
   readonly deferral: Pick<Deferral, 'ahead'>
-  readonly held: Pick<HeldMessages, 'oldest'>
+  readonly held: Pick<HeldMessages, 'oldest' | 'oldestUndelivered'>
   /** Undefined without `order_by` and `fair_by`. */
   readonly index: KeyIndex | undefined
   readonly log: TopicLog

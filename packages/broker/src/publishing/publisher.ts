@@ -28,6 +28,8 @@ export interface Receipt {
 
 /** The cluster's side of a partitioned topic. */
 export interface TopicRouter {
+  /** Whether it refuses publishes because an operator resizes or restores the topic. */
+  readonly isPaused?: boolean
   /** For one connection or HTTP request. Its messages keep their order, and none is forwarded after one has failed. */
   openPublisher(): Publisher
   /**

@@ -142,7 +142,17 @@ export class TopicSettings {
 
   /** Equal for nodes with the same settings. Undefined if nothing is set. */
   get fingerprint(): string | undefined {
-    const rows = [
+    const rows = this.#rows()
+    return rows.length === 0 ? undefined : hashOf(rows.map(String).toSorted().join('\n'))
+  }
+
+  /** The same for each setting, as `name=hash` or `channel/name=hash`. */
+  get hashes(): string[] {
+    return this.#rows().map((row) => `${row.slice(0, -1).join('/')}=${hashOf(String(row.at(-1)))}`)
+  }
+
+  #rows(): (RawValue | null)[][] {
+    return [
       ...Object.entries(
         merge(this.#layersOf(undefined).filter((one) => one !== DEAD_LETTER_DEFAULTS)),
       ),
@@ -150,8 +160,6 @@ export class TopicSettings {
         .filter(([name]) => !isEphemeralName(name))
         .flatMap(([name, overrides]) => Object.entries(overrides).map((entry) => [name, ...entry])),
     ]
-    if (rows.length === 0) return undefined
-    return crc32c(rows.map(String).toSorted().join('\n')).toString(16).padStart(8, '0')
   }
 
   view(channel?: ChannelName): SettingsView {
@@ -333,4 +341,8 @@ export function isValidSettingsFile(content: Buffer): boolean {
 
 function merge(layers: readonly Layer[]): SettingOverrides {
   return Object.assign({}, ...layers.map(({ overrides }) => overrides)) as SettingOverrides
+}
+
+function hashOf(text: string): string {
+  return crc32c(text).toString(16).padStart(8, '0')
 }

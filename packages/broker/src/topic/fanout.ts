@@ -22,6 +22,9 @@ export class Fanout {
   isPaused = false
   /** Like a pause, but internal and not persisted. */
   isOnHold = false
+  /** Messages that were discarded while there was no channel to count them. */
+  droppedCount = 0
+  expiredCount = 0
   readonly #part: FanoutPart
   readonly #limits: { readonly memQueueSize: number }
   /** In a shard: the deferred messages that wait for the stream, and the first message that failed to reach it. */
@@ -110,6 +113,7 @@ export class Fanout {
   /** Drops unreleased messages, and all older ones in each channel. Deferred ones stay. */
   #dropBelow(sequence: number): void {
     if (sequence <= this.releasedSequence) return
+    this.droppedCount += this.#unclaimedBelow(sequence)
     this.releaseTo(sequence)
     for (const channel of this.#part.channels.values()) channel.admin.dropBelow(sequence)
     this.#part.deleteUnneeded()
@@ -163,6 +167,15 @@ export class Fanout {
     const keep = (sequence: number, dueMs: number): void => {
       if (dueMs >= oldestMs && log.exists(sequence)) end = Math.min(end, sequence)
     }
-    if (log.forEachDeferred(this.releasedSequence, keep, end)) this.releaseTo(end)
+    if (!log.forEachDeferred(this.releasedSequence, keep, end)) return
+    this.expiredCount += this.#unclaimedBelow(end)
+    this.releaseTo(end)
+  }
+
+  /** How many messages no channel would get if they were released. */
+  #unclaimedBelow(sequence: number): number {
+    const { channels, log } = this.#part
+    const from = this.releasedSequence
+    return channels.size > 0 || sequence <= from ? 0 : log.countBetween(from, sequence)
   }
 }

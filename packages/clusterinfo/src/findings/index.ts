@@ -1,7 +1,9 @@
 import type { Finding } from './finding.ts'
+import { flowFindings } from './flow/index.ts'
 import { gossipFindings } from './gossip.ts'
 import { natsFindings } from './nats.ts'
 import { clockFindings, nodeFindings, type Unreachable, unreachableFinding } from './nodes.ts'
+import type { Queue } from './queues.ts'
 import { replicationFindings } from './replication.ts'
 import type { NodeReport } from './report.ts'
 import { scheduleFindings, topicFindings } from './topics.ts'
@@ -9,13 +11,15 @@ import { scheduleFindings, topicFindings } from './topics.ts'
 const LEVELS: readonly Finding['level'][] = ['error', 'warning', 'notice', 'done']
 
 /**
- * The findings about nodes, NATS, partitions and schedules, the most serious first.
+ * The findings about nodes, NATS, partitions, messages and schedules, the most serious first.
  *
  * @param nodes those that responded.
+ * @param queues their totals.
  */
 export function clusterFindings(
   nodes: readonly NodeReport[],
   unreachable: readonly Unreachable[],
+  queues: readonly Queue[] = [],
 ): Finding[] {
   return [
     ...unreachable.map(unreachableFinding),
@@ -25,6 +29,7 @@ export function clusterFindings(
     ...nodes.flatMap(nodeFindings),
     ...clockFindings(nodes),
     ...topicFindings(nodes),
+    ...flowFindings(nodes, queues),
     ...scheduleFindings(nodes),
   ].toSorted((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level))
 }

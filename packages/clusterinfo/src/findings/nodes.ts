@@ -32,7 +32,7 @@ export function unreachableFinding({ node, kind, error }: Unreachable): Finding 
   }
 }
 
-export function nodeFindings({ address, health, node, replication }: NodeReport): Finding[] {
+export function nodeFindings({ address, health, node, replication, flow }: NodeReport): Finding[] {
   const found: Finding[] = []
   const add = (code: string, level: Finding['level'], cause: string, next: string): void =>
     void found.push({ code, level, cause, next, link: nodeLink(address) })
@@ -54,7 +54,10 @@ export function nodeFindings({ address, health, node, replication }: NodeReport)
       'Let consumers catch up, retain less, or enlarge the disk.',
     )
   }
-  if (node?.lost_message_count) {
+  const isLossNamed = flow?.some(({ discards }) =>
+    discards?.some(({ reason }) => reason === 'lost'),
+  )
+  if (node?.lost_message_count && isLossNamed !== true) {
     add(
       'MESSAGES_LOST',
       'error',

@@ -4,6 +4,7 @@ export type TopicReport = Pick<
   TopicSnapshot,
   | 'topic_name'
   | 'settings_fingerprint'
+  | 'setting_hashes'
   | 'partitions'
   | 'resize'
   | 'restoring'
@@ -13,7 +14,7 @@ export type TopicReport = Pick<
 /** What findings need of a node's `/stats`. It has no channels, so it is small enough to keep. */
 export interface NodeReport extends Pick<
   StatsSnapshot,
-  'health' | 'start_time' | 'node' | 'replication' | 'gossip' | 'failing_schedules'
+  'health' | 'start_time' | 'node' | 'replication' | 'gossip' | 'failing_schedules' | 'flow'
 > {
   /** `broadcast_address:http_port` */
   readonly address: string
@@ -50,6 +51,7 @@ export function reportOf(
 function topicReportOf(topic: TopicSnapshot): TopicReport {
   const {
     settings_fingerprint: fingerprint,
+    setting_hashes: hashes,
     partitions,
     resize,
     restoring,
@@ -58,6 +60,7 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
   return {
     topic_name: topic.topic_name,
     ...(fingerprint !== undefined && { settings_fingerprint: fingerprint }),
+    ...(hashes && { setting_hashes: hashes }),
     ...(partitions && { partitions }),
     ...(resize && { resize }),
     ...(restoring === true && { restoring }),

@@ -7,8 +7,6 @@ import type { NodeReport, TopicReport } from './report.ts'
 
 /** How many findings of one kind are reported. */
 const MAX_PER_KIND = 12
-/** How many nodes a finding about settings names. */
-const MAX_DIFFERING = 3
 /** Nodes learn of a new leader within moments. */
 const LEADER_UNSEEN_MS = 5_000
 /** A new leader needs a few seconds to find a standby. */
@@ -39,7 +37,6 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
     resizeFindings(reports),
     restoring.map(restoreFinding),
     namesWith('missing_partitions').map((topic) => missingFinding(nodes, topic)),
-    namesWith('settings_fingerprint').flatMap((topic) => settingsFindings(nodes, topic)),
   ].flatMap(limited)
 }
 
@@ -206,31 +203,6 @@ function missingFinding(nodes: readonly NodeReport[], topic: string): Finding {
     next: 'If NATS is reachable, restore the topic from a backup, partition it again, or delete it there.',
     link: topicLink(topic),
   }
-}
-
-function settingsFindings(nodes: readonly NodeReport[], topic: string): Finding[] {
-  const groups = groupBy(
-    nodes.filter(({ topics }) => topics.has(topic)),
-    ({ topics }) => topics.get(topic)!.settings_fingerprint,
-  )
-  if (groups.size < 2) return []
-  const [, ...smaller] = [...groups.values()].toSorted((a, b) => b.length - a.length)
-  const differing = (groups.get(undefined) ?? smaller.flat()).map(({ address }) => address)
-  const more = differing.length - MAX_DIFFERING
-  const where = differing.slice(0, MAX_DIFFERING).join(', ') + (more > 0 ? ` and ${more} more` : '')
-  const cause = groups.has(undefined)
-    ? `topic ${topic} has settings on some nodes, but none on ${where}`
-    : `topic ${topic} has different settings on ${where}`
-  const next = `Compare them with "tsq topic show ${topic}", and set them again.`
-  return [
-    {
-      code: 'SETTINGS_DIFFER',
-      level: 'notice',
-      cause,
-      next,
-      link: `${topicLink(topic)}?view=settings`,
-    },
-  ]
 }
 
 export function scheduleFindings(nodes: readonly NodeReport[]): Finding[] {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { differenceFindings } from '../../src/findings/flow/settings.ts'
 import { partitionsOf, topicFindings } from '../../src/findings/topics.ts'
 import { report } from './support.ts'
 
@@ -17,15 +18,15 @@ const set = (fingerprint: string) => ({ settings_fingerprint: fingerprint })
 const texts = (findings: readonly { cause: string }[]) => findings.map(({ cause }) => cause)
 
 test('nodes that agree on settings, or lack the topic, cause no warning', () => {
-  assert.deepEqual(topicFindings(nodes(set('a'), set('a'), undefined)), [])
-  assert.deepEqual(topicFindings(nodes({}, {})), [])
+  assert.deepEqual(differenceFindings(nodes(set('a'), set('a'), undefined)), [])
+  assert.deepEqual(differenceFindings(nodes({}, {})), [])
 })
 
 test('the nodes without settings, or with the less common ones, are named', () => {
-  assert.deepEqual(texts(topicFindings(nodes(set('a'), {}, {}, {}, {}))), [
+  assert.deepEqual(texts(differenceFindings(nodes(set('a'), {}, {}, {}, {}))), [
     'topic orders has settings on some nodes, but none on n1:4151, n2:4151, n3:4151 and 1 more',
   ])
-  assert.deepEqual(texts(topicFindings(nodes(set('b'), set('a'), set('a')))), [
+  assert.deepEqual(texts(differenceFindings(nodes(set('b'), set('a'), set('a')))), [
     'topic orders has different settings on n0:4151',
   ])
 })

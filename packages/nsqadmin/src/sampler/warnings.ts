@@ -11,16 +11,22 @@ const MAX_WARNINGS = 50
 const STALLED_SAMPLES = 2
 
 export function warnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>): Warning[] {
+  const reports = nodeReports(sampler)
+  const queues = queuesOf(
+    sampler,
+    reports.length > 0 && reports.every(({ flow }) => flow !== undefined),
+  )
   return warningsOf([
-    ...clusterFindings(nodeReports(sampler), sampler.problems),
+    ...clusterFindings(reports, sampler.problems, queues),
     ...versionFindings(sampler),
-    ...queueFindings(queuesOf(sampler), { topicOf: deadTopicName, channel: KEPT }),
+    ...queueFindings(queues, { topicOf: deadTopicName, channel: KEPT }),
   ])
 }
 
 export function warningsOf(findings: readonly Finding[]): Warning[] {
   return findings.slice(0, MAX_WARNINGS).map(({ level, cause, next, link }) => ({
     level: level === 'notice' ? 'warning' : level,
+    ...(level === 'notice' && { notice: true }),
     text: cause,
     ...(next !== '' && { next }),
     ...(link !== undefined && { link }),
@@ -48,7 +54,11 @@ function versionFindings({ nodes }: Pick<Sampler, 'nodes'>): Finding[] {
     }))
 }
 
-function queuesOf({ state }: Pick<Sampler, 'state'>): Parameters<typeof queueFindings>[0] {
+/** @param hasHistory whether all nodes report their stalls. Otherwise the samples stand in for that. */
+function queuesOf(
+  { state }: Pick<Sampler, 'state'>,
+  hasHistory: boolean,
+): Parameters<typeof queueFindings>[0] {
   return Array.from(state.topics.values(), (topic) => ({
     name: topic.name,
     paused: topic.shown.isPaused,
@@ -57,8 +67,10 @@ function queuesOf({ state }: Pick<Sampler, 'state'>): Parameters<typeof queueFin
       paused: shown.isPaused,
       depth: shown.depth,
       consumers: shown.clients,
-      isStalled: stalledSamples >= STALLED_SAMPLES,
-      growingMs,
+      ...(!hasHistory && {
+        isStalled: stalledSamples >= STALLED_SAMPLES,
+        growingMs,
+      }),
     })),
   }))
 }

@@ -103,6 +103,7 @@ void suite('the overview warns', () => {
     assert.deepEqual(warnings({ state, nodes: [], problems: [] }), [
       {
         level: 'warning',
+        notice: true,
         text: 'channel billing of orders has 1,200 dead letters',
         next: 'To see why: tsq dead list orders billing',
         link: '/topics/orders/billing?view=dead',

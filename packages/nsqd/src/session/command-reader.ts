@@ -30,7 +30,7 @@ export interface Executor {
   /** Runs the command whose line has been split. See CommandHandler for what it returns. */
   execute(input: Input): number
   /** A command threw this error. The connection must end. */
-  refuse(error: unknown): void
+  refuse(error: unknown, input: Input): void
   /** A command line is too long, or was cut off. */
   refuseLine(): void
   /** The peer sends no more, and all its commands have run. */
@@ -197,7 +197,7 @@ export class CommandReader implements Reader {
     try {
       at = this.#executeFrom(at, end)
     } catch (error) {
-      this.#executor.refuse(error)
+      this.#executor.refuse(error, input)
     }
     if (at > start) this.lastCommandMs = this.#turnMs
     input.bytes = NO_BYTES

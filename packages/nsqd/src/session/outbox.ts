@@ -1,6 +1,6 @@
 // Hot: everything sent to a connection goes through here.
 
-import type { Lender, Publisher } from '@tsq/broker'
+import type { Lender, Publisher, PublishFailure } from '@tsq/broker'
 import { encodeError, encodeResponse, RESPONSE_OK, withPartitionTag } from '@tsq/protocol'
 
 import { failedPublish, type PublishCommand } from './commands/publishing.ts'
@@ -33,7 +33,7 @@ interface Reply {
 
 export interface OutboxEvents {
   /** A publish failed. The frame must be sent as the last one, and the connection closed. */
-  onPublishFailed(frame: Buffer): void
+  onPublishFailed(frame: Buffer, topic: Publisher, failure: PublishFailure): void
   /** One write has been handed to the operating system. Others may still wait. */
   onFlushed(): void
 }
@@ -151,6 +151,8 @@ export class Outbox {
           this.#replyCount = 0
           this.#events.onPublishFailed(
             encodeError(failedPublish(reply.command, outcome.message).message),
+            reply.topic,
+            outcome,
           )
           return undefined
         }

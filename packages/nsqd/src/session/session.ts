@@ -26,12 +26,13 @@ import {
 
 import type { Authenticator } from '../auth/authenticator.ts'
 import { SessionAuth } from '../auth/session-auth.ts'
+import type { Refusals } from '../flow/refusals.ts'
 import type { NsqdOptions } from '../options/options.ts'
 import { localityOf } from '../topology.ts'
 import type { CommandContext, SessionState } from './command-context.ts'
 import { CommandReader } from './command-reader.ts'
 import { execute, executeWithoutTls } from './commands.ts'
-import type { PublishCommand } from './commands/publishing.ts'
+import { type PublishCommand, recordRefusal } from './commands/publishing.ts'
 import { EchoError } from './echo-error.ts'
 import { Heartbeat } from './heartbeat.ts'
 import { defaultIdentity, type Identity } from './identify/identity.ts'
@@ -64,6 +65,7 @@ export interface SessionHost {
   readonly heartbeatClock?: Pick<Clock, 'now' | 'after'> | undefined
   readonly memory: ConnectionMemory
   readonly logger: Logger
+  readonly refusals?: Refusals
   /** Undefined if nsqd needs no AUTH. */
   readonly auth: Authenticator | undefined
   /** Whether connections without TLS may only send IDENTIFY. */
@@ -148,7 +150,10 @@ export class Session
     this.subscriber = new SessionSubscriber(id, this)
     this.auth = host.auth && new SessionAuth(host.auth, transport, () => this.#reader.retry())
     this.#outbox = new Outbox(transport, {
-      onPublishFailed: (frame) => this.#fail(frame),
+      onPublishFailed: (frame, { name }, failure) => {
+        host.refusals?.failed(name, failure)
+        this.#fail(frame)
+      },
       onFlushed: () => this.#flushed(),
     })
     this.#reader = this.#makeReader()
@@ -165,7 +170,7 @@ export class Session
   }
 
   #makeReader(): CommandReader {
-    const { isTlsRequired, turn, clock } = this.#host
+    const { isTlsRequired, turn, clock, refusals } = this.#host
     const executor = {
       onMagic: () => {
         this.#cancelTimer()
@@ -176,7 +181,11 @@ export class Session
         const lacksTls = isTlsRequired && this.#transport.tls === undefined
         return lacksTls ? executeWithoutTls(this, input) : execute(this, input)
       },
-      refuse: (error: unknown) => this.#refuse(error),
+      refuse: (error: unknown, input: Input) => {
+        if (refusals !== undefined && input.params > 0)
+          recordRefusal(refusals, input.text(0), input.text(1), error)
+        this.#refuse(error)
+      },
       refuseLine: () => {
         this.#log('info', 'closing, the client sent an overlong or truncated command line')
         this.#fail(undefined)

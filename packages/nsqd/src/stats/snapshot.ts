@@ -8,6 +8,7 @@ import {
 import type {
   ClientSnapshot,
   FailingSchedule,
+  FlowSnapshot,
   GossipView,
   LagSnapshot,
   NodeSnapshot,
@@ -18,6 +19,7 @@ import { processStats } from '@tsq/daemon'
 
 import { isRestoring, partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
 import type { Lag, Lags } from './lag.ts'
+import type { FlowMonitor } from '../flow/monitor.ts'
 import type { Session } from '../session/session.ts'
 import type { DiskSpace } from './disk-space.ts'
 import { latencySnapshot } from './latency.ts'
@@ -48,6 +50,8 @@ export interface StatsSource {
   /** Which percentiles of end-to-end latency are reported. */
   readonly percentiles: readonly number[]
   readonly sessions: Iterable<Session>
+  /** Absent in an embedded broker. */
+  readonly flow?: FlowMonitor
   readonly lags: Lags
   readonly disk: DiskSpace
   /** Undefined without `--replicate-to`. */
@@ -82,6 +86,7 @@ export function statsSnapshot(source: StatsSource, filter: StatsFilter): StatsIn
     ...(filter.includeMemory ? { node: nodeSnapshot(source) } : {}),
     ...(replication === undefined ? {} : { replication: replicationSnapshot(replication) }),
     ...(gossip === undefined ? {} : { gossip: gossip.view }),
+    ...(source.flow && { flow: source.flow.snapshots(filter.topic) }),
     ...(failing.length > 0 && { failing_schedules: failing.slice(0, MAX_FAILING) }),
   }
 }
@@ -167,7 +172,9 @@ function topicSnapshot(
     e2e_processing_latency: latencySnapshot(topic.channels.values(), percentiles),
     lag: lagSnapshot(lags.ofTopic(topic, stats.depth)),
     ...(replication === undefined ? {} : { replicated: replication.isReplicated(topic.name) }),
-    ...(fingerprint === undefined ? {} : { settings_fingerprint: fingerprint }),
+    ...(fingerprint === undefined
+      ? {}
+      : { settings_fingerprint: fingerprint, setting_hashes: topic.settings.hashes }),
     ...(stale && { stale_depth: stale.topic }),
     ...(partitions === undefined ? {} : { partitions }),
     ...(resize && { resize }),
@@ -264,7 +271,8 @@ function authSnapshot({ auth }: Session): Partial<ClientSnapshot> {
 }
 
 /** A snapshot whose lists are produced lazily. Topics that the filter excludes are undefined. */
-export interface StatsInSteps extends Omit<StatsSnapshot, 'topics' | 'producers'> {
+export interface StatsInSteps extends Omit<StatsSnapshot, 'topics' | 'producers' | 'flow'> {
+  readonly flow?: Iterable<FlowSnapshot | undefined>
   readonly topics: Iterable<TopicSnapshot | undefined> | null
   readonly producers: Iterable<ClientSnapshot> | null
 }

@@ -27,6 +27,8 @@ function reports({ listening }: SimulatedCluster) {
       broker,
       topics: broker.list(),
       percentiles: [],
+      // These tests are about causes. The simulation judges the symptoms.
+      flow: { snapshots: () => [] },
       lags: new Lags(clock),
       replication,
       schedules: { current: schedules?.schedules },

@@ -51,6 +51,7 @@ void test('/stats as JSON has every key in its order', async (t) => {
     'memory',
     'producers',
     'node',
+    'flow',
   ])
   assert.deepEqual([seen.version, seen.health], ['1.3.0', 'OK'])
   assert.deepEqual(Object.keys(seen.memory ?? {}), [

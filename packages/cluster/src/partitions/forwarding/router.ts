@@ -74,6 +74,10 @@ export class Router implements TopicRouter, Routes {
     return this.#pause ?? this.#host.refusal()
   }
 
+  get isPaused(): boolean {
+    return this.#pause !== undefined
+  }
+
   /** Stops probing for the other former counts. */
   probeOnly(counts: readonly string[]): void {
     this.#probed = this.#former.filter(({ count }) => counts.includes(count))

@@ -3,6 +3,7 @@
 
 import type { Json } from '../../shapes.ts'
 import { boolean, integer, list, name, nullable, object, ref, text, type TypeOf } from './fields.ts'
+import { FLOW } from './flow.ts'
 import { CHANNEL, CLIENT, LAG, PARTITION, RESIZE, TOPIC } from './queues.ts'
 import {
   ADOPTED_STREAM,
@@ -13,6 +14,16 @@ import {
   SILENT_STREAM,
 } from './replication.ts'
 
+export type {
+  DiscardReason,
+  DiscardSnapshot,
+  FlowSnapshot,
+  RefusalReason,
+  RefusalSnapshot,
+  StallReason,
+  StallSnapshot,
+  UnmatchedPointer,
+} from './flow.ts'
 export type {
   ChannelSnapshot,
   ClientSnapshot,
@@ -92,6 +103,10 @@ const STATS = object(
     node: ref('NodeStats', NODE),
     replication: ref('ReplicationStats', REPLICATION),
     gossip: ref('GossipStats', GOSSIP),
+    flow: list(
+      ref('FlowStats', FLOW),
+      'The topics with refused, stalled or discarded messages, or an unmatched pointer.',
+    ),
     failing_schedules: list(
       FAILING_SCHEDULE,
       'Up to 100 schedules that cannot publish, each with `name`, `topic` and `error`.',
@@ -119,6 +134,7 @@ export const STATS_SCHEMAS = {
   ResizeStats: RESIZE.schema,
   ChannelStats: CHANNEL.schema,
   ClientStats: CLIENT.schema,
+  FlowStats: FLOW.schema,
   Lag: LAG.schema,
   NodeStats: NODE.schema,
   ReplicationStats: { ...REPLICATION.schema, description: 'With `--replicate-to`.' },

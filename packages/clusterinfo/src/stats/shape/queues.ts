@@ -178,6 +178,10 @@ export const TOPIC = object(
     settings_fingerprint: text(
       'Equal on nodes with the same settings for the topic and its channels.',
     ),
+    setting_hashes: list(
+      text(),
+      'The same for each setting, as `name=hash` or `channel/name=hash`.',
+    ),
     ...staleDepth,
     partitions: list(ref('PartitionStats', PARTITION)),
     resize: ref('ResizeStats', RESIZE),

@@ -258,7 +258,7 @@ export class HttpServer implements AsyncDisposable {
         this.#handle(exchange, route, new HttpRequest(raw, params, outcome.body))
       } else if (outcome.kind === 'tooBig') {
         const { status, message } = route.bodyTooBig ?? { status: 413, message: 'BODY_TOO_BIG' }
-        this.#finish(exchange, errorReply(status, message, { isPlain: exchange.isPlain }))
+        this.#fail(exchange, new HttpError(status, message))
       }
     })
   }
@@ -282,6 +282,7 @@ export class HttpServer implements AsyncDisposable {
   #fail(exchange: Exchange, error: unknown): void {
     if (error instanceof HttpError) {
       const { status, message, headers, detail } = error
+      exchange.route?.onError?.(new HttpRequest(exchange.request), status, message)
       this.#finish(
         exchange,
         errorReply(status, message, { isPlain: exchange.isPlain, headers, detail }),
@@ -351,11 +352,11 @@ export class HttpServer implements AsyncDisposable {
     this.#connections.requestStarted(request)
     const isPlain = route?.plain === true
     if (route?.quiet === true || !this.#logger.isEnabled('info')) {
-      return { request, responder, isPlain, logged: undefined }
+      return { request, responder, route, isPlain, logged: undefined }
     }
     // Read now, because a closed connection no longer knows its peer.
     const { peer } = new HttpRequest(request)
-    return { request, responder, isPlain, logged: { peer, startedMs: performance.now() } }
+    return { request, responder, route, isPlain, logged: { peer, startedMs: performance.now() } }
   }
 
   #finish(exchange: Exchange, reply: HttpReply | HttpStream): void {
@@ -399,6 +400,7 @@ export class HttpServer implements AsyncDisposable {
 interface Exchange {
   readonly request: RequestHead
   readonly responder: Responder
+  readonly route: Route | undefined
   readonly isPlain: boolean
   /** Undefined if the request is not logged. */
   readonly logged: { readonly peer: string; readonly startedMs: number } | undefined

@@ -48,8 +48,8 @@ const TONES = { error: 'bad', warning: 'warn', done: 'good' } as const
 
 /** Shows each warning as a notice. */
 export function Notices({ warnings }: { readonly warnings: readonly Warning[] }) {
-  return warnings.map(({ level, text, next, link }) => (
-    <Notice key={text} tone={TONES[level]}>
+  return warnings.map(({ level, notice, text, next, link }) => (
+    <Notice key={text} tone={notice === true ? 'plain' : TONES[level]}>
       {next === undefined ? text : `${text.replace(/\.$/, '')}. ${next}`}{' '}
       {link === undefined ? undefined : <Link to={link}>View</Link>}
     </Notice>

@@ -37,6 +37,12 @@ const SHORT_BYTES = 64 * 1024
 export function publishRoutes(nsqd: HttpHost): Route[] {
   const { options } = nsqd
   const warnings = new PublishWarnings(nsqd.logger)
+  const onError = (request: HttpRequest, status: number, message: string): void => {
+    // `refusal` records the failures of nsqd, with their causes.
+    if (status >= 500) return
+    const reason = status === 401 || status === 403 ? 'unauthorized' : 'invalid'
+    nsqd.flow.refusals.rejected(requestedTopic(request), reason, message)
+  }
   return [
     {
       method: 'POST',
@@ -45,6 +51,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
       hasFastPath: true,
       maxBodyBytes: options.maxMsgSize,
       bodyTooBig: { status: 413, message: 'MSG_TOO_BIG' },
+      onError,
       handle: (request) => {
         const { body } = request
         if (body.length === 0) throw new HttpError(400, 'MSG_EMPTY')
@@ -78,6 +85,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
       hasFastPath: true,
       maxBodyBytes: options.maxBodySize,
       bodyTooBig: { status: 413, message: 'BODY_TOO_BIG' },
+      onError,
       handle: (request) => {
         const name = mpub.topic(request)
         warnings.checkTtl(request, name)
@@ -89,6 +97,15 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
       },
     },
   ]
+}
+
+/** Empty if there is none, or the query is malformed. */
+function requestedTopic(request: HttpRequest): string {
+  try {
+    return request.query.get('topic') ?? ''
+  } catch {
+    return ''
+  }
 }
 
 /** Publishes a message to a single channel of the topic. */
@@ -134,10 +151,11 @@ function orRefuse<T>(nsqd: HttpHost, topic: TopicName, publish: () => T): T {
 
 /** Uses NSQ's `EXITING` for any local failure, since clients compare the text. Only features that NSQ lacks have other codes. */
 function refusal(
-  { broker, replication }: HttpHost,
+  { broker, replication, flow }: HttpHost,
   topic: TopicName,
   failure: PublishFailure,
 ): HttpError {
+  flow.refusals.failed(topic, failure)
   if (failure instanceof TopicFull) return new HttpError(503, 'TOPIC_FULL')
   const isHealthy = broker.refusal === undefined && broker.failure() === undefined
   const isPartitioned = broker.find(topic)?.settings.isPartitioned === true

@@ -1,8 +1,27 @@
 import { PublishFailure } from '@tsq/broker'
-import { type ErrorCode, HeaderError, ProtocolError } from '@tsq/protocol'
+import { type ErrorCode, HeaderError, ProtocolError, type TopicName } from '@tsq/protocol'
+
+import type { Refusals } from '../../flow/refusals.ts'
+
+const PUBLISH_COMMANDS = ['PUB', 'MPUB', 'DPUB', 'PUB_EXT', 'MPUB_EXT'] as const
 
 /** The commands that publish. */
-export type PublishCommand = 'PUB' | 'MPUB' | 'DPUB' | 'PUB_EXT' | 'MPUB_EXT'
+export type PublishCommand = (typeof PUBLISH_COMMANDS)[number]
+
+/** Records the error of a command, if that is a publish. @param topic its first parameter. */
+export function recordRefusal(
+  refusals: Refusals,
+  command: string,
+  topic: string,
+  error: unknown,
+): void {
+  if (!PUBLISH_COMMANDS.includes(command as PublishCommand)) return
+  if (!(error instanceof ProtocolError)) refusals.rejected(topic, 'other', 'internal error')
+  else if (error.cause instanceof PublishFailure) refusals.failed(topic as TopicName, error.cause)
+  // The text of these may quote the client's bytes.
+  else
+    refusals.rejected(topic, error.code.includes('AUTH') ? 'unauthorized' : 'invalid', error.code)
+}
 
 /** Turns a topic's PublishFailure into the command's error. Other errors are returned unchanged. */
 export function publishError(error: unknown, command: PublishCommand): unknown {

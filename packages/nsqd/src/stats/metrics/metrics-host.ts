@@ -3,6 +3,7 @@ import type { Replication } from '@tsq/cluster'
 import type { GossipMember } from '@tsq/gossip'
 import type { FastPathCounts } from '@tsq/daemon'
 
+import type { FlowMonitor } from '../../flow/monitor.ts'
 import type { NsqdOptions } from '../../options/options.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import type { DiskSpace } from '../disk-space.ts'
@@ -17,6 +18,7 @@ export interface MetricsHost {
   readonly replication: Replication | undefined
   readonly schedules: ScheduleService
   readonly gossip: GossipMember | undefined
+  readonly flow: FlowMonitor
   readonly lags: Lags
   readonly disk: DiskSpace
   readonly health: string

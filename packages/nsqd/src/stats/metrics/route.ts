@@ -5,6 +5,7 @@ import { HttpReply, Metrics, METRICS_TYPE, type Route } from '@tsq/daemon'
 import { staleDepths } from '../cluster-view.ts'
 import { LongText } from '../long-text.ts'
 import { brokerMetrics } from './broker-metrics.ts'
+import { flowMetrics } from './flow-metrics.ts'
 import type { MetricsHost } from './metrics-host.ts'
 import { partitionMetrics } from './partition-metrics.ts'
 import { processMetrics } from './process-metrics.ts'
@@ -57,10 +58,12 @@ export function registerMetrics(metrics: Metrics, nsqd: MetricsHost): () => Step
     labelNames: ['parser'],
     read: () => Object.entries(nsqd.httpPublishes).map(([parser, count]) => [[parser], count]),
   })
+  const refreshFlow = flowMetrics(metrics, nsqd)
   const refreshSchedules = scheduleMetrics(metrics, nsqd)
   processMetrics(metrics)
   return function* refresh() {
     yield* topics.refresh(nsqd.broker.list())
+    yield* refreshFlow()
     yield* refreshSchedules()
   }
 }

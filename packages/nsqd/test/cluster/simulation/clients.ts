@@ -64,7 +64,9 @@ export class Producer {
     const retries = this.#open.filter(({ hasId }) => hasId)
     this.#open = []
     this.#heardMs = timeline.now
-    this.#connection = random.pick(listening).connect({
+    const node = random.pick(listening)
+    this.#connection = node.connect({
+      onError: () => history.refusers.add(node),
       onOk: () => {
         this.#heardMs = timeline.now
         history.acked(this.#open.shift()!)

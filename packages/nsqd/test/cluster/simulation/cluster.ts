@@ -28,6 +28,8 @@ export class SimulatedCluster implements ClientContext {
   hasSchedules = false
   /** The chance that a new process has `--replicate-standby`, unless its flags say. */
   standbyChance = 0
+  /** Until when a channel has no working consumer, so that its backlog cannot drain. */
+  idleUntilMs = 0
   /** What actions leave to be done once the cluster has recovered. */
   readonly finalChecks: (() => Promise<void>)[] = []
   readonly #volumes = new Map<number, Volume>()

@@ -14,6 +14,7 @@ export interface ConnectionEvents {
   /** Takes every response frame, in place of `onOk`. */
   onResponse?(data: Buffer): void
   onMessage?(id: string, body: string, attempts: number): void
+  onError?(text: string): void
   /** After an error frame, or when either side has closed. */
   onClosed(): void
 }
@@ -52,6 +53,7 @@ export class Connection extends PlainTransport<TransportEvents> implements Trans
         const { id, body, attempts } = decodeMessage(data)
         this.#client.onMessage?.(id, body.toString(), attempts)
       } else if (type === FRAME_TYPE_ERROR) {
+        this.#client.onError?.(data.toString())
         if (!/^E_(FIN|REQ)_FAILED/.test(data.toString())) this.destroy()
       } else if (this.#client.onResponse !== undefined) this.#client.onResponse(data)
       else if (data.toString() === 'OK') this.#client.onOk?.()

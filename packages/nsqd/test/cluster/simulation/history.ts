@@ -29,6 +29,10 @@ export class History {
   readonly violations: string[] = []
   readonly messages: Message[] = []
   readonly handlers = new Handlers((text) => this.violations.push(text))
+  /** The nodes that have refused a publish, until that has been checked. */
+  readonly refusers = new Set<object>()
+  /** By channel. */
+  readonly deliveries = new Map<string, number>()
   readonly #byKey = new Map<string, Message[]>()
   readonly #byId = new Map<string, Message>()
   readonly #channels = new Map<string, ChannelHistory>()
@@ -91,6 +95,7 @@ export class History {
     if (last !== undefined && before.some(isSkipped)) {
       this.violations.push(`replayed with a gap: ${what} after ${last.number}`)
     }
+    this.deliveries.set(name, (this.deliveries.get(name) ?? 0) + 1)
     channel.delivered.add(message)
     channel.last.set(message.key, message)
     return message

@@ -14,15 +14,21 @@ if (actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
 }
 let failed = 0
 let acked = 0
+let refusals = 0
+let stalls = 0
 for (let seed = first; seed < first + count; seed++) {
   const outcome = await runScenario(seed, actions).catch((error: Error) => ({
     violations: [error.stack!],
     acked: 0,
+    judged: { refusals: 0, stalls: 0 },
   }))
   acked += outcome.acked
+  refusals += outcome.judged.refusals
+  stalls += outcome.judged.stalls
   if (outcome.violations.length === 0) continue
   failed += 1
   console.log(`seed ${seed}: ${outcome.violations.slice(0, 3).join('; ')}`)
 }
+console.log(`findings checked for ${refusals} refusals and ${stalls} stalls`)
 console.log(`${count} scenarios, ${acked} messages acknowledged, ${failed} failed`)
 process.exitCode = failed > 0 ? 1 : 0

@@ -13,6 +13,7 @@ import type { TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 import { ProcessClock } from '@tsq/testing/simulation'
 
+import { FlowMonitor } from '../../../src/flow/monitor.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { type OpenSchedules, openShared } from '../../../src/schedules/open.ts'
 import { Sessions } from '../../../src/session/sessions.ts'
@@ -53,6 +54,7 @@ export class SimulatedNode {
   /** `files`, with faults. */
   readonly disk: VolumeFiles
   readonly broker: Broker
+  readonly flow: FlowMonitor
   readonly replication: Replication
   readonly connections = new Set<Transport>()
   readonly notes: string[] = []
@@ -124,7 +126,9 @@ export class SimulatedNode {
       },
     )
     this.broker = broker
+    this.flow = new FlowMonitor(broker)
     this.#sessions = new Sessions({
+      refusals: this.flow.refusals,
       options,
       logger,
       turn: broker.turn,
@@ -192,6 +196,7 @@ export class SimulatedNode {
     await coordinator?.handOver()
     await coordinator?.departure.stop(async () => this.tombstonesAtStop)
     this.broker.isStopping = true
+    this.flow.close()
     this.isListening = false
     this.replication.beginStop()
     await this.#sessions.close()

@@ -5,6 +5,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { ACTIONS } from './actions/index.ts'
 import { consume, consumeDeadLetters, FIRST_CHANNEL, Producer } from './clients.ts'
 import { SimulatedCluster } from './cluster.ts'
+import { StatusJudge } from './status-judge.ts'
 
 const ACTION_COUNT = 3
 /** Clusters in which every node keeps standbys, some do, and none does. */
@@ -14,6 +15,7 @@ const RECOVERY_MS = 180_000
 export interface Outcome {
   readonly violations: readonly string[]
   readonly acked: number
+  readonly judged: StatusJudge['judged']
 }
 
 /** @param actions the names of those to choose from. */
@@ -40,6 +42,7 @@ export async function runScenario(seed: number, actions = Object.keys(ACTIONS)):
   consume(cluster, FIRST_CHANNEL)
   consumeDeadLetters(cluster)
   const producers = [new Producer(cluster, 'a', dedupes), new Producer(cluster, 'b', false)]
+  const judge = new StatusJudge(cluster)
   nats.trouble = random.pick([0, 0.002, 0.02])
 
   const late = random.below(ACTION_COUNT)
@@ -65,13 +68,16 @@ export async function runScenario(seed: number, actions = Object.keys(ACTIONS)):
     return producers.every(({ isDone }) => isDone)
   }
   const isOver = () => history.violations.length > 0 || (isQuiet() && missing().length === 0)
-  if (!(await timeline.until(isOver, RECOVERY_MS))) {
+  if (
+    !(await timeline.until(isOver, RECOVERY_MS + Math.max(0, cluster.idleUntilMs - timeline.now)))
+  ) {
     const stuck = isQuiet()
       ? `lost: ${missing().slice(0, 5).join(', ')}`
       : 'publishes do not resume'
     history.violations.push(stuck)
   }
   for (const check of cluster.finalChecks) if (history.violations.length === 0) await check()
+  if (history.violations.length === 0) await judge.checkHealed()
   const acked = history.messages.filter(({ ackedAt }) => ackedAt < Infinity).length
-  return { violations: history.violations, acked }
+  return { violations: history.violations, acked, judged: judge.judged }
 }

@@ -7,7 +7,9 @@ import { ACTIONS, REQUESTS } from './actions/index.ts'
 import { UNFIT_STANDBYS } from './actions/standbys.ts'
 import { runScenario } from './scenario.ts'
 
-const FAULTS = Object.keys(ACTIONS).filter((name) => !(name in REQUESTS || name in UNFIT_STANDBYS))
+const FAULTS = Object.keys(ACTIONS).filter(
+  (name) => !(name in REQUESTS || name in UNFIT_STANDBYS || name === 'idleConsumer'),
+)
 const COUNT = Number(process.env['TSQ_SCENARIOS'] ?? 20)
 
 test(`the guarantees of a partitioned topic hold in ${COUNT} scenarios`, async () => {
@@ -25,4 +27,10 @@ test('they hold through repeated requests, failing discovery and clock steps', a
     const { violations } = await runScenario(seed, Object.keys(REQUESTS))
     assert.deepEqual(violations, [], `seed ${seed}`)
   }
+})
+
+test('a channel whose consumer takes nothing is named by a finding', async () => {
+  const { violations, judged } = await runScenario(SEED, ['idleConsumer'])
+  assert.deepEqual(violations, [])
+  assert.ok(judged.stalls > 0)
 })

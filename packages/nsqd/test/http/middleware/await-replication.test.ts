@@ -43,7 +43,8 @@ function refusing(failure?: Error): Route {
     topic: refuse,
     keepsTraces,
   }
-  return publishRoutes({ options: {}, broker, replication } as unknown as Nsqd)[0]!
+  const flow = { refusals: { failed() {} } }
+  return publishRoutes({ options: {}, broker, flow, replication } as unknown as Nsqd)[0]!
 }
 
 test('a refused publish gets NOT_REPLICATED only for a replicated topic', async () => {

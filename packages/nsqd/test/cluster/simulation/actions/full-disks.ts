@@ -16,7 +16,8 @@ function fill(cluster: SimulatedCluster, nodeIds: readonly number[], ms: number)
     const check = (): void => {
       const left = history.missing(FIRST_CHANNEL).filter((one) => backlog.has(one))
       if (left.length === 0) for (const repair of repairs) repair()
-      else if (timeline.now < endMs) timeline.after(1_000, check)
+      else if (timeline.now < Math.max(endMs, cluster.idleUntilMs + DRAIN_LIMIT_MS))
+        timeline.after(1_000, check)
       else history.violations.push(`undelivered on full disks: ${left.slice(0, 5).join(', ')}`)
     }
     check()

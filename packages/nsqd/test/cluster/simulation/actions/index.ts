@@ -4,6 +4,7 @@ import { damageReplica } from './damaged-replica.ts'
 import { FAULTS } from './faults.ts'
 import { fillAllDisks, fillDisk } from './full-disks.ts'
 import { drain, stop } from './handovers.ts'
+import { idleConsumer } from './idle-consumers.ts'
 import { resize, restartUnreplicated, restartUnselected, tombstone } from './operations.ts'
 import { cancelResize, repeatRequest, shiftClock, tombstoneWithoutDiscovery } from './requests.ts'
 import { STANDBY_FAULTS, UNFIT_STANDBYS } from './standbys.ts'
@@ -28,4 +29,5 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
   restoreNeighbour,
   ...REQUESTS,
   ...UNFIT_STANDBYS,
+  idleConsumer,
 }

@@ -11,6 +11,7 @@ import { Random } from '@tsq/testing'
 import type { Authenticator } from '../../../../src/auth/authenticator.ts'
 import { Grant } from '../../../../src/auth/grant.ts'
 import { HttpAuth } from '../../../../src/auth/http-auth.ts'
+import { Refusals } from '../../../../src/flow/refusals.ts'
 import type { HttpHost } from '../../../../src/http/host.ts'
 import { requireAuth } from '../../../../src/http/middleware/require-auth.ts'
 import { publishRoutes } from '../../../../src/http/publish/publish-routes.ts'
@@ -77,6 +78,7 @@ export class Subject implements AsyncDisposable {
     const host = {
       options: OPTIONS,
       broker: subject.#broker,
+      flow: { refusals: new Refusals(subject.#broker) },
       slicer: new TimeSlicer(CLOCK),
       logger,
     }

@@ -1,0 +1,85 @@
+// Are publishes accepted?
+
+import type { RefusalReason, RefusalSnapshot } from '../../stats/shape/flow.ts'
+import { groupBy, listed, topicLink, waitText } from '../finding.ts'
+import type { NodeReport } from '../report.ts'
+import {
+  lastAgeOf,
+  nodesOf,
+  type Observed,
+  observed,
+  type TopicFinding,
+  totalOf,
+} from './observed.ts'
+
+/** A refusal is an error for this long, and then a notice. */
+const RECENT_MS = 60_000
+/** A failover or an election in NATS refuses publishes for up to this long, and producers retry them. */
+const FAILOVER_MS = 15_000
+
+interface Kind {
+  /** Whether the operator or the producer caused it. */
+  readonly isExpected?: boolean
+  /** Whether one cause affects many topics, which then share a finding. */
+  readonly isShared?: boolean
+  next(topic: string): string
+}
+
+const KINDS: Readonly<Record<RefusalReason, Kind>> = {
+  max_depth: {
+    next: (topic) =>
+      `Add consumers, or raise that limit. "tsq channel list ${topic}" shows the backlogs.`,
+  },
+  disk: { isShared: true, next: () => 'Free disk space or repair the disk.' },
+  replication: {
+    isShared: true,
+    next: () => 'If it continues, resolve the findings about NATS and partitions.',
+  },
+  other: { next: () => "See that node's log." },
+  stopping: { isExpected: true, isShared: true, next: () => 'Publish to another node.' },
+  maintenance: {
+    isExpected: true,
+    next: () => 'Producers should retry while a topic is resized, restored or deleted.',
+  },
+  invalid: {
+    isExpected: true,
+    next: () => "Correct the producer, or raise nsqd's limit, such as --max-msg-size.",
+  },
+  unauthorized: { isExpected: true, next: () => "Check the producer's secret and permissions." },
+}
+
+function kindOf({ reason }: RefusalSnapshot): Kind {
+  return Object.hasOwn(KINDS, reason) ? KINDS[reason as RefusalReason] : KINDS.other
+}
+
+function isError(refusal: RefusalSnapshot): boolean {
+  const { reason, first_age_ms: firstMs, last_age_ms: lastMs } = refusal
+  if (kindOf(refusal).isExpected === true || lastMs >= RECENT_MS) return false
+  return reason !== 'replication' || firstMs - lastMs > FAILOVER_MS
+}
+
+export function refusalFindings(nodes: readonly NodeReport[]): TopicFinding[] {
+  const groups = groupBy(
+    observed(nodes, (flow) => flow.refusals),
+    (one) => `${one.reason} ${isError(one)} ${kindOf(one).isShared === true ? '' : one.topic}`,
+  )
+  return Array.from(groups.values(), findingOf)
+}
+
+function findingOf(group: readonly Observed<RefusalSnapshot>[]): TopicFinding {
+  const lastMs = lastAgeOf(group)
+  const last = group.find((one) => one.last_age_ms === lastMs)!
+  const { topic, error, node } = last
+  const topics = [...new Set(group.map((one) => one.topic))]
+  const names = listed(
+    topics.map((name) => (name === '(other)' ? 'topics that do not exist' : name)),
+  )
+  return {
+    topic,
+    code: 'PUBLISHES_REFUSED',
+    level: isError(last) ? 'error' : 'notice',
+    cause: `${nodesOf(group)} refused ${totalOf(group, 'publish request')} to ${names}, the last ${waitText(lastMs)} ago: ${error}`,
+    next: kindOf(last).next(topic),
+    ...(topics.length === 1 && node.topics.has(topic) && { link: topicLink(topic) }),
+  }
+}

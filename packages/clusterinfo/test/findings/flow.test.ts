@@ -1,0 +1,43 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { flowFindings } from '../../src/findings/flow/index.ts'
+import { report } from './support.ts'
+
+const findingsOf = (...stats: object[]) =>
+  flowFindings(
+    stats.map((one, i) => report(`n${i}`, one)),
+    [],
+  )
+const refusing = (reason: string, firstMs = 0, topic = 't') => ({
+  topic_name: topic,
+  refusals: [{ reason, count: 1, first_age_ms: firstMs }],
+})
+const levelOf = (flow: object) => findingsOf({ flow: [flow] })[0]!.level
+
+test('nodes that keep no history are not checked', () => {
+  const [finding, ...others] = findingsOf({ flow: undefined }, { flow: [] }, { flow: undefined })
+  assert.deepEqual([finding!.code, finding!.level, others], ['NOT_CHECKED', 'notice', []])
+  assert.match(finding!.cause, / on n0 and n2\./)
+})
+
+test('the refusals of a restart or a failover are a notice, and those of an outage an error', () => {
+  assert.equal(levelOf(refusing('stopping', 100_000)), 'notice')
+  assert.equal(levelOf(refusing('replication', 8_000)), 'notice')
+  assert.equal(levelOf(refusing('replication', 16_000)), 'error')
+})
+
+test('reasons of a later release are shown', () => {
+  assert.equal(levelOf(refusing('constructor')), 'error')
+  assert.equal(levelOf({ topic_name: 't', stalls: [{ reason: 'constructor' }] }), 'notice')
+})
+
+test('many notices are summed up, and do not displace an error', () => {
+  const notices = Array.from({ length: 20 }, (_, i) => refusing('invalid', 0, `t${i}`))
+  const findings = findingsOf({ flow: [...notices, refusing('max_depth')] })
+  assert.match(findings[12]!.cause, /^8 more findings .* for t12, /)
+  assert.deepEqual(
+    findings.slice(13).map(({ level }) => level),
+    ['error'],
+  )
+})

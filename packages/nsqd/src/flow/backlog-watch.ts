@@ -1,0 +1,130 @@
+import type { Channel, ChannelStats, TopicPart } from '@tsq/broker'
+import type { StallReason } from '@tsq/clusterinfo/stats'
+
+/** Shorter waits are not reported. */
+export const MIN_STALL_MS = 10_000
+/** NSQ's clients back off with RDY 0 for up to 128 s after a failure. */
+const BACKOFF_MS = 150_000
+/** A backlog that has grown in each step for `STEADY_MS` is more than a burst. */
+const GROWTH_STEP_MS = 60_000
+const STEADY_MS = 300_000
+
+export interface Stall {
+  readonly reason: StallReason
+  readonly count: number
+  readonly sinceMs: number
+}
+
+/** Follows one channel of one log for as long as it has messages, and tells why they wait. */
+export class BacklogWatch {
+  readonly #part: TopicPart
+  readonly #channel: Channel
+  #last: ChannelStats
+  /** When a message was last finished, or none was waiting. */
+  #progressMs: number
+  #emptyMs: number
+  /** Both since the last progress. */
+  #hasTimedOut = false
+  #requeuedMs = -Infinity
+  #suspension: StallReason | undefined
+  /** The oldest message that waits for its key. */
+  #held = { sequence: Infinity, sinceMs: 0 }
+  #growth: { readonly depth: number; readonly atMs: number; readonly sinceMs: number }
+
+  constructor(part: TopicPart, channel: Channel, nowMs: number) {
+    this.#part = part
+    this.#channel = channel
+    this.#last = channel.ownStats()
+    this.#progressMs = this.#emptyMs = nowMs
+    // The last requeue may have been a moment ago.
+    if (this.#last.requeueCount > 0) this.#requeuedMs = nowMs
+    this.#growth = { depth: this.#last.depth, atMs: nowMs, sinceMs: nowMs }
+  }
+
+  /** @param own the node's own channel of that name, which has the consumers and the settings. */
+  sample(own: Channel, nowMs: number): Stall | undefined {
+    this.#update(own, nowMs)
+    const { depth, inFlightCount, heldCount } = this.#last
+    const hasLasted = (sinceMs: number): boolean => nowMs - sinceMs >= MIN_STALL_MS
+    const hasRoom = own.subscribers.some((subscriber) => subscriber.room() > 0)
+    const isRateLimited = hasRoom && own.settings.rate > 0 && depth > heldCount
+    const isServed = this.#suspension === undefined && own.subscribers.length > 0
+    if (isServed && hasLasted(this.#held.sinceMs) && this.#isKeyFailing()) {
+      // With max_attempts, the failing message makes way by itself.
+      const reason = own.settings.maxAttempts > 0 ? 'busy_key' : 'blocked_key'
+      if (hasRoom || !hasLasted(this.#progressMs))
+        return { reason, count: heldCount, sinceMs: this.#held.sinceMs }
+    }
+    if (hasLasted(this.#progressMs)) {
+      const reason = this.#suspension ?? this.#whyNoProgress(own, hasRoom, isRateLimited, nowMs)
+      return { reason, count: depth || inFlightCount, sinceMs: this.#progressMs }
+    }
+    if (!isServed) return undefined
+    if (isRateLimited && hasLasted(this.#emptyMs))
+      return { reason: 'rate', count: depth, sinceMs: this.#emptyMs }
+    if (hasRoom && hasLasted(this.#held.sinceMs))
+      return { reason: 'busy_key', count: heldCount, sinceMs: this.#held.sinceMs }
+    const { atMs, sinceMs } = this.#growth
+    return atMs - sinceMs >= STEADY_MS
+      ? { reason: 'falling_behind', count: depth, sinceMs }
+      : undefined
+  }
+
+  #update(own: Channel, nowMs: number): void {
+    const channel = this.#channel
+    const last = this.#last
+    const stats = (this.#last = channel.ownStats())
+    const handover = this.#part.mayDeliver(channel) ? undefined : 'handover'
+    const suspension = channel.isPaused ? 'paused' : handover
+    // The time of a pause does not count against the consumers.
+    const isRestarted = suspension !== this.#suspension
+    this.#suspension = suspension
+    const hasSettled =
+      stats.finishCount > last.finishCount ||
+      (stats.deadCount > last.deadCount && own.subscribers.length > 0)
+    if (hasSettled || isRestarted) {
+      this.#hasTimedOut = false
+      this.#requeuedMs = -Infinity
+    } else if (stats.timeoutCount > last.timeoutCount) this.#hasTimedOut = true
+    if (stats.requeueCount > last.requeueCount) this.#requeuedMs = nowMs
+    const isWaiting = stats.depth > 0 || (this.#hasTimedOut && stats.inFlightCount > 0)
+    if (hasSettled || isRestarted || !isWaiting) this.#progressMs = nowMs
+    if (stats.depth === 0) this.#emptyMs = nowMs
+
+    const sequence = stats.heldCount > 0 ? channel.view().held.oldestUndelivered : Infinity
+    if (isRestarted || sequence === Infinity || sequence !== this.#held.sequence)
+      this.#held = { sequence, sinceMs: nowMs }
+
+    const growth = this.#growth
+    if (nowMs - growth.atMs < GROWTH_STEP_MS && stats.depth > 0) return
+    this.#growth = {
+      depth: stats.depth,
+      atMs: nowMs,
+      sinceMs: stats.depth > growth.depth ? growth.sinceMs : nowMs,
+    }
+  }
+
+  /** Whether the oldest held message waits for one that has been delivered more than once. */
+  #isKeyFailing(): boolean {
+    const { index, window } = this.#channel.view()
+    const key = index?.knownKeyOf(this.#held.sequence) ?? 0
+    const first = key === 0 ? 0 : index!.keys.firstOf(key)
+    return first !== 0 && first !== this.#held.sequence && window.attemptsOf(first) > 1
+  }
+
+  #whyNoProgress(
+    own: Channel,
+    hasRoom: boolean,
+    isRateLimited: boolean,
+    nowMs: number,
+  ): StallReason {
+    if (own.subscribers.length === 0) return 'no_consumer'
+    const isWorking = own.subscribers.some((one) => one.inFlight + one.inFlightElsewhere > 0)
+    if (this.#hasTimedOut && (isWorking || hasRoom)) return 'unanswered'
+    if (isRateLimited) return 'rate'
+    if (hasRoom && this.#last.heldCount > 0) return 'busy_key'
+    if (nowMs - this.#requeuedMs < BACKOFF_MS) return 'retrying'
+    if (isWorking) return 'busy'
+    return hasRoom ? 'unknown' : 'not_ready'
+  }
+}

@@ -1,0 +1,81 @@
+// Observes whether messages flow. It samples counters that are kept anyway, so it costs nothing per message.
+// See docs/dev/adr/0040-status-from-symptoms.md.
+
+import { type Broker, type Steps, TimeSlicer, type Topic } from '@tsq/broker'
+import type { FlowSnapshot } from '@tsq/clusterinfo/stats'
+
+import { Discards } from './discards.ts'
+import { Pointers } from './pointers.ts'
+import { Refusals } from './refusals.ts'
+import { Stalls } from './stalls.ts'
+
+const SAMPLE_MS = 5_000
+
+export class FlowMonitor {
+  readonly refusals: Refusals
+  readonly #broker: Broker
+  readonly #slicer: TimeSlicer
+  readonly #stalls = new Stalls()
+  readonly #discards = new Discards()
+  readonly #pointers = new Pointers()
+  #cancelTimer: (() => void) | undefined
+
+  /** Samples until {@link close}. */
+  constructor(broker: Broker) {
+    this.#broker = broker
+    this.#slicer = new TimeSlicer(broker.clock)
+    this.refusals = new Refusals(broker)
+    this.#schedule()
+  }
+
+  close(): void {
+    this.#slicer.stop()
+    this.#cancelTimer?.()
+  }
+
+  /** Samples one topic per item, so the result is current. An item is undefined if there is nothing to report. */
+  *snapshots(only?: string): Iterable<FlowSnapshot | undefined> {
+    const names =
+      only === undefined
+        ? new Set([...this.#broker.list().map(({ name }) => name), ...this.refusals.topics])
+        : [only]
+    for (const name of names) {
+      const topic = this.#broker.find(name)
+      const refusals = this.refusals.of(name)
+      const lists = { ...(refusals.length > 0 && { refusals }), ...(topic && this.#sample(topic)) }
+      yield Object.keys(lists).length === 0 ? undefined : { topic_name: name, ...lists }
+    }
+  }
+
+  #sample(topic: Topic): Partial<FlowSnapshot> {
+    const nowMs = this.#broker.clock.now()
+    const stalls = this.#stalls.sample(topic, nowMs)
+    const discards = this.#discards.sample(topic, nowMs)
+    const pointers = this.#pointers.sample(topic, nowMs)
+    return {
+      ...(stalls.length > 0 && { stalls }),
+      ...(discards.length > 0 && { discards }),
+      ...(pointers.length > 0 && { unmatched_pointers: pointers }),
+    }
+  }
+
+  #schedule(): void {
+    const { clock, logger } = this.#broker
+    const failed = (error: unknown): void => {
+      if (this.#slicer.isStopped) return
+      logger.error(`internal error while sampling the topics: ${(error as Error).stack}`)
+      this.#schedule()
+    }
+    this.#cancelTimer = clock.after(SAMPLE_MS, () =>
+      this.#slicer.start(this.#sampleAll(), () => this.#schedule(), failed),
+    )
+  }
+
+  *#sampleAll(): Steps<void> {
+    this.refusals.forgetOld()
+    for (const topic of this.#broker.list()) {
+      if (!topic.own.isExiting) this.#sample(topic)
+      yield
+    }
+  }
+}

@@ -1,0 +1,49 @@
+import type { Channel, Topic } from '@tsq/broker'
+import type { StallSnapshot } from '@tsq/clusterinfo/stats'
+
+import { BacklogWatch, MIN_STALL_MS, type Stall } from './backlog-watch.ts'
+
+/** Finds the messages that do not move. Each log is watched on its own, so that a busy partition cannot hide a stalled one. */
+export class Stalls {
+  readonly #watches = new WeakMap<Channel, BacklogWatch>()
+  readonly #withheld = new WeakMap<Topic, Stall>()
+
+  sample(topic: Topic, nowMs: number): StallSnapshot[] {
+    const found = new Map<string, StallSnapshot>()
+    const add = (channel: string, stall: Stall | undefined): void => {
+      if (stall === undefined) return
+      const { reason, count, sinceMs } = stall
+      const key = `${channel} ${reason}`
+      const other = found.get(key)
+      const ms = Math.max(Math.round(nowMs - sinceMs), other?.stalled_ms ?? 0)
+      found.set(key, { channel, reason, count: count + (other?.count ?? 0), stalled_ms: ms })
+    }
+    add('', this.#ofTopic(topic, nowMs))
+    for (const part of topic.parts) {
+      for (const channel of part.channels.values()) {
+        if (channel.pendingCount === 0) {
+          this.#watches.delete(channel)
+          continue
+        }
+        const watch = this.#watches.get(channel) ?? new BacklogWatch(part, channel, nowMs)
+        this.#watches.set(channel, watch)
+        add(channel.name, watch.sample(topic.channels.get(channel.name) ?? channel, nowMs))
+      }
+    }
+    return [...found.values()]
+  }
+
+  /** Messages that no channel has been given. */
+  #ofTopic(topic: Topic, nowMs: number): Stall | undefined {
+    const count = topic.isPaused || topic.channels.size === 0 ? topic.stats().depth : 0
+    if (count === 0) {
+      this.#withheld.delete(topic)
+      return undefined
+    }
+    const reason = topic.isPaused ? 'paused' : 'no_channel'
+    const last = this.#withheld.get(topic)
+    const stall: Stall = { reason, count, sinceMs: last?.reason === reason ? last.sinceMs : nowMs }
+    this.#withheld.set(topic, stall)
+    return nowMs - stall.sinceMs >= MIN_STALL_MS ? stall : undefined
+  }
+}

@@ -1,0 +1,126 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { monitored } from './support.ts'
+
+test('consumers without RDY are a notice, then an error, and nothing once they consume', () => {
+  const { broker, pass, status } = monitored()
+  const consumer = broker.consume('c', { readyCount: 0 })
+  broker.pub('1', '2')
+  pass(9)
+  assert.equal(status(), '')
+  pass(11)
+  assert.match(
+    status(),
+    /^notice DELIVERY_STALLED channel c of t .* on a for 15 s, now 2 .*RDY 0.*$/,
+  )
+  pass(45)
+  assert.match(status(), /^error DELIVERY_STALLED .*RDY 0.*$/)
+  consumer.setReady(1)
+  broker.run()
+  consumer.finish(consumer.newest)
+  assert.equal(status(), '')
+})
+
+for (const hasChannel of [true, false]) {
+  test(`a node that the consumers miss is named, ${hasChannel ? 'with' : 'without'} the channel`, () => {
+    const [a, b] = [monitored(), monitored({}, 'b')]
+    if (hasChannel) a.broker.channel('t', 'c')
+    a.broker.pub('1')
+    a.pass(80)
+    assert.match(a.status(b), /^notice NO_CONSUMER .*$/)
+    b.broker.consume()
+    assert.match(a.status(b), /^notice DELIVERY_STALLED .*$/, 'discovery may take this long')
+    a.pass(20)
+    assert.match(a.status(b), /^error DELIVERY_STALLED .* on a for .*on other nodes.*$/)
+  })
+}
+
+test('a long job is a notice until its message times out', () => {
+  const { broker, pass, status } = monitored()
+  broker.consume('c', { readyCount: 1, msgTimeoutMs: 200_000 })
+  broker.pub('1', '2')
+  pass(190)
+  assert.match(status(), /^notice DELIVERY_STALLED .*busy.*$/)
+  pass(20)
+  assert.match(status(), /^error DELIVERY_STALLED .*time out.*$/)
+})
+
+test('messages that keep timing out are an error even if all are in flight', () => {
+  const { broker, pass, status } = monitored()
+  broker.consume('c', { msgTimeoutMs: 7_000 })
+  broker.pub('1')
+  pass(80)
+  assert.match(status(), /^error DELIVERY_STALLED .*time out.*$/)
+})
+
+test('a consumer that backs off is a notice, unless it never resumes', () => {
+  const { broker, pass, status } = monitored()
+  const consumer = broker.consume('c', { readyCount: 1 })
+  broker.pub('1', '2')
+  consumer.setReady(0)
+  consumer.requeue(consumer.newest, 0)
+  pass(120)
+  assert.match(status(), /^notice DELIVERY_STALLED .*requeue.*$/)
+  pass(60)
+  assert.match(status(), /^error DELIVERY_STALLED .*RDY 0.*$/)
+})
+
+for (const [attempts, expected] of [
+  [0, /^error DELIVERY_STALLED .*key is blocked.*$/],
+  [500, /^notice DELIVERY_STALLED .*same key.*$/],
+] as const) {
+  test(`a failing key is found while others move, with max_attempts=${attempts}`, () => {
+    const { broker, pass, status } = monitored({ order_by: 'json:/k', max_attempts: attempts })
+    const consumer = broker.consume()
+    broker.pub('{"k":"bad"}', '{"k":"bad"}')
+    pass(70, () => {
+      broker.pub('{"k":"good"}')
+      for (const one of consumer.take()) {
+        if (one.body.includes('bad')) consumer.requeue(one, 3_000)
+        else consumer.finish(one)
+      }
+    })
+    assert.match(status(), expected)
+  })
+}
+
+test('a rate is a notice', () => {
+  const { broker, pass, status } = monitored({ rate: 1 })
+  const consumer = broker.consume()
+  broker.mpub(Array.from({ length: 200 }, () => 'm'))
+  pass(100, () => consumer.finishAll())
+  assert.match(status(), /^notice DELIVERY_STALLED .*rate=0$/)
+})
+
+test('a pause is reported once, and its time does not count afterwards', () => {
+  const { broker, pass, status } = monitored()
+  broker.consume('c', { readyCount: 0 })
+  broker.t.setChannelPaused(broker.c, true)
+  broker.pub('1')
+  pass(100)
+  assert.match(status(), /^notice PAUSED .*$/)
+  broker.t.setChannelPaused(broker.c, false)
+  assert.equal(status(), '')
+})
+
+test('a deferred message does not wait before it is due', () => {
+  const { broker, pass, status } = monitored()
+  broker.consume('c', { readyCount: 0 })
+  broker.dpub('1', 100_000)
+  pass(103)
+  assert.equal(status(), '')
+})
+
+test('a backlog that moves is reported only after growing for five minutes', () => {
+  const { broker, pass, status } = monitored()
+  const consumer = broker.consume('c', { readyCount: 1 })
+  const work = () => {
+    broker.pub('1', '2')
+    consumer.finish(consumer.newest)
+  }
+  pass(290, work)
+  assert.equal(status(), '')
+  pass(20, work)
+  assert.match(status(), /^notice FALLING_BEHIND .*$/)
+})
