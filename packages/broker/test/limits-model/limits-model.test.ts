@@ -9,3 +9,7 @@ const SCENARIOS = Number(process.env['TSQ_SCENARIOS'] ?? 40)
 test('a channel discards only what its limits say, and delivers nothing that they forbid', async () => {
   for (let i = 0; i < SCENARIOS; i++) await runScenario(SEED + i)
 })
+
+test('nothing is dropped while the index is catching up after a kill or a pause', async () => {
+  for (const seed of [3_040, 4_705]) await runScenario(seed)
+})

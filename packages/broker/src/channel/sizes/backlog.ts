@@ -126,6 +126,8 @@ export class Backlog {
   dropExcess(keys: KeyScheduler | undefined): boolean {
     if (this.#limit === undefined) return false
     if (keys?.index.usage !== undefined) {
+      // The largest key may be among the messages that are about to be indexed.
+      if (!keys.isCaughtUp) return false
       if (this.#dropLargest(keys.index.usage)) return true
       keys.reclaimDropped()
       // An ephemeral channel cannot refuse publishes, so it drops the oldest of what its index cannot take.
@@ -140,8 +142,8 @@ export class Backlog {
   }
 
   /**
-   * Drops only while the indexed messages alone exceed the limit. The others can only lower what each key may keep, so these
-   * messages would be dropped whatever their keys are.
+   * Drops only while the indexed messages alone exceed the limit. Those that a full index lacks could only lower what each key
+   * may keep.
    */
   #dropLargest(usage: KeyUsage): boolean {
     let dropped = 0
