@@ -76,6 +76,11 @@ export class Compactor {
     }
   }
 
+  /** Closes the files of sealed segments. XFS keeps the space that it has allocated beyond a file's end until then. */
+  closeSealed(): void {
+    for (const compaction of this.#topics.values()) compaction.closeSealed()
+  }
+
   /** Whether a pass is running, whose files {@link reclaim} would free. */
   get hasTask(): boolean {
     return this.#running?.task !== undefined

@@ -108,6 +108,10 @@ export class DiskReserve {
     const { clock, disk } = this.#context
     const endMs = clock.now() + POLL_MS
     this.#measure()
+    if (mayFree && this.#freeBytes - bytes < this.bytes * share) {
+      this.#compactor.closeSealed()
+      this.#measure()
+    }
     while (this.#freeBytes - bytes < this.bytes * share) {
       if (!mayFree || clock.now() > endMs) return false
       const capacity = this.#freeBytes + this.#logBytes

@@ -23,7 +23,7 @@ export class Shrink {
   readonly #live: LiveMessages
   readonly #spare: SpareIndexes
   /** Whether a cut may move live messages. */
-  readonly #mayMove: boolean
+  #mayMove: boolean
   /** What is left of the segment, and about how much of that is live. */
   #head: Segment
   #liveBytes: number
@@ -53,8 +53,15 @@ export class Shrink {
     )
   }
 
-  /** Must run without pauses. @throws file system errors. */
-  *run(): Task<void> {
+  /**
+   * Must run without pauses.
+   *
+   * @param isSteady whether consumers have stopped finishing its messages.
+   * @throws file system errors.
+   */
+  *run(isSteady: boolean): Task<void> {
+    // Each split uses up an index file, and frees more once fewer messages are live.
+    if (!isSteady && this.#spare.hasFiles) this.#mayMove = false
     try {
       while (!this.#head.isRemoved) {
         try {

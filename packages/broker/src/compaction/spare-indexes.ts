@@ -28,6 +28,10 @@ export class SpareIndexes {
     }
   }
 
+  get hasFiles(): boolean {
+    return this.#whole.size + this.#emptied.size > 0
+  }
+
   /** Empties the files. @throws file system errors. */
   release(): void {
     for (const file of this.#whole.keys()) this.#empty(file)

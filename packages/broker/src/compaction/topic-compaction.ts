@@ -72,6 +72,11 @@ export class TopicCompaction {
     return list.length > 1 || (list[0]?.bytes ?? 0) >= (active ? this.#smallBytes : this.#tinyBytes)
   }
 
+  closeSealed(): void {
+    const { list, active } = this.#segments
+    for (const segment of list) if (segment !== active) this.#context.openFiles.forget(segment.file)
+  }
+
   /** The routine pass. */
   *pass(): Task<void> {
     this.isWaiting = this.#topic.cleaner.hasHolds
@@ -110,7 +115,9 @@ export class TopicCompaction {
       const liveBytes = yield* this.#sizeIfSparse(segment, live, end, true)
       if (liveBytes === undefined) continue
       try {
-        yield* new Shrink(this.#topic, this.#context, segment, liveBytes, live).run()
+        const isSteady =
+          this.#context.clock.now() >= this.#stateOf(segment).measured!.atMs + GRACE_MS
+        yield* new Shrink(this.#topic, this.#context, segment, liveBytes, live).run(isSteady)
       } catch (error) {
         this.#failed([segment], error as Error)
       }

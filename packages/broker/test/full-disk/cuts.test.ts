@@ -36,7 +36,8 @@ for (const [how, batch, freeBytes] of [
         disk.afterPowerCut(random, false),
       )
     }
-    broker.logContext.disk.makeRoom()
+    broker.reserve.check()
+    broker.advance(2_000)
     assert.ok(disk.space().freeBytes > 80_000)
 
     for (const files of crashes) {

@@ -191,3 +191,19 @@ void test('damage that the original had is restored and reported', async (t) => 
   const { problems } = await restoreBackup(sourceOf(bytes), await temporaryFolder(t))
   assert.equal(problems[0]?.where, 'topics/orders/topic.json')
 })
+
+void test('a snapshot has both parts of a segment that is split just before its size is noted', (t) => {
+  using folder = new TempFolder('snapshot')
+  const [head, end] = ['topics/a/0000000000000001.log', 'topics/a/0000000000000009.log']
+  const compactedHeader = `${'TSQB'.padEnd(35, '\0')}\x08`.padEnd(40, '\0')
+  write(folder.path, head, 'head and end')
+  const files = new NodeFiles()
+  const split = (): number => {
+    write(folder.path, end, compactedHeader)
+    fs.truncateSync(folder.at(head), 4)
+    return 4
+  }
+  t.mock.method(files, 'size', split, { times: 1 })
+  using snapshot = Snapshot.take(folder.path, files)
+  assert.ok(snapshot.files.some((file) => file.path === end))
+})
