@@ -187,6 +187,8 @@ export class Simulation {
     const latestMs = this.nowMs + STOPPED_MS
     while (!stopping.isDone && !process.isDead && this.nowMs < latestMs) {
       await this.settle()
+      // Time stands still after a violation, so a sync would never end.
+      if (this.model.violation !== undefined) break
       if (!stopping.isDone) await this.advance(100)
     }
     this.#mayHavePromises = hadPromises
