@@ -29,7 +29,11 @@ for (const [how, batch, freeBytes] of [
     disk.fillUp()
     disk.foreignBytes -= freeBytes
     const crashes: RecordingFiles[] = []
-    disk.onChange = () => {
+    disk.onChange = ({ kind, file }) => {
+      // A truncation that is not synced may leave a damaged part of what it removed.
+      if (kind === 'truncate' && file.endsWith('.log')) {
+        for (let i = 0; i < 20; i++) crashes.push(disk.afterPowerCut(random, true))
+      }
       crashes.push(
         disk.afterKill(),
         disk.afterPowerCut(random, true),
