@@ -45,6 +45,7 @@ import { finishPublishes, hasPendingPublishes } from './session/pending-publishe
 import { type Sessions, sessionsFor } from './session/sessions.ts'
 import { StreamTransport } from './tcp/stream-transport.ts'
 import { type Certificates, loadCertificates, watchCertificates } from './tls/certificates.ts'
+import { certificateExpiries } from './tls/expiry.ts'
 import { prefersNear } from './topology.ts'
 import { NSQ_VERSION, VERSION_TEXT } from './version.ts'
 
@@ -85,6 +86,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   readonly #listeners: Listeners
   readonly #discovery: Discovery
   readonly #certificates: TlsReloader
+  readonly #tls: Certificates
   #statsd: Statsd | undefined
   #closing: Promise<void> | undefined
 
@@ -182,6 +184,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.#authClient.close()
     this.access.close()
     this.#certificates.close()
+    this.disk.close()
     // 4. Consumers are gone, and their messages in flight are back on their channels: write logs and checkpoints.
     await this.broker.close()
     // 5. Flush the replica stream, and record the graceful shutdown for other nodes.
@@ -281,6 +284,8 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       sessions: this.#sessions,
     })
     this.#certificates = watchCertificates(options, tls, logger)
+    this.#tls = tls
+    this.disk.watch()
   }
 
   /** The prefix of statsd names, with this node's address filled in. */
@@ -382,6 +387,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       flow: this.flow,
       lags: this.lags,
       disk: this.disk,
+      certificates: certificateExpiries(this.#tls, this.broker.clock.wallMs()),
       replication: this.replication,
       gossip: this.gossip,
     }

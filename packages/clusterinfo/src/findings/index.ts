@@ -6,6 +6,7 @@ import { clockFindings, nodeFindings, type Unreachable, unreachableFinding } fro
 import type { Queue } from './queues.ts'
 import { replicationFindings } from './replication.ts'
 import type { NodeReport } from './report.ts'
+import { resourceFindings } from './resources.ts'
 import { scheduleFindings, topicFindings } from './topics.ts'
 
 const LEVELS: readonly Finding['level'][] = ['error', 'warning', 'notice', 'done']
@@ -27,6 +28,7 @@ export function clusterFindings(
     ...natsFindings(nodes),
     ...gossipFindings(nodes),
     ...nodes.flatMap(nodeFindings),
+    ...resourceFindings(nodes),
     ...clockFindings(nodes),
     ...topicFindings(nodes),
     ...flowFindings(nodes, queues),

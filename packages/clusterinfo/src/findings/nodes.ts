@@ -4,14 +4,12 @@ import { formatSize } from '@tsq/protocol'
 
 import { countText, type Finding, nodeLink, waitText } from './finding.ts'
 import type { NodeReport } from './report.ts'
+import { isAlmostFull } from './resources.ts'
 
 /** As in the alert rules. */
-const MIN_FREE_SHARE = 0.1
 const MAX_CLOCK_DIFFERENCE_MS = 2_000
 /** A loss is an error for this long, and then a notice until the node restarts. */
 const RECENT_LOSS_MS = 3_600_000
-/** A large disk with this much room is not almost full, whatever the share. */
-const AMPLE_FREE_BYTES = 10 * 1024 ** 3
 
 export interface Unreachable {
   readonly node: string
@@ -46,7 +44,7 @@ export function nodeFindings({ address, health, node, replication, flow }: NodeR
         ? 'Let consumers catch up, return or drop dead letters, or enlarge the disk; nsqd then recovers by itself.'
         : 'Free disk space or repair the disk; nsqd then recovers by itself.',
     )
-  } else if (free < Math.min(MIN_FREE_SHARE * (node?.disk_size_bytes ?? 0), AMPLE_FREE_BYTES)) {
+  } else if (isAlmostFull(free, node?.disk_size_bytes ?? 0)) {
     add(
       'DISK_ALMOST_FULL',
       'notice',

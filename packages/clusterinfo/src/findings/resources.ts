@@ -1,6 +1,7 @@
 // Findings about what runs out: disk space and certificates. The alert rules have the same limits.
 
-import { type Finding, listed, waitText } from './finding.ts'
+import { type Finding, groupBy, listed, notChecked, waitText } from './finding.ts'
+import type { NodeReport } from './report.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -8,6 +9,60 @@ const MIN_FREE_SHARE = 0.1
 /** A large disk with this much room is not almost full, whatever the share. */
 const AMPLE_FREE_BYTES = 10 * 1024 ** 3
 const EXPIRING_MS = 14 * DAY_MS
+const FILLING = { withinMs: 4 * HOUR_MS, maxFreeShare: 0.5 }
+/** nsqd reads the free space every few seconds, unless its file system hangs. */
+const OUTDATED_MS = 60_000
+
+export function resourceFindings(nodes: readonly NodeReport[]): Finding[] {
+  const certificates = nodes.flatMap(({ address, node }) =>
+    (node?.certificates ?? []).map(({ flag, expires_in_ms: leftMs }) => ({
+      owner: address,
+      flag,
+      leftMs,
+    })),
+  )
+  return [
+    ...fillingFindings(nodes),
+    ...unknownSpaceFindings(nodes),
+    ...[...groupBy(certificates, ({ flag }) => flag)].flatMap(([flag, all]) =>
+      certificateFindings(
+        `The certificate in --${flag}`,
+        all,
+        'Replace the file. nsqd reloads it by itself, or logs why it cannot.',
+      ),
+    ),
+  ]
+}
+
+function fillingFindings(nodes: readonly NodeReport[]): Finding[] {
+  const filling = nodes.flatMap(({ address, health, node }) => {
+    const ms = node?.disk_full_in_ms ?? Infinity
+    const isTight =
+      (node?.disk_free_bytes ?? Infinity) < FILLING.maxFreeShare * (node?.disk_size_bytes ?? 0)
+    return health === 'OK' && isTight && ms < FILLING.withinMs
+      ? [`on ${address} in ${longWaitText(ms)}`]
+      : []
+  })
+  if (filling.length === 0) return []
+  const cause = `At the current rate, the disk is full ${listed(filling)}.`
+  const next = 'Let consumers catch up, retain less, or enlarge the disk.'
+  return [{ code: 'DISK_FILLING', level: 'notice', cause, next, link: '/nodes' }]
+}
+
+function unknownSpaceFindings(nodes: readonly NodeReport[]): Finding[] {
+  const unknown = nodes.filter(
+    ({ node }) => node?.disk_free_bytes === null || (node?.disk_age_ms ?? 0) > OUTDATED_MS,
+  )
+  if (unknown.length === 0) return []
+  const what = `the free disk space of ${listed(unknown.map(({ address }) => address))}`
+  return [
+    notChecked(
+      what,
+      'The file system has not reported it within the last minute.',
+      'Check it there with df.',
+    ),
+  ]
+}
 
 export function isAlmostFull(freeBytes = Infinity, sizeBytes = 0): boolean {
   return freeBytes < Math.min(MIN_FREE_SHARE * sizeBytes, AMPLE_FREE_BYTES)

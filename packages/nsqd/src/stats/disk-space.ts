@@ -1,9 +1,11 @@
 import { statfs } from 'node:fs'
 
+import { DiskTrend } from '../system/disk-trend.ts'
 import { type VolumeSpace, volumeSpace } from '../system/volume-space.ts'
 
 /** How long a reading is cached. */
 const CACHE_MS = 5_000
+const WATCH_MS = 2_000
 
 /**
  * Free space on the file system of the data path. It is read in the background, because a network file system may
@@ -12,12 +14,23 @@ const CACHE_MS = 5_000
 export class DiskSpace {
   #space: VolumeSpace | undefined
   readonly #folder: string
+  readonly #trend = new DiskTrend()
   #readAtMs = Number.NEGATIVE_INFINITY
   #isReading = false
+  #timer: NodeJS.Timeout | undefined
 
   constructor(folder: string) {
     this.#folder = folder
-    this.#refresh()
+    this.#read()
+  }
+
+  /** Keeps the values current until {@link close}. Otherwise each use starts the reading for the next. */
+  watch(): void {
+    this.#timer ??= setInterval(() => this.#read(), WATCH_MS).unref()
+  }
+
+  close(): void {
+    clearInterval(this.#timer)
   }
 
   /** Bytes that nsqd may still write; undefined where the system doesn't say. */
@@ -31,13 +44,30 @@ export class DiskSpace {
     return this.#space?.totalBytes
   }
 
+  /** The age of these values. */
+  get ageMs(): number | undefined {
+    return this.#space && Math.round(performance.now() - this.#readAtMs)
+  }
+
+  /** The time until only the reserve is left; undefined unless the disk is filling. */
+  fullInMs(reserveBytes: number): number | undefined {
+    const rate = this.#trend.bytesPerMs
+    if (this.#space === undefined || rate <= 0) return undefined
+    return Math.round(Math.max(this.#space.freeBytes - reserveBytes, 0) / rate)
+  }
+
   #refresh(): void {
-    if (this.#isReading || performance.now() - this.#readAtMs < CACHE_MS) return
+    if (performance.now() - this.#readAtMs >= CACHE_MS) this.#read()
+  }
+
+  #read(): void {
+    if (this.#isReading) return
     this.#isReading = true
     statfs(this.#folder, (error, stats) => {
       this.#isReading = false
       this.#readAtMs = performance.now()
       this.#space = error === null ? volumeSpace(this.#folder, stats) : undefined
+      if (this.#space !== undefined) this.#trend.add(this.#readAtMs, this.#space.freeBytes)
     })
   }
 }

@@ -54,6 +54,7 @@ export interface StatsSource {
   readonly flow?: FlowMonitor
   readonly lags: Lags
   readonly disk: DiskSpace
+  readonly certificates?: NodeSnapshot['certificates']
   /** Undefined without `--replicate-to`. */
   readonly replication:
     (ReplicationView & { readonly coordinator?: Coordinator | undefined }) | undefined
@@ -191,7 +192,15 @@ function lagSnapshot({ oldestMs, perSecond, drainMs }: Lag): LagSnapshot {
   }
 }
 
-function nodeSnapshot({ broker, topics, disk, upMs }: StatsSource): NodeSnapshot {
+function nodeSnapshot({
+  broker,
+  topics,
+  disk,
+  upMs,
+  certificates = [],
+}: StatsSource): NodeSnapshot {
+  const { ageMs } = disk
+  const fullInMs = disk.fullInMs(broker.reserve.bytes)
   const { lostMessages } = broker.logContext.metrics
   return {
     memory_bytes: processStats().residentBytes,
@@ -202,6 +211,9 @@ function nodeSnapshot({ broker, topics, disk, upMs }: StatsSource): NodeSnapshot
     disk_size_bytes: disk.size ?? null,
     disk_reserve_bytes: broker.reserve.bytes,
     disk_full: isFull(broker.failure()),
+    ...(ageMs !== undefined && { disk_age_ms: ageMs }),
+    ...(fullInMs !== undefined && { disk_full_in_ms: fullInMs }),
+    ...(certificates.length > 0 && { certificates }),
     time_ms: Math.round(broker.clock.wallMs()),
     up_ms: Math.round(upMs),
     ...(lostMessages > 0 && { lost_message_count: lostMessages }),

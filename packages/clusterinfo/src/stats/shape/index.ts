@@ -65,6 +65,15 @@ const NODE = object(
   {
     disk_reserve_bytes: integer('The free space below which publishes are refused.'),
     disk_full: boolean('Whether publishes are refused for lack of disk space.'),
+    disk_age_ms: integer('The time since the free space was read.'),
+    disk_full_in_ms: integer(
+      'The time until the disk is full, if it has been filling over the last ten minutes.',
+    ),
+    certificates: list(
+      object({ flag: text(), expires_in_ms: integer() }),
+      'The certificates in use, each with its `flag` and `expires_in_ms`, which is negative once it has expired.',
+      MAX_ITEMS,
+    ),
     time_ms: integer("The node's wall clock, in Unix milliseconds."),
     up_ms: integer('The time since its start, on a monotonic clock.'),
     lost_message_count: integer('Messages that could not be read from disk since then.'),

@@ -42,6 +42,7 @@ export function brokerMetrics(metrics: Metrics, nsqd: MetricsHost): void {
     help: '1 while publishes are refused for lack of disk space',
     read: () => Number(isFull(nsqd.broker.failure())),
   })
+  forecastMetrics(metrics, nsqd)
   metrics.gauge({ name: 'nsqd_topics', help: 'topics', read: () => nsqd.broker.size })
   metrics.gauge({
     name: 'nsqd_channels',
@@ -122,5 +123,27 @@ function logMetrics(metrics: Metrics, nsqd: MetricsHost): void {
     name: 'nsqd_log_sync_seconds',
     help: 'duration of log syncs',
     read: () => totals.syncTimes,
+  })
+}
+
+/** The time that is left to the disk and the certificates. */
+function forecastMetrics(metrics: Metrics, nsqd: MetricsHost): void {
+  metrics.gauge({
+    name: 'nsqd_disk_full_in_seconds',
+    help: 'time until the disk is full at the rate of the last ten minutes; absent unless it is filling',
+    read: () => {
+      const ms = nsqd.disk.fullInMs(nsqd.broker.reserve.bytes)
+      return ms === undefined ? [] : ms / 1_000
+    },
+  })
+  metrics.gauge({
+    name: 'nsqd_certificate_expires_in_seconds',
+    help: 'time until the certificate that was loaded from a flag expires; negative afterwards',
+    labelNames: ['flag'],
+    read: () =>
+      (nsqd.statsSource().certificates ?? []).map(({ flag, expires_in_ms: ms }): MetricSample => [
+        [flag],
+        ms / 1_000,
+      ]),
   })
 }
