@@ -4,7 +4,7 @@ rule_files: [tsq-nsqd.rules.yml]
 evaluation_interval: 1m
 
 tests:
-  - name: a node that is well
+  - name: a healthy node
     interval: 1m
     input_series:
       - series: up{job="nsqd",instance="a"}
@@ -32,7 +32,7 @@ tests:
         values: 0+1000x60
       - series: nsqd_channel_dead_total{instance="a",topic="t",channel="c"}
         values: 7x60
-      # What died long ago waits for somebody to look after it.
+      # Old dead letters.
       - series: nsqd_channel_depth{instance="a",topic="t.c.dead",channel="kept"}
         values: 200000x60
       - series: nsqd_channel_drain_seconds{instance="a",topic="t.c.dead",channel="kept"}
@@ -48,336 +48,431 @@ tests:
       # A node that got --replicate-to lately copies what it had.
       - series: nsqd_replication_without_copy_bytes{instance="a"}
         values: 6000-100x60
-    alert_rule_test:
-      - { eval_time: 45m, alertname: NsqdDown }
-      - { eval_time: 45m, alertname: NsqdCannotWrite }
-      - { eval_time: 45m, alertname: NsqdDiskAlmostFull }
-      - { eval_time: 45m, alertname: NsqdDiskFillsUp }
-      - { eval_time: 45m, alertname: NsqdOldMessages }
-      - { eval_time: 45m, alertname: NsqdTopicWithoutChannel }
-      - { eval_time: 45m, alertname: NsqdDeepChannel }
-      - { eval_time: 45m, alertname: NsqdChannelFallsBehind }
-      - { eval_time: 45m, alertname: NsqdDeadConsumer }
-      - { eval_time: 45m, alertname: NsqdDeadLetters }
-      - { eval_time: 45m, alertname: NsqdNoQuorum }
-      - { eval_time: 45m, alertname: NsqdReplicaMissing }
-      - { eval_time: 45m, alertname: NsqdWithoutCopy }
-      - { eval_time: 45m, alertname: NsqdNotTakenOver }
-      - { eval_time: 45m, alertname: NsqdCopiesLost }
+    promql_expr_test:
+      - expr: &firing count without (alertstate, severity, job) (ALERTS{alertstate="firing"})
+        eval_time: 45m
 
-  - name: a node that is down, and one whose disk is full
+  - name: a node that is down
     interval: 1m
     input_series:
       - series: up{job="nsqd",instance="a"}
         values: 0x10
-      - series: nsqd_healthy{instance="b"}
-        values: 0x10
-      - series: nsqd_disk_free_bytes{instance="b"}
-        values: 50x10
-      - series: nsqd_disk_size_bytes{instance="b"}
-        values: 1000x10
-    alert_rule_test:
-      - eval_time: 5m
-        alertname: NsqdDown
-        exp_alerts:
-          - exp_labels: { severity: critical, job: nsqd, instance: a }
-            exp_annotations: { summary: nsqd a does not answer }
-      - eval_time: 5m
-        alertname: NsqdCannotWrite
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: b }
-            exp_annotations:
-              summary: nsqd b refuses publishes, since its log cannot be written
-      - eval_time: 6m
-        alertname: NsqdDiskAlmostFull
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: b }
-            exp_annotations: { summary: 5% of the disk are left to nsqd b }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="NsqdDown",instance="a"}', value: 1 }
 
-  - name: a disk that fills up
+  - name: a disk that fills up, and a large one with ample room
     interval: 1m
     input_series:
-      - series: nsqd_disk_free_bytes{instance="a"}
-        values: 450-2x90
-      - series: nsqd_disk_size_bytes{instance="a"}
-        values: 1000x90
-    alert_rule_test:
-      - eval_time: 30m
-        alertname: NsqdDiskFillsUp
-        exp_alerts:
-          - exp_labels: { severity: warning, instance: a }
-            exp_annotations:
-              summary: the disk of nsqd a is full within four hours if this goes on
+      - series: nsqd_disk_free_bytes{job="nsqd",instance="a"}
+        values: 400x20 50x40
+      - series: nsqd_disk_size_bytes{job="nsqd",instance="a"}
+        values: 1000x60
+      - series: nsqd_disk_full_in_seconds{job="nsqd",instance="a"}
+        values: 900x60
+      - series: nsqd_healthy{job="nsqd",instance="a"}
+        values: 1x40 0x20
+      - series: nsqd_topic_last_refusal_age_seconds{job="nsqd",instance="a",topic="t",reason="disk"}
+        values: _x41 0x20
+      - series: nsqd_disk_free_bytes{job="nsqd",instance="b"}
+        values: 5e10x60
+      - series: nsqd_disk_size_bytes{job="nsqd",instance="b"}
+        values: 1e12x60
+    promql_expr_test:
+      - { expr: *firing, eval_time: 14m }
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="NsqdDiskFillsUp",instance="a"}', value: 1 }
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="NsqdDiskAlmostFull",instance="a"}', value: 1 }
+      - expr: *firing
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="NsqdCannotWrite",instance="a"}', value: 1 }
 
-  - name: a channel that gets more than is taken, and a topic without a channel
+  - name: a NATS outage with all its symptoms
     interval: 1m
     input_series:
-      - series: nsqd_channel_depth{instance="a",topic="t",channel="c"}
-        values: 0+10000x60
-      - series: nsqd_channel_drain_seconds{instance="a",topic="t",channel="c"}
-        values: +Inf+0x60
-      - series: nsqd_channel_oldest_message_age_seconds{instance="a",topic="t",channel="c"}
-        values: 0+60x60
-      - series: nsqd_topic_oldest_message_age_seconds{instance="a",topic="u"}
-        values: 0+60x60
-    alert_rule_test:
-      - { eval_time: 10m, alertname: NsqdOldMessages }
-      - eval_time: 30m
-        alertname: NsqdOldMessages
-        exp_alerts:
-          - exp_labels: { severity: warning, instance: a, topic: t, channel: c }
-            exp_annotations:
-              summary: messages of t wait for 30m 0s in channel c on a
-      - eval_time: 30m
-        alertname: NsqdTopicWithoutChannel
-        exp_alerts:
-          - exp_labels: { severity: warning, instance: a, topic: u }
-            exp_annotations:
-              summary: 'u on a has no channel, or is paused: its messages pile up'
-      - eval_time: 30m
-        alertname: NsqdDeepChannel
-        exp_alerts:
-          - exp_labels: { severity: warning, instance: a, topic: t, channel: c }
-            exp_annotations:
-              summary: 300k messages of t wait in channel c on a, and will for more than an hour
-      - eval_time: 30m
-        alertname: NsqdChannelFallsBehind
-        exp_alerts:
-          - exp_labels: { severity: warning, instance: a, topic: t, channel: c }
-            exp_annotations:
-              summary: channel c of t on a gets more than its consumers finish
+      - series: nsqd_replication_up{job="nsqd",instance="a"}
+        values: 0x30
+      - series: nsqd_replication_up{job="nsqd",instance="b"}
+        values: 0x30
+      - series: nsqd_partition_has_leader{job="nsqd",instance="a",topic="t",partition="0"}
+        values: 0x30
+      - series: nsqd_partition_stalled_seconds{job="nsqd",instance="b",topic="t",partition="1"}
+        values: 5+60x30
+      - series: nsqd_topic_last_refusal_age_seconds{job="nsqd",instance="a",topic="t",reason="replication"}
+        values: 0x30
+      - series: nsqd_replication_available_replicas{job="nsqd",instance="a"}
+        values: 2x30
+      - series: nsqd_replication_without_copy_bytes{job="nsqd",instance="a"}
+        values: 2048x30
+      - series: nsqd_replication_silent_homes{job="nsqd",instance="a"}
+        values: 1x30
+      - series: nsqd_partitions_missing{job="nsqd",instance="a",topic="u"}
+        values: 1x30
+      - series: nsqd_partition_standby_lag_seconds{job="nsqd",instance="b",topic="t",partition="1"}
+        values: 0+60x30
+      - series: nsqd_schedule_failing{job="nsqd",instance="a",schedule="s",topic="t"}
+        values: 1x30
+      - series: nsqd_channel_oldest_message_age_seconds{job="nsqd",instance="a",topic="t",channel="c"}
+        values: 0+60x30
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="NsqdNoQuorum"}', value: 1 }
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="NsqdNoQuorum"}', value: 1 }
 
-  - name: a consumer that is connected and finishes nothing
+  - name: NATS fills up
     interval: 1m
     input_series:
-      - series: nsqd_channel_clients{instance="a",topic="t",channel="c"}
-        values: 1x60
-      - series: nsqd_channel_timeouts_total{instance="a",topic="t",channel="c"}
-        values: 0+5x60
-      - series: nsqd_channel_finished_total{instance="a",topic="t",channel="c"}
-        values: 0+100x10 1000x50
-    alert_rule_test:
-      - { eval_time: 10m, alertname: NsqdDeadConsumer }
-      - eval_time: 30m
-        alertname: NsqdDeadConsumer
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: a, topic: t, channel: c }
-            exp_annotations:
-              summary: consumers of channel c of t on a are connected and finish nothing
+      - series: nsqd_nats_storage_free_bytes{job="nsqd",instance="a",server="n"}
+        values: 5x30
+      - series: nsqd_nats_storage_limit_bytes{job="nsqd",instance="a",server="n"}
+        values: 100x30
+      - series: nsqd_replication_up{job="nsqd",instance="a"}
+        values: 1x10 0x20
+      - series: nsqd_replication_full{job="nsqd",instance="a"}
+        values: 0x10 1x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="NsqdNatsAlmostFull"}', value: 1 }
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="NsqdNatsFull"}', value: 1 }
 
-  - name: messages that fail too often
+  - name: the catalog loses a replica, and then its quorum
     interval: 1m
     input_series:
-      - series: nsqd_channel_dead_total{instance="a",topic="t",channel="c"}
-        values: 0x10 3x50
-    alert_rule_test:
-      - { eval_time: 9m, alertname: NsqdDeadLetters }
-      - eval_time: 12m
-        alertname: NsqdDeadLetters
-        exp_alerts:
-          - exp_labels: { severity: warning, instance: a, topic: t, channel: c }
-            exp_annotations:
-              summary: 'messages of t have failed too often in channel c on a: see `tsq dead list t c`'
-      - { eval_time: 30m, alertname: NsqdDeadLetters }
-
-  - name: copies that nobody takes, a dead node that nobody takes over, and copies that are gone
-    interval: 1m
-    input_series:
-      - series: nsqd_replication_up{instance="a"}
-        values: 0x20
-      - series: nsqd_replication_available_replicas{instance="a"}
+      - series: nsqd_replication_available_replicas{job="nsqd",instance="a"}
         values: 3x20
-      - series: nsqd_replication_available_replicas{instance="b"}
-        values: 2x20
-      - series: nsqd_replication_without_copy_bytes{instance="a"}
+      - series: nsqd_nats_stream_available_replicas{job="nsqd",instance="a",stream="catalog"}
+        values: 2x10 0x10
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m }
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="NsqdReplicaMissing"}', value: 1 }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="NsqdNoQuorum"}', value: 1 }
+
+  - name: unsafe NATS servers
+    interval: 1m
+    input_series:
+      - series: nsqd_nats_synced{job="nsqd",instance="a",server="n"}
+        values: 0x9
+      - series: nsqd_nats_synced{job="nsqd",instance="b",server="m"}
+        values: 0x9
+      - series: nsqd_nats_version_supported{job="nsqd",instance="a",server="n"}
+        values: 0x9
+      - series: nsqd_replication_available_replicas{job="nsqd",instance="a"}
+        values: 2x9
+      - series: nsqd_replication_available_replicas{job="nsqd",instance="b"}
+        values: 2x9
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="NsqdNatsNotSyncing"}', value: 1 }
+          - { labels: '{alertname="NsqdNatsTooOld"}', value: 1 }
+          - { labels: '{alertname="NsqdReplicaMissing"}', value: 1 }
+
+  - name: certificates
+    interval: 1m
+    input_series:
+      - series: nsqd_certificate_expires_in_seconds{job="nsqd",instance="a",flag="tls-cert"}
+        values: 2e6x5 900x20
+      - series: nsqd_nats_certificate_expires_in_seconds{job="nsqd",instance="a",server="n"}
+        values: 2e6x10 -1x10
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m }
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="NsqdCertificateExpiring"}', value: 1 }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="NsqdCertificateExpired"}', value: 1 }
+
+  - name: a stalled initial sync, and a node that is not adopted
+    interval: 1m
+    input_series:
+      - series: nsqd_replication_without_copy_bytes{job="nsqd",instance="a"}
         values: 2048x20
-      - series: nsqd_partition_has_leader{instance="a",job="nsqd",topic="t",partition="0"}
-        values: 0x20
-      - series: nsqd_partition_has_leader{instance="a",job="nsqd",topic="t",partition="1"}
-        values: 0x20
-      - series: nsqd_partition_has_leader{instance="b",job="nsqd",topic="t",partition="1"}
+      - series: nsqd_replication_silent_homes{job="nsqd",instance="a"}
         values: 1x20
-      - series: nsqd_replication_silent_homes{instance="a",job="nsqd"}
+      - series: nsqd_replication_silent_homes{job="nsqd",instance="b"}
         values: 1x20
-      - series: nsqd_replication_silent_homes{instance="b",job="nsqd"}
-        values: 1x20
-      - series: nsqd_replication_lost_records_total{instance="a"}
-        values: 0x10 3x10
-    alert_rule_test:
-      - eval_time: 2m
-        alertname: NsqdNoQuorum
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: a }
-            exp_annotations:
-              summary: >-
-                nsqd a refuses publishes to replicated topics, since NATS does not acknowledge copies: are two of its three
-                servers up?
-      - eval_time: 6m
-        alertname: NsqdReplicaMissing
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: b }
-            exp_annotations:
-              summary: 'only two of three NATS servers hold the messages of nsqd b: the next failure stops publishing'
-      - eval_time: 3m
-        alertname: NsqdPartitionWithoutLeader
-        exp_alerts:
-          - exp_labels: { severity: critical, job: nsqd, topic: t, partition: '0' }
-            exp_annotations:
-              summary: 'partition 0 of t has no leader: it takes no publishes and delivers nothing'
-      - eval_time: 17m
-        alertname: NsqdWithoutCopy
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: a }
-            exp_annotations:
-              summary: >-
-                2kiB of messages are on the disk of nsqd a alone, and copying them does not go on
-      - eval_time: 6m
-        alertname: NsqdNotTakenOver
-        exp_alerts:
-          - exp_labels: { severity: critical, job: nsqd }
-            exp_annotations:
-              summary: 'the messages of a dead nsqd wait, and no other nsqd takes them over: nsqadmin and their logs say why'
-      - eval_time: 15m
-        alertname: NsqdCopiesLost
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: a }
-            exp_annotations: { summary: NATS has lost copies of nsqd a that it had acknowledged }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 17m
+        exp_samples:
+          - { labels: '{alertname="NsqdWithoutCopy",instance="a"}', value: 1 }
+          - { labels: '{alertname="NsqdNotTakenOver"}', value: 1 }
 
-  - name: two nodes that gossip, a third that they have lost, and a fourth that is down
+  - name: losses count for an hour
     interval: 1m
     input_series:
-      - series: nsqd_gossip_members{instance="a",job="nsqd"}
-        values: 4x5 3x5 2x20
-      - series: nsqd_gossip_members{instance="b",job="nsqd"}
-        values: 4x5 3x5 2x20
-      - series: nsqd_gossip_members{instance="c",job="nsqd"}
-        values: 4x5 3x5 1x20
-      - series: nsqd_gossip_members{instance="d",job="nsqd"}
-        values: 4x5 stale
-    alert_rule_test:
-      - eval_time: 11m
-        alertname: NsqdApart
-        exp_alerts: []
-      - eval_time: 20m
-        alertname: NsqdApart
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: a, job: nsqd }
-            exp_annotations:
-              summary: >-
-                nsqd a sees only 2 of the nodes that gossip: are --gossip-join, key and label right, and is the port of
-                --gossip-address open for UDP and TCP?
-          - exp_labels: { severity: critical, instance: b, job: nsqd }
-            exp_annotations:
-              summary: >-
-                nsqd b sees only 2 of the nodes that gossip: are --gossip-join, key and label right, and is the port of
-                --gossip-address open for UDP and TCP?
-          - exp_labels: { severity: critical, instance: c, job: nsqd }
-            exp_annotations:
-              summary: >-
-                nsqd c sees only 1 of the nodes that gossip: are --gossip-join, key and label right, and is the port of
-                --gossip-address open for UDP and TCP?
-
-  - name: losses, stalls and pauses on node a, while node b is healthy
-    interval: 1m
-    input_series:
-      - series: nsqd_log_lost_messages_total{instance="a"}
+      - series: nsqd_log_lost_messages_total{job="nsqd",instance="a"}
         values: 3x80
-      - series: nsqd_log_lost_messages_total{instance="b"}
+      - series: nsqd_log_lost_messages_total{job="nsqd",instance="b"}
         values: 0x80
-      - series: nsqd_replication_lost_records_total{instance="a"}
+      - series: nsqd_last_discard_age_seconds{job="nsqd",instance="b",topic="t",reason="expired"}
+        values: 0x80
+      - series: nsqd_last_discard_age_seconds{job="nsqd",instance="c",topic="t",reason="damaged"}
+        values: 0+60x80
+      - series: nsqd_replication_lost_records_total{job="nsqd",instance="a"}
         values: 1x80
-      - series: nsqd_replication_stranded_copies{instance="a"}
+      - series: nsqd_replication_lost_records_total{job="nsqd",instance="b"}
+        values: 0x10 3x70
+      - series: nsqd_replication_stranded_copies{job="nsqd",instance="a"}
+        values: 1x20 0x60
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples:
+          - { labels: '{alertname="NsqdMessagesLost",instance="a"}', value: 1 }
+          - { labels: '{alertname="NsqdMessagesLost",instance="c"}', value: 1 }
+          - { labels: '{alertname="NsqdStrandedCopy"}', value: 1 }
+      - expr: *firing
+        eval_time: 65m
+        exp_samples:
+          - { labels: '{alertname="NsqdCopiesLost"}', value: 1 }
+      - { expr: *firing, eval_time: 75m }
+
+  - name: partitions without a leader
+    interval: 1m
+    input_series:
+      - series: nsqd_partition_has_leader{job="nsqd",instance="a",topic="t",partition="0"}
+        values: 1 0x9
+      - series: nsqd_partition_has_leader{job="nsqd",instance="a",topic="t",partition="1"}
+        values: 1 0x9
+    promql_expr_test:
+      - { expr: *firing, eval_time: 2m }
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="NsqdPartitionWithoutLeader"}', value: 1 }
+
+  - name: a leader that one node does not hear, and then one that confirms nothing
+    interval: 1m
+    input_series:
+      - series: nsqd_partition_has_leader{job="nsqd",instance="a",topic="t",partition="0"}
+        values: 0x5 1x15
+      - series: nsqd_partition_has_leader{job="nsqd",instance="b",topic="t",partition="0"}
         values: 1x20
-      - series: nsqd_time_seconds{instance="a"}
+      - series: nsqd_partition_stalled_seconds{job="nsqd",instance="a",topic="t",partition="1"}
+        values: 0x10 5+60x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="NsqdPartitionStalled"}', value: 1 }
+      - { expr: *firing, eval_time: 8m }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="NsqdPartitionStalled"}', value: 1 }
+
+  - name: other problems of partitions
+    interval: 1m
+    input_series:
+      - series: nsqd_partition_resize_paused_seconds{job="nsqd",instance="a",topic="t"}
+        values: 0+60x20
+      - series: nsqd_partitions_missing{job="nsqd",instance="a",topic="u"}
+        values: 1x20
+      - series: nsqd_partitions_restoring{job="nsqd",instance="a",topic="v"}
+        values: 1x20
+      - series: nsqd_partition_standby_lag_seconds{job="nsqd",instance="a",topic="t",partition="1"}
+        values: 0+60x20
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="NsqdPublishesPaused",topic="t"}', value: 1 }
+          - { labels: '{alertname="NsqdPartitionsMissing"}', value: 1 }
+      - expr: *firing
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="NsqdPublishesPaused",topic="t"}', value: 1 }
+          - { labels: '{alertname="NsqdPartitionsMissing"}', value: 1 }
+          - { labels: '{alertname="NsqdRestoreUnfinished"}', value: 1 }
+          - { labels: '{alertname="NsqdStandbyBehind"}', value: 1 }
+
+  - name: a node leaves gossip, and then another is cut off
+    interval: 1m
+    input_series:
+      - series: nsqd_gossip_members{job="nsqd",instance="a"}
+        values: 4x5 3x5 2x20
+      - series: nsqd_gossip_members{job="nsqd",instance="b"}
+        values: 4x5 3x5 2x20
+      - series: nsqd_gossip_members{job="nsqd",instance="c"}
+        values: 4x5 3x5 1x20
+      - series: nsqd_gossip_members{job="nsqd",instance="d"}
+        values: 4x5 stale
+    promql_expr_test:
+      - { expr: *firing, eval_time: 11m }
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="NsqdApart"}', value: 1 }
+
+  - name: a wrong clock, and one slow scrape
+    interval: 1m
+    input_series:
+      - series: nsqd_time_seconds{job="nsqd",instance="a"}
         values: 30+60x20
-      - series: nsqd_time_seconds{instance="b"}
+      - series: nsqd_time_seconds{job="nsqd",instance="b"}
         values: 0+60x5 369 420+60x13
-      - series: nsqd_schedule_failing{instance="a",schedule="s",topic="t"}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - { labels: '{alertname="NsqdClockOff",instance="a"}', value: 1 }
+
+  - name: a schedule that fails
+    interval: 1m
+    input_series:
+      - series: nsqd_schedule_failing{job="nsqd",instance="a",schedule="s",topic="t"}
         values: 1x20
-      - series: nsqd_schedule_overdue_seconds{instance="b",schedule="r",topic="t"}
+      - series: nsqd_schedule_overdue_seconds{job="nsqd",instance="b",schedule="r",topic="t"}
         values: 0x20
-      - series: nsqd_partition_has_leader{instance="a",topic="t",partition="0"}
-        values: 0x20
-      - series: nsqd_partition_has_leader{instance="b",topic="t",partition="0"}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="NsqdScheduleFailing",schedule="s",topic="t"}', value: 1 }
+
+  - name: refusals
+    interval: 1m
+    input_series:
+      - series: nsqd_topic_last_refusal_age_seconds{job="nsqd",instance="a",topic="t",reason="max_depth"}
+        values: 1x5 61+60x15
+      - series: nsqd_topic_last_refusal_age_seconds{job="nsqd",instance="b",topic="t",reason="max_depth"}
+        values: 1x5 61+60x15
+      - series: nsqd_topic_last_refusal_age_seconds{job="nsqd",instance="a",topic="t",reason="stopping"}
         values: 1x20
-      - series: nsqd_partition_stalled_seconds{instance="b",topic="t",partition="0"}
-        values: 0x20
-      - series: nsqd_partition_stalled_seconds{instance="a",topic="t",partition="1"}
-        values: 5+60x20
-      - series: nsqd_partition_resize_paused_seconds{instance="a",topic="t"}
-        values: 0+60x20
-      - series: nsqd_partitions_missing{instance="a",topic="u"}
-        values: 1x20
-      - series: nsqd_partitions_restoring{instance="a",topic="t"}
-        values: 1x20
-      - series: nsqd_partition_standby_lag_seconds{instance="a",topic="t",partition="1"}
-        values: 0+60x20
-    alert_rule_test:
-      - { eval_time: 14m, alertname: NsqdStandbyBehind }
-      - eval_time: 16m
-        alertname: NsqdStandbyBehind
-        exp_alerts:
-          - exp_labels: { severity: warning, topic: t, partition: '1' }
-            exp_annotations:
-              summary: 'partition 1 of t has no current standby, so its failover would be slow: see `tsq status`'
-      - { eval_time: 9m, alertname: NsqdRestoreUnfinished }
-      - eval_time: 11m
-        alertname: NsqdRestoreUnfinished
-        exp_alerts:
-          - exp_labels: { severity: critical, topic: t }
-            exp_annotations:
-              summary: 't refuses publishes until its restore has finished: see `tsq status`'
-      - eval_time: 1m
-        alertname: NsqdMessagesLost
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: a }
-            exp_annotations:
-              summary: 'nsqd a has skipped messages that it could not read from its disk'
-      - eval_time: 1m
-        alertname: NsqdCopiesLost
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: a }
-            exp_annotations:
-              summary: 'NATS has lost copies of nsqd a that it had acknowledged'
-      - { eval_time: 70m, alertname: NsqdMessagesLost }
-      - { eval_time: 70m, alertname: NsqdCopiesLost }
-      - eval_time: 1m
-        alertname: NsqdStrandedCopy
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: a }
-            exp_annotations:
-              summary: 'nsqd a has the last copy of a shard that NATS has lost: see `tsq status`'
-      - eval_time: 11m
-        alertname: NsqdClockOff
-        exp_alerts:
-          - exp_labels: { severity: warning, instance: a }
-            exp_annotations:
-              summary: 'the clock of nsqd a differs from that of Prometheus by 30s'
-      - eval_time: 5m
-        alertname: NsqdScheduleFailing
-        exp_alerts:
-          - exp_labels: { severity: critical, schedule: s, topic: t }
-            exp_annotations:
-              summary: 'schedule s does not publish to t: see `tsq status`'
-      - eval_time: 5m
-        alertname: NsqdPartitionStalled
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: a, topic: t, partition: '0' }
-            exp_annotations:
-              summary: 'partition 0 of t has a leader, but makes no progress for nsqd a: see `tsq status`'
-          - exp_labels: { severity: critical, instance: a, topic: t, partition: '1' }
-            exp_annotations:
-              summary: 'partition 1 of t has a leader, but makes no progress for nsqd a: see `tsq status`'
-      - { eval_time: 1m, alertname: NsqdPublishesPaused }
-      - eval_time: 2m
-        alertname: NsqdPublishesPaused
-        exp_alerts:
-          - exp_labels: { severity: critical, topic: t }
-            exp_annotations:
-              summary: 't has refused publishes for 2m 0s while its partition count changes: setting the old count ends that'
-      - eval_time: 5m
-        alertname: NsqdPartitionsMissing
-        exp_alerts:
-          - exp_labels: { severity: critical, instance: a, topic: u }
-            exp_annotations:
-              summary: 'nsqd a lacks the partitions of u: see `tsq status`'
+      - series: nsqd_topic_last_refusal_age_seconds{job="nsqd",instance="a",topic="u",reason="replication"}
+        values: 1+60x10 1x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples:
+          - { labels: '{alertname="NsqdPublishesRefused",topic="t",reason="max_depth"}', value: 1 }
+      - { expr: *firing, eval_time: 8m }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="NsqdPublishesRefused",reason="replication"}', value: 1 }
+
+  - name: a node without a consumer, once another has one
+    interval: 1m
+    input_series:
+      - series: nsqd_channel_stalled_seconds{job="nsqd",instance="a",topic="t",channel="c",reason="no_consumer"}
+        values: 0+60x30
+      - series: nsqd_channel_oldest_message_age_seconds{job="nsqd",instance="a",topic="t",channel="c"}
+        values: 0+60x30
+      - series: nsqd_channel_clients{job="nsqd",instance="b",topic="t",channel="c"}
+        values: 0x10 1x20
+      - series: nsqd_channel_stalled_seconds{job="nsqd",instance="a",topic="t",channel="d",reason="paused"}
+        values: 0+60x30
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m }
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="NsqdDeliveryStalled",topic="t",channel="c"}', value: 1 }
+
+  - name: a consumer that finishes nothing
+    interval: 1m
+    input_series:
+      - series: nsqd_channel_clients{job="nsqd",instance="a",topic="t",channel="c"}
+        values: 1x60
+      - series: nsqd_channel_timeouts_total{job="nsqd",instance="a",topic="t",channel="c"}
+        values: 0+5x60
+      - series: nsqd_channel_finished_total{job="nsqd",instance="a",topic="t",channel="c"}
+        values: 0+100x10 1000x50
+    promql_expr_test:
+      - { expr: *firing, eval_time: 10m }
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="NsqdDeadConsumer",topic="t",channel="c"}', value: 1 }
+
+  - name: a channel that falls behind
+    interval: 1m
+    input_series:
+      - series: nsqd_channel_depth{job="nsqd",instance="a",topic="t",channel="c"}
+        values: 0+10000x60
+      - series: nsqd_channel_drain_seconds{job="nsqd",instance="a",topic="t",channel="c"}
+        values: +Inf+0x60
+      - series: nsqd_channel_oldest_message_age_seconds{job="nsqd",instance="a",topic="t",channel="c"}
+        values: 0+60x60
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="NsqdChannelFallsBehind",topic="t",channel="c"}', value: 1 }
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="NsqdDeepChannel",topic="t",channel="c"}', value: 1 }
+
+  - name: old messages
+    interval: 1m
+    input_series:
+      - series: nsqd_channel_oldest_message_age_seconds{job="nsqd",instance="a",topic="t",channel="c"}
+        values: 0+60x60
+      - series: nsqd_channel_oldest_message_age_seconds{job="nsqd",instance="b",topic="t",channel="c"}
+        values: 0+60x60
+      - series: nsqd_topic_oldest_message_age_seconds{job="nsqd",instance="a",topic="u"}
+        values: 0+60x60
+    promql_expr_test:
+      - { expr: *firing, eval_time: 10m }
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="NsqdOldMessages",topic="t",channel="c"}', value: 1 }
+          - { labels: '{alertname="NsqdTopicWithoutChannel",topic="u"}', value: 1 }
+
+  - name: dead letters
+    interval: 1m
+    input_series:
+      - series: nsqd_channel_dead_total{job="nsqd",instance="a",topic="t",channel="c"}
+        values: 0x10 3x50
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m }
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="NsqdDeadLetters",topic="t",channel="c"}', value: 1 }
+      - { expr: *firing, eval_time: 30m }
+
+  - name: a pointer that matches nothing
+    interval: 1m
+    input_series:
+      - series: nsqd_pointer_unmatched{job="nsqd",instance="a",topic="t",setting="dedupe_by"}
+        values: 1x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="NsqdPointerUnmatched",topic="t",setting="dedupe_by"}', value: 1 }

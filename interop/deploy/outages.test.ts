@@ -21,7 +21,12 @@ const JOB = 'shop/tsq-nsqd'
 function alertFor(instance: string): object {
   return {
     exp_labels: { severity: 'critical', job: JOB, instance },
-    exp_annotations: { summary: `nsqd ${instance} does not answer` },
+    exp_annotations: {
+      summary: `nsqd ${instance} does not answer`,
+      next: 'Check that it is running and can be reached.',
+      finding: 'UNREACHABLE',
+      runbook_url: 'docs/guides/run/troubleshooting.md#clients-cannot-connect',
+    },
   }
 }
 

@@ -1,19 +1,28 @@
-# Alerts on what nsqd's /metrics tells (docs/reference/metrics.md). In prometheus.yml, beside a scrape job called `nsqd`:
+# Alerts on nsqd's /metrics (docs/reference/metrics.md). Use one scrape job per cluster; NsqdDown expects the name `nsqd`.
 #
 #   rule_files: [tsq-nsqd.rules.yml]
 #
-# The limits are a beginning; your traffic knows better ones. tsq-nsqd.rules.test.yml shows when each fires:
-# `promtool test rules tsq-nsqd.rules.test.yml`.
+# The annotation `finding` is the code under which `tsq status` reports the problem, with the nodes concerned. `runbook_url`
+# is relative to tsq's repository: prefix it with the address of your copy.
+#
+# Causes come first. `unless ALERTS` silences their symptoms, so that one outage raises one alert.
+#
+# After adjusting the limits to your traffic, run `promtool test rules tsq-nsqd.rules.test.yml`.
 
 groups:
   - name: tsq-nsqd
     rules:
+      # ---- Nodes ----
+
       - alert: NsqdDown
         expr: up{job="nsqd"} == 0
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: nsqd {{ $labels.instance }} does not answer
+          next: Check that it is running and can be reached.
+          finding: UNREACHABLE
+          runbook_url: docs/guides/run/troubleshooting.md#clients-cannot-connect
 
       - alert: NsqdCannotWrite
         expr: nsqd_healthy == 0
@@ -21,87 +30,45 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: nsqd {{ $labels.instance }} refuses publishes, since its log cannot be written
+          next: Let consumers catch up, or enlarge or repair the disk.
+          finding: DISK_FAILING
+          runbook_url: docs/guides/run/troubleshooting.md#the-disk-is-full
 
       - alert: NsqdDiskAlmostFull
-        expr: nsqd_disk_free_bytes / nsqd_disk_size_bytes < 0.1
+        expr: >-
+          nsqd_disk_free_bytes / nsqd_disk_size_bytes < 0.1 and nsqd_disk_free_bytes < 10 * 1024 ^ 3
+          unless on (job, instance) ALERTS{alertname="NsqdCannotWrite"}
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the disk are left to nsqd {{ $labels.instance }}'
+          summary: nsqd {{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left
+          next: Let consumers catch up, retain less, or enlarge the disk.
+          finding: DISK_ALMOST_FULL
+          runbook_url: docs/guides/run/troubleshooting.md#the-disk-is-full
 
       - alert: NsqdDiskFillsUp
         expr: >-
-          predict_linear(nsqd_disk_free_bytes[1h], 4 * 3600) < 0
-          and nsqd_disk_free_bytes / nsqd_disk_size_bytes < 0.5
+          nsqd_disk_full_in_seconds < 4 * 3600 and nsqd_disk_free_bytes / nsqd_disk_size_bytes < 0.5
+          unless on (job, instance) ALERTS{alertname=~"NsqdCannotWrite|NsqdDiskAlmostFull",alertstate="firing"}
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: the disk of nsqd {{ $labels.instance }} is full within four hours if this goes on
-
-      - alert: NsqdOldMessages
-        # Dead letters are there to wait.
-        expr: nsqd_channel_oldest_message_age_seconds{topic!~".*[.]dead"} > 900
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: >-
-            messages of {{ $labels.topic }} wait for {{ $value | humanizeDuration }} in channel {{ $labels.channel }}
-            on {{ $labels.instance }}
-
-      - alert: NsqdTopicWithoutChannel
-        expr: nsqd_topic_oldest_message_age_seconds > 900
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: >-
-            {{ $labels.topic }} on {{ $labels.instance }} has no channel, or is paused: its messages pile up
-
-      - alert: NsqdDeepChannel
-        expr: nsqd_channel_depth{topic!~".*[.]dead"} > 100000 and nsqd_channel_drain_seconds > 3600
-        for: 10m
-        labels: { severity: warning }
-        annotations:
-          summary: >-
-            {{ $value | humanize }} messages of {{ $labels.topic }} wait in channel {{ $labels.channel }} on
-            {{ $labels.instance }}, and will for more than an hour
-
-      - alert: NsqdChannelFallsBehind
-        expr: >-
-          nsqd_channel_depth{topic!~".*[.]dead"} > 1000 and delta(nsqd_channel_depth[15m]) > 0
-          and min_over_time(nsqd_channel_drain_seconds[15m]) == +Inf
-        for: 5m
-        labels: { severity: warning }
-        annotations:
-          summary: >-
-            channel {{ $labels.channel }} of {{ $labels.topic }} on {{ $labels.instance }} gets more than its consumers
-            finish
-
-      - alert: NsqdDeadConsumer
-        expr: >-
-          increase(nsqd_channel_timeouts_total[10m]) > 0 and increase(nsqd_channel_finished_total[10m]) == 0
-          and nsqd_channel_clients > 0
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: >-
-            consumers of channel {{ $labels.channel }} of {{ $labels.topic }} on {{ $labels.instance }} are connected and
-            finish nothing
-
-      - alert: NsqdDeadLetters
-        expr: increase(nsqd_channel_dead_total[5m]) > 0
-        labels: { severity: warning }
-        annotations:
-          summary: >-
-            messages of {{ $labels.topic }} have failed too often in channel {{ $labels.channel }} on {{ $labels.instance }}:
-            see `tsq dead list {{ $labels.topic }} {{ $labels.channel }}`
+          summary: at this rate, the disk of nsqd {{ $labels.instance }} is full in {{ $value | humanizeDuration }}
+          next: Let consumers catch up, retain less, or enlarge the disk.
+          finding: DISK_FILLING
+          runbook_url: docs/guides/run/troubleshooting.md#the-disk-is-full
 
       - alert: NsqdMessagesLost
         expr: >-
-          increase(nsqd_log_lost_messages_total[1h]) > 0
+          count by (job, instance) (increase(nsqd_log_lost_messages_total[1h]) > 0
           or (nsqd_log_lost_messages_total > 0 unless nsqd_log_lost_messages_total offset 1h)
+          or nsqd_last_discard_age_seconds{reason=~"lost|damaged"} < 3600)
         labels: { severity: critical }
         annotations:
           summary: nsqd {{ $labels.instance }} has skipped messages that it could not read from its disk
+          next: Check the disk. Restore a backup, or publish the messages again.
+          finding: MESSAGES_LOST
+          runbook_url: docs/guides/run/troubleshooting.md#read-errors
 
       - alert: NsqdClockOff
         # A slow scrape looks like a clock that is ahead, so the smallest difference counts.
@@ -109,122 +76,374 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: the clock of nsqd {{ $labels.instance }} differs from that of Prometheus by {{ $value | humanizeDuration }}
+          summary: >-
+            the clock of nsqd {{ $labels.instance }} differs from that of Prometheus by {{ $value | humanizeDuration }}
+          next: Synchronize the clocks.
+          finding: CLOCK_DIFFERENCE
+          runbook_url: docs/guides/run/troubleshooting.md#other-findings
 
-      - alert: NsqdScheduleFailing
-        expr: max by (job, schedule, topic) (nsqd_schedule_failing == 1 or nsqd_schedule_overdue_seconds > 300)
-        for: 2m
-        labels: { severity: critical }
-        annotations:
-          summary: 'schedule {{ $labels.schedule }} does not publish to {{ $labels.topic }}: see `tsq status`'
-
-      # The others are about nsqds with --replicate-to.
-      - alert: NsqdNoQuorum
-        expr: nsqd_replication_up == 0
+      - alert: NsqdCertificateExpired
+        expr: min by (job) (nsqd_certificate_expires_in_seconds or nsqd_nats_certificate_expires_in_seconds) <= 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: >-
-            nsqd {{ $labels.instance }} refuses publishes to replicated topics, since NATS does not acknowledge copies: are
-            two of its three servers up?
+          summary: a certificate of nsqd or NATS has expired
+          next: Replace the certificate that `tsq status` names.
+          finding: CERTIFICATE_EXPIRED
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-at-risk
+
+      - alert: NsqdCertificateExpiring
+        expr: >-
+          min by (job) (nsqd_certificate_expires_in_seconds or nsqd_nats_certificate_expires_in_seconds)
+          > 0 < 14 * 86400
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: a certificate of nsqd or NATS expires in {{ $value | humanizeDuration }}
+          next: Replace the certificate that `tsq status` names.
+          finding: CERTIFICATE_EXPIRING
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-at-risk
+
+      # ---- NATS, with --replicate-to ----
+
+      - alert: NsqdNatsFull
+        expr: count by (job) (nsqd_replication_full == 1)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: NATS storage is full, so publishes to replicated topics are refused
+          next: Let consumers catch up, or raise the limit.
+          finding: NATS_FULL
+          runbook_url: docs/guides/run/troubleshooting.md#nats-is-full
+
+      - alert: NsqdNoQuorum
+        expr: >-
+          count by (job) ((nsqd_replication_up == 0 unless nsqd_replication_full == 1)
+          or nsqd_nats_stream_available_replicas == 0)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: NATS does not acknowledge writes, so publishes to replicated topics are refused
+          next: Check that two of the three NATS servers are running, and that every nsqd can reach them.
+          finding: NO_QUORUM
+          runbook_url: docs/guides/run/troubleshooting.md#nats-is-unavailable
 
       - alert: NsqdReplicaMissing
-        expr: nsqd_replication_available_replicas == 2
+        expr: >-
+          min by (job) ((nsqd_replication_available_replicas or nsqd_nats_stream_available_replicas) > 0) < 3
+          unless on (job) ALERTS{alertname="NsqdNoQuorum"}
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: 'some data is on only {{ $value }} of 3 NATS servers: the next failure stops publishing'
+          next: Restart or replace the server that `tsq status` names.
+          finding: NATS_SERVER_MISSING
+          runbook_url: docs/guides/run/troubleshooting.md#nats-is-unavailable
+
+      - alert: NsqdNatsNotSyncing
+        expr: count by (job) (min by (job, server) (nsqd_nats_synced) == 0)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: NATS does not sync on {{ $value }} of its servers, so a power cut can lose acknowledged messages
+          next: 'Set "sync_interval: always" in the jetstream block, and restart one server at a time.'
+          finding: NATS_NOT_SYNCING
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-at-risk
+
+      - alert: NsqdNatsTooOld
+        expr: count by (job) (min by (job, server) (nsqd_nats_version_supported) == 0)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: NATS is too old on {{ $value }} of its servers, and can lose acknowledged messages
+          next: Upgrade the servers that `tsq status` names, one at a time.
+          finding: NATS_TOO_OLD
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-at-risk
+
+      - alert: NsqdNatsAlmostFull
+        expr: >-
+          min by (job) (nsqd_nats_storage_free_bytes / nsqd_nats_storage_limit_bytes < 0.1
+          and nsqd_nats_storage_free_bytes < 10 * 1024 ^ 3)
+          unless on (job) ALERTS{alertname="NsqdNatsFull"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: a NATS server has {{ $value | humanizePercentage }} of its storage left
+          next: Let consumers catch up, or raise max_file_store.
+          finding: NATS_ALMOST_FULL
+          runbook_url: docs/guides/run/troubleshooting.md#nats-is-full
+
+      - alert: NsqdStrandedCopy
+        expr: sum by (job) (nsqd_replication_stranded_copies) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: NATS has lost acknowledged records, and their last copy is on the disk of an nsqd
+          next: Move each folder that `tsq status` names, and start an nsqd on it without --replicate-to.
+          finding: STRANDED_COPY
+          runbook_url: docs/guides/run/troubleshooting.md#nats-has-lost-data
+
+      - alert: NsqdCopiesLost
+        # The second part is for a loss that a new node has found before its first scrape.
+        expr: >-
+          count by (job) (increase(nsqd_replication_lost_records_total[1h]) > 0
+          or (nsqd_replication_lost_records_total > 0 unless nsqd_replication_lost_records_total offset 1h))
+          unless on (job) ALERTS{alertname="NsqdStrandedCopy"}
+        labels: { severity: critical }
+        annotations:
+          summary: NATS has lost records that it had acknowledged
+          next: Keep the disk of every nsqd. `tsq status` says whether messages are missing.
+          finding: MESSAGES_LOST
+          runbook_url: docs/guides/run/troubleshooting.md#nats-has-lost-data
+
+      - alert: NsqdWithoutCopy
+        expr: >-
+          nsqd_replication_without_copy_bytes > 0 and delta(nsqd_replication_without_copy_bytes[10m]) >= 0
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull"}
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: >-
-            only two of three NATS servers hold the messages of nsqd {{ $labels.instance }}: the next failure stops
-            publishing
+            {{ $value | humanize1024 }}B of messages are only on the disk of nsqd {{ $labels.instance }}, and their
+            initial sync has stalled
+          next: Keep that node running, and read its log.
+          finding: INITIAL_SYNC
+          runbook_url: docs/guides/run/troubleshooting.md#nats-has-lost-data
 
-      - alert: NsqdPartitionWithoutLeader
-        expr: max by (job, topic, partition) (nsqd_partition_has_leader) == 0
-        for: 2m
-        labels: { severity: critical }
-        annotations:
-          summary: >-
-            partition {{ $labels.partition }} of {{ $labels.topic }} has no leader: it takes no publishes and delivers
-            nothing
-
-      - alert: NsqdPartitionStalled
-        # The second part is for a node that does not hear from a leader that others know.
+      - alert: NsqdNotTakenOver
         expr: >-
-          nsqd_partition_stalled_seconds > 0
-          or (nsqd_partition_has_leader == 0 and on (job, topic, partition) nsqd_partition_has_leader == 1)
-        for: 2m
+          max by (job) (nsqd_replication_silent_homes) > 0
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull"}
+        for: 5m
         labels: { severity: critical }
         annotations:
-          summary: >-
-            partition {{ $labels.partition }} of {{ $labels.topic }} has a leader, but makes no progress for nsqd
-            {{ $labels.instance }}: see `tsq status`
+          summary: no nsqd adopts the messages of a failed one
+          next: Start the failed node, or free disk space on another.
+          finding: NOT_ADOPTED
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
 
-      - alert: NsqdStandbyBehind
-        expr: max by (job, topic, partition) (nsqd_partition_standby_lag_seconds) > 900
-        labels: { severity: warning }
-        annotations:
-          summary: >-
-            partition {{ $labels.partition }} of {{ $labels.topic }} has no current standby, so its failover would be
-            slow: see `tsq status`
+      # ---- Partitions ----
 
       - alert: NsqdPublishesPaused
         expr: max by (job, topic) (nsqd_partition_resize_paused_seconds) > 60
         labels: { severity: critical }
         annotations:
           summary: >-
-            {{ $labels.topic }} has refused publishes for {{ $value | humanizeDuration }} while its partition count changes:
-            setting the old count ends that
+            {{ $labels.topic }} has refused publishes for {{ $value | humanizeDuration }} while its partition count
+            changes
+          next: Let its consumers finish their backlog, or set the old count again.
+          finding: RESIZING
+          runbook_url: docs/guides/run/troubleshooting.md#publishes-fail
 
       - alert: NsqdRestoreUnfinished
-        expr: max by (job, topic) (nsqd_partitions_restoring) == 1
+        expr: count by (job) (max by (job, topic) (nsqd_partitions_restoring) == 1)
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.topic }} refuses publishes until its restore has finished: see `tsq status`'
+          summary: an unfinished restore makes {{ $value }} of the topics refuse publishes
+          next: If `tsq restore` is no longer running, run the same command again.
+          finding: RESTORING
+          runbook_url: docs/guides/run/troubleshooting.md#publishes-fail
 
       - alert: NsqdPartitionsMissing
-        expr: nsqd_partitions_missing == 1
+        expr: >-
+          count by (job) (max by (job, topic) (nsqd_partitions_missing) == 1)
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull"}
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: 'nsqd {{ $labels.instance }} lacks the partitions of {{ $labels.topic }}: see `tsq status`'
+          summary: the catalog lacks the partitions of {{ $value }} of the topics
+          next: Restore the topics that `tsq status` names, or partition them again.
+          finding: PARTITIONS_MISSING
+          runbook_url: docs/guides/run/troubleshooting.md#nats-has-lost-data
 
-      - alert: NsqdStrandedCopy
-        expr: nsqd_replication_stranded_copies > 0
-        labels: { severity: critical }
-        annotations:
-          summary: 'nsqd {{ $labels.instance }} has the last copy of a shard that NATS has lost: see `tsq status`'
-
-      - alert: NsqdWithoutCopy
-        expr: nsqd_replication_without_copy_bytes > 0 and delta(nsqd_replication_without_copy_bytes[10m]) >= 0
-        for: 5m
-        labels: { severity: critical }
-        annotations:
-          summary: >-
-            {{ $value | humanize1024 }}B of messages are on the disk of nsqd {{ $labels.instance }} alone, and copying them
-            does not go on
-
-      - alert: NsqdNotTakenOver
-        expr: max by (job) (nsqd_replication_silent_homes) > 0
-        for: 5m
-        labels: { severity: critical }
-        annotations:
-          summary: 'the messages of a dead nsqd wait, and no other nsqd takes them over: nsqadmin and their logs say why'
-
-      - alert: NsqdCopiesLost
-        # The second part is for a loss that a new node has found before its first scrape.
+      - alert: NsqdPartitionWithoutLeader
+        # The range keeps successive failovers of different partitions from adding up.
         expr: >-
-          increase(nsqd_replication_lost_records_total[1h]) > 0
-          or (nsqd_replication_lost_records_total > 0 unless nsqd_replication_lost_records_total offset 1h)
+          count by (job) (max by (job, topic, partition) (max_over_time(nsqd_partition_has_leader[1m])) == 0)
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull"}
+        for: 1m
         labels: { severity: critical }
         annotations:
-          summary: NATS has lost copies of nsqd {{ $labels.instance }} that it had acknowledged
+          summary: there is no leader for {{ $value }} of the partitions, which take no publishes and deliver nothing
+          next: Check NATS, and that some node is neither draining nor out of disk space.
+          finding: NO_LEADER
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
 
-      # About nsqds with --gossip-address, those of one job being one cluster.
+      - alert: NsqdPartitionStalled
+        # The second part is for a node that does not hear from a leader that others know.
+        expr: >-
+          count by (job) (count by (job, topic, partition) (nsqd_partition_stalled_seconds > 0
+          or (nsqd_partition_has_leader == 0 and on (job, topic, partition) nsqd_partition_has_leader == 1))
+          unless on (job, topic) nsqd_partitions_restoring == 1)
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull"}
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: there is no progress in {{ $value }} of the partitions that have a leader
+          next: Check the connections to NATS of the nodes that `tsq status` names.
+          finding: PARTITION_STALLED
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
+
+      - alert: NsqdStandbyBehind
+        expr: >-
+          count by (job) (max by (job, topic, partition) (nsqd_partition_standby_lag_seconds) > 900)
+          unless on (job) ALERTS{alertname=~"NsqdDown|NsqdNoQuorum|NsqdNatsFull"}
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: there is no current standby for {{ $value }} of the partitions, so their failover would be slow
+          next: Check the other nodes' --replicate-standby and disk space.
+          finding: STANDBY_BEHIND
+          runbook_url: docs/guides/run/troubleshooting.md#other-findings
+
+      # ---- Gossip, with --gossip-address ----
+
       - alert: NsqdApart
-        expr: nsqd_gossip_members < on (job) group_left () count by (job) (nsqd_gossip_members)
+        expr: count by (job) (nsqd_gossip_members < on (job) group_left () count by (job) (nsqd_gossip_members))
         for: 5m
         labels: { severity: critical }
         annotations:
+          summary: gossip does not show all running nodes to {{ $value }} of them
+          next: Check --gossip-join, the key and the label, and that the gossip port is open for UDP and TCP.
+          finding: GOSSIP_SPLIT
+          runbook_url: docs/guides/run/troubleshooting.md#other-findings
+
+      # ---- Topics and channels ----
+
+      - alert: NsqdScheduleFailing
+        expr: >-
+          max by (job, schedule, topic) ((nsqd_schedule_failing == 1 or nsqd_schedule_overdue_seconds > 300)
+          unless on (job, instance) nsqd_healthy == 0)
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
+          unless on (job, topic) ALERTS{alertname=~"NsqdPublishesRefused|NsqdPublishesPaused"}
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: schedule {{ $labels.schedule }} does not publish to {{ $labels.topic }}
+          next: Remove the cause that `tsq status` names.
+          finding: SCHEDULE_FAILING
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
+
+      - alert: NsqdPublishesRefused
+        # The second part covers all topics, and ignores the few seconds of a failover.
+        expr: >-
+          min by (job, topic, reason) (nsqd_topic_last_refusal_age_seconds{reason=~"max_depth|other"}) < 60
+          or (min by (job, reason) (nsqd_topic_last_refusal_age_seconds{reason=~"disk|replication"}) < 15
+          unless on (job) ALERTS{alertname=~"NsqdCannotWrite|NsqdPartitionsMissing"}
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"})
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: publishes{{ with $labels.topic }} to {{ . }}{{ end }} are refused ({{ $labels.reason }})
+          next: For max_depth, add consumers or raise that limit. Otherwise `tsq status` shows the error.
+          finding: PUBLISHES_REFUSED
+          runbook_url: docs/guides/run/troubleshooting.md#publishes-fail
+
+      - alert: NsqdDeadConsumer
+        expr: >-
+          count by (job, topic, channel) (nsqd_channel_stalled_seconds{reason="unanswered"} >= 60
+          or (increase(nsqd_channel_timeouts_total[10m]) > 0 and increase(nsqd_channel_finished_total[10m]) == 0
+          and nsqd_channel_clients > 0))
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: consumers of channel {{ $labels.channel }} of {{ $labels.topic }} are connected and finish nothing
+          next: Check their handlers, or raise their message timeout.
+          finding: DELIVERY_STALLED
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
+
+      - alert: NsqdDeliveryStalled
+        expr: >-
+          max by (job, topic, channel) (nsqd_channel_stalled_seconds{reason=~"not_ready|blocked_key|unknown"} >= 60
+          or (nsqd_channel_stalled_seconds{reason="no_consumer"} >= 90 and on (job, topic, channel) nsqd_channel_clients > 0)
+          or (nsqd_channel_stalled_seconds{reason="no_channel"} >= 90 and on (job, topic) nsqd_channel_clients > 0))
+          unless on (job, topic, channel) ALERTS{alertname="NsqdDeadConsumer"}
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
+        for: 1m
+        labels: { severity: critical }
+        annotations:
           summary: >-
-            nsqd {{ $labels.instance }} sees only {{ $value }} of the nodes that gossip: are --gossip-join, key and label right,
-            and is the port of --gossip-address open for UDP and TCP?
+            messages of {{ $labels.topic }}{{ with $labels.channel }} in channel {{ . }}{{ end }} have not been
+            delivered for {{ $value | humanizeDuration }}
+          next: >-
+            Connect consumers to every nsqd, raise their max_in_flight, or fix the handler of a blocked key. `tsq
+            status` says which.
+          finding: DELIVERY_STALLED
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
+
+      - alert: NsqdPointerUnmatched
+        expr: max by (job, topic, channel, setting) (nsqd_pointer_unmatched) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.setting }} of {{ $labels.topic }} matches nothing in its messages, so it has no effect'
+          next: Correct the setting or the producer. `tsq status` suggests a near match.
+          finding: POINTER_UNMATCHED
+          runbook_url: docs/guides/run/troubleshooting.md#messages-arrive-twice-or-out-of-order
+
+      - alert: NsqdDeadLetters
+        expr: sum by (job, topic, channel) (increase(nsqd_channel_dead_total[5m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: messages of {{ $labels.topic }} have failed too often in channel {{ $labels.channel }}
+          next: See why with `tsq dead list {{ $labels.topic }} {{ $labels.channel }}`.
+          finding: DEAD_LETTERS
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
+
+      - alert: NsqdDeepChannel
+        # Dead letters are meant to wait.
+        expr: >-
+          sum by (job, topic, channel) (nsqd_channel_depth{topic!~".*[.]dead"} > 100000 and nsqd_channel_drain_seconds > 3600)
+          unless on (job, topic, channel) ALERTS{alertname=~"NsqdDeadConsumer|NsqdDeliveryStalled",alertstate="firing"}
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            {{ $value | humanize }} messages of {{ $labels.topic }} wait in channel {{ $labels.channel }}, and will for
+            more than an hour
+          next: Add consumers.
+          finding: FALLING_BEHIND
+          runbook_url: docs/guides/run/troubleshooting.md#throughput-is-low
+
+      - alert: NsqdChannelFallsBehind
+        expr: >-
+          sum by (job, topic, channel) (nsqd_channel_depth{topic!~".*[.]dead"} > 1000 and delta(nsqd_channel_depth[15m]) > 0
+          and min_over_time(nsqd_channel_drain_seconds[15m]) == +Inf)
+          unless on (job, topic, channel) ALERTS{alertname=~"NsqdDeadConsumer|NsqdDeliveryStalled|NsqdDeepChannel",alertstate="firing"}
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: channel {{ $labels.channel }} of {{ $labels.topic }} gets more than its consumers finish
+          next: Add consumers.
+          finding: FALLING_BEHIND
+          runbook_url: docs/guides/run/troubleshooting.md#throughput-is-low
+
+      - alert: NsqdOldMessages
+        expr: >-
+          max by (job, topic, channel) (nsqd_channel_oldest_message_age_seconds{topic!~".*[.]dead"}) > 900
+          unless on (job, topic, channel) ALERTS{alertname=~"NsqdDeadConsumer|NsqdDeliveryStalled|NsqdDeepChannel|NsqdChannelFallsBehind",alertstate="firing"}
+          unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            messages of {{ $labels.topic }} have waited for {{ $value | humanizeDuration }} in channel
+            {{ $labels.channel }}
+          next: Add consumers, or unpause the channel.
+          finding: FALLING_BEHIND
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
+
+      - alert: NsqdTopicWithoutChannel
+        expr: >-
+          max by (job, topic) (nsqd_topic_oldest_message_age_seconds) > 900
+          unless on (job, topic, channel) ALERTS{alertname="NsqdDeliveryStalled"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.topic }} has no channel or is paused, so its backlog grows'
+          next: Start a consumer, or unpause or delete the topic.
+          finding: NO_CONSUMER
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered

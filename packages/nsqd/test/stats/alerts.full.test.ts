@@ -6,15 +6,10 @@ import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { describe, it } from 'node:test'
 
-import { doAll } from '@tsq/broker'
 import { Metrics } from '@tsq/daemon'
 import { commandMissing } from '@tsq/testing'
 
-import { partitionMetrics } from '../../src/stats/metrics/partition-metrics.ts'
-import { scheduleMetrics } from '../../src/stats/metrics/schedule-metrics.ts'
-import { get, post } from '../support/http.ts'
-import { replicationMetricsText } from '../support/replication.ts'
-import { runNsqd } from '../support/nsqd.ts'
+import { registerMetrics } from '../../src/stats/metrics/route.ts'
 
 const FOLDER = path.resolve(import.meta.dirname, '../../../../../contrib/prometheus')
 const RULES = 'tsq-nsqd.rules.yml'
@@ -28,27 +23,8 @@ function promtool(...args: string[]): string {
   return execFileSync('promtool', args, { cwd: FOLDER, encoding: 'utf8' })
 }
 
-/** The metrics of a topic with two partitions, of which one has no leader, and of a schedule that is overdue and failing. */
-function partitionMetricsText(): string {
-  const part = { stats: () => ({ depth: 0 }), channels: new Map() }
-  const lags = { ofPart: () => ({}) }
-  const coordinator = {
-    catalog: { get: () => ({ layout: { partitions: [{ shard: 0 }, { shard: 1 }] } }) },
-    peers: { leaderOf: () => undefined, all: [], self: { id: 'a' } },
-    backlogs: { get: () => undefined },
-    shards: { led: new Map([[1, { find: () => part }]]), standbyOf: () => ({ lagMs: 0 }) },
-    operations: { resizer: { progressOf: () => undefined } },
-  }
-  const broker = { list: () => [{ name: 'orders', router: {} }], clock: { wallMs: () => 1 } }
-  const metrics = new Metrics()
-  partitionMetrics(metrics, { broker, lags, replication: { coordinator } } as never)
-  const current = {
-    failing: [{ name: 'nightly', topic: 'orders' }],
-    owned: () => [{ entry: { name: 'nightly', definition: { topic: 'orders' } }, nextMs: 0 }],
-  }
-  doAll(scheduleMetrics(metrics, { broker, schedules: { current } } as never)())
-  return [...metrics.lines()].join('')
-}
+const read = (page: string): string => readFileSync(path.join(FOLDER, '../..', page), 'utf8')
+const rules = readFileSync(path.join(FOLDER, RULES), 'utf8')
 
 describe('the alert rules', () => {
   it('fire when they should, and not for a healthy node', { skip: promtoolMissing() }, () => {
@@ -56,14 +32,40 @@ describe('the alert rules', () => {
     assert.match(promtool('test', 'rules', 'tsq-nsqd.rules.test.yml'), /SUCCESS/)
   })
 
-  it('use only metrics that /metrics has', async (t) => {
-    const topics = [{ match: '*', max_attempts: 5 }]
-    const nsqd = await runNsqd(t, { topics, gossipAddress: '127.0.0.1:0' })
-    await post(nsqd, '/topic/create?topic=orders')
-    await post(nsqd, '/channel/create?topic=orders&channel=billing')
-    const text = (await get(nsqd, '/metrics')) + replicationMetricsText() + partitionMetricsText()
-    const used = readFileSync(path.join(FOLDER, RULES), 'utf8').match(/\bnsqd_\w+/g) ?? []
-    assert.ok(used.length > 10)
-    for (const name of new Set(used)) assert.match(text, new RegExp(`^${name}[ {]`, 'm'))
+  it('use only metrics that nsqd registers', () => {
+    const metrics = new Metrics()
+    const host = {
+      options: { e2eLatencyPercentiles: [] },
+      broker: { logContext: {} },
+      replication: {},
+      gossip: {},
+    }
+    registerMetrics(metrics, host as never)
+    const known = new Set(metrics.descriptions.map(({ name }) => name))
+    assert.deepEqual(
+      rules.match(/\bnsqd_\w+/g)!.filter((name) => !known.has(name)),
+      [],
+    )
+  })
+
+  it('are silenced only by alerts that exist', () => {
+    for (const name of rules.match(/\bNsqd\w+/g)!)
+      assert.ok(rules.includes(`- alert: ${name}\n`), name)
+  })
+
+  it('are in the reference, and link to the troubleshooting entry of their finding', () => {
+    for (const rule of rules.split('- alert: ').slice(1)) {
+      const [, name, code, page, anchor] = /^(\w+)[^]*finding: (\w+)\s+runbook_url: (.+)#(.+)/.exec(
+        rule,
+      )!
+      const section = read(page!)
+        .split(/^#+ /m)
+        .find((text) => text.toLowerCase().replaceAll(' ', '-').startsWith(`${anchor}\n`))
+      assert.ok(section?.includes(`\`${code}\``), `${name}: #${anchor} lacks ${code}`)
+      assert.ok(
+        read('docs/reference/metrics.md').includes(`\`${name}\``),
+        `${name} is not in the reference`,
+      )
+    }
   })
 })

@@ -46,6 +46,11 @@ export class NatsServer {
     this.monitor = `${location.host}:${ports.monitor}`
   }
 
+  /** A change takes effect at its next start. */
+  get configFile(): string {
+    return this.#command.at(-1)!
+  }
+
   /** The end of its log. */
   get output(): string {
     return this.#log
