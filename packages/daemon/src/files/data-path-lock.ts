@@ -87,6 +87,9 @@ export async function lockDataPath(dir: string, fs: LockFs = nodeFs): Promise<Da
   const lock = new Lock(openFolder(path, fs), fs)
   try {
     await lock.acquire()
+    // While the last stat was of a socket, Node's module loader does not resolve symbolic links, and loads a linked
+    // package a second time.
+    fs.statSync(path)
   } catch (error) {
     await lock.release()
     throw error instanceof DataPathError ? error : unusable(path, error)

@@ -294,3 +294,12 @@ test(
     assert.deepEqual(fs.readdirSync(dir), [])
   },
 )
+
+test('a linked module that is imported after locking is not loaded twice', async (t) => {
+  const dir = folder(t)
+  fs.writeFileSync(join(dir, 'real.mjs'), '')
+  fs.symlinkSync('real.mjs', join(dir, 'link.mjs'))
+  const real: unknown = await import(join(dir, 'real.mjs'))
+  await using _ = await lockDataPath(dir)
+  assert.equal(await import(join(dir, 'link.mjs')), real)
+})
