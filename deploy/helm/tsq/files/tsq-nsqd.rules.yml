@@ -434,7 +434,7 @@ groups:
             {{ $labels.channel }}
           next: Add consumers, or unpause the channel.
           finding: FALLING_BEHIND
-          runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
+          runbook_url: docs/guides/run/troubleshooting.md#throughput-is-low
 
       - alert: NsqdTopicWithoutChannel
         expr: >-
