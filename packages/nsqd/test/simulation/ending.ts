@@ -1,5 +1,6 @@
 import { isDeadLetterTopic } from '@tsq/broker'
 
+import { checkDiscardsNamed, checkNoErrorRemains, checkStallsNamed } from './invariants/findings.ts'
 import { mayHaveExpired } from './model/limits.ts'
 import type { ChannelModel } from './model/topics.ts'
 import { Client } from './system/client.ts'
@@ -17,6 +18,7 @@ const ROUND_MS = 5_000
 export async function end(sim: Simulation): Promise<void> {
   sim.model.isEnding = true
   await repairFaults(sim)
+  await checkStallsNamed(sim)
   const served = new Set<string>()
   const consumers = await consumeAll(sim, served)
   // One extra round for messages that become due at the very end.
@@ -27,6 +29,8 @@ export async function end(sim: Simulation): Promise<void> {
     await sim.advance(ROUND_MS)
   }
   for (const channel of sim.model.channels) checkNothingMissing(sim, channel)
+  checkDiscardsNamed(sim)
+  await checkNoErrorRemains(sim)
   for (const consumer of consumers) consumer.connection?.reset()
   await sim.settle()
   for (const { process } of sim.machines) {

@@ -1,6 +1,7 @@
 import { Random } from '@tsq/testing'
 
 import { end } from './ending.ts'
+import { checkRefusalsNamed } from './invariants/findings.ts'
 import { IDLE_INVARIANTS } from './invariants/idle.ts'
 import { OPERATIONS, type Step, type Scenario } from './scenario.ts'
 import type { Violation } from './model/model.ts'
@@ -59,6 +60,7 @@ function checkIdle(sim: Simulation): void {
   for (const { connectionModel, isBlocked } of sim.connections) {
     if (!isBlocked) model.settled(connectionModel)
   }
+  checkRefusalsNamed(sim)
   for (const [invariant, check] of Object.entries(IDLE_INVARIANTS)) {
     const problem = check(sim)
     if (problem !== undefined) model.violate(invariant, problem)

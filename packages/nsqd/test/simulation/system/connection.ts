@@ -156,6 +156,9 @@ export class Connection extends PlainTransport<TransportEvents> implements Trans
         this.#model.delivered(connectionModel, message)
         this.#incoming.push(message)
       } else if (view.type === FRAME_TYPE_ERROR) {
+        const topic = connectionModel.unanswered[0]?.messages[0]?.topic
+        if (topic !== undefined && data.includes('PUB_FAILED'))
+          this.#process.refusedTopics.add(topic)
         this.#model.refused(connectionModel, data.toString('latin1'))
       } else if (data.toString('latin1') === HEARTBEAT) {
         this.#incoming.push('heartbeat')

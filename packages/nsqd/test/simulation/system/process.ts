@@ -6,6 +6,7 @@ import { ConnectionMemory, type Logger, withDefaults } from '@tsq/daemon'
 import { Random } from '@tsq/testing'
 import { START_WALL_MS, SteppedClock, type Timeline } from '@tsq/testing/simulation'
 
+import { FlowMonitor } from '../../../src/flow/monitor.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { type Sessions, sessionsFor } from '../../../src/session/sessions.ts'
 import type { Connection } from './connection.ts'
@@ -46,6 +47,11 @@ export class Process {
   readonly memory: ConnectionMemory
   readonly broker: Broker
   readonly replication: Replication | undefined
+  readonly flow: FlowMonitor
+  readonly name: string
+  readonly startedMs: number
+  /** The topics for which clients have been sent a refusal, until that has been checked. */
+  readonly refusedTopics = new Set<string>()
   readonly #sessions: Sessions
   readonly #link: StreamLink | undefined
 
@@ -53,6 +59,8 @@ export class Process {
   constructor(start: ProcessOptions) {
     const { nodeId, files, link, timeline } = start
     this.nodeId = nodeId
+    this.name = `node${nodeId}`
+    this.startedMs = timeline.now
     this.#link = link
     // Time 0 means "never", so no process may run at it.
     const skewMs = start.wallMs - START_WALL_MS - timeline.now
@@ -90,7 +98,9 @@ export class Process {
     )
     Object.assign(this.broker.channelLimits, { maxHeld: start.maxHeld })
     this.memory = new ConnectionMemory(options.connectionBytes)
-    this.#sessions = sessionsFor(this.broker, { options, logger, memory: this.memory })
+    this.flow = new FlowMonitor(this.broker)
+    const { refusals } = this.flow
+    this.#sessions = sessionsFor(this.broker, { options, logger, refusals, memory: this.memory })
     this.replication?.start(this.broker).catch(() => undefined)
   }
 
@@ -112,6 +122,7 @@ export class Process {
 
   /** Shuts down gracefully, as nsqd does. */
   async stop(): Promise<void> {
+    this.flow.close()
     this.replication?.beginStop()
     this.broker.turn.run()
     await this.#sessions.close()
