@@ -111,18 +111,17 @@ export { DRAFT_SUFFIX, parseSegmentName, Segment } from './log/disk/segment.ts'
 export { isCompacted, isSuperseded } from './log/disk/superseded.ts'
 export type { TopicLog } from './log/topic-log.ts'
 export {
-  decodeName,
-  decodeState,
-  encodeName,
-  FRESH_STATE,
-  DELETING_PREFIX,
   CREATING_PREFIX,
+  decodeName,
+  DELETING_PREFIX,
+  encodeName,
   SCHEDULES_FOLDER,
   STATE_FILE,
   TopicFolder,
   TopicFolders,
 } from './topic-folder.ts'
-export type { NamedState, TopicState } from './topic-folder.ts'
+export { decodeState, FRESH_STATE } from './topic/stored-state.ts'
+export type { NamedState, TopicState } from './topic/stored-state.ts'
 export type { ClosedTopic } from './topic/closed-topic.ts'
 export { decodeRestored, encodeRestored, RESTORED_FILE } from './restored/restored-file.ts'
 export type { RestoredVersions } from './restored/restored-file.ts'

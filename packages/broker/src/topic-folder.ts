@@ -16,14 +16,18 @@ import { isValidName, type TopicName, parseTopicName } from '@tsq/protocol'
 
 import { decodeChecked, encodeChecked } from './checked-json.ts'
 import type { TopicReplica } from './replicator.ts'
-import type { LastRetention } from './history/last-retention.ts'
 import { isMissing, type LogFiles } from './log/files.ts'
 import type { LogContext } from './log/context.ts'
 import { TopicFiles } from './log/topic-files.ts'
-import { refuseNewer } from './newer-format.ts'
-import { isMark, type Mark } from './publishing/marks.ts'
 import { SETTINGS_FILE } from './settings/topic-settings.ts'
 import type { Steps } from './steps.ts'
+import {
+  decodeState,
+  FRESH_STATE,
+  HEADERS_FORMAT,
+  type NamedState,
+  type TopicState,
+} from './topic/stored-state.ts'
 
 const CHANNEL_SUFFIX = '.channel'
 export const STATE_FILE = 'topic.json'
@@ -34,45 +38,6 @@ export const DELETING_PREFIX = '+deleted-'
 
 /** How many epochs to skip if `.epoch` is damaged, to cover topics that were created and deleted after the remaining ones. */
 const LOST_EPOCHS = 256
-
-/** The format versions in `topic.json`. A release must not open a topic with a higher version than it supports. */
-export const PLAIN_FORMAT = 1
-/** Some messages may have headers, which an older release would deliver as part of the body. */
-export const HEADERS_FORMAT = 2
-
-/** The persistent state of a topic, apart from its messages. */
-export interface TopicState {
-  /** Never decreases. */
-  readonly version: number
-  readonly isPaused: boolean
-  /** Messages from here on have not been released to channels. Only used while the topic is paused or has no channel. */
-  readonly releasedSequence: number
-  /** Ranges without messages, end exclusive. */
-  readonly holes: readonly (readonly [number, number])[]
-  /** The id prefixes that messages of this topic may have: one for each `--node-id` it ran under. */
-  readonly idPrefixes: readonly number[]
-  /**
-   * Channels that have a checkpoint, so that a lost one is noticed. A name is added some time after the first
-   * checkpoint is written and removed before the file is. A crash in between leaves a checkpoint without a name, which
-   * is restored like any other.
-   */
-  readonly channels: readonly string[]
-  /** The version of the topic's catalog entry that was last applied. Older versions ignore and drop it. */
-  readonly catalogVersion?: number | undefined
-  /** Likewise optional. */
-  readonly retention?: LastRetention | undefined
-  /** Likewise optional. */
-  readonly marks?: readonly Mark[] | undefined
-}
-
-export const FRESH_STATE: TopicState = {
-  version: PLAIN_FORMAT,
-  isPaused: false,
-  releasedSequence: 1,
-  holes: [],
-  idPrefixes: [],
-  channels: [],
-}
 
 /** The folder of one topic. Its files are replaced atomically or appended to, so a crash leaves the old content intact. */
 export class TopicFolder {
@@ -493,54 +458,6 @@ function readIfPossible(files: LogFiles, file: string): Buffer | undefined {
 function decodeEpoch(content: Buffer): number | undefined {
   const known = decodeChecked(content) as { epoch?: unknown } | null | undefined
   return typeof known?.epoch === 'number' ? known.epoch : undefined
-}
-
-/** What a topic's state file holds. */
-export interface NamedState extends TopicState {
-  readonly name: string
-  readonly epoch: number
-}
-
-/**
- * Returns undefined if the file is missing or damaged.
- *
- * @throws {NewerFormat}
- */
-export function decodeState(content: Buffer | undefined): NamedState | undefined {
-  const known = content && (decodeChecked(content) as Partial<NamedState> | null | undefined)
-  const { version, name, epoch, isPaused, releasedSequence, holes, idPrefixes, channels } =
-    known ?? {}
-  refuseNewer(`topic ${name}`, version, HEADERS_FORMAT)
-  // The first release wrote no checksum, so an edit may show only in the values.
-  if (!isCount(epoch) || !isCount(releasedSequence)) return undefined
-  if (!isListOf(holes, isRange) || !isListOf(idPrefixes, isCount)) return undefined
-  if (!isListOf(channels, (channel) => typeof channel === 'string')) return undefined
-  return {
-    version: version ?? PLAIN_FORMAT,
-    name: name ?? '',
-    epoch,
-    isPaused: isPaused === true,
-    releasedSequence,
-    holes: holes ?? [],
-    idPrefixes: idPrefixes ?? [],
-    channels: channels ?? [],
-    ...(isCount(known?.catalogVersion) ? { catalogVersion: known.catalogVersion } : {}),
-    ...(typeof known?.retention?.retainFor === 'string' ? { retention: known.retention } : {}),
-    ...(known?.marks && isListOf(known.marks, isMark) ? { marks: known.marks } : {}),
-  }
-}
-
-function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0
-}
-
-function isRange(value: unknown): boolean {
-  return Array.isArray(value) && value.length === 2 && value.every(isCount)
-}
-
-/** A missing list counts as empty. */
-function isListOf(list: unknown, isItem: (item: unknown) => boolean): boolean {
-  return list === undefined || (Array.isArray(list) && list.every((item) => isItem(item)))
 }
 
 export function encodeName(name: string): string {

@@ -5,11 +5,12 @@ import type { LastRetention } from '../history/last-retention.ts'
 import type { LogContext } from '../log/context.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import { doAll, type Steps } from '../steps.ts'
+import { PLAIN_FORMAT, type TopicState } from '../topic/stored-state.ts'
 import { isSmall, writeChannel } from './channel-writer.ts'
 import { SaveWaiters } from './save-waiters.ts'
 import type { PartKind } from '../topic/part-kind.ts'
 import type { PartState } from '../topic/part-state.ts'
-import { PLAIN_FORMAT, type TopicFolder, type TopicState } from '../topic-folder.ts'
+import type { TopicFolder } from '../topic-folder.ts'
 
 interface SavedPart extends PartState<CheckpointedChannel> {
   readonly kind: PartKind

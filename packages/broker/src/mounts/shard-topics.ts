@@ -9,9 +9,10 @@ import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import type { LogFiles } from '../log/files.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import type { Steps } from '../steps.ts'
-import { FRESH_STATE, TopicFolders } from '../topic-folder.ts'
+import { TopicFolders } from '../topic-folder.ts'
 import type { Leadership } from '../topic/leadership.ts'
 import type { TopicPart } from '../topic/part.ts'
+import { FRESH_STATE } from '../topic/stored-state.ts'
 import { MountedDataPath } from './mounted-data-path.ts'
 
 /** The local copy is rebuilt from the stream in every term, so syncing it gains nothing. */

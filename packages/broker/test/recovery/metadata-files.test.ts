@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { decodeState } from '../../src/topic/stored-state.ts'
 import {
   bodiesOf,
   ManualBroker,
@@ -15,7 +16,6 @@ import {
 } from '../support/manual-broker.ts'
 import { inputOutput, FaultyFiles } from '../support/faulty-files.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
-import { decodeState } from '../../src/topic-folder.ts'
 import { writeLog } from '../support/written-log.ts'
 
 const SMALL = { maxBytesPerFile: 1024 }

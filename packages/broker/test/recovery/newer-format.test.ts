@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { encodeChecked } from '../../src/checked-json.ts'
 import { NewerFormat } from '../../src/newer-format.ts'
-import { FRESH_STATE } from '../../src/topic-folder.ts'
+import { FRESH_STATE } from '../../src/topic/stored-state.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 
 const FOLDER = '/data/topics/t'

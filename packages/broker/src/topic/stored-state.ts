@@ -1,0 +1,94 @@
+// The contents of `topic.json`.
+
+import { decodeChecked } from '../checked-json.ts'
+import type { LastRetention } from '../history/last-retention.ts'
+import { refuseNewer } from '../newer-format.ts'
+import { isMark, type Mark } from '../publishing/marks.ts'
+
+/** The format versions in `topic.json`. A release must not open a topic with a higher version than it supports. */
+export const PLAIN_FORMAT = 1
+
+/** Some messages may have headers, which an older release would deliver as part of the body. */
+export const HEADERS_FORMAT = 2
+
+/** The persistent state of a topic, apart from its messages. */
+export interface TopicState {
+  /** Never decreases. */
+  readonly version: number
+  readonly isPaused: boolean
+  /** Messages from here on have not been released to channels. Only used while the topic is paused or has no channel. */
+  readonly releasedSequence: number
+  /** Ranges without messages, end exclusive. */
+  readonly holes: readonly (readonly [number, number])[]
+  /** The id prefixes that messages of this topic may have: one for each `--node-id` it ran under. */
+  readonly idPrefixes: readonly number[]
+  /**
+   * Channels that have a checkpoint, so that a lost one is noticed. A name is added some time after the first
+   * checkpoint is written and removed before the file is. A crash in between leaves a checkpoint without a name, which
+   * is restored like any other.
+   */
+  readonly channels: readonly string[]
+  /** The version of the topic's catalog entry that was last applied. Older versions ignore and drop it. */
+  readonly catalogVersion?: number | undefined
+  /** Likewise optional. */
+  readonly retention?: LastRetention | undefined
+  /** Likewise optional. */
+  readonly marks?: readonly Mark[] | undefined
+}
+
+export const FRESH_STATE: TopicState = {
+  version: PLAIN_FORMAT,
+  isPaused: false,
+  releasedSequence: 1,
+  holes: [],
+  idPrefixes: [],
+  channels: [],
+}
+
+/** What a topic's state file holds. */
+export interface NamedState extends TopicState {
+  readonly name: string
+  readonly epoch: number
+}
+
+/**
+ * Returns undefined if the file is missing or damaged.
+ *
+ * @throws {NewerFormat}
+ */
+export function decodeState(content: Buffer | undefined): NamedState | undefined {
+  const known = content && (decodeChecked(content) as Partial<NamedState> | null | undefined)
+  const { version, name, epoch, isPaused, releasedSequence, holes, idPrefixes, channels } =
+    known ?? {}
+  refuseNewer(`topic ${name}`, version, HEADERS_FORMAT)
+  // The first release wrote no checksum, so an edit may show only in the values.
+  if (!isCount(epoch) || !isCount(releasedSequence)) return undefined
+  if (!isListOf(holes, isRange) || !isListOf(idPrefixes, isCount)) return undefined
+  if (!isListOf(channels, (channel) => typeof channel === 'string')) return undefined
+  return {
+    version: version ?? PLAIN_FORMAT,
+    name: name ?? '',
+    epoch,
+    isPaused: isPaused === true,
+    releasedSequence,
+    holes: holes ?? [],
+    idPrefixes: idPrefixes ?? [],
+    channels: channels ?? [],
+    ...(isCount(known?.catalogVersion) ? { catalogVersion: known.catalogVersion } : {}),
+    ...(typeof known?.retention?.retainFor === 'string' ? { retention: known.retention } : {}),
+    ...(known?.marks && isListOf(known.marks, isMark) ? { marks: known.marks } : {}),
+  }
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0
+}
+
+function isRange(value: unknown): boolean {
+  return Array.isArray(value) && value.length === 2 && value.every(isCount)
+}
+
+/** A missing list counts as empty. */
+function isListOf(list: unknown, isItem: (item: unknown) => boolean): boolean {
+  return list === undefined || (Array.isArray(list) && list.every((item) => isItem(item)))
+}
