@@ -461,6 +461,7 @@ export class Broker implements TopicHost {
     this.reserve.close()
     this.logContext.disk.close()
     this.logContext.retryQueue.close()
+    this.logContext.retryQueue.retryNow()
     this.turn.run()
     for (const mount of this.mounts) await mount.close()
     // Dead-letter topics first: a failed message is settled only once its dead letter is stored.

@@ -58,6 +58,9 @@ export class TopicSaver {
   saveAll(): void {
     if (this.#folder === undefined) return
     this.#folder.skipsUnchanged = true
+    for (const name of this.#removals.keys()) {
+      if (!this.#topic.channels.has(name)) this.#removeCheckpoint(name)
+    }
     for (const channel of this.#topic.channels.values()) this.saveChannel(channel)
     this.saveState()
     if (this.settingsError !== undefined) this.saveSettings()
@@ -221,6 +224,10 @@ export class TopicSaver {
     const waiters = this.#removals.get(name) ?? new SaveWaiters()
     waiters.add(() => saves.waiters.end())
     this.#removals.set(name, waiters)
+    this.#removeCheckpoint(name)
+  }
+
+  #removeCheckpoint(name: ChannelName): void {
     const remove = (): void => {
       // Unlist it first: after a crash, a listed channel without a checkpoint would restart at the oldest message.
       if (this.#folder?.state.channels.includes(name) === true) this.#writeState()

@@ -1,5 +1,5 @@
 import type { Clock } from '../../clock.ts'
-import type { Steps } from '../../steps.ts'
+import { doAll, type Steps } from '../../steps.ts'
 import { TimeSlicer } from '../../time-slicer.ts'
 
 const RETRY_MS = 10_000
@@ -71,6 +71,11 @@ export class DiskRetryQueue {
   finish(what: string): void {
     this.#tasks.get(what)?.()
     this.#tasks.delete(what)
+  }
+
+  /** Retries its own tasks, but not those of its scopes, without waiting for the next round. */
+  retryNow(): void {
+    doAll(this.#retryOwn())
   }
 
   close(): void {
