@@ -148,3 +148,14 @@ test('tsq dead return keeps the dead letters that do not fit, and says so', asyn
   const again = await post(nsqd, '/dead/return?topic=orders&channel=billing')
   assert.deepEqual(JSON.parse(again), { returned: 0, left: 1, full: true })
 })
+
+test('a max_depth that would not limit dead letters gets a warning, whose advice works', async (t) => {
+  const nsqd = await startNsqd(t)
+  await makeDeadLetters(nsqd, ['1', '2', '3'])
+  const dead = 'orders.billing.dead'
+  assert.deepEqual(await run(nsqd, 'topic set', 'orders', 'max_depth=2'), [0, 'OK'])
+  const [, output] = await run(nsqd, 'topic set', dead, 'max_depth=2')
+  assert.match(output, /warning: .*set when_full=drop_oldest/)
+  assert.deepEqual(await run(nsqd, 'topic set', dead, 'when_full=drop_oldest'), [0, 'OK'])
+  assert.match((await run(nsqd, 'dead list', 'orders', 'billing'))[1], /^2 dead letters/)
+})

@@ -1,5 +1,7 @@
 import {
   checkSettings,
+  isDeadLetterTopic,
+  KEPT,
   parseSettingsJson,
   SettingsError,
   type Topic,
@@ -59,6 +61,8 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           change(topic, withCatalogValues(request, values, channel), channel),
         )
         const warnings = [...warningsOf(given), ...fairnessWarnings(topic, channel, values)]
+        if ('max_depth' in values || 'when_full' in values)
+          warnings.push(...deadLetterLimitWarning(topic, channel))
         if (values['when_expired'] === 'dead_letter')
           warnings.push(...ignoredBy(topic, 'when_expired'))
         const scope = channel === undefined ? '' : `channel(${channel}): `
@@ -124,6 +128,13 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       Object.entries(values).map(([name, value]) => [name, value ?? shared[name] ?? null]),
     )
   }
+}
+
+function deadLetterLimitWarning({ name, settings }: Topic, channel = KEPT): string[] {
+  const { maxDepth, whenFull } = settings.forChannel(channel)
+  const isLimited = maxDepth.messages < Infinity || maxDepth.bytes < Infinity
+  if (!isDeadLetterTopic(name) || !isLimited || whenFull !== 'refuse') return []
+  return ['max_depth does not refuse dead letters; set when_full=drop_oldest to limit them']
 }
 
 function unsavedWarning({ own }: Topic): string[] {
