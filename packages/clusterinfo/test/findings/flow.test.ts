@@ -41,3 +41,17 @@ test('many notices are summed up, and do not displace an error', () => {
     ['error'],
   )
 })
+
+test('no command is suggested for a pointer that partitioning has fixed', () => {
+  for (const [setting, expected] of [
+    ['order_by', /new topic with order_by=json:.K$/],
+    ['dedupe_by', /new topic with dedupe_by=json:.K$/],
+    ['fair_by', /tsq topic set t fair_by=json:.K$/],
+  ] as const) {
+    const [finding] = findingsOf({
+      topics: [{ topic_name: 't', partitions: [{ partition: 0, leader: 'n0', depth: 0 }] }],
+      flow: [{ topic_name: 't', unmatched_pointers: [{ setting, near_match: 'json:/K' }] }],
+    })
+    assert.match(finding!.next, expected)
+  }
+})

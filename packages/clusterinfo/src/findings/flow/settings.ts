@@ -40,12 +40,19 @@ export function pointerFindings(nodes: readonly NodeReport[]): TopicFinding[] {
       level: near === undefined && group.length < leaders.length ? 'notice' : 'warning',
       cause: `${setting}=${pointer} of ${nameOf(first)} matches none of ${totalOf(group, 'message')} sampled on ${nodesOf(group)}, the last ${waitText(lastAgeOf(group))} ago, so they ${EFFECTS.get(setting) ?? 'are not covered'}`,
       next:
-        near === undefined
-          ? `Point it at a string or number that the JSON bodies have, or turn it off: ${commandOf('set', first)} ${setting}=off`
-          : `They have a similar field. Correct the producers, or run: ${commandOf('set', first)} ${setting}=${near}`,
+        leaders.length > 0 && setting !== 'fair_by'
+          ? fixedPointerAdvice(setting, near)
+          : near === undefined
+            ? `Point it at a string or number that the JSON bodies have, or turn it off: ${commandOf('set', first)} ${setting}=off`
+            : `They have a similar field. Correct the producers, or run: ${commandOf('set', first)} ${setting}=${near}`,
       link: `${linkOf(first)}?view=settings`,
     }
   })
+}
+
+function fixedPointerAdvice(setting: string, near: string | undefined): string {
+  const other = near === undefined ? `another ${setting}` : `${setting}=${near}`
+  return `A partitioned topic cannot change ${setting}. Make the producers send that field, or move them to a new topic with ${other}`
 }
 
 export function differenceFindings(nodes: readonly NodeReport[]): TopicFinding[] {
