@@ -1,10 +1,12 @@
-import type { Channel, ChannelStats, TopicPart } from '@tsq/broker'
+import { type Channel, type ChannelStats, IN_FLIGHT, type TopicPart } from '@tsq/broker'
 import type { StallReason } from '@tsq/clusterinfo/stats'
 
 /** Shorter waits are not reported. */
 export const MIN_STALL_MS = 10_000
 /** NSQ's clients back off with RDY 0 for up to 128 s after a failure. */
 const BACKOFF_MS = 150_000
+/** Requeues that span this long, with nothing finished, are more than a deploy or a brief fault. */
+const FAILING_MS = 60_000
 /** A backlog that has grown in each step for `STEADY_MS` is more than a burst. */
 const GROWTH_STEP_MS = 60_000
 const STEADY_MS = 300_000
@@ -26,6 +28,8 @@ export class BacklogWatch {
   /** Both since the last progress. */
   #hasTimedOut = false
   #requeuedMs = -Infinity
+  /** When the latest run of requeues began. */
+  #firstRequeuedMs = Infinity
   #suspension: StallReason | undefined
   /** The oldest message that waits for its key. */
   #held = { sequence: Infinity, sinceMs: 0 }
@@ -37,7 +41,7 @@ export class BacklogWatch {
     this.#last = channel.ownStats()
     this.#progressMs = this.#emptyMs = nowMs
     // The last requeue may have been a moment ago.
-    if (this.#last.requeueCount > 0) this.#requeuedMs = nowMs
+    if (this.#last.requeueCount > 0) this.#firstRequeuedMs = this.#requeuedMs = nowMs
     this.#growth = { depth: this.#last.depth, atMs: nowMs, sinceMs: nowMs }
   }
 
@@ -86,7 +90,10 @@ export class BacklogWatch {
       this.#hasTimedOut = false
       this.#requeuedMs = -Infinity
     } else if (stats.timeoutCount > last.timeoutCount) this.#hasTimedOut = true
-    if (stats.requeueCount > last.requeueCount) this.#requeuedMs = nowMs
+    if (stats.requeueCount > last.requeueCount) {
+      if (nowMs - this.#requeuedMs >= BACKOFF_MS) this.#firstRequeuedMs = nowMs
+      this.#requeuedMs = nowMs
+    }
     const isWaiting = stats.depth > 0 || (this.#hasTimedOut && stats.inFlightCount > 0)
     if (hasSettled || isRestarted || !isWaiting) this.#progressMs = nowMs
     if (stats.depth === 0) this.#emptyMs = nowMs
@@ -104,12 +111,14 @@ export class BacklogWatch {
     }
   }
 
-  /** Whether the oldest held message waits for one that has been delivered more than once. */
+  /** Whether the oldest held message waits for one that has failed more than once. One failure may be a deploy. */
   #isKeyFailing(): boolean {
     const { index, window } = this.#channel.view()
     const key = index?.knownKeyOf(this.#held.sequence) ?? 0
     const first = key === 0 ? 0 : index!.keys.firstOf(key)
-    return first !== 0 && first !== this.#held.sequence && window.attemptsOf(first) > 1
+    if (first === 0 || first === this.#held.sequence) return false
+    const running = window.stateOf(first) === IN_FLIGHT ? 1 : 0
+    return window.attemptsOf(first) - running > 1
   }
 
   #whyNoProgress(
@@ -118,12 +127,16 @@ export class BacklogWatch {
     isRateLimited: boolean,
     nowMs: number,
   ): StallReason {
-    if (own.subscribers.length === 0) return 'no_consumer'
+    // A client whose handlers hang stops answering heartbeats, and is disconnected.
+    if (own.subscribers.length === 0) return this.#hasTimedOut ? 'unanswered' : 'no_consumer'
     const isWorking = own.subscribers.some((one) => one.inFlight + one.inFlightElsewhere > 0)
     if (this.#hasTimedOut && (isWorking || hasRoom)) return 'unanswered'
     if (isRateLimited) return 'rate'
     if (hasRoom && this.#last.heldCount > 0) return 'busy_key'
-    if (nowMs - this.#requeuedMs < BACKOFF_MS) return 'retrying'
+    if (nowMs - this.#requeuedMs < BACKOFF_MS) {
+      const spanMs = this.#requeuedMs - Math.max(this.#firstRequeuedMs, this.#progressMs)
+      return own.settings.countRequeues && spanMs >= FAILING_MS ? 'failing' : 'retrying'
+    }
     if (isWorking) return 'busy'
     return hasRoom ? 'unknown' : 'not_ready'
   }

@@ -32,7 +32,10 @@ for (const hasChannel of [true, false]) {
     b.broker.consume()
     assert.match(a.status(b), /^notice DELIVERY_STALLED .*$/, 'discovery may take this long')
     a.pass(20)
-    assert.match(a.status(b), /^error DELIVERY_STALLED .* on a for .*on other nodes.*$/)
+    assert.match(
+      a.status(b),
+      /^error DELIVERY_STALLED .* on a for .*on other nodes.*discovery.* lists this node.*$/,
+    )
   })
 }
 
@@ -123,4 +126,48 @@ test('a backlog that moves is reported only after growing for five minutes', () 
   assert.equal(status(), '')
   pass(20, work)
   assert.match(status(), /^notice FALLING_BEHIND .*$/)
+})
+
+test('a long job that a deploy has interrupted does not count as a failing key', () => {
+  const { broker, pass, status } = monitored({ order_by: 'json:/k' })
+  const old = broker.consume()
+  broker.pub('{"k":1}', '{"k":1}')
+  broker.c.unsubscribe(old)
+  broker.consume('c', { msgTimeoutMs: 200_000 })
+  pass(190)
+  assert.match(status(), /^notice DELIVERY_STALLED .*same key.*$/)
+  pass(20)
+  assert.match(status(), /^error DELIVERY_STALLED .*key is blocked.*$/)
+})
+
+test('handlers that fail every message are an error, unless they postpone it', () => {
+  const { broker, pass, status } = monitored()
+  const consumer = broker.consume('c', { readyCount: 1 })
+  broker.mpub(Array.from({ length: 20 }, () => 'm'))
+  const failAndBackOff = (seconds: number) => {
+    consumer.setReady(0)
+    consumer.requeue(consumer.newest, 90_000)
+    pass(seconds)
+    consumer.setReady(1)
+    broker.run()
+  }
+  for (const seconds of [2, 4, 8, 16, 40]) failAndBackOff(seconds)
+  assert.match(status(), /^notice DELIVERY_STALLED .*requeue.*$/)
+  failAndBackOff(120)
+  assert.match(status(), /^error DELIVERY_STALLED .*keep requeuing.* count_requeues=no$/)
+  broker.t.changeSettings({ count_requeues: 'no' })
+  assert.match(status(), /^notice DELIVERY_STALLED .*requeue.*$/)
+})
+
+test('a consumer that hangs stays an error once it is disconnected, until another one works', () => {
+  const { broker, pass, status } = monitored()
+  const hung = broker.consume('c', { readyCount: 1, msgTimeoutMs: 60_000 })
+  broker.pub('1', '2')
+  pass(120)
+  broker.c.unsubscribe(hung)
+  pass(300)
+  assert.match(status(), /^error DELIVERY_STALLED .*time out/)
+  const next = broker.consume()
+  pass(2, () => next.finishAll())
+  assert.equal(status(), '')
 })

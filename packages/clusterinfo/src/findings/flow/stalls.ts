@@ -29,7 +29,8 @@ interface Kind {
   next(stall: Stall): string
 }
 
-const CONNECT = 'Connect consumers to every nsqd, through nsqlookupd or with all addresses.'
+const CONNECT =
+  'Connect consumers to every nsqd. If they use discovery, check that it lists this node, and that they can reach its --broadcast-address.'
 
 const KINDS: Readonly<Record<Exclude<StallReason, 'paused'>, Kind>> = {
   no_channel: {
@@ -51,7 +52,13 @@ const KINDS: Readonly<Record<Exclude<StallReason, 'paused'>, Kind>> = {
   unanswered: {
     why: 'its consumers finish nothing: their messages time out',
     errorAfterMs: STALLED_MS,
-    next: () => 'Check their handlers, or raise their message timeout.',
+    next: () => 'Check their handlers, or raise their message timeout. Restart one that hangs.',
+  },
+  failing: {
+    why: 'its consumers keep requeuing messages and finish none',
+    errorAfterMs: STALLED_MS,
+    next: (stall) =>
+      `Check why their handlers fail. If they requeue to postpone work: ${commandOf('set', stall)} count_requeues=no`,
   },
   blocked_key: {
     why: 'a key is blocked by a message that keeps failing',

@@ -17,6 +17,7 @@ export const STALL_REASONS = [
   'no_consumer',
   'not_ready',
   'unanswered',
+  'failing',
   'blocked_key',
   'unknown',
   'paused',
