@@ -453,6 +453,35 @@ tests:
           - { labels: '{alertname="NsqdOldMessages",topic="t",channel="c"}', value: 1 }
           - { labels: '{alertname="NsqdTopicWithoutChannel",topic="u"}', value: 1 }
 
+  - name: delayed messages are old only once they have waited, and those behind a rate never
+    interval: 1m
+    input_series:
+      - series: nsqd_channel_depth{job="nsqd",instance="a",topic="t",channel="delayed"}
+        values: 0x10 50x40
+      - series: nsqd_channel_oldest_message_age_seconds{job="nsqd",instance="a",topic="t",channel="delayed"}
+        values: 0x10 3600+60x40
+      - series: nsqd_channel_oldest_message_age_seconds{job="nsqd",instance="a",topic="t",channel="limited"}
+        values: 0+60x50
+      - series: nsqd_channel_stalled_seconds{job="nsqd",instance="a",topic="t",channel="limited",reason="rate"}
+        values: 0+60x50
+    promql_expr_test:
+      - { expr: *firing, eval_time: 25m }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples:
+          - { labels: '{alertname="NsqdOldMessages",topic="t",channel="delayed"}', value: 1 }
+
+  - name: handlers that fail every message
+    interval: 1m
+    input_series:
+      - series: nsqd_channel_stalled_seconds{job="nsqd",instance="a",topic="t",channel="c",reason="failing"}
+        values: 60+60x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="NsqdDeadConsumer",topic="t",channel="c"}', value: 1 }
+
   - name: dead letters
     interval: 1m
     input_series:

@@ -341,15 +341,15 @@ groups:
 
       - alert: NsqdDeadConsumer
         expr: >-
-          count by (job, topic, channel) (nsqd_channel_stalled_seconds{reason="unanswered"} >= 60
+          count by (job, topic, channel) (nsqd_channel_stalled_seconds{reason=~"unanswered|failing"} >= 60
           or (increase(nsqd_channel_timeouts_total[10m]) > 0 and increase(nsqd_channel_finished_total[10m]) == 0
           and nsqd_channel_clients > 0))
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: consumers of channel {{ $labels.channel }} of {{ $labels.topic }} are connected and finish nothing
-          next: Check their handlers, or raise their message timeout.
+          summary: consumers of channel {{ $labels.channel }} of {{ $labels.topic }} finish nothing
+          next: Check their handlers, or raise their message timeout. Restart one that hangs.
           finding: DELIVERY_STALLED
           runbook_url: docs/guides/run/troubleshooting.md#messages-are-not-delivered
 
@@ -403,7 +403,7 @@ groups:
           summary: >-
             {{ $value | humanize }} messages of {{ $labels.topic }} wait in channel {{ $labels.channel }}, and will for
             more than an hour
-          next: Add consumers.
+          next: Add consumers, or raise the channel's rate if it has one.
           finding: FALLING_BEHIND
           runbook_url: docs/guides/run/troubleshooting.md#throughput-is-low
 
@@ -417,13 +417,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: channel {{ $labels.channel }} of {{ $labels.topic }} gets more than its consumers finish
-          next: Add consumers.
+          next: Add consumers, or raise the channel's rate if it has one.
           finding: FALLING_BEHIND
           runbook_url: docs/guides/run/troubleshooting.md#throughput-is-low
 
       - alert: NsqdOldMessages
+        # A delayed or replayed message is old as soon as it waits, so the backlog must have lasted too.
         expr: >-
-          max by (job, topic, channel) (nsqd_channel_oldest_message_age_seconds{topic!~".*[.]dead"}) > 900
+          max by (job, topic, channel) (nsqd_channel_oldest_message_age_seconds{topic!~".*[.]dead"}
+          unless min_over_time(nsqd_channel_depth[15m]) == 0) > 900
+          unless on (job, topic, channel) max_over_time(nsqd_channel_stalled_seconds{reason="rate"}[5m])
           unless on (job, topic, channel) ALERTS{alertname=~"NsqdDeadConsumer|NsqdDeliveryStalled|NsqdDeepChannel|NsqdChannelFallsBehind",alertstate="firing"}
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}
         for: 5m
