@@ -85,9 +85,9 @@ export function statsSnapshot(source: StatsSource, filter: StatsFilter): StatsIn
     ...(filter.includeMemory ? { memory: memoryStats() } : {}),
     producers: filter.includeClients && !isUnknown ? producers(source.sessions, filter) : null,
     ...(filter.includeMemory ? { node: nodeSnapshot(source) } : {}),
+    ...(source.flow && { flow: source.flow.snapshots(filter.topic) }),
     ...(replication === undefined ? {} : { replication: replicationSnapshot(replication) }),
     ...(gossip === undefined ? {} : { gossip: gossip.view }),
-    ...(source.flow && { flow: source.flow.snapshots(filter.topic) }),
     ...(failing.length > 0 && { failing_schedules: failing.slice(0, MAX_FAILING) }),
   }
 }
