@@ -3,6 +3,7 @@
 // unshare --mount node e2e/dist/crash/full-disks.js [--only <pattern>] [--previous <a built checkout of an earlier release>]
 
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import { parseArgs } from 'node:util'
@@ -106,7 +107,10 @@ async function run(
     return `${finished.length} finished, ${dead.length} dead letters`
   } catch (error) {
     process.exitCode = 1
-    return `FAILED: ${(error as Error).message}\n${nsqd.output.replaceAll(/^.* INFO: .*\n/gm, '')}`
+    const log = nsqd.output.replaceAll(/^.* INFO: .*\n/gm, '')
+    const files = execFileSync('ls', ['-Rs', dataPath], { encoding: 'utf8' })
+    const { bavail } = fs.statfsSync(dataPath)
+    return `FAILED: ${(error as Error).message}\n${log}${files}${bavail} blocks free`
   } finally {
     await nsqd.end('SIGKILL')
   }

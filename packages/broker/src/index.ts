@@ -109,7 +109,7 @@ export { BatchScanner } from './log/reading/scan.ts'
 export type { Damage } from './log/reading/scan.ts'
 export { findPadding, PADDING_BYTE } from './log/disk/padding.ts'
 export { DRAFT_SUFFIX, parseSegmentName, Segment } from './log/disk/segment.ts'
-export { isCompacted, isSuperseded } from './log/disk/superseded.ts'
+export { isCompacted, isCompactedAt, isSuperseded } from './log/disk/superseded.ts'
 export type { TopicLog } from './log/topic-log.ts'
 export {
   CREATING_PREFIX,

@@ -9,8 +9,8 @@
 //
 //   1. write <cut>.log.compacting and sync it         the draft is removed
 //   2. rename it to <cut>.log, sync the folder        it is recognised as superseded
-//   3. shorten the last batch, if the cut is in it    the rest of the batch is reported as damage, and nothing is lost
-//   4. truncate the source and sync it
+//   3. shorten the last batch, if the cut is in it    the next start completes the split
+//   4. truncate the source and sync it                likewise
 
 import path from 'node:path'
 
@@ -164,19 +164,35 @@ export class Rewrite {
       assert(this.#result.bytes === offset + liveBytes, 'the live messages fit as planned')
       spare.remove(source.indexFile)
       files.syncFolder(this.#folder)
-      let position = offset
-      // One at a time: recovery ignores every original that a copy with a higher sequence number precedes.
-      for (const batch of this.#pending) {
-        writeFully(files, descriptor, [batch], batch.length, position)
-        files.sync(descriptor)
-        position += batch.length
-      }
+      this.#overwrite(source, descriptor, offset)
       this.#switchOver()
       files.truncate(descriptor, this.#result.bytes)
       files.sync(descriptor)
       return this.#result
     } finally {
       files.close(descriptor)
+    }
+  }
+
+  #overwrite(source: Segment, descriptor: number, offset: number): void {
+    const files = this.#files
+    let position = offset
+    try {
+      // One at a time: recovery ignores every original that a copy with a higher sequence number precedes.
+      for (const batch of this.#pending) {
+        writeFully(files, descriptor, [batch], batch.length, position)
+        files.sync(descriptor)
+        position += batch.length
+      }
+    } catch (error) {
+      if (position === offset) throw error
+      // So does a reader, which an old index entry may send past the first copies.
+      const rescanned = new Segment(this.#folder, source.firstSequence)
+      rescanned.isDoubtful = source.isDoubtful
+      rescanned.scan(files, descriptor, true)
+      this.#segments.replace([source], rescanned)
+      this.#topic.log.holes.addSorted(rescanned.gaps)
+      throw error
     }
   }
 

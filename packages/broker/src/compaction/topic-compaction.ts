@@ -131,8 +131,10 @@ export class TopicCompaction {
   #candidates(end: number, minActiveBytes: number): Segment[] {
     const { list, active } = this.#segments
     return list.filter(
-      (segment) =>
+      (segment, i) =>
         segment.endSequence <= end &&
+        // Damage can leave an overlap. A start would then take the next segment for a source of the result, and remove it.
+        segment.endSequence <= (list[i + 1]?.firstSequence ?? Infinity) &&
         segment.endSequence - segment.firstSequence <= MAX_SKIPPED &&
         (segment !== active || segment.bytes >= minActiveBytes) &&
         this.#isUsable(segment),

@@ -45,16 +45,22 @@ for (const [how, batch, freeBytes] of [
     assert.ok(disk.space().freeBytes > 80_000)
 
     for (const files of crashes) {
-      const next = new ManualBroker(files)
-      const reader = next.subscribe(TOPIC, CHANNEL)
-      next.run()
-      assert.deepEqual(
-        reader
-          .takeBodies()
-          .filter((body) => LIVE.has(body))
-          .toSorted(),
-        [...LIVE].toSorted(),
-      )
+      // The first start compacts what the crash has left, which must not mislead the second.
+      assertDeliversLive(new ManualBroker(files))
+      assertDeliversLive(new ManualBroker(files.afterKill()))
     }
   })
+}
+
+/** Also finishes the other messages, and waits for compaction. */
+function assertDeliversLive(broker: ManualBroker): void {
+  const reader = broker.subscribe(TOPIC, CHANNEL)
+  broker.run()
+  const bodies: string[] = []
+  for (const delivery of reader.take()) {
+    if (LIVE.has(delivery.body)) bodies.push(delivery.body)
+    else reader.finish(delivery)
+  }
+  assert.deepEqual(bodies.toSorted(), [...LIVE].toSorted())
+  broker.advance(15_000)
 }

@@ -189,11 +189,9 @@ class Scenario {
 
 function assertRecovers(files: RecordingFiles, pending: readonly number[]): void {
   const broker = new ManualBroker(files)
-  // Recovery keeps both parts of a split if a power cut has torn the truncation; see cuts.test.ts.
-  const isTorn = broker.notes.some((note) => note.includes('skipped damaged data'))
   let end = 0
   for (const { firstSequence, endSequence } of broker.topic(TOPIC).log.segments!.list) {
-    assert.ok(isTorn || firstSequence >= end, 'segments do not overlap')
+    assert.ok(firstSequence >= end, 'segments do not overlap')
     end = endSequence
   }
   const found = new Set([...read(broker, TOPIC, CHANNEL), ...read(broker, DEAD, 'kept')])

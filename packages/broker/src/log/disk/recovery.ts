@@ -7,7 +7,7 @@ import type { Holes } from '../holes.ts'
 import type { Damage } from '../reading/scan.ts'
 import { findPadding } from './padding.ts'
 import { DRAFT_SUFFIX, GONE_SUFFIX, parseSegmentName, Segment } from './segment.ts'
-import { isSuperseded } from './superseded.ts'
+import { findUnfinishedCut, isSuperseded } from './superseded.ts'
 import { findUnreadable } from '../reading/unreadable.ts'
 
 /** An upper bound on the sequence numbers that a process assigns ahead of its writes, and so on those lost in a crash. */
@@ -40,7 +40,7 @@ export interface Recovered {
  * `holes`.
  *
  * A torn tail and padding are truncated. Unreadable bytes, and damage followed by valid batches, are skipped. The files of an
- * interrupted compaction are removed. Nothing else is changed.
+ * interrupted compaction are removed, or its split is completed. Nothing else is changed.
  */
 export function recoverSegments(
   files: LogFiles,
@@ -76,11 +76,34 @@ export function recoverSegments(
       if (!segment.hasUnreadable) tidyUp(() => removeFiles(files, segment))
       continue
     }
+    if (previous !== undefined && !segment.hasUnreadable) completeSplit(files, previous, segment, notes)
     if (previous !== undefined) holes.add(previous.endSequence, first)
     holes.addSorted(segment.gaps)
     segments.push(segment)
   }
   return { segments, notes, isEndLost }
+}
+
+/** Segments must not overlap: once the first is compacted, the second would count as superseded. */
+function completeSplit(files: LogFiles, head: Segment, end: Segment, notes: RecoveryNote[]): void {
+  const file = path.basename(head.file)
+  if (head.endSequence <= end.firstSequence && !notes.some((note) => note.file === file)) return
+  let fromByte: number | undefined
+  tidyUp(() => {
+    fromByte = findUnfinishedCut(files, head, end)
+  })
+  if (fromByte === undefined) return
+  const descriptor = files.open(head.file, 'append')
+  try {
+    const toByte = files.size(descriptor)
+    files.truncate(descriptor, fromByte)
+    files.sync(descriptor)
+    head.scan(files, descriptor, false)
+    const others = notes.filter((note) => note.file !== file)
+    notes.splice(0, notes.length, ...others, { file, fromByte, toByte, what: 'cut' })
+  } finally {
+    files.close(descriptor)
+  }
 }
 
 /** @throws if the process lacks descriptors or permissions: an operator can fix that, so nothing is skipped. */

@@ -27,6 +27,34 @@ export function isSuperseded(
   return isLeftOver && endIfIntact(files, previous.file) < Infinity
 }
 
+/**
+ * Where `head` must be truncated to complete its split, if `end` is the other part and is not superseded. A crash during the
+ * truncation leaves damage beyond the cut, and possibly batches that overlap `end`.
+ *
+ * @throws file system errors.
+ */
+export function findUnfinishedCut(files: LogFiles, head: Segment, end: Segment): number | undefined {
+  const cut = end.firstSequence
+  // A split removes the index first.
+  if (head.endSequence < cut || head.hasUnreadable || head.indexedBytes(files) !== undefined)
+    return undefined
+  if (!isCompacted(files, end.file) || endIfIntact(files, end.file) === Infinity) return undefined
+  const descriptor = files.open(head.file, 'read')
+  try {
+    const scanner = new BatchScanner(files, descriptor, { checkFrames: true })
+    let offset: number | undefined
+    while (scanner.next()) {
+      const { firstSequence, count } = scanner.header
+      if (firstSequence >= cut) continue
+      if (!scanner.isUnbroken || firstSequence + count > cut) return undefined
+      offset = scanner.validEnd
+    }
+    return scanner.isUnbroken ? undefined : offset
+  } finally {
+    files.close(descriptor)
+  }
+}
+
 /** The sequence number after a segment's last message; Infinity if it is damaged. */
 function endIfIntact(files: LogFiles, file: string): number {
   const descriptor = files.open(file, 'read')
@@ -43,10 +71,15 @@ function endIfIntact(files: LogFiles, file: string): number {
 export function isCompacted(files: LogFiles, file: string): boolean {
   const descriptor = files.open(file, 'read')
   try {
-    const header = Buffer.alloc(BATCH_HEADER_BYTES)
-    files.read(descriptor, header, header.length, 0)
-    return isBatchCompacted(header)
+    return isCompactedAt(files, descriptor, 0)
   } finally {
     files.close(descriptor)
   }
+}
+
+/** The same for the batch at an offset. */
+export function isCompactedAt(files: LogFiles, descriptor: number, offset: number): boolean {
+  const header = Buffer.alloc(BATCH_HEADER_BYTES)
+  files.read(descriptor, header, header.length, offset)
+  return isBatchCompacted(header)
 }

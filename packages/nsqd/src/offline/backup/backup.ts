@@ -7,6 +7,7 @@ import { BackupError, type OnProgress } from '@tsq/cluster'
 
 import { NodeFiles } from '../../system/node-files.ts'
 import { encodeBackup, type Manifest } from './format.ts'
+import { isOverwritten } from './overwritten.ts'
 import { type BackupReport, progressOf, reportOf } from './report.ts'
 import { Snapshot, type SnapshotFile } from './snapshot.ts'
 
@@ -57,18 +58,21 @@ async function* chunksOf(file: SnapshotFile): AsyncGenerator<Buffer> {
   for (let at = 0; at < file.paddingStart;) {
     const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, file.paddingStart - at))
     const { bytesRead } = await read(file.descriptor, chunk, 0, chunk.length, at)
-    if (bytesRead === 0) {
-      throw new BackupError(
-        `nsqd truncated ${file.path} during the backup, as it does on a full disk; try again`,
-      )
-    }
+    if (bytesRead === 0) throw truncated(file)
     at += bytesRead
     yield chunk.subarray(0, bytesRead)
   }
+  if (isOverwritten(file)) throw truncated(file)
   // These bytes cannot be left out, since the last message may end in some of them.
   for (let at = file.paddingStart; at < file.bytes; at += CHUNK_BYTES) {
     yield Buffer.alloc(Math.min(CHUNK_BYTES, file.bytes - at), PADDING_BYTE)
   }
+}
+
+function truncated(file: SnapshotFile): BackupError {
+  return new BackupError(
+    `nsqd truncated ${file.path} during the backup, as it does on a full disk; try again`,
+  )
 }
 
 function leftOut(dataPath: string, { files }: Manifest): string[] {

@@ -7,6 +7,8 @@
 //    has settled by dead-lettering is in the log of the dead letters. Also note where a segment's padding
 //    begins: what nsqd writes there later is not part of the view.
 // 4. Start again if a topic or channel was created or deleted in the meantime, or a segment was split.
+//
+// On a full disk nsqd also changes segments in place. A backup fails if that happens before they are copied (overwritten.ts).
 
 import fs from 'node:fs'
 import path from 'node:path'
@@ -39,6 +41,7 @@ export type SnapshotFile =
       readonly descriptor: number
       /** From here on the file held only padding bytes. */
       readonly paddingStart: number
+      readonly modifiedMs: number
     }
 
 export class Snapshot implements Disposable {
@@ -163,11 +166,12 @@ export class Snapshot implements Disposable {
 
   #addSegment(file: string, descriptor: number): void {
     const system = this.#system
+    const modifiedMs = fs.fstatSync(descriptor).mtimeMs
     const size = system.size(descriptor)
     const found = findPadding(system, descriptor, size)
     // nsqd may have removed the padding meanwhile.
     const bytes = Math.min(size, system.size(descriptor))
-    this.files.push({ path: file, bytes, descriptor, paddingStart: Math.min(found, bytes) })
+    this.files.push({ path: file, bytes, descriptor, paddingStart: Math.min(found, bytes), modifiedMs })
   }
 
   #copy(file: string): Buffer | undefined {

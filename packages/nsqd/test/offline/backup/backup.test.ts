@@ -207,3 +207,25 @@ void test('a snapshot has both parts of a segment that is split just before its 
   using snapshot = Snapshot.take(folder.path, files)
   assert.ok(snapshot.files.some((file) => file.path === end))
 })
+
+void test('a backup fails if a batch is shortened meanwhile, but not for appends after old damage', async (t) => {
+  const nsqd = await runNsqd(t)
+  const { dataPath } = nsqd.options
+  const file = `${dataPath}/topics/orders/0000000000000001.log`
+  const backUpAfter = (change: () => unknown): Promise<unknown> => {
+    fs.utimesSync(file, 0, 0)
+    return backUp(dataPath, async (chunks) => {
+      await change()
+      await collect(chunks)
+    })
+  }
+  const shorten = (): void => {
+    const content = fs.readFileSync(file)
+    // The batch's length and count.
+    for (const at of [8, 12]) content.writeUInt32BE(content.readUInt32BE(at) / 2, at)
+    fs.writeFileSync(file, content, { flag: 'r+' })
+  }
+  await post(nsqd, '/mpub?topic=orders', 'one\ntwo')
+  await assert.rejects(backUpAfter(shorten), /during the backup.*try again/)
+  await assert.doesNotReject(backUpAfter(() => post(nsqd, '/pub?topic=orders', 'three')))
+})
