@@ -2,6 +2,7 @@ import type { OnDefect } from '../assert.ts'
 import type { Clock } from '../clock.ts'
 import type { LogContext } from '../log/context.ts'
 import { TimeSlicer } from '../time-slicer.ts'
+import type { Ballast } from './ballast.ts'
 import type { CompactedPart } from './compacted-part.ts'
 import { runInBackground, runNow, type Task } from './task.ts'
 import { TopicCompaction } from './topic-compaction.ts'
@@ -18,6 +19,8 @@ interface Running {
 
 /** Compacts the logs of a broker and of its adopted topics: in rounds, one topic at a time, and only those that changed. */
 export class Compactor {
+  /** Set by the disk reserve. */
+  ballast: Ballast | undefined
   readonly #clock: Clock
   readonly #onDefect: OnDefect
   readonly #slicer: TimeSlicer
@@ -70,7 +73,7 @@ export class Compactor {
       const goalBytes = bytes - leftBytes
       const isEnough = (): boolean => topic.log.diskBytes <= goalBytes || this.#clock.now() > endMs
       if (isEnough()) return
-      runNow(this.#topics.get(topic)!.reclaim(isEnough))
+      runNow(this.#topics.get(topic)!.reclaim(isEnough, this.ballast))
       leftBytes = topic.log.diskBytes - goalBytes
       this.changed(topic)
     }

@@ -5,18 +5,21 @@ import { writableBytesOf } from '../log/files.ts'
 import type { Logger } from '../logger.ts'
 import type { BrokerOptions } from '../options.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
+import { Ballast, BALLAST_BYTES } from './ballast.ts'
 import type { Compactor } from './compactor.ts'
 
 const MIB = 1024 * 1024
 /** The default reserve is this share of the capacity, which is the free space plus the size of the logs. */
 const DEFAULT_SHARE = 1 / 16
 const MAX_DEFAULT_BYTES = 128 * MIB
-/** A segment is sealed at this share of the capacity, so that its dead letters fit into the reserve until it is deleted. */
-const SEGMENT_SHARE = 1 / 32
+/** A segment is sealed at this share of the capacity, so that its dead letters fit into half the reserve until it is deleted. */
+const SEGMENT_SHARE = 1 / 64
 const MIN_SEGMENT_BYTES = MIB / 4
 /** Free space is measured after this share of the reserve has been admitted. A full disk must regain as much to recover. */
 const MARGIN_SHARE = 1 / 8
 const MAX_MARGIN_BYTES = 16 * MIB
+/** The ballast is written once both the logs and the space outside the reserve have this size. */
+const BALLAST_FROM_BYTES = 4 * BALLAST_BYTES
 const POLL_MS = 1_000
 
 /** The share of the reserve that each kind of write leaves free. Checkpoints and compaction may use all of it. */
@@ -140,6 +143,15 @@ export class DiskReserve {
         : Math.min(capacity * DEFAULT_SHARE, MAX_DEFAULT_BYTES),
     )
     this.#bytesUntilMeasured = this.#marginBytes
+    const ballast = (this.#compactor.ballast ??= new Ballast(
+      this.#context.openFiles.files,
+      dataPath,
+    ))
+    if (Math.min(this.#logBytes, this.#freeBytes - this.bytes) >= BALLAST_FROM_BYTES) {
+      const before = ballast.bytes
+      ballast.fill()
+      this.#freeBytes -= ballast.bytes - before
+    }
     const segmentBytes = Math.max(capacity * SEGMENT_SHARE, MIN_SEGMENT_BYTES)
     for (const { log } of this.#compactor.topics) {
       this.#freeBytes -= log.unwrittenBytes

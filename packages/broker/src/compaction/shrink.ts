@@ -4,6 +4,7 @@ import type { LogContext } from '../log/context.ts'
 import { isFull } from '../log/disk/disk-health.ts'
 import type { Segment } from '../log/disk/segment.ts'
 import { writableBytesOf } from '../log/files.ts'
+import type { Ballast } from './ballast.ts'
 import type { CompactedPart } from './compacted-part.ts'
 import { findCut, findCutInPlace } from './cut.ts'
 import type { LiveMessages } from './live-messages.ts'
@@ -39,6 +40,7 @@ export class Shrink {
     segment: Segment,
     liveBytes: number,
     live: LiveMessages,
+    ballast: Ballast | undefined,
   ) {
     this.#topic = topic
     this.#context = context
@@ -50,6 +52,7 @@ export class Shrink {
     this.#spare = new SpareIndexes(
       context.openFiles.files,
       needsIndexes ? topic.log.segments!.list : [],
+      needsIndexes ? ballast : undefined,
     )
   }
 

@@ -1,39 +1,48 @@
 import type { Segment } from '../log/disk/segment.ts'
 import type { LogFiles } from '../log/files.ts'
+import type { Ballast } from './ballast.ts'
 import { BLOCK_BYTES, blocksOf } from './cut.ts'
 
 /** With this much free space, compaction can do without them. */
 export const ENOUGH_BYTES = 1024 * 1024
 
-/** Index files as room for compaction, on a disk that has no other. A start rebuilds a missing index from its segment. */
+/** Index files and the ballast as room for compaction, on a disk that has no other. A start rebuilds a missing index from its segment. */
 export class SpareIndexes {
-  /** The space that {@link release} would free. */
-  bytes = 0
+  #indexBytes = 0
+  readonly #ballast: Ballast | undefined
   readonly #files: LogFiles
   /** With their sizes. */
   readonly #whole = new Map<string, number>()
   readonly #emptied = new Set<string>()
 
   /** @throws file system errors. */
-  constructor(files: LogFiles, segments: readonly Segment[]) {
+  constructor(files: LogFiles, segments: readonly Segment[], ballast: Ballast | undefined) {
+    this.#ballast = ballast
     this.#files = files
     for (const { indexFile, isDoubtful } of segments) {
-      if (this.bytes >= ENOUGH_BYTES) return
+      if (this.#indexBytes >= ENOUGH_BYTES) return
       // Only its index records that a segment is doubtful.
       const content = isDoubtful ? undefined : files.readWhole(indexFile)
       if (content === undefined) continue
       const bytes = blocksOf(content.length) * BLOCK_BYTES
-      this.bytes += bytes
-      this.#whole.set(indexFile, bytes)
+      this.#indexBytes += bytes
+      if (bytes === 0) this.#emptied.add(indexFile)
+      else this.#whole.set(indexFile, bytes)
     }
   }
 
+  /** The space that {@link release} would free. */
+  get bytes(): number {
+    return this.#indexBytes + (this.#ballast?.bytes ?? 0)
+  }
+
   get hasFiles(): boolean {
-    return this.#whole.size + this.#emptied.size > 0
+    return this.bytes > 0 || this.#emptied.size > 0
   }
 
   /** Empties the files. @throws file system errors. */
   release(): void {
+    this.#ballast?.release()
     for (const file of this.#whole.keys()) this.#empty(file)
   }
 
@@ -66,7 +75,7 @@ export class SpareIndexes {
     const descriptor = files.open(file, 'append')
     try {
       files.truncate(descriptor, 0)
-      this.bytes -= this.#whole.get(file)!
+      this.#indexBytes -= this.#whole.get(file)!
       this.#whole.delete(file)
       this.#emptied.add(file)
       files.sync(descriptor)

@@ -8,6 +8,7 @@ import type { Segment } from '../log/disk/segment.ts'
 import type { Segments } from '../log/disk/segments.ts'
 import { writableBytesOf } from '../log/files.ts'
 import type { Steps } from '../steps.ts'
+import type { Ballast } from './ballast.ts'
 import type { CompactedPart } from './compacted-part.ts'
 import { LiveMessages } from './live-messages.ts'
 import { type LiveSize, measureLive } from './live-runs.ts'
@@ -104,7 +105,7 @@ export class TopicCompaction {
   }
 
   /** Frees space without waiting, one segment at a time, since that needs the least room. Must run without pauses. */
-  *reclaim(isEnough: () => boolean): Task<void> {
+  *reclaim(isEnough: () => boolean, ballast: Ballast | undefined): Task<void> {
     const end = this.#topic.cleaner.compactableEnd
     const candidates = this.#candidates(end, this.#tinyBytes)
     if (candidates.length === 0) return
@@ -117,7 +118,9 @@ export class TopicCompaction {
       try {
         const isSteady =
           this.#context.clock.now() >= this.#stateOf(segment).measured!.atMs + GRACE_MS
-        yield* new Shrink(this.#topic, this.#context, segment, liveBytes, live).run(isSteady)
+        yield* new Shrink(this.#topic, this.#context, segment, liveBytes, live, ballast).run(
+          isSteady,
+        )
       } catch (error) {
         this.#failed([segment], error as Error)
       }

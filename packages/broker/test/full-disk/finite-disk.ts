@@ -14,6 +14,8 @@ export class FiniteDisk extends RecordingFiles {
   foreignBytes = 0
   /** How many writes did not fit. */
   refusals = 0
+  /** With less free space no file can be renamed, as on XFS. */
+  bytesToRename = 0
   readonly #root: StoredFolder
 
   constructor(totalBytes: number) {
@@ -33,6 +35,11 @@ export class FiniteDisk extends RecordingFiles {
   /** Another program takes every free byte. */
   fillUp(): void {
     this.foreignBytes += this.space().freeBytes
+  }
+
+  override rename(from: string, to: string): void {
+    if (this.space().freeBytes < this.bytesToRename) throw noSpace()
+    super.rename(from, to)
   }
 
   override writev(descriptor: number, buffers: readonly Uint8Array[]): number {

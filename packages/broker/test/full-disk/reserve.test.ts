@@ -98,3 +98,25 @@ test('dead letters that outgrow the disk hold up no key, and are stored once the
   assert.equal(consumer.channel.pendingCount, 0)
   assert.equal(broker.channel(`${TOPIC}.${CHANNEL}.dead`, 'kept').pendingCount, count / 2)
 })
+
+test('consumers empty a disk that another program has filled until it renames no file', () => {
+  const disk = new FiniteDisk(12 * MIB)
+  disk.bytesToRename = 0.4 * MIB
+  const broker = start(disk, { topics: [{ match: TOPIC, max_attempts: 1 }] })
+  const bodies = Array.from({ length: 50 }, (_, i) => `${i % 5}${BODY}`)
+  for (let i = 0; i < 12; i++) {
+    broker.publishMany(TOPIC, bodies)
+    broker.run()
+  }
+  disk.fillUp()
+  const consumer = broker.subscribe(TOPIC, CHANNEL)
+  for (let i = 0; i < 20; i++) {
+    broker.advance(1_000)
+    for (const delivery of consumer.take()) {
+      if (delivery.body.startsWith('4')) consumer.requeue(delivery, 0)
+      else consumer.finish(delivery)
+    }
+  }
+  assert.equal(consumer.channel.pendingCount, 0)
+  assert.equal(broker.channel(`${TOPIC}.${CHANNEL}.dead`, 'kept').pendingCount, 120)
+})

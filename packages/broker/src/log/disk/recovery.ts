@@ -76,7 +76,8 @@ export function recoverSegments(
       if (!segment.hasUnreadable) tidyUp(() => removeFiles(files, segment))
       continue
     }
-    if (previous !== undefined && !segment.hasUnreadable) completeSplit(files, previous, segment, notes)
+    if (previous !== undefined && !segment.hasUnreadable)
+      completeSplit(files, previous, segment, notes)
     if (previous !== undefined) holes.add(previous.endSequence, first)
     holes.addSorted(segment.gaps)
     segments.push(segment)

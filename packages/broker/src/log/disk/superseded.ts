@@ -33,7 +33,11 @@ export function isSuperseded(
  *
  * @throws file system errors.
  */
-export function findUnfinishedCut(files: LogFiles, head: Segment, end: Segment): number | undefined {
+export function findUnfinishedCut(
+  files: LogFiles,
+  head: Segment,
+  end: Segment,
+): number | undefined {
   const cut = end.firstSequence
   // A split removes the index first.
   if (head.endSequence < cut || head.hasUnreadable || head.indexedBytes(files) !== undefined)

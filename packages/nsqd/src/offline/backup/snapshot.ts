@@ -171,7 +171,13 @@ export class Snapshot implements Disposable {
     const found = findPadding(system, descriptor, size)
     // nsqd may have removed the padding meanwhile.
     const bytes = Math.min(size, system.size(descriptor))
-    this.files.push({ path: file, bytes, descriptor, paddingStart: Math.min(found, bytes), modifiedMs })
+    this.files.push({
+      path: file,
+      bytes,
+      descriptor,
+      paddingStart: Math.min(found, bytes),
+      modifiedMs,
+    })
   }
 
   #copy(file: string): Buffer | undefined {

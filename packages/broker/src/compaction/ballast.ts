@@ -1,0 +1,57 @@
+import path from 'node:path'
+
+import { paddingOf } from '../log/disk/padding.ts'
+import { writeFully } from '../log/disk/write-batches.ts'
+import type { LogFiles } from '../log/files.ts'
+
+export const BALLAST_BYTES = 1024 * 1024
+
+/**
+ * A file that holds room for compaction, since another program can take the reserve. XFS neither creates nor renames a file
+ * without a few hundred KiB.
+ */
+export class Ballast {
+  bytes = 0
+  readonly #files: LogFiles
+  readonly #file: string
+
+  constructor(files: LogFiles, dataPath: string) {
+    this.#files = files
+    this.#file = path.join(dataPath, '.tsq-ballast')
+    try {
+      this.bytes = files.readWhole(this.#file)?.length ?? 0
+    } catch {
+      // `fill` finds the size.
+    }
+  }
+
+  fill(): void {
+    if (this.bytes >= BALLAST_BYTES) return
+    try {
+      this.#resize(BALLAST_BYTES)
+    } catch {
+      // The next call tries again. The logs' writers report a failing disk.
+    }
+  }
+
+  /** Truncates the file, since XFS frees a removed one only later. @throws file system errors. */
+  release(): void {
+    if (this.bytes > 0) this.#resize(0)
+  }
+
+  #resize(bytes: number): void {
+    const files = this.#files
+    const descriptor = files.open(this.#file, 'append')
+    try {
+      const missing = bytes - files.size(descriptor)
+      if (missing > 0) writeFully(files, descriptor, [paddingOf(missing)], missing)
+      else {
+        files.truncate(descriptor, bytes)
+        files.sync(descriptor)
+      }
+      this.bytes = bytes
+    } finally {
+      files.close(descriptor)
+    }
+  }
+}
