@@ -33,16 +33,14 @@ export function checkRefusalsNamed(sim: Simulation): void {
 export async function checkStallsNamed(sim: Simulation): Promise<void> {
   const waiting = running(sim)
     .flatMap((process) =>
-      process.broker
-        .list()
-        .flatMap((topic) =>
-          [...topic.channels.values()].map((channel) => ({
-            process,
-            topic,
-            channel,
-            before: channel.stats(),
-          })),
-        ),
+      process.broker.list().flatMap((topic) =>
+        [...topic.channels.values()].map((channel) => ({
+          process,
+          topic,
+          channel,
+          before: channel.stats(),
+        })),
+      ),
     )
     .filter(({ before }) => before.depth > 0)
   if (waiting.length > 0) await sim.advance(STALL_MS)
