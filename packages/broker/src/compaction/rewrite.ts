@@ -123,6 +123,12 @@ export class Rewrite {
       // The head is no longer among the segments that await a sync.
       files.sync(descriptor)
       this.#scanHead(head, descriptor, sequence, offset)
+      const headerAtCut = (): Buffer => {
+        const header = Buffer.alloc(BATCH_HEADER_BYTES)
+        files.read(descriptor, header, header.length, batchOffset ?? offset)
+        return header
+      }
+      const uncut = headerAtCut()
       try {
         if (liveBytes > 0) yield* this.#writeEnd(spare)
         // An index that stays would name another length, which looks like damage.
@@ -131,8 +137,13 @@ export class Rewrite {
         if (batchOffset === undefined) files.truncate(descriptor, offset)
         else shortenBatch(openFiles, source, batchOffset, sequence)
       } catch (error) {
-        for (const left of [file + DRAFT_SUFFIX, file])
-          retryQueue.attempt(left, () => files.remove(left))
+        // A cut that reports an error may have taken effect, and then the new segment is the only copy.
+        if (headerAtCut().equals(uncut)) {
+          for (const left of [file + DRAFT_SUFFIX, file])
+            retryQueue.attempt(left, () => files.remove(left))
+        } else {
+          this.#switchOver(head)
+        }
         throw error
       }
       this.#switchOver(head)

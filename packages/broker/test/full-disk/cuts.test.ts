@@ -3,10 +3,11 @@ import { test } from 'node:test'
 
 import { Random } from '@tsq/testing'
 
-import { CHANNEL, ManualBroker, TOPIC } from '../support/manual-broker.ts'
+import { CHANNEL, DATA_PATH, ManualBroker, TOPIC } from '../support/manual-broker.ts'
 import type { RecordingFiles } from '../support/recording-files.ts'
 import { FiniteDisk } from './finite-disk.ts'
 
+const FOLDER = `${DATA_PATH}/topics/${TOPIC}`
 const BODIES = Array.from({ length: 121 }, (_, i) => `${i}`.padEnd(1_000))
 /** The last message is among them, so that truncation alone frees nothing. */
 const LIVE = new Set(BODIES.filter((_, i) => i % 6 === 0))
@@ -18,16 +19,7 @@ for (const [how, batch, freeBytes] of [
 ] as const) {
   test(`a segment that fills the disk is cut ${how}, and a crash at any point loses nothing`, () => {
     const random = new Random(1)
-    const disk = new FiniteDisk(1024 * 1024)
-    const broker = new ManualBroker(disk, { ackAfter: 'fsync' })
-    const consumer = broker.subscribe(TOPIC, CHANNEL)
-    for (let at = 0; at < BODIES.length; at += batch) {
-      broker.publishMany(TOPIC, BODIES.slice(at, at + batch))
-      broker.advance(200)
-    }
-    for (const delivery of consumer.take()) if (!LIVE.has(delivery.body)) consumer.finish(delivery)
-    disk.fillUp()
-    disk.foreignBytes -= freeBytes
+    const { disk, broker } = fullDisk(batch, freeBytes)
     const crashes: RecordingFiles[] = []
     disk.onChange = ({ kind, file }) => {
       // A truncation that is not synced may leave a damaged part of what it removed.
@@ -50,6 +42,45 @@ for (const [how, batch, freeBytes] of [
       assertDeliversLive(new ManualBroker(files.afterKill()))
     }
   })
+}
+
+for (const [operation, batch] of [
+  ['truncate', 5],
+  ['writevAt', BODIES.length],
+] as const) {
+  test(`a cut loses nothing if its ${operation} takes effect but reports an error`, (t) => {
+    const { disk, broker } = fullDisk(batch, 4_096)
+    let isSplit = false
+    let failures = 0
+    disk.onChange = ({ kind }) => {
+      if (kind === 'rename')
+        isSplit = disk.list(FOLDER).filter((name) => name.endsWith('.log')).length > 1
+    }
+    const original = disk[operation].bind(disk) as (...args: unknown[]) => unknown
+    t.mock.method(disk, operation, (...args: unknown[]) => {
+      const result = original(...args)
+      if (isSplit && args[1] !== 0 && failures++ === 0) throw new Error('EIO: i/o error')
+      return result
+    })
+    broker.reserve.check()
+    broker.advance(2_000)
+    assert.ok(failures > 0)
+    assertDeliversLive(new ManualBroker(disk.afterKill()))
+  })
+}
+
+function fullDisk(batch: number, freeBytes: number) {
+  const disk = new FiniteDisk(1024 * 1024)
+  const broker = new ManualBroker(disk, { ackAfter: 'fsync' })
+  const consumer = broker.subscribe(TOPIC, CHANNEL)
+  for (let at = 0; at < BODIES.length; at += batch) {
+    broker.publishMany(TOPIC, BODIES.slice(at, at + batch))
+    broker.advance(200)
+  }
+  for (const delivery of consumer.take()) if (!LIVE.has(delivery.body)) consumer.finish(delivery)
+  disk.fillUp()
+  disk.foreignBytes -= freeBytes
+  return { disk, broker }
 }
 
 /** Also finishes the other messages, and waits for compaction. */
