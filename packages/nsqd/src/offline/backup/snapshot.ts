@@ -6,7 +6,7 @@
 // 3. Open the newer segments and note all sizes. No checkpoint is ahead of its log, and a message that a checkpoint
 //    has settled by dead-lettering is in the log of the dead letters. Also note where a segment's padding
 //    begins: what nsqd writes there later is not part of the view.
-// 4. Start again if a topic or channel was created or deleted in the meantime, or a segment was split.
+// 4. Start again if a topic or channel was created or deleted in the meantime, or a segment was split or cut.
 //
 // On a full disk nsqd also changes segments in place. A backup fails if that happens before they are copied (overwritten.ts).
 
@@ -50,6 +50,8 @@ export class Snapshot implements Disposable {
   readonly #system: NodeFiles
   /** Open segments by path. */
   readonly #descriptors = new Map<string, number>()
+  /** Their sizes without padding, when they were opened. */
+  readonly #openedBytes = new Map<string, number>()
 
   /**
    * @param system replaced by tests that change the data path between two reads.
@@ -105,6 +107,7 @@ export class Snapshot implements Disposable {
     for (const root of roots) this.#copyRootFiles(root)
     return (
       this.#topicsIn(this.#roots()).join() === topics.join() &&
+      this.files.every((file) => file.bytes >= (this.#openedBytes.get(file.path) ?? 0)) &&
       !topics.some((topic) => this.#hasMissedSplit(topic)) &&
       topics.every((topic, i) => shapeOf(this.#read(`${topic}/${STATE_FILE}`)) === shapes[i])
     )
@@ -157,7 +160,10 @@ export class Snapshot implements Disposable {
       const file = `${topic}/${name}`
       if (parseSegmentName(name) === undefined || this.#descriptors.has(file)) continue
       try {
-        this.#descriptors.set(file, this.#system.open(path.join(this.#dataPath, file), 'read'))
+        const descriptor = this.#system.open(path.join(this.#dataPath, file), 'read')
+        this.#descriptors.set(file, descriptor)
+        const { size } = fs.fstatSync(descriptor)
+        this.#openedBytes.set(file, findPadding(this.#system, descriptor, size))
       } catch (error) {
         if (!isMissing(error)) throw error
       }

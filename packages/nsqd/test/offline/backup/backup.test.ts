@@ -229,3 +229,19 @@ void test('a backup fails if a batch is shortened meanwhile, but not for appends
   await assert.rejects(backUpAfter(shorten), /during the backup.*try again/)
   await assert.doesNotReject(backUpAfter(() => post(nsqd, '/pub?topic=orders', 'three')))
 })
+
+void test('a snapshot starts again if a segment is cut after the checkpoints were read', (t) => {
+  using folder = new TempFolder('snapshot')
+  const [segment, letters] = ['topics/a/0000000000000001.log', 'topics/a.dead/0000000000000001.log']
+  write(folder.path, segment, 'kept and failed')
+  write(folder.path, 'topics/a.dead/topic.json', '')
+  const files = new NodeFiles()
+  const deadLetter = (): number => {
+    write(folder.path, letters, 'failed')
+    fs.truncateSync(folder.at(segment), 4)
+    return 4
+  }
+  t.mock.method(files, 'size', deadLetter, { times: 1 })
+  using snapshot = Snapshot.take(folder.path, files)
+  assert.ok(snapshot.files.some((file) => file.path === letters))
+})
