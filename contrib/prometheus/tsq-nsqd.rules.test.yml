@@ -505,3 +505,11 @@ tests:
         eval_time: 2m
         exp_samples:
           - { labels: '{alertname="NsqdPointerUnmatched",topic="t",setting="dedupe_by"}', value: 1 }
+
+  - name: an ephemeral topic needs no channel
+    interval: 1m
+    input_series:
+      - series: nsqd_topic_oldest_message_age_seconds{job="nsqd",instance="a",topic="t#ephemeral"}
+        values: 0+60x60
+    promql_expr_test:
+      - { expr: *firing, eval_time: 30m }

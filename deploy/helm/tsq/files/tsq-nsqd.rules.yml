@@ -30,7 +30,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: nsqd {{ $labels.instance }} refuses publishes, since its log cannot be written
-          next: Let consumers catch up, or enlarge or repair the disk.
+          next: Let consumers catch up, delete abandoned channels, return or drop dead letters, or enlarge or repair the disk.
           finding: DISK_FAILING
           runbook_url: docs/guides/run/troubleshooting.md#the-disk-is-full
 
@@ -440,8 +440,9 @@ groups:
           runbook_url: docs/guides/run/troubleshooting.md#throughput-is-low
 
       - alert: NsqdTopicWithoutChannel
+        # An ephemeral topic needs no consumer, and its backlog is bounded.
         expr: >-
-          max by (job, topic) (nsqd_topic_oldest_message_age_seconds) > 900
+          max by (job, topic) (nsqd_topic_oldest_message_age_seconds{topic!~".*#ephemeral"}) > 900
           unless on (job, topic, channel) ALERTS{alertname="NsqdDeliveryStalled"}
         for: 5m
         labels: { severity: warning }

@@ -4,7 +4,7 @@ import { formatSize } from '@tsq/protocol'
 
 import { countText, type Finding, nodeLink, waitText } from './finding.ts'
 import type { NodeReport } from './report.ts'
-import { isAlmostFull } from './resources.ts'
+import { FREE_SPACE, isAlmostFull, isOutOfSpace } from './resources.ts'
 
 /** As in the alert rules. */
 const MAX_CLOCK_DIFFERENCE_MS = 2_000
@@ -41,8 +41,15 @@ export function nodeFindings({ address, health, node, replication, flow }: NodeR
       'error',
       `${address} refuses publishes: ${health.replace(/^NOK - /, '')}.`,
       node?.disk_full === true
-        ? 'Let consumers catch up, return or drop dead letters, or enlarge the disk; nsqd then recovers by itself.'
+        ? `${FREE_SPACE}; nsqd then recovers by itself.`
         : 'Free disk space or repair the disk; nsqd then recovers by itself.',
+    )
+  } else if (isOutOfSpace(node)) {
+    add(
+      'DISK_ALMOST_FULL',
+      'warning',
+      `${address} has only ${formatSize(free)} of disk space left, so its next writes may fail.`,
+      `Check whether another program fills the disk. ${FREE_SPACE}.`,
     )
   } else if (isAlmostFull(free, node?.disk_size_bytes ?? 0)) {
     add(

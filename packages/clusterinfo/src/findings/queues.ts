@@ -39,6 +39,14 @@ interface ChannelFinding extends Finding {
 
 export function queueFindings(topics: readonly Queue[], dead: DeadLetterNames): Finding[] {
   const owners = deadLetterOwners(topics, dead)
+  const withDeadLetters = new Set(
+    topics.flatMap(({ name, channels }) => {
+      const owner = owners.get(name)
+      return owner && channels.some(({ depth }) => depth > 0)
+        ? [`${owner.topic} ${owner.channel}`]
+        : []
+    }),
+  )
   const found: ChannelFinding[] = []
   for (const topic of topics) {
     if (topic.paused) {
@@ -57,7 +65,7 @@ export function queueFindings(topics: readonly Queue[], dead: DeadLetterNames): 
       const owner = channel.name === dead.channel ? owners.get(topic.name) : undefined
       const finding = owner
         ? deadLetterFinding(owner, channel.depth)
-        : channelFinding(topic.name, channel)
+        : channelFinding(topic.name, channel, withDeadLetters.has(`${topic.name} ${channel.name}`))
       if (finding !== undefined) found.push({ ...finding, depth: channel.depth })
     }
   }
@@ -77,11 +85,20 @@ const KINDS = {
   PAUSED: 'are paused',
 }
 
+/** A failed message counts in its channel's depth until its dead letter is stored, but no consumer gets it. */
+export function fullDiskAdvice({ topic, channel }: Owner): string {
+  return `If the disk is full, failed messages wait for room for their dead letters: enlarge it, or run "tsq dead return ${topic} ${channel}" with a working consumer, or "tsq dead drop ${topic} ${channel}".`
+}
+
 function channelLink({ topic, channel }: Owner): string {
   return `${topicLink(topic)}/${encodeURIComponent(channel)}`
 }
 
-function channelFinding(topic: string, channel: Queue['channels'][number]): Finding | undefined {
+function channelFinding(
+  topic: string,
+  channel: Queue['channels'][number],
+  hasDeadLetters: boolean,
+): Finding | undefined {
   const { depth, consumers, paused, isStalled = false, growingMs = 0 } = channel
   const isUnconsumed = depth > 0 && consumers === 0
   if (!paused && !isStalled && !isUnconsumed && growingMs < STEADY_MS) return undefined
@@ -111,7 +128,9 @@ function channelFinding(topic: string, channel: Queue['channels'][number]): Find
     return finding(
       'NO_CONSUMER',
       `${name} has ${waiting} and no consumer`,
-      'Start one, or delete the channel if it is no longer needed.',
+      hasDeadLetters
+        ? `${fullDiskAdvice({ topic, channel: channel.name })} Otherwise start a consumer.`
+        : 'Start one, or delete the channel if it is no longer needed.',
     )
   const minutes = Math.floor(growingMs / 60_000)
   return finding(

@@ -12,6 +12,11 @@ const EXPIRING_MS = 14 * DAY_MS
 const FILLING = { withinMs: 4 * HOUR_MS, maxFreeShare: 0.5 }
 /** nsqd reads the free space every few seconds, unless its file system hangs. */
 const OUTDATED_MS = 60_000
+/** Less than this is no room, however small the reserve is. */
+const MIN_ROOM_BYTES = 1024 ** 2
+
+export const FREE_SPACE =
+  'Let consumers catch up, delete abandoned channels ("tsq channel list"), return or drop dead letters ("tsq dead"), or enlarge the disk'
 
 export function resourceFindings(nodes: readonly NodeReport[]): Finding[] {
   const certificates = nodes.flatMap(({ address, node }) =>
@@ -66,6 +71,17 @@ function unknownSpaceFindings(nodes: readonly NodeReport[]): Finding[] {
 
 export function isAlmostFull(freeBytes = Infinity, sizeBytes = 0): boolean {
   return freeBytes < Math.min(MIN_FREE_SHARE * sizeBytes, AMPLE_FREE_BYTES)
+}
+
+/**
+ * Whether a node's disk has no room. nsqd itself notices only once a write is refused.
+ * Retained history may fill a disk up to the reserve, so only half of that is required.
+ */
+export function isOutOfSpace(node: NodeReport['node']): boolean {
+  if (node === undefined) return false
+  const free = node.disk_free_bytes ?? Infinity
+  const needed = Math.max((node.disk_reserve_bytes ?? 0) / 2, MIN_ROOM_BYTES)
+  return node.disk_full === true || (free < needed && isAlmostFull(free, node.disk_size_bytes ?? 0))
 }
 
 interface Certificate {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { flowFindings } from '../../src/findings/flow/index.ts'
+import { queueFindings } from '../../src/findings/queues.ts'
 import { report } from './support.ts'
 
 const findingsOf = (...stats: object[]) =>
@@ -54,4 +55,55 @@ test('no command is suggested for a pointer that partitioning has fixed', () => 
     })
     assert.match(finding!.next, expected)
   }
+})
+
+const nextOf = (flow: object, node: object = {}) =>
+  findingsOf({ node, flow: [{ topic_name: 't', ...flow }] })[0]!.next
+const queue = (name: string, channel: string, depth: number) => ({
+  name,
+  paused: false,
+  channels: [{ name: channel, paused: false, depth, consumers: 0 }],
+})
+
+test('a stall on a full disk points to the dead letters', () => {
+  for (const reason of ['retrying', 'unknown']) {
+    const flow = { stalls: [{ channel: 'c', reason }] }
+    assert.match(nextOf(flow, { disk_full: true }), /tsq dead return t c.*tsq dead drop t c/)
+    assert.doesNotMatch(nextOf(flow), /tsq dead/)
+  }
+})
+
+test('a channel without consumers points to its dead letters, if it has any', () => {
+  for (const [letters, expected] of [
+    [0, /^Start one/],
+    [1, /^If the disk is full.*tsq dead return t c/],
+  ] as const) {
+    const findings = queueFindings([queue('t', 'c', 5), queue('t.c.dead', 'kept', letters)], {
+      topicOf: (topic, channel) => `${topic}.${channel}.dead`,
+      channel: 'kept',
+    })
+    assert.match(findings.find(({ code }) => code === 'NO_CONSUMER')!.next, expected)
+  }
+})
+
+test('the advice for a refusal follows its error', () => {
+  for (const [reason, error, expected] of [
+    ['disk', 'ENOSPC', /abandoned channels.*dead letters/],
+    ['disk', 'EIO', /repair/],
+    ['unauthorized', 'E_AUTH_FAILED', /auth server/],
+    ['unauthorized', 'E_UNAUTHORIZED', /permissions/],
+  ] as const) {
+    assert.match(nextOf({ refusals: [{ reason, error }] }), expected)
+  }
+})
+
+test('the drops of an ephemeral queue name the flag that limits it', () => {
+  assert.match(
+    nextOf({ discards: [{ channel: 'c#ephemeral', reason: 'dropped' }] }),
+    /--mem-queue-size/,
+  )
+  assert.doesNotMatch(
+    nextOf({ discards: [{ channel: 'c', reason: 'dropped' }] }),
+    /--mem-queue-size/,
+  )
 })

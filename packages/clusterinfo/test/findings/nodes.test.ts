@@ -44,3 +44,16 @@ test('a disk that fails or has lost messages is an error', () => {
     ],
   )
 })
+
+test('a disk without room is a warning before a write fails, unlike one that is filled up to the reserve', () => {
+  for (const [free, reserve, expected] of [
+    [0, 0, 'warning'],
+    [1e5, 2e4, 'warning'],
+    [4e7, 1e8, 'warning'],
+    [9e7, 1e8, 'notice'],
+    [null, 1e8, undefined],
+  ]) {
+    const node = { disk_free_bytes: free, disk_reserve_bytes: reserve, disk_size_bytes: 1e10 }
+    assert.equal(nodeFindings(report('a:1', { health: 'OK', node }))[0]?.level, expected)
+  }
+})

@@ -42,6 +42,9 @@ function findingOf(group: readonly Observed<DiscardSnapshot>[]): TopicFinding {
       next: "Check the disk; nsqd's log names the files. Restore a backup, or publish the messages again.",
     }
   }
+  const isInMemory =
+    reason === 'dropped' && [topic, first.channel].some((one) => one.endsWith('#ephemeral'))
+  const flag = isInMemory ? " and nsqd's --mem-queue-size" : ''
   const why =
     reason === 'expired'
       ? 'they expired by their ttl'
@@ -51,6 +54,6 @@ function findingOf(group: readonly Observed<DiscardSnapshot>[]): TopicFinding {
     code: 'MESSAGES_DISCARDED',
     level: 'notice',
     cause: `${name} has discarded ${messages}: ${why}`,
-    next: `If that is not intended, add consumers or change the limit: see "${commandOf('show', first)}".`,
+    next: `If that is not intended, add consumers or change the limit: see "${commandOf('show', first)}"${flag}.`,
   }
 }

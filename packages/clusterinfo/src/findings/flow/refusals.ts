@@ -3,6 +3,7 @@
 import type { RefusalReason, RefusalSnapshot } from '../../stats/shape/flow.ts'
 import { groupBy, listed, topicLink, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
+import { FREE_SPACE } from '../resources.ts'
 import {
   lastAgeOf,
   nodesOf,
@@ -22,7 +23,7 @@ interface Kind {
   readonly isExpected?: boolean
   /** Whether one cause affects many topics, which then share a finding. */
   readonly isShared?: boolean
-  next(topic: string): string
+  next(topic: string, error: string): string
 }
 
 const KINDS: Readonly<Record<RefusalReason, Kind>> = {
@@ -30,7 +31,11 @@ const KINDS: Readonly<Record<RefusalReason, Kind>> = {
     next: (topic) =>
       `Add consumers, or raise that limit. "tsq channel list ${topic}" shows the backlogs.`,
   },
-  disk: { isShared: true, next: () => 'Free disk space or repair the disk.' },
+  disk: {
+    isShared: true,
+    next: (_, error) =>
+      /\bENOSPC\b/.test(error) ? `${FREE_SPACE}.` : 'Free disk space or repair the disk.',
+  },
   replication: {
     isShared: true,
     next: () => 'If it continues, resolve the findings about NATS and partitions.',
@@ -45,7 +50,13 @@ const KINDS: Readonly<Record<RefusalReason, Kind>> = {
     isExpected: true,
     next: () => "Correct the producer, or raise nsqd's limit, such as --max-msg-size.",
   },
-  unauthorized: { isExpected: true, next: () => "Check the producer's secret and permissions." },
+  unauthorized: {
+    isExpected: true,
+    next: (_, error) =>
+      /^(E_)?AUTH_FAILED/.test(error)
+        ? "Check the producer's secret, and that the auth server responds, if there is one."
+        : "Check the producer's secret and permissions.",
+  },
 }
 
 function kindOf({ reason }: RefusalSnapshot): Kind {
@@ -79,7 +90,7 @@ function findingOf(group: readonly Observed<RefusalSnapshot>[]): TopicFinding {
     code: 'PUBLISHES_REFUSED',
     level: isError(last) ? 'error' : 'notice',
     cause: `${nodesOf(group)} refused ${totalOf(group, 'publish request')} to ${names}, the last ${waitText(lastMs)} ago: ${error}`,
-    next: kindOf(last).next(topic),
+    next: kindOf(last).next(topic, error),
     ...(topics.length === 1 && node.topics.has(topic) && { link: topicLink(topic) }),
   }
 }

@@ -2,8 +2,9 @@
 
 import type { StallReason, StallSnapshot } from '../../stats/shape/flow.ts'
 import { groupBy, waitText } from '../finding.ts'
-import type { Queue } from '../queues.ts'
+import { fullDiskAdvice, type Queue } from '../queues.ts'
 import type { NodeReport } from '../report.ts'
+import { isOutOfSpace } from '../resources.ts'
 import {
   commandOf,
   linkOf,
@@ -18,6 +19,9 @@ import {
 const STALLED_MS = 60_000
 /** NSQ's clients look for new nodes every 60 s, plus up to 30%. */
 const UNDISCOVERED_MS = 90_000
+
+/** What nsqd reports for messages that wait for their dead letters. */
+const DEAD_LETTER_REASONS = new Set(['no_consumer', 'unanswered', 'failing', 'retrying', 'unknown'])
 
 type Stall = Observed<StallSnapshot>
 
@@ -129,12 +133,14 @@ export function stallFindings(
     const isUnconsumed = first.reason === 'no_channel' && !consumed.get(first.topic)?.length
     const kind = isUnconsumed ? UNCONSUMED_TOPIC : kindOf(first.reason)
     const ms = Math.max(...group.map((one) => one.stalled_ms))
+    const mayLackRoom =
+      DEAD_LETTER_REASONS.has(first.reason) && group.some(({ node }) => isOutOfSpace(node.node))
     return {
       topic: first.topic,
       code: kind.code ?? 'DELIVERY_STALLED',
       level: ms >= (kind.errorAfterMs ?? Infinity) ? 'error' : 'notice',
       cause: `${nameOf(first)} has had a backlog on ${nodesOf(group)} for ${waitText(ms)}, now ${totalOf(group, 'message')}: ${kind.why}`,
-      next: kind.next(first),
+      next: mayLackRoom ? `${fullDiskAdvice(first)} ${kind.next(first)}` : kind.next(first),
       link: linkOf(first),
     }
   })
