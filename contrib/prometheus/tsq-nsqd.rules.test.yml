@@ -193,6 +193,20 @@ tests:
           - { labels: '{alertname="NsqdNatsTooOld"}', value: 1 }
           - { labels: '{alertname="NsqdReplicaMissing"}', value: 1 }
 
+  - name: an outage of the auth servers
+    interval: 1m
+    input_series:
+      - series: nsqd_auth_unavailable{job="nsqd",instance="a"}
+        values: 0 1 0 1x10
+      - series: nsqd_auth_unavailable{job="nsqd",instance="b"}
+        values: 0 0 0 1x10
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m }
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="NsqdAuthUnavailable"}', value: 1 }
+
   - name: certificates
     interval: 1m
     input_series:

@@ -387,6 +387,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       flow: this.flow,
       lags: this.lags,
       disk: this.disk,
+      isAuthUnavailable: this.access.servers?.isUnavailable,
       certificates: certificateExpiries(this.#tls, this.broker.clock.wallMs()),
       replication: this.replication,
       gossip: this.gossip,

@@ -82,6 +82,16 @@ groups:
           finding: CLOCK_DIFFERENCE
           runbook_url: docs/guides/run/troubleshooting.md#other-findings
 
+      - alert: NsqdAuthUnavailable
+        expr: max by (job) (nsqd_auth_unavailable) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Clients cannot log in, since no auth server gives a valid response
+          next: Check the servers in --auth-http-address. nsqd's log has their errors.
+          finding: AUTH_UNAVAILABLE
+          runbook_url: docs/guides/run/troubleshooting.md#messages-are-at-risk
+
       - alert: NsqdCertificateExpired
         expr: min by (job) (nsqd_certificate_expires_in_seconds or nsqd_nats_certificate_expires_in_seconds) <= 0
         for: 1m

@@ -106,6 +106,14 @@ export function nodeFindings({ address, health, node, replication, flow }: NodeR
       'Check its free disk space and the NATS servers. It tries again by itself.',
     )
   }
+  if (node?.auth_unavailable === true) {
+    add(
+      'AUTH_UNAVAILABLE',
+      'error',
+      `${address} gets no valid response from its auth servers, so clients cannot log in.`,
+      "Check the servers in --auth-http-address. nsqd's log has their errors.",
+    )
+  }
   if (node?.draining === true) {
     add(
       'DRAINING',

@@ -57,3 +57,8 @@ test('a disk without room is a warning before a write fails, unlike one that is 
     assert.equal(nodeFindings(report('a:1', { health: 'OK', node }))[0]?.level, expected)
   }
 })
+
+test('an outage of the auth servers is an error', () => {
+  const [found] = nodeFindings(report('a:1', { health: 'OK', node: { auth_unavailable: true } }))
+  assert.deepEqual([found?.code, found?.level], ['AUTH_UNAVAILABLE', 'error'])
+})

@@ -49,6 +49,7 @@ interface AccessContext {
 export class Access {
   /** Undefined if nsqd needs no AUTH. */
   readonly authenticator: Authenticator | undefined
+  readonly servers: AuthServers | undefined
   readonly #users: Users | undefined
   readonly #stopWatching: (() => void) | undefined
 
@@ -60,7 +61,7 @@ export class Access {
       addresses.length === 0
         ? undefined
         : new AuthServers({ addresses, method, client, clock, logger })
-    this.authenticator = servers
+    this.authenticator = this.servers = servers
     if (users.size === 0) return
     const accounts = new Users(users, { clock, logger, fallback: servers })
     this.authenticator = this.#users = accounts

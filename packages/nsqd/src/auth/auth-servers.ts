@@ -7,6 +7,11 @@ import { Grant } from './grant.ts'
 
 /** A longer secret is refused. It would not fit into a URL, and building one would take long. */
 const MAX_SECRET_BYTES = 16 * 1024
+/** Without further queries, an outage is reported for this long. */
+const OUTAGE_KEPT_MS = 60_000
+
+/** A status of 400 to 499, with which a working server turns a client away. */
+class Denied extends Error {}
 
 export interface AuthServersOptions {
   /** Each is `host:port` or a URL. */
@@ -22,10 +27,16 @@ export interface AuthServersOptions {
 export class AuthServers implements Authenticator {
   readonly clock: Clock
   readonly #options: AuthServersOptions
+  #failedMs = -Infinity
 
   constructor(options: AuthServersOptions) {
     this.clock = options.clock
     this.#options = options
+  }
+
+  /** Whether the last query was recent, and no server could decide it. */
+  get isUnavailable(): boolean {
+    return this.clock.now() - this.#failedMs < OUTAGE_KEPT_MS
   }
 
   /** Queries the servers in turn, starting at a random one, until one gives a valid response. Undefined if none does. */
@@ -40,16 +51,21 @@ export class AuthServers implements Authenticator {
       return undefined
     }
     const first = Math.floor(random() * addresses.length)
+    let isDenied = false
     for (let i = 0; i < addresses.length && !signal.aborted; i++) {
       const address = addresses[(first + i) % addresses.length]!
       try {
-        return await this.#queryOne(address, secret, client, signal)
+        const grant = await this.#queryOne(address, secret, client, signal)
+        this.#failedMs = -Infinity
+        return grant
       } catch (error) {
+        isDenied ||= error instanceof Denied
         if (!signal.aborted) {
           logger.error(`auth server ${maskSecrets(address)} failed`, { err: error })
         }
       }
     }
+    if (!signal.aborted) this.#failedMs = isDenied ? -Infinity : this.clock.now()
     return undefined
   }
 
@@ -80,6 +96,7 @@ export class AuthServers implements Authenticator {
     }
     const { status, text } = await client.request(url, { method, signal, ...body })
     // The error omits the response body, which may contain the secret.
+    if (status >= 400 && status < 500) throw new Denied(`HTTP status ${status}`)
     if (status !== 200) throw new Error(`HTTP status ${status}`)
     return new Grant(text)
   }

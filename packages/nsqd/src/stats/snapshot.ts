@@ -54,6 +54,8 @@ export interface StatsSource {
   readonly flow?: FlowMonitor
   readonly lags: Lags
   readonly disk: DiskSpace
+  /** Undefined without auth servers. */
+  readonly isAuthUnavailable?: boolean | undefined
   readonly certificates?: NodeSnapshot['certificates']
   /** Undefined without `--replicate-to`. */
   readonly replication:
@@ -198,6 +200,7 @@ function nodeSnapshot({
   disk,
   upMs,
   certificates = [],
+  isAuthUnavailable,
 }: StatsSource): NodeSnapshot {
   const { ageMs } = disk
   const fullInMs = disk.fullInMs(broker.reserve.bytes)
@@ -213,6 +216,7 @@ function nodeSnapshot({
     disk_full: isFull(broker.failure()),
     ...(ageMs !== undefined && { disk_age_ms: ageMs }),
     ...(fullInMs !== undefined && { disk_full_in_ms: fullInMs }),
+    ...(isAuthUnavailable === true && { auth_unavailable: true }),
     ...(certificates.length > 0 && { certificates }),
     time_ms: Math.round(broker.clock.wallMs()),
     up_ms: Math.round(upMs),

@@ -69,6 +69,9 @@ const NODE = object(
     disk_full_in_ms: integer(
       'The time until the disk is full, if it has been filling over the last ten minutes.',
     ),
+    auth_unavailable: boolean(
+      'Present if no auth server could decide the last query, within the last minute.',
+    ),
     certificates: list(
       object({ flag: text(), expires_in_ms: integer() }),
       'The certificates in use, each with its `flag` and `expires_in_ms`, which is negative once it has expired.',

@@ -18,6 +18,11 @@ export function brokerMetrics(metrics: Metrics, nsqd: MetricsHost): void {
     read: () => Number(nsqd.health === 'OK'),
   })
   metrics.gauge({
+    name: 'nsqd_auth_unavailable',
+    help: '1 if no auth server could decide the last query, within the last minute',
+    read: () => Number(nsqd.statsSource().isAuthUnavailable === true),
+  })
+  metrics.gauge({
     name: 'nsqd_time_seconds',
     help: "the node's wall clock, as Unix time",
     read: () => nsqd.broker.clock.wallMs() / 1_000,
