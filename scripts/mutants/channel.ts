@@ -96,9 +96,9 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'channel: drops from the smallest key',
-    file: 'broker/dist/src/channel/order/largest-first.js',
-    text: 'this.#keys.push(-count, id)',
-    replacement: 'this.#keys.push(count, id)',
+    file: 'broker/dist/src/channel/order/index/key-usage.js',
+    text: ': lead > 0',
+    replacement: ': lead < 0',
     caughtBy: 'packages/broker/test/channel/order/fairness.test.ts',
   },
   {
