@@ -1,8 +1,10 @@
 // Drives one client library through a small program. Retries and bookkeeping stay in load.ts, the same for all three.
 //
-// arguments => topic channel lookupd-http-address
-// stdin     => "publish" token nsqd-address body | "finish" token
+// arguments => topic channel address ["--defaults"] ["--nsqd"]
+// stdin     => "publish" token nsqd-address body | "finish" token | "fail" token
 // stdout    => "ready" | "ok" token | "failed" token reason | "message" token nsqd-address message-id body
+//
+// With --defaults, no option of the library is set. The address is an nsqlookupd's, or with --nsqd a TCP address.
 
 import { createInterface } from 'node:readline'
 import { LoggedProcess } from './logged-process.ts'
@@ -13,6 +15,8 @@ export interface Delivery {
   readonly messageId: string
   readonly body: string
   readonly finish: () => void
+  /** Responds as the library does when a handler fails. */
+  readonly fail: () => void
 }
 
 export class ClientProcess {
@@ -59,7 +63,9 @@ export class ClientProcess {
       this.isReady = true
     } else if (word === 'message') {
       const [node = '', messageId = '', body = ''] = rest
-      this.#onDelivery({ node, messageId, body, finish: () => this.#write(`finish ${token}`) })
+      const finish = (): void => this.#write(`finish ${token}`)
+      const fail = (): void => this.#write(`fail ${token}`)
+      this.#onDelivery({ node, messageId, body, finish, fail })
     } else {
       this.#pending.get(token)?.(word === 'ok' ? undefined : rest.join(' '))
       this.#pending.delete(token)

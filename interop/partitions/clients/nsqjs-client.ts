@@ -9,6 +9,7 @@ interface Message {
   readonly id: string
   readonly body: Buffer
   finish(): void
+  requeue(): void
 }
 
 interface Connection extends EventEmitter {
@@ -29,7 +30,8 @@ interface Nsqjs {
 const TIMEOUTS = { heartbeatInterval: 10, idleTimeout: 20 }
 
 const nsq = createRequire(import.meta.url)('nsqjs') as Nsqjs
-const [topic = '', channel = '', lookupd = ''] = process.argv.slice(2)
+const [topic = '', channel = '', source = '', ...flags] = process.argv.slice(2)
+const usesDefaults = flags.includes('--defaults')
 const inFlight = new Map<string, Message>()
 const writers = new Map<string, Writer>()
 
@@ -39,10 +41,8 @@ function logError(error: Error): void {
 
 function consume(): void {
   const reader = new nsq.Reader(topic, channel, {
-    ...TIMEOUTS,
-    lookupdHTTPAddresses: [lookupd],
-    lookupdPollInterval: 1,
-    maxInFlight: 200,
+    [flags.includes('--nsqd') ? 'nsqdTCPAddresses' : 'lookupdHTTPAddresses']: [source],
+    ...(usesDefaults ? {} : { ...TIMEOUTS, lookupdPollInterval: 1, maxInFlight: 200 }),
   })
   let count = 0
   reader.on('message', (message: Message) => {
@@ -60,7 +60,7 @@ function writerFor(address: string): Writer {
   const existing = writers.get(address)
   if (existing !== undefined) return existing
   const [host = '', port] = address.split(':')
-  const writer = new nsq.Writer(host, Number(port), TIMEOUTS)
+  const writer = new nsq.Writer(host, Number(port), usesDefaults ? {} : TIMEOUTS)
   writer.on('error', logError)
   writer.on('closed', () => writers.delete(address))
   writer.connect()
@@ -84,7 +84,8 @@ for await (const line of createInterface({ input: process.stdin })) {
   if (command === 'publish') {
     publish(token, address, body)
   } else {
-    inFlight.get(token)!.finish()
+    if (command === 'fail') inFlight.get(token)!.requeue()
+    else inFlight.get(token)!.finish()
     inFlight.delete(token)
   }
 }

@@ -8,10 +8,14 @@ import sys
 
 import nsq
 
-HEARTBEAT_S = 10
+FLAGS = sys.argv[4:]
+READER_OPTIONS = {'lookupd_poll_interval': 1, 'heartbeat_interval': 10, 'max_in_flight': 200, 'max_tries': 0}
+WRITER_OPTIONS = {'reconnect_interval': 1, 'heartbeat_interval': 10}
+if '--defaults' in FLAGS:
+    READER_OPTIONS = WRITER_OPTIONS = {}
 
 
-def consume(topic: str, channel: str, lookupd: str) -> dict[str, nsq.Message]:
+def consume(topic: str, channel: str, source: str) -> dict[str, nsq.Message]:
     """Returns the unfinished messages by token."""
     in_flight: dict[str, nsq.Message] = {}
     tokens = map(str, itertools.count(1))
@@ -27,11 +31,8 @@ def consume(topic: str, channel: str, lookupd: str) -> dict[str, nsq.Message]:
         topic=topic,
         channel=channel,
         message_handler=handle,
-        lookupd_http_addresses=[lookupd],
-        lookupd_poll_interval=1,
-        heartbeat_interval=HEARTBEAT_S,
-        max_in_flight=200,
-        max_tries=0,
+        **{'nsqd_tcp_addresses' if '--nsqd' in FLAGS else 'lookupd_http_addresses': [source]},
+        **READER_OPTIONS,
     )
     return in_flight
 
@@ -43,9 +44,9 @@ def report(token: str, _connection: object, response: object) -> None:
         print('failed', token, repr(response), flush=True)
 
 
-async def main(topic: str, channel: str, lookupd: str) -> None:
+async def main(topic: str, channel: str, source: str) -> None:
     logging.basicConfig(format='%(asctime)s %(message)s')
-    in_flight = consume(topic, channel, lookupd)
+    in_flight = consume(topic, channel, source)
     # One writer per nsqd, because a writer with several picks one at random.
     writers: dict[str, nsq.Writer] = {}
     lines = asyncio.StreamReader()
@@ -57,10 +58,13 @@ async def main(topic: str, channel: str, lookupd: str) -> None:
         if command == 'finish':
             in_flight.pop(token).finish()
             continue
+        if command == 'fail':
+            in_flight.pop(token).requeue()
+            continue
         address, body = rest
         if address not in writers:
-            writers[address] = nsq.Writer([address], reconnect_interval=1, heartbeat_interval=HEARTBEAT_S)
+            writers[address] = nsq.Writer([address], **WRITER_OPTIONS)
         writers[address].pub(topic, body.encode(), callback=functools.partial(report, token))
 
 
-asyncio.run(main(*sys.argv[1:]))
+asyncio.run(main(*sys.argv[1:4]))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,8 +15,15 @@ import (
 	"github.com/nsqio/go-nsq"
 )
 
+func hasFlag(name string) bool {
+	return slices.Contains(os.Args[4:], name)
+}
+
 func newConfig() *nsq.Config {
 	config := nsq.NewConfig()
+	if hasFlag("--defaults") {
+		return config
+	}
 	config.HeartbeatInterval = 10 * time.Second
 	config.ReadTimeout = 20 * time.Second
 	config.LookupdPollInterval = time.Second
@@ -31,7 +39,7 @@ func must(err error) {
 }
 
 // consume returns the unfinished messages by token.
-func consume(topic, channel, lookupd string) *sync.Map {
+func consume(topic, channel, source string) *sync.Map {
 	var inFlight sync.Map
 	var count atomic.Int64
 	consumer, err := nsq.NewConsumer(topic, channel, newConfig())
@@ -44,7 +52,11 @@ func consume(topic, channel, lookupd string) *sync.Map {
 		fmt.Printf("message %s %s %s %s\n", token, message.NSQDAddress, message.ID[:], message.Body)
 		return nil
 	}))
-	must(consumer.ConnectToNSQLookupd(lookupd))
+	if hasFlag("--nsqd") {
+		must(consumer.ConnectToNSQD(source))
+	} else {
+		must(consumer.ConnectToNSQLookupd(source))
+	}
 	return &inFlight
 }
 
@@ -57,8 +69,8 @@ func publish(producer *nsq.Producer, topic, token, body string) {
 }
 
 func main() {
-	topic, channel, lookupd := os.Args[1], os.Args[2], os.Args[3]
-	inFlight := consume(topic, channel, lookupd)
+	topic, channel, source := os.Args[1], os.Args[2], os.Args[3]
+	inFlight := consume(topic, channel, source)
 	producers := map[string]*nsq.Producer{}
 	fmt.Println("ready")
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
@@ -66,6 +78,11 @@ func main() {
 		if words[0] == "finish" {
 			message, _ := inFlight.LoadAndDelete(words[1])
 			go message.(*nsq.Message).Finish()
+			continue
+		}
+		if words[0] == "fail" {
+			message, _ := inFlight.LoadAndDelete(words[1])
+			go message.(*nsq.Message).Requeue(-1)
 			continue
 		}
 		token, address, body := words[1], words[2], words[3]

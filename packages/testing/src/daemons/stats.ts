@@ -1,6 +1,7 @@
 // The fields of nsqd's `/stats?format=json` that tests read.
 
 export interface ClientStats {
+  readonly ready_count: number
   readonly user_agent: string
   readonly tls: boolean
   readonly deflate: boolean
