@@ -1,16 +1,18 @@
 import { Pattern, PatternBudget } from '@tsq/daemon'
 
-/** What a command or a route needs. `manage` is for whatever changes a topic or its schedules. */
-export type Permission = 'subscribe' | 'publish' | 'manage'
+/** What a command or a route needs. `declare` is for settings and schedules, and the last two for pausing and discarding. */
+export type Permission = 'subscribe' | 'publish' | 'declare' | 'manage' | 'manage_channel'
 /** What an HTTP route can require. */
 export type RoutePermission = Permission | 'operate'
 
 /** What each word of an authorization permits. `publish` is NSQ's, and has always included managing over HTTP. */
 const PERMITTED = new Map<unknown, readonly Permission[]>([
-  ['subscribe', ['subscribe']],
+  ['subscribe_only', ['subscribe']],
+  ['subscribe', ['subscribe', 'manage_channel']],
   ['publish_only', ['publish']],
-  ['manage', ['publish', 'manage']],
-  ['publish', ['publish', 'manage']],
+  ['declare', ['publish', 'declare']],
+  ['manage', ['publish', 'declare', 'manage']],
+  ['publish', ['publish', 'declare', 'manage']],
 ])
 
 interface Authorization {

@@ -125,7 +125,7 @@ function checkPermission(grant: Grant, { query }: HttpRequest, needed?: RoutePer
   const topic = query.get('topic')
   // The handler refuses a request without a topic.
   if (needed === undefined || topic === undefined) return
-  const channel = needed === 'subscribe' ? (query.get('channel') ?? '') : ''
+  const channel = isOnChannel(needed) ? (query.get('channel') ?? '') : ''
   if (grant.allows(needed, topic, channel)) return
   throw new HttpError(
     403,
@@ -133,6 +133,10 @@ function checkPermission(grant: Grant, { query }: HttpRequest, needed?: RoutePer
     {},
     adviceFor(grant, needed, topic, query.get('channel') ?? ''),
   )
+}
+
+function isOnChannel(needed: RoutePermission): boolean {
+  return needed === 'subscribe' || needed === 'manage_channel'
 }
 
 function adviceFor(
@@ -145,9 +149,12 @@ function adviceFor(
   const isSubscriber = channel !== '' && grant.allows('subscribe', topic, channel)
   if (needed === 'manage' && (isSubscriber || grant.allows('publish', topic, '')))
     return 'this needs the permission "manage"'
+  if (needed === 'declare' && (isSubscriber || grant.allows('publish', topic, '')))
+    return 'this needs the permission "manage" or "declare"'
+  if (needed === 'manage_channel' && isSubscriber) return 'this needs the permission "subscribe"'
   if (needed === 'publish' && isSubscriber)
     return 'this needs the permission "publish_only" or "manage"'
-  if (needed !== 'subscribe' || channel !== '') return undefined
+  if (!isOnChannel(needed) || channel !== '') return undefined
   return 'name a channel, or have the permission "subscribe" for all channels'
 }
 

@@ -73,10 +73,13 @@ function completed(entry: unknown): object {
     throw new Error(`topic "${topic}" needs permissions, such as ["publish_only"] or ["subscribe"]`)
   if (permissions.includes('operate'))
     throw new Error('operate does not depend on a topic; write operate = true beside the name')
-  const channels = given ?? (permissions.includes('subscribe') ? undefined : ['.*'])
+  const consumes = permissions.includes('subscribe') || permissions.includes('subscribe_only')
+  const channels = given ?? (consumes ? undefined : ['.*'])
   if (!isTextList(channels) || channels.includes('*'))
     throw new Error(`topic "${topic}" needs channels, as regular expressions; [".*"] matches all`)
-  const onTopic = permissions.find((word) => ['publish', 'publish_only', 'manage'].includes(word))
+  const onTopic = permissions.find((word) =>
+    ['publish', 'publish_only', 'declare', 'manage'].includes(word),
+  )
   if (onTopic !== undefined && !channels.some((one) => new Pattern(one).matches(''))) {
     throw new Error(
       `topic "${topic}" limits channels, which rules out ${onTopic}; give ${onTopic} an authorization of its own`,

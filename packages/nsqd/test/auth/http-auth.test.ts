@@ -234,6 +234,30 @@ void test('publish_only cannot discard, and publish does so with a warning', asy
   )
 })
 
+void test('declare and subscribe_only set up a topic, but cannot delete or empty anything', async (t) => {
+  const server = await startAuthServer(t)
+  const permissions = ['declare', 'subscribe_only']
+  server.onQuery = (response) =>
+    response.end(allowAll({ authorizations: [{ topic: 't', channels: ['.*'], permissions }] }))
+  const nsqd = await runNsqd(t, { authHttpAddresses: [server.address], httpAuth: true })
+  const allowed = [
+    'POST /topic/create',
+    'POST /channel/create',
+    'POST /pub',
+    'PUT /topic/settings',
+    'PUT /schedule',
+    'GET /dead/list',
+    'POST /dead/return',
+  ]
+  const refused = ['delete', 'empty', 'pause']
+    .flatMap((verb) => [`POST /topic/${verb}`, `POST /channel/${verb}`])
+    .concat('POST /channel/seek', 'POST /dead/drop')
+  for (const line of [...allowed, ...refused]) {
+    const { status } = await call(nsqd, `${line}?topic=t&channel=c`, bearer('app'))
+    assert.equal(status === 403, refused.includes(line), line)
+  }
+})
+
 void test('many valid secrets from one address are all accepted together', async (t) => {
   const server = await startAuthServer(t)
   const held: (() => void)[] = []

@@ -5,7 +5,7 @@ import { ScheduleError } from '../../schedules/error.ts'
 import type { Schedules, Selector } from '../../schedules/schedules.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import type { ScheduleView } from '../../schedules/view.ts'
-import { mayManage } from '../middleware/require-auth.ts'
+import { mayDeclare } from '../middleware/require-auth.ts'
 import { paramsOf } from '../params.ts'
 import { missingArg } from '../spec/parameter.ts'
 
@@ -91,7 +91,7 @@ export function scheduleRoutes(host: ScheduleHost): Route[] {
       }
       if (!httpAuth) return schedules.set({ name }, { ...given, topic })
       const before = (await schedules.list(name))[0]?.().topic
-      const replaceable = before !== undefined && mayManage(request, before) ? before : topic
+      const replaceable = before !== undefined && mayDeclare(request, before) ? before : topic
       return schedules.set({ name, topic: replaceable }, { ...given, topic })
     }),
     action('pause', (schedules, selector) => schedules.setPaused(selector, true)),

@@ -7,7 +7,7 @@ import { endpointOf } from '../spec/endpoints.ts'
 
 const MAX_WARNINGS = 100
 
-/** Of the permitted requests to routes that need `manage`. Publishes are left out, since an entry costs time. */
+/** Of the permitted requests to routes that need `manage` or `declare`. Publishes are left out, since an entry costs time. */
 const grants = new WeakMap<HttpRequest['raw'], Grant>()
 
 /** The routes with `--http-auth`: all but the health checks require a secret, which is checked before a body is read. */
@@ -28,7 +28,7 @@ export function requireAuth(routes: readonly Route[], auth: HttpAuth, logger?: L
   return routes.map((route) => {
     const { permission, discards } = endpointOf(route)
     if (permission === 'none') return route
-    if (permission !== 'manage')
+    if (permission !== 'manage' && permission !== 'declare')
       return { ...route, guard: (request) => auth.check(request, permission) }
     return {
       ...route,
@@ -41,7 +41,7 @@ export function requireAuth(routes: readonly Route[], auth: HttpAuth, logger?: L
   })
 }
 
-/** Whether the sender of a request that needs `manage` has that for another topic too. */
-export function mayManage(request: HttpRequest, topic: string): boolean {
-  return grants.get(request.raw)?.allows('manage', topic, '') === true
+/** Whether the sender of a request that needs `declare` has that for another topic too. */
+export function mayDeclare(request: HttpRequest, topic: string): boolean {
+  return grants.get(request.raw)?.allows('declare', topic, '') === true
 }

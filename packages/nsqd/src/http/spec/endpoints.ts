@@ -87,7 +87,7 @@ const pausing = {
   refuses: 'dry_run',
 } as const
 const onChannel = {
-  permission: 'subscribe',
+  permission: 'manage_channel',
   required: topicAndChannel,
   optional: inCluster,
   refuses: 'selectors',
@@ -122,7 +122,7 @@ const settling = {
   errors: { ...NO_CHANNEL, 503: 'NOT_SAVED NOT_REPLICATED EXITING' },
 } as const
 const onSchedule = {
-  permission: 'manage',
+  permission: 'declare',
   required: { name: schedule },
   optional: {
     topic: described(topic, "The schedule's topic. Required with `--http-auth`."),
@@ -273,6 +273,7 @@ const TABLE = {
       summary: 'Change the settings of a topic or channel',
       notes: 'Without `channel`, creates the topic if necessary.',
       ...onTopic,
+      permission: 'declare',
       optional: {
         channel,
         max_pause: maxPause,
@@ -295,6 +296,7 @@ const TABLE = {
       notes:
         'An existing channel is not moved, and the response is then empty. Unless the topic is partitioned, `from` creates the channel on this node only, whatever `cluster` says.',
       ...positioning,
+      permission: 'subscribe',
       optional: {
         from: position,
         except: { ...except, onlyWith: 'from' },
@@ -339,6 +341,7 @@ const TABLE = {
     'POST /dead/return': {
       summary: 'Return dead letters to their channel',
       ...settling,
+      permission: 'subscribe',
       notes:
         'A channel that drops messages at `max_depth` takes only those that fit. A dry run counts all that match.',
       returns: ['Returned'],
@@ -359,7 +362,7 @@ const TABLE = {
       summary: 'Create or replace a schedule',
       notes:
         'The same definition again changes nothing. Without replication the schedule lives on this node. With `--http-auth` a change of its topic needs the permission for both.',
-      permission: 'manage',
+      permission: 'declare',
       required: { name: schedule, topic },
       refuses: 'all',
       body: 'ScheduleDefinition',

@@ -6,6 +6,14 @@ import { type Schema, SCHEMAS } from './schemas.ts'
 
 export { openApiDocument } from './openapi.ts'
 
+/** The weakest word of an authorization that grants each. */
+const PERMISSION_WORDS: Readonly<Record<string, string>> = {
+  none: 'no secret needed',
+  publish: 'publish_only',
+  subscribe: 'subscribe_only',
+  manage_channel: 'subscribe',
+}
+
 const MAX_CHOICES_SHOWN = 5
 
 const INTRODUCTION = `# nsqd HTTP API
@@ -67,7 +75,7 @@ function describe(endpoint: Endpoint): string[] {
     body && `- Body: ${link(body)}`,
     `- Response: ${returns?.map(link).join(' or ') ?? 'empty'}${extra}`,
     codes && `- Errors${endpoint.plain === true ? ' (plain text)' : ''}: ${codes}`,
-    permission && `- Permission: ${permission === 'none' ? 'no secret needed' : permission}`,
+    permission && `- Permission: ${PERMISSION_WORDS[permission] ?? permission}`,
   ]
   return [
     `${summary}. ${notes}`,
