@@ -41,6 +41,8 @@ export interface TopicReplica {
   readonly endAtStart: number
   /** Why publishes are refused now; undefined while they are not. */
   readonly refusal: string | undefined
+  /** The same for dead letters and their return, which may use reserved space. */
+  readonly deadLetterRefusal: string | undefined
   /** Why one of the messages `from`…`to` (exclusive) failed, or undefined. All must be below `ackedSequence`. */
   failureOf(from: number, to: number): PublishFailure | undefined
   /** Submits what the log has just written, each run as one batch. */

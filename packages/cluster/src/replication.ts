@@ -12,7 +12,7 @@ import { withTimeout } from '@tsq/daemon'
 
 import { Coordinator } from './partitions/coordinator.ts'
 import type { Network } from './partitions/direct/network.ts'
-import type { Cluster } from './replication/transport.ts'
+import type { Cluster, LocalDisks } from './replication/transport.ts'
 import type { AdoptedStream } from './replication/adoption/adopted-stream.ts'
 import { Adoptions } from './replication/adoption/adoptions.ts'
 import { ReplicationMetrics } from './replication/metrics.ts'
@@ -25,6 +25,7 @@ import type { ClusterView, StreamState, ReplicationView } from './replication/st
 export interface ReplicationContext {
   readonly node: Node
   readonly files: LogFiles
+  readonly disks?: LocalDisks
   readonly logger: Logger
   /** Undefined without direct forwarding. */
   readonly network?: Network | undefined
@@ -96,7 +97,7 @@ export class Replication implements ReplicationView {
     const { signal } = this.#stopping
     const cluster = await this.#context.connect(signal, (reason) => this.#own.failedToOpen(reason))
     this.#cluster = cluster
-    cluster.enableReserve?.(broker.clock)
+    cluster.enableReserve?.(broker.clock, this.#context.node.nodeId, this.#disksWith(broker))
     cluster.health?.start(broker.clock)
     const { quorumTimeoutMs, syncTimeoutMs, adoptAfterMs } = this.#settings
     const context: StreamContext = {
@@ -142,6 +143,19 @@ export class Replication implements ReplicationView {
     this.#adoptions = new Adoptions(this.#own, broker, context, options, signal)
     this.#running = this.#adoptions.run()
     if (coordinator !== undefined) this.#onOpen?.(coordinator)
+  }
+
+  /** The broker's own logs must leave space to NATS too. */
+  #disksWith(broker: Broker): LocalDisks | undefined {
+    const { disks } = this.#context
+    if (disks === undefined) return undefined
+    return {
+      volumeOf: (folder) => disks.volumeOf(folder),
+      leaveFree: (bytes) => {
+        disks.leaveFree(bytes)
+        broker.reserve.leaveFree(bytes)
+      },
+    }
   }
 
   /** Calls back once the replicated topics have been opened, or at once. */

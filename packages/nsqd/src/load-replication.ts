@@ -5,7 +5,7 @@ import type { Logger } from '@tsq/daemon'
 
 import type { NsqdOptions } from './options/options.ts'
 import { DiskSpace } from './stats/disk-space.ts'
-import { NodeFiles } from './system/node-files.ts'
+import { ReplicaFiles } from './system/replica-files.ts'
 import { VERSION_TEXT } from './version.ts'
 
 const RESERVED_SHARE = 0.1
@@ -35,13 +35,18 @@ export async function replicationFor(
   ])
   const { dataPath, nodeId } = options
   const disk = new DiskSpace(dataPath)
+  const files = new ReplicaFiles(dataPath)
   const identity = (): ReturnType<typeof identityOf> => identityOf(addresses())
   return new Started(options, {
     node: { nodeId, dataPath, identity },
-    files: new NodeFiles(),
+    files,
+    disks: files,
     logger,
     network: options.directForwarding ? new TlsNetwork() : undefined,
-    freeBytes: () => roomForAdoptions(disk),
+    freeBytes: () => {
+      const bytes = roomForAdoptions(disk)
+      return bytes === undefined ? undefined : bytes - files.natsReserveBytes / 2
+    },
     connect: (signal, onFailure) =>
       connectNats({
         ...natsOptionsOf(options),

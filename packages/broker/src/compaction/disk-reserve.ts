@@ -41,6 +41,8 @@ export class DiskReserve {
   /** As last measured, less what has been admitted. */
   #freeBytes = Infinity
   #bytesUntilMeasured = 0
+  /** The part of the reserve that is for another program. */
+  #sharedBytes = 0
   /** The largest write refused since the last poll. */
   #refusedBytes = 0
   #cancelPoll: (() => void) | undefined
@@ -94,6 +96,17 @@ export class DiskReserve {
     if (this.failure === undefined && !this.#hasRoom(0, FOR_PUBLISH, true)) this.#fail()
   }
 
+  /** Enlarges the reserve by the space that another program on the volume needs, and notices what that has written. */
+  leaveFree(bytes: number): void {
+    this.#sharedBytes = bytes
+    if (this.#isClosed) return
+    try {
+      this.check()
+    } catch (error) {
+      this.#logger.error(`DISK: failed to free space - ${(error as Error).message}`)
+    }
+  }
+
   close(): void {
     this.#isClosed = true
     this.#cancelPoll?.()
@@ -136,12 +149,15 @@ export class DiskReserve {
       this.#bytesUntilMeasured = MAX_MARGIN_BYTES
       return
     }
+    // The other program may not have root's blocks.
+    if (this.#sharedBytes > 0) this.#freeBytes = space.freeBytes
     const capacity = this.#freeBytes + this.#logBytes
     this.bytes = Math.floor(
       diskReserve > 0
         ? Math.min(diskReserve, space.totalBytes / 2)
         : Math.min(capacity * DEFAULT_SHARE, MAX_DEFAULT_BYTES),
     )
+    this.bytes += this.#sharedBytes
     this.#bytesUntilMeasured = this.#marginBytes
     const ballast = (this.#compactor.ballast ??= new Ballast(
       this.#context.openFiles.files,

@@ -206,7 +206,7 @@ export class Intake {
   publishDeadLetter(letter: Buffer): void {
     this.#takeSpace(1, letter.length, false, FOR_DEAD_LETTERS)
     this.#topic.ensureChannel(KEPT)
-    this.#open(0, this.#host.ownRefusal)
+    this.#open(0, this.#host.ownRefusal, true)
     this.#topic.log.forceWrite()
     this.#appendWithHeaders(letter, 0, letter.length, 0)
   }
@@ -221,7 +221,7 @@ export class Intake {
    * @throws {PublishFailure}
    */
   publishFor(channel: ChannelName, message: Buffer, hasHeaders: boolean, isOwn = false): number {
-    this.#open(isOwn ? 0 : 1, isOwn ? this.#host.ownRefusal : this.#host.refusal)
+    this.#open(isOwn ? 0 : 1, isOwn ? this.#host.ownRefusal : this.#host.refusal, isOwn)
     this.#takeSpace(1, message.length, false, isOwn ? FOR_RETURN : FOR_PUBLISH)
     if (isOwn) this.#topic.log.forceWrite()
     const dueMs = singleChannelMarkerOf(channel)
@@ -309,9 +309,10 @@ export class Intake {
   }
 
   /** Checks that publishes are accepted, and schedules the commit. @param count of messages subject to `max_depth`. */
-  #open(count: number, hostRefusal: string | undefined): void {
+  #open(count: number, hostRefusal: string | undefined, isDeadLetter = false): void {
     if (this.#topic.isExiting) throw new PublishFailure('exiting')
-    const refusal = hostRefusal ?? this.#topic.replica?.refusal
+    const { replica } = this.#topic
+    const refusal = hostRefusal ?? (isDeadLetter ? replica?.deadLetterRefusal : replica?.refusal)
     if (refusal !== undefined) throw new PublishFailure(refusal)
     this.#host.clock.stamp(this.#stamp)
     if (this.isDirty && (count === 0 || !this.#isUnchecked)) return

@@ -8,6 +8,7 @@ export const replicator: Replicator = {
   replicaOf: () => ({
     ackedSequence: Infinity,
     endAtStart: Infinity,
+    deadLetterRefusal: undefined,
     refusal: undefined,
     failureOf: () => undefined,
     takeBatches: () => undefined,

@@ -3,6 +3,7 @@
 import type { Clock } from '@tsq/broker'
 import type { NatsSnapshot } from '@tsq/clusterinfo/stats'
 
+import type { Volume } from './nats/space/server-space.ts'
 import type { ReplicaStreams } from './stream/replica-streams.ts'
 
 /** A connection to the servers that keep the streams. */
@@ -16,10 +17,18 @@ export interface Cluster {
   /** NATS's reason for the last failed request; empty if the last request succeeded. */
   readonly error: string
   /** Turns on `ReplicaStreams.reserveStorage` and `ReplicaStreams.fullBecause`, until `close`. */
-  enableReserve?(clock: Clock): void
+  enableReserve?(clock: Clock, nodeId: number, disks?: LocalDisks): void
   /** Checks the servers from `start` until `close`. */
   readonly health?: { readonly snapshot: NatsSnapshot; start(clock: Clock): void }
   close(): Promise<void>
+}
+
+/** This machine's disks, which a NATS server may use too. */
+export interface LocalDisks {
+  /** Undefined if this machine has no such folder. */
+  volumeOf(folder: string): Volume | undefined
+  /** Sets how much of the data path's volume is reserved for NATS. */
+  leaveFree(bytes: number): void
 }
 
 export interface ClusterTransport {

@@ -61,6 +61,7 @@ export class ReplicatedBroker implements Replicator {
     return {
       ackedSequence: Infinity,
       endAtStart: Infinity,
+      deadLetterRefusal: undefined,
       refusal: undefined,
       failureOf: () => undefined,
       takeBatches: (runs, count) => {

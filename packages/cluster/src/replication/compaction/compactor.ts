@@ -21,7 +21,7 @@ export interface CompactorParts {
    * and an owner that continues the log would reuse message ids.
    */
   readonly rewritesAll?: boolean
-  readonly replicaStreams: Pick<ReplicaStreams, 'purge' | 'fullBecause'>
+  readonly replicaStreams: Pick<ReplicaStreams, 'purge' | 'fullBecause' | 'space'>
   readonly streamIndex: StreamIndex
   readonly source: ReplicationSource
   readonly outgoing: EntrySink
@@ -64,7 +64,10 @@ export class Compactor {
   }
 
   get #isFull(): boolean {
-    return this.#parts.replicaStreams.fullBecause?.(this.#parts.streamName) !== undefined
+    const { replicaStreams, streamName } = this.#parts
+    // On a shared disk, nsqd reaches its own reserve before NATS counts as full.
+    if (replicaStreams.space?.isLow === true) return true
+    return replicaStreams.fullBecause?.(streamName) !== undefined
   }
 
   get #limits(): Limits {

@@ -17,6 +17,7 @@ import { codeOf, ERROR, type NatsRequests, parseResponse, reasonOf } from './api
 import { Names } from './names.ts'
 import { ReplicaHealth } from './health/replicas.ts'
 import { type Reserve, StorageFull } from './reserve.ts'
+import type { SpaceWatch } from './space/space-watch.ts'
 import { StreamLimit } from './stream-limit.ts'
 import { listStreams, rangeOf } from './stream-list.ts'
 import { StreamRecords } from './stream-records.ts'
@@ -32,6 +33,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   /** Why the last append failed; empty if it succeeded or only lost a sequence conflict. */
   error = ''
   reserve: Reserve | undefined
+  space: SpaceWatch | undefined
   /** When an append to any stream last succeeded. */
   #taken = { ms: -Infinity }
 
@@ -71,8 +73,9 @@ export class JetStreamReplicas implements ReplicaStreams {
     return this.#nats.presence
   }
 
-  fullBecause(streamName: string): string | undefined {
-    return this.reserve?.refusal ?? this.#limits.get(streamName)?.refusal
+  fullBecause(streamName: string, isDeadLetter = false): string | undefined {
+    const noSpace = isDeadLetter ? this.space?.deadLetterRefusal : this.space?.refusal
+    return this.reserve?.refusal ?? noSpace ?? this.#limits.get(streamName)?.refusal
   }
 
   reserveStorage(streamName: string): void {
@@ -233,6 +236,7 @@ export class JetStreamReplicas implements ReplicaStreams {
       number = (response as { readonly seq: number }).seq
       this.#taken.ms = this.#now()
       this.#limits.get(streamName)?.appended(record.length)
+      this.space?.appended(record.length)
     } catch (error) {
       const code = codeOf(error)
       if (code !== ERROR.wrongLastSequence && code !== ERROR.wrongLastSequenceSoon) {

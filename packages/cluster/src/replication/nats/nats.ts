@@ -15,7 +15,7 @@ import {
 } from '@nats-io/transport-node'
 import { withTrust } from '@tsq/protocol/tls'
 
-import type { ClusterTransport } from '../transport.ts'
+import type { ClusterTransport, LocalDisks } from '../transport.ts'
 import { type DirectQuery, type NatsResponse, type NatsRequests, reasonOf } from './api.ts'
 import { NatsBus } from './bus.ts'
 import { CatalogBucket } from './catalog-bucket.ts'
@@ -38,6 +38,7 @@ import { StreamPadding } from './padding.ts'
 import { NatsPresence } from './presence.ts'
 import { Reserve } from './reserve.ts'
 import { watchSilence } from './silence.ts'
+import { SpaceWatch } from './space/space-watch.ts'
 
 /** The library passes these options to Node's `tls.connect`. */
 type NatsTls = NonNullable<NodeConnectionOptions['tls']>
@@ -55,7 +56,7 @@ const PING_MS = 3_000
 const MAX_UNANSWERED_PINGS = 2
 const UNKNOWN_SYNCING =
   'OK means that two of three NATS servers have a message, and that it is lost if both lose power at once. ' +
-  'If they have sync_interval: always it is not; name them in --replicate-monitor to make sure'
+  'If they have sync_interval: always it is not; name them in --replicate-monitor to make sure, and to keep their disks from filling'
 /** Listing streams takes 4 s while one of them has no leader. */
 const REQUEST_MS = 6_000
 
@@ -212,10 +213,23 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     return this.#streams!
   }
 
-  enableReserve(clock: Clock): void {
+  enableReserve(clock: Clock, nodeId: number, disks?: LocalDisks): void {
     const padding = new StreamPadding(this, this.maxRecordBytes, Boolean(this.#options.maxBytes))
     this.replicaStreams.reserve = new Reserve(padding, clock, this.#logger)
     this.transport.shards.reserve = this.replicaStreams.reserve
+    const space = new SpaceWatch({
+      node: String(nodeId),
+      bus: this.transport.bus,
+      clock,
+      logger: this.#logger,
+      disks,
+      monitored: () => this.#checks.monitored,
+      refresh: (onRead) => this.#checks.refresh(onRead),
+      unavailableServers: () => this.replicaStreams.health.unavailableServers,
+    })
+    this.replicaStreams.space = space
+    this.transport.shards.space = space
+    space.start()
   }
 
   async request(
@@ -295,6 +309,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
   /** Disconnects and stops reconnecting. */
   async close(): Promise<void> {
     this.replicaStreams.reserve?.stop()
+    this.replicaStreams.space?.stop()
     this.health.stop()
     this.#closing.abort()
     await this.#connection?.close()

@@ -75,7 +75,9 @@ export interface RecordStream {
 export interface ReplicaStreams {
   readonly presence: Presence
   /** Defined while NATS has no room for messages. Other records may still fit. */
-  fullBecause?(streamName: string): string | undefined
+  fullBecause?(streamName: string, isDeadLetter?: boolean): string | undefined
+  /** Of the fullest server, as far as it is known. */
+  readonly space?: { readonly freeBytes: number; readonly isLow: boolean } | undefined
   /** NATS's reason for rejecting the last record; empty if it was accepted. */
   readonly error?: string
   /** As of the last `list`; undefined if that did not show the stream. */

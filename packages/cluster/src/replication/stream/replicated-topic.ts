@@ -50,6 +50,10 @@ export class ReplicatedTopic implements TopicReplica, Acknowledged {
     return this.#writer.refusal
   }
 
+  get deadLetterRefusal(): string | undefined {
+    return this.#writer.refusalFor(true)
+  }
+
   failureOf(from: number, to: number): PublishFailure | undefined {
     return this.#failed.countIn(from, to) > 0 ? this.#failure : undefined
   }

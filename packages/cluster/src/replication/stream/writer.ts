@@ -23,6 +23,8 @@ const SHARD_HEARTBEAT_MS = 1_000
 const WARN_AFTER_MS = 5_000
 /** With more waiting than this, publishes are refused. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024
+/** The same as a share of the free space of NATS, for which other streams have records waiting too. */
+const MAX_WAITING_SHARE = 1 / 4
 /** The size of the pool of reusable drafts. */
 const MAX_FREE_DRAFTS = 4
 
@@ -70,7 +72,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
   lastConfirmedMs = -Infinity
   readonly #heartbeatMs: number
   readonly #clock: Clock
-  readonly #replicaStreams: Pick<ReplicaStreams, 'fullBecause' | 'error'> | undefined
+  readonly #replicaStreams: Pick<ReplicaStreams, 'fullBecause' | 'error' | 'space'> | undefined
   readonly #name: string
   readonly #groupCommit: GroupCommit
   readonly #turn: Turn
@@ -109,7 +111,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
     context: {
       clock: Clock
       turn: Turn
-      replicaStreams?: Pick<ReplicaStreams, 'fullBecause' | 'error'>
+      replicaStreams?: Pick<ReplicaStreams, 'fullBecause' | 'error' | 'space'>
       role?: 'shard'
       recordBytes: number
       /** Longer entries are split into fragments of this size. */
@@ -175,8 +177,15 @@ export class StreamWriter implements EntrySink, Dispatchable {
 
   /** Why publishes are refused now. */
   get refusal(): string | undefined {
-    const reason = this.#replicaStreams?.fullBecause?.(this.#name) ?? this.#noQuorum
+    return this.refusalFor(false)
+  }
+
+  refusalFor(isDeadLetter: boolean): string | undefined {
+    const reason = this.#replicaStreams?.fullBecause?.(this.#name, isDeadLetter) ?? this.#noQuorum
     if (reason !== undefined) return reason
+    const freeBytes = this.#replicaStreams?.space?.freeBytes ?? Infinity
+    if (this.waitingBytes > freeBytes * MAX_WAITING_SHARE)
+      return 'NATS storage is full (the waiting publishes would use too much of what is left)'
     return this.waitingBytes > MAX_WAITING_BYTES
       ? 'too many bytes are waiting for the quorum of NATS servers'
       : undefined

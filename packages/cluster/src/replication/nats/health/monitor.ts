@@ -9,6 +9,8 @@ export interface Monitored {
   /** Its `max_file_store`. By default NATS derives that from the free disk space at its start. */
   readonly limitBytes: number | undefined
   readonly usedBytes: number | undefined
+  /** `<store_dir>/jetstream`, on its own machine. */
+  readonly storeFolder?: string | undefined
   /** When the first of its certificates for clients and routes expires, in Unix milliseconds. */
   readonly certificateEndMs: number | undefined
 }
@@ -22,7 +24,11 @@ interface Varz extends Listener {
   readonly version?: string
   readonly cluster?: Listener
   readonly jetstream?: {
-    readonly config?: { readonly sync_always?: boolean; readonly max_storage?: number }
+    readonly config?: {
+      readonly sync_always?: boolean
+      readonly max_storage?: number
+      readonly store_dir?: string
+    }
     readonly stats?: { readonly storage?: number }
   }
 }
@@ -53,6 +59,7 @@ export async function readMonitor(
     isSynced: config.sync_always === true,
     limitBytes: config.max_storage,
     usedBytes: stats?.storage,
+    storeFolder: config.store_dir,
     certificateEndMs: ends.length === 0 ? undefined : Math.min(...ends),
   }
 }

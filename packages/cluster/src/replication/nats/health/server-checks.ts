@@ -29,6 +29,7 @@ export class ServerChecks {
   readonly #greetings = new Map<NatsAddress, Dated<Greeting>>()
   readonly #monitored = new Map<URL, Dated<Monitored>>()
   readonly #errors = new Map<URL, string>()
+  readonly #refreshing = new Set<URL>()
   #logged = new Set<string>()
 
   constructor(context: ServerChecksContext) {
@@ -69,6 +70,23 @@ export class ServerChecks {
       ...addresses.map((address) => this.#greet(address)),
       ...monitors.map((url) => this.#monitor(url)),
     ])
+  }
+
+  /** The servers whose monitoring ports responded last time. */
+  get monitored(): Monitored[] {
+    return [...this.#monitored.values()]
+  }
+
+  /** Reads those ports again before the next poll. None waits for another. */
+  refresh(onRead: () => void): void {
+    for (const url of this.#monitored.keys()) {
+      if (this.#refreshing.has(url)) continue
+      this.#refreshing.add(url)
+      void this.#monitor(url).finally(() => {
+        this.#refreshing.delete(url)
+        onRead()
+      })
+    }
   }
 
   /** Call for a server that was unavailable, since it may return with another version. */

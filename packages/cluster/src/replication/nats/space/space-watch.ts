@@ -1,0 +1,163 @@
+// Every node writes to every NATS server, but only the node beside a server can measure its disk. So the nodes report what they
+// measure, and all refuse publishes while a server is down to its reserve. See docs/dev/adr/0043-nats-space-and-slow-links.md.
+
+import type { Clock, Logger } from '@tsq/broker'
+import { formatSize } from '@tsq/protocol'
+
+import * as json from '../../../json-codec.ts'
+import type { Bus, LocalDisks } from '../../transport.ts'
+import {
+  roomOf,
+  type ServerSpace,
+  type ServerUsage,
+  spaceOnDisk,
+  spacesToProtect,
+  spaceUnderLimit,
+} from './server-space.ts'
+
+const SPACE_SUBJECT = 'space'
+/** Asks for new measurements. At full speed, a disk can fill between two polls. */
+const MEASURE_SUBJECT = 'measure'
+const POLL_MS = 1_000
+/** A report outlasts a restart of the node that sent it. */
+const REPORT_POLLS = 120
+/** A node asks for measurements once it has written this share of the room. */
+const MEASURE_SHARE = 1 / 32
+const MIN_MEASURE_BYTES = 256 * 1024
+/** Publishes resume once this share of the reserve is free in addition to it. */
+const RESUME_SHARE = 1 / 8
+const EMPTY = Buffer.alloc(0)
+
+const SPACES = json.array(
+  json.object<ServerSpace>({
+    server: ['server', json.string],
+    isDisk: ['isDisk', json.boolean],
+    freeBytes: ['freeBytes', json.number],
+    reserveBytes: ['reserveBytes', json.number],
+    usedBytes: ['usedBytes', json.number],
+  }),
+)
+
+interface Report {
+  readonly node: string
+  readonly spaces: readonly ServerSpace[]
+}
+
+const REPORT = json.object<Report>({ node: ['node', json.string], spaces: ['spaces', SPACES] })
+
+export interface SpaceWatchContext {
+  /** Identifies this node, also after a restart. */
+  readonly node: string
+  readonly bus: Pick<Bus, 'publish' | 'subscribe'>
+  readonly clock: Pick<Clock, 'after'>
+  readonly logger: Logger
+  readonly disks: LocalDisks | undefined
+  /** The servers in `--replicate-monitor`, as last read. */
+  monitored(): readonly ServerUsage[]
+  /** Reads them again, and calls back after each. */
+  refresh(onRead: () => void): void
+  unavailableServers(): ReadonlySet<string>
+}
+
+export class SpaceWatch {
+  /** Why publishes are refused; undefined while every server has room. */
+  refusal: string | undefined
+  /** The same for dead letters, which may use half of the reserve. */
+  deadLetterRefusal: string | undefined
+  /** Whether a server has less than twice its reserve. */
+  isLow = false
+  /** The least free space of any server, including its reserve. */
+  freeBytes = Infinity
+  readonly #context: SpaceWatchContext
+  readonly #reports = new Map<string, { readonly space: ServerSpace; polls: number }>()
+  #roomBytes = Infinity
+  #writtenBytes = 0
+  /** Undefined while it is stopped. */
+  #cancel: (() => void) | undefined
+
+  constructor(context: SpaceWatchContext) {
+    this.#context = context
+  }
+
+  start(): void {
+    const { bus } = this.#context
+    bus.subscribe(SPACE_SUBJECT, (body) => {
+      const report = json.tryParse(REPORT, body)
+      if (report !== undefined && report.node !== this.#context.node) this.#update(report)
+    })
+    bus.subscribe(MEASURE_SUBJECT, () => {
+      this.#measure()
+      this.#context.refresh(() => this.#measure())
+    })
+    this.#poll()
+  }
+
+  stop(): void {
+    this.#cancel?.()
+    this.#cancel = undefined
+  }
+
+  /** Must be called for each record that NATS has stored. */
+  appended(bytes: number): void {
+    this.#writtenBytes += bytes
+    if (this.#writtenBytes < Math.max(this.#roomBytes * MEASURE_SHARE, MIN_MEASURE_BYTES)) return
+    this.#writtenBytes = 0
+    this.#context.bus.publish(MEASURE_SUBJECT, EMPTY)
+  }
+
+  #poll(): void {
+    this.#cancel = this.#context.clock.after(POLL_MS, () => this.#poll())
+    for (const [key, report] of this.#reports) {
+      if (++report.polls > REPORT_POLLS) this.#reports.delete(key)
+    }
+    this.#measure()
+    if (this.isLow) this.#context.refresh(() => this.#measure())
+  }
+
+  #measure(): void {
+    if (this.#cancel === undefined) return
+    const { bus, disks, node } = this.#context
+    const spaces: ServerSpace[] = []
+    for (const usage of this.#context.monitored()) {
+      const underLimit = spaceUnderLimit(usage)
+      if (underLimit !== undefined) spaces.push(underLimit)
+      const volume =
+        usage.storeFolder === undefined ? undefined : disks?.volumeOf(usage.storeFolder)
+      if (volume === undefined) continue
+      const onDisk = spaceOnDisk(usage, volume)
+      spaces.push(onDisk)
+      // With the margin, so that nsqd deletes enough history for publishes to resume.
+      if (volume.isShared) disks!.leaveFree(Math.ceil(onDisk.reserveBytes * (1 + RESUME_SHARE)))
+    }
+    if (spaces.length > 0) bus.publish(SPACE_SUBJECT, json.toBytes(REPORT, { node, spaces }))
+    this.#update({ node, spaces })
+  }
+
+  #update(report: Report): void {
+    const context = this.#context
+    for (const space of report.spaces) {
+      // Machines often have equal paths, so a node that monitors all servers reports its own disk for each of them.
+      const key = space.isDisk ? `${space.server} ${report.node}` : space.server
+      this.#reports.set(key, { space, polls: 0 })
+    }
+    const all = Array.from(this.#reports.values(), ({ space }) => space)
+    const spaces = spacesToProtect(all, context.unavailableServers())
+    const below = (share: number): ServerSpace | undefined =>
+      spaces.find(({ freeBytes, reserveBytes }) => freeBytes < reserveBytes * share)
+    this.freeBytes = Math.min(...spaces.map(({ freeBytes }) => freeBytes))
+    this.#roomBytes = Math.min(...spaces.map(roomOf))
+    this.isLow = below(2) !== undefined
+    const wasFull = this.refusal !== undefined
+    const full = below(wasFull ? 1 + RESUME_SHARE : 1)
+    this.refusal = full && refusalFor(full)
+    this.deadLetterRefusal = below(1 / 2) && this.refusal
+    if (wasFull === (full !== undefined)) return
+    if (wasFull) context.logger.info('NATS has room, accepting publishes again')
+    else context.logger.error(`${this.refusal}. Publishes are refused until consumers catch up`)
+  }
+}
+
+function refusalFor({ server, isDisk, freeBytes }: ServerSpace): string {
+  const where = isDisk ? 'on its disk' : 'of its max_file_store'
+  return `NATS storage is full (server ${server} has ${formatSize(Math.max(freeBytes, 0))} left ${where})`
+}
