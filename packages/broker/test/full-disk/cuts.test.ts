@@ -69,6 +69,28 @@ for (const [operation, batch] of [
   })
 }
 
+for (const share of [0, 0.5, 1]) {
+  test(`a move in place loses nothing if any write fails after ${share * 100} % of its bytes`, (t) => {
+    for (let failing = 1; ; failing++) {
+      const { disk, broker, consumer } = fullDisk(1, 0)
+      let writes = 0
+      const original = disk.writevAt.bind(disk)
+      t.mock.method(disk, 'writevAt', (descriptor: number, buffers: Buffer[], position: number) => {
+        if (++writes !== failing) return original(descriptor, buffers, position)
+        const bytes = Buffer.concat(buffers)
+        original(descriptor, [bytes.subarray(0, bytes.length * share)], position)
+        throw new Error('EIO: i/o error')
+      })
+      broker.reserve.check()
+      broker.advance(2_000)
+      if (writes < failing) return assert.ok(failing > 2)
+      assertDeliversLive(new ManualBroker(disk.afterKill()))
+      consumer.leave()
+      assertDeliversLive(broker)
+    }
+  })
+}
+
 function fullDisk(batch: number, freeBytes: number) {
   const disk = new FiniteDisk(1024 * 1024)
   const broker = new ManualBroker(disk, { ackAfter: 'fsync' })
@@ -80,7 +102,7 @@ function fullDisk(batch: number, freeBytes: number) {
   for (const delivery of consumer.take()) if (!LIVE.has(delivery.body)) consumer.finish(delivery)
   disk.fillUp()
   disk.foreignBytes -= freeBytes
-  return { disk, broker }
+  return { disk, broker, consumer }
 }
 
 /** Also finishes the other messages, and waits for compaction. */
