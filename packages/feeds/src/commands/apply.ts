@@ -1,6 +1,8 @@
 // Applies commands to the stored activities, memberships and follow edges. Of two commands about the same thing the
 // later stamp wins. Timelines are derived from this state by the returned jobs: see timelines/fan-out.ts.
 
+import { idsIn } from '../activity/foreign-ids.ts'
+import { SharedRanges } from '../store/shared-ranges.ts'
 import type { Command, CommandOf, Job } from './command.ts'
 import { changed, updated } from '../activity/content.ts'
 import { withMarks } from '../aggregate/marks.ts'
@@ -20,9 +22,21 @@ import {
   readerKey,
   within,
 } from '../store/keys.ts'
-import type { Store } from '../store/store.ts'
-import { add, erase, keysToAdd, keysToRemove, remove, send, setContent } from './placement.ts'
+import type { Store, StoreReads } from '../store/store.ts'
+import {
+  add,
+  erase,
+  feedsWith,
+  keysToAdd,
+  keysToRemove,
+  remove,
+  send,
+  setContent,
+} from './placement.ts'
 import { keysAffectedBy, put } from './put.ts'
+
+/** Commands whose ranges are in memory at once. */
+const READ_TOGETHER = 250
 
 /** Writes the commands to the store, and returns the jobs that the caller must run or queue. */
 export async function apply(
@@ -38,8 +52,13 @@ export async function apply(
     if (part.length === 0) continue
     const buffer = new WriteBuffer(store)
     await buffer.load(part.flatMap(keysOf))
-    await buffer.load(part.flatMap((one) => (one.op === 'put' ? keysAffectedBy(buffer, one) : [])))
-    for (const command of part) jobs.push(...(await applyOne(store, buffer, command, groups)))
+    for (let at = 0; at < part.length; at += READ_TOGETHER) {
+      const some = part.slice(at, at + READ_TOGETHER)
+      const reads = new SharedRanges(store)
+      const keys = await Promise.all(some.map((command) => readAhead(reads, buffer, command)))
+      await buffer.load(keys.flat())
+      for (const command of some) jobs.push(...(await applyOne(reads, buffer, command, groups)))
+    }
     await store.write(buffer.changes())
   }
   return jobs
@@ -80,8 +99,30 @@ function keysOf(command: Command): string[] {
   return [followingOf(command.source) + command.target]
 }
 
+/**
+ * Commands are applied one by one, which must not take a query each. This reads the ranges that a command will need, and
+ * returns the keys that it needs besides those of {@link keysOf}.
+ */
+async function readAhead(
+  reads: SharedRanges,
+  buffer: WriteBuffer,
+  command: Command,
+): Promise<string[]> {
+  if (command.op === 'put') return keysAffectedBy(buffer, command)
+  if (command.op === 'erase') {
+    const feeds = await feedsWith(reads, buffer, command.id)
+    return feeds.flatMap((feed) => keysToRemove(command.id, feed))
+  }
+  if (command.op === 'remove' && 'foreignId' in command) {
+    const ids = idsIn(buffer.get(foreignKey(command.feed, command.foreignId)))
+    return ids.flatMap((id) => keysToRemove(id, command.feed))
+  }
+  if (command.op === 'follow') await oldestCopied(reads, command.target, command.copy, command.at)
+  return []
+}
+
 async function applyOne(
-  store: Store,
+  store: StoreReads,
   buffer: WriteBuffer,
   command: Command,
   groups: Groups,
@@ -124,7 +165,7 @@ function edit(buffer: WriteBuffer, id: string, change: (old: string | undefined)
 }
 
 async function follow(
-  store: Store,
+  store: StoreReads,
   buffer: WriteBuffer,
   command: CommandOf<'follow'> | CommandOf<'unfollow'>,
 ): Promise<Job[]> {
@@ -145,7 +186,7 @@ async function follow(
 
 /** The oldest id that a follow copies. It skips activities added after the follow, since commands may be applied late. */
 async function oldestCopied(
-  store: Store,
+  store: StoreReads,
   target: FeedId,
   count: number,
   at: string,
@@ -154,7 +195,7 @@ async function oldestCopied(
   const prefix = postedTo(target)
   const range = { ...within(prefix, count), isBackward: true }
   for (let left = count; ;) {
-    const newest = await store.range(range)
+    const newest = await store.range({ ...range })
     for (const [key, since] of newest) {
       if (since < at) left -= 1
       if (left === 0) return key.slice(prefix.length)

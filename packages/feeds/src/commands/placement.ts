@@ -173,12 +173,7 @@ export async function erase(
   buffer: WriteBuffer,
   { id, at }: CommandOf<'erase'>,
 ): Promise<Job[]> {
-  const prefix = `place ${id} `
-  const keys = buffer.changedKeys(prefix)
-  for await (const entries of scan(store, within(prefix, 0))) {
-    for (const [key] of entries) keys.push(key)
-  }
-  const feeds = [...new Set(keys.map(feedOfMembership))]
+  const feeds = await feedsWith(store, buffer, id)
   await buffer.load(feeds.flatMap((feed) => keysToRemove(id, feed)))
   const jobs = feeds.map((feed) =>
     markRemoved(buffer, feed, id, at, [sentMembershipKey(id, feed), postedMembershipKey(id, feed)]),
@@ -186,4 +181,18 @@ export async function erase(
   // Content begins with its stamp. It is newer if the activity was added again before this command was redelivered.
   if ((buffer.get(activityKey(id)) ?? '') < at) setContent(buffer, id, `${at}\n`)
   return [...jobs, { v: 1, op: 'sent', id }]
+}
+
+/** The feeds that have or had an activity. */
+export async function feedsWith(
+  store: StoreReads,
+  buffer: WriteBuffer,
+  id: string,
+): Promise<FeedId[]> {
+  const prefix = `place ${id} `
+  const keys = buffer.changedKeys(prefix)
+  for await (const entries of scan(store, within(prefix, 0))) {
+    for (const [key] of entries) keys.push(key)
+  }
+  return [...new Set(keys.map(feedOfMembership))]
 }

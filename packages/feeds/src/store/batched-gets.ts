@@ -1,37 +1,27 @@
+import { Combiner } from './combiner.ts'
 import type { Entry, Range, StoreReads } from './store.ts'
 
-interface Batch {
-  readonly keys: string[]
-  readonly values: Promise<(string | undefined)[]>
-}
+const MAX_KEYS = 10_000
 
-/** Combines the gets of one tick into one read of the store. */
+/** Combines the gets of one tick into few reads of the store. */
 export class BatchedGets implements StoreReads {
   readonly #store: StoreReads
-  #batch: Batch | undefined
+  readonly #gets: Combiner<readonly string[], (string | undefined)[]>
 
   constructor(store: StoreReads) {
     this.#store = store
+    this.#gets = new Combiner(async (lists) => {
+      const values = await store.get(lists.flat())
+      let end = 0
+      return lists.map(({ length }) => values.slice(end, (end += length)))
+    }, MAX_KEYS)
   }
 
-  async get(keys: readonly string[]): Promise<(string | undefined)[]> {
-    const batch = (this.#batch ??= this.#begin())
-    const start = batch.keys.length
-    batch.keys.push(...keys)
-    return (await batch.values).slice(start, start + keys.length)
+  get(keys: readonly string[]): Promise<(string | undefined)[]> {
+    return this.#gets.add(keys, keys.length)
   }
 
   range(range: Range): Promise<Entry[]> {
     return this.#store.range(range)
-  }
-
-  #begin(): Batch {
-    const keys: string[] = []
-    // A tick that is scheduled from a microtask runs after all other microtasks.
-    const values = new Promise((resolve) => process.nextTick(resolve)).then(() => {
-      this.#batch = undefined
-      return this.#store.get(keys)
-    })
-    return { keys, values }
   }
 }

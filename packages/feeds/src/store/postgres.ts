@@ -12,6 +12,7 @@ import {
 } from '@tsq/postgres'
 import type * as Postgres from 'pg'
 
+import { Combiner } from './combiner.ts'
 import { Policies } from './postgres-policies.ts'
 import type { SharedStore, Swap } from './shared-store.ts'
 import type { Change, Entry, Range } from './store.ts'
@@ -19,6 +20,11 @@ import type { Change, Entry, Range } from './store.ts'
 const TABLE = 'tsq_feeds'
 /** Reads that run at the same time. */
 const READERS = 8
+/** The most keys, and the most rows of ranges, that one query combines. */
+const MAX_COMBINED_KEYS = 10_000
+const MAX_COMBINED_ROWS = 100_000
+/** Fewer ranges, such as those of one page, are faster as parallel queries. */
+const MIN_COMBINED_RANGES = 3
 const READ_TIMEOUT_MS = 4_000
 const WRITE_TIMEOUT_MS = 8_000
 /** A prepared statement keeps its plan, which may date from when the table was empty. */
@@ -39,8 +45,15 @@ const POLL = `SELECT NOT pg_try_advisory_xact_lock(hashtext('${TABLE}'), $1) AS 
   pg_try_advisory_xact_lock_shared(hashtext('${TABLE}')) AS "isAdmitted", row_security_active('${TABLE}') AS "hasPolicies"`
 const OLDER_RELEASE = `an older tsq feeds is using the table ${TABLE}; stop it first`
 const GET = `SELECT key, value FROM ${TABLE} WHERE key = ANY($1)`
-const range = (direction: 'ASC' | 'DESC'): string =>
+const range = (direction: Direction): string =>
   `SELECT key, value FROM ${TABLE} WHERE key > $1 AND key < $2 ORDER BY key ${direction} LIMIT $3`
+/** Sorting is switched off, so the window numbers each range's rows as the index returns them. */
+const ranges = (direction: Direction): string => `
+  SELECT (wanted.number - 1)::int AS list, found.*
+  FROM unnest($1::text[], $2::text[], $3::int[]) WITH ORDINALITY AS wanted (low, high, size, number),
+  LATERAL (
+    SELECT key, value, (row_number() OVER (ORDER BY key ${direction} ROWS CURRENT ROW) - 1)::int AS place FROM ${TABLE}
+    WHERE key > low AND key < high ORDER BY key ${direction} LIMIT size) AS found`
 /** On a read-only server, a row with an empty key follows. No real key is empty. */
 const RANGE_OF_PRIMARY = `(${range('ASC')}) UNION ALL SELECT '', '' WHERE current_setting('transaction_read_only') = 'on'`
 const PUT_IF_ABSENT = `INSERT INTO ${TABLE} VALUES ($1, $2) ON CONFLICT DO NOTHING`
@@ -68,13 +81,21 @@ interface Row {
   readonly value: string
 }
 
+type Direction = 'ASC' | 'DESC'
+
+/** A row of one of several ranges. */
+interface ListedRow extends Row {
+  readonly list: number
+  readonly place: number
+}
+
 interface PollRow {
   readonly isPresent: boolean
   readonly isAdmitted: boolean
   readonly hasPolicies: boolean
 }
 
-/** A store in one table of a PostgreSQL database. */
+/** A store in one table of a PostgreSQL database. Reads that begin in the same tick share queries. */
 export class PostgresStore implements SharedStore {
   readonly processId = randomInt(1, 2 ** 31)
   readonly #database: PostgresDatabase
@@ -83,6 +104,14 @@ export class PostgresStore implements SharedStore {
   /** One connection that holds this process's locks and receives notifications, unless a pooler shares it. */
   readonly #session: PostgresPool
   readonly #policies: Policies
+  readonly #gets = new Combiner(
+    (lists: readonly (readonly string[])[]) => this.#getAll(lists),
+    MAX_COMBINED_KEYS,
+  )
+  readonly #ranges = {
+    ASC: new Combiner((all: readonly Range[]) => this.#readRanges('ASC', all), MAX_COMBINED_ROWS),
+    DESC: new Combiner((all: readonly Range[]) => this.#readRanges('DESC', all), MAX_COMBINED_ROWS),
+  }
   #onWake: (() => void) | undefined
   #closing: Promise<unknown> | undefined
 
@@ -147,19 +176,14 @@ export class PostgresStore implements SharedStore {
   }
 
   async get(keys: readonly string[]): Promise<(string | undefined)[]> {
-    if (keys.length === 0) return []
-    const rows = await this.#read({ name: 'get', text: GET, values: [keys] })
-    const values = new Map(rows.map(({ key, value }) => [key, value]))
-    return keys.map((key) => values.get(key))
+    return keys.length === 0 ? [] : this.#gets.add(keys, keys.length)
   }
 
-  async range({ after, before, limit, isBackward = false, needsPrimary }: Range): Promise<Entry[]> {
-    const direction = isBackward ? 'DESC' : 'ASC'
-    const values = [after, before, limit]
+  async range(wanted: Range): Promise<Entry[]> {
+    const { after, before, limit, isBackward = false, needsPrimary = false } = wanted
     const rows =
-      (needsPrimary === true && !isBackward ? await this.#readFromPrimary(values) : undefined) ??
-      (await this.#read({ name: direction, text: range(direction), values }))
-    return rows.map(({ key, value }) => [key, value])
+      needsPrimary && !isBackward ? await this.#readFromPrimary([after, before, limit]) : undefined
+    return rows?.map(entryOf) ?? this.#ranges[isBackward ? 'DESC' : 'ASC'].add(wanted, limit)
   }
 
   async write(changes: readonly Change[]): Promise<void> {
@@ -210,6 +234,31 @@ export class PostgresStore implements SharedStore {
     return this.close()
   }
 
+  async #getAll(lists: readonly (readonly string[])[]): Promise<(string | undefined)[][]> {
+    const rows = await this.#read({ name: 'get', text: GET, values: [lists.flat()] })
+    const values = new Map(rows.map(entryOf))
+    return lists.map((keys) => keys.map((key) => values.get(key)))
+  }
+
+  async #readRanges(direction: Direction, all: readonly Range[]): Promise<Entry[][]> {
+    const bounds = all.map(({ after, before, limit }) => [after, before, limit])
+    // A plan reports the rows that a policy hides as an average over its loops, which could round to none.
+    if (all.length < MIN_COMBINED_RANGES || this.#policies.haveCondition) {
+      const query = { name: direction, text: range(direction) }
+      return Promise.all(
+        bounds.map(async (values) => (await this.#read({ ...query, values })).map(entryOf)),
+      )
+    }
+    const rows = await this.#readers.query<ListedRow>({
+      name: `all ${direction}`,
+      text: ranges(direction),
+      values: [0, 1, 2].map((column) => bounds.map((one) => one[column])),
+    })
+    const lists = all.map((): Entry[] => [])
+    for (const row of rows) lists[row.list]![row.place] = entryOf(row)
+    return lists
+  }
+
   async #read(query: Query<Row>): Promise<Row[]> {
     if (this.#policies.haveCondition) await this.#policies.expectVisible(this.#readers, query)
     return this.#readers.query<Row>(query)
@@ -247,6 +296,10 @@ export class PostgresStore implements SharedStore {
     client.on('notification', () => this.#onWake?.())
     await client.query(`LISTEN ${TABLE}`)
   }
+}
+
+function entryOf({ key, value }: Row): Entry {
+  return [key, value]
 }
 
 /** The keys to delete, and the keys and values to put. */

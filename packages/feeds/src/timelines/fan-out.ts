@@ -22,7 +22,7 @@ import {
   within,
 } from '../store/keys.ts'
 import { SharedRanges } from '../store/shared-ranges.ts'
-import type { Change, Entry, Store } from '../store/store.ts'
+import type { Change, Entry, Store, StoreReads } from '../store/store.ts'
 import { PUSHED, pushingSince } from './pulled.ts'
 import { toTargets } from './targets.ts'
 import { type Batch, toFollowers, toActiveFollowers } from './to-followers.ts'
@@ -33,8 +33,9 @@ import { type FeedChange, Updates } from './updates.ts'
 const FEEDS_PER_JOB = 1_000
 /** Followers that one `push` job backfills. */
 const BACKFILLED_PER_JOB = 10
-/** Jobs that read from the store concurrently. */
+/** Jobs that read from the store concurrently: at first, and once they have turned out to be small. */
 const CONCURRENCY = 10
+const MAX_CONCURRENCY = 100
 
 export interface FanOutResult {
   /** The number of jobs completed. */
@@ -129,11 +130,23 @@ export class FanOut {
     const changes: Change[] = []
     let done = 0
     while (done < jobs.length && changes.length < maxChanges) {
-      const room = Math.floor((maxChanges - changes.length) / batch.feedsPerJob)
-      const some = jobs.slice(done, done + Math.max(1, Math.min(room, CONCURRENCY)))
-      const found = await Promise.all(some.map((job) => this.#changesOf(job, shared)))
-      for (const part of found) for (const change of part) changes.push(change)
-      done += some.length
+      const room = maxChanges - changes.length
+      const certain = Math.max(1, Math.min(Math.floor(room / batch.feedsPerJob), CONCURRENCY))
+      const likely = done === 0 ? 0 : Math.min((room * done) / changes.length, MAX_CONCURRENCY)
+      const results = await Promise.all(
+        jobs.slice(done, done + Math.max(certain, Math.floor(likely))).map(async (job) => {
+          const own: Batch = { ...shared, rest: [], updates: batch.updates?.fork() }
+          return { own, found: await this.#changesOf(job, own) }
+        }),
+      )
+      for (const [at, { own, found }] of results.entries()) {
+        // These jobs were larger than the first ones. The others have changed nothing, and run again.
+        if (at >= certain && changes.length >= maxChanges) break
+        for (const change of found) changes.push(change)
+        batch.rest.push(...own.rest)
+        batch.updates?.merge(own.updates!)
+        done += 1
+      }
     }
     return { done, changes }
   }
@@ -207,7 +220,7 @@ export class FanOut {
     return isEnd ? [...changes.flat(), [pulledKey(target), PUSHED]] : changes.flat()
   }
 
-  async #syncEdge({ source, target }: JobOf<'edge'>, { stamp }: Batch): Promise<Change[]> {
+  async #syncEdge({ source, target }: JobOf<'edge'>, { stamp, store }: Batch): Promise<Change[]> {
     const activeKey = activeFollowersOf(target) + source
     const [edge = '', reader, active] = await this.#store.get([
       followingOf(source) + target,
@@ -219,8 +232,8 @@ export class FanOut {
     const ending = ` ${target}`
     const copied = isUnfollowed(edge)
       ? []
-      : await this.#newest(postedTo(target), this.#limits.copied)
-    const entries = await this.#newest(timeline, this.#trimmer.maxEntries)
+      : await newest(store, postedTo(target), this.#limits.copied)
+    const entries = await newest(store, timeline, this.#trimmer.maxEntries)
     const since = new Map(
       copied.map(([key, value]) => [key.slice(postedTo(target).length), withoutDetails(value)]),
     )
@@ -264,10 +277,10 @@ export class FanOut {
       ]),
     )
   }
+}
 
-  #newest(prefix: string, limit: number): Promise<Entry[]> {
-    return this.#store.range({ ...within(prefix, limit), isBackward: true })
-  }
+function newest(store: StoreReads, prefix: string, limit: number): Promise<Entry[]> {
+  return store.range({ ...within(prefix, limit), isBackward: true })
 }
 
 /** Whether the job is the continuation of a `followers` job. */

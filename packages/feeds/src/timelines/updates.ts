@@ -29,6 +29,7 @@ interface Cause {
 /** Collects what one batch of jobs changes in the feeds that are watched. */
 export class Updates {
   readonly #isWatched: (feed: FeedId) => boolean
+  readonly #stamp: string
   readonly #since: string
   /** By feed and id. */
   readonly #feeds = new Map<FeedId, Map<string, readonly [isPresent: boolean, cause: Cause]>>()
@@ -36,7 +37,21 @@ export class Updates {
   /** @param stamp of the batch. */
   constructor(isWatched: (feed: FeedId) => boolean, stamp: string) {
     this.#isWatched = isWatched
+    this.#stamp = stamp
     this.#since = activityId(timeOfId(stamp) - MAX_AGE_MICROS, '')
+  }
+
+  /** An empty collection for the same batch. */
+  fork(): Updates {
+    return new Updates(this.#isWatched, this.#stamp)
+  }
+
+  merge(other: Updates): void {
+    for (const [feed, ids] of other.#feeds) {
+      const known = this.#feeds.get(feed)
+      if (known === undefined) this.#feeds.set(feed, ids)
+      else for (const [id, change] of ids) known.set(id, change)
+    }
   }
 
   record(feed: FeedId, id: string, isPresent: boolean, cause: Cause): void {

@@ -39,6 +39,20 @@ const ALL = { after: '', before: '\u{10ffff}', limit: 1_000 }
 for (const [name, open] of Object.entries(STORES)) {
   const skip = name === 'postgres' && skipReason
 
+  test(`${name}: concurrent reads return what each would alone`, { skip }, async () => {
+    await using store = await open()
+    const keys = ['B', 'a', 'a b', 'a!', 'b', 'NULL', '"{,}\\', 'ä', '🙂']
+    await store.write(keys.map((key) => [key, `of ${key}`]))
+    const reads = keys.flatMap((key, at) => [
+      () => store.get([key, 'nothing', ...keys.slice(at)]),
+      () => store.range({ ...ALL, after: key, limit: at + 1 }),
+      () => store.range({ ...ALL, before: key, limit: 30_000, isBackward: true }),
+    ])
+    const alone = []
+    for (const read of reads) alone.push(await read())
+    assert.deepEqual(await Promise.all(reads.map((read) => read())), alone)
+  })
+
   test(`${name}: get returns values in the order of the keys`, { skip }, async () => {
     await using store = await open()
     await store.write([
