@@ -11,6 +11,7 @@ import {
 } from '@tsq/daemon'
 
 import { Stamps } from './activity/ids.ts'
+import { OlderMembers } from './aggregate/older-members.ts'
 import type { Coordinator, Term } from './cluster/coordinator.ts'
 import { Enricher } from './enrich/enricher.ts'
 import { Stats, metricsOf } from './stats.ts'
@@ -126,6 +127,7 @@ export class Feeds implements AsyncDisposable {
     const stamps = new Stamps()
     const cache = new ReadCache(store, readCacheBytes(options))
     const pulled = new PulledFeeds(store, options.timelineEntries)
+    const olderMembers = new OlderMembers(store, groups, options.timelineEntries)
     const enricher = new Enricher(cache, readCacheBytes(options))
     const ranked = new RankedFeeds({
       store,
@@ -137,7 +139,7 @@ export class Feeds implements AsyncDisposable {
       maxSessions: options.maxRankSessions,
       maxActivities: options.rankedActivities,
     })
-    coordinator.addObservers(cache, pulled, enricher.cache)
+    coordinator.addObservers(cache, pulled, olderMembers, enricher.cache)
     if (groups.rankings.size > 0) coordinator.addObservers(ranked)
     const authSecret = (this.#authSecret = readNsqdSecret(options.nsqdSecretFile))
     this.#claim = new PrefixClaim({ nsqd, authSecret, topicPrefix, sharedId, logger })
@@ -150,6 +152,7 @@ export class Feeds implements AsyncDisposable {
       store: cache,
       catchUp: () => coordinator.catchUp(),
       pulled,
+      olderMembers,
       activeFeeds: new ActiveFeedTracker((feed) => this.#queue.enqueue([{ op: 'visit', feed }])),
       stats,
       queue: this.#queue,

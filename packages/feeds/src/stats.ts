@@ -6,8 +6,35 @@ import type { Priority } from './commands/command.ts'
 export interface FanOutStats {
   jobs: number
   entries: number
-  /** From queueing to completion of the latest job. */
-  lagMs: number
+  readonly lag: Lag
+}
+
+/** How long the oldest unfinished job has waited. */
+export class Lag {
+  readonly #running = new Set<Date>()
+  /** When the oldest job was queued, of those that went back to nsqd since the last success. */
+  #postponedMs = Infinity
+
+  msAt(nowMs: number): number {
+    return nowMs - Math.min(nowMs, this.#postponedMs, ...Array.from(this.#running, Number))
+  }
+
+  async track(queuedAt: Date, job: Promise<void>): Promise<void> {
+    this.#running.add(queuedAt)
+    try {
+      await job
+      this.forgetPostponed()
+    } catch (error) {
+      this.#postponedMs = Math.min(this.#postponedMs, queuedAt.getTime())
+      throw error
+    } finally {
+      this.#running.delete(queuedAt)
+    }
+  }
+
+  forgetPostponed(): void {
+    this.#postponedMs = Infinity
+  }
 }
 
 /** Counters since the process started. */
@@ -19,8 +46,8 @@ export class Stats {
   lostWrites = 0
   replayedCommands = 0
   readonly fanOut: Readonly<Record<Priority, FanOutStats>> = {
-    high: { jobs: 0, entries: 0, lagMs: 0 },
-    low: { jobs: 0, entries: 0, lagMs: 0 },
+    high: { jobs: 0, entries: 0, lag: new Lag() },
+    low: { jobs: 0, entries: 0, lag: new Lag() },
   }
   /** Realtime messages that were sent to a subscriber, and feed changes that were dropped under overload. */
   realtimeSent = 0
@@ -89,9 +116,9 @@ export function metricsOf(sources: MetricSources): Metrics {
   })
   metrics.gauge({
     name: 'feeds_fanout_lag_seconds',
-    help: 'time from queueing to completion of the latest fan-out job',
+    help: 'age of the oldest fan-out job that this process has received and not completed; 0 without one',
     labelNames,
-    read: byPriority(({ lagMs }) => lagMs / 1_000),
+    read: byPriority(({ lag }) => lag.msAt(Date.now()) / 1_000),
   })
   metrics.counter({
     name: 'feeds_ranking_missing_total',

@@ -25,6 +25,11 @@ export function activityId(micros: number, foreignId: string | undefined): strin
   return format(BigInt(micros) * TICKS_PER_MICRO, rest)
 }
 
+/** How the id of every activity with this foreign id ends. */
+export function idSuffixOf(foreignId: string): string {
+  return activityId(0, foreignId).split('-').slice(-2).join('-')
+}
+
 const ID = /^[\da-f]{8}-[\da-f]{4}-[\da-f]{4}-[\da-f]{4}-[\da-f]{12}$/
 
 /** Whether `text` is a UUID in lower case, which ids must be to sort by time. */

@@ -2,15 +2,14 @@ import { createHash } from 'node:crypto'
 
 import type { FeedId } from '../feed-id.ts'
 import type { Groups } from '../groups.ts'
+import type { Limits } from '../limits.ts'
 import type { StoreReads } from '../store/store.ts'
-import { isId } from '../activity/ids.ts'
-import {
-  type FeedEntry,
-  type PulledEntries,
-  readEntries,
-  readTexts,
-} from '../timelines/timeline.ts'
-import { type Details, detailsFor, readDetails } from './details.ts'
+import type { PulledFeeds } from '../timelines/pulled.ts'
+import { type FeedEntry, readEntries } from '../timelines/timeline.ts'
+import { maxTimelineEntries } from '../timelines/trimmer.ts'
+import { type Member, membersOf } from './members.ts'
+import type { OlderMembers } from './older-members.ts'
+import { GroupQuota } from './window.ts'
 
 /** Activities per group in a response. */
 const MAX_SHOWN = 15
@@ -31,48 +30,49 @@ export interface ActivityGroup {
   readonly entries: readonly FeedEntry[]
 }
 
+export interface GroupSources {
+  readonly store: StoreReads
+  readonly groups: Groups
+  readonly limits: Limits
+  readonly pulled: PulledFeeds
+  readonly olderMembers: OlderMembers
+}
+
 /** Groups the newest activities of a feed. The most recently updated group comes first. */
 export async function readGroups(
-  store: StoreReads,
-  groups: Groups,
+  sources: GroupSources,
   feed: FeedId,
-  maxEntries: number,
-  pulled?: PulledEntries,
   discardedActors: ReadonlySet<string> = new Set(),
 ): Promise<ActivityGroup[]> {
-  const entries = await readEntries(store, feed, { limit: maxEntries }, pulled)
-  const details = await detailsOf(store, groups, feed, entries)
-  return [...byKeyOf(details.filter(({ actor }) => !discardedActors.has(actor)))]
+  const all = await readWindow(sources, feed)
+  return [...byKeyOf(all.filter(({ actor }) => !discardedActors.has(actor)))]
     .map(([key, members]) => describe(key, members))
     .toSorted((left, right) => (left.updatedAt < right.updatedAt ? 1 : -1))
 }
 
-interface Member extends Details {
-  readonly entry: FeedEntry
-}
-
-/** Computes the details that are not stored: for entries written while the feed was flat, and those of pulled feeds. */
-async function detailsOf(
-  store: StoreReads,
-  groups: Groups,
+/** See window.ts. */
+async function readWindow(
+  { store, groups, limits, pulled, olderMembers }: GroupSources,
   feed: FeedId,
-  entries: readonly FeedEntry[],
 ): Promise<Member[]> {
-  const without = entries.filter(({ value }) => !value.includes('\n'))
-  const texts = await readTexts(
-    store,
-    without.map(({ id }) => id),
-  )
-  const made = new Map(
-    without.map(({ id, value }, at) => [
-      id,
-      detailsFor(groups, texts[at], isId(value) ? value : id)(feed),
-    ]),
-  )
-  return entries.flatMap((entry) => {
-    const details = readDetails(made.get(entry.id) ?? entry.value)
-    return details === undefined ? [] : [{ ...details, entry }]
-  })
+  const limit = limits.timelineEntries
+  const merged = await pulled.of(feed)
+  const entries = await readEntries(store, feed, { limit }, merged)
+  const newest = await membersOf(store, groups, feed, entries)
+  if (entries.length < limit) return newest
+  const quota = new GroupQuota(limit)
+  for (const { key } of newest) quota.take(key)
+  if (quota.isUsedUp) return newest
+  const before = entries.at(-1)!.id
+  const rest = { limit: maxTimelineEntries(limit), before, only: 'received' } as const
+  const all = [
+    ...(await membersOf(store, groups, feed, await readEntries(store, feed, rest, merged))),
+    ...(await olderMembers.of(feed, before)),
+  ]
+  const older = [...new Map(all.map((member) => [member.entry.id, member])).values()]
+    .toSorted((left, right) => (left.entry.id < right.entry.id ? 1 : -1))
+    .filter(({ key }) => quota.take(key))
+  return [...newest, ...older]
 }
 
 function byKeyOf(members: readonly Member[]): Map<string, Member[]> {

@@ -13,7 +13,8 @@ export type CommandBody =
       /** Additional feeds that receive the activity. */
       readonly to: readonly FeedId[]
     }
-  | { readonly op: 'remove'; readonly feed: FeedId; readonly id: string }
+  /** `hide` is set if the feed got the activity by following another. */
+  | { readonly op: 'remove'; readonly feed: FeedId; readonly id: string; readonly hide?: boolean }
   | { readonly op: 'remove'; readonly feed: FeedId; readonly foreignId: string }
   /** Removes an activity from all feeds and deletes its content. */
   | { readonly op: 'erase'; readonly id: string }
@@ -72,6 +73,8 @@ interface FanOutFields {
   readonly at?: string
   /** Of a removed activity, whose content may be deleted before the update is sent. */
   readonly foreignId?: string
+  /** The activity was only hidden in `feed`, whose followers never had it. */
+  readonly hide?: boolean
   readonly after?: FeedId
   /** Followers counted so far. */
   readonly count?: number

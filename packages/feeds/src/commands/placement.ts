@@ -14,9 +14,11 @@ import {
   activityKey,
   feedOfMembership,
   foreignKey,
+  HIDDEN,
   postedMembershipKey,
   postedTo,
   sentMembershipKey,
+  timelineOf,
   within,
 } from '../store/keys.ts'
 import { scan, type StoreReads } from '../store/store.ts'
@@ -111,7 +113,8 @@ export function add(
 
 export async function remove(buffer: WriteBuffer, command: CommandOf<'remove'>): Promise<Job[]> {
   const { feed, at } = command
-  if ('id' in command) return removeOne(buffer, feed, command.id, at)
+  if ('id' in command)
+    return (command.hide === true ? hide : removeOne)(buffer, feed, command.id, at)
   const foreign = foreignKey(feed, command.foreignId)
   buffer.set(foreign, removedAt(buffer.get(foreign), at))
   const ids = idsIn(buffer.get(foreign))
@@ -125,6 +128,13 @@ export function removeOne(buffer: WriteBuffer, feed: FeedId, id: string, at: str
     postedMembershipKey(id, feed),
   ])
   return [job, { v: 1, op: 'sent', id, ...removalOf(buffer, id, at) }]
+}
+
+/** Removes an activity that the feed got by following. The marker stays, since fan-out would write the entry again. */
+function hide(buffer: WriteBuffer, feed: FeedId, id: string, at: string): Job[] {
+  buffer.set(`${timelineOf(feed)}${id} ${HIDDEN}`, '')
+  const update: Job = { v: 1, op: 'readers', feed, id, hide: true, ...removalOf(buffer, id, at) }
+  return [...removeOne(buffer, feed, id, at), update]
 }
 
 /** Marks the memberships as removed, and returns the job for the feed's followers. */

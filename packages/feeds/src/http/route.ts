@@ -3,6 +3,7 @@ import { HttpReply, type HttpRequest, JSON_TYPE, type Logger, type Route } from 
 
 import { requireFeed } from '../activity/activity.ts'
 import type { Stamps } from '../activity/ids.ts'
+import type { OlderMembers } from '../aggregate/older-members.ts'
 import type { Enricher } from '../enrich/enricher.ts'
 import { FeedError } from '../feed-error.ts'
 import type { FeedId } from '../feed-id.ts'
@@ -25,6 +26,7 @@ export interface Context {
   /** Brings the caches up to date with the writes of other processes. */
   readonly catchUp: () => Promise<void> | undefined
   readonly pulled: PulledFeeds
+  readonly olderMembers: OlderMembers
   readonly activeFeeds: ActiveFeedTracker
   readonly stats: Stats
   readonly queue: Pick<Queue, 'submit' | 'apply'>

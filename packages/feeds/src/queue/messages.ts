@@ -65,7 +65,7 @@ const puts = RECORD_KINDS.map((kind): Shape => ({
 const COMMANDS: Readonly<Record<string, readonly Shape[]>> = {
   add: [{ activity, feed: optional(feed), to: listOf(feed) }],
   remove: [
-    { feed, id },
+    { feed, id, hide: optional(flag) },
     { feed, foreignId: text },
   ],
   erase: [{ id }],
@@ -85,6 +85,7 @@ const fanOutFields: Shape = {
   at: optional(id),
   foreignId: optional(text),
   after: optional(feed),
+  hide: optional(flag),
   count: optional(count),
   begun: optional(id),
 }

@@ -114,7 +114,6 @@ export class Worker {
    * an activity, and in followers as far as one batch of jobs goes. A redelivered command yields the same jobs.
    */
   async #apply(commands: readonly Command[]): Promise<Outcome> {
-    const startMs = performance.now()
     let jobs = await apply(this.#store, commands, this.#fanOut.groups)
     const updates: FeedChange[] = []
     const stats = this.#stats.fanOut.high
@@ -125,7 +124,6 @@ export class Worker {
       for (const update of found.updates) updates.push(update)
       stats.jobs += found.done
       stats.entries += found.changes
-      stats.lagMs = performance.now() - startMs
       this.#changesAhead += found.changes
     }
     while (jobs.some(isForTargets)) await run(jobs.filter(isForTargets))

@@ -86,6 +86,7 @@ export class Writer {
     const timer = setTimeout(abandon, DRAIN_TIMEOUT_MS)
     await this.#closing
     clearTimeout(timer)
+    for (const priority of PRIORITIES) this.#context.stats.fanOut[priority].lag.forgetPostponed()
   }
 
   #consumeCommands(): void {
@@ -105,10 +106,7 @@ export class Writer {
     const stats = this.#context.stats.fanOut[priority]
     this.#consume(this.#jobTopic(priority), 'write', JOBS_IN_FLIGHT, (body, publishedAt) => {
       const job = parseJob(body)
-      return async () => {
-        await this.#worker.job(job)
-        stats.lagMs = Math.max(0, Date.now() - publishedAt.getTime())
-      }
+      return () => stats.lag.track(publishedAt, this.#worker.job(job))
     })
   }
 

@@ -7,6 +7,7 @@
 //   timeline <feed> <id> <origin>        empty: an activity that the feed got by following the origin
 //   timeline <feed> <id> >               added by `add_to_many`; in format 1 also by `to`, with the first feed as the value
 //                                        (aggregated feeds append details to these three values: see aggregate/details.ts)
+//   timeline <feed> <id> ~               empty: the activity was removed from this feed, which hides it from every origin
 //   following <source> <target>          see follows/edge.ts
 //   follower <target> <source>           the same
 //   reader <feed>                        the stamp of its last reported read, kept for `--active-days`
@@ -50,6 +51,8 @@ export const TIMELINES = 'timeline '
 export const timelineOf = (feed: FeedId): string => `${TIMELINES}${feed} `
 /** Takes the place of the origin in the timeline key of an activity that did not come from a followed feed. */
 export const SENT = '>'
+/** Marks an activity of a followed feed as removed. It sorts after every origin, so a backward read meets it first. */
+export const HIDDEN = '~'
 
 export const followingOf = (source: FeedId): string => `following ${source} `
 export const followersOf = (target: FeedId): string => `follower ${target} `

@@ -1,6 +1,6 @@
 import { textOf } from '../activity/content.ts'
 import type { FeedId } from '../feed-id.ts'
-import { activityKey, postedTo, SENT, timelineOf, within } from '../store/keys.ts'
+import { activityKey, HIDDEN, postedTo, SENT, timelineOf, within } from '../store/keys.ts'
 import type { Entry, Range, StoreReads } from '../store/store.ts'
 
 /** An activity's entry in a feed. */
@@ -37,6 +37,8 @@ export interface Page {
   /** The upper bound of ids, exclusive or inclusive. */
   readonly before?: string
   readonly upTo?: string
+  /** `received` leaves out the feed's own activities, and `followed` also those of `add_to_many`. */
+  readonly only?: 'received' | 'followed'
 }
 
 const ID_CHARS = 36
@@ -68,6 +70,7 @@ async function newest(
 ): Promise<{ entries: FeedEntry[]; isAll: boolean }> {
   const [posted, timeline] = await Promise.all(
     [postedTo(feed), timelineOf(feed)].map(async (prefix) => {
+      if (page.only !== undefined && prefix === postedTo(feed)) return []
       const range = { ...within(prefix, count), isBackward: true }
       const entries = await store.range({ ...range, ...boundsOf(prefix, page) })
       return entries.map(([key, value]): Entry => [key.slice(prefix.length), value])
@@ -79,14 +82,18 @@ async function newest(
   const horizon = last.toSorted().at(-1) ?? ''
   const found = new Map<string, FeedEntry>()
   for (const [id, value] of posted!) found.set(id, { id, origin: undefined, value })
+  const hidden = new Set<string>()
   for (const [words, value] of timeline!) {
     const [id = '', origin = ''] = words.split(' ')
+    if (origin === HIDDEN) hidden.add(id)
+    if (origin === SENT ? page.only === 'followed' : hidden.has(id)) continue
     if (pulled.origins.has(origin)) continue
     if (found.has(id)) continue
     found.set(id, { id, origin: origin === SENT ? undefined : (origin as FeedId), value })
   }
   for (const entry of pulled.entries) {
-    if (!found.has(entry.id) && isIn(page, entry.id)) found.set(entry.id, entry)
+    if (!found.has(entry.id) && !hidden.has(entry.id) && isIn(page, entry.id))
+      found.set(entry.id, entry)
   }
   const entries = [...found.values()]
     .filter(({ id }) => id >= horizon)

@@ -52,6 +52,7 @@ export async function toActiveFollowers(batch: Batch, job: JobOf<'readers'>): Pr
   const { feed, id, after, begun = batch.stamp, count = 0 } = job
   const { isPulled, recordUpdate, change } = await postedIn(batch, job)
   if (after === undefined) recordUpdate?.(feed, true)
+  if (job.hide === true) return []
   const { at: given, foreignId } = job
   const cause = { ...(given && { at: given }), ...(foreignId && { foreignId }) }
   const all: Job = { v: 1, op: 'followers', feed, id, begun, ...cause }

@@ -1,8 +1,10 @@
+import { readDetails } from '../aggregate/details.ts'
+import { GroupQuota } from '../aggregate/window.ts'
 import type { FeedId } from '../feed-id.ts'
-import { timelineOf, TIMELINES, within } from '../store/keys.ts'
-import type { Change, Store } from '../store/store.ts'
+import { HIDDEN, SENT, timelineOf, TIMELINES, within } from '../store/keys.ts'
+import type { Change, Entry, Store } from '../store/store.ts'
 
-/** Entries deleted from a timeline at a time. */
+/** Entries that are read beyond those that a timeline can keep. */
 const MAX_DELETED = 1_000
 /** Counting costs as much as writing, so only about one entry in eight is sampled; more if the limit is small. */
 const MAX_SAMPLE_WEIGHT = 8
@@ -11,8 +13,13 @@ const CONCURRENCY = 10
 /** Maximum number of feeds with a counter. */
 const MAX_COUNTED = 200_000
 
+/** The number of entries to read to cover a whole timeline: its newest, those behind large groups, and its markers. */
+export function maxTimelineEntries(limit: number): number {
+  return 3 * limit + MAX_DELETED
+}
+
 /**
- * Enforces `--timeline-size` by deleting the oldest entries.
+ * Enforces `--timeline-size` by deleting the oldest entries, except those that are still aggregated.
  *
  * Finding the size of a timeline means reading all of it. It is therefore checked only when it may be some hundred
  * entries over the limit, and the checks of a feed's followers are staggered.
@@ -34,9 +41,8 @@ export class Trimmer {
     this.#sampleWeight = Math.min(MAX_SAMPLE_WEIGHT, Math.ceil(this.#slack / 50))
   }
 
-  /** The number of entries to read to cover a whole timeline. */
   get maxEntries(): number {
-    return this.#limit + MAX_DELETED
+    return maxTimelineEntries(this.#limit)
   }
 
   /** Called with every fan-out write. Keys other than timeline entries are ignored. */
@@ -79,8 +85,26 @@ export class Trimmer {
       this.#left.set(feed, { count: room * 0.9 + this.#jitter() })
       return
     }
-    await this.#store.write(entries.slice(this.#limit).map(([key]) => [key, undefined]))
+    await this.#store.write(surplusOf(entries, this.#limit).map(([key]) => [key, undefined]))
     // If the limit was lowered, there may be more entries than were read.
     this.#left.set(feed, { count: entries.length < this.maxEntries ? this.#slack : 0 })
   }
+}
+
+/** The entries to delete from a timeline, which is given newest first. */
+function surplusOf(entries: readonly Entry[], limit: number): Entry[] {
+  const quota = new GroupQuota(limit)
+  let [shown, markers] = [0, 0]
+  /** How the keys of the last hidden activity begin. */
+  let hidden: string | undefined
+  return entries.filter(([key, value]) => {
+    if (key.endsWith(HIDDEN)) {
+      hidden = key.slice(0, -HIDDEN.length)
+      return ++markers > limit
+    }
+    if (hidden !== undefined && key.startsWith(hidden) && !key.endsWith(SENT)) return true
+    const group = readDetails(value)?.key
+    const counts = group !== undefined && quota.take(group)
+    return ++shown > limit && !counts
+  })
 }

@@ -129,3 +129,39 @@ test('only flat feeds can be followed', async () => {
     /notification:zoe cannot be followed: its type is notification.*"code":6/,
   )
 })
+
+test('a followed activity is removed from one feed, by its id or foreign id', async () => {
+  const author = client.feed('user', 'followed')
+  const readers = [client.feed('timeline', 'hiding'), client.feed('notification', 'hiding')]
+  const other = client.feed('timeline', 'keeping')
+  for (const feed of [...readers, other]) await feed.follow('user', 'followed')
+  const post = (object: string) =>
+    author.addActivity({ actor: 'a', verb: 'post', object, foreign_id: object })
+  const [{ id }] = await Promise.all([post('1'), post('2'), post('3')])
+  for (const feed of readers) {
+    await feed.removeActivity(id)
+    await feed.removeActivity({ foreign_id: '2' })
+    await feed.follow('user', 'followed')
+    assert.equal((await feed.get()).results.length, 1)
+  }
+  for (const feed of [author, other]) assert.equal((await feed.get()).results.length, 3)
+})
+
+test('a group is removed by its id, and a later activity begins it anew', async () => {
+  const feed = client.feed('notification', 'dismissing')
+  const sizes = async () =>
+    (await read('notification', 'dismissing')).results.map(
+      (one) => `${one.group}: ${one.activity_count}`,
+    )
+  await feed.follow('user', 'friend')
+  await like('stranger', 'old', 'dismissing')
+  await like('stranger', 'new', 'dismissing')
+  await like('friend', 'new', 'dismissing')
+  await like('friend', 'new', 'elsewhere')
+  await client.addToMany!({ actor: 'a', verb: 'like', object: 'new' }, [feed.id])
+  assert.deepEqual(await sizes(), ['like new: 4', 'like old: 1'])
+  await feed.removeActivity((await read('notification', 'dismissing')).results[0]!.id)
+  assert.deepEqual(await sizes(), ['like old: 1'])
+  await like('friend', 'new', 'dismissing')
+  assert.deepEqual(await sizes(), ['like new: 1', 'like old: 1'])
+})

@@ -13,6 +13,8 @@ export class Model {
   readonly #follows = new Set<string>()
   /** `feed id origin`. */
   readonly #timelines = new Set<string>()
+  /** `feed id`. */
+  readonly #hidden = new Set<string>()
   readonly #contents = new Map<string, Fields>()
   readonly #foreignIds = new Map<string, string>()
 
@@ -43,6 +45,7 @@ export class Model {
         return
       }
       case 'remove': {
+        if ('hide' in command) this.#hidden.add(`${command.feed} ${command.id}`)
         if ('id' in command) return this.#remove(command.feed, command.id)
         for (const [id, foreignId] of this.#foreignIds) {
           if (foreignId === command.foreignId) this.#remove(command.feed, id)
@@ -119,7 +122,9 @@ export class Model {
   /** The activities of a feed, newest first. */
   read(feed: string): Fields[] {
     const timeline = [...this.#timelines].map((entry) => entry.split(' '))
-    const followed = timeline.filter(([source]) => source === feed).map(([, id]) => id!)
+    const followed = timeline
+      .filter(([source, id]) => source === feed && !this.#hidden.has(`${feed} ${id}`))
+      .map(([, id]) => id!)
     const sent = [...this.#sent.keys()].map((key) => key.split(' '))
     const addressed = sent.filter(([one]) => one === feed).map(([, id]) => id!)
     const ids = new Set([...this.postedIn(feed), ...followed, ...addressed])

@@ -36,7 +36,11 @@ const field = fc.constantFrom(...FIELDS)
 
 type Action =
   | { readonly op: 'add'; readonly which: number; readonly to: FeedId[] }
-  | { readonly op: 'remove' | 'remove foreign'; readonly which: number; readonly feed: FeedId }
+  | {
+      readonly op: 'remove' | 'remove foreign' | 'hide'
+      readonly which: number
+      readonly feed: FeedId
+    }
   | { readonly op: 'replace'; readonly which: number }
   | { readonly op: 'set'; readonly which: number; readonly field: string; readonly value: number }
   | { readonly op: 'unset'; readonly which: number; readonly field: string }
@@ -60,6 +64,7 @@ export const action: fc.Arbitrary<Action> = fc.oneof(
   { weight: 4, arbitrary: fc.record({ op: fc.constant('add' as const), which, to: fewFeeds }) },
   { weight: 2, arbitrary: fc.record({ op: fc.constant('remove' as const), which, feed }) },
   fc.record({ op: fc.constant('remove foreign' as const), which, feed }),
+  fc.record({ op: fc.constant('hide' as const), which, feed }),
   fc.record({ op: fc.constant('replace' as const), which }),
   {
     weight: 2,
@@ -152,6 +157,8 @@ export function commandFor(
     }
     case 'remove':
       return { v: 1, op: 'remove', at, feed: given.feed, id }
+    case 'hide':
+      return { v: 1, op: 'remove', at, feed: given.feed, id, hide: true }
     case 'remove foreign':
       return { v: 1, op: 'remove', at, feed: given.feed, foreignId }
     case 'replace':

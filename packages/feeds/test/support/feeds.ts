@@ -1,6 +1,7 @@
 import type { ConfigTable } from '@tsq/daemon'
 
 import type { Activity } from '../../src/activity/activity.ts'
+import { OlderMembers } from '../../src/aggregate/older-members.ts'
 import { type ActivityGroup, readGroups } from '../../src/aggregate/read-groups.ts'
 import { apply } from '../../src/commands/apply.ts'
 import type { Job, CommandBody } from '../../src/commands/command.ts'
@@ -20,19 +21,22 @@ export class TestFeeds {
   readonly #pulled: PulledFeeds
   readonly #limits: Limits
   #groups = new Groups()
-  #fanOut: FanOut
+  #fanOut!: FanOut
+  #olderMembers!: OlderMembers
   readonly stamps = new Stamps()
 
   constructor(limits: Partial<Limits> = {}) {
     this.#limits = { ...DEFAULT_LIMITS, ...limits }
     this.#pulled = new PulledFeeds(this.store, this.#limits.timelineEntries)
     this.store.addObservers(this.#pulled)
-    this.#fanOut = new FanOut(this.store, this.#limits)
+    this.configure()
   }
 
   /** As after a restart with another configuration. */
   configure(...tables: readonly ConfigTable[]): void {
     this.#groups = new Groups(tables)
+    this.#olderMembers = new OlderMembers(this.store, this.#groups, this.#limits.timelineEntries)
+    this.store.addObservers(this.#olderMembers)
     this.#fanOut = new FanOut(this.store, this.#limits, this.#groups)
   }
 
@@ -82,7 +86,16 @@ export class TestFeeds {
   }
 
   groupsIn(feed: string): Promise<ActivityGroup[]> {
-    return readGroups(this.store, this.#groups, feed as FeedId, this.#limits.timelineEntries)
+    return readGroups(
+      {
+        store: this.store,
+        groups: this.#groups,
+        limits: this.#limits,
+        pulled: this.#pulled,
+        olderMembers: this.#olderMembers,
+      },
+      feed as FeedId,
+    )
   }
 
   async follow(source: string, target: string, copy: number): Promise<void> {

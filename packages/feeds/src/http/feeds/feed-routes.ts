@@ -13,9 +13,12 @@ import { DISCARD_PARAMETERS, discardedActors, readFlatEntries } from './discardi
 import { readGroupPage } from './group-page.ts'
 import { isMarking, markActivities } from './marking.ts'
 import { readRankedPage } from './ranked-page.ts'
+import { removalsByForeignId, removalsById } from './removing.ts'
 import { ENRICHMENT_PARAMETERS, enrichmentOf, pageUrl, resultsOf } from './results.ts'
 
 const DEFAULT_PAGE_SIZE = 25
+/** Other requests' commands get a turn between the parts of a large group. */
+const REMOVED_TOGETHER = 1_000
 const PAGE_PARAMETERS = [
   ...'limit offset id_lt id_lte id_gt id_gte after mark_seen mark_read'.split(' '),
   ...'ranking ranking_vars withScoreVars refresh discard_deleted_activities'.split(' '),
@@ -121,9 +124,14 @@ export function requireId(given: unknown, name: string): string {
   return isId(id) ? id : refuse(`invalid ${name} ${describe(given)}: expected a UUID`)
 }
 
-async function remove({ queue }: Context, { request, params }: Call): Promise<string> {
+async function remove(context: Context, { request, params }: Call): Promise<string> {
   const { id = '' } = request.params
-  const which = params.flag('foreign_id') ? { foreignId: id } : { id: requireId(id, 'activity id') }
-  await queue.submit([{ op: 'remove', feed: feedIn(request), ...which }])
+  const feed = feedIn(request)
+  const commands = params.flag('foreign_id')
+    ? await removalsByForeignId(context, feed, id)
+    : await removalsById(context, feed, requireId(id, 'activity id'))
+  for (let at = 0; at < commands.length; at += REMOVED_TOGETHER) {
+    await context.queue.submit(commands.slice(at, at + REMOVED_TOGETHER))
+  }
   return `"removed":${JSON.stringify(id)}`
 }

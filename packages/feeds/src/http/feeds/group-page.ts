@@ -19,18 +19,11 @@ export async function readGroupPage(
   feed: FeedId,
   page: Page,
 ): Promise<string> {
-  const { store, pulled, groups, limits } = context
+  const { store, groups } = context
   const isNotification = groups.of(feed).type === 'notification'
   if (!isNotification && isMarking(call.params)) call.params.ignore('mark_seen', 'mark_read')
   const enrichment = enrichmentOf(call)
-  const all = await readGroups(
-    store,
-    groups,
-    feed,
-    limits.timelineEntries,
-    await pulled.of(feed),
-    discardedActors(call.params),
-  )
+  const all = await readGroups(context, feed, discardedActors(call.params))
   const start = startOf(all, page, call.params.text('after'))
   const end = endOf(all, page)
   const shown = all.slice(start, Math.min(end, start + page.limit))
