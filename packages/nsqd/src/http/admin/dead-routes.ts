@@ -47,7 +47,11 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
           return { returned: count, ...rest }
         } catch (error) {
           if (!(error instanceof PublishFailure)) throw error
-          throw new HttpError(503, 'EXITING', {}, error.message)
+          const isDiskFull = (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOSPC'
+          const next = isDiskFull
+            ? '; the remaining dead letters are kept, so repeat this once consumers have finished some messages'
+            : ''
+          throw new HttpError(503, 'EXITING', {}, error.message + next)
         }
       },
     },
