@@ -43,8 +43,8 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   ),
   failover(
     'waits for a killed leader as long as for a frozen one',
-    'partitions/shards/vacancies.js',
-    'disconnected: 4_000,',
+    'partitions/shards/times.js',
+    'disconnected: LEASE_MS,',
     'disconnected: 6_000,',
   ),
   failover(
@@ -61,19 +61,19 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   ),
   failover(
     'restarts the wait after an election',
-    'partitions/shards/stream-watch.js',
+    'partitions/shards/failover/stream-watch.js',
     'if (hadGap)',
     'if (hadGap) this.noteLife(nowMs); if (hadGap)',
   ),
   vacancies(
     'waits for the listing of all streams',
-    'partitions/shards/vacancies.js',
+    'partitions/shards/failover/vacancies.js',
     'if (this.#cancelProbe === undefined)',
     'if (false)',
   ),
   vacancies(
     'deposes a leader that is moving to another NATS server',
-    'partitions/shards/vacancies.js',
+    'partitions/shards/times.js',
     'connected: 6_000,',
     'connected: 4_000,',
   ),
@@ -109,7 +109,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   ),
   standby(
     'uses a copy with records that the stream no longer has',
-    'partitions/shards/read-ahead.js',
+    'partitions/shards/standby/read-ahead.js',
     'if (!isCurrent)',
     'if (false)',
   ),
@@ -121,7 +121,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   ),
   standby(
     'deletes more of a copy than the leader has purged',
-    'partitions/shards/standbys.js',
+    'partitions/shards/standby/standbys.js',
     'purged: led.purgedRecord',
     'purged: led.lastRecord - 1',
   ),
@@ -131,20 +131,25 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     'log.keepOnly(streamIndex.messagesOf(epoch))',
     'void epoch',
   ),
-  standby('lets a copy fill the disk', 'partitions/shards/read-ahead.js', 'share: 0.2', 'share: 0'),
+  standby(
+    'lets a copy fill the disk',
+    'partitions/shards/standby/read-ahead.js',
+    'share: 0.2',
+    'share: 0',
+  ),
   {
     ...standby('skips the damage in a copy', '', 'this.leadership?.onDamage.bind(', 'void ('),
     file: 'broker/dist/src/topic/part.js',
   },
   standby(
     'keeps a copy on a full disk',
-    'partitions/shards/read-ahead.js',
-    'this.giveWay(0) || makeRoom()',
+    'partitions/shards/shards.js',
+    'this.#readAhead.giveWay(0) || makeRoom()',
     'makeRoom()',
   ),
   standby(
     'uses the copy of a term that NATS has forgotten',
-    'partitions/shards/read-ahead.js',
+    'partitions/shards/standby/read-ahead.js',
     'copy.follows.writer === writer',
     'true',
   ),

@@ -100,21 +100,21 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
   ),
   ambiguous(
     'deletes a topic when nsqlookupd does not respond',
-    `${CLUSTER}/departure.js`,
+    `${CLUSTER}/plain-delete.js`,
     'if (isRecent && doubt === undefined)',
     'if (isRecent)',
   ),
   ambiguous(
     'deletes a topic when a tombstone is repeated',
-    `${CLUSTER}/departure.js`,
-    'if (isRecent && earlier.wasTombstone)',
+    `${CLUSTER}/plain-delete.js`,
+    'if (isRecent && wasTombstone)',
     'if (false)',
   ),
   ambiguous(
     'deletes a topic once its tombstone has expired',
-    `${CLUSTER}/departure.js`,
-    'nowMs - earlier.lastMs > REPEAT_MS',
-    'nowMs - earlier.lastMs > TOMBSTONE_MS',
+    `${CLUSTER}/plain-delete.js`,
+    '> REPEAT_MS',
+    '> TOMBSTONE_MS',
   ),
   ambiguous(
     'deletes a topic when the last node is tombstoned',

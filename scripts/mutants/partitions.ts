@@ -104,8 +104,8 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   {
     name: 'partitions: claims no shard on a full disk',
     file: `${CLUSTER}/shards/shards.js`,
-    text: 'return this.#mayClaim && !this.led',
-    replacement: 'return this.isAvailable && !this.led',
+    text: 'return this.#mayClaim && !this.#table',
+    replacement: 'return this.isAvailable && !this.#table',
     caughtBy: 'packages/nsqd/test/cluster/full-disk.test.ts',
   },
   {

@@ -3,8 +3,7 @@ import { versionText } from '@tsq/daemon'
 import { within } from '../partitions/deadline.ts'
 import { TAKE } from '../partitions/peers/messages.ts'
 import type { Status } from '../partitions/peers/peers.ts'
-import { LEASE_MS } from '../partitions/shards/shard-leader.ts'
-import { RELEASE_GRACE_MS } from '../partitions/shards/shards.ts'
+import { LEASE_MS, RELEASE_GRACE_MS } from '../partitions/shards/times.ts'
 import * as json from '../json-codec.ts'
 import {
   ENTRY,

@@ -25,8 +25,8 @@ import { Backlogs } from './peers/backlogs.ts'
 import { ClockDifferences } from './peers/clock-differences.ts'
 import { FEATURES, Peers, type Status } from './peers/peers.ts'
 import { Requests } from './peers/requests.ts'
-import { POLL_MS, Shards } from './shards/shards.ts'
-import { StreamInstances } from './shards/stream-instances.ts'
+import { Shards } from './shards/shards.ts'
+import { HANDOVER_MS, POLL_MS } from './shards/times.ts'
 import { StoredTombstones } from './stored-tombstones.ts'
 import type { ClusterTransport } from '../replication/transport.ts'
 
@@ -36,8 +36,6 @@ const IDLE_TICKS = 3
 const OLDER_MS = 1_000
 /** How long a stopping node waits for the publishes that it has forwarded. */
 const FLUSH_MS = 5_000
-/** What a shutdown allows for the handover and the flush together, once handlers have finished. */
-const HANDOVER_MS = 14_000
 
 export interface CoordinatorContext {
   readonly broker: Broker
@@ -111,7 +109,6 @@ export class Coordinator implements RouterHost {
       role: 'shard',
       broker,
       catalog,
-      instances: new StreamInstances(),
       folder: path.join(context.dataPath, 'shards'),
       isStandby: context.isStandby,
       ownerRecord: () => own.ownerRecord(NO_INHERITED_STATE),

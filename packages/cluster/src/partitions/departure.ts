@@ -7,26 +7,22 @@ import { AmbiguousDeletion } from './errors.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners } from './owners.ts'
 import type { StoredTombstones } from './stored-tombstones.ts'
+import {
+  type DeleteRequest,
+  type EarlierRequests,
+  planDelete,
+  REPEAT_MS,
+  WAS_TOMBSTONED,
+} from './plain-delete.ts'
 
 /** Outlasts a tombstone at nsqlookupd, and leaves time to stop the node. */
 export const STAND_DOWN_MS = 300_000
 /** Requests to delete a topic belong together if all nodes get them within this time. */
 const ALL_NODES_MS = 5_000
-/** For this long after a request, nsqlookupd would still show the tombstone that preceded it. Its default lifetime is 45 s. */
-const TOMBSTONE_MS = 30_000
 /** For this long after a start, a request may follow a tombstone that was sent while the node was down. */
 const RESTART_MS = 45_000
 /** The same if the previous process may have had a tombstone that it never learned of. As long as one lasts with gossip. */
 const UNKNOWN_STOP_MS = 3_600_000
-/** A request may be a repetition of another for this long. */
-const REPEAT_MS = 3_600_000
-
-/** The requests for a topic that followed a tombstone, or may have. Times are on the monotonic clock. */
-interface EarlierRequests {
-  readonly wasTombstone: boolean
-  sinceMs: number
-  lastMs: number
-}
 
 /** What a tombstone does to a node with partitions: it hands its shards over, and discards nothing. */
 export class Departure {
@@ -63,30 +59,22 @@ export class Departure {
   }
 
   /**
-   * Decides on a script's request for which no tombstone was found. A tombstone expires, so its absence does not turn the
-   * repetition of an earlier request into a deletion.
+   * Acts on a plain `/topic/delete`. Resolves to whether the caller is to delete the topic.
    *
-   * @param doubt why a tombstone may have been missed.
-   * @param isLasting whether that doubt also holds for a repetition of the request.
-   * @returns false if it repeats a tombstone's request.
-   * @throws {AmbiguousDeletion}
+   * @throws {AmbiguousDeletion}, or without a response from NATS.
    */
-  isDeletion(topic: TopicName, doubt: string | undefined, isLasting = false): boolean {
-    const nowMs = this.#context.clock.now()
-    let earlier = this.#earlier.get(topic)
-    if (earlier === undefined || nowMs - earlier.lastMs > REPEAT_MS) {
-      if (doubt === undefined) return true
-      this.#earlier.set(topic, (earlier = { wasTombstone: false, sinceMs: nowMs, lastMs: nowMs }))
-    }
-    earlier.lastMs = nowMs
-    if (isLasting && !earlier.wasTombstone) earlier.sinceMs = -Infinity
-    const isRecent = nowMs - earlier.sinceMs < TOMBSTONE_MS
-    if (isRecent && earlier.wasTombstone) return false
-    if (isRecent && doubt === undefined) return true
-    const reason = earlier.wasTombstone
-      ? 'this node was tombstoned for it earlier'
-      : 'an earlier request was refused, and its tombstone would have expired by now'
-    throw new AmbiguousDeletion(doubt ?? reason)
+  async isDeletion(topic: TopicName, request: DeleteRequest): Promise<boolean> {
+    const plan = planDelete({
+      ...request,
+      formerTombstone: this.formerTombstone(topic),
+      earlier: this.#earlier.get(topic),
+      nowMs: this.#context.clock.now(),
+    })
+    if (plan.earlier !== undefined) this.#earlier.set(topic, plan.earlier)
+    if (plan.action === 'refuse') throw new AmbiguousDeletion(plan.reason)
+    if (plan.action === 'vote') return this.requestDeletion(topic, plan.mayBeAlone)
+    if (plan.action === 'stand down') this.standDown(topic)
+    return plan.action === 'delete'
   }
 
   /** Stores a tombstone whose `/topic/delete` has not come yet. */
@@ -96,7 +84,7 @@ export class Departure {
 
   /** Why a request may follow a tombstone that has expired, or has ended with this node's previous process. */
   formerTombstone(topic: TopicName): string | undefined {
-    if (this.#stored.has(topic)) return 'this node was tombstoned for it earlier'
+    if (this.#stored.has(topic)) return WAS_TOMBSTONED
     if (!this.#isJustStarted(topic)) return undefined
     return this.#stored.wasComplete
       ? 'this node has just started, and may have missed a tombstone'

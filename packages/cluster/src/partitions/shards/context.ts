@@ -4,7 +4,7 @@ import type { StreamContext } from '../../replication/term/stream-term.ts'
 import type { OwnerRecord } from '../../replication/term/owner-record.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { ShardDisk } from './shard-disk.ts'
-import type { StreamInstances } from './stream-instances.ts'
+import type { ShardTable } from './roles.ts'
 
 /** What the shards on a node share. `replicaStreams` are the shards' streams. */
 export interface ShardContext extends StreamContext {
@@ -12,7 +12,7 @@ export interface ShardContext extends StreamContext {
   readonly catalog: Catalog
   /** Provides `files`. */
   readonly disk: ShardDisk
-  readonly instances: StreamInstances
+  readonly table: ShardTable
   /** Where the local copies are kept. */
   readonly folder: string
   /** Whether this node follows shards that others lead. */

@@ -12,12 +12,8 @@ import type { Clock } from '@tsq/broker'
 import * as json from '../../json-codec.ts'
 import { PREPARE, type Prepare, TAKE, type Take } from '../peers/messages.ts'
 import type { Requests } from '../peers/requests.ts'
-import { READ_MS } from './read-ahead.ts'
 import type { ShardLeader } from './shard-leader.ts'
-
-const REQUEST_MS = 3_000
-/** A successor that reads the newest records within this time has caught up. */
-const CAUGHT_UP_MS = 200
+import { CAUGHT_UP_MS, READ_MS, REQUEST_MS } from './times.ts'
 
 export interface Successor {
   readonly id: string

@@ -7,9 +7,7 @@ import type { StreamIndex } from '../../replication/compaction/stream-index.ts'
 import type { ReadLog } from '../../replication/reading/reader.ts'
 import { StreamRestore } from '../../replication/term/stream-restore.ts'
 import type { ShardContext } from './context.ts'
-
-/** How often a copy that is kept current checks that it still has all its files. */
-const CHECK_FILES_MS = 60_000
+import { CHECK_FILES_MS } from './times.ts'
 
 /** Restores a shard's stream to a data path of its own: `<shard>-<key of the stream>-<random>`. */
 export class LocalCopy extends StreamRestore {

@@ -4,22 +4,18 @@ import { requestReadAhead, handOver, prepareSuccessor, type Successor } from './
 import type { ShardLeader } from './shard-leader.ts'
 import { nextMove, standbyOf, successors } from './placement.ts'
 import type { ShardContext } from './context.ts'
+import {
+  ANNOUNCED_MS,
+  BACKOFF_MS,
+  MOVE_PREPARE_MS,
+  OPTIONAL_WAIT_MS,
+  POLL_MS,
+  POSTPONED_MS,
+  RELEASE_MS,
+  STOP_PREPARE_MS,
+} from './times.ts'
 
-/** How long successors may read ahead when this node stops, and otherwise. One that is behind also gets the grace period. */
-const STOP_PREPARE_MS = 10_000
-const MOVE_PREPARE_MS = 600_000
-/** What a shutdown allows for the handover after that. */
-const RELEASE_MS = 4_000
-/** While handlers run, the successor is asked this often to read what was published meanwhile. */
-const READ_AGAIN_MS = 1_000
-/** The announcements must show a move before the next one is chosen. */
-const ANNOUNCED_MS = 3_000
-/** After a successor has failed, no move is tried for this long. */
-const BACKOFF_MS = 15_000
-/** An optional move holds back deliveries for at most this long, and is then postponed for ten times as long. */
-const OPTIONAL_WAIT_MS = 60_000
-const POSTPONED_MS = 10 * OPTIONAL_WAIT_MS
-/** For such a move the successor needs this many times the stream's size, or its disk would be the next to fill. */
+/** For an optional move the successor needs this many times the stream's size, or its disk would be the next to fill. */
 export const ROOM_FACTOR = 2
 
 export interface MovesHost {
@@ -34,7 +30,6 @@ export class Moves {
   readonly #peers: Peers
   readonly #requests: Requests
   readonly #host: MovesHost
-  readonly #running = new Map<ShardLeader, Promise<void>>()
   #stop: { readonly prepareEndMs: number; readonly graceEndMs: number } | undefined
   /** When a successor was last asked to read ahead. */
   #preparedMs = -Infinity
@@ -49,7 +44,7 @@ export class Moves {
   }
 
   get isMoving(): boolean {
-    return this.#running.size > 0
+    return this.#context.table.all.some(({ move }) => move !== undefined)
   }
 
   /** Until when a shutdown must wait, if a successor has been reading ahead just now. */
@@ -60,12 +55,12 @@ export class Moves {
 
   /** Moves all shards off a node that is leaving or whose disk is full, and otherwise one off the busiest node. */
   balance(): void {
-    const { broker, clock } = this.#context
+    const { broker, clock, table } = this.#context
     const { led, isLeaving } = this.#host
     if (this.#stop !== undefined || clock.now() < this.#nextMs) return
     if (!isLeaving && (this.isMoving || clock.now() < this.#nextOptionalMs)) return
     const serving = [...led.values()].filter(
-      (one) => one.state === 'serving' && !this.#running.has(one),
+      (one) => one.state === 'serving' && table.of(one.shard).move?.led !== one,
     )
     const { self, others } = this.#peers
     if (isLeaving || broker.failure() !== undefined) {
@@ -91,10 +86,13 @@ export class Moves {
   }
 
   #move(led: ShardLeader, id: string | undefined): Promise<void> {
-    const moving =
-      this.#running.get(led) ?? this.#run(led, id).finally(() => this.#running.delete(led))
-    this.#running.set(led, moving)
-    return moving
+    const state = this.#context.table.of(led.shard)
+    if (state.move?.led === led) return state.move.done
+    const done = this.#run(led, id).finally(() => {
+      if (state.move?.led === led) state.move = undefined
+    })
+    state.move = { led, done }
+    return done
   }
 
   get #isOptional(): boolean {
@@ -157,7 +155,7 @@ export class Moves {
       if (successor === undefined && this.#stop === undefined) {
         return this.#keep(led, 'its successor is not ready')
       }
-      const endMs = Math.min(clock.now() + READ_AGAIN_MS, this.#stop?.graceEndMs ?? Infinity)
+      const endMs = Math.min(clock.now() + POLL_MS, this.#stop?.graceEndMs ?? Infinity)
       const running = await led.finishHandlers(endMs)
       if (running === 0 || clock.now() >= (this.#stop?.graceEndMs ?? Infinity)) return true
       if (this.#isOptional && clock.now() - startMs >= OPTIONAL_WAIT_MS) {

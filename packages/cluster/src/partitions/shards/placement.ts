@@ -1,9 +1,7 @@
 // Which node should lead a shard. Every node computes the same from the announcements, but nothing depends on their agreeing.
 
 import type { StandbyStatus, Status } from '../peers/peers.ts'
-
-/** A node that keeps crashing must not attract shards. */
-const STABLE_MS = 60_000
+import { STABLE_MS } from './times.ts'
 
 function byLoad(a: Status, b: Status): number {
   return a.shards.length - b.shards.length || (a.id < b.id ? -1 : 1)

@@ -1,9 +1,9 @@
 import { type Broker, isFull, type LogFiles } from '@tsq/broker'
 
 import { SPILL_BYTES, SpillFiles } from '../../replication/spill/spill-files.ts'
+import { POLL_MS } from './times.ts'
 
 const FLUSH_BYTES = 8 * 1024 * 1024
-const RETRY_MS = 1_000
 
 /**
  * Where the local copies of shards are written. A leader must keep delivering on a full disk, and a successor must be able to
@@ -57,7 +57,7 @@ export class ShardDisk {
       if (logContext.disk.failed(error)) {
         logger.error(`DISK: not writable, refusing publishes - ${error.message}`)
       }
-      this.#cancelRetry = clock.after(RETRY_MS, () => this.#flush())
+      this.#cancelRetry = clock.after(POLL_MS, () => this.#flush())
     }
   }
 }

@@ -18,15 +18,11 @@ import { appendBatch } from '../forwarding/append.ts'
 import type { Stall } from '../forwarding/forwarder.ts'
 import type { Target } from '../peers/messages.ts'
 import { NotDelivered } from '../../replication/transport.ts'
-import { type Acknowledged, AcknowledgedFile } from './acknowledged.ts'
+import { type Acknowledged, AcknowledgedFile } from './stranded/acknowledged.ts'
 import type { LocalCopy } from './local-copy.ts'
 import type { ShardContext } from './context.ts'
-
-/** How long a leader may deliver after it sent a record that was then acknowledged. No later leader delivers sooner. */
-export const LEASE_MS = 4_000
-const CHECK_MS = 5
-/** A restore is given up after this many polls, a second apart, at which NATS took this node's writes but failed its reads. */
-const MAX_UNREADABLE_POLLS = 60
+import { renewedPrefixes } from './stream-instances.ts'
+import { CHECK_MS, LEASE_MS, MAX_UNREADABLE_POLLS } from './times.ts'
 
 /** One term of this node as the leader of a shard. It sends heartbeats from the claim on, and takes publishes while `serving` or `finishing`. */
 export class ShardLeader implements Leadership {
@@ -190,7 +186,7 @@ export class ShardLeader implements Leadership {
         leadership: this,
         catalogVersionOf: (name) => this.#context.catalog.get(name)?.version ?? 0,
         isPartitioned: (name) => this.#context.catalog.get(name)?.layout !== undefined,
-        renewedPrefixOf: this.#context.instances.renewedPrefixes(this.shard),
+        renewedPrefixOf: renewedPrefixes(this.shard, this.#context.table.of(this.shard).instance),
         replicator: this.#term.replicator(
           (last) => Math.max(last, ...streamIndex.topics.keys()) + 1,
         ),

@@ -5,26 +5,22 @@ import { FOLLOW, PREPARE, SYNC_REQUEST, TAKE } from '../peers/messages.ts'
 import type { Peers, ShardStatus, StandbyStatus } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../../replication/transport.ts'
-import { ReadAhead } from './read-ahead.ts'
+import { ReadAhead } from './standby/read-ahead.ts'
 import { ShardLeader } from './shard-leader.ts'
-import { FormerFolders } from './former-folders.ts'
+import { FormerFolders } from './stranded/former-folders.ts'
 import { Moves } from './moves.ts'
 import { ShardDisk } from './shard-disk.ts'
-import { Standbys, type StandbyState } from './standbys.ts'
-import { Vacancies, type VacanciesHost, type Vacancy } from './vacancies.ts'
+import { Standbys, type StandbyState } from './standby/standbys.ts'
+import { Vacancies, type VacanciesHost, type Vacancy } from './failover/vacancies.ts'
 import type { ShardContext } from './context.ts'
-
-export const POLL_MS = 1_000
-/** A node whose own topics stay closed for this many polls has no subscribers, and so gives up its shards. */
-const CLOSED_POLLS = 5
-/** After a shard could not be restored, the node claims none for this long. */
-const BACKOFF_MS = 15_000
-/** How long handlers may finish before a shard is released to `tsq restore`. */
-export const RELEASE_GRACE_MS = 5_000
+import { type ShardState, ShardTable } from './roles.ts'
+import { observeInstance } from './stream-instances.ts'
+import { BACKOFF_MS, CLOSED_POLLS, RELEASE_GRACE_MS } from './times.ts'
 
 /** The shards that this node leads. It claims those without a leader and hands its own over. */
 export class Shards implements VacanciesHost {
-  readonly led = new Map<number, ShardLeader>()
+  readonly #table = new ShardTable()
+  readonly led = this.#table.led
   /** Whether to hand all shards over and take on none, as in a drain. */
   standsDown: () => boolean = () => false
   readonly #context: ShardContext
@@ -33,19 +29,16 @@ export class Shards implements VacanciesHost {
   readonly #standbys: Standbys
   readonly #readAhead: ReadAhead
   readonly #formerFolders: FormerFolders
-  readonly #claims = new Map<number, Promise<void>>()
   readonly #moves: Moves
   readonly #stopping = new AbortController()
   #stopped: Promise<void> | undefined
-  /** By shard, why this node could not restore it. */
-  readonly #failures = new Map<number, string>()
   #closedPolls = 0
   #claimsAfterMs = 0
   #isPolling = false
 
-  constructor(given: Omit<ShardContext, 'disk'>, peers: Peers, requests: Requests) {
+  constructor(given: Omit<ShardContext, 'disk' | 'table'>, peers: Peers, requests: Requests) {
     const disk = new ShardDisk(given.broker, given.files)
-    const context = { ...given, disk, files: disk.files }
+    const context = { ...given, disk, files: disk.files, table: this.#table }
     this.#context = context
     this.#peers = peers
     this.#moves = new Moves(context, peers, requests, this)
@@ -53,6 +46,10 @@ export class Shards implements VacanciesHost {
     this.#standbys = new Standbys(context, peers, requests)
     this.#readAhead = new ReadAhead(context)
     this.#formerFolders = new FormerFolders(context)
+    // Standbys give way before any history is deleted, or a publish refused.
+    const health = given.broker.logContext.disk
+    const makeRoom = health.onFull
+    health.onFull = () => this.#readAhead.giveWay(0) || makeRoom()
     requests.handle('publish', async (shard, body) => this.#leading(shard).append(body))
     requests.handle('sync', async (shard, body) => {
       const { topic, version } = json.parse(SYNC_REQUEST, body)
@@ -107,7 +104,7 @@ export class Shards implements VacanciesHost {
 
   /** Why a shard has no leader, if this node has failed to restore it. */
   get failure(): string | undefined {
-    return this.#failures.values().next().value
+    return this.#table.all.find(({ failure }) => failure !== undefined)?.failure
   }
 
   get isMoving(): boolean {
@@ -134,10 +131,13 @@ export class Shards implements VacanciesHost {
   }
 
   get status(): ShardStatus[] {
-    return [...new Set([...this.led.keys(), ...this.#claims.keys()])].map((shard) => {
-      const led = this.led.get(shard)
-      return { shard, term: led?.term ?? 0, isServing: led?.takesPublishes === true }
-    })
+    return this.#table.all
+      .filter(({ claimsOrLeads }) => claimsOrLeads)
+      .map(({ shard, leader }) => ({
+        shard,
+        term: leader?.term ?? 0,
+        isServing: leader?.takesPublishes === true,
+      }))
   }
 
   /** Deletes the local copies of an earlier process, whose space the node may need in order to start. @throws what NATS reports. */
@@ -162,11 +162,11 @@ export class Shards implements VacanciesHost {
     if (this.isAvailable) this.#readAhead.dropAbandoned(this.#peers)
     else this.#readAhead.dropAll()
     this.#readAhead.keepReserve()
-    for (const shard of this.#failures.keys()) {
-      if (this.#peers.leaderOf(shard)?.isServing === true) this.#failures.delete(shard)
+    for (const state of this.#table.all) {
+      if (state.failure !== undefined && this.#isServed(state.shard)) state.failure = undefined
     }
     this.#moves.balance()
-    this.#standbys.poll(this.led.values())
+    this.#standbys.poll()
     this.#vacancies.poll()
     if (this.#isPolling) return
     this.#isPolling = true
@@ -206,7 +206,7 @@ export class Shards implements VacanciesHost {
   }
 
   mayClaim(shard: number): boolean {
-    return this.#mayClaim && !this.led.has(shard) && !this.#claims.has(shard)
+    return this.#mayClaim && !this.#table.of(shard).claimsOrLeads
   }
 
   onLeaderless(shard: number, view: StreamView): void {
@@ -216,23 +216,33 @@ export class Shards implements VacanciesHost {
   }
 
   #observeInstances(views: readonly StreamView[]): void {
-    const isServed = (shard: number): boolean => this.#peers.leaderOf(shard)?.isServing === true
-    this.#context.instances.observe(views, isServed)
+    for (const view of views) {
+      const state = this.#table.of(Number(view.streamName))
+      state.instance = observeInstance(state.instance, view, this.#isServed(state.shard))
+    }
+  }
+
+  #isServed(shard: number): boolean {
+    return this.#peers.leaderOf(shard)?.isServing === true
   }
 
   startClaim(shard: number, find: () => Promise<Vacancy>): void {
-    if (this.led.has(shard) || this.#claims.has(shard)) return
-    const claiming = this.#claim(shard, find)
+    const state = this.#table.of(shard)
+    if (state.claimsOrLeads) return
+    state.beginClaim()
+    void this.#claim(state, find)
       .catch((error: unknown) => {
         if (this.#stopping.signal.aborted) return
         this.#context.logger.warn(`cannot claim shard ${shard} yet - ${(error as Error).message}`)
       })
-      .finally(() => this.#claims.delete(shard))
-    this.#claims.set(shard, claiming)
+      .finally(() => {
+        if (state.role === 'candidate') state.failClaim()
+      })
   }
 
-  async #claim(shard: number, find: () => Promise<Vacancy>): Promise<void> {
+  async #claim(state: ShardState, find: () => Promise<Vacancy>): Promise<void> {
     const context = this.#context
+    const { shard } = state
     const vacancy = await find()
     const { last, term, leaseEndMs } = vacancy
     const request = { streamName: String(shard), last, term: term + 1 }
@@ -240,11 +250,11 @@ export class Shards implements VacanciesHost {
     // Its leader is alive, or another node was faster.
     if (claim === undefined) return
     const led = new ShardLeader(context, this.#readAhead.take(shard, vacancy), claim, leaseEndMs)
-    this.led.set(shard, led)
+    state.beginTerm(led)
     led.onChange = () => {
-      if (led.state === 'ended') {
+      if (led.state === 'ended' && state.leader === led) {
         led.saveAcknowledged()
-        this.led.delete(shard)
+        state.endTerm()
         this.#formerFolders.add(led.localCopy.folder, led.acknowledged)
       }
       this.#peers.announce()
@@ -256,7 +266,7 @@ export class Shards implements VacanciesHost {
   async #restore(led: ShardLeader): Promise<void> {
     const failure = await led.restore()
     if (failure === undefined) return
-    this.#failures.set(led.shard, failure)
+    this.#table.of(led.shard).failure = failure
     this.#claimsAfterMs = this.#context.clock.now() + BACKOFF_MS
   }
 

@@ -15,28 +15,30 @@ import type { StreamView } from '../../replication/stream/replica-streams.ts'
 /** The low part of the prefix's node id is the shard, so that the partitions of a topic differ. */
 const SHARD_SLOTS = 16
 
-export class StreamInstances {
-  readonly #byShard = new Map<number, { readonly instance: string; wasServed: boolean }>()
+export interface StreamInstance {
+  readonly id: string
+  readonly wasServed: boolean
+}
 
-  /** Call with every listing of the shards. */
-  observe(views: readonly StreamView[], isServed: (shard: number) => boolean): void {
-    for (const { streamName, instance, last } of views) {
-      if (instance === undefined) continue
-      const shard = Number(streamName)
-      const known = this.#byShard.get(shard)
-      const wasServed = (known?.instance === instance && known.wasServed) || isServed(shard)
-      this.#byShard.set(shard, { instance, wasServed: wasServed || last === 0 })
-    }
-  }
+/** Call with every view of a shard. */
+export function observeInstance(
+  known: StreamInstance | undefined,
+  { instance: id, last }: StreamView,
+  isServed: boolean,
+): StreamInstance | undefined {
+  if (id === undefined) return known
+  return { id, wasServed: (known?.id === id && known.wasServed) || isServed || last === 0 }
+}
 
-  /** Undefined if the shard's logs keep their prefixes. */
-  renewedPrefixes(shard: number): ((name: TopicName, current: number) => number) | undefined {
-    const known = this.#byShard.get(shard)
-    if (known === undefined || known.wasServed) return undefined
-    return (name, current) => {
-      const hash = createHash('sha256').update(`${known.instance} ${name} ${current}`).digest()
-      const node = (hash.readUInt16BE(0) * SHARD_SLOTS + shard) % NODE_ID_LIMIT
-      return restoredIdPrefix(node / NODE_ID_LIMIT, hash.readUInt32BE(2) / 2 ** 32)
-    }
+/** Undefined if the shard's logs keep their prefixes. */
+export function renewedPrefixes(
+  shard: number,
+  known: StreamInstance | undefined,
+): ((name: TopicName, current: number) => number) | undefined {
+  if (known === undefined || known.wasServed) return undefined
+  return (name, current) => {
+    const hash = createHash('sha256').update(`${known.id} ${name} ${current}`).digest()
+    const node = (hash.readUInt16BE(0) * SHARD_SLOTS + shard) % NODE_ID_LIMIT
+    return restoredIdPrefix(node / NODE_ID_LIMIT, hash.readUInt32BE(2) / 2 ** 32)
   }
 }

@@ -12,8 +12,6 @@ import { paramsOf } from '../params.ts'
 const params = paramsOf('POST /topic/delete')
 
 const ADVICE = 'Add cluster=true to delete the topic on all nodes, or tombstone=true to keep it'
-const MAY_BE_LOST =
-  'this node has lost its connection to an nsqlookupd within the last hour, which removes a tombstone'
 
 export interface TombstoneHost extends Pick<HttpHost, 'broker' | 'replication'> {
   readonly lookupds: Pick<HttpHost['lookupds'], 'registrationsOf'>
@@ -33,23 +31,16 @@ export function withTombstones(route: Route, nsqd: TombstoneHost): Route {
     const { name } = topic
     const isKnown = params.tombstone(request) || nsqd.gossip?.tombstones.take(name) === true
     const found = isKnown ? undefined : await nsqd.lookupds.registrationsOf(topic)
-    if (found === undefined || found.registrations.includes('tombstoned')) {
-      departure.standDown(name)
-      return false
-    }
-    const [doubt] = found.doubts
-    // To delete a topic, NSQ's nsqadmin removes it from nsqlookupd first.
-    if (doubt === undefined && found.registrations.includes('deleted')) return true
-    if (!isFromNsqadmin(request)) {
-      const hasDiscovery =
-        nsqd.gossip !== undefined || found.registrations.length + found.doubts.length > 0
-      const former = hasDiscovery ? departure.formerTombstone(name) : undefined
-      const lasting = former ?? (found.mayBeLost === true ? MAY_BE_LOST : undefined)
-      return departure.isDeletion(name, lasting ?? doubt, lasting !== undefined)
-    }
-    // The only other difference is that nsqadmin sends a deletion to every node. With gossip, a tombstone would have been known.
-    const isRuledOut = doubt === undefined && departure.formerTombstone(name) === undefined
-    return departure.requestDeletion(name, nsqd.gossip !== undefined && isRuledOut)
+    const { registrations = [], doubts = [] } = found ?? {}
+    return departure.isDeletion(name, {
+      isTombstoned: isKnown || registrations.includes('tombstoned'),
+      isUnregistered: registrations.includes('deleted'),
+      doubt: doubts[0],
+      mayBeLost: found?.mayBeLost === true,
+      isFromNsqadmin: isFromNsqadmin(request),
+      hasGossip: nsqd.gossip !== undefined,
+      hasLookupd: registrations.length + doubts.length > 0,
+    })
   }
 
   return {

@@ -1,8 +1,5 @@
-import type { StreamView } from '../../replication/stream/replica-streams.ts'
-import { LEASE_MS } from './shard-leader.ts'
-
-/** After a longer time without a response, the stream may have had no NATS leader, or this node may have been paused or cut off. */
-const MAX_GAP_MS = 2_500
+import type { StreamView } from '../../../replication/stream/replica-streams.ts'
+import { LEASE_MS, MAX_GAP_MS } from '../times.ts'
 
 /** What this node has seen of one shard's stream. The durations end when the latest poll was sent, so they do not grow without polls. */
 export class StreamWatch {

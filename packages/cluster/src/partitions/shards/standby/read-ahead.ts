@@ -1,29 +1,24 @@
 import path from 'node:path'
 
-import { NotDelivered } from '../../replication/transport.ts'
-import type { StreamView } from '../../replication/stream/replica-streams.ts'
-import { within } from '../deadline.ts'
-import type { Follow, Prepare, Take } from '../peers/messages.ts'
-import type { Peers, StandbyStatus } from '../peers/peers.ts'
-import type { ShardContext } from './context.ts'
-import { LocalCopy } from './local-copy.ts'
-import { Resignations } from './resignations.ts'
+import { NotDelivered } from '../../../replication/transport.ts'
+import type { StreamView } from '../../../replication/stream/replica-streams.ts'
+import { within } from '../../deadline.ts'
+import type { Follow, Prepare, Take } from '../../peers/messages.ts'
+import type { Peers, StandbyStatus } from '../../peers/peers.ts'
+import type { ShardContext } from '../context.ts'
+import { LocalCopy } from '../local-copy.ts'
+import { nextResignation, refusalAfter } from './resignations.ts'
+import { ABANDONED_MS, MAX_FAILING_REQUESTS, READ_MS } from '../times.ts'
 
-/** A successor responds after this long even if it is still reading. A standby whose read is shorter has caught up. */
-export const READ_MS = 1_000
-/** A copy is dropped when the leader has not asked for it for this long. */
-const ABANDONED_MS = 30_000
 /** Standbys leave this share of the disk free, up to a limit. It is twice the space at which a disk is reported as almost full. */
 const RESERVE = { share: 0.2, maxBytes: 20 * 1024 ** 3 }
-/** A standby gives up if its reads fail for this many of the leader's requests, a second apart, that show new records. */
-const MAX_FAILING_REQUESTS = 20
 const NO_ROOM = 'too little disk space'
 
-interface Copy {
+export interface Copy {
   readonly localCopy: LocalCopy
   atMs: number
   /** Set for a standby: its leader's latest request. */
-  follows?: Follow
+  follows: Follow | undefined
   isFollowing?: boolean
   /** When its last completed read as a standby began. */
   currentMs?: number
@@ -35,16 +30,9 @@ interface Copy {
 /** This node's copies of shards that others lead: for a handover, or as their standby. */
 export class ReadAhead {
   readonly #context: ShardContext
-  readonly #copies = new Map<number, Copy>()
-  readonly #resignations: Resignations
 
   constructor(context: ShardContext) {
     this.#context = context
-    this.#resignations = new Resignations(context.clock)
-    // Before any history is deleted, or a publish refused.
-    const { disk } = context.broker.logContext
-    const makeRoom = disk.onFull
-    disk.onFull = () => this.giveWay(0) || makeRoom()
   }
 
   get standbys(): StandbyStatus[] {
@@ -58,7 +46,7 @@ export class ReadAhead {
 
   /** The copies that this node keeps as a standby. */
   get #followed(): Copy[] {
-    return [...this.#copies.values()].filter(({ follows }) => follows !== undefined)
+    return this.#context.table.all.flatMap(({ copy }) => (copy?.follows === undefined ? [] : copy))
   }
 
   /** Resolves when it has read up to `end`, or after a second. @throws if the copy cannot be written. */
@@ -74,23 +62,23 @@ export class ReadAhead {
     })
     await within(this.#context.clock, READ_MS, reading).catch(() => undefined)
     if (failure === undefined) return
-    if (this.#copies.get(shard) === copy) this.#drop(shard)
+    if (this.#copyOf(shard) === copy) this.#drop(shard)
     throw failure
   }
 
   /** Begins to read what is new, as the shard's standby. Returns why it refuses, if it does. */
   follow(shard: number, request: Follow): string | undefined {
     const { key, term, writer, end, purged, neededBytes } = request
-    const refusal = this.#resignations.refusal(shard, writer)
+    const refusal = this.#refusal(shard, writer)
     if (refusal !== undefined) return refusal
     const followed = this.#find(shard, key)?.follows ?? request
     if (term < followed.term) return 'it follows a later leader'
     if (writer !== followed.writer) this.#drop(shard)
-    const known = this.#copies.get(shard)
+    const known = this.#copyOf(shard)
     // A handover is reading it. As a standby's, the copy would be deleted for reasons that must not stop a handover.
     if (known !== undefined && known.follows === undefined) return undefined
     if (known === undefined && this.#spareBytes < neededBytes + this.#promisedBytes) return NO_ROOM
-    const copy = this.#keep(shard, key, known)
+    const copy = this.#keep(shard, key, known, request)
     copy.follows = request
     // New records show that NATS works for the leader. In an outage, the copy must stay.
     const { readFailure } = copy.localCopy
@@ -98,12 +86,12 @@ export class ReadAhead {
     else if (end > followed.end) copy.failingRequests += 1
     if (copy.failingRequests < MAX_FAILING_REQUESTS) void this.#follow(copy, end, purged)
     else this.#resign(shard, `it cannot read from NATS: ${readFailure}`)
-    return this.#resignations.refusal(shard, writer)
+    return this.#refusal(shard, writer)
   }
 
   /** Lets a standby read the last records of a leader that has fallen silent, so that its claim finds none left. */
   readRest(shard: number, { key, last }: StreamView): void {
-    const copy = this.#copies.get(shard)
+    const copy = this.#copyOf(shard)
     if (copy?.follows === undefined || copy.localCopy.key !== key) return
     if (last >= copy.localCopy.end) void this.#follow(copy, last + 1, 0)
   }
@@ -126,7 +114,7 @@ export class ReadAhead {
     }
     copy.isFollowing = false
     copy.currentMs = startMs
-    if (this.#copies.get(shard) !== copy) return
+    if (this.#copyOf(shard) !== copy) return
     if (failure !== undefined) {
       this.#resign(shard, failure)
     } else if (localCopy.isBloated) {
@@ -138,9 +126,17 @@ export class ReadAhead {
     }
   }
 
+  #refusal(shard: number, writer: string): string | undefined {
+    const { table, clock } = this.#context
+    return refusalAfter(table.of(shard).resignation, writer, clock.now())
+  }
+
   #resign(shard: number, reason: string): void {
-    this.#context.logger.warn(`no longer the standby of shard ${shard} - ${reason}`)
-    this.#resignations.add(shard, this.#copies.get(shard)!.follows!.writer, reason)
+    const { table, clock, logger } = this.#context
+    const state = table.of(shard)
+    logger.warn(`no longer the standby of shard ${shard} - ${reason}`)
+    const { writer } = state.copy!.follows!
+    state.resignation = nextResignation(state.resignation, writer, reason, clock.now())
     this.#drop(shard)
   }
 
@@ -173,15 +169,15 @@ export class ReadAhead {
     const isSameTerm = copy?.follows === undefined || copy.follows.writer === writer
     const isCurrent = isSameTerm && (copy?.localCopy.end ?? 0) <= last + 1
     if (!isCurrent) this.#drop(shard)
-    const localCopy = this.#copies.get(shard)?.localCopy
-    this.#copies.delete(shard)
+    const localCopy = this.#context.table.of(shard).takeCopy()?.localCopy
     return localCopy ?? new LocalCopy(shard, key, this.#context)
   }
 
   /** Drops the copies that no leader wants. A standby of a shard without a leader stays. */
   dropAbandoned(peers: Peers): void {
     const now = this.#context.clock.now()
-    for (const [shard, copy] of this.#copies) {
+    for (const { shard, copy } of this.#context.table.all) {
+      if (copy === undefined) continue
       const leader = peers.leaderOf(shard)
       if (copy.follows !== undefined && leader === undefined) copy.atMs = now
       const isOutdated = (leader?.term ?? 0) > (copy.follows?.term ?? Infinity)
@@ -190,7 +186,7 @@ export class ReadAhead {
   }
 
   dropAll(): void {
-    for (const shard of this.#copies.keys()) this.#drop(shard)
+    for (const { shard } of this.#context.table.all) this.#drop(shard)
   }
 
   get #space(): { freeBytes: number; totalBytes: number } | undefined {
@@ -217,24 +213,28 @@ export class ReadAhead {
     return bytes
   }
 
-  #keep(shard: number, key: string, known: Copy | undefined): Copy {
+  #keep(shard: number, key: string, known: Copy | undefined, follows?: Follow): Copy {
     const copy = known ?? {
       localCopy: new LocalCopy(shard, key, this.#context),
       atMs: 0,
+      follows,
       failingRequests: 0,
     }
-    this.#copies.set(shard, copy)
+    if (known === undefined) this.#context.table.of(shard).beginCopy(copy)
     copy.atMs = this.#context.clock.now()
     return copy
   }
 
+  #copyOf(shard: number): Copy | undefined {
+    return this.#context.table.of(shard).copy
+  }
+
   #find(shard: number, key: string): Copy | undefined {
-    if (this.#copies.get(shard)?.localCopy.key !== key) this.#drop(shard)
-    return this.#copies.get(shard)
+    if (this.#copyOf(shard)?.localCopy.key !== key) this.#drop(shard)
+    return this.#copyOf(shard)
   }
 
   #drop(shard: number): void {
-    this.#copies.get(shard)?.localCopy.close()
-    this.#copies.delete(shard)
+    this.#context.table.of(shard).takeCopy()?.localCopy.close()
   }
 }

@@ -2,11 +2,11 @@ import path from 'node:path'
 
 import { CREATING_PREFIX } from '@tsq/broker'
 
-import { readRecord } from '../../replication/record/record.ts'
-import type { StreamView } from '../../replication/stream/replica-streams.ts'
-import { lastOwnerOf } from '../../replication/term/owners.ts'
+import { readRecord } from '../../../replication/record/record.ts'
+import type { StreamView } from '../../../replication/stream/replica-streams.ts'
+import { lastOwnerOf } from '../../../replication/term/owners.ts'
 import { type Acknowledged, acknowledgedIn } from './acknowledged.ts'
-import type { ShardContext } from './context.ts'
+import type { ShardContext } from '../context.ts'
 
 /** Marks a copy that has records which its stream has lost. Compaction removes the evidence from the stream. */
 const ROLLED_BACK_FILE = '.rolled-back'

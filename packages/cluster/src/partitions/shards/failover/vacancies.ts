@@ -1,39 +1,13 @@
-import type { StreamView } from '../../replication/stream/replica-streams.ts'
-import { FORMAT } from '../../replication/term/owner-record.ts'
-import { type LastOwner, lastOwnerOf } from '../../replication/term/owners.ts'
-import type { Take } from '../peers/messages.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { ShardContext } from './context.ts'
-import { standbyOf, successors } from './placement.ts'
+import type { StreamView } from '../../../replication/stream/replica-streams.ts'
+import { FORMAT } from '../../../replication/term/owner-record.ts'
+import { type LastOwner, lastOwnerOf } from '../../../replication/term/owners.ts'
+import type { Take } from '../../peers/messages.ts'
+import type { Peers } from '../../peers/peers.ts'
+import type { ShardContext } from '../context.ts'
+import { standbyOf, successors } from '../placement.ts'
 import { StreamWatch } from './stream-watch.ts'
-
-/** How long a leader must have shown no sign of life before its shard is claimed. */
-const SILENT_MS = {
-  /** NATS has no connection to its process. */
-  disconnected: 4_000,
-  /** Enough for a leader to leave a frozen NATS server, and announce itself through another. */
-  connected: 6_000,
-}
-/** How long the stream must also have been writable and unchanged. */
-const STEADY_MS = {
-  /** Longer than between two announcements, in case this node has missed the earlier ones. */
-  silent: 1_250,
-  /** The successor that the leader has named, or `tsq restore`, goes first. */
-  released: 2_000,
-  /** Its leader still announces itself, so it is probably waiting for NATS. */
-  announced: 11_000,
-}
-/** The further wait of a node that is not the shard's successor, and again if its disk is full while another has room. */
-const YIELD_MS = 3_000
-/** Polls before a node creates a shard that is not assigned to it. They are slow while the assigned node creates streams. */
-const UNASSIGNED_POLLS = 7
-const FULL_DISK_POLLS = 3
-/** A standby that has fallen silent keeps its turn for this long. It may have shared the leader's NATS server. */
-const STANDBY_AWAY_MS = 12_000
-/** The interval of the requests for a single stream. They overlap, since those sent during an election get no response. */
-const PROBE_MS = 250
-/** A shard with a leader is asked for too, once no listing has shown it for this long. */
-const STALE_MS = 1_500
+import { isClaimDue, isFirstClaimDue, type Precedence } from './claim-decision.ts'
+import { PROBE_MS, STALE_MS, STANDBY_AWAY_MS, STEADY_MS } from '../times.ts'
 
 /** Where to claim a shard. */
 export interface Vacancy extends Take {
@@ -56,7 +30,7 @@ interface Former extends LastOwner {
   isConnected: boolean
 }
 
-interface Watched {
+export interface Watched {
   readonly watch: StreamWatch
   former?: Former | undefined
   isExamining?: boolean
@@ -64,12 +38,11 @@ interface Watched {
   lastProblem?: string | undefined
 }
 
-/** Decides when this node claims a shard. A wrong decision costs a failover and nothing else: see `ShardLeader`. */
+/** Watches the shards, and gathers the facts on which this node claims one. */
 export class Vacancies {
   readonly #context: ShardContext
   readonly #peers: Peers
   readonly #host: VacanciesHost
-  readonly #watched = new Map<number, Watched>()
   #cancelProbe: (() => void) | undefined
 
   constructor(context: ShardContext, peers: Peers, host: VacanciesHost) {
@@ -81,10 +54,9 @@ export class Vacancies {
   /** Takes a listing of all streams. @param used the shards that must exist. */
   listed(used: readonly number[], views: readonly StreamView[], sentMs: number): void {
     const shards = new Set([...used, ...views.map(({ streamName }) => Number(streamName))])
-    for (const shard of this.#watched.keys()) if (!shards.has(shard)) this.#watched.delete(shard)
-    for (const shard of shards) {
-      if (!this.#watched.has(shard)) this.#watched.set(shard, { watch: new StreamWatch() })
-    }
+    const { table } = this.#context
+    for (const state of table.all) if (!shards.has(state.shard)) state.watched = undefined
+    for (const shard of shards) table.of(shard).watched ??= { watch: new StreamWatch() }
     for (const shard of shards) {
       const view = views.find(({ streamName }) => streamName === String(shard))
       this.#observe(shard, view, sentMs)
@@ -101,6 +73,12 @@ export class Vacancies {
     this.#cancelProbe?.()
   }
 
+  get #watched(): (readonly [shard: number, watched: Watched])[] {
+    return this.#context.table.all.flatMap(({ shard, watched }) =>
+      watched === undefined ? [] : [[shard, watched] as const],
+    )
+  }
+
   #noteAnnouncements(shard: number, watched: Watched): void {
     const peers = this.#peers
     const leader = peers.leaderOf(shard)
@@ -114,7 +92,7 @@ export class Vacancies {
   #probe(): void {
     const { clock, replicaStreams } = this.#context
     const sentMs = clock.now()
-    const due = [...this.#watched].filter(([shard, { watch }]) => {
+    const due = this.#watched.filter(([shard, { watch }]) => {
       if (watch.isUnused || !this.#host.mayClaim(shard)) return false
       return !this.#isAnnounced(shard) || sentMs - watch.sentMs > STALE_MS
     })
@@ -134,7 +112,7 @@ export class Vacancies {
   }
 
   #observe(shard: number, view: StreamView | undefined, sentMs: number): void {
-    const watched = this.#watched.get(shard)
+    const { watched } = this.#context.table.of(shard)
     if (watched?.watch.observe(view, sentMs, this.#context.clock.now()) !== true) return
     const { watch } = watched
     this.#noteAnnouncements(shard, watched)
@@ -151,9 +129,7 @@ export class Vacancies {
 
   #considerUnused(shard: number, { view, polls }: StreamWatch): void {
     const { replicaStreams, broker } = this.#context
-    const isAssigned = !this.#isAnnounced(shard) && this.#isSuccessor(shard)
-    const needed = (isAssigned ? 1 : UNASSIGNED_POLLS) + (this.#yieldsDisk ? FULL_DISK_POLLS : 0)
-    if (polls < needed) return
+    if (!isFirstClaimDue(this.#precedence(shard), polls)) return
     this.#host.startClaim(shard, async () => {
       const key = view?.key ?? Math.floor(broker.random() * 2 ** 48).toString(16)
       if (view === undefined) await replicaStreams.create(String(shard), broker.nodeId, key)
@@ -199,21 +175,15 @@ export class Vacancies {
     if (former === undefined || watch.polls === 0 || !this.#host.mayClaim(shard)) return
     const { key, last } = former.view
     const isReleased = former.ownerRecord.waitMs !== undefined && former.number === last
-    let overdueMs: number
-    if (this.#isAnnounced(shard)) overdueMs = watch.steadyMs - STEADY_MS.announced
-    else if (isReleased) overdueMs = watch.steadyMs - STEADY_MS.released
-    else {
-      const silentMs = former.isConnected ? SILENT_MS.connected : SILENT_MS.disconnected
-      overdueMs = Math.min(
-        watch.silentMs - silentMs,
-        watch.steadyMs - STEADY_MS.silent,
-        // The leader may have been cut off too. That it has no connection yet is then no sign of its death.
-        watch.sentMs - this.#peers.returnedMs - SILENT_MS.connected,
-      )
-    }
-    if (!this.#isSuccessor(shard)) overdueMs -= YIELD_MS
-    if (this.#yieldsDisk) overdueMs -= YIELD_MS
-    if (overdueMs < 0) return
+    const isDue = isClaimDue({
+      ...this.#precedence(shard),
+      isReleased,
+      isConnected: former.isConnected,
+      silentMs: watch.silentMs,
+      steadyMs: watch.steadyMs,
+      reachableMs: watch.sentMs - this.#peers.returnedMs,
+    })
+    if (!isDue) return
     const leaseEndMs = isReleased ? -Infinity : watch.leaseEndMs
     const { term, writer } = former
     this.#host.startClaim(shard, async () => ({ key, last, term, writer, leaseEndMs }))
@@ -221,17 +191,21 @@ export class Vacancies {
 
   #isSuccessor(shard: number): boolean {
     const { all, self } = this.#peers
-    const { standby } = this.#watched.get(shard)!
+    const standby = this.#context.table.of(shard).watched?.standby
     const isStandbyDue = this.#context.clock.now() - (standby?.atMs ?? -Infinity) < STANDBY_AWAY_MS
     if (isStandbyDue && standbyOf(shard, all) === undefined) return false
-    const vacant = [...this.#watched.keys()].filter(
-      (one) => one === shard || !this.#isAnnounced(one, all),
-    )
+    const vacant = this.#watched
+      .map(([one]) => one)
+      .filter((one) => one === shard || !this.#isAnnounced(one, all))
     return successors(vacant, all).get(shard) === self.id
   }
 
-  get #yieldsDisk(): boolean {
-    return !this.#host.isAvailable && this.#peers.others.some((node) => node.isAvailable)
+  #precedence(shard: number): Precedence {
+    return {
+      isAnnounced: this.#isAnnounced(shard),
+      isSuccessor: this.#isSuccessor(shard),
+      yieldsDisk: !this.#host.isAvailable && this.#peers.others.some((node) => node.isAvailable),
+    }
   }
 }
 

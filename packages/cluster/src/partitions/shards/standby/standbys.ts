@@ -1,15 +1,13 @@
-import * as json from '../../json-codec.ts'
-import { FOLLOW, type Follow } from '../peers/messages.ts'
-import type { Peers, Status } from '../peers/peers.ts'
-import type { Requests } from '../peers/requests.ts'
-import type { ShardContext } from './context.ts'
-import { ROOM_FACTOR } from './moves.ts'
-import { standbyOf } from './placement.ts'
-import type { ShardLeader } from './shard-leader.ts'
+import * as json from '../../../json-codec.ts'
+import { FOLLOW, type Follow } from '../../peers/messages.ts'
+import type { Peers, Status } from '../../peers/peers.ts'
+import type { Requests } from '../../peers/requests.ts'
+import type { ShardContext } from '../context.ts'
+import { ROOM_FACTOR } from '../moves.ts'
+import { standbyOf } from '../placement.ts'
+import type { ShardLeader } from '../shard-leader.ts'
+import { POLL_MS, REFUSED_MS } from '../times.ts'
 
-const REQUEST_MS = 1_000
-/** A node that has refused a shard is not asked again for this long. */
-const REFUSED_MS = 60_000
 const NO_CANDIDATE = 'no other node with --replicate-standby can take on shards'
 
 /** What a leader knows of the standby of its shard. */
@@ -24,7 +22,7 @@ export interface StandbyState {
   readonly problem: string | undefined
 }
 
-interface Choice {
+export interface Choice {
   id: string | undefined
   /** When a standby last had everything that it was asked to read. At first, the start of the term. */
   currentMs: number
@@ -39,7 +37,6 @@ export class Standbys {
   readonly #context: ShardContext
   readonly #peers: Peers
   readonly #requests: Requests
-  readonly #choices = new Map<ShardLeader, Choice>()
 
   constructor(context: ShardContext, peers: Peers, requests: Requests) {
     this.#context = context
@@ -48,13 +45,14 @@ export class Standbys {
   }
 
   /** Runs once a second. */
-  poll(leaders: Iterable<ShardLeader>): void {
-    for (const led of this.#choices.keys()) if (!led.takesPublishes) this.#choices.delete(led)
+  poll(): void {
+    const { table } = this.#context
+    for (const state of table.all)
+      if (state.leader?.takesPublishes !== true) state.choice = undefined
     const nodes = this.#peers.others.filter((node) => node.isAvailable && node.standbys)
-    for (const led of leaders) {
+    for (const led of table.led.values()) {
       if (!led.takesPublishes) continue
-      const choice = this.#choices.get(led) ?? this.#newChoice()
-      this.#choices.set(led, choice)
+      const choice = (table.of(led.shard).choice ??= this.#newChoice())
       const node = this.#choose(led.shard, choice, nodes)
       choice.id = node?.id
       if (node === undefined) continue
@@ -68,7 +66,7 @@ export class Standbys {
   stateOf(led: ShardLeader): StandbyState | undefined {
     const { clock, isStandby } = this.#context
     const { others } = this.#peers
-    const choice = this.#choices.get(led)
+    const { choice } = this.#context.table.of(led.shard)
     if (choice === undefined || !(isStandby || others.some(({ standbys }) => standbys))) {
       return undefined
     }
@@ -91,7 +89,7 @@ export class Standbys {
   #choose(shard: number, { id, refusals }: Choice, nodes: readonly Status[]): Status | undefined {
     const now = this.#context.clock.now()
     for (const [other, { atMs }] of refusals) if (now - atMs >= REFUSED_MS) refusals.delete(other)
-    const choices = [...this.#choices.values()]
+    const choices = this.#context.table.all.flatMap(({ choice }) => choice ?? [])
     const chosen = (node: Status): number => choices.filter((one) => one.id === node.id).length
     const ranked = nodes
       .filter((node) => !refusals.has(node.id))
@@ -113,7 +111,7 @@ export class Standbys {
     }
     // A lost request needs no handling: the next one follows, and a node that is gone stops announcing itself.
     const refusal = await this.#requests
-      .send(id, 'follow', led.shard, json.toBytes(FOLLOW, follow), REQUEST_MS)
+      .send(id, 'follow', led.shard, json.toBytes(FOLLOW, follow), POLL_MS)
       .then(String, () => '')
     if (refusal === '') return
     choice.refusals.set(id, { atMs: clock.now(), text: `${address}: ${refusal}` })

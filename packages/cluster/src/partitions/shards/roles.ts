@@ -1,0 +1,133 @@
+import assert from 'node:assert/strict'
+
+import type { Copy } from './standby/read-ahead.ts'
+import type { Resignation } from './standby/resignations.ts'
+import type { ShardLeader } from './shard-leader.ts'
+import type { Choice } from './standby/standbys.ts'
+import type { StreamInstance } from './stream-instances.ts'
+import type { Watched } from './failover/vacancies.ts'
+
+/**
+ * - `observer`: only watches the stream.
+ * - `successor`: reads ahead for a handover.
+ * - `standby`: follows the leader.
+ * - `candidate`: its claim is under way.
+ * - `leader`: owns the stream, in the states of `StreamTerm`.
+ */
+export type Role = 'observer' | 'successor' | 'standby' | 'candidate' | 'leader'
+
+const TRANSITIONS: Readonly<Record<Role, readonly Role[]>> = {
+  observer: ['successor', 'standby', 'candidate'],
+  successor: ['observer', 'candidate'],
+  standby: ['observer', 'candidate'],
+  candidate: ['leader', 'observer', 'successor', 'standby'],
+  // A leader may be asked to read ahead before it notices that it has been replaced.
+  leader: ['observer', 'successor'],
+}
+
+/** This node's relation to one shard. The methods throw on a transition that does not exist. */
+export class ShardState {
+  readonly shard: number
+  /** Undefined while the shard neither exists nor is needed. */
+  watched: Watched | undefined
+  instance: StreamInstance | undefined
+  /** Why this node could not restore it. */
+  failure: string | undefined
+  /** When this node last gave up as its standby. */
+  resignation: Resignation | undefined
+  /** The standby that this node has chosen as its leader. */
+  choice: Choice | undefined
+  /** A handover outlasts its term, until the successor has been notified. */
+  move: { readonly led: ShardLeader; readonly done: Promise<void> } | undefined
+  readonly #led: Map<number, ShardLeader>
+  #role: Role = 'observer'
+  #copy: Copy | undefined
+
+  constructor(shard: number, led: Map<number, ShardLeader>) {
+    this.shard = shard
+    this.#led = led
+  }
+
+  get role(): Role {
+    return this.#role
+  }
+
+  get claimsOrLeads(): boolean {
+    return this.#role === 'candidate' || this.#role === 'leader'
+  }
+
+  get leader(): ShardLeader | undefined {
+    return this.#led.get(this.shard)
+  }
+
+  /** What has been read of another node's term. A candidate keeps it, in case its claim fails. */
+  get copy(): Copy | undefined {
+    return this.#copy
+  }
+
+  beginCopy(copy: Copy): void {
+    assert(this.#copy === undefined, `shard ${this.shard} has a copy already`)
+    if (copy.follows !== undefined) this.#enter('standby', 'observer')
+    else if (!this.claimsOrLeads) this.#enter('successor')
+    this.#copy = copy
+  }
+
+  /** Returns the copy, if there is one. The caller closes it. */
+  takeCopy(): Copy | undefined {
+    const copy = this.#copy
+    if (copy !== undefined && !this.claimsOrLeads) this.#enter('observer')
+    this.#copy = undefined
+    return copy
+  }
+
+  beginClaim(): void {
+    this.#enter('candidate')
+  }
+
+  failClaim(): void {
+    this.#enter(this.#passiveRole, 'candidate')
+  }
+
+  beginTerm(leader: ShardLeader): void {
+    this.#enter('leader')
+    this.#led.set(this.shard, leader)
+  }
+
+  endTerm(): void {
+    this.#enter(this.#passiveRole, 'leader')
+    this.#led.delete(this.shard)
+    this.choice = undefined
+  }
+
+  get #passiveRole(): Role {
+    if (this.#copy === undefined) return 'observer'
+    return this.#copy.follows === undefined ? 'successor' : 'standby'
+  }
+
+  #enter(role: Role, from = this.#role): void {
+    const isAllowed = from === this.#role && TRANSITIONS[from].includes(role)
+    assert(isAllowed, `the ${this.#role} of shard ${this.shard} cannot become its ${role}`)
+    this.#role = role
+  }
+}
+
+/** One {@link ShardState} for each shard that this node has heard of. */
+export class ShardTable {
+  readonly #states = new Map<number, ShardState>()
+  readonly #led = new Map<number, ShardLeader>()
+
+  /** The terms of this node, oldest first. */
+  get led(): ReadonlyMap<number, ShardLeader> {
+    return this.#led
+  }
+
+  get all(): ShardState[] {
+    return [...this.#states.values()]
+  }
+
+  of(shard: number): ShardState {
+    let state = this.#states.get(shard)
+    if (state === undefined) this.#states.set(shard, (state = new ShardState(shard, this.#led)))
+    return state
+  }
+}
