@@ -1,11 +1,18 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 
-import { ServerError } from '@tsq/client'
+import { type Body, type PublishOptions, ServerError } from '@tsq/client'
 import * as fc from '@tsq/testing/fast-check'
 
-import { publishBatch } from '../src/relay/batch.ts'
+import { type BatchOptions, publishBatch } from '../src/relay/batch.ts'
+import { Limits } from '../src/relay/limits.ts'
+import type { Row } from '../src/sql/table.ts'
+
+function optionsWith(signal = new AbortController().signal): BatchOptions {
+  return { maxMessageBytes: 999, limits: new Limits(), stopping: signal, abandoning: signal }
+}
 
 const plan = fc.record({
   topic: fc.constantFrom('a', 'b'),
@@ -42,8 +49,7 @@ test('a row is sent only after the earlier rows of its key are stored or set asi
         if (row.body === 'OK' || row.body === 'E_BAD_MESSAGE') settled.add(row)
         if (row.body !== 'OK') throw new ServerError(row.body)
       }
-      const stopping = new AbortController().signal
-      const result = await publishBatch({ publish }, rows, { maxMessageBytes: 9, stopping })
+      const result = await publishBatch({ publish }, rows, optionsWith())
       assert.deepEqual(overtaking, [])
       assert.ok(result.published.every(({ body }) => body === 'OK'))
       assert.ok(result.invalid.every(({ row }) => row.body === 'E_BAD_MESSAGE'))
@@ -52,4 +58,48 @@ test('a row is sent only after the earlier rows of its key are stored or set asi
       assert.ok(rows.every((row) => settled.has(row) || result.refused.has(row.topic)))
     }),
   )
+})
+
+function rowOf(n: number, fields: Partial<Row> = {}): Row {
+  const absent = { key: null, bytes: null, headers: null, delayMs: null }
+  return { seq: `${n}`, id: `${n}`, topic: 'mail', body: 'OK', size: 2, ...absent, ...fields }
+}
+
+const TOO_LONG = 'E_INVALID header ##defer 9000 out of range 0-1000'
+const refusals: [string, (n: number) => Partial<Row>, number][] = [
+  ['distant rows', () => ({ body: TOO_LONG, delayMs: 9_000 }), 0],
+  ['distant rows of many topics', (n) => ({ body: TOO_LONG, delayMs: 9_000, topic: `t${n}` }), 0],
+  ['large rows', () => ({ body: 'E_BAD_MESSAGE PUB message too big 60 > 30', size: 41 }), 100],
+  ['rows of a forbidden topic', () => ({ body: 'E_UNAUTHORIZED', topic: 't' }), 0],
+]
+for (const [name, fieldsOf, setAside] of refusals) {
+  test(`100 ${name} cost one refusal`, async () => {
+    let refused = 0
+    let previous = Promise.resolve()
+    const publish = async (_topic: string, body: Body, options?: PublishOptions) => {
+      await (previous = previous.then(() => turn()))
+      options!.signal!.throwIfAborted()
+      if (body === 'OK') return
+      refused++
+      throw new ServerError(body as string)
+    }
+    const good = [rowOf(100), rowOf(101, { delayMs: 1_000 })]
+    const bad = Array.from({ length: 100 }, (_, n) => rowOf(n, fieldsOf(n)))
+    const result = await publishBatch({ publish }, [...bad, ...good], optionsWith())
+    assert.deepEqual([refused, result.published, result.invalid.length], [1, good, setAside])
+  })
+}
+
+async function neverAnswer(_topic: string, _body: Body, options?: PublishOptions): Promise<void> {
+  await once(options!.signal!, 'abort')
+  options!.signal!.throwIfAborted()
+}
+
+test('an abandoned batch ends without a response, and leaves its rows in the outbox', async () => {
+  const closing = new AbortController()
+  const rows = [rowOf(0), rowOf(1, { size: 0 })]
+  const batch = publishBatch({ publish: neverAnswer }, rows, optionsWith(closing.signal))
+  closing.abort()
+  const { published, invalid, refused } = await batch
+  assert.deepEqual([published, invalid, refused.size], [[], [], 0])
 })

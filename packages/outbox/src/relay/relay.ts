@@ -10,6 +10,7 @@ import { type BatchResult, publishBatch } from './batch.ts'
 import { ineffective, OutboxDatabaseError } from '../sql/database-error.ts'
 import { OutboxSession } from '../sql/session.ts'
 import { type Backlog, BATCH_ROWS, type Filter, OutboxTable, type Row } from '../sql/table.ts'
+import { Limits } from './limits.ts'
 import type { TopicCheck } from './topic-check.ts'
 
 /** How often a standby tries the lock, the lag is measured, and a failed step or topic is retried. */
@@ -23,6 +24,10 @@ const REPEAT_LOG_MS = 60_000
 const ABANDONED_MS = 10_000
 /** After this wait for PostgreSQL the relay is not ready, although its statement has not timed out yet. */
 const UNRESPONSIVE_MS = 5_000
+/** Each refusal costs the other topics a reconnect, so a batch retries only so many refused topics. */
+const RETRIED_TOPICS = 4
+/** How long close() waits for nsqd, and then for PostgreSQL. */
+const CLOSE_STEP_MS = 5_000
 
 const UNKNOWN: Backlog = { lagSeconds: NaN, failed: NaN }
 
@@ -57,12 +62,13 @@ export class Relay {
   readonly refusedAt = new Map<string, number>()
   readonly #context: RelayContext
   readonly #stopping = new AbortController()
+  readonly #abandoning = new AbortController()
   #backlog = UNKNOWN
   /** When the measurement began that is still running. */
   #measuringSince = Infinity
   #nsqdSeenAt = -Infinity
-  /** nsqd's `--max-defer-timeout`, once it has refused a delay. */
-  #maxDelayMs: number | undefined
+  #limits = new Limits()
+  #topicTriedAt = -Infinity
   #session!: OutboxSession
   #table!: OutboxTable
   /** Undefined until it has been checked. */
@@ -126,11 +132,21 @@ export class Relay {
     return this.refusedAt.size > 0 ? 'nsqd refuses a topic' : undefined
   }
 
-  /** Waits for the publishes in flight and deletes their rows, so that a restart repeats none. */
+  /** Waits for the publishes in flight and deletes their rows, so that a restart repeats none. It takes at most 15 s. */
   async close(): Promise<void> {
     this.#stopping.abort()
-    await this.#loops
-    await this.#session[Symbol.asyncDispose]()
+    const forNsqd = setTimeout(() => {
+      this.warn('closing takes too long; the next relay publishes the rows that are left again')
+      this.#abandoning.abort()
+    }, CLOSE_STEP_MS)
+    const forPostgres = setTimeout(() => void this.#session.disconnect(), 2 * CLOSE_STEP_MS)
+    try {
+      await this.#loops
+      await this.#session[Symbol.asyncDispose]()
+    } finally {
+      clearTimeout(forNsqd)
+      clearTimeout(forPostgres)
+    }
   }
 
   warn(text: string): void {
@@ -200,15 +216,21 @@ export class Relay {
       return TICK_MS
     }
 
+    await this.#tryNextTopic()
     const now = performance.now()
+    // The map is in the order of refusal.
     const waiting = [...this.refusedAt]
-      .filter(([, at]) => now - at < TICK_MS)
+      .filter(([, at], index) => now - at < TICK_MS || index >= RETRIED_TOPICS)
       .map(([topic]) => topic)
     const { maxMessageBytes } = options
     const rows = await this.#oldest(this.#filter(waiting))
     if (rows === undefined || !this.isActive) return 0
-    const stopping = this.#stopping.signal
-    const result = await publishBatch(producer, rows, { maxMessageBytes, stopping })
+    const result = await publishBatch(producer, rows, {
+      maxMessageBytes,
+      limits: this.#limits,
+      stopping: this.#stopping.signal,
+      abandoning: this.#abandoning.signal,
+    })
     this.#report(result, waiting)
     this.#unrecorded = result
     await this.#record()
@@ -217,6 +239,17 @@ export class Relay {
     if (rows.length > 0) return Math.min(GATHER_MS, options.pollIntervalMs)
     // The lock's transaction must not keep a pooler's connection for long.
     return Math.min(options.pollIntervalMs, this.#session.isPooled ? TICK_MS : Infinity)
+  }
+
+  /** Topics may allow longer delays than the one that refused. Finding out can cost a reconnect, so one is tried per tick. */
+  async #tryNextTopic(): Promise<void> {
+    const limits = this.#limits
+    if (limits.defaultDelayMs === Infinity || performance.now() - this.#topicTriedAt < TICK_MS)
+      return
+    this.#topicTriedAt = performance.now()
+    limits.expire()
+    const topic = await this.#table.untriedTopic(limits)
+    if (topic !== undefined) limits.tryTopic(topic)
   }
 
   /**
@@ -240,7 +273,7 @@ export class Relay {
 
   #filter(exceptTopics: readonly string[]): Filter {
     const maxRowBytes = this.#context.options.maxMessageBytes
-    return { maxRowBytes, exceptTopics, maxDelayMs: this.#maxDelayMs }
+    return { maxRowBytes, exceptTopics, limits: this.#limits }
   }
 
   /** Returns undefined if it had to set rows aside first. */
@@ -261,11 +294,10 @@ export class Relay {
   }
 
   #report(result: BatchResult, waiting: readonly string[]): void {
-    const { published, invalid, refused, maxDelayMs } = result
-    if (maxDelayMs !== undefined) {
-      this.#maxDelayMs = maxDelayMs
+    const { published, invalid, refused, delayLimits } = result
+    for (const [topic, maxDelayMs] of delayLimits) {
       this.warn(
-        `rows that are due in more than ${formatDuration(maxDelayMs)}, nsqd's --max-defer-timeout, wait in the outbox until they are within that limit`,
+        `rows of ${topic} that are due in more than ${formatDuration(maxDelayMs)}, nsqd's --max-defer-timeout, wait in the outbox until they are within that limit`,
       )
     }
     this.publishedCount += published.length
@@ -305,7 +337,7 @@ export class Relay {
   #setActive(isActive: boolean): void {
     this.isActive = isActive
     this.refusedAt.clear()
-    this.#maxDelayMs = undefined
+    this.#limits = new Limits()
     const how = this.#session.isPooled ? ' through a pooler' : ''
     this.#context.logger.info(isActive ? `relaying ${this.#table.name}${how}` : 'standing by')
   }

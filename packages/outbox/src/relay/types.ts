@@ -37,6 +37,6 @@ export interface OutboxRelay extends AsyncDisposable {
   readonly lagSeconds: number
   /** Rows that were set aside; NaN while PostgreSQL cannot be read. */
   readonly failedRows: number
-  /** Waits for the publishes in flight and deletes their rows. */
+  /** Waits for the publishes in flight and deletes their rows, for at most 15 s. */
   close(): Promise<void>
 }

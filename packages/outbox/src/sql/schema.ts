@@ -7,12 +7,12 @@ export const MESSAGE_COLUMNS = 'id, topic, key, body, body_bytes, headers, deliv
 export const BODY_SIZE = 'coalesce(octet_length(body), octet_length(body_bytes))'
 
 /**
- * Creates the outbox and the table of failed rows, unless they exist. The constraints make most unpublishable messages
+ * Creates the outbox, its schema and the table of failed rows, unless they exist. The constraints make most unpublishable messages
  * fail in the writer's transaction, and their names are the error that the writer sees. These tables are a stored
  * format: later versions must read them.
  */
 export function schemaSql(table: string): string {
-  return `CREATE TABLE IF NOT EXISTS ${quoted(table)} (
+  return `${namespaceSql(table)}CREATE TABLE IF NOT EXISTS ${quoted(table)} (
   seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
   id text NOT NULL DEFAULT gen_random_uuid()::text,
   topic text NOT NULL,
@@ -45,4 +45,11 @@ CREATE TABLE IF NOT EXISTS ${quoted(`${table}_failed`)} (
   failed_at timestamptz NOT NULL DEFAULT clock_timestamp(),
   reason text NOT NULL
 );`
+}
+
+/** `CREATE SCHEMA IF NOT EXISTS` would need the privilege to create one even if it exists. */
+function namespaceSql(table: string): string {
+  if (!table.includes('.')) return ''
+  const schema = quoted(table.split('.')[0]!)
+  return `DO $$ BEGIN IF to_regnamespace('${schema}') IS NULL THEN CREATE SCHEMA ${schema}; END IF; END $$;\n\n`
 }

@@ -59,6 +59,7 @@ export class OutboxSession implements AsyncDisposable {
   /** The transaction that has the lock. */
   #held: PostgresTransaction | undefined
   #heldSinceMs = 0
+  #disconnecting: Promise<void> | undefined
   #last: Promise<unknown> = Promise.resolve()
 
   static async open(options: SessionOptions): Promise<OutboxSession> {
@@ -158,7 +159,15 @@ export class OutboxSession implements AsyncDisposable {
     await this.#last
     // It has no changes. A pooler would close the server's connection if it were left open.
     await this.#held?.commit().catch(() => {})
-    await this.#pool.close()
+    this.#held = undefined
+    await this.disconnect()
+  }
+
+  /** Fails the calls that wait, and a running one within 5 s. */
+  disconnect(): Promise<void> {
+    this.#held?.abort()
+    this.#held = undefined
+    return (this.#disconnecting ??= this.#pool.close())
   }
 
   #locks(): string {

@@ -43,7 +43,13 @@ export interface Filter {
   readonly maxRowBytes: number
   readonly exceptTopics: readonly string[]
   /** Leaves out the rows that are due later than this, except those that never are. */
-  readonly maxDelayMs: number | undefined
+  readonly limits: DelayLimits
+}
+
+/** The longest delays that nsqd accepts; Infinity while none was refused. */
+export interface DelayLimits {
+  readonly defaultDelayMs: number
+  readonly delayMsByTopic: ReadonlyMap<string, number>
 }
 
 export interface Backlog {
@@ -75,6 +81,10 @@ export class OutboxTable {
         SELECT xmin = pg_current_xact_id()::xid AS "isNew" FROM pg_class WHERE oid = '${this.#outbox}'::regclass`,
     })
     return row!.isNew
+  }
+
+  async exists(): Promise<boolean> {
+    return (await this.#read('SELECT WHERE to_regclass($1) IS NOT NULL', [this.#outbox])).length > 0
   }
 
   /** The oldest committed rows. There is no cursor, because a lower `seq` may commit later. */
@@ -159,6 +169,13 @@ export class OutboxTable {
     return (await this.#read<{ seq: string }>(text))[0]?.seq
   }
 
+  /** A topic with rows that only the default limit holds back. */
+  async untriedTopic({ defaultDelayMs, delayMsByTopic }: DelayLimits): Promise<string | undefined> {
+    const text = `SELECT topic FROM ${this.#outbox} WHERE deliver_at > ${fromNow(defaultDelayMs)}
+      AND topic <> ALL(${textArray([...delayMsByTopic.keys()])}) ORDER BY seq LIMIT 1`
+    return (await this.#read<{ topic: string }>(text))[0]?.topic
+  }
+
   /** Counts the whole table, so it is for operators and not for polling. */
   async pending(): Promise<number> {
     const text = `SELECT count(*)::float8 AS count FROM ${this.#outbox}`
@@ -166,16 +183,12 @@ export class OutboxTable {
   }
 
   /** A query for the next batch, without parameters, which a DO block cannot take. */
-  #batch({ exceptTopics, maxDelayMs }: Filter): string {
-    const topics = exceptTopics.map(
-      (topic) => `convert_from(decode('${Buffer.from(topic).toString('hex')}', 'hex'), 'UTF8')`,
-    )
-    const limit = `statement_timestamp() + ${maxDelayMs ?? 'NULL'}::float8 * interval '1 ms'`
+  #batch({ exceptTopics, limits }: Filter): string {
     return `SELECT * FROM (
         SELECT *, sum(size) OVER (ORDER BY seq) - size AS before FROM (
           SELECT seq, ${MESSAGE_COLUMNS}, coalesce(${BODY_SIZE}, 0) + coalesce(octet_length(headers::text), 0) AS size
-          FROM ${this.#outbox} WHERE topic <> ALL((SELECT ARRAY[${topics.join()}]::text[])::text[])
-            AND (deliver_at > (SELECT ${limit}) AND isfinite(deliver_at)) IS NOT TRUE
+          FROM ${this.#outbox} WHERE topic <> ALL(${textArray(exceptTopics)})
+            AND (deliver_at > ${latestDueTime(limits)} AND isfinite(deliver_at)) IS NOT TRUE
             AND ${this.#session.isLockedTable}
           ORDER BY seq LIMIT ${BATCH_ROWS}) AS oldest
       ) AS sized WHERE before < ${BATCH_BYTES}`
@@ -190,6 +203,29 @@ export class OutboxTable {
   #read<T extends object>(text: string, values?: unknown[]): Promise<T[]> {
     return this.#session.read((database) => database.query<T>({ text, values }))
   }
+}
+
+function textArray(texts: readonly string[]): string {
+  const items = texts.map(
+    (text) => `convert_from(decode('${Buffer.from(text).toString('hex')}', 'hex'), 'UTF8')`,
+  )
+  return `(SELECT ARRAY[${items.join()}]::text[])::text[]`
+}
+
+/** NULL for Infinity. */
+function fromNow(delayMs: number): string {
+  return `(SELECT statement_timestamp() + ${delayMs === Infinity ? 'NULL' : delayMs}::float8 * interval '1 ms')`
+}
+
+function latestDueTime({ defaultDelayMs, delayMsByTopic }: DelayLimits): string {
+  const cases = [...new Set(delayMsByTopic.values())]
+    .filter((limitMs) => limitMs !== defaultDelayMs)
+    .map((limitMs) => {
+      const topics = [...delayMsByTopic.keys()].filter((one) => delayMsByTopic.get(one) === limitMs)
+      return `WHEN topic = ANY(${textArray(topics)}) THEN ${fromNow(limitMs)}`
+    })
+  const otherwise = fromNow(defaultDelayMs)
+  return cases.length === 0 ? otherwise : `(CASE ${cases.join(' ')} ELSE ${otherwise} END)`
 }
 
 /** The parameters of `LISTED`. */

@@ -14,6 +14,7 @@ import {
 } from '@tsq/daemon/command'
 import {
   accessTo,
+  DEFAULT_TABLE,
   type FailedRow,
   FailedRows,
   OutboxSession,
@@ -49,8 +50,10 @@ export const create = defineVerb({
       doc: 'print the SQL for a migration tool instead of running it',
     }),
   },
-  examples: [URL, '--print --table=jobs.outbox'],
-  notes: [`Needs PostgreSQL 13 or later. Existing tables are left as they are. ${GUIDE}`],
+  examples: [`${URL} --table=tsq.outbox`, '--print --table=tsq.outbox'],
+  notes: [
+    `Needs PostgreSQL 13 or later. A missing schema is created. Existing tables are left as they are. ${GUIDE}`,
+  ],
   async run(call) {
     const { table: name, printsSql } = call.options
     if (printsSql) {
@@ -59,7 +62,17 @@ export const create = defineVerb({
     }
     await using session = await open(call)
     const table = new OutboxTable(session, name)
-    print((await table.create()) ? `created ${name} and ${name}_failed` : `${name} exists already`)
+    if (!(await table.create())) return print(`${name} exists already`)
+    print(`created ${name} and ${name}_failed`)
+    if (!name.includes('.') || name.startsWith('public.')) {
+      call.warn(
+        'schema tools such as "drizzle-kit push" drop tables that they do not know; --table=tsq.outbox gives the outbox a schema of its own',
+      )
+    } else if (await new OutboxTable(session, DEFAULT_TABLE).exists()) {
+      call.warn(
+        `${DEFAULT_TABLE} exists too, and needs its own relay for as long as it has rows or writers`,
+      )
+    }
   },
 })
 
