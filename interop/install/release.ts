@@ -71,6 +71,10 @@ openBroker({ inMemory: true }).then(async (broker) => {
 })
 `
 
+/** What applications put before an ES module bundle, for their CommonJS dependencies. */
+const BANNER = `import { createRequire } from 'module'; import path from 'path'; import { fileURLToPath } from 'url';
+const require = createRequire(import.meta.url), __dirname = path.dirname(fileURLToPath(import.meta.url));`
+
 test('CommonJS projects compile and bundle the packages', async () => {
   using machine = new Machine()
   const tarballs = [tarball('tsq'), ...libraries]
@@ -78,7 +82,10 @@ test('CommonJS projects compile and bundle the packages', async () => {
   machine.write('main.ts', TYPESCRIPT_PROGRAM)
   await machine.run('tsc --strict --module commonjs --target es2022 main.ts')
   await machine.run('esbuild --bundle --platform=node --format=cjs --outfile=bundle.cjs main.ts')
-  for (const program of ['main.js', 'bundle.cjs']) {
+  await machine.run(
+    `esbuild --bundle --platform=node --format=esm --banner:js="${BANNER}" --outfile=bundle.mjs main.ts`,
+  )
+  for (const program of ['main.js', 'bundle.cjs', 'bundle.mjs']) {
     assert.equal(await machine.run(`node ${program}`), 'function function function\n')
   }
   // The packages are ESM, which every supported Node can require.

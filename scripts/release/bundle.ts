@@ -6,6 +6,7 @@ import path from 'node:path'
 
 import { build, type Rolldown } from 'vite'
 
+import { bannerNames } from './banner-names.ts'
 import { type Bundled, ENTRY_POINTS, INSTALLED, PEERS } from './manifests.ts'
 import { copyLevelAddon, nativeAddons } from './native-addons.ts'
 
@@ -51,7 +52,7 @@ async function buildInto(
     root: packageFolder,
     publicDir: false,
     logLevel: 'warn',
-    plugins: [nativeAddons()],
+    plugins: [nativeAddons(), bannerNames()],
     ssr: { noExternal: true, external: [...INSTALLED, ...PEERS] },
     build: {
       ssr: true,
