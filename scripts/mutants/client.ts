@@ -284,5 +284,14 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     'PAUSE_MS = 250',
     'PAUSE_MS = Infinity',
   ),
+  {
+    ...simulated(
+      "keeps a batch's untried parts until its running call ends",
+      'consumer/handling/batch-splitter',
+      'this.#settings.onClosing.add(returnUntried)',
+      '',
+    ),
+    caughtBy: 'packages/tsq/test/client/batches.test.ts',
+  },
   ...GATEWAY_MUTANTS,
 ]

@@ -4,6 +4,13 @@ export interface Clock {
   now(): number
   /** Calls back once, unless cancelled. */
   after(delayMs: number, callback: () => void): Alarm
+  /** Keeps a test from advancing this clock while work is pending, for up to `waitMs`. Returns a function that ends this. */
+  waitFor?(work: {
+    readonly name: string
+    readonly waitMs: number
+    pending(): readonly object[]
+    flush?(): Promise<void>
+  }): () => void
 }
 
 export interface Alarm {

@@ -99,6 +99,20 @@ export const consumerOptions = {
    * wait for a handler are always touched.
    */
   autoTouch: flag({ default: false }),
+  /** With `autoTouch` on an in-memory broker: how long each step of `advance()` waits for running handlers. */
+  clockWaitMs: integer({ default: 2_000, min: 0 }),
+  /** The channel's limits, as `Admin.declare` returns them. Without them, `message.signal` and warnings go by nsqd's flags. */
+  channelLimits: custom<
+    { readonly maxRunTimeMs: number; readonly maxRequeueDelayMs: number } | undefined
+  >({
+    default: undefined,
+    is: (given) =>
+      isObject(given) &&
+      [given['maxRunTimeMs'], given['maxRequeueDelayMs']].every(
+        (ms) => typeof ms === 'number' && ms >= 0,
+      ),
+    kind: 'an object with maxRunTimeMs and maxRequeueDelayMs',
+  }),
   /** Send the error of a failed handler to nsqd, which stores it if the message becomes a dead letter. */
   sendHandlerErrors: flag({ default: true }),
   /** Also send the stack trace of that error, or of an error that is passed to `deadLetter()`. */

@@ -74,6 +74,8 @@ export class Consumer<Data = unknown>
   #stream: MessageStream | undefined
   #shutdown: Shutdown | undefined
   #stopWatchingSignal: (() => void) | undefined
+  #releaseClock: (() => void) | undefined
+  readonly #onClosing = new Set<() => void>()
   #hasDefaultMaxInFlight: boolean
 
   /**
@@ -107,10 +109,17 @@ export class Consumer<Data = unknown>
     })
     const { tracing } = this.#options
     this.#spans = tracing && new Spans(tracing, this.topic, this.channel)
-    this.#deliveries = new Deliveries(this.#options.autoTouch, () => {
-      this.#handlers?.schedule()
-      this.#shutdown?.onProgress()
-    })
+    this.#deliveries = new Deliveries(
+      this.#options.autoTouch,
+      () => {
+        this.#handlers?.schedule()
+        this.#shutdown?.onProgress()
+      },
+      (message) =>
+        this.#reporter.warnOnce(
+          `a message of ${this.topic}/${this.channel} ${message.timeoutCause}`,
+        ),
+    )
     this.#subscriptions = new Subscriptions({
       topic: this.topic,
       channel: this.channel,
@@ -183,6 +192,12 @@ export class Consumer<Data = unknown>
       throw new ArgumentError('ERR_ARGUMENT', 'handler must be a function')
     const guarded = this.#admission.guard(handler as MessageHandler)
     this.#run(this.#spans?.around(guarded) ?? guarded, options.signal, undefined)
+    const { concurrency } = this.#options
+    if (concurrency > this.maxInFlight && this.maxInFlight > 0) {
+      this.#reporter.warnOnce(
+        `${this.topic}/${this.channel}: concurrency is ${concurrency}, but maxInFlight allows only ${this.maxInFlight} at a time; raise maxInFlight`,
+      )
+    }
   }
 
   /**
@@ -213,6 +228,7 @@ export class Consumer<Data = unknown>
       onDue: () => this.#handlers?.schedule(),
     })
     const splitter = splitting(handler as BatchHandler, {
+      onClosing: this.#onClosing,
       isClosing: () => this.#shutdown !== undefined,
       onHandlerError: (error, message) => this.#onHandlerError(error, message),
     })
@@ -220,6 +236,11 @@ export class Consumer<Data = unknown>
     const traced = this.#spans?.aroundBatch(guarded) ?? guarded
     this.#run((_, batch) => traced(batch!), signal, batches)
     if (this.#hasDefaultMaxInFlight) ready.setMaxInFlight(size * (this.#options.concurrency || 1))
+    else if (limit > 0 && size * (this.#options.concurrency - 1) >= limit) {
+      this.#reporter.warnOnce(
+        `${this.topic}/${this.channel}: maxInFlight ${limit} is too small for ${this.#options.concurrency} concurrent batches of ${size}; raise maxInFlight`,
+      )
+    }
   }
 
   /**
@@ -379,6 +400,13 @@ export class Consumer<Data = unknown>
     // After addNsqd(), messages may be waiting already.
     this.#handlers.schedule()
     this.#subscriptions.start()
+    // Without autoTouch, a test may advance the clock in order to time a message out.
+    if (!this.#options.autoTouch) return
+    this.#releaseClock = this.#subscriptions.brokerClock?.waitFor?.({
+      name: `the handlers of ${this.topic}/${this.channel}`,
+      waitMs: this.#options.clockWaitMs,
+      pending: () => this.#deliveries.started,
+    })
   }
 
   /** After a reconnect, nsqd delivers `maxInFlight` messages regardless of the handlers that are still running. */
@@ -410,12 +438,15 @@ export class Consumer<Data = unknown>
       onWarning: (text) => this.#reporter.warnOnce(text),
       onClosed: () => {
         this.#stream?.identity.onExit()
+        this.#releaseClock?.()
         this.#reporter.emit('close')
       },
     })
     this.#stopWatchingSignal?.()
     this.#stream?.end()
     void this.#shutdown.run()
+    // After CLS, or what they return would be delivered here again.
+    for (const onClosing of this.#onClosing) onClosing()
     return this.#shutdown
   }
 }

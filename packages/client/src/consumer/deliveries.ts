@@ -23,6 +23,7 @@ export class Deliveries {
   readonly #autoTouch: boolean
   readonly #lost = new Set<Message>()
   readonly #onLostReleased: () => void
+  readonly #onTimedOut: (message: Message) => void
   #shortestTimeoutMs = Infinity
   #timer: NodeJS.Timeout | undefined
   #checkedAtMs = 0
@@ -32,7 +33,12 @@ export class Deliveries {
   #isClosing = false
 
   /** @param autoTouch whether to keep started messages alive too. */
-  constructor(autoTouch: boolean, onLostReleased: () => void = () => {}) {
+  constructor(
+    autoTouch: boolean,
+    onLostReleased: () => void = () => {},
+    onTimedOut: (message: Message) => void = () => {},
+  ) {
+    this.#onTimedOut = onTimedOut
     this.#onLostReleased = onLostReleased
     this.#autoTouch = autoTouch
   }
@@ -118,7 +124,10 @@ export class Deliveries {
       if (message.isStale) {
         this.release(message)
         this.#lost.add(message)
-      } else if (this.#autoTouch && used > AUTO_TOUCH_AFTER && used < 1) message.touch()
+        continue
+      }
+      if (used >= 1 || message.hasRunTooLong(nowMs)) this.#onTimedOut(message)
+      if (this.#autoTouch && used > AUTO_TOUCH_AFTER && used < 1) message.touch()
     }
     for (const message of this.#lost) if (!this.#mayBeInUse(message)) this.release(message)
   }

@@ -22,6 +22,8 @@ export interface MessageSource extends WatchedSource {
   readonly maxWaitMs: number
   /** Whether its messages use the extended format, with headers. */
   readonly hasHeaders: boolean
+  /** The program has read headers that the connection does not carry. */
+  onHeadersMissed?(): void
   /** @param idStart where the 16 bytes of the id begin in `buffer`. */
   finish(message: Message, buffer: Buffer, idStart: number): void
   requeue(message: Message, delayMs: number, counts: boolean, backoff: boolean, error?: Error): void
@@ -190,6 +192,7 @@ export class Message<Data = unknown> {
   /** The {@link headers} as JSON text, in which numbers above 2^53 keep their digits. */
   get headersText(): string {
     const at = this.start + MESSAGE_HEADER_BYTES
+    if (!this.source.hasHeaders) this.source.onHeadersMissed?.()
     if (!this.source.hasHeaders || this.buffer[at] !== JSON_HEADERS) return '{}'
     return this.buffer.toString('utf8', at + HEADERS_AT, this.bodyStart)
   }
@@ -324,6 +327,25 @@ export class Message<Data = unknown> {
   /** @internal */
   get maxWaitMs(): number {
     return this.source.maxWaitMs
+  }
+
+  /** @internal */
+  hasRunTooLong(nowMs: number): boolean {
+    return (
+      nowMs - this.receivedAtMs >= Math.max(this.source.maxMsgTimeoutMs, this.source.msgTimeoutMs)
+    )
+  }
+
+  /**
+   * The limit that it has exceeded, and the remedy.
+   *
+   * @internal
+   */
+  get timeoutCause(): string {
+    const { msgTimeoutMs, maxMsgTimeoutMs } = this.source
+    return this.hasRunTooLong(performance.now())
+      ? `has been in flight for over ${maxMsgTimeoutMs} ms, the limit for touching it (nsqd's --max-msg-timeout, or the channel's max_run_time); unless that is raised, it is delivered again`
+      : `was neither answered nor touched for ${msgTimeoutMs} ms, so it is delivered again; set autoTouch or raise msgTimeoutMs, and do not block the event loop`
   }
 
   /** @internal */

@@ -21,6 +21,7 @@ import {
   type ServerError,
 } from '../errors.ts'
 import type { Clock } from './clock.ts'
+import type { ConsumerSettings } from './consumer-options.ts'
 import { describeFailure, stackOf } from './failure-text.ts'
 import { Message, type MessageSource } from './message.ts'
 import type { Outcome, ReadyPeer } from './ready-control.ts'
@@ -62,6 +63,8 @@ export interface SubscriptionEvents {
   /** Whether a failed handler's error is sent to nsqd. */
   readonly sendsErrors: boolean
   readonly sendsStacks: boolean
+  readonly requestsHeaders: boolean
+  readonly channelLimits: ConsumerSettings['channelLimits']
 }
 
 export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer {
@@ -102,7 +105,7 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     this.address = connection.address.key
     this.maxRdyCount = server?.maxRdyCount ?? 1
     this.msgTimeoutMs = server?.msgTimeoutMs ?? 60_000
-    this.maxMsgTimeoutMs = server?.maxMsgTimeoutMs ?? 900_000
+    this.maxMsgTimeoutMs = events.channelLimits?.maxRunTimeMs ?? server?.maxMsgTimeoutMs ?? 900_000
     this.maxWaitMs =
       Math.max(this.maxMsgTimeoutMs, this.msgTimeoutMs) *
       (this.#hasRequeueFlags ? MAX_WAIT : MAX_WAIT_ON_NSQ)
@@ -185,6 +188,13 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     this.#connection.outbox.flush()
   }
 
+  onHeadersMissed(): void {
+    if (this.#events.requestsHeaders) return
+    this.#events.onWarning(
+      'message.headers, message.key and message.publishId are empty without the consumer option headers: true',
+    )
+  }
+
   // --- responses to messages
 
   finish(message: Message, buffer: Buffer, idStart: number): void {
@@ -219,7 +229,9 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
 
   /** nsqd shortens a delay to its limit, and does not respond to REQ. */
   #reportShortened(message: Message, delayMs: number): void {
-    const limitMs = this.#connection.server?.limits?.maxReqTimeoutMs
+    const limitMs =
+      this.#events.channelLimits?.maxRequeueDelayMs ??
+      this.#connection.server?.limits?.maxReqTimeoutMs
     if (this.isClosed || Math.round(delayMs) <= (limitMs ?? USUAL_MAX_DELAY_MS)) return
     const { address } = this
     if (limitMs === undefined) {

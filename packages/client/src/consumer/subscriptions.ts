@@ -147,7 +147,10 @@ export class Subscriptions {
       jitter: options.lookupdPollJitter,
       filter: options.discoveryFilter,
       lookUp: (lookupd, signal) => lookUpTopic(lookupd, topic, { ...request, signal }),
-      onNodes: (addresses) => this.nodes.setListed(addresses),
+      onNodes: (addresses) => {
+        this.nodes.setListed(addresses)
+        if (addresses.length === 0 && this.#open.size === 0) this.poller.pollSoon()
+      },
       onError: (error) => this.#reporter.error(error),
     })
   }
@@ -180,6 +183,8 @@ export class Subscriptions {
       hasDefaultDelay: settings.hasDefaultDelay,
       sendsErrors: settings.options.sendHandlerErrors,
       sendsStacks: settings.options.sendStacks,
+      requestsHeaders: settings.options.headers || settings.options.tracing !== undefined,
+      channelLimits: settings.options.channelLimits,
     }
   }
 
@@ -202,7 +207,7 @@ export class Subscriptions {
     logger.info(`subscribed at ${address.key}`)
     if (subscription.maxRdyCount < this.ready.maxInFlight) {
       const text = `${address.key} limits RDY to ${subscription.maxRdyCount}, less than maxInFlight`
-      logger.warn(`${text} ${this.ready.maxInFlight}`)
+      this.#reporter.warnOnce(`${text} ${this.ready.maxInFlight}`)
     }
     this.#reporter.emit('connect', address.key)
     return subscription

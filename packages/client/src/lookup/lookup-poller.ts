@@ -8,6 +8,8 @@ import { LookupNames, type Resolve } from './lookup-names.ts'
 
 /** The waits between the polls that follow the loss of a node. They cover about a minute. */
 const AFTER_LOSS_MS = [1_000, 2_000, 4_000, 8_000, 8_000, 8_000, 8_000, 8_000, 8_000, 8_000]
+/** While nothing is found, the waits grow no further than this step. */
+const SEARCHING_STEP = 2
 
 export interface PollerSettings {
   readonly intervalMs: number
@@ -32,6 +34,8 @@ export class LookupPoller {
   readonly #aborter = new AbortController()
   #timer: NodeJS.Timeout | undefined
   #afterLossTimer: NodeJS.Timeout | undefined
+  /** The index of the last wait in `AFTER_LOSS_MS`. */
+  #step = 0
   #polling: Promise<void> | undefined
 
   constructor(lookupds: readonly URL[], settings: PollerSettings) {
@@ -89,10 +93,20 @@ export class LookupPoller {
     this.#pollAndRepeat(0)
   }
 
+  /** Call it after a poll that found no node. A new topic then appears on one node after another, so polls stay frequent for a while. */
+  pollSoon(): void {
+    this.#pollLater(Math.min(this.#step, SEARCHING_STEP))
+  }
+
   #pollAndRepeat(step: number): void {
+    void this.poll()
+    this.#pollLater(step)
+  }
+
+  #pollLater(step: number): void {
     clearTimeout(this.#afterLossTimer)
     if (this.#aborter.signal.aborted) return
-    void this.poll()
+    this.#step = step
     const { intervalMs, jitter } = this.#settings
     const delayMs = AFTER_LOSS_MS[step]
     if (delayMs === undefined || delayMs >= intervalMs) return

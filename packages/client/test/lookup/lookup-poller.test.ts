@@ -198,3 +198,16 @@ void test('TLS connects to the resolved address and verifies the name', async ()
     server.close()
   }
 })
+
+test('while nothing is found, it polls at least every four seconds', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const { poller, responses, results } = makePoller(['10.0.0.1:4161'])
+  responses['10.0.0.1'] = unknownTopic()
+  for (let polls = 1; polls <= 20; polls++) {
+    poller.pollSoon()
+    t.mock.timers.tick(Math.min(500 * 2 ** polls, 4_000))
+    await answered()
+    assert.equal(results.length, polls)
+  }
+  poller.stop()
+})

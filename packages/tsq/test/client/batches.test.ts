@@ -145,3 +145,24 @@ test('close returns the parts that were not tried, without counting an attempt',
   await until('both are back', () => attempts.length === 2)
   assert.deepEqual(attempts, [1, 1])
 })
+
+test('a close that times out during one part costs the untried parts no attempt', async () => {
+  await using fixture = await openFixture()
+  await fixture.producer.publishManyJson('orders', [1, 2])
+  const consumer = fixture.consumer({ closeTimeoutMs: 0 })
+  await new Promise((resolve) => {
+    consumer.runBatch(
+      (messages) => {
+        if (messages.length === 2) throw new Error('down')
+        resolve(undefined)
+        return new Promise(() => {})
+      },
+      { size: 2, waitMs: HOUR_MS },
+    )
+  })
+  await consumer.close()
+  const attempts: Record<string, number> = {}
+  fixture.consumer().run((message) => (attempts[message.text()] = message.attempts))
+  await fixture.broker.advance(61_000)
+  assert.deepEqual(attempts, { 1: 2, 2: 1 })
+})

@@ -350,13 +350,7 @@ class Worker {
         const { metFault, wasLate } = history.traces[message.data.n]!
         const usedMs = performance.now() - message.receivedAtMs
         const isLost = metFault || wasLate || (message.timeUntilTimeoutMs(true) ?? 0) <= usedMs
-        // A close() that has timed out takes the connection from the whole batch.
-        const isCutOff = message.isStale && this.#mayTimeOut()
-        history.check(
-          isLost || isCutOff,
-          'a bad message fails no other of its batch',
-          `${message.data.n}`,
-        )
+        history.check(isLost, 'a bad message fails no other of its batch', `${message.data.n}`)
         requeue(...given)
       }
     }

@@ -21,6 +21,8 @@ const MAX_FAILURES = { beforeSuccess: 11, afterSuccess: 32 }
 
 export interface SplitterSettings {
   isClosing(): boolean
+  /** The functions to call when closing begins. */
+  readonly onClosing: Set<() => void>
   onHandlerError(error: Error, message: Message): void
 }
 
@@ -64,13 +66,17 @@ class Search {
 
   async run(thrown: unknown): Promise<void> {
     this.#onFailed(this.#batch, thrown)
+    // The running call may outlast close(), which then takes the connection.
+    const returnUntried = (): void => this.#returnUntried(thrown)
+    this.#settings.onClosing.add(returnUntried)
     while (this.#untried.length > 0 && !this.#isOutage && !this.#settings.isClosing()) {
       const part = this.#takeNext()
       if (part.messages.every(mayTryAgain)) await this.#try(part.messages)
       else this.#setAsideLost(part)
     }
+    this.#settings.onClosing.delete(returnUntried)
     const messages = this.#untried.flatMap((part) => part.messages)
-    if (!this.#isOutage) this.#returnUntried(messages, thrown)
+    if (!this.#isOutage) returnUntried()
     else if (messages.length > 0)
       this.#failed.push({ messages, thrown: this.#untried.at(-1)!.thrown })
     this.#end(thrown)
@@ -128,7 +134,8 @@ class Search {
   }
 
   /** At close no handler starts. Nothing is known against these messages, so the delivery does not count. */
-  #returnUntried(messages: readonly Message[], thrown: unknown): void {
+  #returnUntried(thrown: unknown): void {
+    const messages = this.#untried.splice(0).flatMap((part) => part.messages)
     if (messages.length === 0) return
     for (const message of messages) if (mayTryAgain(message)) message.returnUnread()
     this.#failed.push({ messages, thrown })
