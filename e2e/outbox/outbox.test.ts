@@ -228,10 +228,11 @@ test('a relay without an nsqd finds one that registers with nsqlookupd', { skip 
   }
 })
 
+const createTable = (table: string) =>
+  outboxCommand('create', `--postgres-url=${url}`, `--table=${table}`)
+
 test('create makes a missing schema, and warns of a table without one', { skip }, async () => {
-  const create = (table: string) =>
-    outboxCommand('create', `--postgres-url=${url}`, `--table=${table}`)
-  const [own, shared] = await Promise.all([create('own.outbox'), create('shared')])
+  const [own, shared] = await Promise.all([createTable('own.outbox'), createTable('shared')])
   assert.equal(own.out, 'created own.outbox and own.outbox_failed\n')
   assert.doesNotMatch(own.err, /drizzle-kit/)
   assert.match(shared.err, /drizzle-kit/)

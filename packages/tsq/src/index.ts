@@ -105,6 +105,7 @@ export type {
   SettingsChange,
   SettleDeadLettersOptions,
   SettledDeadLetters,
+  TopicSettingsOptions,
   TopicSummary,
   TotalResult,
 } from '@tsq/clusterinfo/admin'

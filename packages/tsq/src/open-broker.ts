@@ -1,8 +1,31 @@
 import type { EmbeddedNsqd } from '@tsq/client'
 import type { AdminBroker } from '@tsq/clusterinfo/admin'
 
+type NumericOption =
+  | 'shutdownGraceMs'
+  | 'maxBytesPerFile'
+  | 'diskReserve'
+  | 'syncEvery'
+  | 'syncTimeoutMs'
+  | 'tailBytesPerTopic'
+  | 'tailBytes'
+  | 'maxOpenFiles'
+  | 'memQueueSize'
+  | 'maxEphemeralBytes'
+  | 'maxDeferred'
+  | 'maxHeartbeatIntervalMs'
+  | 'maxRdyCount'
+  | 'maxOutputBufferSize'
+  | 'maxOutputBufferTimeoutMs'
+  | 'minOutputBufferTimeoutMs'
+  | 'outputBufferTimeoutMs'
+  | 'connectionBytes'
+  | 'maxChannelConsumers'
+  | 'nodeId'
+  | 'e2eLatencyWindowMs'
+
 /** The same as the options of nsqd with these names; see its manual. */
-interface BrokerLimits {
+interface BrokerLimits extends Readonly<Partial<Record<NumericOption, number>>> {
   /**
    * When a publish is acknowledged: when its message is in memory, written to the operating system, or synced to
    * the disk.
@@ -10,6 +33,8 @@ interface BrokerLimits {
   readonly ackAfter?: 'memory' | 'write' | 'fsync'
   /** How long a consumer may take before its message is delivered again; 60 s by default. */
   readonly msgTimeoutMs?: number
+  /** How long touching can keep a message in flight; 15 minutes by default. */
+  readonly maxMsgTimeoutMs?: number
   /** Longest delay of a requeued message; an hour by default. */
   readonly maxReqTimeoutMs?: number
   /** Longest delay of a deferred publish; `maxReqTimeoutMs` by default. */
@@ -24,6 +49,9 @@ interface BrokerLimits {
   readonly topics?: readonly TopicSettings[]
   /** Schedules that exist as long as they are listed here. `Admin` can add others. */
   readonly schedules?: readonly ScheduleTable[]
+  readonly runSchedules?: 'auto' | 'yes' | 'no'
+  readonly blockingSync?: boolean
+  readonly e2eLatencyPercentiles?: readonly number[]
 }
 
 /** Settings by name, as the reference page of settings lists them: `{ match: 'orders.*', max_depth: '20GB' }`. */
@@ -37,7 +65,10 @@ export interface TopicSettings {
 export type ScheduleTable = {
   readonly name: string
   readonly topic: string
-  readonly body: string
+  /** Anything but a string is encoded as JSON. */
+  readonly body: string | object
+  readonly key?: string
+  readonly node?: string
   readonly cron?: string
   readonly zone?: string
   readonly every?: string
@@ -51,6 +82,8 @@ export interface DurableOptions extends BrokerLimits {
    * other options are saved there as `embedded.cfg`, for nsqd's `--config`.
    */
   readonly dataPath: string
+  /** False, or absent. */
+  readonly inMemory?: boolean
 }
 
 export interface InMemoryOptions extends BrokerLimits {
@@ -69,8 +102,12 @@ export interface InMemoryBroker extends EmbeddedBroker {
   /**
    * Advances the clock: deferred messages and schedules become due, messages in flight time out, back-off ends. Resolves when the
    * handlers have received the resulting messages.
+   *
+   * The clock waits for the handlers of a `Queue`, and of a `Consumer` with `autoTouch`.
+   *
+   * @param options `waitMs` limits that wait at each step, in real time. Pass 0 while a test blocks a handler.
    */
-  advance(ms: number): Promise<void>
+  advance(ms: number, options?: { readonly waitMs?: number | undefined }): Promise<void>
 }
 
 /**
@@ -91,6 +128,6 @@ export async function openBroker(
   // Loaded here, so that programs that only use the client load no broker.
   const { openDurable, openInMemory } = await import('@tsq/nsqd/embedded')
   // Programs in plain JavaScript may also give `inMemory: false`, both options, or nothing.
-  const { inMemory, ...others }: { inMemory?: boolean } & Partial<DurableOptions> = { ...options }
+  const { inMemory, ...others }: Partial<DurableOptions> = { ...options }
   return inMemory === true ? openInMemory(others) : openDurable(others)
 }

@@ -21,7 +21,34 @@ const GIVEN = {
     { match: 'orders', max_attempts: 5, count_requeues: false },
   ],
   schedules: [{ name: 'job', topic: 'orders', cron: '@yearly', body: '{"a":\n1}' }],
-} as const satisfies Required<Omit<DurableOptions, 'dataPath'>>
+} as const satisfies Required<Omit<DurableOptions, 'dataPath' | 'inMemory' | keyof typeof TUNING>>
+const TUNING = {
+  maxMsgTimeoutMs: 7200000,
+  shutdownGraceMs: 3000,
+  maxBytesPerFile: 50000000,
+  diskReserve: 1000000,
+  syncEvery: 100,
+  syncTimeoutMs: 500,
+  tailBytesPerTopic: 4194304,
+  tailBytes: 33554432,
+  maxOpenFiles: 100,
+  memQueueSize: 50,
+  maxEphemeralBytes: 30000000,
+  maxDeferred: 5000,
+  maxHeartbeatIntervalMs: 70000,
+  maxRdyCount: 99,
+  maxOutputBufferSize: 70000,
+  maxOutputBufferTimeoutMs: 9000,
+  minOutputBufferTimeoutMs: 30,
+  outputBufferTimeoutMs: 200,
+  connectionBytes: 200000000,
+  maxChannelConsumers: 9,
+  nodeId: 7,
+  e2eLatencyWindowMs: 60000,
+  runSchedules: 'yes',
+  blockingSync: false,
+  e2eLatencyPercentiles: [0.99],
+} as const
 
 async function embed(folder: TempFolder, options: Partial<DurableOptions>): Promise<void> {
   await (await openBroker({ ...options, dataPath: folder.path })).close()
@@ -60,12 +87,12 @@ describe('nsqd on the data path of an embedded broker', () => {
 
   it('has all of them with the saved file as its configuration', async () => {
     using folder = new TempFolder('saved-options')
-    await embed(folder, GIVEN)
+    await embed(folder, { ...GIVEN, ...TUNING })
     const argv = [`--config=${folder.at('embedded.cfg')}`]
     const resolved = resolveOptions(nsqdOptions, { program: 'nsqd', argv, env: {} })
     assert.ok(resolved.kind === 'options')
     assert.deepEqual(resolved.warnings, [])
-    assert.deepEqual(resolved.values, { ...resolved.values, ...GIVEN })
+    assert.deepEqual(resolved.values, { ...resolved.values, ...GIVEN, ...TUNING })
     assert.deepEqual(await warningsOf(folder, resolved.values), [])
   })
 

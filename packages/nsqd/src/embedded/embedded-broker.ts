@@ -27,7 +27,8 @@ import { stayAlive, SystemClock } from '../system/system-clock.ts'
 import { StreamTransport } from '../tcp/stream-transport.ts'
 import { openLoopback } from './loopback.ts'
 import { MovableClock } from './movable-clock.ts'
-import { saveOptions } from './saved-options.ts'
+import type { WorkSource } from './pending-work.ts'
+import { saveOptions, warnOfServerOptions } from './saved-options.ts'
 
 /** The data path of an in-memory broker, in its simulated file system. */
 const MEMORY_PATH = '/memory'
@@ -156,7 +157,11 @@ export class EmbeddedBroker implements AsyncDisposable {
 /** A broker for tests. It stores nothing on disk, and its clock can be advanced. */
 export class InMemoryBroker extends EmbeddedBroker {
   /** The clock that consumers use for backoff. */
-  readonly clock: { now(): number; after(ms: number, run: () => void): { cancel(): void } }
+  readonly clock: {
+    now(): number
+    after(ms: number, run: () => void): { cancel(): void }
+    waitFor(work: WorkSource): () => void
+  }
   readonly #clock: MovableClock
 
   constructor(options: NsqdOptions, logger: Logger, configured: Configured) {
@@ -173,6 +178,7 @@ export class InMemoryBroker extends EmbeddedBroker {
     this.clock = {
       now: () => clock.now(),
       after: (ms, run) => ({ cancel: clock.after(ms, run) }),
+      waitFor: (work) => clock.work.add(work),
     }
   }
 
@@ -182,8 +188,8 @@ export class InMemoryBroker extends EmbeddedBroker {
    *
    * @throws {RangeError} unless `ms` is a finite number, 0 or more.
    */
-  advance(ms: number): Promise<void> {
-    return this.#clock.advance(ms)
+  advance(ms: number, options?: { readonly waitMs?: number | undefined }): Promise<void> {
+    return this.#clock.advance(ms, options?.waitMs)
   }
 }
 
@@ -192,6 +198,7 @@ export async function openDurable(given: Partial<NsqdOptions>): Promise<Embedded
   const { dataPath = '' } = given
   if (dataPath === '') throw new StartupError('a broker needs a dataPath, or inMemory: true')
   const options = withDefaults(nsqdOptions, given, nsqdRules)
+  warnOfServerOptions(given)
   const logger = problemLogger()
   const configured = await readConfigured(options, logger)
   makeFolder(dataPath)
@@ -212,6 +219,7 @@ export async function openDurable(given: Partial<NsqdOptions>): Promise<Embedded
 
 export async function openInMemory(given: Partial<NsqdOptions>): Promise<InMemoryBroker> {
   const options = withDefaults(nsqdOptions, given, nsqdRules)
+  warnOfServerOptions(given)
   const logger = problemLogger()
   return new InMemoryBroker(options, logger, await readConfigured(options, logger)).start()
 }

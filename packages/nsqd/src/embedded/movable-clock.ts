@@ -1,6 +1,7 @@
 import type { TimestampNs } from '@tsq/protocol'
 
 import { SystemClock } from '../system/system-clock.ts'
+import { PendingWork } from './pending-work.ts'
 
 interface Timer {
   readonly atMs: number
@@ -17,6 +18,7 @@ const TWO_32 = 2n ** 32n
 
 /** The system clock, plus an offset that tests can advance. */
 export class MovableClock extends SystemClock {
+  readonly work = new PendingWork()
   #aheadMs = 0
   #isIdle = true
   readonly #timers = new Set<Timer>()
@@ -60,18 +62,31 @@ export class MovableClock extends SystemClock {
   }
 
   /** Jumps ahead by `ms`. Timers that become due on the way run in order before this resolves. */
-  async advance(ms: number): Promise<void> {
+  async advance(ms: number, waitMs?: number): Promise<void> {
     if (!Number.isFinite(ms) || ms < 0) {
       throw new RangeError(
         `advance() needs a non-negative number of milliseconds, not ${String(ms)}`,
       )
     }
+    if (waitMs !== undefined && !(waitMs >= 0))
+      throw new RangeError(`waitMs must be a non-negative number, not ${String(waitMs)}`)
+    await this.work.flush()
     const untilMs = this.now() + ms
+    let lateMs = 0
+    const waitForWork = this.work.waiter(waitMs)
     let maxTurns = MAX_TURNS
     for (;;) {
-      const isIdle = await this.#waitUntilIdle(maxTurns)
-      if (!isIdle) maxTurns = IDLE_TURNS
-      const next = this.#nextUntil(untilMs)
+      const startedMs = performance.now()
+      let hasWaited = false
+      for (;;) {
+        if (!(await this.#waitUntilIdle(maxTurns))) maxTurns = IDLE_TURNS
+        if (!(await waitForWork(startedMs))) break
+        hasWaited = true
+        while (await waitForWork(startedMs));
+      }
+      // A retry is due after its handler has ended, however long that took.
+      if (hasWaited) lateMs += performance.now() - startedMs
+      const next = this.#nextUntil(untilMs + Math.min(lateMs, ms))
       if (next === undefined) break
       this.#aheadMs += Math.max(next.atMs - this.now(), 0)
       next.cancel()

@@ -19,13 +19,49 @@ const HEADER = `# The options of the last openBroker() on this data path, for ns
 const NAMES = [
   'ackAfter',
   'msgTimeoutMs',
+  'maxMsgTimeoutMs',
   'maxReqTimeoutMs',
   'maxDeferTimeoutMs',
   'maxMsgSize',
   'maxBodySize',
   'newTopicChannels',
+  'shutdownGraceMs',
+  'maxBytesPerFile',
+  'diskReserve',
+  'syncEvery',
+  'syncTimeoutMs',
+  'tailBytesPerTopic',
+  'tailBytes',
+  'maxOpenFiles',
+  'memQueueSize',
+  'maxEphemeralBytes',
+  'maxDeferred',
+  'maxHeartbeatIntervalMs',
+  'maxRdyCount',
+  'maxOutputBufferSize',
+  'maxOutputBufferTimeoutMs',
+  'minOutputBufferTimeoutMs',
+  'outputBufferTimeoutMs',
+  'connectionBytes',
+  'maxChannelConsumers',
+  'nodeId',
+  'e2eLatencyWindowMs',
+  'runSchedules',
+  'blockingSync',
+  'e2eLatencyPercentiles',
 ] as const
 type Name = (typeof NAMES)[number]
+
+/** Ports, logins and replication need a real nsqd. Their options pass validation, so they must not pass silently. */
+export function warnOfServerOptions(given: Partial<NsqdOptions>): void {
+  const supported = new Set<string>([...NAMES, 'dataPath', 'topics', 'schedules'])
+  for (const [name, value] of Object.entries(given)) {
+    if (supported.has(name) || !isSet(value)) continue
+    process.emitWarning(`openBroker() does not support nsqd's option ${name}`, {
+      type: 'TsqWarning',
+    })
+  }
+}
 
 /** A full disk must not keep the broker from opening, so a failure is only logged. */
 export function saveOptions(dataPath: string, given: Partial<NsqdOptions>, logger: Logger): void {

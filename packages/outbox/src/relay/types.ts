@@ -22,7 +22,7 @@ export interface OutboxRelayOptions {
   /** Larger rows are set aside; 1 MiB by default. It should equal nsqd's limit. */
   readonly maxMessageBytes?: number | undefined
   /** Options of the connections to nsqd. */
-  readonly producer?: Pick<ProducerPoolOptions, 'authSecret' | 'tls'> | undefined
+  readonly producer?: Omit<ProducerPoolOptions, 'nsqd' | 'lookupd' | 'maxMessageBytes'> | undefined
   /** By default, warnings and errors go to standard error. */
   readonly logger?: Logger | undefined
 }
