@@ -300,6 +300,7 @@ const NSQD_ORDER = [
   'tcp',
   'offline',
   'schedules',
+  'declare',
   'stats',
   'http',
   'gossip',

@@ -232,6 +232,13 @@ export class Broker implements TopicHost {
     return new TopicSettings(name, this.topicRules, undefined).forTopic().traceHeaders
   }
 
+  /** The `max_delay` of a topic that may not exist yet. */
+  maxDelayOf(name: string): number {
+    const topic = this.find(name)
+    if (topic !== undefined) return topic.own.maxDelayMs
+    return new TopicSettings(name, this.topicRules, undefined).forTopic().maxDelayMs
+  }
+
   /**
    * Returns the topic, and creates it if there is none.
    *

@@ -127,3 +127,17 @@ export type { ClosedTopic } from './topic/closed-topic.ts'
 export { decodeRestored, encodeRestored, RESTORED_FILE } from './restored/restored-file.ts'
 export type { RestoredVersions } from './restored/restored-file.ts'
 export { allParts, finishHandlers, runningHandlers, waitOutGrace } from './running-handlers.ts'
+export {
+  DECLARED,
+  type DeclaredValues,
+  decodeDeclared,
+  encodeDeclared,
+} from './settings/declared.ts'
+export {
+  DEFAULT_MAX_MSG_TIMEOUT_MS,
+  DEFAULT_MAX_REQ_TIMEOUT_MS,
+  maxDeferMs,
+  maxInFlightMs,
+  maxRequeueMs,
+  type TimeFlags,
+} from './settings/time-limits.ts'

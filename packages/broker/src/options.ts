@@ -24,8 +24,10 @@ export interface BrokerOptions {
   readonly maxDeferred: number
   /** Publishes to ephemeral topics are refused while they take this much memory together; 0 for no limit. */
   readonly maxEphemeralBytes: number
-  readonly maxMsgTimeoutMs: number
-  readonly maxReqTimeoutMs: number
+  /** Undefined if not set, like the next two. See `settings/time-limits.ts`. */
+  readonly maxMsgTimeoutMs: number | undefined
+  readonly maxReqTimeoutMs: number | undefined
+  readonly maxDeferTimeoutMs?: number | undefined
   readonly maxChannelConsumers: number
   readonly e2eLatencyPercentiles: readonly number[]
   readonly e2eLatencyWindowMs: number
@@ -52,8 +54,8 @@ export const BROKER_DEFAULTS = {
   memQueueSize: 10_000,
   maxDeferred: 0,
   maxEphemeralBytes: 0,
-  maxMsgTimeoutMs: 900_000,
-  maxReqTimeoutMs: 3_600_000,
+  maxMsgTimeoutMs: undefined,
+  maxReqTimeoutMs: undefined,
   maxChannelConsumers: 0,
   e2eLatencyPercentiles: [],
   e2eLatencyWindowMs: 600_000,

@@ -23,7 +23,12 @@ export { seekOf } from './partitions/catalog/seek.ts'
 export type { Coordinator } from './partitions/coordinator.ts'
 export type { Departure } from './partitions/departure.ts'
 export { NODE_IDENTITY } from './partitions/direct/greeting.ts'
-export { AmbiguousDeletion, ChangeRefused, ResizeFailed } from './partitions/errors.ts'
+export {
+  AmbiguousDeletion,
+  ChangeOutdated,
+  ChangeRefused,
+  ResizeFailed,
+} from './partitions/errors.ts'
 export { missingPartitions, warnOfMissingPartitions } from './partitions/missing-partitions.ts'
 export type { KnownBacklog } from './partitions/peers/backlogs.ts'
 export type { StandbyState } from './partitions/shards/standby/standbys.ts'
@@ -32,3 +37,5 @@ export { explainMissingLibrary, natsOptionsOf } from './replication/connecting.t
 export { listOf, replicationOptions, replicationRules } from './replication/options.ts'
 export { replicationLines, replicationSnapshot } from './replication/stats.ts'
 export type { ReplicationView } from './replication/stats.ts'
+export { FIXED_SETTINGS } from './partitions/catalog/changes.ts'
+export { featureFor } from './partitions/peers/setting-features.ts'

@@ -89,6 +89,8 @@ export type {
   DeadLetter,
   DeadLetterFilter,
   DeadLetterList,
+  Declaration,
+  Declared,
   Discarded,
   DryRunOptions,
   EffectiveSettings,

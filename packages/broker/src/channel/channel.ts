@@ -19,6 +19,7 @@ import { Dispatcher } from './delivery/dispatcher.ts'
 import type { ConsumerChannel } from './consumer-channel.ts'
 import type { ChannelContext, ChannelHost, ChannelLimits } from './host.ts'
 import type { AdministeredChannel, CheckpointedChannel, CompactedChannel } from './interfaces.ts'
+import type { Quota } from './delivery/rate.ts'
 import { Scheduling } from './delivery/scheduling.ts'
 import { Settler } from './responses/settler.ts'
 import type { PartTraits } from '../topic/part-kind.ts'
@@ -368,6 +369,10 @@ export class Channel
     for (const subscriber of this.subscribers.slice()) subscriber.close()
   }
 
+  get maxDelayMs(): number {
+    return this.#host.maxDelayMs
+  }
+
   get traits(): PartTraits {
     return this.#host.traits
   }
@@ -380,6 +385,10 @@ export class Channel
   /** Undefined without `order_by`. */
   get order(): KeyScheduler | undefined {
     return this.scheduler?.isOrdered === true ? this.scheduler : undefined
+  }
+
+  get quota(): Quota | undefined {
+    return this.#scheduling.quota
   }
 
   get cursor(): number {

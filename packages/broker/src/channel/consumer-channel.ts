@@ -8,6 +8,8 @@ import type { RequeueKind, ResponseOutcome } from './window/outcomes.ts'
 export interface ConsumerChannel {
   readonly name: ChannelName
   readonly settings: ChannelValues
+  /** The `max_delay` of its topic. */
+  readonly maxDelayMs: number
   /** @throws {ChannelFull} at the consumer limit. */
   subscribe(subscriber: Subscriber): void
   /** Requeues the subscriber's messages in flight. */

@@ -21,6 +21,8 @@ export interface ChannelHost<C> {
   /** Whether subscribers are being disconnected by a shutdown. */
   readonly isStopping: boolean
   readonly traits: PartTraits
+  /** `max_delay`. */
+  readonly maxDelayMs: number
   /** False without a lease, and during a handover. */
   mayDeliver(channel: C): boolean
   /** The channel has messages to deliver, or a subscriber that can take some. */
@@ -45,7 +47,7 @@ export interface ChannelContext {
 }
 
 export interface ChannelLimits {
-  readonly maxMsgTimeoutMs: number
+  readonly maxMsgTimeoutMs: number | undefined
   /** 0 for no limit. */
   readonly maxChannelConsumers: number
   /** How many messages an ephemeral channel keeps waiting before it drops the oldest. */

@@ -192,7 +192,8 @@ export class TopicSaver {
     } else {
       this.#topic.channelUnsaved(channel)
     }
-    if (this.#hasUnlistedChannel && !mustBeDurable) this.saveState()
+    const isQuotaUsed = channel.quota?.isUnsaved === true
+    if (isQuotaUsed || (this.#hasUnlistedChannel && !mustBeDurable)) this.saveState()
     channel.trim()
   }
 
@@ -306,6 +307,7 @@ export class TopicSaver {
   #writeState(): void {
     this.#folder?.writeState(this.#state())
     this.#hasUnlistedChannel = false
+    for (const { quota } of this.#topic.channels.values()) if (quota) quota.isUnsaved = false
     this.#stateWaiters.end()
   }
 
@@ -318,6 +320,9 @@ export class TopicSaver {
     const { isPaused, releasedSequence, log, idPrefixes, channels, catalogVersion } = this.#topic
     const holes = log.holes.recorded.ranges()
     const marks = this.#topic.marks.all
+    const quotas = [...channels].flatMap(([channel, { quota }]) =>
+      quota === undefined ? [] : [{ channel, usage: quota.usage }],
+    )
     // The log has dropped these holes, but the replica may still have messages in that range.
     if (this.#topic.isReplicated) holes.unshift([1, log.firstSequence])
     return {
@@ -330,6 +335,7 @@ export class TopicSaver {
       ...(catalogVersion === undefined ? {} : { catalogVersion }),
       ...(this.#topic.lastRetention && { retention: this.#topic.lastRetention }),
       ...(marks.length > 0 && { marks }),
+      ...(quotas.length > 0 && { quotas }),
     }
   }
 

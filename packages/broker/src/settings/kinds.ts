@@ -2,14 +2,16 @@
 
 import { parseBoolean, parseCount, parseDuration, parseSize } from '@tsq/protocol'
 
+import type { TimeFlags } from './time-limits.ts'
 import { formatSize, formatSpan } from './units.ts'
 
 /** A value in its JSON form. `null` means unset. */
 export type RawValue = string | number | null
 
 /** What a setting's limits depend on. */
-export interface SettingLimits {
-  readonly maxReqTimeoutMs: number
+export interface SettingLimits extends TimeFlags {
+  /** Undefined if the flag is not set. */
+  readonly maxReqTimeoutMs: number | undefined
 }
 
 /** One row of the table. */

@@ -3,6 +3,7 @@
 import { formatDuration, typographyHint } from '@tsq/protocol'
 
 import { CLIENT_MAX_ATTEMPTS } from '../channel/responses/failures.ts'
+import { DECLARED, declaredRow } from './declared.ts'
 import {
   hasAmbiguousPoint,
   pointerHint,
@@ -58,10 +59,10 @@ export function checkSettings(
   const overrides: Record<string, RawValue> = {}
   for (const [spelling, raw] of Object.entries(given)) {
     const name = spelling.replaceAll('-', '_')
-    const row = allRows.get(name)
+    const row = name === DECLARED ? declaredRow : allRows.get(name)
     if (row === undefined) {
       unknown.push(spelling)
-    } else if (of === 'channel' && !channelRows.has(name)) {
+    } else if (of === 'channel' && topicRows.has(name)) {
       problems.push(`${name}: can only be set on a topic, not on a channel`)
     } else if (raw === null) {
       overrides[name] = null
@@ -89,6 +90,8 @@ function hintFor(row: Setting<unknown>, raw: unknown): string {
   const hint = (row.allowed.includes('json:') && pointerHint(raw)) || typographyHint(raw)
   if (hint !== '') return hint
   if (/\d[.,' ]\d{3}(?!\d)/.test(raw)) return ' (omit thousands separators)'
+  if (row === channelTable.rate && /\/|per/.test(raw))
+    return ', or a quota such as 30/m, 100/h or 5000/d'
   return row.isDuration && /^[1-9]\d*$/.test(raw) ? ` (add a unit, such as ${raw}s)` : ''
 }
 

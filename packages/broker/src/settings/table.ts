@@ -15,6 +15,7 @@ import {
   span,
   yesOrNo,
 } from './kinds.ts'
+import { rate } from './rate.ts'
 import { DAY_MS, formatSize, formatSpan } from './units.ts'
 import { fairWeights } from './weights.ts'
 
@@ -76,6 +77,14 @@ export const topicTable = {
     default: 0,
     doc: 'makes order_by and dedupe_by hold across the cluster; requires --replicate-to, and fixes those two settings and dedupe_count until the topic is deleted; changing the count pauses publishes',
   }),
+  maxDelayMs: span({
+    name: 'max_delay',
+    min: 1_000,
+    max: MAX_DURATION_MS,
+    zero: 'the limit of the flags',
+    default: 0,
+    doc: 'longest delay of a publish or a requeue; --max-defer-timeout and --max-req-timeout are ceilings if they are set',
+  }),
 }
 
 /** A failed message waits `minMs` for its next delivery, then twice as long each time, up to `maxMs`. */
@@ -87,9 +96,9 @@ export interface Retry {
 const retry: Setting<Retry | 'off'> = {
   name: 'retry',
   default: 'off',
-  allowed: 'off, or min..max such as 1s..10m, from 10ms to --max-req-timeout',
+  allowed: 'off, or min..max such as 1s..10m, from 10ms to --max-req-timeout if that is set',
   doc: 'exponential backoff before a failed message is redelivered, unless the client requests a delay',
-  read: (raw, { maxReqTimeoutMs }) => {
+  read: (raw, { maxReqTimeoutMs = MAX_DURATION_MS }) => {
     if (isOff(raw)) return 'off'
     if (typeof raw !== 'string') return undefined
     const [minMs, maxMs, ...more] = raw.split('..').map(millisecondsOf)
@@ -179,15 +188,7 @@ export const channelTable = {
     default: 'refuse',
     doc: 'what happens at max_depth: the topic refuses publishes, or the channel drops its oldest messages, or those of its largest key',
   }),
-  rate: number({
-    name: 'rate',
-    isWhole: false,
-    min: 0.1,
-    max: 1_000_000,
-    zero: 'unlimited',
-    default: 0,
-    doc: 'maximum deliveries per second on this nsqd, including redeliveries',
-  }),
+  rate,
   fairBy: source({
     name: 'fair_by',
     words: ['off', 'key'],
@@ -209,6 +210,27 @@ export const channelTable = {
     choices: ['drop', 'dead_letter'],
     default: 'drop',
     doc: 'what happens to a message that outlives its TTL: it is dropped, or dead-lettered with the reason "expired"',
+  }),
+  retryJitter: number({
+    name: 'retry_jitter',
+    isWhole: false,
+    min: 0,
+    max: 1,
+    default: 0,
+    doc: 'shortens each delay of retry by a random fraction up to this, so that messages that failed together return apart',
+  }),
+  maxRunTimeMs: span({
+    name: 'max_run_time',
+    min: 1_000,
+    max: 7 * DAY_MS,
+    zero: '--max-msg-timeout',
+    default: 0,
+    doc: 'how long TOUCH can keep a message in flight; --max-msg-timeout is the ceiling if it is set',
+  }),
+  finishOnShutdown: yesOrNo({
+    name: 'finish_on_shutdown',
+    default: false,
+    doc: 'a graceful shutdown waits up to --shutdown-grace for the messages in flight, as it always does with order_by or replication',
   }),
 }
 

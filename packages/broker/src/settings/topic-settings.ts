@@ -4,6 +4,7 @@ import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 import { encodeChecked } from '../checked-json.ts'
 import { DEAD } from '../dead/format.ts'
 import { refuseNewer } from '../newer-format.ts'
+import { DECLARED, splitDeclared } from './declared.ts'
 import type { RawValue } from './kinds.ts'
 import type { TopicRules } from './rules.ts'
 import {
@@ -54,7 +55,7 @@ const KEEP_EVERYTHING: Layer = {
 }
 const FORMAT = 1
 
-/** The settings of a topic and its channels, in increasing precedence: the configuration file, topic overrides, channel overrides. */
+/** The settings of a topic and its channels, in increasing precedence: declared values, the configuration file, topic overrides, channel overrides. */
 export class TopicSettings {
   /** Whether `settings.json` exists or must be written. */
   hasOverrides: boolean
@@ -122,6 +123,14 @@ export class TopicSettings {
     const rules = this.isPartitioned ? [] : this.#layers
     const layers = [...rules, { from: 'the topic', overrides: this.#topic }]
     if (channel !== undefined) layers.push({ from: 'the channel', overrides: this.#ownOf(channel) })
+    // Declared values yield to an operator's on any level.
+    const declared = layers.flatMap((layer, i) => {
+      if (!Object.hasOwn(layer.overrides, DECLARED)) return []
+      const [overrides, others] = splitDeclared(layer.overrides)
+      layers[i] = { ...layer, overrides: others }
+      return { ...layer, overrides }
+    })
+    layers.unshift(...declared)
     if (this.isDamaged) layers.push(KEEP_EVERYTHING)
     return layers
   }
@@ -138,6 +147,11 @@ export class TopicSettings {
       ...this.#channels.values(),
     ]
     return overrides.some((each) => Object.hasOwn(each, name))
+  }
+
+  /** The value from the configuration file, even if an override hides it. */
+  configured(name: string): RawValue | undefined {
+    return this.isPartitioned ? undefined : merge(this.#layers)[name]
   }
 
   /** Equal for nodes with the same settings. Undefined if nothing is set. */
@@ -159,7 +173,7 @@ export class TopicSettings {
       ...[...this.#channels]
         .filter(([name]) => !isEphemeralName(name))
         .flatMap(([name, overrides]) => Object.entries(overrides).map((entry) => [name, ...entry])),
-    ]
+    ].filter((row) => row.at(-2) !== DECLARED)
   }
 
   view(channel?: ChannelName): SettingsView {
@@ -167,11 +181,12 @@ export class TopicSettings {
     const own = this.#ownOf(channel)
     const settings: Record<string, RawValue> = {}
     const from: Record<string, string> = {}
+    const ownLayer = channel === undefined ? 'the topic' : 'the channel'
     const layers = this.#layersOf(channel).toReversed()
     for (const row of rows) {
       const layer = layers.find(({ overrides }) => Object.hasOwn(overrides, row.name))
       settings[row.name] = layer === undefined ? row.write(row.default) : layer.overrides[row.name]!
-      if (layer !== undefined && layer.overrides !== own) from[row.name] = layer.from
+      if (layer !== undefined && layer.from !== ownLayer) from[row.name] = layer.from
     }
     const channels = channel === undefined ? Object.fromEntries(this.#channels) : {}
     return { settings, own, from, channels }

@@ -69,6 +69,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   hasMaxDepth = false
   /** Whether HTTP publishes keep the trace context of their request. */
   keepsTraces = false
+  /** `max_delay`. */
+  maxDelayMs = 0
   /** Undefined if the topic is not replicated. */
   readonly replica: TopicReplica | undefined
   /** The term in which this node leads a partition; undefined for the other kinds. */
@@ -343,7 +345,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   /** Nothing ephemeral is redelivered, and a plain channel stops at once, as in NSQ. */
   #delaysHandover(channel: Channel): boolean {
     if (this.isEphemeral || channel.isEphemeral) return false
-    return this.isReplicated || channel.order !== undefined
+    return this.isReplicated || channel.order !== undefined || channel.settings.finishOnShutdown
   }
 
   // ---- Operating ------------------------------------------------------------------------------------------------
@@ -408,6 +410,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     if (!this.traits.appliesTopicSettings) return
     this.hasMaxDepth = this.settings.mentions('max_depth')
     this.keepsTraces = values.traceHeaders
+    this.maxDelayMs = values.maxDelayMs
     this.retention.apply(values)
     this.intake.apply(values)
     if (!this.traits.recordsRetention || this.settings.isDamaged) return

@@ -49,6 +49,7 @@ export function restorePart(
     if (name === undefined) continue
     const checkpoint = content && readCheckpoint(content)
     const channel = make(name)
+    channel.quota?.restore(state.quotas?.find((one) => one.channel === name)?.usage ?? [])
     if (checkpoint === undefined) {
       const harm = content === undefined ? 'missing' : 'damaged'
       part.logger.error(

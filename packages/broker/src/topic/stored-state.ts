@@ -1,5 +1,6 @@
 // The contents of `topic.json`.
 
+import type { QuotaUsage } from '../channel/delivery/rate.ts'
 import { decodeChecked } from '../checked-json.ts'
 import type { LastRetention } from '../history/last-retention.ts'
 import { refuseNewer } from '../newer-format.ts'
@@ -34,6 +35,13 @@ export interface TopicState {
   readonly retention?: LastRetention | undefined
   /** Likewise optional. */
   readonly marks?: readonly Mark[] | undefined
+  /** Likewise optional. */
+  readonly quotas?: readonly StoredQuota[] | undefined
+}
+
+interface StoredQuota {
+  readonly channel: string
+  readonly usage: QuotaUsage
 }
 
 export const FRESH_STATE: TopicState = {
@@ -77,11 +85,17 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(isCount(known?.catalogVersion) ? { catalogVersion: known.catalogVersion } : {}),
     ...(typeof known?.retention?.retainFor === 'string' ? { retention: known.retention } : {}),
     ...(known?.marks && isListOf(known.marks, isMark) ? { marks: known.marks } : {}),
+    ...(known?.quotas && isListOf(known.quotas, isQuota) ? { quotas: known.quotas } : {}),
   }
 }
 
 function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0
+}
+
+function isQuota(value: unknown): boolean {
+  const { channel, usage } = (value ?? {}) as Partial<StoredQuota>
+  return typeof channel === 'string' && usage !== undefined && isListOf(usage, isRange)
 }
 
 function isRange(value: unknown): boolean {

@@ -32,7 +32,7 @@ export function assertFair(channel: Channel, model: ChannelModel, message: Model
 export function assertNothingWaits(channel: Channel, model: ChannelModel): void {
   const { scheduler, settings } = channel
   if (scheduler === undefined || scheduler.isFull) return
-  if (channel.isPaused || settings.rate > 0 || model.hasHadMaxAttempts) return
+  if (channel.isPaused || settings.rate !== 0 || model.hasHadMaxAttempts) return
   if (!channel.subscribers.some((subscriber) => subscriber.room() > 0)) return
   const waiting = deliverable(channel, model).map(({ number }) => number)
   assert.deepEqual(waiting, [], `${model.name} has room for messages that wait`)

@@ -12,7 +12,7 @@ import { MemoryBroker } from '../support/memory-broker.ts'
 const FILE = '/data/topics/t/settings.json'
 const c = 'c' as ChannelName
 
-function rateOf(topic: string, match: string): number {
+function rateOf(topic: string, match: string): unknown {
   const broker = new MemoryBroker({ topics: [{ match, rate: 7 }] })
   return broker.topic(topic).settings.forChannel(c).rate
 }
@@ -24,7 +24,7 @@ test('channel settings override topic settings, which override the configuration
       { match: 't', rate: 2 },
     ],
   })
-  const rate = (): number => broker.t.settings.forChannel(c).rate
+  const rate = (): unknown => broker.t.settings.forChannel(c).rate
   assert.equal(rate(), 2)
   broker.t.changeSettings({ rate: 3 })
   assert.equal(rate(), 3)

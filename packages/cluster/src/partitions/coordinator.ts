@@ -114,7 +114,16 @@ export class Coordinator implements RouterHost {
       ownerRecord: () => own.ownerRecord(NO_INHERITED_STATE),
     } as const
     this.shards = new Shards(shardContext, peers, requests)
-    const shared = { catalog, topics, peers, requests, shards: this.shards, random, signal }
+    const shared = {
+      broker: context.broker,
+      catalog,
+      topics,
+      peers,
+      requests,
+      shards: this.shards,
+      random,
+      signal,
+    }
     this.operations = new Operations({ ...streams, ...shared })
     const tombstones = new StoredTombstones(streams.files, context.dataPath, streams.logger)
     this.departure = new Departure({ ...streams, ...shared }, tombstones)

@@ -5,6 +5,9 @@ export class ChangeRefused extends Error {
   override readonly name = 'ChangeRefused'
 }
 
+/** The entry has changed since the caller read it. Nothing was written. */
+export class ChangeOutdated extends ChangeRefused {}
+
 /** The count is as before, and publishes are accepted. Another attempt may succeed. */
 export class ResizeFailed extends Error {
   override readonly name = 'ResizeFailed'

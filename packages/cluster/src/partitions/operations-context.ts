@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '@tsq/broker'
+import type { Broker, Clock, Logger } from '@tsq/broker'
 
 import type { ReplicaStreams } from '../replication/stream/replica-streams.ts'
 import type { Catalog } from './catalog/catalog.ts'
@@ -9,6 +9,7 @@ import type { Shards } from './shards/shards.ts'
 
 /** What cluster-wide operations need of the node. */
 export interface OperationsContext {
+  readonly broker: Pick<Broker, 'topicRules'>
   readonly clock: Clock
   readonly random: () => number
   readonly logger: Logger

@@ -11,7 +11,8 @@ import {
 } from './catalog/changes.ts'
 import { allPartitions, PAUSE_MS, type TopicEntry } from './catalog/entry.ts'
 import { Deadline } from './deadline.ts'
-import { ChangeRefused, ResizeFailed } from './errors.ts'
+import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
+import { featureFor } from './peers/setting-features.ts'
 import type { OperationsContext } from './operations-context.ts'
 import { liveOwners, placement } from './owners.ts'
 import { SYNC_REQUEST, type SyncRequest } from './peers/messages.ts'
@@ -26,6 +27,8 @@ export interface ChangeOptions {
   readonly requestId?: string | undefined
   /** How long a change of the partition count may pause publishes. */
   readonly maxPauseMs?: number | undefined
+  /** Refuses the change with `ChangeOutdated` if the entry is newer than this version. */
+  readonly ifVersion?: number | undefined
 }
 
 /** Changes a topic in the whole cluster. */
@@ -65,7 +68,9 @@ export class Operations {
     const write = async (): Promise<void> => {
       const plan = isPartitioning ? await this.#plan(name, values) : undefined
       await catalog.update(name, (entry) => {
+        const isOutdated = entry.version > (options.ifVersion ?? Infinity)
         if (!beginChange(entry, clock.wallMs(), requestId)) return false
+        if (isOutdated) throw new ChangeOutdated('the topic was changed at the same time')
         checkCount(entry, values)
         if (plan !== undefined && entry.layout === undefined) partition(entry, plan)
         else applyChange(entry, change)
@@ -83,12 +88,15 @@ export class Operations {
     )
   }
 
-  /** An older node would drop the expired messages, and may apply no further settings of a topic with one that it does not know. */
+  /** An older node would ignore such a setting, and may apply no further settings of the topic. */
   #checkSupported(values: Partitioning['values']): void {
-    if (!Object.hasOwn(values, 'when_expired')) return
-    const nodes = this.#context.peers.lacking('when_expired').join(', ')
-    if (nodes === '') return
-    throw new ChangeRefused(`when_expired: upgrade every nsqd first; too old: ${nodes}`)
+    const { peers, broker } = this.#context
+    for (const [name, value] of Object.entries(values)) {
+      const feature = featureFor(name, value, broker.topicRules.limits)
+      const nodes = feature === undefined ? '' : peers.lacking(feature).join(', ')
+      if (nodes !== '')
+        throw new ChangeRefused(`${name}: upgrade every nsqd first; too old: ${nodes}`)
+    }
   }
 
   #newRequestId(): string {

@@ -6,7 +6,9 @@ import {
   serversOf,
 } from './arguments.ts'
 import { AdminError } from './error.ts'
+import type { Declaration, Declared } from './job-types.ts'
 import { incomplete, Operation } from './operation.ts'
+import { declare } from './operations/declare.ts'
 import { channelKeys } from './operations/keys.ts'
 import { discard, setPaused } from './operations/lifecycle.ts'
 import { cancel, findMessage, listDeadLetters, settleDeadLetters } from './operations/messages.ts'
@@ -151,6 +153,22 @@ export class Admin implements Disposable {
   ): Promise<TotalResult<ChannelStart>> {
     return this.#run({ topic, channel, options }, ['from', 'dryRun'], (op) =>
       createChannel(op, topic, channel, options),
+    )
+  }
+
+  /**
+   * Creates a channel with its topic, settings and schedules on every nsqd. Every instance of an application may call it at every
+   * start. What an operator has set is kept, and named in `warnings`.
+   */
+  declare(
+    topic: string,
+    channel: string,
+    declaration: Declaration = {},
+  ): Promise<TotalResult<Declared>> {
+    return this.#run(
+      { topic, channel, options: declaration },
+      ['settings', 'defaults', 'schedules'],
+      (op) => declare(op, topic, channel, declaration),
     )
   }
 

@@ -47,6 +47,8 @@ const RULES = {
   definition: OBJECT,
   options: OBJECT,
   settings: OBJECT,
+  defaults: OBJECT,
+  schedules: OBJECT,
   tls: OBJECT,
   dryRun: BOOLEAN,
   keepUnread: BOOLEAN,

@@ -4,6 +4,7 @@ import type { Route } from '@tsq/daemon'
 import { adminRoutes } from '../http/admin/admin-routes.ts'
 import { messageRoute } from '../http/admin/message-route.ts'
 import { scheduleRoutes } from '../http/admin/schedule-routes.ts'
+import { declareRoute } from '../http/jobs/declare-route.ts'
 import { strict } from '../http/spec/strict.ts'
 import { FEATURES, statsRoute } from '../http/status-routes.ts'
 import type { ScheduleService } from '../schedules/service.ts'
@@ -47,6 +48,7 @@ export function embeddedRoutes(
     { method: 'GET', path: '/info', handle: () => ({ features: FEATURES }) },
     statsRoute({ slicer, startedAt, statsSource, versionText: VERSION_TEXT }),
     ...adminRoutes({ broker, slicer }).map(strict),
+    strict(declareRoute({ broker, slicer, schedules })),
     strict(messageRoute({ broker, slicer, statsSource })),
     ...scheduleRoutes({ schedules, slicer, options: { httpAuth: false } }).map(strict),
   ]

@@ -7,7 +7,7 @@ import path from 'node:path'
 
 import { type ConfigTable, type Logger, type Option, resolveOptions } from '@tsq/daemon'
 
-import { maxDeferMs } from '../options/defer-limit.ts'
+import { effectiveLimits } from '../options/time-limits.ts'
 import { type NsqdOptions, nsqdOptions } from '../options/options.ts'
 import { NodeFiles } from '../system/node-files.ts'
 
@@ -83,7 +83,7 @@ export function saveOptions(dataPath: string, given: Partial<NsqdOptions>, logge
 }
 
 export function warnOfLostOptions(given: NsqdOptions, logger: Logger): void {
-  const options = { ...given, maxDeferTimeoutMs: maxDeferMs(given) }
+  const options = { ...given, ...effectiveLimits(given) }
   const file = path.join(options.dataPath, FILE)
   if (!existsSync(file)) return
   // With the current options as defaults, only what the file sets can differ.

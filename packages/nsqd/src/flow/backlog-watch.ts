@@ -51,7 +51,7 @@ export class BacklogWatch {
     const { depth, inFlightCount, heldCount } = this.#last
     const hasLasted = (sinceMs: number): boolean => nowMs - sinceMs >= MIN_STALL_MS
     const hasRoom = own.subscribers.some((subscriber) => subscriber.room() > 0)
-    const isRateLimited = hasRoom && own.settings.rate > 0 && depth > heldCount
+    const isRateLimited = hasRoom && own.settings.rate !== 0 && depth > heldCount
     const isServed = this.#suspension === undefined && own.subscribers.length > 0
     if (isServed && hasLasted(this.#held.sinceMs) && this.#isKeyFailing()) {
       // With max_attempts, the failing message makes way by itself.

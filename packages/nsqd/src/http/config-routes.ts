@@ -13,7 +13,7 @@ import {
   tlsRequiredBy,
 } from '@tsq/daemon'
 
-import { maxDeferMs } from '../options/defer-limit.ts'
+import { effectiveLimits } from '../options/time-limits.ts'
 import { nsqdOptions } from '../options/options.ts'
 import type { HttpHost } from './host.ts'
 
@@ -49,7 +49,9 @@ function currentValue(nsqd: HttpHost, name: string): unknown {
     case 'broadcastHttpPort':
       return nsqd.broadcastHttpPort
     case 'maxDeferTimeoutMs':
-      return maxDeferMs(nsqd.options)
+    case 'maxMsgTimeoutMs':
+    case 'maxReqTimeoutMs':
+      return effectiveLimits(nsqd.options)[name]
     case 'tlsRequired':
       return tlsRequiredBy(nsqd.options)
     default:

@@ -7,6 +7,7 @@ import { scheduleRoutes } from './admin/schedule-routes.ts'
 import { configRoutes } from './config-routes.ts'
 import { debugRoutes } from './debug/debug-routes.ts'
 import type { HttpHost } from './host.ts'
+import { declareRoute } from './jobs/declare-route.ts'
 import { peekRoutes } from './peek-routes.ts'
 import { publishRoutes } from './publish/publish-routes.ts'
 import { inputOf, strict } from './spec/strict.ts'
@@ -28,6 +29,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     messageRoute(nsqd),
     ...adminRoutes(nsqd).map((route) => oncePerRequestId(withTombstones(route, nsqd))),
     ...scheduleRoutes(nsqd).map(oncePerRequestId),
+    declareRoute(nsqd),
     ...configRoutes(nsqd),
   ].map((route) => strict(ignored.watch(warnOfUnused(route, nsqd.logger), inputOf(route))))
 }

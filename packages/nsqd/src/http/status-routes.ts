@@ -22,6 +22,7 @@ export const FEATURES = [
   'fair_by',
   'schedules',
   'find_message',
+  'jobs',
 ]
 
 export function statusRoutes(nsqd: HttpHost): Route[] {
@@ -57,11 +58,18 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
         topology_zone: options.topologyZone,
         topology_region: options.topologyRegion,
         features: FEATURES,
+        peers: peersOf(nsqd),
         ...(nsqd.gossip === undefined ? {} : { gossip_address: nsqd.gossip.address }),
       }),
     },
     statsRoute(nsqd),
   ]
+}
+
+/** The HTTP addresses of the other replicated nodes. */
+function peersOf({ replication }: HttpHost): string[] | undefined {
+  const peers = replication?.coordinator?.peers
+  return peers?.all.filter(({ id }) => id !== peers.self.id).map(({ address }) => address)
 }
 
 /** Why publishers should use another node. The details are in `/stats`, which may need a secret. */

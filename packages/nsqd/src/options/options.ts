@@ -23,7 +23,7 @@ import {
 } from '@tsq/daemon'
 import { isEphemeralName, isValidName, NODE_ID_LIMIT } from '@tsq/protocol'
 
-import { maxDeferOption } from './defer-limit.ts'
+import { maxDeferOption, maxMsgTimeoutOption, maxReqTimeoutOption } from './time-limits.ts'
 import { ignoredOptions } from './ignored-options.ts'
 import { statisticsOptions, statisticsRules } from '../stats/options.ts'
 import { authUrl } from '../auth/auth-url.ts'
@@ -194,19 +194,13 @@ export const nsqdOptions = defineOptions({
     group: MESSAGES,
     doc: 'default time before an unacknowledged message is requeued',
   }),
-  maxMsgTimeoutMs: duration({
-    flag: 'max-msg-timeout',
-    default: BROKER_DEFAULTS.maxMsgTimeoutMs,
-    min: 1,
-    group: MESSAGES,
-    doc: 'maximum time a message may stay in flight, including extensions by TOUCH',
-  }),
+  maxMsgTimeoutMs: maxMsgTimeoutOption(MESSAGES),
   shutdownGraceMs: duration({
     flag: 'shutdown-grace',
     default: 20_000,
     min: 0,
     group: MESSAGES,
-    doc: 'how long a graceful shutdown waits for messages in flight on ordered channels and replicated topics, and for publishes to be synced',
+    doc: 'how long a graceful shutdown waits for messages in flight on replicated topics and on channels with order_by or finish_on_shutdown, and for publishes to be synced',
   }),
   maxMsgSize: size({
     flag: 'max-msg-size',
@@ -216,13 +210,7 @@ export const nsqdOptions = defineOptions({
     group: MESSAGES,
     doc: 'maximum size of a message',
   }),
-  maxReqTimeoutMs: duration({
-    flag: 'max-req-timeout',
-    default: BROKER_DEFAULTS.maxReqTimeoutMs,
-    min: 0,
-    group: MESSAGES,
-    doc: 'maximum delay of a requeued message, and the default of --max-defer-timeout',
-  }),
+  maxReqTimeoutMs: maxReqTimeoutOption(MESSAGES),
   maxDeferTimeoutMs: maxDeferOption(MESSAGES),
   maxBodySize: size({
     flag: 'max-body-size',

@@ -120,15 +120,25 @@ export class Schedules {
     })
   }
 
+  /** Validates a schedule without storing it. */
+  parse(name: string, given: Readonly<Record<string, unknown>>): Definition {
+    checkName(name)
+    return parseDefinition(given, this.#context.maxMsgSize, this.#context.clock.wallMs())
+  }
+
+  async definitionOf(name: string): Promise<Definition | undefined> {
+    await this.#context.catalog.refresh()
+    return this.#context.catalog.get(name)?.definition
+  }
+
   /** Creates or replaces a schedule. @param selector its `topic` restricts what may be replaced. */
   async set(
     selector: Selector,
     given: Readonly<Record<string, unknown>>,
   ): Promise<ScheduleView & { readonly changed: boolean }> {
-    const { configured, maxMsgSize, clock, signal } = this.#context
+    const { configured, clock, signal } = this.#context
     const { name } = selector
-    checkName(name)
-    const definition = parseDefinition(given, maxMsgSize, clock.wallMs())
+    const definition = this.parse(name, given)
     const isConfigured = configured.has(name)
     if (isConfigured && !isDeepStrictEqual(definition, configured.get(name))) throw inFile(name)
     const define = (): Promise<boolean> => this.define(selector, definition, isConfigured)

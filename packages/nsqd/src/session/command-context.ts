@@ -25,6 +25,8 @@ export interface CommandContext {
   readonly layers: Pick<Transport, 'tls' | 'compression' | 'offersTls'>
   readonly heartbeatIntervalMs: number
   readonly wallMs: number
+  /** The `max_delay` of a topic, which need not exist. */
+  maxDelayOf(topic: string): number
   /** Ends the session and passes its connection on as that of another nsqd. Returns false if it remains a client's. */
   handOverToCluster(): boolean
   identify(identity: Identity, bytes: number): void

@@ -5,34 +5,28 @@
 import type { Publisher } from '@tsq/broker'
 import { checkHeaders, HeaderError, HeaderFinder, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
-import { maxDeferMs } from '../options/defer-limit.ts'
-import type { NsqdOptions } from '../options/options.ts'
-
 /** The length of `{}`, which counts as no headers. */
 const EMPTY_BYTES = 2
 
 const defer = new HeaderFinder('##defer')
 const traceId = new HeaderFinder('##trace_id')
 
-/** @throws {HeaderError} if the message in `source` has no body or invalid headers. */
-export function checkExtMessage(
-  source: Buffer,
-  start: number,
-  end: number,
-  options: NsqdOptions,
-): void {
+/** Returns its delay, for {@link checkDelay}. @throws {HeaderError} if the message in `source` has no body or invalid headers. */
+export function checkExtMessage(source: Buffer, start: number, end: number): number {
   if (end - start < HEADERS_LENGTH_BYTES) throw new HeaderError('header length is missing')
   const json = start + HEADERS_LENGTH_BYTES
   const body = bodyStartOf(source, start)
   if (body > end) throw new HeaderError(`header length ${body - json} > ${end - json}`)
   if (body === end) throw new HeaderError('invalid message body size 0')
-  if (body === json) return
+  if (body === json) return 0
   checkHeaders(source, json, body)
-  const delayMs = delayOf(source, json, body)
-  if (delayMs > maxDeferMs(options)) {
-    const max = Math.floor(maxDeferMs(options))
-    throw new HeaderError(`header ##defer ${delayMs} out of range 0-${max}`)
-  }
+  return delayOf(source, json, body)
+}
+
+/** @throws {HeaderError} */
+export function checkDelay(delayMs: number, limitMs: number): void {
+  if (delayMs <= limitMs) return
+  throw new HeaderError(`header ##defer ${delayMs} out of range 0-${Math.floor(limitMs)}`)
 }
 
 function bodyStartOf(source: Buffer, start: number): number {

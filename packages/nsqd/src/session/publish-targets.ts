@@ -60,6 +60,11 @@ export class PublishTargets {
     return target.topic
   }
 
+  /** The name in a token. Allocates nothing if it is the last one again. */
+  nameAt(input: Input, token: number): string {
+    return this.#isLast(input, token) ? this.#last!.topic.name : input.text(token)
+  }
+
   #isLast(input: Input, token: number): boolean {
     const last = this.#last?.name
     const from = input.from(token)

@@ -74,6 +74,7 @@ export interface SessionHost {
   acceptNode?(transport: Transport): boolean
   /** Creates the topic if necessary. */
   topic(name: TopicName): Topic
+  maxDelayOf(topic: string): number
 }
 
 /**
@@ -195,6 +196,10 @@ export class Session
       resumeReading: () => this.#transport.resume(),
     }
     return new CommandReader(executor, turn, clock)
+  }
+
+  maxDelayOf(topic: string): number {
+    return this.#host.maxDelayOf(topic)
   }
 
   /** The time now, in Unix ms. */

@@ -18,6 +18,7 @@ export function sessionsFor(
     auth: undefined,
     isTlsRequired: false,
     topic: (name) => broker.topic(name),
+    maxDelayOf: (name) => broker.maxDelayOf(name),
     ...host,
     memory: host.memory ?? new ConnectionMemory(host.options.connectionBytes),
   })

@@ -21,6 +21,8 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   id: '1',
   data_path: '"/var/lib/nsqd"',
   max_defer_timeout: '"168h"',
+  max_req_timeout: '"24h"',
+  max_msg_timeout: '"2h"',
   statsd_address: '"127.0.0.1:8125"',
   e2e_processing_latency_percentiles: '[1.0, 0.99, 0.95]',
   topology_region: '"eu"',

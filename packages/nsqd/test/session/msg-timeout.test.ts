@@ -12,7 +12,7 @@ test('a client that asks for no timeout gets --msg-timeout, even above --max-msg
   const given = resolveOptions(nsqdOptions, { program: 'nsqd', argv, rules: nsqdRules })
   if (given.kind !== 'options') assert.fail(JSON.stringify(given))
   const { msgTimeoutMs, maxMsgTimeoutMs } = given.values
-  assert.ok(msgTimeoutMs > maxMsgTimeoutMs)
+  assert.ok(msgTimeoutMs > maxMsgTimeoutMs!)
 
   const { tcpAddress } = await runNsqd(t, { msgTimeoutMs, maxMsgTimeoutMs })
   const client = await Client.open(tcpAddress)

@@ -7,7 +7,7 @@ import type { KeyScheduler } from '../order/key-scheduler.ts'
 import { bringNearestForward } from './locality.ts'
 import type { ChannelState } from '../state.ts'
 import { WAITING } from '../window/cells.ts'
-import type { Rate } from './rate.ts'
+import type { RateLimit } from './rate.ts'
 
 /** How many held messages are queued for delivery at a time once there is no scheduler. */
 const MAX_RELEASED = 1_024
@@ -66,7 +66,7 @@ export class Dispatcher {
   run(
     released: number,
     keys: KeyScheduler | undefined,
-    rate: Rate | undefined,
+    rate: RateLimit | undefined,
     isolation: Isolation,
   ): void {
     const { redelivery, wakeups, held } = this.#state
@@ -106,7 +106,11 @@ export class Dispatcher {
   }
 
   /** Gives each idle subscriber one suspect, and drains a busy one if suspects are left. Returns whether a reservation changed. */
-  #isolate(keys: KeyScheduler | undefined, rate: Rate | undefined, isolation: Isolation): boolean {
+  #isolate(
+    keys: KeyScheduler | undefined,
+    rate: RateLimit | undefined,
+    isolation: Isolation,
+  ): boolean {
     const { redelivery } = this.#state
     let hasChanged = false
     const isAllowed = keys?.allowsDelivery ?? true
@@ -128,7 +132,7 @@ export class Dispatcher {
     return hasChanged
   }
 
-  #distribute(released: number, keys: KeyScheduler | undefined, rate: Rate | undefined): void {
+  #distribute(released: number, keys: KeyScheduler | undefined, rate: RateLimit | undefined): void {
     const { window, wakeups, redelivery, messages } = this.#state
     const prefersNear = this.#prefersNear && !this.#hasBacklog
     while (this.#ready.length > 0) {

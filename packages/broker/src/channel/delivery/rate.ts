@@ -2,14 +2,23 @@
 
 import type { Alarms, AlarmTarget } from '../../alarms.ts'
 import type { Clock } from '../../clock.ts'
+import { parseQuota, type QuotaText } from '../../settings/rate.ts'
 
 /** The bucket holds this much time's worth of tokens. */
 const BURST_MS = 100
 /** Tolerance for floating-point error when testing for a whole token. */
 const ROUNDING = 1e-6
 
+/** Limits a channel's deliveries. */
+export interface RateLimit {
+  /** How many messages may be delivered now. */
+  room(): number
+  take(count: number): void
+  stop(): void
+}
+
 /** A token bucket that limits a channel's deliveries per second. */
-export class Rate implements AlarmTarget {
+export class Rate implements RateLimit, AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
   readonly #perSecond: number
@@ -33,7 +42,6 @@ export class Rate implements AlarmTarget {
     this.#countedMs = clock.now()
   }
 
-  /** How many messages may be delivered now. */
   room(): number {
     const now = this.#clock.now()
     const more = ((now - this.#countedMs) * this.#perSecond) / 1_000
@@ -46,6 +54,92 @@ export class Rate implements AlarmTarget {
 
   take(count: number): void {
     this.#tokens -= count
+  }
+
+  wake(): number {
+    this.#onMore()
+    return Infinity
+  }
+
+  stop(): void {
+    this.#alarms.drop(this)
+  }
+}
+
+/** A quota's period is divided into this many slices. The deliveries of one slice expire together. */
+const SLICES = 60
+
+/** For each slice, oldest first: its last delivery in Unix ms, and the number of deliveries. */
+export type QuotaUsage = readonly (readonly [lastMs: number, count: number])[]
+
+/** A sliding window that limits a channel's deliveries per minute, hour or day. */
+export class Quota implements RateLimit, AlarmTarget {
+  alarmAt = Infinity
+  alarmSlot = -1
+  /** Whether {@link usage} has grown since the topic's state was written. */
+  isUnsaved = false
+  readonly #count: number
+  readonly #periodMs: number
+  readonly #clock: Clock
+  readonly #alarms: Alarms
+  readonly #onMore: () => void
+  readonly #onUsed: () => void
+  /** On the broker's clock. */
+  #slices: { readonly endMs: number; lastMs: number; count: number }[] = []
+  #used = 0
+
+  constructor(
+    text: QuotaText,
+    { clock, alarms }: { readonly clock: Clock; readonly alarms: Alarms },
+    onMore: () => void,
+    onUsed: () => void,
+  ) {
+    const { count, periodMs } = parseQuota(text)
+    this.#count = count
+    this.#periodMs = periodMs
+    this.#clock = clock
+    this.#alarms = alarms
+    this.#onMore = onMore
+    this.#onUsed = onUsed
+  }
+
+  get usage(): QuotaUsage {
+    const offsetMs = this.#clock.wallMs() - this.#clock.now()
+    return this.#slices.map(({ lastMs, count }) => [Math.ceil(lastMs + offsetMs), count])
+  }
+
+  /** Counts the deliveries from before a restart or a change of the quota. */
+  restore(usage: QuotaUsage): void {
+    this.#slices = usage.map(([wallMs, count]) => {
+      const lastMs = this.#clock.now() - Math.max(0, this.#clock.wallMs() - wallMs)
+      return { endMs: lastMs, lastMs, count }
+    })
+    this.#used = usage.reduce((sum, [, count]) => sum + count, 0)
+  }
+
+  room(): number {
+    const slices = this.#slices
+    const now = this.#clock.now()
+    while (slices.length > 0 && slices[0]!.lastMs + this.#periodMs <= now)
+      this.#used -= slices.shift()!.count
+    if (this.#used < this.#count) return this.#count - this.#used
+    this.#alarms.set(this, slices[0]!.lastMs + this.#periodMs)
+    return 0
+  }
+
+  take(count: number): void {
+    if (count <= 0) return
+    const now = this.#clock.now()
+    const last = this.#slices.at(-1)
+    if (last === undefined || now >= last.endMs) {
+      this.#slices.push({ endMs: now + this.#periodMs / SLICES, lastMs: now, count })
+    } else {
+      last.lastMs = now
+      last.count += count
+    }
+    this.#used += count
+    this.isUnsaved = true
+    this.#onUsed()
   }
 
   wake(): number {

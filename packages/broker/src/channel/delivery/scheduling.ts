@@ -1,7 +1,7 @@
 import { CHANNEL_DEFAULTS } from '../../settings/overrides.ts'
 import { type ChannelValues, keyUsageUnitOf } from '../../settings/table.ts'
 import { Isolation } from './isolation.ts'
-import { Rate } from './rate.ts'
+import { Quota, Rate, type RateLimit } from './rate.ts'
 import type { ChannelContext } from '../host.ts'
 import { KeyScheduler, type SchedulerContext } from '../order/key-scheduler.ts'
 import type { ChannelState } from '../state.ts'
@@ -11,7 +11,9 @@ export class Scheduling {
   /** Undefined without `order_by` and `fair_by`. */
   keys: KeyScheduler | undefined
   /** Undefined without a rate limit. Shared by joined channels, like {@link isolation}. */
-  rate: Rate | undefined
+  rate: RateLimit | undefined
+  /** The same, if it is a quota and not borrowed. */
+  quota: Quota | undefined
   isolation = new Isolation()
   readonly #context: ChannelContext
   readonly #state: ChannelState
@@ -40,11 +42,19 @@ export class Scheduling {
     }
   }
 
-  #setRate(perSecond: number): void {
+  #setRate(rate: ChannelValues['rate']): void {
     const { clock, alarms } = this.#context
     const wake = (): void => this.#state.wakeups.requestTurn()
     this.rate?.stop()
-    this.rate = perSecond > 0 ? new Rate(perSecond, clock, alarms, wake) : undefined
+    if (typeof rate === 'number') {
+      this.quota = undefined
+      this.rate = rate > 0 ? new Rate(rate, clock, alarms, wake) : undefined
+    } else {
+      const usage = this.quota?.usage ?? []
+      this.quota = new Quota(rate, this.#context, wake, () => this.#channel.onChanged())
+      this.quota.restore(usage)
+      this.rate = this.quota
+    }
     wake()
   }
 
@@ -63,7 +73,7 @@ export class Scheduling {
     this.keys?.stop()
     this.keys = undefined
     // A joined channel only borrows the rate limiter of the node's own channel.
-    if (this.#settings.rate > 0) this.rate?.stop()
+    if (this.#settings.rate !== 0) this.rate?.stop()
   }
 }
 

@@ -1,6 +1,7 @@
 // Hot: `finish` runs for every message.
 
 import type { Clock } from '../../clock.ts'
+import { maxInFlightMs } from '../../settings/time-limits.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import type { Subscriber } from '../../subscriber.ts'
 import type { ChannelLimits } from '../host.ts'
@@ -98,7 +99,8 @@ export class Responses {
     const outcome = this.#checkOwner(subscriber, sequence)
     if (outcome !== 'done') return outcome
     // --msg-timeout may exceed --max-msg-timeout, and a TOUCH must not shorten it.
-    const longestMs = Math.max(this.#limits.maxMsgTimeoutMs, subscriber.msgTimeoutMs)
+    const limitMs = maxInFlightMs(this.#limits, this.#channel.settings.maxRunTimeMs)
+    const longestMs = Math.max(limitMs, subscriber.msgTimeoutMs)
     const cap = this.#window.deliveredAtOf(sequence) + longestMs
     this.#window.setDeadline(sequence, Math.min(this.#clock.now() + subscriber.msgTimeoutMs, cap))
     return 'done'

@@ -81,7 +81,7 @@ export class Retries<C extends RetryingChannel> {
       return
     }
     if (!counts) this.#window.uncount(sequence)
-    const waitMs = delayMs > 0 ? delayMs : waitAfter(attempts, settings)
+    const waitMs = delayMs > 0 ? delayMs : this.#backoffMs(attempts)
     if (waitMs > 0) this.#messages.defer(sequence, this.#clock.now() + waitMs)
     else this.#deliverLater(sequence)
   }
@@ -101,7 +101,7 @@ export class Retries<C extends RetryingChannel> {
       return
     }
     let isSuspect = false
-    let due = this.#clock.now() + waitAfter(attempts, settings)
+    let due = this.#clock.now() + this.#backoffMs(attempts)
     if (attempts > 1 || isExhausted) {
       const extraMs = consumer.msgTimeoutMs * this.#extraTimeouts(attempts, wasAlone)
       due = Math.max(due, this.#window.deadlineOf(sequence) + extraMs)
@@ -117,6 +117,12 @@ export class Retries<C extends RetryingChannel> {
   interrupted(sequence: number): void {
     if (!countsInterruptions(this.#channel.settings)) this.#window.uncount(sequence)
     this.deliverSoon(sequence)
+  }
+
+  #backoffMs(attempts: number): number {
+    const { settings } = this.#channel
+    const share = settings.retryJitter > 0 ? 1 - settings.retryJitter * this.#random() : 1
+    return waitAfter(attempts, settings) * share
   }
 
   /** How long a lost message waits beyond its timeout, in message timeouts. */

@@ -24,7 +24,7 @@ const MAX_OPERATIONS = 64
 const MAX_REQUESTS = 128
 const MAX_TOMBSTONES = 256
 /** These decide where a message goes and whether it is a duplicate. */
-const FIXED_SETTINGS = ['partitions', 'order_by', 'dedupe_by', 'dedupe_count']
+export const FIXED_SETTINGS = ['partitions', 'order_by', 'dedupe_by', 'dedupe_count']
 
 export type Settings = Readonly<Record<string, RawValue>>
 

@@ -73,6 +73,7 @@ export const FEATURES = [
   'schedule_keys',
   'restore',
   'when_expired',
+  'jobs',
 ] as const
 
 export interface ShardStatus {

@@ -58,6 +58,27 @@ export async function setSchedule(
   )
 }
 
+/** For each node that has schedules of the topic or is to get some, which of `names` it gets. The choice is that of {@link setSchedule}. */
+export async function nodesForSchedules(
+  operation: Operation,
+  topic: string,
+  names: readonly string[],
+): Promise<Map<string, string[]>> {
+  const warned = operation.warnings.length
+  const stores = await readStores(operation)
+  // They may be about any schedule.
+  operation.warnings.length = warned
+  const having = stores.filter(({ schedules }) => schedules.some((one) => one.topic === topic))
+  const byNode = new Map<string, string[]>(having.map(({ node }) => [node, []]))
+  for (const name of names) {
+    const holders = stores.filter(({ schedules }) => schedules.some((one) => one.name === name))
+    if (holders.length === 0) expectAllResponded(operation, name)
+    for (const { node } of holders.length > 0 ? holders : stores.slice(0, 1))
+      byNode.set(node, [...(byNode.get(node) ?? []), name])
+  }
+  return byNode
+}
+
 export async function actOnSchedule(
   operation: Operation,
   action: 'show' | 'pause' | 'unpause' | 'run',

@@ -34,10 +34,7 @@ export async function changeSettings(
   channel?: string,
   { maxPauseMs }: TopicSettingsOptions = {},
 ): Promise<AdminResult<EffectiveSettings>> {
-  for (const [name, value] of Object.entries(change)) {
-    // JSON would turn it into null, which removes the setting.
-    if (typeof value === 'number' && !Number.isFinite(value)) invalid(`invalid ${name}: ${value}`)
-  }
+  checkNumbers(change)
   let addresses = await operation.discover(topic)
   // A producer may publish to any node, so a new topic is created on all of them.
   if (addresses.length === 0 && channel === undefined) addresses = await operation.allNodes()
@@ -59,6 +56,13 @@ export async function changeSettings(
   // A node that gets the channel later would run it without these settings.
   operation.failed.push(...operation.absent.splice(0))
   return operation.result(nodes)
+}
+
+export function checkNumbers(change: SettingsChange): void {
+  for (const [name, value] of Object.entries(change)) {
+    // JSON would turn it into null, which removes the setting.
+    if (typeof value === 'number' && !Number.isFinite(value)) invalid(`invalid ${name}: ${value}`)
+  }
 }
 
 /** Also passes the node's warnings on. */

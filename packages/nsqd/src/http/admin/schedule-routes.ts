@@ -119,7 +119,7 @@ function fieldsOf({ body }: HttpRequest): Readonly<Record<string, unknown>> {
   return fields as Record<string, unknown>
 }
 
-function httpErrorOf(error: Error, method: string, isReplicated: boolean): HttpError {
+export function httpErrorOf(error: Error, method: string, isReplicated: boolean): HttpError {
   if (error instanceof HttpError) return error
   const { message } = error
   if (error instanceof ScheduleError)

@@ -1,5 +1,9 @@
 import {
   checkSettings,
+  DECLARED,
+  maxDeferMs,
+  maxInFlightMs,
+  type TimeFlags,
   isDeadLetterTopic,
   KEPT,
   parseSettingsJson,
@@ -8,9 +12,9 @@ import {
   warningsOf,
   type RawValue,
 } from '@tsq/broker'
-import { channelIn, missingPartitions, settingsOf } from '@tsq/cluster'
+import { channelIn, featureFor, missingPartitions, settingsOf } from '@tsq/cluster'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import type { ChannelName } from '@tsq/protocol'
+import { type ChannelName, formatDuration, parseDuration } from '@tsq/protocol'
 import { typographyHint } from '@tsq/protocol/values'
 
 import { settingProblems } from '../../options/topics.ts'
@@ -65,6 +69,11 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           warnings.push(...deadLetterLimitWarning(topic, channel))
         if (values['when_expired'] === 'dead_letter')
           warnings.push(...ignoredBy(topic, 'when_expired'))
+        warnings.push(...ceilingWarnings(values, broker.topicRules.limits))
+        for (const [setting, value] of Object.entries(values)) {
+          if (value !== null && featureFor(setting, value, broker.topicRules.limits) === 'jobs')
+            warnings.push(...ignoredBy(topic, 'jobs', setting))
+        }
         const scope = channel === undefined ? '' : `channel(${channel}): `
         for (const text of warnings) topic.logger.warn(scope + text)
         if (values['partitions'])
@@ -112,9 +121,13 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
     return ignoredBy(topic, 'fair_by')
   }
 
-  function ignoredBy(topic: Topic, setting: 'fair_by' | 'when_expired'): string[] {
+  function ignoredBy(
+    topic: Topic,
+    feature: 'fair_by' | 'when_expired' | 'jobs',
+    setting: string = feature,
+  ): string[] {
     const peers = topic.isReplicated ? nsqd.replication?.coordinator?.peers : undefined
-    const old = peers?.lacking(setting) ?? []
+    const old = peers?.lacking(feature) ?? []
     return old.map((address) => `${address} ignores ${setting} until it is upgraded`)
   }
 
@@ -128,6 +141,21 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
       Object.entries(values).map(([name, value]) => [name, value ?? shared[name] ?? null]),
     )
   }
+}
+
+/** Names the flags that keep these values from having their full effect. */
+export function ceilingWarnings(values: Values, flags: TimeFlags): string[] {
+  const delayFlag = flags.maxDeferTimeoutMs === undefined ? 'max-req-timeout' : 'max-defer-timeout'
+  const ceilings = [
+    ['max_delay', delayFlag, maxDeferMs],
+    ['max_run_time', 'max-msg-timeout', maxInFlightMs],
+  ] as const
+  return ceilings.flatMap(([name, flag, limitOf]) => {
+    const wantedMs = parseDuration(String(values[name])) ?? 0
+    const limitMs = limitOf(flags, wantedMs)
+    if (wantedMs <= limitMs) return []
+    return `${name}=${values[name]} is limited to ${formatDuration(limitMs)} by nsqd's --${flag}`
+  })
 }
 
 function deadLetterLimitWarning({ name, settings }: Topic, channel = KEPT): string[] {
@@ -178,10 +206,18 @@ function settingsView(topic: Topic, channel: ChannelName | undefined): { warning
     damageReport === undefined
       ? { warnings: unsavedWarning(topic) }
       : { damaged: true, warnings: [damageReport] }
-  return { ...settings.view(channel), ...state }
+  const view = settings.view(channel)
+  const channels = Object.entries(view.channels).map(([name, own]) => [name, shown(own)] as const)
+  const overrides = { own: shown(view.own), channels: Object.fromEntries(channels) }
+  return { ...view, ...overrides, ...state }
 }
 
-function settingsIn(body: Buffer): Readonly<Record<string, unknown>> {
+function shown(overrides: Values): Values {
+  const { [DECLARED]: _, ...others } = overrides
+  return others
+}
+
+export function settingsIn(body: Buffer): Readonly<Record<string, unknown>> {
   try {
     const given = parseSettingsJson(body.toString())
     if (typeof given === 'object' && given !== null && !Array.isArray(given)) return { ...given }

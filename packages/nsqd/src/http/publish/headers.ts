@@ -10,8 +10,7 @@ import {
   withHeaders,
 } from '@tsq/protocol'
 
-import type { NsqdOptions } from '../../options/options.ts'
-import { checkExtMessage, publishExtMessage } from '../../session/ext-message.ts'
+import { checkDelay, checkExtMessage, publishExtMessage } from '../../session/ext-message.ts'
 import { SIZE_BYTES } from '../../session/input.ts'
 import type { Reader } from '../spec/parameter.ts'
 import type { Batch } from './mpub-body.ts'
@@ -19,6 +18,12 @@ import type { Batch } from './mpub-body.ts'
 /** The prefix of HTTP headers that become message headers. */
 const PREFIX = 'x-nsqext-'
 const TRACE_CONTEXT = new Set(['traceparent', 'tracestate', 'baggage'])
+
+export interface PublishLimits {
+  readonly maxMsgSize: number
+  readonly maxBodySize: number
+  maxDeferMs(topic: string): number
+}
 
 /** A query parameter that becomes a message header. */
 export interface HeaderParameter {
@@ -37,15 +42,16 @@ export function withHeadersOf<Content, Extended>(
   parameters: readonly HeaderParameter[],
   keepsTrace: boolean,
   content: Content,
-  options: NsqdOptions,
-  add: (headers: Buffer, content: Content, options: NsqdOptions) => Extended,
+  limits: PublishLimits,
+  topic: string,
+  add: (headers: Buffer, content: Content, limits: PublishLimits, topic: string) => Extended,
 ): Extended | undefined {
   const headers = headersFor(request, parameters, keepsTrace)
   try {
-    return headers && add(headers, content, options)
+    return headers && add(headers, content, limits, topic)
   } catch (error) {
     if (!keepsTrace || !(error instanceof HttpError)) throw error
-    return withHeadersOf(request, parameters, false, content, options, add)
+    return withHeadersOf(request, parameters, false, content, limits, topic, add)
   }
 }
 
@@ -83,11 +89,17 @@ function textOf(value: string | readonly string[] | undefined): string {
  *
  * @throws {HttpError} 400 `INVALID_HEADER`, 413 `MSG_TOO_BIG`.
  */
-export function extMessage(headers: Buffer, body: Buffer, options: NsqdOptions): Buffer {
+export function extMessage(
+  headers: Buffer,
+  body: Buffer,
+  limits: PublishLimits,
+  topic: string,
+): Buffer {
   const message = withHeaders(headers, body)
-  if (message.length > options.maxMsgSize) throw new HttpError(413, 'MSG_TOO_BIG')
+  if (message.length > limits.maxMsgSize) throw new HttpError(413, 'MSG_TOO_BIG')
   try {
-    checkExtMessage(message, 0, message.length, options)
+    const delayMs = checkExtMessage(message, 0, message.length)
+    if (delayMs > 0) checkDelay(delayMs, limits.maxDeferMs(topic))
   } catch (error) {
     if (error instanceof HeaderError) throw new HttpError(400, `INVALID_HEADER ${error.message}`)
     throw error
@@ -103,10 +115,15 @@ export class ExtBatch {
   readonly #headBytes: number
 
   /** @throws {HttpError} as {@link extMessage}, and 413 `BODY_TOO_BIG`: the headers count for each message. */
-  constructor({ source, start, count }: Batch, headers: Buffer, options: NsqdOptions) {
+  constructor(
+    { source, start, count }: Batch,
+    headers: Buffer,
+    limits: PublishLimits,
+    topic: string,
+  ) {
     this.#source = source
     this.#headBytes = HEADERS_LENGTH_BYTES + headers.length
-    if (this.#headBytes * count + source.length > options.maxBodySize) {
+    if (this.#headBytes * count + source.length > limits.maxBodySize) {
       throw new HttpError(413, 'BODY_TOO_BIG')
     }
     let longest = 1
@@ -115,7 +132,7 @@ export class ExtBatch {
       longest = Math.max(longest, bytes)
       at += SIZE_BYTES + bytes
     }
-    this.#message = extMessage(headers, Buffer.alloc(longest), options)
+    this.#message = extMessage(headers, Buffer.alloc(longest), limits, topic)
     // A topic with deduplication would store only the first.
     if (count > 1 && new HeaderFinder('##id').find(headers, 0, headers.length)) {
       throw new HttpError(400, 'INVALID_HEADER header ##id is for a single message')

@@ -1,6 +1,7 @@
 import {
   type AckWaiter,
   doAll,
+  maxDeferMs,
   type Publisher,
   PublishFailure,
   type Steps,
@@ -9,12 +10,16 @@ import {
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { type ChannelName, type TopicName } from '@tsq/protocol'
 
-import { maxDeferMs } from '../../options/defer-limit.ts'
-import type { NsqdOptions } from '../../options/options.ts'
 import { publishExtMessage } from '../../session/ext-message.ts'
 import { SIZE_BYTES } from '../../session/input.ts'
 import { MAX_PUBLISHED_AT_ONCE, skipMessages } from '../../session/mpub-walk.ts'
-import { ExtBatch, extMessage, type HeaderParameter, withHeadersOf } from './headers.ts'
+import {
+  ExtBatch,
+  extMessage,
+  type HeaderParameter,
+  type PublishLimits,
+  withHeadersOf,
+} from './headers.ts'
 import type { HttpHost } from '../host.ts'
 import { type Batch, checkBinary, splitLines } from './mpub-body.ts'
 import { channelOf, paramsOf, topicOf } from '../params.ts'
@@ -36,6 +41,7 @@ const SHORT_BYTES = 64 * 1024
 
 export function publishRoutes(nsqd: HttpHost): Route[] {
   const { options } = nsqd
+  const limits = limitsOf(nsqd)
   const warnings = new PublishWarnings(nsqd.logger)
   const onError = (request: HttpRequest, status: number, message: string): void => {
     // `refusal` records the failures of nsqd, with their causes.
@@ -58,9 +64,17 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         const name = pub.topic(request)
         warnings.checkTtl(request, name)
         const delayMs = pub.defer(request)
-        if (!isAllowedDelay(delayMs, options)) throw invalidDelay(delayMs, options)
+        if (delayMs !== 0) checkDefer(delayMs, limits.maxDeferMs(name))
         const keepsTrace = nsqd.broker.keepsTraces(name)
-        const extended = withHeadersOf(request, PUB_HEADERS, keepsTrace, body, options, extMessage)
+        const extended = withHeadersOf(
+          request,
+          PUB_HEADERS,
+          keepsTrace,
+          body,
+          limits,
+          name,
+          extMessage,
+        )
         const channel = pub.channel(request)
         if (channel !== undefined) {
           if (delayMs > 0) throw new HttpError(400, 'INVALID_DEFER')
@@ -90,7 +104,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         const name = mpub.topic(request)
         warnings.checkTtl(request, name)
         warnings.checkBatch(request, name)
-        const publishing = publishBody(nsqd, name, request)
+        const publishing = publishBody(nsqd, limits, name, request)
         return request.body.length > SHORT_BYTES
           ? nsqd.slicer.run(publishing).then((outcome) => outcome)
           : doAll(publishing)
@@ -126,14 +140,19 @@ function publishToChannel(
   return acknowledged(nsqd, topic, sequence, pub.answer(request) ? sequence : undefined)
 }
 
-function isAllowedDelay(delayMs: number, options: NsqdOptions): boolean {
-  return delayMs === 0 || delayMs <= maxDeferMs(options)
+function limitsOf({ options, broker }: Pick<HttpHost, 'options' | 'broker'>): PublishLimits {
+  return {
+    maxMsgSize: options.maxMsgSize,
+    maxBodySize: options.maxBodySize,
+    maxDeferMs: (topic) => maxDeferMs(options, broker.maxDelayOf(topic)),
+  }
 }
 
-function invalidDelay(delayMs: number, options: NsqdOptions): HttpError {
-  if (Number.isNaN(delayMs)) return new HttpError(400, 'INVALID_DEFER')
-  const detail = `the delay exceeds ${Math.floor(maxDeferMs(options))} ms (see nsqd's --max-defer-timeout, which defaults to --max-req-timeout)`
-  return new HttpError(400, 'INVALID_DEFER', {}, detail)
+function checkDefer(delayMs: number, limitMs: number): void {
+  if (Number.isNaN(delayMs)) throw new HttpError(400, 'INVALID_DEFER')
+  if (delayMs <= limitMs) return
+  const detail = `the delay exceeds ${Math.floor(limitMs)} ms (see nsqd's --max-defer-timeout, which defaults to --max-req-timeout, and the topic's max_delay)`
+  throw new HttpError(400, 'INVALID_DEFER', {}, detail)
 }
 
 /** Creates the topic if necessary. If that fails on disk, the publish is refused. */
@@ -168,6 +187,7 @@ function refusal(
 /** Publishes the messages in the body, and returns the response. */
 function* publishBody(
   nsqd: HttpHost,
+  limits: PublishLimits,
   name: TopicName,
   request: HttpRequest,
 ): Steps<string | Promise<string>> {
@@ -177,7 +197,7 @@ function* publishBody(
     ? checkBinary(body, options)
     : yield* splitLines(body, options.maxMsgSize)
   const keepsTrace = nsqd.broker.keepsTraces(name)
-  const extended = withHeadersOf(request, MPUB_HEADERS, keepsTrace, batch, options, extBatch)
+  const extended = withHeadersOf(request, MPUB_HEADERS, keepsTrace, batch, limits, name, extBatch)
   const topic = topicFor(nsqd, name)
   if (batch.count === 0) return 'OK'
   const from = yield* publishBatch(nsqd, topic, batch, extended)
@@ -214,8 +234,8 @@ function* publishBatch(
   return lowest
 }
 
-function extBatch(headers: Buffer, batch: Batch, options: NsqdOptions): ExtBatch {
-  return new ExtBatch(batch, headers, options)
+function extBatch(headers: Buffer, batch: Batch, limits: PublishLimits, topic: string): ExtBatch {
+  return new ExtBatch(batch, headers, limits, topic)
 }
 
 /**

@@ -305,6 +305,21 @@ const TABLE = {
       },
       returnsWith: ['from', 'Position'],
     },
+    'PUT /channel/declare': {
+      summary: 'Declare a channel with its settings and schedules',
+      notes:
+        'For applications, at every start. Creates the topic and the channel, and writes only what differs; with replication, to the catalog. A value that an operator has set, also in the configuration file, is kept and named in `warnings` until it is unset. So is a schedule that an operator has edited. Pauses stay, and so does the partition count of a partitioned topic. Of two declarations the later wins.',
+      permission: 'declare',
+      required: topicAndChannel,
+      refuses: 'all',
+      body: 'Declaration',
+      returns: ['Declared'],
+      errors: {
+        400: 'INVALID_SETTING INVALID_SCHEDULE',
+        409: 'SETTINGS_DAMAGED',
+        503: 'NOT_SAVED NOT_REPLICATED',
+      },
+    },
     'POST /channel/delete': { summary: 'Delete a channel', ...onChannel, ...discarding },
     'POST /channel/empty': {
       summary: 'Discard waiting, in-flight and deferred messages',

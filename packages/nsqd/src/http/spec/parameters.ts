@@ -85,7 +85,9 @@ export const option = (keys = CONFIG_KEYS): Parameter<string> => ({
 
 /** In milliseconds. NaN if it is invalid, since the routes differ in what they do then. */
 export const defer: Defaulted<number> = {
-  schema: text('Delay, in milliseconds or as a duration (`30s`), up to `--max-defer-timeout`.'),
+  schema: text(
+    'Delay, in milliseconds or as a duration (`30s`), up to `max_delay` or `--max-defer-timeout`.',
+  ),
   parse: (given) => {
     const ms = DECIMAL.test(given) ? Number(given) : Math.floor(parseDuration(given) ?? -1)
     return ms >= 0 ? ms : Number.NaN

@@ -89,7 +89,10 @@ export const SCHEMAS = {
         'Extensions to NSQ: `settings`, `headers`, `replay`, `dead`, `dry_run`, `keep_unread`.',
       ),
     },
-    { gossip_address: text() },
+    {
+      gossip_address: text(),
+      peers: list(text(), 'With replication: the HTTP addresses of the other nodes.'),
+    },
   ),
   ...STATS_SCHEMAS,
   Message: object(
@@ -193,6 +196,31 @@ export const SCHEMAS = {
     additionalProperties: { type: ['string', 'number', 'boolean', 'null'] },
     examples: [{ max_attempts: 5 }],
   },
+  Declaration: {
+    ...object(
+      {},
+      {
+        settings: map(
+          'Settings of the topic and the channel. Omitted ones stay; `null` withdraws one.',
+        ),
+        defaults: map('Settings that apply only where there is no value yet.'),
+        schedules: map(
+          'Schedule definitions by name. If given, those that were declared earlier and are missing are deleted.',
+        ),
+      },
+    ),
+    examples: [{ settings: { max_attempts: 5 } }],
+  },
+  Declared: object({
+    changed: boolean(),
+    settings: map('Every effective value of the topic and the channel.'),
+    limits: {
+      ...object({ max_delay: integer(), max_requeue_delay: integer(), max_run_time: integer() }),
+      description:
+        '`max_delay`, `max_requeue_delay` and `max_run_time` after the flags, in milliseconds.',
+    },
+    warnings: list(text(), 'What was not applied, and why.'),
+  }),
   ScheduleDefinition: {
     ...object({ body: scheduleBody }, timing),
     examples: [{ cron: '0 2 * * *', zone: 'Europe/Berlin', body: '{"day":"{{due}}"}' }],

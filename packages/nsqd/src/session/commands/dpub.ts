@@ -1,9 +1,9 @@
 import { ProtocolError } from '@tsq/protocol'
 
-import { maxDeferMs } from '../../options/defer-limit.ts'
 import type { CommandContext } from '../command-context.ts'
 import { EchoError } from '../echo-error.ts'
 import { type Input, NEED_MORE, WAIT } from '../input.ts'
+import { delayLimitOf } from './delay-limit.ts'
 import { publishError } from './publishing.ts'
 
 /** DPUB topic delay(ms) LF size(int32) body */
@@ -16,7 +16,7 @@ export function dpub(session: CommandContext, input: Input): number {
   if (delayMs === undefined) {
     throw new EchoError('E_INVALID', 'DPUB could not parse timeout ', input.token(2))
   }
-  const limitMs = maxDeferMs(session.options)
+  const limitMs = delayLimitOf(session, input)
   if (delayMs > limitMs) {
     throw new ProtocolError(
       'E_INVALID',

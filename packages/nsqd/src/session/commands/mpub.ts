@@ -4,8 +4,9 @@ import { ProtocolError, readUint32 } from '@tsq/protocol'
 
 import type { CommandContext } from '../command-context.ts'
 import { type Input, NEED_MORE, PART, SIZE_BYTES, WAIT } from '../input.ts'
-import { checkExtMessage, publishExtMessage } from '../ext-message.ts'
+import { checkDelay, checkExtMessage, publishExtMessage } from '../ext-message.ts'
 import { checkMpubCount, MAX_PUBLISHED_AT_ONCE, skipMessages } from '../mpub-walk.ts'
+import { delayLimitOf } from './delay-limit.ts'
 import { headerError, publishError } from './publishing.ts'
 
 const COUNT_BYTES = 4
@@ -83,11 +84,15 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
 }
 
 /** Checks the headers of messages that have arrived since the last call. */
-function checkArrived({ mpubWalk: walk, options }: CommandContext, { bytes, start }: Input): void {
+function checkArrived(session: CommandContext, input: Input): void {
+  const walk = session.mpubWalk
+  const { bytes, start } = input
+  let limitMs: number | undefined
   try {
-    forEachMessage(bytes, start + walk.checkedOffset, start + walk.offset, (from, to) =>
-      checkExtMessage(bytes, from, to, options),
-    )
+    forEachMessage(bytes, start + walk.checkedOffset, start + walk.offset, (from, to) => {
+      const delayMs = checkExtMessage(bytes, from, to)
+      if (delayMs > 0) checkDelay(delayMs, (limitMs ??= delayLimitOf(session, input)))
+    })
   } catch (error) {
     throw headerError(error, 'MPUB_EXT')
   }

@@ -7,9 +7,10 @@ import {
 } from '@tsq/protocol'
 
 import type { CommandContext } from '../command-context.ts'
-import { checkExtMessage, publishExtMessage, traceIdOf } from '../ext-message.ts'
+import { checkDelay, checkExtMessage, publishExtMessage, traceIdOf } from '../ext-message.ts'
 import { type Input, NEED_MORE, WAIT } from '../input.ts'
 import { OK_FRAME } from '../outbox.ts'
+import { delayLimitOf } from './delay-limit.ts'
 import { headerError, publishError } from './publishing.ts'
 
 /** PUB_EXT topic LF size(int32) length(uint16) headers(JSON) body: publishes a message with headers. */
@@ -23,7 +24,8 @@ export function pubExt(session: CommandContext, input: Input): number {
   if (session.auth !== undefined && !session.auth.mayPublish('PUB_EXT', input.text(1))) return WAIT
   const { bytes, bodyStart } = input
   try {
-    checkExtMessage(bytes, bodyStart, end, session.options)
+    const delayMs = checkExtMessage(bytes, bodyStart, end)
+    if (delayMs > 0) checkDelay(delayMs, delayLimitOf(session, input))
   } catch (error) {
     throw headerError(error, 'PUB_EXT')
   }

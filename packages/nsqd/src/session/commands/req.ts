@@ -1,4 +1,4 @@
-import type { RequeueKind } from '@tsq/broker'
+import { maxRequeueMs, type RequeueKind } from '@tsq/broker'
 import {
   MAX_REQ_STACK_BYTES,
   ProtocolError,
@@ -26,7 +26,9 @@ export function req(session: CommandContext, input: Input): number {
   }
   const { subscriber, options } = session
   const usesRetry = hasFlag(input, 'default') && subscriber.channel?.settings.retry !== 'off'
-  const waitMs = usesRetry ? 0 : Math.min(delayMs, options.maxReqTimeoutMs)
+  const waitMs = usesRetry
+    ? 0
+    : Math.min(delayMs, maxRequeueMs(options, subscriber.channel?.maxDelayMs))
   const outcome = subscriber.requeue(input.bytes, input.from(1), waitMs, kindOf(input))
   return reportOutcome(session, input, 'REQ', outcome)
 }

@@ -1,3 +1,4 @@
+import { maxInFlightMs, maxRequeueMs } from '@tsq/broker'
 import { ProtocolError } from '@tsq/protocol'
 
 import { requiresAuth } from '../../auth/options.ts'
@@ -98,7 +99,7 @@ export function negotiate(
   const msgTimeoutMs = readSetting(fields, 'msg_timeout', {
     current: known.msgTimeoutMs,
     min: MIN_MSG_TIMEOUT_MS,
-    max: options.maxMsgTimeoutMs,
+    max: maxInFlightMs(options),
   })
   const isNegotiating = fields.boolean('feature_negotiation')
   const identity: Identity = {
@@ -139,7 +140,7 @@ export function negotiate(
 /** What a client cannot learn otherwise: a longer REQ delay is shortened silently, and a larger publish ends the connection. */
 function limitsOf(options: NsqdOptions): object {
   return {
-    max_req_timeout: Math.floor(options.maxReqTimeoutMs),
+    max_req_timeout: Math.floor(maxRequeueMs(options)),
     max_msg_size: options.maxMsgSize,
     max_body_size: options.maxBodySize,
   }
@@ -150,7 +151,7 @@ function responseOf(identity: Identity, upgrades: GrantedUpgrades, options: Nsqd
   return {
     max_rdy_count: options.maxRdyCount,
     version: NSQ_VERSION,
-    max_msg_timeout: Math.floor(options.maxMsgTimeoutMs),
+    max_msg_timeout: Math.floor(maxInFlightMs(options)),
     msg_timeout: Math.floor(identity.msgTimeoutMs),
     tls_v1: upgrades.tls,
     deflate: upgrades.compression?.name === 'deflate',

@@ -136,6 +136,7 @@ export class SimulatedNode {
       memory: new ConnectionMemory(2 ** 30),
       auth: undefined,
       isTlsRequired: false,
+      maxDelayOf: (topic) => broker.maxDelayOf(topic),
       topic: (topic) => broker.topic(topic),
     })
     this.replication.start(broker).then(

@@ -58,7 +58,7 @@ export const IDLE_INVARIANTS: Readonly<Record<string, (sim: Simulation) => strin
       const { depth, inFlightCount, deferredCount } = channel.stats()
       const isServed = channel.subscribers.some((subscriber) => subscriber.room() > 0)
       // Messages may be waiting for the rate limit, or for the disk to accept dead letters.
-      if (channel.settings.rate > 0 || channel.settings.maxAttempts > 0) return undefined
+      if (channel.settings.rate !== 0 || channel.settings.maxAttempts > 0) return undefined
       // Others may wait for one with the same key.
       const isOrdered = channel.settings.orderBy !== 'off'
       if (isOrdered && inFlightCount + deferredCount > 0) return undefined

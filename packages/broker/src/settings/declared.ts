@@ -1,0 +1,48 @@
+// The values that an application declared last. They are stored among the overrides of a topic or channel, so that they reach
+// replicas, backups and the catalog together with them. An override that differs from its declared value is an operator's.
+
+import { isObject } from '@tsq/protocol'
+
+import type { RawValue, Setting } from './kinds.ts'
+
+export const DECLARED = 'declared'
+const VERSION = 1
+
+export type DeclaredValues = Readonly<Record<string, RawValue>>
+
+/** Not listed among the settings. */
+export const declaredRow: Setting<string> = {
+  name: DECLARED,
+  default: '',
+  allowed: 'left to PUT /channel/declare',
+  doc: 'the values that an application declared last',
+  read: (raw) => (typeof raw === 'string' && raw.startsWith('{"version":') ? raw : undefined),
+  write: (value) => value,
+}
+
+export function encodeDeclared(values: DeclaredValues): RawValue {
+  const sorted = Object.entries(values).toSorted(([a], [b]) => (a < b ? -1 : 1))
+  if (sorted.length === 0) return null
+  return JSON.stringify({ version: VERSION, values: Object.fromEntries(sorted) })
+}
+
+/** Empty if it cannot be read. All overrides then count as an operator's, and are kept. */
+export function decodeDeclared(raw: RawValue | undefined): DeclaredValues {
+  try {
+    const { version, values } = JSON.parse(String(raw)) as Record<string, unknown>
+    return version === VERSION && isObject(values) ? (values as DeclaredValues) : {}
+  } catch {
+    return {}
+  }
+}
+
+export function splitDeclared(
+  overrides: DeclaredValues,
+): [declared: DeclaredValues, others: DeclaredValues] {
+  const declared = decodeDeclared(overrides[DECLARED])
+  const entries = Object.entries(overrides)
+  return [
+    Object.fromEntries(entries.filter(([name, value]) => value === declared[name])),
+    Object.fromEntries(entries.filter(([name, value]) => value !== declared[name])),
+  ]
+}

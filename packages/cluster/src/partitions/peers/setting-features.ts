@@ -1,0 +1,25 @@
+import { DECLARED, maxRequeueMs, type RawValue, type SettingLimits, SETTINGS } from '@tsq/broker'
+
+const FOR_JOBS = new Set([
+  DECLARED,
+  'max_delay',
+  'max_run_time',
+  'retry_jitter',
+  'finish_on_shutdown',
+])
+
+/** The feature that a node must have to apply a setting. Undefined if every node with a catalog can. */
+export function featureFor(
+  name: string,
+  value: RawValue,
+  flags: SettingLimits,
+): 'when_expired' | 'jobs' | undefined {
+  if (name === 'when_expired') return name
+  if (FOR_JOBS.has(name) || (name === 'rate' && typeof value === 'string')) return 'jobs'
+  if (name !== 'retry' || value === null) return undefined
+  // For an older node, the default of the flag is a ceiling too.
+  const retry = SETTINGS.find((row) => row.name === name)!
+  return retry.read(value, { maxReqTimeoutMs: maxRequeueMs(flags) }) === undefined
+    ? 'jobs'
+    : undefined
+}

@@ -1,0 +1,23 @@
+import type { SettingsChange } from './types.ts'
+
+/** What an application needs of its channel. */
+export interface Declaration {
+  /** Of the topic and the channel. An omitted one stays as it is, and `null` withdraws one. */
+  readonly settings?: SettingsChange | undefined
+  /** Settings that apply only where there is no value yet. */
+  readonly defaults?: SettingsChange | undefined
+  /** By name, with the fields of `PUT /schedule`. If given, those that were declared earlier and are missing are deleted. */
+  readonly schedules?: Readonly<Record<string, Readonly<Record<string, unknown>>>> | undefined
+}
+
+export interface Declared {
+  readonly changed: boolean
+  /** The effective settings of the topic and the channel, as text. */
+  readonly settings: Readonly<Record<string, string>>
+  /** What the settings and nsqd's flags allow. The total has the lowest of all nodes. */
+  readonly limits: {
+    readonly maxDelayMs: number
+    readonly maxRequeueDelayMs: number
+    readonly maxRunTimeMs: number
+  }
+}

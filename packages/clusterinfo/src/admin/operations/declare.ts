@@ -1,0 +1,60 @@
+import { flagIn, type Json, listIn, numberIn, objectIn, textIn } from '../../shapes.ts'
+import type { Declaration, Declared } from '../job-types.ts'
+import type { Operation } from '../operation.ts'
+import type { TotalResult } from '../types.ts'
+import { nodesForSchedules } from './schedules.ts'
+import { checkNumbers } from './settings.ts'
+
+export async function declare(
+  operation: Operation,
+  topic: string,
+  channel: string,
+  { schedules, ...values }: Declaration,
+): Promise<TotalResult<Declared>> {
+  checkNumbers({ ...values.settings })
+  checkNumbers({ ...values.defaults })
+  // First, since it may forgive the failures so far.
+  const scheduling =
+    schedules && (await nodesForSchedules(operation, topic, Object.keys(schedules)))
+  const able = await operation.supporting(await operation.allNodes(), 'jobs', 'declarations')
+  const nodes = await operation.each(able, async (node) => {
+    const names = scheduling?.get(node)
+    const own = names && Object.fromEntries(names.map((name) => [name, schedules![name]]))
+    const json = await operation.transport.request(node, {
+      method: 'PUT',
+      path: '/channel/declare',
+      params: { topic, channel },
+      body: JSON.stringify({ ...values, schedules: own }),
+    })
+    operation.warnings.push(...listIn(json, 'warnings').map((text) => textIn({ text }, 'text')))
+    return declaredIn(json)
+  })
+  const lowest = (name: keyof Declared['limits']): number =>
+    Math.min(...nodes.map(({ limits }) => limits[name]))
+  return {
+    ...operation.result(nodes),
+    changed: nodes.some(({ changed }) => changed),
+    settings: nodes[0]?.settings ?? {},
+    limits: {
+      maxDelayMs: lowest('maxDelayMs'),
+      maxRequeueDelayMs: lowest('maxRequeueDelayMs'),
+      maxRunTimeMs: lowest('maxRunTimeMs'),
+    },
+  }
+}
+
+function declaredIn(json: Json): Declared {
+  const limits = objectIn(json['limits'], 'limits')
+  const settings = objectIn(json['settings'], 'settings') as Record<string, string | number | null>
+  return {
+    changed: flagIn(json, 'changed'),
+    settings: Object.fromEntries(
+      Object.entries(settings).map(([name, value]) => [name, String(value ?? '')]),
+    ),
+    limits: {
+      maxDelayMs: numberIn(limits, 'max_delay'),
+      maxRequeueDelayMs: numberIn(limits, 'max_requeue_delay'),
+      maxRunTimeMs: numberIn(limits, 'max_run_time'),
+    },
+  }
+}

@@ -1,0 +1,147 @@
+import {
+  type Broker,
+  CHANNEL_SETTINGS,
+  DECLARED,
+  decodeDeclared,
+  encodeDeclared,
+  type Topic,
+} from '@tsq/broker'
+import { ChangeOutdated, channelIn, FIXED_SETTINGS, type Replication } from '@tsq/cluster'
+import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
+
+import type { Schedules } from '../schedules/schedules.ts'
+import { merge, type Values, type Wanted } from './merge.ts'
+import { declareSchedules, type WantedSchedules } from './schedules.ts'
+
+/** How often a change is planned again because another node has changed the topic. */
+const MAX_ATTEMPTS = 10
+
+interface DeclarationHost {
+  readonly broker: Broker
+  readonly replication?: Replication | undefined
+}
+
+/** Applies one declaration of a channel: through the catalog if the topic is replicated, and otherwise to this node. */
+export class Declaration {
+  isChanged = false
+  readonly warnings: string[] = []
+  readonly #host: DeclarationHost
+  readonly #name: TopicName
+  readonly #channel: ChannelName
+  readonly #isReplicated: boolean
+
+  constructor(host: DeclarationHost, topic: TopicName, channel: ChannelName) {
+    this.#host = host
+    this.#name = topic
+    this.#channel = channel
+    this.#isReplicated = host.replication?.isReplicated(topic) === true
+  }
+
+  /** Not cached, because the topic may be deleted or reopened while a change is written. */
+  get topic(): Topic {
+    return this.#host.broker.topic(this.#name)
+  }
+
+  /** Also creates the channel. */
+  async applySettings(given: Wanted): Promise<void> {
+    if (!this.#isReplicated && given.settings['partitions'])
+      this.warnings.push('partitions is not applied: the topic is not replicated')
+    const wanted = select(given, (name) => name !== 'partitions' || this.#isReplicated)
+    const wantsPartitions = Boolean(wanted.settings['partitions'] ?? wanted.defaults['partitions'])
+    // Partitions are chosen by the topic's key.
+    const isForChannel = (name: string): boolean =>
+      name === 'order_by'
+        ? !wantsPartitions && !this.topic.settings.isPartitioned
+        : CHANNEL_SETTINGS.some((row) => row.name === name)
+    await this.#write(undefined, ({ settings }) => {
+      const view = settings.view()
+      return merge(
+        select(wanted, (name) => !isForChannel(name)),
+        {
+          own: view.own,
+          inherited: (name) => settings.configured(name),
+          fixed: (name) =>
+            settings.isPartitioned && FIXED_SETTINGS.includes(name)
+              ? view.settings[name]
+              : undefined,
+        },
+      )
+    })
+    await this.#write(this.#channel, ({ settings }) => {
+      const ofTopic = settings.view().own
+      return merge(select(wanted, isForChannel), {
+        own: settings.view(this.#channel).own,
+        inherited: (name) => ofTopic[name] ?? settings.configured(name),
+        fixed: () => undefined,
+      })
+    })
+  }
+
+  async applySchedules(schedules: Schedules, wanted: WantedSchedules): Promise<void> {
+    const read = (): Values => decodeDeclared(this.topic.settings.view(this.#channel).own[DECLARED])
+    const changes = declareSchedules(schedules, this.#name, wanted, read(), this.warnings)
+    for await (const [key, fingerprint] of changes) {
+      await this.#write(this.#channel, () => {
+        const { [key]: _, ...others } = read()
+        const declared = fingerprint === undefined ? others : { ...others, [key]: fingerprint }
+        return { change: { [DECLARED]: encodeDeclared(declared) }, warnings: [] }
+      })
+    }
+  }
+
+  async #write(
+    channel: ChannelName | undefined,
+    plan: (topic: Topic) => ReturnType<typeof merge>,
+  ): Promise<void> {
+    const isShared = this.#isReplicated && !isEphemeralName(channel ?? '')
+    for (let attempt = 1; ; attempt++) {
+      const { change, warnings } = plan(this.topic)
+      try {
+        if (isShared) await this.#writeCatalog(channel, change)
+        else this.#writeLocally(channel, change)
+        this.warnings.push(...warnings)
+        return
+      } catch (error) {
+        if (!(error instanceof ChangeOutdated) || attempt === MAX_ATTEMPTS) throw error
+      }
+    }
+  }
+
+  async #writeCatalog(channel: ChannelName | undefined, values: Values): Promise<void> {
+    const { coordinator } = this.#host.replication!
+    if (coordinator === undefined) throw new Error('this nsqd has not reached NATS yet')
+    const entry = coordinator.catalog.get(this.#name)
+    const isMissing = channel !== undefined && channelIn(entry, channel) === undefined
+    if (isMissing || Object.keys(values).length > 0) {
+      const ifVersion = entry?.version ?? 0
+      await coordinator.operations.change(
+        this.#name,
+        { kind: 'set', channel, values },
+        { ifVersion },
+      )
+      this.isChanged = true
+    }
+    // It may have been deleted on this node alone.
+    if (channel !== undefined && this.topic.router === undefined) this.topic.channel(channel)
+  }
+
+  #writeLocally(channel: ChannelName | undefined, values: Values): void {
+    const { topic } = this
+    if (channel !== undefined && !topic.channels.has(channel)) {
+      topic.channel(channel)
+      this.isChanged = true
+    }
+    if (Object.keys(values).length > 0) {
+      topic.changeSettings(values, channel)
+      this.isChanged = true
+    }
+    const { settingsError } = topic.own.saver
+    if (settingsError !== undefined) throw settingsError
+  }
+}
+
+function select({ settings, defaults }: Wanted, isSelected: (name: string) => boolean): Wanted {
+  const of = (values: Values): Values =>
+    Object.fromEntries(Object.entries(values).filter(([name]) => isSelected(name)))
+  return { settings: of(settings), defaults: of(defaults) }
+}

@@ -1,0 +1,54 @@
+// Decides which values of an application's declaration take effect. An operator's value always wins.
+
+import { DECLARED, decodeDeclared, encodeDeclared, type RawValue } from '@tsq/broker'
+
+export type Values = Readonly<Record<string, RawValue>>
+
+export interface Wanted {
+  /** `null` withdraws a value. */
+  readonly settings: Values
+  /** Only for what has no value. */
+  readonly defaults: Values
+}
+
+/** A topic or a channel. */
+export interface Scope {
+  /** Its overrides. */
+  readonly own: Values
+  /** An operator's value on a wider level, which hides a declared one. */
+  inherited(name: string): RawValue | undefined
+  /** The value of a setting that cannot be changed. */
+  fixed(name: string): RawValue | undefined
+}
+
+/** `change` is empty if there is nothing to write. */
+export function merge(
+  { settings, defaults }: Wanted,
+  scope: Scope,
+): { change: Values; warnings: string[] } {
+  const { own } = scope
+  const declared = { ...decodeDeclared(own[DECLARED]) }
+  const change: Record<string, RawValue> = {}
+  const warnings: string[] = []
+  for (const name of Object.keys({ ...defaults, ...settings })) {
+    const isDeclared = own[name] !== undefined && own[name] === declared[name]
+    const earlier = isDeclared && settings[name] !== null ? own[name] : undefined
+    const wanted = settings[name] ?? earlier ?? defaults[name] ?? null
+    const fixed = scope.fixed(name)
+    const override = isDeclared ? undefined : own[name]
+    const kept = fixed ?? override ?? scope.inherited(name)
+    if (kept !== undefined && wanted !== null && kept !== wanted) {
+      const reason =
+        fixed === undefined
+          ? `an operator has set ${name}=${kept}`
+          : `the topic is partitioned with ${name}=${kept}`
+      warnings.push(`${name}=${wanted} is not applied: ${reason}`)
+    }
+    if (fixed !== undefined || override !== undefined) continue
+    if (wanted !== (own[name] ?? null)) change[name] = wanted
+    if (wanted === null) delete declared[name]
+    else declared[name] = wanted
+  }
+  if (Object.keys(change).length > 0) change[DECLARED] = encodeDeclared(declared)
+  return { change, warnings }
+}

@@ -1,0 +1,141 @@
+import {
+  checkSettings,
+  maxDeferMs,
+  maxInFlightMs,
+  maxRequeueMs,
+  SettingsError,
+  type TimeFlags,
+} from '@tsq/broker'
+import { ChangeOutdated, ChangeRefused } from '@tsq/cluster'
+import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
+import { formatDuration, isObject, parseDuration } from '@tsq/protocol'
+
+import { Declaration } from '../../declare/declaration.ts'
+import type { Values } from '../../declare/merge.ts'
+import type { WantedSchedules } from '../../declare/schedules.ts'
+import { settingProblems } from '../../options/topics.ts'
+import type { ScheduleService } from '../../schedules/service.ts'
+import { httpErrorOf } from '../admin/schedule-routes.ts'
+import { ceilingWarnings, settingsIn } from '../admin/settings-routes.ts'
+import { type AdminHost, paramsOf } from '../params.ts'
+
+const MAX_BODY_BYTES = 1024 * 1024
+const FIELDS = ['settings', 'defaults', 'schedules']
+const MIN_RETRY_MS = 10
+const params = paramsOf('PUT /channel/declare')
+
+type Fields = Readonly<Record<string, unknown>>
+type DeclareHost = AdminHost & { readonly schedules: ScheduleService }
+
+/** `PUT /channel/declare`: an application states the channel, settings and schedules that it needs. */
+export function declareRoute(host: DeclareHost): Route {
+  /** The latest request for each topic. They run one at a time, since each reads before it writes. */
+  const running = new Map<string, Promise<unknown>>()
+  return {
+    method: 'PUT',
+    path: '/channel/declare',
+    maxBodyBytes: MAX_BODY_BYTES,
+    handle: async (request) => {
+      const topic = params.topic(request)
+      // If one fails for lack of NATS, those behind it fail with it instead of waiting in turn.
+      const earlier = running.get(topic)?.catch((error: HttpError) => {
+        if (error.status === 503) throw error
+      })
+      const response = Promise.resolve(earlier)
+        .then(() => declare(host, request))
+        .catch((error: Error) => Promise.reject(refusalOf(error, host)))
+      running.set(topic, response)
+      try {
+        return await response
+      } finally {
+        if (running.get(topic) === response) running.delete(topic)
+      }
+    },
+  }
+}
+
+async function declare(host: DeclareHost, request: HttpRequest): Promise<object> {
+  const flags = host.broker.topicRules.limits
+  const topic = params.topic(request)
+  const channel = params.channel(request)
+  const fields = fieldsOf(request)
+  const declaration = new Declaration(host, topic, channel)
+  const { warnings } = declaration
+  const settings = valuesOf(fields.settings, flags, warnings)
+  const defaults = valuesOf(fields.defaults, flags, [])
+  const schedules = fields.schedules && (await host.schedules.open())
+  // Before anything is changed.
+  for (const [name, given] of Object.entries(fields.schedules ?? {}))
+    schedules!.parse(name, { ...given, topic })
+  await declaration.applySettings({ settings, defaults })
+  if (schedules !== undefined) await declaration.applySchedules(schedules, fields.schedules!)
+  const effective = declaration.topic.settings
+  const { maxDelayMs } = effective.forTopic()
+  return {
+    changed: declaration.isChanged,
+    settings: { ...effective.view().settings, ...effective.view(channel).settings },
+    limits: {
+      max_delay: Math.floor(maxDeferMs(flags, maxDelayMs)),
+      max_requeue_delay: Math.floor(maxRequeueMs(flags, maxDelayMs)),
+      max_run_time: Math.floor(maxInFlightMs(flags, effective.forChannel(channel).maxRunTimeMs)),
+    },
+    warnings: [...warnings, ...ceilingWarnings(settings, flags)],
+  }
+}
+
+function fieldsOf({ body }: HttpRequest): {
+  settings?: Fields
+  defaults?: Fields
+  schedules?: WantedSchedules
+} {
+  const fields = settingsIn(body)
+  for (const [name, value] of Object.entries(fields)) {
+    if (!FIELDS.includes(name)) invalid(`${name}: unknown; expected ${FIELDS.join(', ')}`)
+    if (!isObject(value)) invalid(`${name}: must be an object`)
+  }
+  for (const [name, given] of Object.entries(fields['schedules'] ?? {})) {
+    if (isObject(given) && typeof given['body'] === 'string' && !('topic' in given)) continue
+    const detail = `schedule ${name} must be an object with a string as its body, and without a topic`
+    throw new HttpError(400, 'INVALID_SCHEDULE', {}, detail)
+  }
+  return fields
+}
+
+/** Lowers `retry` to the flag instead of refusing it, so that an operator's ceiling does not stop the application. */
+function valuesOf(
+  given: Fields | undefined,
+  { maxReqTimeoutMs: limitMs = Infinity }: TimeFlags,
+  warnings: string[],
+): Values {
+  const values = check(given ?? {})
+  const [minMs = 0, maxMs = 0] = String(values['retry'])
+    .split('..')
+    .map((text) => parseDuration(text))
+  if (maxMs <= limitMs) return values
+  warnings.push(
+    `retry=${values['retry']} is limited to ${formatDuration(limitMs)} by nsqd's --max-req-timeout`,
+  )
+  const highestMs = Math.floor(limitMs)
+  const retry = limitMs < MIN_RETRY_MS ? 'off' : `${Math.min(minMs, highestMs)}ms..${highestMs}ms`
+  return check({ ...values, retry })
+}
+
+function check(given: Fields): Values {
+  try {
+    return checkSettings(given, 'topic', { maxReqTimeoutMs: undefined })
+  } catch (error) {
+    if (!(error instanceof SettingsError)) throw error
+    return invalid(settingProblems(error).join('; '))
+  }
+}
+
+function invalid(text: string): never {
+  throw new HttpError(400, `INVALID_SETTING ${text}`)
+}
+
+function refusalOf(error: Error, { replication }: DeclareHost): HttpError {
+  if (error instanceof SettingsError) return new HttpError(409, `SETTINGS_DAMAGED ${error.message}`)
+  if (error instanceof ChangeRefused && !(error instanceof ChangeOutdated))
+    return new HttpError(400, `INVALID_SETTING ${error.message}`)
+  return httpErrorOf(error, 'PUT', replication !== undefined)
+}

@@ -1,0 +1,113 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import type { ChannelName, TopicName } from '@tsq/protocol'
+import { Client } from '@tsq/testing'
+
+import { Declaration } from '../../src/declare/declaration.ts'
+import { clusterWith } from '../cluster/support.ts'
+import { call } from '../support/http.ts'
+import { runNsqd } from '../support/nsqd.ts'
+import { adminOf, withAdmin } from './support.ts'
+
+const HOUR = 3_600_000
+const LONG = { max_delay: '14d', max_run_time: '2h', retry: '1m..12h' }
+
+test('a declaration applies once, and an instance without options undoes nothing', async (t) => {
+  const { admin } = await withAdmin(t)
+  const defaults = { max_attempts: 5 }
+  const declare = (settings = {}) => admin.declare('t', 'c', { settings, defaults })
+  const all = await Promise.all([1, 2, 3].map(() => declare({ max_attempts: 3 })))
+  assert.equal(all.filter(({ changed }) => changed).length, 1)
+  assert.equal((await declare()).settings['max_attempts'], '3')
+  assert.equal((await declare({ max_attempts: null })).settings['max_attempts'], '5')
+  assert.deepEqual((await admin.channelSettings('t', 'c')).nodes[0]!.own, { max_attempts: '5' })
+  await assert.rejects(admin.declare('u', 'c', { settings: { rat: 1 } }), /did you mean rate/)
+  await assert.rejects(admin.listChannels('u'), { code: 'TOPIC_NOT_FOUND' })
+})
+
+test('the operator wins until the value is unset', async (t) => {
+  const { admin } = await withAdmin(t, { topics: [{ match: 'configured', rate: 1 }] })
+  const declare = async (rate: number, topic = 't') => {
+    const { settings, warnings } = await admin.declare(topic, 'c', { settings: { rate } })
+    return [settings['rate'], ...warnings]
+  }
+  assert.deepEqual(await declare(5), ['5'])
+  await admin.setChannelSettings('t', 'c', { rate: 2 })
+  assert.deepEqual(await declare(6), ['2', 'rate=6 is not applied: an operator has set rate=2'])
+  await admin.setChannelSettings('t', 'c', { rate: null })
+  assert.deepEqual(await declare(6), ['6'])
+  await admin.setTopicSettings('t', { rate: 3 })
+  assert.equal((await admin.channelSettings('t', 'c')).nodes[0]!.settings['rate'], '3')
+  assert.equal((await declare(6))[0], '3')
+  assert.equal((await declare(6, 'configured'))[0], '1')
+})
+
+test('declared limits hold for that topic alone', async (t) => {
+  const { admin, nsqd } = await withAdmin(t)
+  const { limits } = await admin.declare('t', 'c', { settings: LONG })
+  assert.deepEqual(Object.values(limits), [336 * HOUR, 336 * HOUR, 2 * HOUR])
+  const publish = async (query: string) =>
+    (await call(nsqd.httpAddress, 'POST', `/pub?topic=${query}`, 'x')).status
+  const statuses = await Promise.all(['t&defer=14d', 't&defer=15d', 'u&defer=2h'].map(publish))
+  assert.deepEqual(statuses, [200, 400, 400])
+  const client = await Client.open(nsqd.tcpAddress)
+  t.after(() => client.close())
+  client.command(`DPUB t ${336 * HOUR}`, 'x')
+  assert.equal((await client.next()).text, 'OK')
+  client.command(`DPUB u ${2 * HOUR}`, 'x')
+  assert.match((await client.next()).text, /out of range 0-3600000$/)
+})
+
+test('a flag is the ceiling, even at its default value', async (t) => {
+  const { admin } = await withAdmin(t, { maxReqTimeoutMs: HOUR, maxMsgTimeoutMs: HOUR / 4 })
+  const { limits, settings, warnings } = await admin.declare('t', 'c', { settings: LONG })
+  assert.deepEqual(Object.values(limits), [HOUR, HOUR, HOUR / 4])
+  assert.equal(settings['retry'], '1m..1h')
+  assert.equal(warnings.filter((text) => text.includes("by nsqd's --max-")).length, 3)
+})
+
+test('schedules go to one node, follow the declaration, and keep what an operator has changed', async (t) => {
+  const admin = adminOf(t, [await runNsqd(t), await runNsqd(t)])
+  const declare = (body: string, ...names: string[]) =>
+    admin.declare('t', 'c', {
+      schedules: Object.fromEntries(names.map((name) => [name, { every: '1d', body }])),
+    })
+  await Promise.all([1, 2].map(() => declare('old', 'edited', 'gone', 'paused')))
+  await admin.setSchedule('edited', { topic: 't', every: '1d', body: 'mine' })
+  await admin.pauseSchedule('paused')
+  assert.match((await declare('new', 'edited', 'paused')).warnings.join(), /edited is kept/)
+  assert.equal((await declare('new', 'edited', 'paused')).changed, false)
+  const { schedules } = await admin.listSchedules()
+  assert.deepEqual(
+    schedules.map(({ name, body, paused }) => [name, body, paused]),
+    [
+      ['edited', 'mine', false],
+      ['paused', 'new', true],
+    ],
+  )
+})
+
+test('concurrent declarations on three nodes all take effect, and none looks like an operator', async () => {
+  const { listening, timeline } = await clusterWith({})
+  const channel = 'work' as ChannelName
+  const names = ['rate', 'max_attempts', 'max_per_key']
+  for (const value of [2, 3]) {
+    const all = listening.map((node) => new Declaration(node, 'jobs' as TopicName, channel))
+    const defaults = { partitions: 2, order_by: 'key' }
+    await timeline.wait(
+      Promise.all(
+        all.map((one, i) => one.applySettings({ settings: { [names[i]!]: value }, defaults })),
+      ),
+    )
+    await timeline.pass(2_000)
+    for (const { topic, warnings } of all) {
+      const { settings } = topic.settings.view(channel)
+      assert.deepEqual(
+        [...names, 'order_by'].map((name) => settings[name]),
+        [value, value, value, 'key'],
+      )
+      assert.deepEqual([topic.router !== undefined, warnings], [true, []])
+    }
+  }
+})
