@@ -31,6 +31,7 @@ install_tools() {
     nft:nftables zstd:zstd lz4:lz4 pgbouncer:pgbouncer; do
     command -v "${tool%:*}" >/dev/null || missing+=("${tool#*:}")
   done
+  [[ -e /usr/lib/nginx/modules/ngx_stream_module.so ]] || missing+=(libnginx-mod-stream)
   ((${#missing[@]} > 0)) || return 0
   ((EUID == 0)) || sudo=(sudo)
   "${sudo[@]}" apt-get update

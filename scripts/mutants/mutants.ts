@@ -12,6 +12,7 @@ import type { Mutant } from './mutant.ts'
 import { OPERATION_MUTANTS } from './operations.ts'
 import { PADDING_MUTANTS } from './padding.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
+import { REMOTE_DELIVERY_MUTANTS } from './remote-delivery.ts'
 import { REPLAY_MUTANTS } from './replay.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
 import { STORAGE_MUTANTS } from './storage.ts'
@@ -26,6 +27,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...HTTP_MUTANTS,
   ...REPLAY_MUTANTS,
   ...PARTITION_MUTANTS,
+  ...REMOTE_DELIVERY_MUTANTS,
   ...FAILOVER_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BACKUP_MUTANTS,
@@ -59,7 +61,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'does not requeue in-flight messages on disconnect',
     file: 'broker/dist/src/channel/channel.js',
-    text: 'this.#requeueFrom(subscriber, inFlight === 1);',
+    text: 'this.#requeueFrom(subscriber, inFlight === 1, isInterrupted);',
     replacement: '',
     caughtBy: SIMULATION,
   },

@@ -19,9 +19,15 @@ export interface Subscriber {
   inFlight: number
   /** Its messages in flight in joined channels. */
   inFlightElsewhere: number
+  /** Its RDY count. Absent unless it is a connection to this node. */
+  readonly readyCount?: number
+  /** Capacity that is set aside for messages on their way from other nodes. */
+  reserved?: number
+  /** For a consumer on another node: messages delivered at or after this time may not have reached it. */
+  readonly unconfirmedSinceMs?: number
   /** Whether it is in the channel's list of ready subscribers. Set by the channel. */
   isListed: boolean
-  /** Its remaining capacity: the ready count minus all messages in flight, or 0 while its socket is full. */
+  /** Its remaining capacity: the ready count minus all messages in flight or reserved, or 0 while its socket is full. */
   room(): number
   /**
    * Receives a run of whole message frames. The bytes are borrowed until `lender.release()`; without a lender the

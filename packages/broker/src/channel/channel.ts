@@ -24,6 +24,8 @@ import { Scheduling } from './delivery/scheduling.ts'
 import { Settler } from './responses/settler.ts'
 import type { PartTraits } from '../topic/part-kind.ts'
 import type { Counterparts } from './counterparts.ts'
+import type { Isolation } from './delivery/isolation.ts'
+import type { RemoteConsumers } from '../joined/remote.ts'
 import type { ChannelView } from '../peek/listing.ts'
 import { Responses } from './responses/responses.ts'
 import { Retries } from './responses/retries.ts'
@@ -67,6 +69,8 @@ export class Channel
   readonly usage: LogUsage
   readonly settler: Settler
   readonly subscribers: Subscriber[] = []
+  /** Set for a partition's channel that has consumers on other nodes. They are not among {@link subscribers}. */
+  remoteConsumers: RemoteConsumers | undefined
   /** The effective settings. */
   settings: ChannelValues = CHANNEL_DEFAULTS
   #joined: Counterparts<Channel> | undefined
@@ -126,7 +130,7 @@ export class Channel
       limits: shared.limits,
       expiry: this.#expiry,
       clock: shared.clock,
-      hasConsumers: () => this.subscribers.length > 0,
+      hasConsumers: () => this.subscribers.length > 0 || this.remoteConsumers !== undefined,
       isWithholding: () => host.isWithholding,
       releasedSequence: () => host.releasedSequence,
       onChanged,
@@ -163,19 +167,31 @@ export class Channel
     const at = this.subscribers.indexOf(subscriber)
     if (at === -1) return
     this.subscribers.splice(at, 1)
-    this.#dispatcher.forget(subscriber)
-    this.#scheduling.isolation.forget(subscriber)
-    if (subscriber.inFlight > 0) this.#requeueFrom(subscriber, inFlight === 1)
-    this.#messages.forgetOwner(subscriber)
+    this.release(subscriber, inFlight)
     this.#joined?.unsubscribe(subscriber, inFlight)
-    if (this.subscribers.length === 0 && this.isEphemeral && !this.isExiting) {
-      this.#host.channelAbandoned(this)
-    }
+    this.deleteIfAbandoned()
   }
 
-  #requeueFrom(subscriber: Subscriber, wasAlone: boolean): void {
+  /** Requeues the messages of a subscriber that has left. @param isInterrupted whether an nsqd has caused that by stopping. */
+  release(subscriber: Subscriber, inFlight: number, isInterrupted = this.#host.isStopping): void {
+    this.#dispatcher.forget(subscriber)
+    this.#scheduling.isolation.forget(subscriber)
+    if (subscriber.inFlight > 0) this.#requeueFrom(subscriber, inFlight === 1, isInterrupted)
+    this.#messages.forgetOwner(subscriber)
+  }
+
+  /** Deletes an ephemeral channel that has no consumer on any node. */
+  deleteIfAbandoned(): void {
+    if (this.subscribers.length > 0 || !this.isEphemeral || this.isExiting) return
+    // The node's own channel decides for those that follow it.
+    if (this.#joined === undefined && this.#dispatchTarget !== this) return
+    for (const other of this.#joined?.others ?? []) if (other.remoteConsumers !== undefined) return
+    this.#host.channelAbandoned(this)
+  }
+
+  #requeueFrom(subscriber: Subscriber, wasAlone: boolean, isInterrupted: boolean): void {
     for (const sequence of this.#window.inFlightOf(subscriber.id, subscriber.inFlight)) {
-      if (this.#host.isStopping) this.#retries.interrupted(sequence)
+      if (isInterrupted) this.#retries.interrupted(sequence)
       else this.#retries.connectionLost(sequence, subscriber, wasAlone)
     }
     this.checkpoints.markChanged()
@@ -208,6 +224,32 @@ export class Channel
       for (const subscriber of this.subscribers.slice()) subscriber.close()
       throw error
     }
+  }
+
+  /** Dispatches now, with a consumer on another node among the ready subscribers. */
+  dispatchTo(remote: Subscriber): void {
+    this.#dispatcher.list(remote)
+    try {
+      this.dispatch()
+    } finally {
+      this.#dispatcher.forget(remote)
+      this.isolation.forget(remote)
+    }
+  }
+
+  /** 0 if a ready subscriber would get nothing now. Otherwise an estimate, which includes unread messages of busy keys. */
+  get deliverableCount(): number {
+    if (this.isPaused || this.isExiting || !this.#host.mayDeliver(this)) return 0
+    const released = this.#deferral.limit(this.#host.releasedSequence)
+    return this.#dispatcher.countDeliverable(released, this.scheduler, this.#scheduling.rate)
+  }
+
+  get suspectCount(): number {
+    return this.#state.redelivery.suspectCount
+  }
+
+  get isolation(): Isolation {
+    return this.#scheduling.isolation
   }
 
   #dispatch(): void {
@@ -264,6 +306,11 @@ export class Channel
     return outcome === 'done' ? outcome : (other ?? outcome)
   }
 
+  /** Undoes a delivery that never reached its consumer. */
+  takeBack(subscriber: Subscriber, source: Buffer, offset: number): void {
+    this.#responses.takeBack(subscriber, source, offset)
+  }
+
   // ---- Joining --------------------------------------------------------------------------------------------------
 
   /** Channels of the topic's other logs that deliver to the same subscribers; undefined if there are none. */
@@ -300,6 +347,7 @@ export class Channel
   /** Requeues the messages in flight, and leaves its counters to the node's own channel so that the totals never decrease. */
   unfollow(own: Channel, proxies: Iterable<Subscriber>): void {
     this.#dispatchTarget = this
+    this.remoteConsumers?.close()
     for (const proxy of proxies) this.unsubscribe(proxy)
     own.#counts.add(this.#counts)
   }
@@ -362,6 +410,7 @@ export class Channel
   /** The channel is deleted: closes its subscribers. */
   exit(): void {
     this.isExiting = true
+    this.remoteConsumers?.close()
     this.#state.times.stop()
     this.#state.dueTimes.stop()
     this.#scheduling.stop()

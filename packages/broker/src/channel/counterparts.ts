@@ -1,3 +1,4 @@
+import type { RemoteSource } from '../joined/remote.ts'
 import type { Subscriber } from '../subscriber.ts'
 import type { ChannelStats } from './stats/stats.ts'
 import type { ResponseOutcome, RequeueKind } from './window/outcomes.ts'
@@ -8,6 +9,10 @@ export interface Counterparts<C> extends Dispatchable {
   readonly others: Iterable<C>
   add(channel: C): void
   remove(channel: C): void
+  addRemote(source: RemoteSource): void
+  removeRemote(source: RemoteSource): void
+  /** The messages that the subscribers have from other nodes. */
+  readonly remoteInFlightCount: number
   applySettings(): void
   subscribe(subscriber: Subscriber): void
   unsubscribe(subscriber: Subscriber, inFlight: number): void

@@ -4,6 +4,7 @@ import type { Channel } from '../channel/channel.ts'
 import type { ResolvedPosition } from '../history/positions.ts'
 import type { TopicPart } from '../topic/part.ts'
 import { JoinedChannel } from './joined-channel.ts'
+import type { RemoteSource } from './remote.ts'
 
 /**
  * Creates the channel in the adopted part if it is missing, and joins the two.
@@ -22,6 +23,12 @@ export function joinChannel(
   joined.add(other)
   adopted.applyTtl()
   own.channelChanged(channel)
+}
+
+/** Lets a partition on another node take turns with the logs of one of this node's own channels. */
+export function joinRemote(channel: Channel, source: RemoteSource): void {
+  const joined = channel.joined ?? new JoinedChannel(channel)
+  joined.addRemote(source)
 }
 
 /** Undoes {@link joinChannel}. */

@@ -1,14 +1,16 @@
 import type { ResponseOutcome, RequeueKind } from '../channel/window/outcomes.ts'
-import type { Channel } from '../channel/channel.ts'
+import { Channel } from '../channel/channel.ts'
 import type { Counterparts } from '../channel/counterparts.ts'
 import { addStats, type ChannelStats } from '../channel/stats/stats.ts'
 import type { Subscriber } from '../subscriber.ts'
 import { AdoptedFirst } from './adopted-first.ts'
+import type { RemoteSource } from './remote.ts'
 import { SubscriberProxy } from './subscriber-proxy.ts'
 
 /**
  * Joins one of the node's own channels with the same-named channels of adopted logs and partitions, so that they share
- * subscribers. Each keeps its own log, window and deadlines. Only dispatch is coordinated.
+ * subscribers. Each keeps its own log, window and deadlines. Only dispatch is coordinated. Partitions that other nodes lead
+ * take their turns too.
  */
 export class JoinedChannel implements Counterparts<Channel> {
   isDirty = false
@@ -16,7 +18,9 @@ export class JoinedChannel implements Counterparts<Channel> {
   /** For each joined channel, the proxy of each subscriber. */
   readonly #adopted = new Map<Channel, Map<Subscriber, SubscriberProxy>>()
   /** Round-robin order. A channel that has delivered moves to the end, so that a long backlog cannot starve the others. */
-  readonly #order: Channel[]
+  readonly #order: (Channel | RemoteSource)[]
+  /** Oldest first, which is the order of the responses to a message that two leaders have delivered. */
+  readonly #remotes: RemoteSource[] = []
   readonly #adoptedFirst: AdoptedFirst
 
   constructor(own: Channel) {
@@ -39,6 +43,21 @@ export class JoinedChannel implements Counterparts<Channel> {
     for (const subscriber of this.#own.subscribers) attach(subscriber, channel, proxies)
   }
 
+  addRemote(source: RemoteSource): void {
+    this.#remotes.push(source)
+    this.#order.push(source)
+  }
+
+  removeRemote(source: RemoteSource): void {
+    this.#remotes.splice(this.#remotes.indexOf(source), 1)
+    this.#order.splice(this.#order.indexOf(source), 1)
+    if (this.#order.length === 1) this.#own.setJoined(undefined)
+  }
+
+  get remoteInFlightCount(): number {
+    return this.#remotes.reduce((sum, source) => sum + source.inFlightCount, 0)
+  }
+
   applySettings(): void {
     for (const channel of this.others) channel.follow(this.#own)
     this.#linkKeys()
@@ -46,7 +65,9 @@ export class JoinedChannel implements Counterparts<Channel> {
 
   #linkKeys(): void {
     this.#adoptedFirst.link([...this.others].filter(({ traits }) => traits.precedesOwn))
-    const fair = this.#order.filter(({ settings }) => settings.fairBy !== 'off')
+    const fair = this.#order
+      .filter((one) => one instanceof Channel)
+      .filter(({ settings }) => settings.fairBy !== 'off')
     const lanes = fair.map(({ scheduler }) => scheduler!.index.lanes)
     for (const [i, channel] of fair.entries()) {
       lanes[i]!.setPeers(lanes)
@@ -55,7 +76,7 @@ export class JoinedChannel implements Counterparts<Channel> {
     }
   }
 
-  #moveToEnd(channel: Channel): void {
+  #moveToEnd(channel: Channel | RemoteSource): void {
     this.#order.push(...this.#order.splice(this.#order.indexOf(channel), 1))
   }
 
@@ -67,7 +88,7 @@ export class JoinedChannel implements Counterparts<Channel> {
     this.#order.splice(this.#order.indexOf(channel), 1)
     this.#linkKeys()
     channel.unfollow(this.#own, proxies.values())
-    if (this.#adopted.size === 0) this.#own.setJoined(undefined)
+    if (this.#order.length === 1) this.#own.setJoined(undefined)
   }
 
   subscribe(subscriber: Subscriber): void {
@@ -80,6 +101,7 @@ export class JoinedChannel implements Counterparts<Channel> {
       proxies.delete(subscriber)
       if (proxy !== undefined) channel.unsubscribe(proxy, inFlight)
     }
+    for (const remote of this.#remotes) remote.unsubscribe(subscriber, inFlight)
   }
 
   addStatsTo(own: ChannelStats): ChannelStats {
@@ -88,12 +110,9 @@ export class JoinedChannel implements Counterparts<Channel> {
 
   dispatch(): void {
     for (const channel of this.#order.slice()) {
-      const before = channel.inFlightCount
       let hasDelivered = true
       try {
-        channel.listReady()
-        channel.dispatch()
-        hasDelivered = channel.inFlightCount > before
+        hasDelivered = channel instanceof Channel ? dispatchLocal(channel) : channel.dispatch()
       } finally {
         // A channel that threw also moves to the end.
         if (hasDelivered) this.#moveToEnd(channel)
@@ -108,7 +127,12 @@ export class JoinedChannel implements Counterparts<Channel> {
   // accepts that log's id prefix, but has different messages under the same sequence numbers.
 
   finish(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome | undefined {
-    return this.#respond(subscriber, (channel, proxy) => channel.finish(proxy, source, offset))
+    const outcome = this.#respond(subscriber, (channel, proxy) =>
+      channel.finish(proxy, source, offset),
+    )
+    if (outcome === 'done') return outcome
+    for (const remote of this.#remotes) if (remote.finish(subscriber, source, offset)) return 'done'
+    return outcome
   }
 
   requeue(
@@ -118,13 +142,24 @@ export class JoinedChannel implements Counterparts<Channel> {
     delayMs: number,
     kind: RequeueKind,
   ): ResponseOutcome | undefined {
-    return this.#respond(subscriber, (channel, proxy) =>
+    const outcome = this.#respond(subscriber, (channel, proxy) =>
       channel.requeue(proxy, source, offset, delayMs, kind),
     )
+    if (outcome === 'done') return outcome
+    for (const remote of this.#remotes) {
+      if (remote.requeue(subscriber, source, offset, delayMs, kind)) return 'done'
+    }
+    return outcome
   }
 
   touch(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome | undefined {
-    return this.#respond(subscriber, (channel, proxy) => channel.touch(proxy, source, offset))
+    let outcome = this.#respond(subscriber, (channel, proxy) =>
+      channel.touch(proxy, source, offset),
+    )
+    // After a failover, the subscriber may have the message from both leaders.
+    for (const remote of this.#remotes)
+      if (remote.touch(subscriber, source, offset)) outcome = 'done'
+    return outcome
   }
 
   #respond(
@@ -140,6 +175,16 @@ export class JoinedChannel implements Counterparts<Channel> {
     }
     return outcome
   }
+}
+
+/** Returns whether it has delivered. */
+function dispatchLocal(channel: Channel): boolean {
+  const before = channel.inFlightCount
+  channel.listReady()
+  channel.dispatch()
+  const hasDelivered = channel.inFlightCount > before
+  channel.remoteConsumers?.dispatched(hasDelivered)
+  return hasDelivered
 }
 
 function attach(

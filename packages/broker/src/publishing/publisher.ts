@@ -39,4 +39,6 @@ export interface TopicRouter {
    * @returns undefined if they all have it already, or it is ephemeral. Otherwise a promise, which may reject with a `PublishFailure`.
    */
   ensureChannel(name: ChannelName, from: Position | undefined): Promise<void> | undefined
+  /** A consumer has subscribed. @param from where the channel begins, if that has created it. */
+  subscribed(name: ChannelName, from: Position | undefined): void
 }

@@ -337,7 +337,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   get awaitedCount(): number {
     let count = 0
     for (const channel of this.channels.values()) {
-      if (this.#delaysHandover(channel)) count += channel.inFlightCount
+      if (!this.#delaysHandover(channel)) continue
+      count += channel.inFlightCount + (channel.joined?.remoteInFlightCount ?? 0)
     }
     return count
   }

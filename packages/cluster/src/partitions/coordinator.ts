@@ -25,6 +25,7 @@ import { Backlogs } from './peers/backlogs.ts'
 import { ClockDifferences } from './peers/clock-differences.ts'
 import { FEATURES, Peers, type Status } from './peers/peers.ts'
 import { Requests } from './peers/requests.ts'
+import { RemoteDelivery } from './remote/remote-delivery.ts'
 import { Shards } from './shards/shards.ts'
 import { HANDOVER_MS, POLL_MS } from './shards/times.ts'
 import { StoredTombstones } from './stored-tombstones.ts'
@@ -65,6 +66,7 @@ export class Coordinator implements RouterHost {
   #startedAt: number
   readonly #requests: Requests
   readonly #direct: DirectLinks | undefined
+  readonly #remote: RemoteDelivery
   readonly #topics: LocalTopics
   readonly #lostChanges: LostChanges
   readonly #restored: RestoredNode
@@ -125,6 +127,7 @@ export class Coordinator implements RouterHost {
       signal,
     }
     this.operations = new Operations({ ...streams, ...shared })
+    this.#remote = new RemoteDelivery({ ...shared, broker, logger: streams.logger })
     const tombstones = new StoredTombstones(streams.files, context.dataPath, streams.logger)
     this.departure = new Departure({ ...streams, ...shared }, tombstones)
     this.shards.standsDown = () => this.departure.isStandingDown
@@ -163,6 +166,7 @@ export class Coordinator implements RouterHost {
       if (upMs > this.#upMs + OLDER_MS) this.#startedAt = Math.max(this.#startedAt, startedAt + 1)
       if (catalog > this.catalog.position) void this.#refresh()
       this.#direct?.statusChanged()
+      this.#remote.statusChanged(status)
       for (const forwarder of this.#forwarders.values()) forwarder.statusChanged()
       for (const prober of this.#probers.values()) prober.statusChanged()
     }
@@ -226,6 +230,7 @@ export class Coordinator implements RouterHost {
       try {
         if (tick % IDLE_TICKS === 0) void this.#refresh()
         if (this.#hasShards) this.#maintain()
+        if (this.#hasShards) this.#remote.tick()
         this.#reportBacklogs()
         this.#lostChanges.check([...this.shards.led.values()].flatMap((led) => led.aheadOfCatalog))
         if (this.#hasShards || tick % IDLE_TICKS === 0) this.peers.announce()
@@ -383,13 +388,17 @@ export class Coordinator implements RouterHost {
     return creating
   }
 
+  subscribed(topic: TopicName, channel: ChannelName, from: Position | undefined): void {
+    this.#remote.relay.subscribed(topic, channel, from)
+  }
+
   onDefect(error: unknown): void {
     this.#context.broker.onDefect(error)
   }
 
   // ---- Stopping -------------------------------------------------------------------------------------------------
 
-  /** Hands the shards over and waits for forwarded publishes. Clients are still served meanwhile. */
+  /** Hands the shards over and waits for forwarded publishes and responses. Clients are still served meanwhile. */
   async handOver(): Promise<void> {
     const { clock } = this.#context.broker
     let endMs = clock.now() + HANDOVER_MS
@@ -407,7 +416,7 @@ export class Coordinator implements RouterHost {
     await within(
       clock,
       Math.min(FLUSH_MS, Math.max(endMs - clock.now(), 0)),
-      Promise.all(flushed),
+      Promise.all([...flushed, this.#remote.flushed()]),
     ).catch(() => undefined)
     this.#stopping.abort(new Error('nsqd is shutting down'))
   }

@@ -1,4 +1,11 @@
-import { type Channel, type ChannelStats, IN_FLIGHT, type TopicPart } from '@tsq/broker'
+import {
+  type Channel,
+  type ChannelStats,
+  type ConsumerSummary,
+  IN_FLIGHT,
+  summarize,
+  type TopicPart,
+} from '@tsq/broker'
 import type { StallReason } from '@tsq/clusterinfo/stats'
 
 /** Shorter waits are not reported. */
@@ -47,12 +54,13 @@ export class BacklogWatch {
 
   /** @param own the node's own channel of that name, which has the consumers and the settings. */
   sample(own: Channel, nowMs: number): Stall | undefined {
-    this.#update(own, nowMs)
+    const consumers = this.#consumers(own)
+    this.#update(consumers, nowMs)
     const { depth, inFlightCount, heldCount } = this.#last
     const hasLasted = (sinceMs: number): boolean => nowMs - sinceMs >= MIN_STALL_MS
-    const hasRoom = own.subscribers.some((subscriber) => subscriber.room() > 0)
+    const { hasRoom } = consumers
     const isRateLimited = hasRoom && own.settings.rate !== 0 && depth > heldCount
-    const isServed = this.#suspension === undefined && own.subscribers.length > 0
+    const isServed = this.#suspension === undefined && consumers.count > 0
     if (isServed && hasLasted(this.#held.sinceMs) && this.#isKeyFailing()) {
       // With max_attempts, the failing message makes way by itself.
       const reason = own.settings.maxAttempts > 0 ? 'busy_key' : 'blocked_key'
@@ -60,7 +68,7 @@ export class BacklogWatch {
         return { reason, count: heldCount, sinceMs: this.#held.sinceMs }
     }
     if (hasLasted(this.#progressMs)) {
-      const reason = this.#suspension ?? this.#whyNoProgress(own, hasRoom, isRateLimited, nowMs)
+      const reason = this.#suspension ?? this.#whyNoProgress(own, consumers, isRateLimited, nowMs)
       return { reason, count: depth || inFlightCount, sinceMs: this.#progressMs }
     }
     if (!isServed) return undefined
@@ -74,7 +82,19 @@ export class BacklogWatch {
       : undefined
   }
 
-  #update(own: Channel, nowMs: number): void {
+  /** Includes those that other nodes fetch for. */
+  #consumers(own: Channel): ConsumerSummary {
+    const local = summarize(own.subscribers)
+    const remote = this.#channel.remoteConsumers?.summary
+    if (remote === undefined) return local
+    return {
+      count: local.count + remote.count,
+      hasRoom: local.hasRoom || remote.hasRoom,
+      isWorking: local.isWorking || remote.isWorking,
+    }
+  }
+
+  #update(consumers: ConsumerSummary, nowMs: number): void {
     const channel = this.#channel
     const last = this.#last
     const stats = (this.#last = channel.ownStats())
@@ -85,7 +105,7 @@ export class BacklogWatch {
     this.#suspension = suspension
     const hasSettled =
       stats.finishCount > last.finishCount ||
-      (stats.deadCount > last.deadCount && own.subscribers.length > 0)
+      (stats.deadCount > last.deadCount && consumers.count > 0)
     if (hasSettled || isRestarted) {
       this.#hasTimedOut = false
       this.#requeuedMs = -Infinity
@@ -123,13 +143,12 @@ export class BacklogWatch {
 
   #whyNoProgress(
     own: Channel,
-    hasRoom: boolean,
+    { count, hasRoom, isWorking }: ConsumerSummary,
     isRateLimited: boolean,
     nowMs: number,
   ): StallReason {
     // A client whose handlers hang stops answering heartbeats, and is disconnected.
-    if (own.subscribers.length === 0) return this.#hasTimedOut ? 'unanswered' : 'no_consumer'
-    const isWorking = own.subscribers.some((one) => one.inFlight + one.inFlightElsewhere > 0)
+    if (count === 0) return this.#hasTimedOut ? 'unanswered' : 'no_consumer'
     if (this.#hasTimedOut && (isWorking || hasRoom)) return 'unanswered'
     if (isRateLimited) return 'rate'
     if (hasRoom && this.#last.heldCount > 0) return 'busy_key'

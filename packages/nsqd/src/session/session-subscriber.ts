@@ -32,6 +32,7 @@ export class SessionSubscriber implements Subscriber {
   locality: Locality = ANYWHERE
   inFlight = 0
   inFlightElsewhere = 0
+  reserved = 0
   isListed = false
   readyCount = 0
   messageCount = 0
@@ -92,7 +93,7 @@ export class SessionSubscriber implements Subscriber {
 
   room(): number {
     if (!this.#connection.takesMessages) return 0
-    return this.readyCount - this.inFlight - this.inFlightElsewhere
+    return this.readyCount - this.inFlight - this.inFlightElsewhere - this.reserved
   }
 
   deliver(frames: Uint8Array, count: number, lender: Lender | undefined): void {

@@ -316,6 +316,7 @@ export class Session
     const start = isNew && from !== undefined ? this.#find(topic, from) : undefined
     if (start !== undefined) checkRoomFrom(topic, channelName, start)
     this.subscriber.join(topic.channel(channelName, start))
+    topic.router?.subscribed(channelName, isNew ? from : undefined)
     this.state = 'subscribed'
     if (this.#phase === 'open') this.#phase = 'subscribing'
     return true

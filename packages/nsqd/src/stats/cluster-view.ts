@@ -126,7 +126,7 @@ function backlogOf(part: TopicPart, lags: Lags): Partial<PartitionSnapshot> {
       channel_name: channel.name,
       depth: stats.depth,
       in_flight_count: stats.inFlightCount,
-      client_count: channel.subscribers.length,
+      client_count: channel.subscribers.length || (channel.remoteConsumers?.summary.count ?? 0),
     }
   })
   const known = ages.filter((ms) => ms !== undefined)

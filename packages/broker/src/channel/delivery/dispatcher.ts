@@ -95,6 +95,22 @@ export class Dispatcher {
     }
   }
 
+  /** About how many messages {@link run} could deliver to idle subscribers. */
+  countDeliverable(
+    released: number,
+    keys: KeyScheduler | undefined,
+    rate: RateLimit | undefined,
+  ): number {
+    const { window, wakeups, redelivery, held } = this.#state
+    const unread = Math.max(released - window.cursor, 0)
+    const chosen = keys?.readyCount ?? held.count
+    const canDeliver =
+      chosen + redelivery.suspectCount > 0 ||
+      (keys === undefined && redelivery.isDue(window.cursor)) ||
+      (unread > 0 && wakeups.mayMoveCursor && (keys?.canDeliverAtCursor ?? true))
+    return canDeliver ? Math.min(chosen + unread + redelivery.length, rate?.room() ?? Infinity) : 0
+  }
+
   /** For a channel without a scheduler: tops up its redelivery queue with the oldest held messages. */
   #releaseHeld(): void {
     const { redelivery, messages, held } = this.#state

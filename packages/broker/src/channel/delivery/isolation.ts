@@ -1,5 +1,8 @@
 import { type Subscriber, totalInFlight } from '../../subscriber.ts'
-import type { Redelivery } from './redelivery.ts'
+
+interface Suspects {
+  readonly suspectCount: number
+}
 
 /**
  * Reserves connections for suspects: messages that may have crashed a consumer. A suspect is the only message in flight
@@ -11,7 +14,7 @@ export class Isolation {
   /** Ids of the subscribers that were given a suspect. */
   #holders: Set<number> | undefined
   /** Gets no messages until it is idle and can take a suspect. Only one at a time, so the others keep working. */
-  #draining: { readonly subscriber: Subscriber; readonly queue: Redelivery } | undefined
+  #draining: { readonly subscriber: Subscriber; readonly queue: Suspects } | undefined
 
   get isActive(): boolean {
     return this.#holders !== undefined || this.#draining !== undefined
@@ -23,7 +26,7 @@ export class Isolation {
   }
 
   /** Drains the subscriber for a suspect in `queue`, unless it is reserved or another one is draining. */
-  drain(subscriber: Subscriber, queue: Redelivery): void {
+  drain(subscriber: Subscriber, queue: Suspects): void {
     if (this.isReserved(subscriber) || this.#drainingId() !== undefined) return
     this.#draining = { subscriber, queue }
   }

@@ -106,8 +106,23 @@ export class Responses {
     return 'done'
   }
 
+  takeBack(subscriber: Subscriber, source: Buffer, offset: number): void {
+    const sequence = this.#sequenceAt(source, offset)
+    if (this.#checkOwner(subscriber, sequence) === 'done') this.#undoDelivery(sequence, subscriber)
+  }
+
+  #undoDelivery(sequence: number, subscriber: Subscriber): void {
+    this.#window.uncount(sequence)
+    this.#retries.deliverSoon(sequence)
+    this.#responded(subscriber)
+  }
+
   timedOut(sequence: number): void {
     const subscriber = this.#messages.ownerOf(sequence)
+    if (this.#window.deliveredAtOf(sequence) >= (subscriber.unconfirmedSinceMs ?? Infinity)) {
+      this.#undoDelivery(sequence, subscriber)
+      return
+    }
     this.#retries.failed(sequence, 'timed out', subscriber)
     this.#counts.timedOut += 1
     this.#responded(subscriber)

@@ -27,6 +27,7 @@ export interface RouterHost {
   proberOf(shard: number): Forwarder
   leads(shard: number): boolean
   ensureChannel(topic: TopicName, channel: ChannelName, from?: Position): Promise<void> | undefined
+  subscribed(topic: TopicName, channel: ChannelName, from: Position | undefined): void
   onDefect(error: unknown): void
 }
 
@@ -123,6 +124,10 @@ export class Router implements TopicRouter, Routes {
   ensureChannel(name: ChannelName, from: Position | undefined): Promise<void> | undefined {
     if (isEphemeralName(name)) return undefined
     return this.#host.ensureChannel(this.name, name, from)
+  }
+
+  subscribed(name: ChannelName, from: Position | undefined): void {
+    this.#host.subscribed(this.name, name, from)
   }
 
   onDefect(error: unknown): void {

@@ -74,6 +74,7 @@ export const FEATURES = [
   'restore',
   'when_expired',
   'jobs',
+  'remote_delivery',
 ] as const
 
 export interface ShardStatus {

@@ -5,7 +5,7 @@
 //
 // A body that exceeds NATS's payload limit is sent in fragments through one slot (see retransmission.ts). The receiver acts on the last one.
 //
-// The first copy of a publish takes the direct connection if there is one. Retransmissions always go through NATS.
+// The first copy of a `publish` or `relay` request takes the direct connection if there is one. Retransmissions always go through NATS.
 
 import type { Clock } from '@tsq/broker'
 
@@ -21,6 +21,7 @@ const METHOD = {
   settle: 5,
   release: 6,
   follow: 7,
+  relay: 8,
 } as const
 export type Method = keyof typeof METHOD
 
@@ -147,7 +148,7 @@ export class Requests {
   ): Promise<Buffer> {
     const { clock, signal } = this.#context
     const isPublish = request[1] === METHOD.publish
-    let direct = isPublish ? this.#context.direct : undefined
+    let direct = isPublish || request[1] === METHOD.relay ? this.#context.direct : undefined
     const transmit = (leftMs: number): Promise<Buffer> => {
       const sent = direct?.request(node, request)
       direct = undefined

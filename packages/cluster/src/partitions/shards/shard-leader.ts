@@ -135,6 +135,11 @@ export class ShardLeader implements Leadership {
     return sinceMs < LEASE_MS && !this.#hasFailed
   }
 
+  /** For at least this long, no node that takes the shard from this one delivers. */
+  get leaseLeftMs(): number {
+    return this.#term.writer.lastConfirmedMs + LEASE_MS - this.#context.clock.now()
+  }
+
   /** Set while it serves without a lease, and so neither delivers nor takes publishes. */
   get stall(): Stall | undefined {
     const ms = this.#context.clock.now() - this.#term.writer.lastConfirmedMs

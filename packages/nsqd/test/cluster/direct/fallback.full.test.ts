@@ -12,7 +12,7 @@ async function connected(flags: Flags = {}) {
   const cluster = await clusterWith({ partitions: 1, dedupe_by: null, dedupe_count: null }, flags)
   const leader = leaderOf(cluster)!
   const sender = cluster.listening.find((node) => node !== leader)!
-  const deliveries = subscribe(cluster, ({ respond }) => respond('FIN'))
+  const deliveries = subscribe({ listening: [leader] }, ({ respond }) => respond('FIN'))
   let count = 0
   /** Returns how the batches travelled. */
   async function publish(messages: number) {

@@ -4,6 +4,7 @@ import type { Timeline } from '@tsq/testing/simulation'
 import type { Connection, ConnectionEvents } from './connection.ts'
 import type { History, Message } from './history.ts'
 import { MSG_TIMEOUT_MS, type SimulatedNode } from './node.ts'
+import { subscribeAtOneAddress, subscribeWithOneReady } from './remote/subscriptions.ts'
 
 export const TOPIC = 'invoices'
 /** It has `max_attempts`. */
@@ -18,8 +19,8 @@ export interface ClientContext {
   readonly random: Random
   readonly history: History
   readonly listening: readonly SimulatedNode[]
-  /** Checks a delivery against what only the simulation can see. */
-  checkDelivery(node: SimulatedNode, id: string): void
+  /** Checks a delivery against what only the simulation can see. Returns the leader that sent it, unless that has failed since. */
+  checkDelivery(node: SimulatedNode, id: string): SimulatedNode | undefined
 }
 
 /** Pipelines a few messages on one connection. After an error or a timeout it repeats those with an id on another node. */
@@ -105,21 +106,22 @@ export function subscribeEverywhere(
 export function consume(context: ClientContext, channel: string, onCreated?: () => void): void {
   const { history, timeline, random } = context
   let created = onCreated
-  subscribeEverywhere(context, `${TOPIC} ${channel}`, (node, send) => ({
+  const subscribe = random.pick([subscribeEverywhere, subscribeAtOneAddress, subscribeWithOneReady])
+  subscribe(context, `${TOPIC} ${channel}`, (node, send) => ({
     onOk: () => {
       history.subscribed(channel)
       created?.()
       created = undefined
     },
     onMessage: (id, body) => {
-      context.checkDelivery(node, id)
+      const leader = context.checkDelivery(node, id)
       const message = history.delivered(channel, id, body)
       const isPoison = message.isPoison && channel === FIRST_CHANNEL
       // On that channel any failed delivery may be the last.
       if (channel === FIRST_CHANNEL && isPoison) history.settled(channel, message)
       const { handlers } = history
       const ms = random.pick(timeline.now < handlers.slowUntilMs ? SLOW_MS : QUICK_MS)
-      const end = handlers.begin(`${message.key} on ${channel}`, node)
+      const end = handlers.begin(`${message.key} on ${channel}`, leader)
       timeline.after(ms, () => {
         end()
         if (isPoison || (channel !== FIRST_CHANNEL && random.chance(0.05))) {

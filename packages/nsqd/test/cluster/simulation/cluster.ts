@@ -16,6 +16,7 @@ import { LEASE_MS } from '../faults/documented.ts'
 import { type ClientContext, TOPIC } from './clients.ts'
 import { History } from './history.ts'
 import { type Flags, SimulatedNode } from './node.ts'
+import { ownersOf } from './remote/owners.ts'
 
 /** Nodes, NATS and clients on one simulated clock, driven by one seed. */
 export class SimulatedCluster implements ClientContext {
@@ -79,16 +80,24 @@ export class SimulatedCluster implements ClientContext {
   }
 
   /** Deliveries follow the order of the terms, and no node delivers while another is allowed to. */
-  checkDelivery(node: SimulatedNode, id: string): void {
+  checkDelivery(node: SimulatedNode, id: string): SimulatedNode | undefined {
     const prefix = Number.parseInt(id.slice(0, 6), 16)
     const partitions = allPartitions(node.coordinator.catalog.get(TOPIC)!.layout)
     const shard = partitions.find(({ idPrefix }) => idPrefix === prefix)?.shard ?? -1
     const ledBy = ({ replication }: SimulatedNode) => replication.coordinator?.shards.led.get(shard)
-    const led = ledBy(node)
-    const hasRival = this.nodes.some((other) => other !== node && ledBy(other)?.mayDeliver === true)
-    if (led === undefined || hasRival || this.#isStale(led, node)) {
+    const ownersAt = (one: SimulatedNode) => ownersOf(ledBy(one)?.find(TOPIC), id)
+    const leader =
+      this.nodes.find(
+        (one) => ledBy(one)?.mayDeliver === true && ownersAt(one).some((owner) => owner < 0),
+      ) ?? (ownersAt(node).length > 0 ? node : undefined)
+    const hasRival = this.nodes.some(
+      (other) => other !== leader && ledBy(other)?.mayDeliver === true,
+    )
+    // A fetched message may arrive just after its leader has failed.
+    if (hasRival || (leader !== undefined && this.#isStale(ledBy(leader)!, leader))) {
       this.history.violations.push(`stale delivery: ${id} by ${node.name}`)
     }
+    return leader
   }
 
   /** Judged by the stream and the earlier deliveries, and not by what the nodes believe of their leases. */

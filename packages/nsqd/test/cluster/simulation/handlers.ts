@@ -5,7 +5,7 @@ interface Handler {
   readonly node: SimulatedNode
 }
 
-/** The running handlers. Two for one key may overlap only if the node that delivered the first has failed. */
+/** The running handlers. Two for one key may overlap only if the leader that delivered the first has failed. */
 export class Handlers {
   /** Those that begin before this time are slow. */
   slowUntilMs = 0
@@ -17,11 +17,12 @@ export class Handlers {
   }
 
   /** Returns the function that ends it. @param key includes the channel. */
-  begin(key: string, node: SimulatedNode): () => void {
+  begin(key: string, node: SimulatedNode | undefined): () => void {
     for (const other of this.#running) {
       if (other.key !== key || other.node.hasFailed || isDeposed(other.node)) continue
-      this.#onViolation(`overlapping handlers: ${key}, from ${other.node.name} and ${node.name}`)
+      this.#onViolation(`overlapping handlers: ${key}, from ${other.node.name} and ${node?.name}`)
     }
+    if (node === undefined) return () => undefined
     const handler = { key, node }
     this.#running.add(handler)
     return () => this.#running.delete(handler)

@@ -1,0 +1,82 @@
+import type { Channel, Position, Topic } from '@tsq/broker'
+import type { ChannelName, TopicName } from '@tsq/protocol'
+
+import { allPartitions } from '../catalog/entry.ts'
+import type { RemoteContext } from './context.ts'
+import { RemotePartition } from './remote-partition.ts'
+import type { QueueOf } from './send-queue.ts'
+
+/** Keeps a watch on every remote partition of each channel that has consumers on this node. */
+export class Relay {
+  readonly #context: RemoteContext
+  readonly #queueOf: QueueOf
+  readonly #byWatch = new Map<number, RemotePartition>()
+  readonly #byChannel = new WeakMap<Channel, Set<RemotePartition>>()
+  /** Where ephemeral channels began. */
+  readonly #starts = new WeakMap<Channel, string>()
+  #lastWatch = 0
+
+  constructor(context: RemoteContext, queueOf: QueueOf) {
+    this.#context = context
+    this.#queueOf = queueOf
+  }
+
+  find(watch: number): RemotePartition | undefined {
+    return this.#byWatch.get(watch)
+  }
+
+  subscribed(topicName: TopicName, name: ChannelName, from: Position | undefined): void {
+    const topic = this.#context.broker.find(topicName)!
+    const channel = topic.channels.get(name)!
+    if (from !== undefined && channel.isEphemeral) this.#starts.set(channel, formatPosition(from))
+    for (const partition of this.#partitionsOf(topic, [channel])) partition.setWatching(true)
+  }
+
+  /** Follows the leaders, the catalog and the consumers. */
+  update(): void {
+    const { broker, catalog } = this.#context
+    const wanted = new Set<RemotePartition>()
+    for (const { name, layout } of catalog.entries) {
+      const topic = layout && broker.find(name)
+      if (topic === undefined) continue
+      const consumed = [...topic.channels.values()].filter((one) => one.subscribers.length > 0)
+      for (const partition of this.#partitionsOf(topic, consumed)) wanted.add(partition)
+    }
+    for (const partition of this.#byWatch.values()) {
+      partition.setWatching(wanted.has(partition))
+      if (wanted.has(partition) || partition.inFlightCount > 0) continue
+      partition.close()
+      this.#byWatch.delete(partition.watch)
+      this.#byChannel.get(partition.watched.channel)!.delete(partition)
+    }
+  }
+
+  #partitionsOf(topic: Topic, channels: readonly Channel[]): RemotePartition[] {
+    const { catalog, peers } = this.#context
+    if (channels.length === 0) return []
+    return allPartitions(catalog.get(topic.name)?.layout).flatMap(({ shard }) => {
+      const leader = peers.leaderOf(shard)
+      if (leader?.isServing !== true || leader.node.id === peers.self.id) return []
+      if (leader.node.features?.includes('remote_delivery') !== true) return []
+      return channels.map((channel) => this.#partitionOf(topic, channel, shard, leader.node.id))
+    })
+  }
+
+  #partitionOf(topic: Topic, channel: Channel, shard: number, node: string): RemotePartition {
+    const known = this.#byChannel.get(channel) ?? new Set()
+    for (const one of known)
+      if (one.watched.shard === shard && one.watched.node === node) return one
+    const watch = (this.#lastWatch = (this.#lastWatch + 1) >>> 0)
+    const watched = { topic, channel, shard, node, from: this.#starts.get(channel) }
+    const partition = new RemotePartition(this.#context.broker, this.#queueOf, watch, watched)
+    this.#byChannel.set(channel, known.add(partition))
+    this.#byWatch.set(watch, partition)
+    return partition
+  }
+}
+
+function formatPosition(position: Position): string {
+  if (position.kind === 'time') return new Date(Math.max(position.ms, 0)).toISOString()
+  if (position.kind === 'channel') return `channel:${position.name}`
+  return position.kind === 'message' ? position.id : position.kind
+}

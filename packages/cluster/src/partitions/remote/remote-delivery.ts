@@ -1,0 +1,94 @@
+// Lets the consumers of any node receive every partition. See docs/dev/adr/0044-remote-delivery.md.
+
+import type { Status } from '../peers/peers.ts'
+import type { RemoteContext } from './context.ts'
+import type { Offers } from './offers.ts'
+import { decodeBatch, type RelayRecord } from './records.ts'
+import { Relay } from './relay.ts'
+import { SendQueue } from './send-queue.ts'
+import { ServedRelay } from './served-relay.ts'
+import type { WatchContext } from './served-watch.ts'
+
+/** Connections have the positive subscriber ids, and a channel uses 0 and -1 as marks. All must fit in 32 bits. */
+const FIRST_SUBSCRIBER_ID = -2
+const SUBSCRIBER_IDS = 2 ** 30
+
+/** Connects this node's two roles, as a relay and as a leader, to the other nodes. */
+export class RemoteDelivery {
+  readonly relay: Relay
+  readonly #context: WatchContext
+  /** Both by node id. */
+  readonly #queues = new Map<string, SendQueue>()
+  readonly #served = new Map<string, ServedRelay>()
+  /** By shard, the last term that was announced as serving. */
+  readonly #terms = new Map<number, number>()
+
+  constructor(context: RemoteContext) {
+    let subscribers = 0
+    this.#context = {
+      ...context,
+      queueOf: (node) => this.#queueOf(node),
+      nextSubscriberId: () => FIRST_SUBSCRIBER_ID - (subscribers++ % SUBSCRIBER_IDS),
+    }
+    this.relay = new Relay(context, this.#context.queueOf)
+    context.requests.handle('relay', async (_, batch) => this.#receive(batch))
+  }
+
+  #queueOf(node: string): SendQueue {
+    let queue = this.#queues.get(node)
+    if (queue === undefined) {
+      queue = new SendQueue(this.#context, node, () => this.#served.get(node)?.serveFetches())
+      this.#queues.set(node, queue)
+    }
+    return queue
+  }
+
+  #receive(batch: Buffer): void {
+    const { node, records } = decodeBatch(batch)
+    try {
+      for (const record of records) this.#apply(node, record)
+      this.#served.get(node)?.serveFetches()
+    } catch (error) {
+      this.#context.broker.onDefect(error)
+    }
+  }
+
+  #apply(node: string, record: RelayRecord): void {
+    if (record.kind === 'offer') {
+      this.relay.find(record.watch)?.onOffer(record.body)
+    } else if (record.kind === 'messages') {
+      this.relay.find(record.watch)?.onMessages(record.body, record.payload)
+    } else {
+      if (!this.#served.has(node)) this.#served.set(node, new ServedRelay(this.#context, node))
+      this.#served.get(node)!.receive(record)
+    }
+  }
+
+  /** Turns to a new leader without waiting for the next tick. */
+  statusChanged({ shards }: Status): void {
+    const changed = shards.filter((one) => one.isServing && this.#terms.get(one.shard) !== one.term)
+    for (const { shard, term } of changed) this.#terms.set(shard, term)
+    if (changed.length > 0) this.#context.broker.clock.soon(() => this.relay.update())
+  }
+
+  /** Call once a second. */
+  tick(): void {
+    this.relay.update()
+    const all = new Set<Offers | undefined>()
+    for (const [node, served] of this.#served) {
+      served.update()
+      for (const { offers } of served.watches.values()) all.add(offers)
+      if (served.watches.size === 0) this.#served.delete(node)
+    }
+    for (const offers of all) offers?.tick()
+    for (const [node, queue] of this.#queues) if (queue.isIdle) this.#queues.delete(node)
+  }
+
+  /** Resolves once the leaders have the responses that consumers have sent so far. */
+  async flushed(): Promise<void> {
+    const { broker, peers } = this.#context
+    await new Promise<void>((resolve) => broker.clock.soon(resolve))
+    const leaders = peers.others.filter(({ shards }) => shards.length > 0)
+    await Promise.all(leaders.map(async ({ id }) => this.#queues.get(id)?.flush()))
+  }
+}

@@ -1,0 +1,178 @@
+// Hot: `dispatch` runs in every turn of a partitioned topic's channel.
+
+import {
+  type Broker,
+  type Channel,
+  joinRemote,
+  type RemoteSource,
+  type RequeueKind,
+  type Subscriber,
+  summarize,
+  type Topic,
+  totalInFlight,
+} from '@tsq/broker'
+
+import { type Messages, type Offer, REFRESH_MS } from './records.ts'
+import type { QueueOf, SendQueue } from './send-queue.ts'
+import { Subscription, type SubscriptionHost } from './subscription.ts'
+
+export interface Watched {
+  readonly topic: Topic
+  readonly channel: Channel
+  readonly shard: number
+  /** The leader's id. */
+  readonly node: string
+  readonly from: string | undefined
+}
+
+/** On a relay: one channel of a partition on one leader. It lasts until that leader's messages are answered. */
+export class RemotePartition implements RemoteSource, SubscriptionHost {
+  readonly broker: Broker
+  readonly watch: number
+  readonly watched: Watched
+  readonly #queueOf: QueueOf
+  /** By subscriber id. */
+  readonly #subscriptions = new Map<number, Subscription>()
+  /** Those with FINs to send. */
+  readonly #finishing: Subscription[] = []
+  /** What is left of the last offer. */
+  #offered = 0
+  #isSuspect = false
+  #isWatching = false
+  #refreshAtMs = 0
+  /** The index of the subscriber that goes next. */
+  #next = 0
+
+  constructor(broker: Broker, queueOf: QueueOf, watch: number, watched: Watched) {
+    this.broker = broker
+    this.#queueOf = queueOf
+    this.watch = watch
+    this.watched = watched
+    joinRemote(watched.channel, this)
+  }
+
+  get queue(): SendQueue {
+    return this.#queueOf(this.watched.node)
+  }
+
+  get inFlightCount(): number {
+    let count = 0
+    for (const { inFlight } of this.#subscriptions.values()) count += inFlight
+    return count
+  }
+
+  get suspectCount(): number {
+    return this.#isSuspect && this.#offered > 0 ? 1 : 0
+  }
+
+  /** Starts, repeats or ends the watch. */
+  setWatching(isWatching: boolean): void {
+    const nowMs = this.broker.clock.now()
+    if (isWatching === this.#isWatching && (!isWatching || nowMs < this.#refreshAtMs)) return
+    this.#isWatching = isWatching
+    // On a common schedule, so that all watches share a batch.
+    this.#refreshAtMs = nowMs - (nowMs % REFRESH_MS) + REFRESH_MS
+    const { topic, channel, shard, from } = this.watched
+    const consumers = summarize(isWatching ? channel.subscribers : [])
+    this.queue.send('watch', this.watch, {
+      topic: topic.name,
+      channel: channel.name,
+      shard,
+      from,
+      ...consumers,
+    })
+    if (isWatching) return
+    this.#offered = 0
+    this.requestTurn()
+  }
+
+  onOffer({ count, isSuspect }: Offer): void {
+    if (!this.#isWatching) return
+    this.#offered = count
+    this.#isSuspect = isSuspect
+    this.requestTurn()
+  }
+
+  onMessages(messages: Messages, frames: Buffer): void {
+    this.onOffer(messages.next)
+    this.#subscriptions.get(messages.consumer)?.receive(messages, frames)
+  }
+
+  requestTurn(): void {
+    this.watched.topic.own.channelChanged(this.watched.channel)
+  }
+
+  dispatch(): boolean {
+    while (this.#finishing.length > 0) this.#finishing.pop()!.sendFinished()
+    if (this.#offered === 0) return false
+    const { subscribers, isolation } = this.watched.channel
+    const isSuspect = this.#isSuspect
+    const ready: number[] = []
+    for (let i = 0; i < subscribers.length && ready.length < this.#offered; i++) {
+      const at = (this.#next + i) % subscribers.length
+      const subscriber = subscribers[at]!
+      if (subscriber.room() <= 0 || this.#subscriptions.get(subscriber.id)?.isFetching === true)
+        continue
+      if (isSuspect) isolation.drain(subscriber, this)
+      if (this.mayDeliverTo(subscriber, isSuspect)) ready.push(at)
+    }
+    for (const [i, at] of ready.entries()) {
+      const subscriber = subscribers[at]!
+      const share = Math.min(subscriber.room(), Math.ceil(this.#offered / (ready.length - i)))
+      this.#offered -= share
+      this.#next = at + 1
+      // For a suspect, all of its RDY is reserved so that it stays idle.
+      this.#subscriptionOf(subscriber).fetch(isSuspect ? subscriber.room() : share, isSuspect)
+    }
+    return ready.length > 0
+  }
+
+  mayDeliverTo(subscriber: Subscriber, isSuspect: boolean): boolean {
+    const { topic, channel } = this.watched
+    if (!this.#isWatching || channel.isPaused || !topic.own.mayDeliver(channel)) return false
+    return isSuspect ? totalInFlight(subscriber) === 0 : !channel.isolation.isReserved(subscriber)
+  }
+
+  deliveredSuspect(subscriber: Subscriber): void {
+    this.watched.channel.isolation.hold(subscriber)
+  }
+
+  #subscriptionOf(subscriber: Subscriber): Subscription {
+    const subscription =
+      this.#subscriptions.get(subscriber.id) ?? new Subscription(this, subscriber)
+    this.#subscriptions.set(subscriber.id, subscription)
+    return subscription
+  }
+
+  finish({ id }: Subscriber, source: Buffer, offset: number): boolean {
+    const subscription = this.#subscriptions.get(id)
+    if (subscription?.finish(source, offset) !== true) return false
+    if (this.#finishing.at(-1) !== subscription) this.#finishing.push(subscription)
+    return true
+  }
+
+  requeue(
+    { id }: Subscriber,
+    source: Buffer,
+    offset: number,
+    delayMs: number,
+    kind: RequeueKind,
+  ): boolean {
+    return this.#subscriptions.get(id)?.requeue(source, offset, delayMs, kind) === true
+  }
+
+  touch({ id }: Subscriber, source: Buffer, offset: number): boolean {
+    return this.#subscriptions.get(id)?.touch(source, offset) === true
+  }
+
+  unsubscribe({ id }: Subscriber, inFlight: number): void {
+    this.#subscriptions.get(id)?.leave(inFlight)
+    this.#subscriptions.delete(id)
+    if (this.watched.channel.subscribers.length === 0) this.setWatching(false)
+  }
+
+  close(): void {
+    for (const subscription of this.#subscriptions.values()) subscription.close()
+    this.watched.channel.joined!.removeRemote(this)
+  }
+}

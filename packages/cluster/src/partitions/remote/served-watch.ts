@@ -1,0 +1,195 @@
+// Hot: runs for every fetch and every response from another node.
+
+import {
+  type Channel,
+  type ConsumerSummary,
+  doAll,
+  parsePosition,
+  resolvePosition,
+  type Topic,
+} from '@tsq/broker'
+import { isEphemeralName, MESSAGE_ID_BYTES } from '@tsq/protocol'
+
+import type { RemoteContext } from './context.ts'
+import { Offers, type OfferTaker } from './offers.ts'
+import {
+  type Fetch,
+  type Messages,
+  NO_OFFER,
+  type Offer,
+  REFRESH_MS,
+  type RelayRecord,
+  type Watch,
+} from './records.ts'
+import { RemoteSubscriber } from './remote-subscriber.ts'
+import type { QueueOf } from './send-queue.ts'
+
+/** A watch ends unless it is repeated within this time. */
+const EXPIRY_MS = 3 * REFRESH_MS
+const NO_CONSUMERS: ConsumerSummary = { count: 0, hasRoom: false, isWorking: false }
+
+export interface WatchContext extends RemoteContext {
+  readonly queueOf: QueueOf
+  nextSubscriberId(): number
+}
+
+export type ConsumerRecord = Exclude<
+  RelayRecord,
+  { kind: 'watch' | 'offer' | 'fetch' | 'messages' }
+>
+
+/** On a leader: one relay's watch, and those of its consumers that have fetched. */
+export class ServedWatch implements OfferTaker {
+  /** Undefined while this node does not serve the channel. */
+  offers: Offers | undefined
+  readonly #context: WatchContext
+  readonly #node: string
+  readonly #id: number
+  /** By their ids on the relay. */
+  readonly #subscribers = new Map<number, RemoteSubscriber>()
+  /** Undefined once it has ended. */
+  #watch: Watch | undefined
+  #untilMs = 0
+  /** The channel that it has kept alive, if that is ephemeral. */
+  #own: Channel | undefined
+  /** The relay learns of changes to an offer by fetching. */
+  #hasOffer = false
+
+  constructor(context: WatchContext, node: string, id: number) {
+    this.#context = context
+    this.#node = node
+    this.#id = id
+  }
+
+  get summary(): ConsumerSummary {
+    return this.#watch ?? NO_CONSUMERS
+  }
+
+  get isOver(): boolean {
+    return this.#watch === undefined && this.#subscribers.size === 0
+  }
+
+  renew(watch: Watch): void {
+    this.#watch = watch.count > 0 ? watch : undefined
+    this.#untilMs = this.#context.broker.clock.now() + EXPIRY_MS
+    // The last one may have been lost.
+    this.#hasOffer = false
+    this.update()
+    this.offers?.dispatched(false)
+  }
+
+  /** Call once a second. However long the relay is silent, its messages stay in flight until they time out. */
+  update(): void {
+    if (this.#context.broker.clock.now() >= this.#untilMs) this.#watch = undefined
+    if (this.#watch !== undefined) {
+      if (this.offers === undefined) this.#attach(this.#watch)
+      return
+    }
+    for (const [consumer, { inFlight }] of this.#subscribers) {
+      if (inFlight === 0) this.#release(consumer, 0, true)
+    }
+    if (!this.isOver) return
+    this.detach()
+    this.#own?.deleteIfAbandoned()
+  }
+
+  #attach(watch: Watch): void {
+    const { broker, shards } = this.#context
+    const topic = broker.find(watch.topic)
+    const part = shards.led.get(watch.shard)?.find(watch.topic)
+    if (part === undefined || topic?.parts.includes(part) !== true) return
+    const own = topic.channels.get(watch.channel) ?? this.#createEphemeral(topic, watch)
+    const channel = part.channels.get(watch.channel)
+    if (own === undefined || channel === undefined) return
+    const known = channel.remoteConsumers
+    this.#own = own
+    this.offers = known instanceof Offers ? known : new Offers(own, channel)
+    this.offers.add(this)
+  }
+
+  /** Durable channels come from the catalog. */
+  #createEphemeral(topic: Topic, { channel, from }: Watch): Channel | undefined {
+    if (!isEphemeralName(channel)) return undefined
+    if (from === undefined) return topic.channel(channel)
+    const position = parsePosition(from, this.#context.broker.clock.wallMs())
+    const start = position && doAll(resolvePosition(topic, position))
+    return start && topic.channel(channel, start)
+  }
+
+  detach(): void {
+    for (const consumer of this.#subscribers.keys()) this.#release(consumer, 0, true)
+    this.offers?.delete(this)
+    this.offers = undefined
+  }
+
+  #release(consumer: number, inFlight: number, isInterrupted: boolean): void {
+    this.offers!.channel.release(this.#subscribers.get(consumer)!, inFlight, isInterrupted)
+    this.#subscribers.delete(consumer)
+  }
+
+  offer(offer: Offer): void {
+    if (this.#hasOffer || this.#watch === undefined) return
+    this.#hasOffer = true
+    this.#context.queueOf(this.#node).send('offer', this.#id, offer)
+  }
+
+  fetch(fetch: Fetch): void {
+    const { offers } = this
+    if (offers === undefined || this.#watch === undefined || offers.isServedLocally) {
+      this.decline(fetch)
+      return
+    }
+    const context = this.#context
+    const subscriber =
+      this.#subscribers.get(fetch.consumer) ??
+      new RemoteSubscriber(context.nextSubscriberId(), offers.channel, fetch)
+    this.#subscribers.set(fetch.consumer, subscriber)
+    const { count, runs } = subscriber.fetch(fetch, context.broker.clock.now())
+    const leaseMs = Math.floor(context.shards.led.get(this.#watch.shard)?.leaseLeftMs ?? 0)
+    const { current } = offers
+    // Repeating an offer that came to nothing would make the relay spin. The channel's next turn renews it.
+    const next = count > 0 || current.isSuspect !== fetch.takesSuspect ? current : NO_OFFER
+    this.#answer(fetch, { count, leaseMs, next }, runs)
+  }
+
+  /** Answers a fetch without messages. */
+  decline(fetch: Fetch): void {
+    const next = this.#watch && this.offers?.current
+    this.#answer(fetch, { count: 0, leaseMs: 0, next: next ?? NO_OFFER }, [])
+  }
+
+  #answer(
+    { consumer, fetch }: Fetch,
+    result: Omit<Messages, 'consumer' | 'fetch'>,
+    runs: Buffer[],
+  ): void {
+    this.#hasOffer = result.next.count > 0
+    this.#context
+      .queueOf(this.#node)
+      .send('messages', this.#id, { consumer, fetch, ...result }, runs)
+  }
+
+  /** As from a local consumer, a response to a message that is no longer in flight has no effect. */
+  apply({ kind, body, payload }: ConsumerRecord): void {
+    const subscriber = this.#subscribers.get(body.consumer)
+    if (subscriber === undefined) return
+    const { channel } = this.offers!
+    switch (kind) {
+      case 'accept':
+        subscriber.accept(body.fetch, body.count)
+        break
+      case 'finish':
+        for (let at = 0; at < payload.length; at += MESSAGE_ID_BYTES)
+          channel.finish(subscriber, payload, at)
+        break
+      case 'requeue':
+        channel.requeue(subscriber, payload, 0, body.delayMs, body.how)
+        break
+      case 'touch':
+        channel.touch(subscriber, payload, 0)
+        break
+      case 'leave':
+        this.#release(body.consumer, body.inFlight, body.isInterrupted)
+    }
+  }
+}

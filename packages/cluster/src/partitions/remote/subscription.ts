@@ -1,0 +1,185 @@
+// Hot: runs for every message that a relay delivers.
+
+import {
+  type AlarmTarget,
+  type Broker,
+  type RequeueKind,
+  type Subscriber,
+  totalInFlight,
+} from '@tsq/broker'
+import { frameBytesAt, MESSAGE_ID_BYTES, MESSAGE_ID_OFFSET } from '@tsq/protocol'
+
+import { InFlightIds } from './in-flight-ids.ts'
+import { FETCH_MS, type Messages } from './records.ts'
+import type { SendQueue } from './send-queue.ts'
+
+/** The ids of one `finish` record. */
+const FINISHED_BYTES = 128 * MESSAGE_ID_BYTES
+
+export interface SubscriptionHost {
+  readonly broker: Broker
+  readonly watch: number
+  readonly queue: SendQueue
+  mayDeliverTo(subscriber: Subscriber, isSuspect: boolean): boolean
+  deliveredSuspect(subscriber: Subscriber): void
+  requestTurn(): void
+}
+
+interface OpenFetch {
+  readonly count: number
+  readonly sentMs: number
+  readonly takesSuspect: boolean
+}
+
+/** On a relay: what one consumer has from one remote partition. */
+export class Subscription implements AlarmTarget {
+  alarmAt = Infinity
+  alarmSlot = -1
+  /** The part of the subscriber's `inFlightElsewhere` that is from here. */
+  inFlight = 0
+  readonly #host: SubscriptionHost
+  readonly #subscriber: Subscriber
+  readonly #ids = new InFlightIds()
+  #open: OpenFetch | undefined
+  #lastFetch = 0
+  #finished: Buffer | undefined
+  #finishedBytes = 0
+
+  constructor(host: SubscriptionHost, subscriber: Subscriber) {
+    this.#host = host
+    this.#subscriber = subscriber
+  }
+
+  get isFetching(): boolean {
+    return this.#open !== undefined
+  }
+
+  fetch(count: number, takesSuspect: boolean): void {
+    const { broker, queue, watch } = this.#host
+    const { id: consumer, name, msgTimeoutMs, sampleRate, takesHeaders = false } = this.#subscriber
+    const identity = { consumer, name, msgTimeoutMs, sampleRate, takesHeaders }
+    this.#open = { count, takesSuspect, sentMs: broker.clock.now() }
+    this.#reserve(count)
+    broker.alarms.set(this, this.#open.sentMs + FETCH_MS)
+    queue.send('fetch', watch, { ...identity, fetch: ++this.#lastFetch, count, takesSuspect })
+  }
+
+  #reserve(count: number): void {
+    this.#subscriber.reserved = (this.#subscriber.reserved ?? 0) + count
+  }
+
+  /** Passes on as many of the fetched messages as the consumer may still get. Keeps the frames. */
+  receive(messages: Messages, frames: Buffer): void {
+    const open = this.#open
+    if (open === undefined || messages.fetch !== this.#lastFetch) return
+    const host = this.#host
+    const subscriber = this.#subscriber
+    const nowMs = host.broker.clock.now()
+    const isInTime = nowMs - open.sentMs < Math.min(FETCH_MS, messages.leaseMs)
+    // Not `room()`: a full socket can queue one more fetch.
+    const room = Math.max((subscriber.readyCount ?? 0) - totalInFlight(subscriber), 0)
+    const mayDeliver = isInTime && host.mayDeliverTo(subscriber, open.takesSuspect)
+    const count = mayDeliver ? Math.min(messages.count, room) : 0
+    this.#accept(count)
+    if (count === 0) return
+    const deadline = Math.ceil(nowMs + subscriber.msgTimeoutMs)
+    let end = 0
+    for (let i = 0; i < count; i++, end += frameBytesAt(frames, end)) {
+      this.#ids.set(frames, end + MESSAGE_ID_OFFSET, deadline)
+    }
+    this.#recount()
+    host.broker.alarms.set(this, deadline)
+    if (open.takesSuspect) host.deliveredSuspect(subscriber)
+    subscriber.deliver(frames.subarray(0, end), count, undefined)
+  }
+
+  /** Ends the open fetch, if there is one. The leader takes back all but the first `count` messages. */
+  #accept(count: number): void {
+    if (this.#open === undefined) return
+    const { queue, watch } = this.#host
+    this.#reserve(-this.#open.count)
+    this.#open = undefined
+    queue.sendLater('accept', watch, {
+      consumer: this.#subscriber.id,
+      fetch: this.#lastFetch,
+      count,
+    })
+    this.#host.requestTurn()
+  }
+
+  #recount(): void {
+    if (this.#ids.size < this.inFlight) this.#host.requestTurn()
+    this.#subscriber.inFlightElsewhere += this.#ids.size - this.inFlight
+    this.inFlight = this.#ids.size
+  }
+
+  /** Frees RDY even if the leader has died. */
+  wake(nowMs: number): number {
+    if (nowMs >= this.#fetchEndMs) this.#accept(0)
+    const next = this.#ids.expire(nowMs)
+    this.#recount()
+    return Math.min(next, this.#fetchEndMs)
+  }
+
+  get #fetchEndMs(): number {
+    return (this.#open?.sentMs ?? Infinity) + FETCH_MS
+  }
+
+  /** {@link sendFinished} must follow in this turn. */
+  finish(source: Buffer, offset: number): boolean {
+    if (!this.#ids.delete(source, offset)) return false
+    const finished = (this.#finished ??= Buffer.allocUnsafeSlow(FINISHED_BYTES))
+    for (let i = 0; i < MESSAGE_ID_BYTES; i++)
+      finished[this.#finishedBytes + i] = source[offset + i]!
+    this.#finishedBytes += MESSAGE_ID_BYTES
+    if (this.#finishedBytes === FINISHED_BYTES) this.sendFinished()
+    this.#recount()
+    return true
+  }
+
+  sendFinished(): void {
+    if (this.#finishedBytes === 0) return
+    const ids = Buffer.from(this.#finished!.subarray(0, this.#finishedBytes))
+    this.#finishedBytes = 0
+    this.#host.queue.send('finish', this.#host.watch, { consumer: this.#subscriber.id }, [ids])
+  }
+
+  requeue(source: Buffer, offset: number, delayMs: number, how: RequeueKind): boolean {
+    if (!this.#ids.delete(source, offset)) return false
+    const { queue, watch } = this.#host
+    queue.send('requeue', watch, { consumer: this.#subscriber.id, delayMs, how }, [
+      copyId(source, offset),
+    ])
+    this.#recount()
+    return true
+  }
+
+  touch(source: Buffer, offset: number): boolean {
+    if (!this.#ids.delete(source, offset)) return false
+    const { broker, queue, watch } = this.#host
+    this.#ids.set(source, offset, Math.ceil(broker.clock.now() + this.#subscriber.msgTimeoutMs))
+    queue.send('touch', watch, { consumer: this.#subscriber.id }, [copyId(source, offset)])
+    return true
+  }
+
+  /** The consumer has disconnected, with `inFlight` messages from all sources. */
+  leave(inFlight: number): void {
+    const { broker, queue, watch } = this.#host
+    this.close()
+    queue.send('leave', watch, {
+      consumer: this.#subscriber.id,
+      inFlight,
+      isInterrupted: broker.isStopping,
+    })
+  }
+
+  close(): void {
+    this.sendFinished()
+    this.wake(Infinity)
+    this.#host.broker.alarms.drop(this)
+  }
+}
+
+function copyId(source: Buffer, offset: number): Buffer {
+  return Buffer.from(source.subarray(offset, offset + MESSAGE_ID_BYTES))
+}

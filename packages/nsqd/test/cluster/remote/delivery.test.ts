@@ -1,0 +1,182 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { findingsOf } from '../../support/status.ts'
+import { TOPIC } from '../simulation/clients.ts'
+import { MSG_TIMEOUT_MS } from '../simulation/node.ts'
+import { CHANNEL } from '../support.ts'
+import { consumerOn, stage } from './support.ts'
+
+const keys = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
+
+test('local and remote partitions take turns within one RDY', async () => {
+  const { relay, publish, pass } = await stage({ partitions: 3 })
+  await publish(keys(30))
+  const consumer = consumerOn(relay)
+  for (let i = 1; i <= 30; i++) {
+    await pass(100)
+    assert.equal(consumer.received.length, i)
+    consumer.respond('FIN')
+  }
+  const partitions = consumer.received.map(({ id }) => id.slice(0, 6))
+  assert.equal(new Set(partitions.slice(3, 6)).size, 3)
+  assert.deepEqual(
+    consumer.seen().toSorted(),
+    keys(30)
+      .map((i) => `${i + 1}/1`)
+      .toSorted(),
+  )
+})
+
+test('a node fetches no more than its consumer can take', async () => {
+  const { relay, channel, publish, pass } = await stage()
+  await publish(keys(10))
+  const consumer = consumerOn(relay, { ready: 3 })
+  await pass(500)
+  assert.deepEqual(consumer.seen(), ['1/1', '2/1', '3/1'])
+  assert.equal(channel.inFlightCount, 3)
+})
+
+test('a leader keeps its messages for its own consumer, until that takes no more', async () => {
+  const { leader, relay, publish, pass } = await stage()
+  const local = consumerOn(leader)
+  const remote = consumerOn(relay, { finishes: true })
+  await pass(100)
+  await publish(keys(12))
+  for (let i = 0; i < 8; i++) {
+    await pass(400)
+    local.respond('FIN')
+  }
+  assert.deepEqual(remote.seen(), [])
+  await pass(2_500)
+  assert.deepEqual(remote.seen(), ['10/1', '11/1', '12/1'])
+})
+
+test('REQ, TOUCH, FIN and the timeout of the connection apply on the leader', async () => {
+  const { relay, channel, publish, pass } = await stage()
+  await publish([0, 0])
+  const consumer = consumerOn(relay, { identity: { msg_timeout: 2_000 } })
+  await pass(100)
+  consumer.respond('REQ', ' 500')
+  await pass(400)
+  assert.deepEqual(consumer.seen(), ['1/1'])
+  for (let i = 0; i < 4; i++) {
+    await pass(1_500)
+    consumer.respond('TOUCH')
+  }
+  assert.deepEqual(consumer.seen(), ['1/1', '1/2'])
+  await pass(3_300)
+  consumer.respond('FIN')
+  consumer.respond('FIN')
+  await pass(100)
+  assert.deepEqual(consumer.seen(), ['1/1', '1/2', '1/3', '2/1'])
+  assert.match(consumer.errors.join(), /^E_FIN_FAILED [^,]*$/)
+  consumer.respond('REQ', ' 0 dead')
+  await pass(1_000)
+  const { requeueCount, timeoutCount, finishCount, deadCount } = channel.stats()
+  assert.deepEqual([requeueCount, timeoutCount, finishCount, deadCount], [2, 1, 1, 1])
+})
+
+test('a consumer gets the frame format and the sample that it asked for', async () => {
+  const { leader, relay, channel, publish, pass } = await stage()
+  const identity = { feature_negotiation: true, extend_support: true }
+  const local = consumerOn(leader, { identity, channel: 'all', finishes: true })
+  const remote = consumerOn(relay, { identity: { ...identity, sample_rate: 50 }, finishes: true })
+  await pass(1_000)
+  await publish(keys(40))
+  await pass(500)
+  assert.ok(remote.received.length > 5 && remote.received.length < 35)
+  assert.equal(channel.pendingCount, 0)
+  assert.notEqual(local.received[0]!.body[0], '{')
+  for (const one of remote.received)
+    assert.deepEqual(
+      one,
+      local.received.find(({ id }) => id === one.id),
+    )
+})
+
+test('messages beyond the payload limit of NATS arrive without a direct connection', async () => {
+  const { relay, publish, pass } = await stage({}, { directForwarding: false })
+  await publish([0, 1, 2], 'x'.repeat(3 * relay.coordinator.transport.bus.maxBodyBytes))
+  const consumer = consumerOn(relay, { ready: 3 })
+  await pass(1_000)
+  assert.deepEqual(consumer.seen(), ['1/1', '2/1', '3/1'])
+})
+
+test('pauses and the rate hold, and the consumer limit counts only connections', async () => {
+  const { cluster, leader, relay, publish, pass } = await stage(
+    { rate: 2 },
+    { maxChannelConsumers: 1 },
+  )
+  await cluster.change({ kind: 'pause', channel: CHANNEL, paused: true })
+  await publish(keys(10))
+  const consumer = consumerOn(relay, { ready: 10 })
+  await pass(2_000)
+  assert.deepEqual(consumer.seen(), [])
+  await cluster.change({ kind: 'pause', channel: CHANNEL, paused: false })
+  await pass(1_100)
+  assert.equal(consumer.received.length, 3)
+  const local = consumerOn(leader)
+  await pass(100)
+  assert.deepEqual(local.errors, [])
+})
+
+test('an ephemeral channel begins at its position, and lasts while any node has a consumer', async () => {
+  const { cluster, leader, relay, publish, pass } = await stage()
+  await publish([0])
+  const remote = consumerOn(relay, { channel: 'tail#ephemeral from=beginning', finishes: true })
+  await pass(200)
+  const local = consumerOn(leader, { channel: 'tail#ephemeral', ready: 0 })
+  await pass(200)
+  local.connection.destroy()
+  await publish([0])
+  await pass(2_000)
+  assert.deepEqual(remote.seen(), ['1/1', '2/1'])
+  remote.connection.destroy()
+  await pass(100)
+  for (const { broker } of cluster.nodes) {
+    for (const part of broker.find(TOPIC)!.parts)
+      assert.deepEqual([...part.channels.keys()], [CHANNEL])
+  }
+})
+
+test('a disconnect returns the message at once, and a suspect is then alone on its connection', async () => {
+  const { relay, publish, pass } = await stage({ partitions: 3, max_attempts: 5 })
+  await publish(keys(12))
+  for (const attempts of [1, 2]) {
+    const crashing = consumerOn(relay, { ready: 12 })
+    await pass(200)
+    assert.deepEqual(
+      crashing.received.map((one) => one.attempts),
+      Array(12).fill(attempts),
+    )
+    crashing.connection.destroy()
+  }
+  await pass(MSG_TIMEOUT_MS + 1_500)
+  const consumer = consumerOn(relay, { ready: 12 })
+  for (let i = 1; i <= 12; i++) {
+    await pass(200)
+    assert.equal(consumer.received.length, i)
+    if (i === 12) await publish([20, 21, 22, 23, 24, 25])
+    await pass(200)
+    assert.equal(consumer.received.length, i)
+    consumer.respond('FIN')
+  }
+  await pass(200)
+  assert.equal(consumer.received.length, 18)
+})
+
+test('the findings count consumers on other nodes', async () => {
+  const { cluster, relay, publish, pass } = await stage({ partitions: 3 }, { msgTimeoutMs: 60_000 })
+  const findings = () =>
+    findingsOf(cluster.listening).map(({ code, cause }) => `${code}:${cause.split(':').at(-1)}`)
+  await publish(keys(20))
+  const consumer = consumerOn(relay, { ready: 0 })
+  await pass(20_000)
+  assert.deepEqual(findings(), ['DELIVERY_STALLED: its consumers there have RDY 0, or do not read'])
+  consumer.connection.send('RDY 1\n')
+  await pass(15_000)
+  assert.deepEqual(findings(), [
+    'DELIVERY_STALLED: its consumers are busy with the messages in flight',
+  ])
+})

@@ -1,0 +1,143 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { TOPIC } from '../simulation/clients.ts'
+import { MSG_TIMEOUT_MS } from '../simulation/node.ts'
+import { CHANNEL } from '../support.ts'
+import { consumerOn, stage } from './support.ts'
+
+test('a key stays in flight while its relay is cut off, until the response arrives', async () => {
+  const { leader, relay, publish, pass, isolate } = await stage(
+    {},
+    { msgTimeoutMs: 60_000, adoptAfterMs: 60_000 },
+  )
+  await publish([0, 0])
+  const remote = consumerOn(relay)
+  await pass(200)
+  const local = consumerOn(leader)
+  isolate(relay, 20_000)
+  await pass(19_000)
+  assert.deepEqual(local.seen(), [])
+  remote.respond('FIN')
+  await pass(6_000)
+  assert.deepEqual([remote.seen(), local.seen()], [['1/1'], ['2/1']])
+})
+
+test('a handler has its whole timeout after a slow fetch, even if the relay dies', async () => {
+  const { leader, relay, publish, pass, untilFetched } = await stage()
+  await publish([0])
+  const remote = consumerOn(relay)
+  await untilFetched()
+  relay.clock.pauseFor(800)
+  await pass(900)
+  relay.kill()
+  const local = consumerOn(leader)
+  await pass(MSG_TIMEOUT_MS - 200)
+  assert.deepEqual([remote.seen(), local.seen()], [['1/1'], []])
+  await pass(1_000)
+  assert.deepEqual(local.seen(), ['1/2'])
+})
+
+test('a message that its relay never accepted costs no attempt', async () => {
+  const { leader, relay, publish, pass, untilFetched } = await stage({ max_attempts: 1 })
+  await publish([0])
+  const remote = consumerOn(relay)
+  await untilFetched()
+  relay.kill()
+  const local = consumerOn(leader)
+  await pass(MSG_TIMEOUT_MS + 1_500)
+  assert.deepEqual([remote.seen(), local.seen()], [[], ['1/1']])
+})
+
+for (const command of ['RDY 0', 'CLS', 'a disconnect']) {
+  test(`${command} during a fetch returns the message without an attempt`, async () => {
+    const { cluster, leader, relay, other, channel, publish, pass } = await stage()
+    await publish([0])
+    const remote = consumerOn(relay, { ready: 0 })
+    await pass(200)
+    leader.clock.pauseFor(300)
+    remote.connection.send('RDY 1\n')
+    await pass(100)
+    assert.equal(relay.broker.find(TOPIC)!.channels.get(CHANNEL)!.subscribers[0]!.room(), 0)
+    if (command === 'a disconnect') remote.connection.destroy()
+    else remote.connection.send(`${command}\n`)
+    await pass(400)
+    const next = consumerOn(other)
+    await pass(200)
+    assert.deepEqual([remote.seen(), next.seen()], [[], ['1/1']])
+    assert.equal(channel.stats().requeueCount, 0)
+    assert.deepEqual(cluster.history.violations, [])
+  })
+}
+
+test('a stalled relay does not deliver a message that has timed out meanwhile', async () => {
+  const { leader, relay, publish, pass, untilFetched } = await stage({}, { msgTimeoutMs: 200 })
+  await publish([0, 0])
+  const remote = consumerOn(relay)
+  await untilFetched()
+  relay.clock.pauseFor(1_800)
+  const local = consumerOn(leader, { finishes: true })
+  await pass(2_500)
+  assert.deepEqual([remote.seen(), local.seen()], [[], ['1/1', '2/1']])
+})
+
+test("a relay delivers nothing after the leader's lease has ended", async () => {
+  const { cluster, leader, relay, publish, pass, untilFetched } = await stage()
+  await publish([0])
+  const remote = consumerOn(relay, { ready: 0 })
+  await pass(200)
+  const led = leader.coordinator.shards.led.get(0)!
+  cluster.nats.noQuorumUntilMs = Infinity
+  await cluster.timeline.until(() => led.leaseLeftMs < 300, 5_000, 10)
+  remote.connection.send('RDY 1\n')
+  await untilFetched()
+  relay.clock.pauseFor(500)
+  await pass(1_000)
+  assert.deepEqual(remote.seen(), [])
+})
+
+test('a fetch from a frozen leader holds the RDY for only a second', async () => {
+  const { leader, relay, publish, pass } = await stage()
+  await publish([0])
+  const remote = consumerOn(relay, { ready: 0 })
+  await pass(200)
+  leader.clock.pauseFor(1_500)
+  remote.connection.send('RDY 1\n')
+  await pass(1_100)
+  assert.equal(relay.broker.find(TOPIC)!.channels.get(CHANNEL)!.subscribers[0]!.room(), 1)
+  await pass(1_000)
+  assert.deepEqual(remote.seen(), ['1/1'])
+})
+
+for (const role of ['relay', 'leader'] as const) {
+  test(`a ${role} that shuts down waits for the remote handler, and delivers no more`, async () => {
+    const staged = await stage()
+    const { cluster, relay, other, publish, pass } = staged
+    await publish([0, 0])
+    const first = consumerOn(relay, { ready: 2 })
+    await pass(200)
+    const stopped = staged[role].stop()
+    await publish([1])
+    await pass(3_000)
+    first.connection.send('RDY 0\n')
+    first.respond('FIN')
+    await cluster.timeline.wait(stopped)
+    const second = consumerOn(other, { finishes: true })
+    await pass(1_000)
+    assert.deepEqual([first.seen(), second.seen().toSorted()], [['1/1'], ['2/1', '3/1']])
+  })
+}
+
+test('delivery resumes after an outage in which the batches were given up', async () => {
+  const { relay, publish, pass, isolate } = await stage({}, { adoptAfterMs: 300_000 })
+  const remote = consumerOn(relay, { finishes: true })
+  await pass(200)
+  isolate(relay, 70_000)
+  await publish([0])
+  await pass(80_000)
+  await publish([0])
+  await pass(20_000)
+  await publish([0])
+  await pass(200)
+  assert.deepEqual(remote.seen(), ['1/1', '2/1', '3/1'])
+})

@@ -1,0 +1,148 @@
+import type { Mutant } from './mutant.ts'
+
+const REMOTE = 'cluster/dist/src/partitions/remote'
+const BROKER = 'broker/dist/src'
+
+const caughtBy =
+  (test: string) =>
+  (name: string, file: string, text: string, replacement: string): Mutant => ({
+    name: `remote delivery: ${name}`,
+    file,
+    text,
+    replacement,
+    caughtBy: `packages/nsqd/test/cluster/${test}.test.ts`,
+  })
+const delivery = caughtBy('remote/delivery')
+const faults = caughtBy('remote/faults')
+const simulation = caughtBy('simulation/simulation')
+
+/** At least one for each rule of ADR 44, and one for each of the simulation's checks: order, RDY and progress. */
+export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
+  simulation(
+    'releases a key while its handler runs',
+    `${REMOTE}/remote-subscriber.js`,
+    'if (++seen > count)',
+    'if (++seen > count || fetch % 5 === 0)',
+  ),
+  simulation(
+    'does not count fetched messages against RDY',
+    `${REMOTE}/subscription.js`,
+    'this.#subscriber.inFlightElsewhere += this.#ids.size - this.inFlight;',
+    '',
+  ),
+  simulation(
+    'keeps the RDY that an empty fetch reserved',
+    `${REMOTE}/subscription.js`,
+    'this.#reserve(-this.#open.count);',
+    'this.#reserve(-count);',
+  ),
+  delivery(
+    'offers what its own consumer would take',
+    `${REMOTE}/offers.js`,
+    'this.own.subscribers.some(isReady)',
+    'false',
+  ),
+  delivery(
+    'waits for its own consumer that hangs',
+    `${REMOTE}/offers.js`,
+    'this.#waitedTicks += 1;',
+    ';',
+  ),
+  delivery(
+    'takes no turns',
+    `${REMOTE}/remote-partition.js`,
+    'return ready.length > 0;',
+    'return false;',
+  ),
+  delivery(
+    'does not pass on TOUCH',
+    `${REMOTE}/served-watch.js`,
+    'channel.touch(subscriber, payload, 0);',
+    '',
+  ),
+  delivery(
+    'ignores the sample rate',
+    `${REMOTE}/remote-subscriber.js`,
+    '= fetch.sampleRate',
+    '= 0',
+  ),
+  delivery(
+    'ignores the frame format',
+    `${REMOTE}/remote-subscriber.js`,
+    '= fetch.takesHeaders',
+    '= false',
+  ),
+  delivery(
+    'fetches a suspect for a busy connection',
+    `${REMOTE}/remote-partition.js`,
+    'totalInFlight(subscriber) === 0',
+    'true',
+  ),
+  delivery(
+    'delivers other messages beside a suspect',
+    `${REMOTE}/subscription.js`,
+    'host.deliveredSuspect(subscriber);',
+    ';',
+  ),
+  delivery(
+    'deletes an ephemeral channel that is watched',
+    `${BROKER}/channel/channel.js`,
+    'other.remoteConsumers !== undefined',
+    'false',
+  ),
+  faults('reserves no RDY', 'nsqd/dist/src/session/session-subscriber.js', ' - this.reserved', ''),
+  faults(
+    'ignores a lowered RDY',
+    `${REMOTE}/subscription.js`,
+    'Math.min(messages.count, room)',
+    'messages.count',
+  ),
+  faults(
+    'releases the messages of a silent relay',
+    `${REMOTE}/served-watch.js`,
+    'if (inFlight === 0)',
+    '',
+  ),
+  faults(
+    'delivers an expired fetch',
+    `${REMOTE}/subscription.js`,
+    'Math.min(FETCH_MS, messages.leaseMs)',
+    'messages.leaseMs',
+  ),
+  faults(
+    'delivers after the lease',
+    `${REMOTE}/subscription.js`,
+    'Math.min(FETCH_MS, messages.leaseMs)',
+    'FETCH_MS',
+  ),
+  faults(
+    'waits for a frozen leader',
+    `${REMOTE}/subscription.js`,
+    'broker.alarms.set(this, this.#open.sentMs + FETCH_MS);',
+    '',
+  ),
+  faults(
+    'counts the fetch against the timeout',
+    `${REMOTE}/remote-subscriber.js`,
+    'fetch.msgTimeoutMs + FETCH_MS',
+    'fetch.msgTimeoutMs',
+  ),
+  faults(
+    'counts an attempt that was not accepted',
+    `${REMOTE}/remote-subscriber.js`,
+    'this.unconfirmedSinceMs = nowMs;',
+    '',
+  ),
+  faults(
+    'shuts down while handlers run',
+    `${BROKER}/topic/part.js`,
+    'channel.joined?.remoteInFlightCount ?? 0',
+    '0',
+  ),
+  faults(
+    'fetches during a shutdown',
+    `${REMOTE}/remote-partition.js`,
+    '!topic.own.mayDeliver(channel)',
+    'false',
+  ),
+]
