@@ -188,7 +188,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: NATS has lost acknowledged records, and their last copy is on the disk of an nsqd
-          next: Move each folder that `tsq status` names, and start an nsqd on it without --replicate-to.
+          next: Run `tsq stranded deliver`.
           finding: STRANDED_COPY
           runbook_url: docs/guides/run/troubleshooting.md#nats-has-lost-data
 

@@ -14,6 +14,7 @@ import { PADDING_MUTANTS } from './padding.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
 import { REMOTE_DELIVERY_MUTANTS } from './remote-delivery.ts'
 import { REPLAY_MUTANTS } from './replay.ts'
+import { ROLLBACK_MUTANTS } from './rollback.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
 import { STORAGE_MUTANTS } from './storage.ts'
 
@@ -29,6 +30,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PARTITION_MUTANTS,
   ...REMOTE_DELIVERY_MUTANTS,
   ...FAILOVER_MUTANTS,
+  ...ROLLBACK_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BACKUP_MUTANTS,
   ...OPERATION_MUTANTS,

@@ -32,6 +32,7 @@ export {
 export { missingPartitions, warnOfMissingPartitions } from './partitions/missing-partitions.ts'
 export type { KnownBacklog } from './partitions/peers/backlogs.ts'
 export type { StandbyState } from './partitions/shards/standby/standbys.ts'
+export type { StrandedCopies, StrandedCopy } from './partitions/shards/stranded/stranded-copies.ts'
 export type { Replication } from './replication.ts'
 export { explainMissingLibrary, natsOptionsOf } from './replication/connecting.ts'
 export { listOf, replicationOptions, replicationRules } from './replication/options.ts'

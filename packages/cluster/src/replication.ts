@@ -299,10 +299,10 @@ export class Replication implements ReplicationView {
 
   get cluster(): ClusterView {
     const { files, node } = this.#context
-    const { losses, strandedFolders } = this.totals
-    // An operator deals with such a folder by moving it.
-    for (const folder of strandedFolders) {
-      if (files.list(folder).length === 0) strandedFolders.delete(folder)
+    const { losses, strandedFolders, unverifiedFolders } = this.totals
+    // An operator may have moved such a folder.
+    for (const folders of [strandedFolders, unverifiedFolders]) {
+      for (const folder of folders) if (files.list(folder).length === 0) folders.delete(folder)
     }
     return {
       address: node.identity().http,
@@ -311,6 +311,7 @@ export class Replication implements ReplicationView {
       shardError: this.coordinator?.shards.failure,
       losses,
       strandedFolders: [...strandedFolders],
+      unverifiedFolders: [...unverifiedFolders],
     }
   }
 

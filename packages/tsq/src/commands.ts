@@ -16,6 +16,7 @@ const dead = from(() => import('./cluster/dead.ts'))
 const schedule = from(() => import('./cluster/schedule.ts'))
 const find = from(() => import('./cluster/find.ts'))
 const cancel = from(() => import('./cluster/cancel.ts'))
+const stranded = from(() => import('./cluster/stranded.ts'))
 const outbox = from(() => import('./outbox/verbs.ts'))
 const outboxService = from(() => import('./outbox/service.ts'))
 const dataPath = from(() => import('./data-path.ts'))
@@ -105,6 +106,10 @@ export const commands: readonly CommandEntry[] = [
       'verify a backup and restore it into a data path or a cluster',
       backup('restore'),
     ),
+    row('tsq stranded', 'recover messages that NATS has lost from the disks of nsqd'),
+    row('tsq stranded list', 'list the copies that the nodes have kept', stranded('list')),
+    row('tsq stranded deliver', 'publish their messages again', stranded('deliver')),
+    row('tsq stranded drop', 'delete a copy without delivering it', stranded('drop')),
     row('tsq info', 'summarize a data path without reading all of it', dataPath('info')),
     row('tsq check', 'verify a data path; exit code 1 if it is damaged', dataPath('check')),
     row('tsq import', 'import the data path of NSQ 1.x', nsqImport('importNsq')),

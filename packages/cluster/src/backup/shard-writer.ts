@@ -23,6 +23,7 @@ import { lastOwnerOf } from '../replication/term/owners.ts'
 import { type ClusterContext, NEVER_ABORTED, persistently, STALL_MS } from './context.ts'
 import { BackupError } from './envelope.ts'
 import type { RunningNodes } from './running-nodes.ts'
+import { type History, historyAfter } from '../replication/term/history.ts'
 
 /** Nodes claim a shard after six seconds without a record. */
 const HEARTBEAT_MS = 1_000
@@ -44,6 +45,7 @@ const OWNER: OwnerRecord = {
 interface Taken {
   readonly claim: Claim
   readonly key: string
+  readonly history: History
   /** The node that led the shard. */
   readonly former: Status | undefined
   /** Until when that node may still deliver. */
@@ -114,20 +116,32 @@ export class ShardWriter {
   /** Ends the term, so that a node can claim the shard at once. Entries that were not flushed are dropped. */
   async release(): Promise<void> {
     const { clock } = this.#context
-    const { claim, key, former, leaseEndMs } = this.#taken
+    const { claim, key, history, former, leaseEndMs } = this.#taken
     try {
       // The next leader waits for no lease after a release.
       if (clock.now() < leaseEndMs) await pause(clock, leaseEndMs - clock.now(), NEVER_ABORTED)
       this.#isEnding = true
       this.#record.clear()
-      this.#record.add(ENTRY.stopped, 0, [encodeOwnerRecord({ ...OWNER, waitMs: 0 })], false)
+      this.#record.add(
+        ENTRY.stopped,
+        0,
+        [encodeOwnerRecord({ ...OWNER, history, waitMs: 0 })],
+        false,
+      )
       await this.flush()
     } finally {
       this.#cancelHeartbeat()
       claim.appender.close()
     }
     if (former === undefined) return
-    const take = json.toBytes(TAKE, { key, last: claim.appender.last, term: this.term })
+    const writer = Buffer.from(claim.term.writer).toString('hex')
+    const take = json.toBytes(TAKE, {
+      key,
+      last: claim.appender.last,
+      term: this.term,
+      writer,
+      history,
+    })
     await this.#nodes.hint(former, 'take', Number(claim.streamName), take, TAKE_MS)
   }
 
@@ -173,13 +187,18 @@ async function takeOver(
   const owner = await lastOwnerOf(transport.shards, streamName)
   if (owner === undefined && view.last > 0) throw new Error('its stream has no leader record')
   const request = { streamName, last: view.last, term: (owner?.term ?? 0) + 1 }
+  const history = historyAfter({
+    last: view.last,
+    writer: owner?.writer,
+    history: owner?.ownerRecord.history,
+  })
   const claim = await claimStream(
     { replicaStreams: transport.shards, clock },
     request,
-    OWNER,
+    { ...OWNER, history },
     signal,
   )
   if (claim === undefined) throw new Error('its leader does not release it')
   const isFree = owner === undefined || owner.ownerRecord.waitMs !== undefined
-  return { claim, key: view.key, former, leaseEndMs: isFree ? 0 : clock.now() + LEASE_MS }
+  return { claim, key: view.key, history, former, leaseEndMs: isFree ? 0 : clock.now() + LEASE_MS }
 }

@@ -6,6 +6,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 import type { StreamContext } from '../replication/term/stream-term.ts'
 import type { PrimaryStream } from '../replication/primary/primary-stream.ts'
 import { NO_INHERITED_STATE } from '../replication/term/owner-record.ts'
+import { COPIES_FOLDER } from '../replication/term/kept-copy.ts'
 import { pause, retryForever } from '../replication/retry.ts'
 import { Catalog, TOPICS } from './catalog/catalog.ts'
 import { addLocalChannel, beginChange, type Change } from './catalog/changes.ts'
@@ -111,7 +112,7 @@ export class Coordinator implements RouterHost {
       role: 'shard',
       broker,
       catalog,
-      folder: path.join(context.dataPath, 'shards'),
+      folder: path.join(context.dataPath, COPIES_FOLDER),
       isStandby: context.isStandby,
       ownerRecord: () => own.ownerRecord(NO_INHERITED_STATE),
     } as const

@@ -36,8 +36,10 @@ export class ReplicationMetrics implements ReplicationTotals {
   copiedForwardBytes = 0
   adoptions = 0
   lostRecords = 0
-  /** The local copies of shards whose streams are gone. */
+  /** The local copies of streams that NATS has lost, wholly or in part. */
   readonly strandedFolders = new Set<string>()
+  /** Those for which that cannot be ruled out. */
+  readonly unverifiedFolders = new Set<string>()
   readonly #now: () => number
   #losses: (Loss & { readonly atMs: number })[] = []
 

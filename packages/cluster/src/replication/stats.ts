@@ -57,6 +57,7 @@ export interface ClusterView {
   readonly shardError: string | undefined
   readonly losses: ReplicationMetrics['losses']
   readonly strandedFolders: readonly string[]
+  readonly unverifiedFolders: readonly string[]
 }
 
 /** A stream that this node adopted from a dead one. */
@@ -160,6 +161,7 @@ function clusterSnapshot(view: ClusterView): Partial<ReplicationSnapshot> {
       })),
     }),
     ...(strandedFolders.length > 0 && { stranded_copies: strandedFolders }),
+    ...(view.unverifiedFolders.length > 0 && { unverified_copies: view.unverifiedFolders }),
   }
 }
 

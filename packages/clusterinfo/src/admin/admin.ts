@@ -21,6 +21,7 @@ import {
 } from './operations/schedules.ts'
 import { changeSettings, readSettings } from './operations/settings.ts'
 import { stats } from './operations/stats.ts'
+import { deliverStranded, dropStranded, listStranded } from './operations/stranded.ts'
 import type { Schedule, ScheduleChange, ScheduleDefinition } from './schedule-types.ts'
 import { type Transport, TRANSPORT } from './transport.ts'
 import type {
@@ -32,6 +33,8 @@ import type {
   CopyOptions,
   CreateChannelOptions,
   DeadLetterList,
+  DeliveredCopy,
+  DeliverStrandedOptions,
   Discarded,
   DryRunOptions,
   EffectiveSettings,
@@ -43,6 +46,7 @@ import type {
   SettingsChange,
   SettledDeadLetters,
   SettleDeadLettersOptions,
+  StrandedCopy,
   TopicSettingsOptions,
   TopicSummary,
   TotalResult,
@@ -367,6 +371,21 @@ export class Admin implements Disposable {
 
   deleteSchedule(name: string): Promise<AdminResult> {
     return this.#run({ name }, [], (op) => deleteSchedule(op, name))
+  }
+
+  /** The copies that nodes have kept of messages that NATS has lost. `nodes` has one entry per copy. */
+  listStrandedCopies(): Promise<AdminResult<StrandedCopy>> {
+    return this.#run({}, [], listStranded)
+  }
+
+  /** Publishes their pending messages that the cluster lacks, then deletes the copies. After a failure, a repetition continues. */
+  deliverStrandedCopies(options: DeliverStrandedOptions = {}): Promise<AdminResult<DeliveredCopy>> {
+    return this.#run({ options }, ['copy', 'dryRun'], (op) => deliverStranded(op, options))
+  }
+
+  /** Deletes the copy with this name or folder, without delivering it. */
+  dropStrandedCopy(copy: string, options: DryRunOptions = {}): Promise<AdminResult<StrandedCopy>> {
+    return this.#run({ copy, options }, ['dryRun'], (op) => dropStranded(op, copy, options))
   }
 
   /** Closes its connections, which fails requests in progress. An embedded broker stays open. */

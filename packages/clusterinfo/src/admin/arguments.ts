@@ -61,6 +61,7 @@ const RULES = {
   where: TEXT,
   why: TEXT,
   node: TEXT,
+  copy: TEXT,
   limit: COUNT,
   maxBytes: COUNT,
   timeLimitMs: COUNT,

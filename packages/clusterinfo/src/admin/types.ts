@@ -9,6 +9,30 @@ export interface AdminBroker {
   request(method: string, target: string, body?: string): Promise<{ status: number; text: string }>
 }
 
+/** A folder on an nsqd with messages that NATS has lost, or may have. */
+export interface StrandedCopy {
+  /** The last part of `folder`. */
+  readonly name: string
+  /** Its path on that node. */
+  readonly folder: string
+  /** False if the copy is unverified: a loss could only not be ruled out. */
+  readonly isLost: boolean
+  /** Whether a standby wrote it. */
+  readonly isStandby: boolean
+}
+
+/** A copy whose messages have been published. */
+export interface DeliveredCopy extends StrandedCopy {
+  /** How many, including those that `dedupe_by` has dropped. */
+  readonly count: number
+}
+
+/** Options of {@link Admin.deliverStrandedCopies}. */
+export interface DeliverStrandedOptions extends DryRunOptions {
+  /** The name or folder of one copy. By default, all but the unverified ones. */
+  readonly copy?: string | undefined
+}
+
 /** Give `lookupd` or `nsqd`. With neither, Admin uses the nsqlookupd or nsqd on this machine's default ports. */
 export interface AdminOptions {
   /** HTTP address (`host:port`) of every nsqlookupd, or of any nsqd that gossips. */

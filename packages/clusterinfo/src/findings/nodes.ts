@@ -94,8 +94,16 @@ export function nodeFindings({ address, health, node, replication, flow }: NodeR
     add(
       'STRANDED_COPY',
       'error',
-      `The last copy of a shard that NATS has lost is in ${folder} on ${address}, and is not delivered.`,
-      'To deliver its messages, move that folder and start an nsqd on it without --replicate-to. Otherwise delete it.',
+      `A copy of messages that NATS has lost is in ${folder} on ${address}, and is not delivered.`,
+      'Run "tsq stranded deliver".',
+    )
+  }
+  for (const folder of replication?.unverified_copies ?? []) {
+    add(
+      'UNVERIFIED_COPY',
+      'notice',
+      `${address} keeps ${folder}, because it cannot verify that NATS has had all its messages.`,
+      'Unless NATS has lost data, delete it with "tsq stranded drop".',
     )
   }
   if (replication?.shard_error !== undefined) {

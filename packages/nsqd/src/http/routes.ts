@@ -13,6 +13,7 @@ import { publishRoutes } from './publish/publish-routes.ts'
 import { inputOf, strict } from './spec/strict.ts'
 import { warnOfUnused } from './spec/unused.ts'
 import { statusRoutes } from './status-routes.ts'
+import { strandedRoutes } from './stranded-routes.ts'
 import { oncePerRequestId } from './middleware/repeats.ts'
 import { withTombstones } from './middleware/tombstones.ts'
 
@@ -23,6 +24,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     ...statusRoutes(nsqd),
     metricsRoute(nsqd),
     drainRoute(nsqd),
+    ...strandedRoutes(nsqd),
     ...(nsqd.options.debugEndpoints ? debugRoutes() : []),
     ...publishRoutes(nsqd),
     ...peekRoutes(nsqd),

@@ -101,7 +101,12 @@ function publish(
     : intake.publish(batch, start, end, delayMs)
 }
 
-function stored(intake: Intake, from: number, to: number): Promise<void> {
+/** Resolves once these messages are acknowledged. @throws {PublishFailure} */
+export function stored(
+  intake: Pick<Intake, 'outcomeOf' | 'awaitAck'>,
+  from: number,
+  to: number,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const waiter: AckWaiter = {
       acked: () => {

@@ -3,6 +3,7 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
+import { HISTORY, type History } from '../../replication/term/history.ts'
 
 const topicName = json.string as json.Codec<TopicName>
 const channelName = json.string as json.Codec<ChannelName>
@@ -57,6 +58,8 @@ export interface Take {
   readonly term: number
   /** The random id of that term. Earlier releases omit it. */
   readonly writer?: string | undefined
+  /** The terms before it. Likewise optional. */
+  readonly history?: History | undefined
 }
 
 export const TAKE = json.object<Take>({
@@ -64,6 +67,7 @@ export const TAKE = json.object<Take>({
   last: ['last', json.number],
   term: ['term', json.number],
   writer: ['writer', json.optional(json.string)],
+  history: ['history', json.optional(HISTORY)],
 })
 
 /** The destination of the messages that follow it in a forwarded batch. */

@@ -59,7 +59,7 @@ export async function handOver(led: ShardLeader, successor: Successor | undefine
   await led.release()
   if (successor === undefined || !led.isReleased) return
   const { id, requests } = successor
-  const { localCopy, lastRecord: last, term, writer } = led
-  const take: Take = { key: localCopy.key, last, term, writer }
+  const { localCopy, lastRecord: last, term, writer, history } = led
+  const take: Take = { key: localCopy.key, last, term, writer, history }
   await requests.send(id, 'take', led.shard, json.toBytes(TAKE, take), REQUEST_MS).catch(() => {})
 }

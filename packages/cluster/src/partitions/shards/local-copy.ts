@@ -8,6 +8,8 @@ import type { ReadLog } from '../../replication/reading/reader.ts'
 import { StreamRestore } from '../../replication/term/stream-restore.ts'
 import type { ShardContext } from './context.ts'
 import { CHECK_FILES_MS } from './times.ts'
+import type { Claim } from '../../replication/term/claim.ts'
+import { StandbyFiles } from './standby/standby-files.ts'
 
 /** Restores a shard's stream to a data path of its own: `<shard>-<key of the stream>-<random>`. */
 export class LocalCopy extends StreamRestore {
@@ -21,10 +23,12 @@ export class LocalCopy extends StreamRestore {
   readonly #context: ShardContext
   readonly #stopping: AbortController
   readonly #slicer: TimeSlicer
+  readonly #standby: StandbyFiles | undefined
   #purged = 0
   #checkedMs: number
 
-  constructor(shard: number, key: string, context: ShardContext) {
+  /** @param followed for a standby, the random id of its leader's term. */
+  constructor(shard: number, key: string, context: ShardContext, followed?: string) {
     const suffix = Math.floor(context.broker.random() * 2 ** 32).toString(16)
     const folder = path.join(context.folder, `${shard}-${key}-${suffix}`)
     const stopping = new AbortController()
@@ -35,6 +39,21 @@ export class LocalCopy extends StreamRestore {
     this.#stopping = stopping
     this.#slicer = new TimeSlicer(context.clock, stopping.signal)
     this.#checkedMs = context.clock.now()
+    if (followed === undefined) return
+    const standby = new StandbyFiles(context, this.stream, followed)
+    this.#standby = standby
+    this.onRead = (record) => standby.read(record)
+  }
+
+  /** For `Position.stream`. */
+  get stream(): string {
+    return `${this.shard}-${this.key}`
+  }
+
+  override complete(claim: Claim): Promise<StreamIndex> {
+    this.#standby?.close()
+    this.onRead = undefined
+    return super.complete(claim)
   }
 
   /**
@@ -46,6 +65,7 @@ export class LocalCopy extends StreamRestore {
     const { broker, clock } = this.#context
     this.end = Math.max(this.end, end)
     return this.readThen(end, async (logs, streamIndex) => {
+      this.#standby?.save(this.draft)
       if (purged > this.#purged) this.#dropPurged(purged, logs, streamIndex)
       if (clock.now() - this.#checkedMs >= CHECK_FILES_MS) {
         this.#checkedMs = clock.now()
@@ -72,8 +92,23 @@ export class LocalCopy extends StreamRestore {
   }
 
   /** Stops reading. A completed folder is left to `FormerFolders`. */
-  override close(): void {
+  override close(mayRemove?: () => boolean): void {
     this.#stopping.abort(new Error('the term has ended'))
-    super.close()
+    this.#standby?.close()
+    super.close(mayRemove)
+  }
+
+  /** Like {@link close}, but first completes the folder with what a standby has read, since NATS may have lost that. */
+  retire(onKept: (folder: string) => void): void {
+    this.close(() => {
+      try {
+        if (this.#standby?.moveTo(this.folder, this.draft) === true) onKept(this.folder)
+        return true
+      } catch (error) {
+        const { message } = error as Error
+        this.#context.logger.error(`leaving ${this.draft.scratch} to the next start - ${message}`)
+        return false
+      }
+    })
   }
 }

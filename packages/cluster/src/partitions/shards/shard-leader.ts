@@ -18,7 +18,8 @@ import { appendBatch } from '../forwarding/append.ts'
 import type { Stall } from '../forwarding/forwarder.ts'
 import type { Target } from '../peers/messages.ts'
 import { NotDelivered } from '../../replication/transport.ts'
-import { type Acknowledged, AcknowledgedFile } from './stranded/acknowledged.ts'
+import type { History } from '../../replication/term/history.ts'
+import type { Position } from '../../replication/term/position-file.ts'
 import type { LocalCopy } from './local-copy.ts'
 import type { ShardContext } from './context.ts'
 import { renewedPrefixes } from './stream-instances.ts'
@@ -28,6 +29,7 @@ import { CHECK_MS, LEASE_MS, MAX_UNREADABLE_POLLS } from './times.ts'
 export class ShardLeader implements Leadership {
   readonly shard: number
   readonly localCopy: LocalCopy
+  readonly history: History
   /** Called when {@link state} has changed. */
   onChange: () => void = () => undefined
   readonly #context: ShardContext
@@ -36,23 +38,27 @@ export class ShardLeader implements Leadership {
   readonly #formerLeaseEndMs: number
   readonly #term: StreamTerm
   readonly #slicer: TimeSlicer
-  readonly #acknowledgedFile: AcknowledgedFile
-  #saveFailure: string | undefined
   #topics: ShardTopics | undefined
   #hasFailed = false
   #isDeliveryHeld = false
   #openBatches = 0
   #unreadablePolls = 0
 
-  constructor(context: ShardContext, localCopy: LocalCopy, claim: Claim, formerLeaseEndMs: number) {
+  constructor(
+    context: ShardContext,
+    localCopy: LocalCopy,
+    claim: Claim,
+    history: History,
+    formerLeaseEndMs: number,
+  ) {
     this.shard = localCopy.shard
     this.localCopy = localCopy
     this.#context = context
     this.#claim = claim
     this.#formerLeaseEndMs = formerLeaseEndMs
     this.#slicer = new TimeSlicer(context.clock)
-    this.#acknowledgedFile = new AcknowledgedFile(context.files, localCopy.folder)
-    this.#term = new StreamTerm(context, claim, () => context.ownerRecord())
+    this.history = history
+    this.#term = new StreamTerm(context, claim, () => ({ ...context.ownerRecord(), history }))
     this.#term.onLost = () => this.#abandon('another node has taken over')
     this.#term.onRecord = () => this.#resumeHeldDelivery()
     void this.#waitOutFormerLease().then(() => this.#resumeHeldDelivery())
@@ -94,23 +100,24 @@ export class ShardLeader implements Leadership {
     return this.#term.writer.last
   }
 
-  get acknowledged(): Acknowledged {
-    return { term: this.term, writer: this.writer, record: this.lastRecord }
-  }
-
-  /** Runs once a second, and at the end of the term. */
-  saveAcknowledged(): void {
-    if (this.#topics === undefined) return
-    try {
-      this.#acknowledgedFile.save(this.acknowledged)
-      this.#saveFailure = undefined
-    } catch (error) {
-      if (this.#saveFailure !== undefined) return
-      this.#saveFailure = (error as Error).message
-      this.#context.logger.warn(
-        `cannot save the position of shard ${this.shard} - ${this.#saveFailure}`,
-      )
-    }
+  /** What the local copy holds once it is complete. */
+  get position(): Position {
+    const {
+      term,
+      writer,
+      history,
+      localCopy: { stream },
+    } = this
+    return (
+      this.#term.position ?? {
+        stream,
+        term,
+        writer,
+        history,
+        isStandby: false,
+        record: this.#claim.number,
+      }
+    )
   }
 
   get purgedRecord(): number {
@@ -184,6 +191,7 @@ export class ShardLeader implements Leadership {
     try {
       const streamIndex = await this.localCopy.complete(this.#claim)
       if (this.state !== 'restoring') return undefined
+      this.#term.savePositionIn(this.localCopy.folder, this.localCopy.stream)
       const topics = new ShardTopics(broker, {
         label: `SHARD(${this.shard})`,
         dataPath: this.localCopy.folder,
@@ -404,7 +412,7 @@ export class ShardLeader implements Leadership {
     }
   }
 
-  /** Ends the term at once. Everything that was acknowledged is in the stream, so the local copy is never used again. */
+  /** Ends the term at once. No later term uses its local copy. */
   end(reason: string): void {
     if (!this.#hasEnded) this.#abandon(reason)
   }

@@ -15,12 +15,16 @@ import { Vacancies, type VacanciesHost, type Vacancy } from './failover/vacancie
 import type { ShardContext } from './context.ts'
 import { type ShardState, ShardTable } from './roles.ts'
 import { observeInstance } from './stream-instances.ts'
-import { BACKOFF_MS, CLOSED_POLLS, RELEASE_GRACE_MS } from './times.ts'
+import { BACKOFF_MS, CLOSED_POLLS, FORMER_COPIES_MS, RELEASE_GRACE_MS } from './times.ts'
+import { historyAfter } from '../../replication/term/history.ts'
+import { within } from '../deadline.ts'
+import { StrandedCopies } from './stranded/stranded-copies.ts'
 
 /** The shards that this node leads. It claims those without a leader and hands its own over. */
 export class Shards implements VacanciesHost {
   readonly #table = new ShardTable()
   readonly led = this.#table.led
+  readonly stranded: StrandedCopies
   /** Whether to hand all shards over and take on none, as in a drain. */
   standsDown: () => boolean = () => false
   readonly #context: ShardContext
@@ -44,8 +48,9 @@ export class Shards implements VacanciesHost {
     this.#moves = new Moves(context, peers, requests, this)
     this.#vacancies = new Vacancies(context, peers, this)
     this.#standbys = new Standbys(context, peers, requests)
-    this.#readAhead = new ReadAhead(context)
-    this.#formerFolders = new FormerFolders(context)
+    this.#readAhead = new ReadAhead(context, (folder) => this.#formerFolders.add(folder))
+    this.#formerFolders = new FormerFolders(context, this.#stopping.signal)
+    this.stranded = new StrandedCopies(context, this.#stopping.signal)
     // Standbys give way before any history is deleted, or a publish refused.
     const health = given.broker.logContext.disk
     const makeRoom = health.onFull
@@ -143,8 +148,10 @@ export class Shards implements VacanciesHost {
   /** Deletes the local copies of an earlier process, whose space the node may need in order to start. @throws what NATS reports. */
   async removeFormerFolders(): Promise<void> {
     const former = this.#formerFolders.names
-    if (former.length > 0)
-      await this.#formerFolders.check(former, await this.#context.replicaStreams.list())
+    if (former.length === 0) return
+    const { clock, replicaStreams } = this.#context
+    const views = await replicaStreams.list()
+    await within(clock, FORMER_COPIES_MS, this.#formerFolders.check(former, views))
   }
 
   // ---- Claiming -------------------------------------------------------------------------------------------------
@@ -157,10 +164,9 @@ export class Shards implements VacanciesHost {
       if (this.#closedPolls >= CLOSED_POLLS) led.end(`the topics are closed - ${closedBecause}`)
       else led.updateAll()
       led.checkRestore()
-      led.saveAcknowledged()
     }
     if (this.isAvailable) this.#readAhead.dropAbandoned(this.#peers)
-    else this.#readAhead.dropAll()
+    else this.#readAhead.retireAll()
     this.#readAhead.keepReserve()
     for (const state of this.#table.all) {
       if (state.failure !== undefined && this.#isServed(state.shard)) state.failure = undefined
@@ -246,16 +252,18 @@ export class Shards implements VacanciesHost {
     const vacancy = await find()
     const { last, term, leaseEndMs } = vacancy
     const request = { streamName: String(shard), last, term: term + 1 }
-    const claim = await claimStream(context, request, context.ownerRecord(), this.#stopping.signal)
+    const history = historyAfter(vacancy)
+    const ownerRecord = { ...context.ownerRecord(), history }
+    const claim = await claimStream(context, request, ownerRecord, this.#stopping.signal)
     // Its leader is alive, or another node was faster.
     if (claim === undefined) return
-    const led = new ShardLeader(context, this.#readAhead.take(shard, vacancy), claim, leaseEndMs)
+    const localCopy = this.#readAhead.take(shard, vacancy)
+    const led = new ShardLeader(context, localCopy, claim, history, leaseEndMs)
     state.beginTerm(led)
     led.onChange = () => {
       if (led.state === 'ended' && state.leader === led) {
-        led.saveAcknowledged()
         state.endTerm()
-        this.#formerFolders.add(led.localCopy.folder, led.acknowledged)
+        this.#formerFolders.add(led.localCopy.folder, led.position)
       }
       this.#peers.announce()
     }

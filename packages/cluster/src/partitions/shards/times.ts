@@ -49,6 +49,8 @@ export const STANDBY_AWAY_MS = 2 * SILENT_MS.connected
 export const CHECK_MS = 5
 /** A node whose own topics stay closed for this many polls has no subscribers, and so gives up its shards. */
 export const CLOSED_POLLS = 5
+/** How long a starting node waits for its former copies to be checked and deleted. The check continues afterwards. */
+export const FORMER_COPIES_MS = 5_000
 /** A restore is given up after this many polls at which NATS took this node's writes but failed its reads. */
 export const MAX_UNREADABLE_POLLS = 60
 

@@ -217,7 +217,8 @@ export class AdoptedStream implements AdoptedView {
     this.#stopping.abort()
     this.#term?.close()
     await this.#topics?.close()
-    this.#context.files.removeFolderLater(this.#folder)
+    // The next poll checks that the new owner has found everything.
+    if (why !== 'lost') this.#context.files.removeFolderLater(this.#folder)
     this.onGone?.(why)
   }
 

@@ -16,6 +16,7 @@ import { KnownOwners } from './known-owners.ts'
 import { SettledStreams } from './settled.ts'
 import { VanishedStreams } from './vanished-streams.ts'
 import type { SilentStream } from '../stats.ts'
+import { isAheadOfStream, strand } from './rolled-back.ts'
 
 /** A live owner writes at least this often. */
 const POLL_EVERY_MS = 3_000
@@ -76,7 +77,7 @@ export class Adoptions {
   #polledMs = -Infinity
   /** The streams from the first poll whose owner has not been checked yet. An earlier process may have adopted them. */
   #unchecked: Set<string> | undefined
-  /** The folders of streams that an earlier process adopted, by ascending term. */
+  /** The folders of streams that an earlier process adopted, by ascending term, preceded by those that this one has lost. */
   readonly #formerFolders: {
     readonly name: string
     readonly streamName: string
@@ -193,7 +194,11 @@ export class Adoptions {
         this.#isOurs(streamName) || views.some((view) => view.streamName === streamName)
       const owner = isElsewhere ? undefined : ownerIn(files, folder)
       if (owner === undefined || (await this.#response(this.#own.isSettled(streamName)))) {
-        files.removeFolderLater(folder)
+        const isAhead = await this.#response(
+          isAheadOfStream(this.#context, folder, streamName, views),
+        )
+        if (isAhead) strand(this.#context, folder, streamName)
+        else files.removeFolderLater(folder)
         continue
       }
       logger.error(
@@ -357,6 +362,8 @@ export class Adoptions {
     this.adopted.set(streamName, adopted)
     adopted.onGone = (why) => {
       this.adopted.delete(streamName)
+      if (why === 'lost')
+        this.#formerFolders.unshift({ name: path.basename(folder), streamName, term: 0 })
       if (why === 'unreadable') this.#unreadable.add(streamName)
       if (why === 'settled') this.settled.add(adopted, this.#context.clock.now())
     }

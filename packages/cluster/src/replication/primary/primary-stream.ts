@@ -26,6 +26,7 @@ import {
   mergeInheritedStates,
   NO_INHERITED_STATE,
   type OwnerRecord,
+  wasAdoptedBefore,
 } from '../term/owner-record.ts'
 import { allOwners, type LastOwner, lastOwnerOf } from '../term/owners.ts'
 import { listOf, topicFilter } from '../options.ts'
@@ -37,6 +38,7 @@ import { followedEnds } from './followed-ends.ts'
 import { checkNodeId, isOwnerRunning } from './liveness.ts'
 import { planStartup, type StartupFacts } from './startup-plan.ts'
 import { SPILL_BYTES, SpillFiles } from '../spill/spill-files.ts'
+import { readPosition } from '../term/position-file.ts'
 
 /** A poll can race with a purge, so damage counts only after two consecutive polls. */
 const DAMAGED_POLLS = 2
@@ -292,7 +294,9 @@ export class PrimaryStream implements Replicator {
       )
       this.#formerKey = key
       const isIntact =
-        view.isContiguous && !this.#hasLostRecords && view.last >= saved.coverage.lastRecord
+        view.isContiguous &&
+        !this.#hasLostRecords &&
+        view.last >= this.#lastAcknowledged(streamName, saved.coverage)
       await (isIntact ? this.#leave(saved) : this.#beginStream(true))
     }
   }
@@ -319,9 +323,10 @@ export class PrimaryStream implements Replicator {
   }): Promise<void> {
     const { replicaStreams, logger } = this.#context
     const owners = await allOwners(replicaStreams)
-    if (
-      owners.some(({ ownerRecord }) => hasLostSince(ownerRecord, streamName, coverage.lastRecord))
-    ) {
+    const last = this.#lastAcknowledged(streamName, coverage)
+    if (owners.some(({ ownerRecord }) => hasLostSince(ownerRecord, streamName, last))) {
+      if (owners.some(({ ownerRecord }) => wasAdoptedBefore(ownerRecord, streamName, last)))
+        this.#countLoss(streamName)
       logger.warn(
         `replica stream ${streamName} has lost records or topics; keeping all local messages`,
       )
@@ -333,6 +338,12 @@ export class PrimaryStream implements Replicator {
       }
     }
     await this.#beginStream(true)
+  }
+
+  /** The coverage in `.home` is some seconds old. */
+  #lastAcknowledged(streamName: string, { lastRecord }: Coverage): number {
+    const position = readPosition(this.#context.files, path.dirname(this.#file))
+    return Math.max(lastRecord, position?.stream === streamName ? position.record : 0)
   }
 
   /** Resumes this data path's previous stream. @throws {Diverged} */
@@ -457,6 +468,7 @@ export class PrimaryStream implements Replicator {
         file: this.#file,
       })
       this.#labelRun(term)
+      term.savePositionIn(path.dirname(this.#file), term.name)
     } catch (error) {
       this.closedBecause = (error as Error).message
       await this.#broker.closeReplicated()

@@ -4,10 +4,13 @@ import { CREATING_PREFIX, type LogFiles, type RestoredLog, TimeSlicer } from '@t
 
 import type { Limits } from '../compaction/due.ts'
 import type { ReplicationMetrics } from '../metrics.ts'
-import { Contents } from './contents.ts'
+import { Contents, type TopicContents } from './contents.ts'
 import { type FetchedRecord, RecordFetcher, type FetcherContext } from './record-fetcher.ts'
 import { RestoredTopics } from './restored-topics.ts'
 import { completeTopics, makeTopics } from './read-topics.ts'
+
+/** Within the scratch folder: the data path that is being assembled. */
+export const DRAFT_FOLDER = 'whole'
 
 export interface ReaderContext extends FetcherContext {
   readonly files: LogFiles
@@ -21,6 +24,7 @@ export interface ReadLog {
   /** Undefined until the topic's state has been read. */
   readonly name: string | undefined
   readonly log: RestoredLog
+  readonly contents: TopicContents | undefined
 }
 
 /** Observes the records that are read, for example to index them. */
@@ -115,7 +119,13 @@ export class StreamReader {
       epoch,
       name: contents.topics.get(epoch)?.state?.name,
       log,
+      contents: contents.topics.get(epoch),
     }))
+  }
+
+  /** The parent of the folders of {@link logs}; undefined before the first read. */
+  get scratch(): string | undefined {
+    return this.#progress?.scratch
   }
 
   /**
@@ -127,7 +137,7 @@ export class StreamReader {
   async readInto(folder: string, end: number): Promise<void> {
     const { files } = this.#context
     await this.#read(path.dirname(folder), 1, end, async (contents, topics, slicer, scratch) => {
-      const whole = path.join(scratch, 'whole')
+      const whole = path.join(scratch, DRAFT_FOLDER)
       await makeTopics(path.join(whole, 'topics'), contents, topics, files, slicer)
       if (files.list(folder).length > 0) files.rename(folder, path.join(scratch, 'old'))
       files.rename(whole, folder)
@@ -184,7 +194,7 @@ export class StreamReader {
   async #readUpTo(progress: Progress, end: number): Promise<void> {
     const { contents, topics, slicer, scratch } = progress
     // Created first, because the logs may fill the disk.
-    this.#context.files.makeFolder(path.join(scratch, 'whole', 'topics'))
+    this.#context.files.makeFolder(path.join(scratch, DRAFT_FOLDER, 'topics'))
     for await (const found of this.#fetcher.read(progress.next, end)) {
       if (found === 'restart') {
         contents.clear()

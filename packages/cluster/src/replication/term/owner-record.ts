@@ -1,6 +1,7 @@
 // Owner records start and end a term. Their body is JSON.
 
 import * as json from '../../json-codec.ts'
+import { HISTORY, type History } from './history.ts'
 
 /**
  * Incremented when a version may write something that older ones cannot read. An nsqd adopts only streams whose format it knows.
@@ -40,6 +41,8 @@ export interface OwnerRecord {
   readonly process?: string | undefined
   /** The revision of the catalog that the owner has applied. Versions without a catalog omit it. */
   readonly catalog?: number | undefined
+  /** For a shard: the terms before this one. Older versions omit it. */
+  readonly history?: History | undefined
   /** For an adopted stream: the HTTP address of the node that created it. */
   readonly from?: string
   /** Set by a graceful shutdown: how long other nodes must wait before adopting the stream. */
@@ -67,6 +70,7 @@ const OWNER_RECORD = json.object<OwnerRecord>({
   adoptedUpTo: ['adoptedUpTo', json.withFallback(json.optional(json.numbersByKey), undefined)],
   reselectedAt: ['reselectedAt', json.withFallback(json.optional(json.numbersByKey), undefined)],
   replaces: ['replaces', json.withFallback(json.optional(json.string), undefined)],
+  history: ['history', json.withFallback(json.optional(HISTORY), undefined)],
   from: ['from', json.withFallback(json.optional(json.string), undefined)],
   waitMs: ['waitMs', json.withFallback(json.optional(json.number), undefined)],
   isRetired: ['isRetired', json.withFallback(json.optional(json.boolean), undefined)],
@@ -119,6 +123,16 @@ export function hasLostSince(
   last: number,
 ): boolean {
   return (adoptedUpTo?.[streamName] ?? Infinity) < last || (reselectedAt?.[streamName] ?? 0) > last
+}
+
+/** Whether an adopter found a stream without gaps that ended before `record`. */
+export function wasAdoptedBefore(
+  { adoptedUpTo }: InheritedState,
+  streamName: string,
+  record: number,
+): boolean {
+  const last = adoptedUpTo?.[streamName] ?? 0
+  return last > 0 && last < record
 }
 
 /** Records that an adopter received a stream only up to record `last`. */

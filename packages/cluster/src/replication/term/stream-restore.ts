@@ -4,12 +4,15 @@ import { StreamIndex } from '../compaction/stream-index.ts'
 import { type ReadingWatcher, type ReadLog, StreamReader } from '../reading/reader.ts'
 import type { Claim } from './claim.ts'
 import type { StreamContext } from './stream-term.ts'
+import type { FetchedRecord } from '../reading/record-fetcher.ts'
 
 /** Restores a whole stream to a data path, and builds the index that `StreamTerm.begin` needs. */
 export class StreamRestore {
   readonly folder: string
   /** After {@link complete}: the ids that were prepared while reading ahead, by the epoch of their topic. */
   readonly preparedIds = new Map<number, PreparedIds>()
+  /** Called with each record that is read. */
+  protected onRead: ((record: FetchedRecord) => void) | undefined
   readonly #context: StreamContext
   readonly #streamName: string
   readonly #signal: AbortSignal
@@ -33,7 +36,10 @@ export class StreamRestore {
 
   #newReader(): StreamReader {
     const watcher: ReadingWatcher = {
-      read: ({ number, bytes }) => this.#streamIndex.add(number, bytes),
+      read: (record) => {
+        this.#streamIndex.add(record.number, record.bytes)
+        this.onRead?.(record)
+      },
       clear: () => (this.#streamIndex = this.#newIndex()),
       end: () => {
         for (const { epoch, log } of this.#reader.logs) {
@@ -42,6 +48,10 @@ export class StreamRestore {
       },
     }
     return new StreamReader(this.#streamName, this.#context, watcher, this.#signal)
+  }
+
+  protected get draft(): Pick<StreamReader, 'scratch' | 'logs'> {
+    return this.#reader
   }
 
   get readBytes(): number {
@@ -116,9 +126,15 @@ export class StreamRestore {
     this.#reader.removeFiles()
   }
 
-  /** Removes what was read ahead and not used. A completed folder stays. */
-  close(): void {
-    const discard = (): void => this.#reader.close()
+  /**
+   * Removes what was read ahead and not used. A completed folder stays.
+   *
+   * @param mayRemove runs first, once no read is running.
+   */
+  close(mayRemove: () => boolean = () => true): void {
+    const discard = (): void => {
+      if (mayRemove()) this.#reader.close()
+    }
     this.#reading.then(discard, discard)
   }
 }

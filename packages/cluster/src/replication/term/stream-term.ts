@@ -23,6 +23,8 @@ import { Compactor } from '../compaction/compactor.ts'
 import type { OwnerRecord } from './owner-record.ts'
 import { type Coverage, coverageOf } from '../primary/coverage.ts'
 import { InitialSync } from '../compaction/initial-sync.ts'
+import { RECORD_HEADER_BYTES } from '../record/record.ts'
+import { type Position, PositionFile } from './position-file.ts'
 
 /** A recurring failure, such as a full disk, is logged at this interval. */
 const REPORT_EVERY_MS = 600_000
@@ -109,6 +111,8 @@ export class StreamTerm {
   #initialSync: InitialSync | undefined
   #synced = Promise.resolve(false)
   #file: StreamStateFile | undefined
+  readonly #writerId: string
+  #positionFile: PositionFile | undefined
   #compactor: Compactor | undefined
   /** The first record at the first poll. An earlier term may have purged part of the oldest purge range. */
   #first: number | undefined
@@ -120,6 +124,7 @@ export class StreamTerm {
   /** Starts the heartbeats. Metadata that must be read from the topics is written only after {@link begin}. */
   constructor(context: StreamContext, claim: Claim, ownerRecord: () => OwnerRecord) {
     this.name = claim.streamName
+    this.#writerId = Buffer.from(claim.term.writer).toString('hex')
     this.#context = context
     this.#ownerRecord = ownerRecord
     this.#slicer = new TimeSlicer(context.clock)
@@ -132,6 +137,8 @@ export class StreamTerm {
           else this.#streamIndex.add(number, record)
           this.#countCopiedBytes()
           this.#file?.refresh()
+          if (record.length > RECORD_HEADER_BYTES && this.#state !== 'ended')
+            this.#positionFile?.save(number)
           this.onRecord?.()
         },
         onLost: () => this.#lose(),
@@ -159,6 +166,20 @@ export class StreamTerm {
 
   #end(outcome: TermOutcome): void {
     if (this.#enter('ended')) this.#outcome = outcome
+    this.#positionFile?.close()
+  }
+
+  /** Notes each record in a folder from now on, before its publishes are answered. @param stream see {@link Position.stream}. */
+  savePositionIn(folder: string, stream: string): void {
+    const { term, last: record } = this.writer
+    const { history = [] } = this.#ownerRecord()
+    const start = { stream, term, writer: this.#writerId, history, isStandby: false, record }
+    this.#positionFile = new PositionFile(this.#context, folder, start)
+  }
+
+  /** Undefined before {@link savePositionIn}. */
+  get position(): Position | undefined {
+    return this.#positionFile?.position
   }
 
   /** Switches between `serving` and `finishing`. Returns whether the state changed. */

@@ -118,6 +118,11 @@ export const REPLICATION = object(
     standing_down: boolean('It leads no shards because of a tombstone.'),
     shard_error: text('Why it could not restore a shard that has no leader.'),
     losses: list(ref('Loss', LOSS), 'The latest data that NATS was found to have lost.', MAX_ITEMS),
+    unverified_copies: list(
+      text(),
+      'Folders with a former copy of a shard that could not be compared with its stream.',
+      MAX_ITEMS,
+    ),
     stranded_copies: list(
       text(),
       'Folders on this node with the last copy of a shard that NATS has lost.',

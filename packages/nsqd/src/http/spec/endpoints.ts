@@ -435,6 +435,37 @@ const TABLE = {
       refuses: 'selectors',
       returns: ['Draining'],
     },
+    'GET /stranded': {
+      summary: 'List the local copies with messages that NATS has lost, or may have',
+      permission: 'operate',
+      refuses: 'all',
+      returns: ['StrandedCopies'],
+      errors: NOT_REPLICATED,
+    },
+    'POST /stranded/deliver': {
+      summary: 'Publish the pending messages of a copy that its stream lacks',
+      notes: 'It responds within a second, and continues. Repeat it until `done`. The copy stays.',
+      permission: 'operate',
+      required: { copy: anyText('The name of the copy.') },
+      optional: {
+        skip: matching(
+          'From the delivery of another copy with the same `term_id`.',
+          /^\d+:\d+(,\d+:\d+)*$/,
+          'the value of an earlier response',
+        ),
+        ...dryRun,
+      },
+      refuses: 'all',
+      returns: ['StrandedDelivery'],
+      errors: { 404: 'COPY_NOT_FOUND', 409: 'COPY_IN_USE', ...NOT_REPLICATED },
+    },
+    'POST /stranded/drop': {
+      summary: 'Delete a copy',
+      permission: 'operate',
+      required: { copy: anyText('The name of the copy.') },
+      refuses: 'all',
+      errors: { 404: 'COPY_NOT_FOUND', 409: 'COPY_IN_USE', ...NOT_REPLICATED },
+    },
     'GET /config/:opt': {
       summary: 'Show an option',
       notes: 'A string is returned as plain text, which may be empty, and any other value as JSON.',

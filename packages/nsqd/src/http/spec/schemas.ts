@@ -253,6 +253,22 @@ export const SCHEMAS = {
     cluster: boolean('Whether they belong to the cluster, and not to this node.'),
     schedules: list(ref('Schedule')),
   }),
+  StrandedCopies: object({ copies: list(ref('StrandedCopy')) }),
+  StrandedCopy: object(
+    {
+      name: text(),
+      folder: text(),
+      lost: boolean('False if a loss could only not be ruled out.'),
+      standby: boolean('Whether a standby wrote it.'),
+    },
+    { term: integer(), term_id: text('Copies with the same one overlap.') },
+  ),
+  StrandedDelivery: object({
+    done: boolean(),
+    messages: integer('Published so far, including those that `dedupe_by` has dropped.'),
+    problems: list(text(), 'Why the copy may still have undelivered messages.'),
+    skip: text('For the next copy with the same `term_id`.'),
+  }),
   Draining: object({
     draining: boolean(),
     messages_left: integer('Unfinished messages, counted once per channel.'),

@@ -1,23 +1,33 @@
 // Runs many scenarios of the partition simulation: main.js <first seed> [<count> [<action>...]].
+// Without actions, every tenth seed rolls streams back instead. With `rollBack` as the only one, all do.
 // TSQ_TRACE=1 prints the nodes' logs.
 
 import { parseNumber } from '@tsq/testing'
 
 import { ACTIONS } from './actions/index.ts'
-import { runScenario } from './scenario.ts'
+import { runRollback } from './rollback/scenario.ts'
+import { type Outcome, runScenario } from './scenario.ts'
 
 const [first = 1, count = 1] = process.argv.slice(2, 4).map(parseNumber)
 const actions = process.argv.length > 4 ? process.argv.slice(4) : undefined
-if (actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
-  console.error(`the actions are: ${Object.keys(ACTIONS).join(' ')}`)
+const isRollback = actions?.join() === 'rollBack'
+if (!isRollback && actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
+  console.error(`the actions are: ${Object.keys(ACTIONS).join(' ')}, or rollBack alone`)
   process.exit(2)
 }
+
+async function run(seed: number): Promise<Outcome> {
+  const rollsBack = actions === undefined ? seed % 10 === 0 : isRollback
+  if (!rollsBack) return runScenario(seed, actions)
+  return { ...(await runRollback(seed)), judged: { refusals: 0, stalls: 0 } }
+}
+
 let failed = 0
 let acked = 0
 let refusals = 0
 let stalls = 0
 for (let seed = first; seed < first + count; seed++) {
-  const outcome = await runScenario(seed, actions).catch((error: Error) => ({
+  const outcome = await run(seed).catch((error: Error) => ({
     violations: [error.stack!],
     acked: 0,
     judged: { refusals: 0, stalls: 0 },

@@ -5,6 +5,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { ACTIONS } from './actions/index.ts'
 import { consume, consumeDeadLetters, FIRST_CHANNEL, Producer } from './clients.ts'
 import { SimulatedCluster } from './cluster.ts'
+import { keptCopies } from './rollback/tools.ts'
 import { StatusJudge } from './status-judge.ts'
 
 const ACTION_COUNT = 3
@@ -45,6 +46,7 @@ export async function runScenario(seed: number, actions = Object.keys(ACTIONS)):
   const judge = new StatusJudge(cluster)
   nats.trouble = random.pick([0, 0.002, 0.02])
 
+  let wasDiskFull = false
   const late = random.below(ACTION_COUNT)
   for (let i = 0; i < ACTION_COUNT; i++) {
     await timeline.pass(random.pick([500, 3_000, 9_000]))
@@ -55,6 +57,7 @@ export async function runScenario(seed: number, actions = Object.keys(ACTIONS)):
     const node = random.pick(leaders.length > 0 && random.chance(0.7) ? leaders : running)
     const ms = random.pick([1_000, 3_000, 5_500, 9_000, 18_000])
     if (process.env['TSQ_TRACE']) console.log(Math.round(timeline.now), name, node.name, ms)
+    wasDiskFull ||= name === 'fillDisk' || name === 'fillAllDisks'
     ACTIONS[name]!(cluster, node, ms)
     if (i !== late) continue
     consume(cluster, 'audit', () => producers.push(new Producer(cluster, 'c', dedupes)))
@@ -78,6 +81,8 @@ export async function runScenario(seed: number, actions = Object.keys(ACTIONS)):
   }
   for (const check of cluster.finalChecks) if (history.violations.length === 0) await check()
   if (history.violations.length === 0) await judge.checkHealed()
+  // The judge finds stranded copies. An unverified one is right only if there was no room for its position.
+  if (!wasDiskFull) history.violations.push(...keptCopies(cluster).map((one) => `kept: ${one}`))
   const acked = history.messages.filter(({ ackedAt }) => ackedAt < Infinity).length
   return { violations: history.violations, acked, judged: judge.judged }
 }

@@ -186,7 +186,8 @@ export class Vacancies {
     if (!isDue) return
     const leaseEndMs = isReleased ? -Infinity : watch.leaseEndMs
     const { term, writer } = former
-    this.#host.startClaim(shard, async () => ({ key, last, term, writer, leaseEndMs }))
+    const { history } = former.ownerRecord
+    this.#host.startClaim(shard, async () => ({ key, last, term, writer, history, leaseEndMs }))
   }
 
   #isSuccessor(shard: number): boolean {

@@ -30,8 +30,11 @@ export interface Copy {
 /** This node's copies of shards that others lead: for a handover, or as their standby. */
 export class ReadAhead {
   readonly #context: ShardContext
+  readonly #onRetired: (folder: string) => void
 
-  constructor(context: ShardContext) {
+  /** @param onRetired takes over the folder of a former standby. */
+  constructor(context: ShardContext, onRetired: (folder: string) => void) {
+    this.#onRetired = onRetired
     this.#context = context
   }
 
@@ -62,7 +65,7 @@ export class ReadAhead {
     })
     await within(this.#context.clock, READ_MS, reading).catch(() => undefined)
     if (failure === undefined) return
-    if (this.#copyOf(shard) === copy) this.#drop(shard)
+    if (this.#copyOf(shard) === copy) this.#retire(shard)
     throw failure
   }
 
@@ -73,7 +76,7 @@ export class ReadAhead {
     if (refusal !== undefined) return refusal
     const followed = this.#find(shard, key)?.follows ?? request
     if (term < followed.term) return 'it follows a later leader'
-    if (writer !== followed.writer) this.#drop(shard)
+    if (writer !== followed.writer) this.#retire(shard)
     const known = this.#copyOf(shard)
     // A handover is reading it. As a standby's, the copy would be deleted for reasons that must not stop a handover.
     if (known !== undefined && known.follows === undefined) return undefined
@@ -137,7 +140,8 @@ export class ReadAhead {
     logger.warn(`no longer the standby of shard ${shard} - ${reason}`)
     const { writer } = state.copy!.follows!
     state.resignation = nextResignation(state.resignation, writer, reason, clock.now())
-    this.#drop(shard)
+    if (reason === NO_ROOM) this.#drop(shard)
+    else this.#retire(shard)
   }
 
   /** Drops as many standbys as restore the reserve, the largest first. Runs once a second, also while no leader is heard. */
@@ -168,7 +172,7 @@ export class ReadAhead {
     // If NATS was restored from a backup, the stream has fewer records than were read, or other ones from another term.
     const isSameTerm = copy?.follows === undefined || copy.follows.writer === writer
     const isCurrent = isSameTerm && (copy?.localCopy.end ?? 0) <= last + 1
-    if (!isCurrent) this.#drop(shard)
+    if (!isCurrent) this.#retire(shard)
     const localCopy = this.#context.table.of(shard).takeCopy()?.localCopy
     return localCopy ?? new LocalCopy(shard, key, this.#context)
   }
@@ -181,8 +185,12 @@ export class ReadAhead {
       const leader = peers.leaderOf(shard)
       if (copy.follows !== undefined && leader === undefined) copy.atMs = now
       const isOutdated = (leader?.term ?? 0) > (copy.follows?.term ?? Infinity)
-      if (isOutdated || now - copy.atMs >= ABANDONED_MS) this.#drop(shard)
+      if (isOutdated || now - copy.atMs >= ABANDONED_MS) this.#retire(shard)
     }
+  }
+
+  retireAll(): void {
+    for (const { shard } of this.#context.table.all) this.#retire(shard)
   }
 
   dropAll(): void {
@@ -215,7 +223,7 @@ export class ReadAhead {
 
   #keep(shard: number, key: string, known: Copy | undefined, follows?: Follow): Copy {
     const copy = known ?? {
-      localCopy: new LocalCopy(shard, key, this.#context),
+      localCopy: new LocalCopy(shard, key, this.#context, follows?.writer),
       atMs: 0,
       follows,
       failingRequests: 0,
@@ -230,8 +238,13 @@ export class ReadAhead {
   }
 
   #find(shard: number, key: string): Copy | undefined {
-    if (this.#copyOf(shard)?.localCopy.key !== key) this.#drop(shard)
+    if (this.#copyOf(shard)?.localCopy.key !== key) this.#retire(shard)
     return this.#copyOf(shard)
+  }
+
+  /** Ends a copy, whose files stay until the stream is known to have its records. */
+  #retire(shard: number): void {
+    this.#context.table.of(shard).takeCopy()?.localCopy.retire(this.#onRetired)
   }
 
   #drop(shard: number): void {

@@ -1,47 +1,75 @@
 import path from 'node:path'
 
-import { CREATING_PREFIX } from '@tsq/broker'
+import { CREATING_PREFIX, DELETING_PREFIX, type LogFiles, TimeSlicer } from '@tsq/broker'
 
+import { DRAFT_FOLDER } from '../../../replication/reading/reader.ts'
 import { readRecord } from '../../../replication/record/record.ts'
 import type { StreamView } from '../../../replication/stream/replica-streams.ts'
+import { readMark, reportStranded, writeMark } from '../../../replication/term/kept-copy.ts'
 import { lastOwnerOf } from '../../../replication/term/owners.ts'
-import { type Acknowledged, acknowledgedIn } from './acknowledged.ts'
+import { type Position, readPosition } from '../../../replication/term/position-file.ts'
 import type { ShardContext } from '../context.ts'
-
-/** Marks a copy that has records which its stream has lost. Compaction removes the evidence from the stream. */
-const ROLLED_BACK_FILE = '.rolled-back'
-/** A stream that has grown at this many polls under an earlier term is being written, rather than read from a server that lags. */
-const GROWING_POLLS = 10
+import { assembleCopy } from '../standby/standby-files.ts'
+import { compareCopy, type ComparedLog, startsOf } from './comparison.ts'
+import { judge, type Verdict } from './verdict.ts'
 
 interface Former {
-  /** Undefined if the copy does not say. */
-  readonly acknowledged: Acknowledged | undefined
+  /** Undefined unless this process has led the term. The file may be older, as on a full disk. */
+  readonly position: Position | undefined
   isChecking?: boolean
-  /** While the stream ends before the acknowledged record: its end, and how often that has grown. */
-  behind?: { readonly last: number; readonly polls: number }
+  lastProblem?: string
 }
 
-type Verdict = 'superseded' | 'rolled back' | 'unknown'
+/** Renames it first, so that a crash leaves nothing that looks like a damaged copy. */
+export function removeCopy(files: LogFiles, folder: string): void {
+  let doomed = path.join(path.dirname(folder), `${DELETING_PREFIX}${path.basename(folder)}`)
+  try {
+    files.rename(folder, doomed)
+  } catch {
+    // A full disk may have no room for the name.
+    doomed = folder
+  }
+  files.removeFolderLater(doomed)
+}
 
-/** Deletes the local copies of past terms, unless NATS has lost their stream or its latest records. */
+/** Deletes the local copies of past terms once their streams are known to have had everything in them. It reports the others. */
 export class FormerFolders {
   readonly #context: ShardContext
+  readonly #signal: AbortSignal
   /** By folder name. */
   readonly #folders = new Map<string, Former>()
 
   /** @throws what the file system reports. */
-  constructor(context: ShardContext) {
+  constructor(context: ShardContext, signal: AbortSignal) {
     this.#context = context
-    const { files, metrics } = context
-    for (const name of files.list(context.folder)) {
+    this.#signal = signal
+    for (const name of context.files.list(context.folder)) {
       const folder = path.join(context.folder, name)
-      if (name.startsWith(CREATING_PREFIX)) {
-        files.removeFolderLater(folder)
-        continue
+      try {
+        this.#found(name, folder)
+      } catch (error) {
+        this.#reportUnverified(folder, (error as Error).message)
       }
-      const names = /^\d+-/.test(name) ? files.list(folder) : []
-      if (names.includes(ROLLED_BACK_FILE)) metrics.strandedFolders.add(folder)
-      else this.#folders.set(name, { acknowledged: acknowledgedIn(names) })
+    }
+  }
+
+  #found(name: string, folder: string): void {
+    const { files, metrics, broker } = this.#context
+    if (name.startsWith(DELETING_PREFIX)) {
+      files.removeFolderLater(folder)
+    } else if (name.startsWith(CREATING_PREFIX)) {
+      const followed = readPosition(files, path.join(folder, DRAFT_FOLDER))
+      if (followed !== undefined) {
+        const suffix = Math.floor(broker.random() * 2 ** 32).toString(16)
+        const copy = path.join(this.#context.folder, `${followed.stream}-${suffix}`)
+        assembleCopy(files, folder, copy)
+        this.add(copy)
+      }
+      files.removeFolderLater(folder)
+    } else if (/^(\d+|adopted)-/.test(name)) {
+      const mark = readMark(files, folder)
+      if (mark === undefined) this.#folders.set(name, { position: undefined })
+      else (mark.isLost ? metrics.strandedFolders : metrics.unverifiedFolders).add(folder)
     }
   }
 
@@ -49,9 +77,9 @@ export class FormerFolders {
     return [...this.#folders.keys()]
   }
 
-  add(folder: string, acknowledged: Acknowledged): void {
+  add(folder: string, position?: Position): void {
     if (this.#context.files.list(folder).length === 0) return
-    this.#folders.set(path.basename(folder), { acknowledged })
+    this.#folders.set(path.basename(folder), { position })
   }
 
   /** Never rejects. @param views must have been requested after the terms ended. */
@@ -64,68 +92,97 @@ export class FormerFolders {
     const view = views.find(({ streamName }) => streamName === shard)
     const former = this.#folders.get(name)
     if (former === undefined || former.isChecking === true || view?.hasLeader === false) return
-    const { files } = this.#context
     const folder = path.join(this.#context.folder, name)
     if (view === undefined || view.key !== key) {
       this.#folders.delete(name)
-      this.#reportLoss(
-        folder,
-        `NATS has lost the stream of shard ${shard}`,
-        `the stream of shard ${shard} is gone from NATS`,
-      )
+      const what = `NATS has lost the stream of shard ${shard}`
+      reportStranded(this.#context, folder, what, `the stream of shard ${shard} is gone from NATS`)
       return
     }
     former.isChecking = true
-    const verdict = await this.#compare(former, view).catch((): Verdict => 'unknown')
-    former.isChecking = false
-    if (verdict === 'unknown') return
-    this.#folders.delete(name)
     try {
-      if (verdict === 'superseded') {
-        files.removeFolderLater(folder)
-        return
-      }
-      this.#reportLoss(folder, `NATS has lost the latest acknowledged records of shard ${shard}`)
-      files.replace(path.join(folder, ROLLED_BACK_FILE), Buffer.alloc(0), true)
+      if (await this.#settle(folder, former, view)) this.#folders.delete(name)
     } catch (error) {
-      this.#context.logger.error(`cannot update ${folder} - ${(error as Error).message}`)
+      const { message } = error as Error
+      if (message !== former.lastProblem && !this.#signal.aborted) {
+        this.#context.logger.warn(`cannot compare ${folder} with its stream yet - ${message}`)
+      }
+      former.lastProblem = message
+    } finally {
+      former.isChecking = false
     }
   }
 
-  /** The stream's end proves nothing: a server that lags reports an older one, and a new leader reuses lost record numbers. */
-  async #compare(former: Former, { streamName, last }: StreamView): Promise<Verdict> {
-    if (former.acknowledged === undefined) return 'superseded'
+  /** Returns false if the next poll must ask again. */
+  async #settle(folder: string, former: Former, view: StreamView): Promise<boolean> {
+    const { files } = this.#context
+    const position = former.position ?? readPosition(files, folder)
+    const verdict = position === undefined ? 'unknown' : await this.#judge(position, view)
+    if (verdict === 'contained') removeCopy(files, folder)
+    else if (verdict === 'lost') await this.#strand(folder, view)
+    else if (verdict === 'unknown') await this.#settleByMessages(folder, view)
+    return verdict !== 'undecided'
+  }
+
+  async #judge(position: Position, { streamName, last }: StreamView): Promise<Verdict> {
     const { replicaStreams } = this.#context
-    const { term, writer, record } = former.acknowledged
-    if (last >= record) {
-      const found = await replicaStreams.stream(streamName).firstFrom(record)
-      if (found === undefined) return 'unknown'
-      const stored = found.number === record ? readRecord(found.record) : undefined
-      if (stored !== undefined)
-        return stored.writer.toString('hex') === writer ? 'superseded' : 'rolled back'
-    }
-    const owner = await lastOwnerOf(replicaStreams, streamName)
-    if (owner === undefined) return 'unknown'
-    // A successor has a higher term, and starts after the acknowledged record.
-    if (owner.writer !== writer) {
-      const isLater = owner.number > record
-      if (isLater ? owner.term <= term : owner.term >= term) return 'rolled back'
-    }
-    // Compaction has purged the record.
-    if (last >= record) return 'superseded'
-    if (owner.term < term && last > (former.behind?.last ?? 0)) {
-      former.behind = { last, polls: (former.behind?.polls ?? 0) + 1 }
-    }
-    return (former.behind?.polls ?? 0) >= GROWING_POLLS ? 'rolled back' : 'unknown'
+    const [found, owner] = await Promise.all([
+      replicaStreams.stream(streamName).firstFrom(position.record),
+      lastOwnerOf(replicaStreams, streamName),
+    ])
+    // An empty stream is about to be claimed. One that someone has purged never will be.
+    if (owner === undefined) return last === 0 ? 'undecided' : 'unknown'
+    const stored = found?.number === position.record ? readRecord(found.record) : undefined
+    const { history = [] } = owner.ownerRecord
+    const writerAt = stored?.writer.toString('hex')
+    return judge(position, { last, writerAt, owner: { ...owner, history } })
   }
 
-  #reportLoss(folder: string, what: string, logged = what): void {
-    const { metrics, logger } = this.#context
-    metrics.addLoss({ what })
-    metrics.strandedFolders.add(folder)
-    logger.error(
-      `${logged}. Its messages remain in ${folder}: ` +
-        'to deliver them, move that folder and start an nsqd on it without --replicate-to',
+  async #strand(folder: string, view: StreamView): Promise<void> {
+    const context = this.#context
+    const { files, metrics } = context
+    const what = `NATS has lost the latest acknowledged records of shard ${view.streamName}`
+    if (files.list(folder).length === 0) return
+    if (!metrics.strandedFolders.has(folder)) reportStranded(context, folder, what)
+    if (readMark(files, folder) === undefined)
+      writeMark(files, folder, { isLost: true, starts: {} })
+    // Now, because consumers are about to finish the messages that show where the loss begins.
+    const starts = startsOf(await compareCopy(context, folder, view, {}, this.#signal))
+    // A delivery may have overtaken this.
+    const mark = readMark(files, folder)
+    if (mark !== undefined)
+      writeMark(files, folder, { ...mark, starts: { ...starts, ...mark.starts } })
+  }
+
+  /** For a copy whose position is unknown, or proves nothing. */
+  async #settleByMessages(folder: string, view: StreamView): Promise<void> {
+    const context = this.#context
+    const logs = await compareCopy(context, folder, view, {}, this.#signal)
+    const slicer = new TimeSlicer(context.clock, this.#signal)
+    const open: ComparedLog[] = []
+    for (const one of logs) {
+      if (one.start >= one.end || this.#isDeleted(one)) continue
+      if (await slicer.run(one.log.hasPendingFrom(one.start))) open.push(one)
+    }
+    if (open.length === 0) {
+      removeCopy(context.files, folder)
+      return
+    }
+    const isLost = open.some(({ isAhead }) => isAhead)
+    writeMark(context.files, folder, { isLost, starts: startsOf(logs) })
+    const what = `NATS lacks messages of shard ${view.streamName} that may have been acknowledged`
+    if (isLost) reportStranded(context, folder, what)
+    else this.#reportUnverified(folder, 'the stream has been compacted since')
+  }
+
+  #isDeleted({ log: { name, state } }: ComparedLog): boolean {
+    return (this.#context.catalog.get(name)?.deleted ?? 0) > (state.catalogVersion ?? Infinity)
+  }
+
+  #reportUnverified(folder: string, reason: string): void {
+    this.#context.metrics.unverifiedFolders.add(folder)
+    this.#context.logger.warn(
+      `keeping ${folder}: cannot verify that NATS has had all its messages - ${reason}`,
     )
   }
 }

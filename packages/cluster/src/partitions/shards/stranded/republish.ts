@@ -1,0 +1,102 @@
+import {
+  type Broker,
+  isDeadLetterTopic,
+  KEPT,
+  type Publisher,
+  type StoredMessage,
+  type TimeSlicer,
+  type Topic,
+} from '@tsq/broker'
+import { type ChannelName, MESSAGE_BODY_OFFSET, type TopicName } from '@tsq/protocol'
+
+import { stored } from '../../forwarding/append.ts'
+import type { ComparedLog } from './comparison.ts'
+
+/** What is in flight at a time, and so can be published twice if the node dies. */
+const WINDOW = { messages: 1_000, bytes: 1024 * 1024 }
+
+export interface Republishing {
+  readonly broker: Broker
+  readonly slicer: TimeSlicer
+  readonly isDryRun: boolean
+  /** Called when the log's `start` has advanced by this many messages. */
+  onProgress(count: number): void
+}
+
+/**
+ * Publishes the pending messages of a log from its `start` on, in order, to the channels that had not settled them.
+ *
+ * @throws at the first message that cannot be published, with `start` at that one.
+ */
+export async function republish(compared: ComparedLog, context: Republishing): Promise<void> {
+  const { broker, slicer, isDryRun } = context
+  const { log } = compared
+  const sent: { readonly sequence: number; readonly stored?: () => Promise<void> }[] = []
+  let publisher: Publisher | undefined
+  let bytes = 0
+  const flush = async (): Promise<void> => {
+    let count = 0
+    try {
+      for (const one of sent.splice(0)) {
+        await one.stored?.()
+        compared.start = one.sequence + 1
+        count += 1
+      }
+    } finally {
+      if (count > 0) context.onProgress(count)
+    }
+    publisher = undefined
+    bytes = 0
+  }
+  try {
+    for (const message of log.messages(compared.start)) {
+      if (slicer.isDue) await slicer.pauseIfDue()
+      if (message === undefined) continue
+      const channels = log.pendingFor(message)
+      if (channels !== 'all' && channels.length === 0) continue
+      const { sequence, frame } = message
+      if (isDryRun) sent.push({ sequence })
+      else {
+        const topic = targetOf(broker, log.name, channels === 'all' ? log.channels : channels)
+        publisher ??= topic.openPublisher()
+        sent.push({
+          sequence,
+          stored: publish(publisher, message, channels, broker.clock.wallMs()),
+        })
+      }
+      bytes += frame.length
+      if (sent.length >= WINDOW.messages || bytes >= WINDOW.bytes) await flush()
+    }
+  } finally {
+    await flush()
+  }
+}
+
+/** @throws if the topic or a channel is missing. Only the operator knows whether it was deleted or lost. */
+function targetOf(broker: Broker, name: TopicName, channels: readonly string[]): Topic {
+  if (isDeadLetterTopic(name)) broker.internalTopic(name).channel(KEPT)
+  const topic = broker.find(name)
+  if (topic === undefined) throw new Error('it does not exist; create it, or drop the copy')
+  const missing = channels.find((channel) => !topic.channels.has(channel as ChannelName))
+  if (missing === undefined) return topic
+  throw new Error(`channel ${missing} does not exist; create it, or drop the copy`)
+}
+
+/** Returns the function that waits for the acknowledgement. */
+function publish(
+  publisher: Publisher,
+  { frame, dueMs, hasHeaders }: StoredMessage,
+  channels: 'all' | readonly string[],
+  wallMs: number,
+): () => Promise<void> {
+  const { intake } = publisher
+  const body = frame.subarray(MESSAGE_BODY_OFFSET)
+  const delayMs = Math.max(Math.ceil(dueMs - wallMs), 0)
+  let from = publisher.endSequence
+  if (channels !== 'all')
+    for (const channel of channels) intake.publishFor(channel as ChannelName, body, hasHeaders)
+  else if (hasHeaders) from = intake.publishWithHeaders(body, 0, body.length, delayMs)
+  else from = intake.publish(body, 0, body.length, delayMs)
+  const to = publisher.endSequence
+  return () => stored(intake, from, to)
+}

@@ -1,0 +1,177 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import type { ChannelName } from '@tsq/protocol'
+
+import { findingsOf } from '../../support/status.ts'
+import { TOPIC } from '../simulation/clients.ts'
+import type { SimulatedCluster } from '../simulation/cluster.ts'
+import type { SimulatedNode } from '../simulation/node.ts'
+import {
+  adminOf,
+  formerCopies,
+  keptCopies,
+  removePositions,
+  snapshotOf,
+} from '../simulation/rollback/tools.ts'
+import {
+  CHANNEL,
+  clusterWith,
+  type Delivery,
+  idsOf,
+  leaderOf,
+  publishTo,
+  subscribe,
+} from '../support.ts'
+
+const OTHER = 'other' as ChannelName
+const PLAIN = { partitions: 1, dedupe_by: 'off' }
+const finish = ({ respond }: Delivery) => respond('FIN')
+const codesOf = ({ listening }: SimulatedCluster) => findingsOf(listening).map(({ code }) => code)
+const deliver = (cluster: SimulatedCluster, dryRun = false) =>
+  cluster.timeline.wait(adminOf(cluster).deliverStrandedCopies({ dryRun }))
+
+async function publish(cluster: SimulatedCluster, node: SimulatedNode, ids: number[]) {
+  const padding = 'x'.repeat(1_000)
+  for (const id of ids) assert.ok(await publishTo(cluster, node, { id, key: id, padding }))
+}
+
+async function drain(cluster: SimulatedCluster, channel: string = CHANNEL): Promise<number[]> {
+  const deliveries = subscribe(cluster, finish, channel)
+  await cluster.timeline.pass(3_000)
+  return idsOf(deliveries)
+}
+
+test('a message goes to the channels that had not finished it, and a failed delivery continues', async () => {
+  const cluster = await clusterWith(PLAIN)
+  await cluster.change({ kind: 'create', channel: OTHER })
+  const rollBack = snapshotOf(cluster.nats.shards)
+  const leader = leaderOf(cluster)!
+  subscribe({ listening: [leader] }, (one) => one.id === 1 && finish(one), OTHER)
+  await publish(cluster, leader, [1, 2, 3])
+  await cluster.timeline.pass(3_000)
+  leader.kill()
+  rollBack()
+  cluster.restart(leader)
+  await cluster.timeline.pass(15_000)
+  assert.deepEqual(
+    (await deliver(cluster, true)).nodes.map(({ count }) => count),
+    [3],
+  )
+
+  await cluster.change({ kind: 'delete', channel: OTHER })
+  await cluster.timeline.pass(1_000)
+  const { failed } = await deliver(cluster)
+  assert.match(failed[0]!.message, /is kept, after 1 messages: .*channel other does not exist/)
+  await cluster.change({ kind: 'create', channel: OTHER })
+  await cluster.timeline.pass(1_000)
+  assert.ok((await deliver(cluster)).ok)
+  assert.deepEqual(
+    [await drain(cluster), await drain(cluster, OTHER)],
+    [
+      [1, 2, 3],
+      [2, 3],
+    ],
+  )
+  assert.deepEqual(keptCopies(cluster), [])
+})
+
+test('a deferred message keeps its due time', async () => {
+  const cluster = await clusterWith(PLAIN)
+  const rollBack = snapshotOf(cluster.nats.shards)
+  leaderOf(cluster)!
+    .connect({ onClosed: () => undefined })
+    .send(`DPUB ${TOPIC} 30000\n`, '{"id":1}')
+  await cluster.timeline.pass(2_000)
+  rollBack()
+  await cluster.timeline.pass(18_000)
+  await deliver(cluster)
+  const deliveries = subscribe(cluster, finish)
+  await cluster.timeline.pass(8_000)
+  assert.deepEqual(idsOf(deliveries), [])
+  await cluster.timeline.pass(3_000)
+  assert.deepEqual(idsOf(deliveries), [1])
+})
+
+test('a copy that cannot be verified is kept without an error, until it is dropped', async () => {
+  const cluster = await clusterWith(PLAIN)
+  const leader = leaderOf(cluster)!
+  await publish(cluster, leader, [1, 2, 3, 4])
+  leader.kill()
+  removePositions(leader)
+  subscribe(cluster, finish)
+  await cluster.timeline.pass(30_000)
+  cluster.restart(leader)
+  await cluster.timeline.pass(5_000)
+  assert.deepEqual(
+    codesOf(cluster).filter((code) => /COPY|LOST/.test(code)),
+    ['UNVERIFIED_COPY'],
+  )
+  assert.deepEqual((await deliver(cluster)).nodes, [])
+  await assert.rejects(adminOf(cluster).dropStrandedCopy('../topics'), { code: 'COPY_NOT_FOUND' })
+  await adminOf(cluster).dropStrandedCopy(keptCopies(cluster)[0]!)
+  assert.deepEqual(formerCopies(cluster), [])
+})
+
+test('the copy of an earlier release is deleted if the stream has purged only finished messages', async () => {
+  const cluster = await clusterWith(PLAIN)
+  const leader = leaderOf(cluster)!
+  leader.connect({ onClosed: () => undefined }).send(`DPUB ${TOPIC} 900000\n`, '{"id":0}')
+  subscribe(cluster, finish)
+  await publish(cluster, leader, [1, 2, 3, 4, 5, 6])
+  await cluster.timeline.pass(20_000)
+  leader.kill()
+  removePositions(leader)
+  cluster.restart(leader)
+  await cluster.timeline.pass(10_000)
+  assert.deepEqual(formerCopies(cluster), [])
+})
+
+/** An unpartitioned topic, whose node has just acknowledged a message and been killed. */
+async function withNodeStream() {
+  const cluster = await clusterWith({ dedupe_by: 'off' })
+  const node = cluster.listening[0]!
+  await publish(cluster, node, [1])
+  await cluster.timeline.pass(12_000)
+  const { byName } = cluster.nats.nodes
+  const name = node.replication.streamName!
+  const older = { ...byName.get(name)!, records: new Map(byName.get(name)!.records) }
+  await publish(cluster, node, [2])
+  node.kill()
+  return { cluster, node, rollBack: () => byName.set(name, older) }
+}
+
+test('a node keeps its last messages if its stream was adopted without them', async () => {
+  const { cluster, node, rollBack } = await withNodeStream()
+  rollBack()
+  await cluster.timeline.pass(22_000)
+  cluster.restart(node)
+  await cluster.timeline.pass(8_000)
+  assert.deepEqual(new Set(await drain(cluster)), new Set([1, 2]))
+  assert.ok(codesOf(cluster).includes('COPIES_LOST'))
+})
+
+test('a node that resumes its stream replicates the lost messages again', async () => {
+  const { cluster, node, rollBack } = await withNodeStream()
+  rollBack()
+  const restarted = cluster.restart(node)
+  await cluster.timeline.pass(8_000)
+  restarted.kill()
+  await cluster.timeline.pass(22_000)
+  assert.deepEqual(await drain(cluster), [1, 2])
+})
+
+for (const isRolledBack of [true, false]) {
+  test(`an adopter ${isRolledBack ? 'keeps' : 'deletes'} its copy of a stream that ${isRolledBack ? 'is rolled back' : 'is intact'}`, async () => {
+    const { cluster, rollBack } = await withNodeStream()
+    await cluster.timeline.pass(22_000)
+    const adopter = cluster.listening.find(({ replication }) => replication.adopted.length > 0)!
+    adopter.kill()
+    if (isRolledBack) rollBack()
+    cluster.restart(adopter)
+    await cluster.timeline.pass(25_000)
+    assert.equal(keptCopies(cluster).length, isRolledBack ? 1 : 0)
+    await deliver(cluster)
+    assert.deepEqual(new Set(await drain(cluster)), new Set([1, 2]))
+  })
+}
