@@ -4,7 +4,7 @@ import type { StreamContext } from '../../replication/term/stream-term.ts'
 import type { OwnerRecord } from '../../replication/term/owner-record.ts'
 import type { Catalog } from '../catalog/catalog.ts'
 import type { ShardDisk } from './shard-disk.ts'
-import type { ShardTable } from './roles.ts'
+import type { StreamInstance } from './stream-instances.ts'
 
 /** What the shards on a node share. `replicaStreams` are the shards' streams. */
 export interface ShardContext extends StreamContext {
@@ -12,7 +12,7 @@ export interface ShardContext extends StreamContext {
   readonly catalog: Catalog
   /** Provides `files`. */
   readonly disk: ShardDisk
-  readonly table: ShardTable
+  instanceOf(shard: number): StreamInstance | undefined
   /** Where the local copies are kept. */
   readonly folder: string
   /** Whether this node follows shards that others lead. */

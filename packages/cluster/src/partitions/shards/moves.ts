@@ -3,7 +3,7 @@ import type { Requests } from '../peers/requests.ts'
 import { requestReadAhead, handOver, prepareSuccessor, type Successor } from './handover.ts'
 import type { ShardLeader } from './shard-leader.ts'
 import { nextMove, standbyOf, successors } from './placement.ts'
-import type { ShardContext } from './context.ts'
+import type { RoleContext } from './roles.ts'
 import {
   ANNOUNCED_MS,
   BACKOFF_MS,
@@ -26,7 +26,7 @@ export interface MovesHost {
 
 /** Decides when this node hands a shard over, and to whom. */
 export class Moves {
-  readonly #context: ShardContext
+  readonly #context: RoleContext
   readonly #peers: Peers
   readonly #requests: Requests
   readonly #host: MovesHost
@@ -36,7 +36,7 @@ export class Moves {
   #nextMs = 0
   #nextOptionalMs = 0
 
-  constructor(context: ShardContext, peers: Peers, requests: Requests, host: MovesHost) {
+  constructor(context: RoleContext, peers: Peers, requests: Requests, host: MovesHost) {
     this.#context = context
     this.#peers = peers
     this.#requests = requests

@@ -1,11 +1,19 @@
 import assert from 'node:assert/strict'
 
-import type { Copy } from './standby/read-ahead.ts'
-import type { Resignation } from './standby/resignations.ts'
+import type { StreamView } from '../../replication/stream/replica-streams.ts'
+import type { LastOwner } from '../../replication/term/owners.ts'
+import type { Follow } from '../peers/messages.ts'
+import type { ShardContext } from './context.ts'
+import type { StreamWatch } from './failover/stream-watch.ts'
+import type { LocalCopy } from './local-copy.ts'
 import type { ShardLeader } from './shard-leader.ts'
-import type { Choice } from './standby/standbys.ts'
+import type { Resignation } from './standby/resignations.ts'
 import type { StreamInstance } from './stream-instances.ts'
-import type { Watched } from './failover/vacancies.ts'
+
+/** For the classes that decide on roles. */
+export interface RoleContext extends ShardContext {
+  readonly table: ShardTable
+}
 
 /**
  * - `observer`: only watches the stream.
@@ -23,6 +31,41 @@ const TRANSITIONS: Readonly<Record<Role, readonly Role[]>> = {
   candidate: ['leader', 'observer', 'successor', 'standby'],
   // A leader may be asked to read ahead before it notices that it has been replaced.
   leader: ['observer', 'successor'],
+}
+
+export interface Copy {
+  readonly localCopy: LocalCopy
+  atMs: number
+  /** Set for a standby: its leader's latest request. */
+  follows: Follow | undefined
+  isFollowing?: boolean
+  /** When its last completed read as a standby began. */
+  currentMs?: number
+  hasCaughtUp?: boolean
+  /** See `MAX_FAILING_REQUESTS`. */
+  failingRequests: number
+}
+
+export interface Choice {
+  id: string | undefined
+  /** When a standby last had everything that it was asked to read. At first, the start of the term. */
+  currentMs: number
+  /** By node, its last refusal. */
+  readonly refusals: Map<string, { readonly atMs: number; readonly text: string }>
+}
+
+/** The owner of a stream that ends with a given record. */
+export interface Former extends LastOwner {
+  readonly view: StreamView
+  isConnected: boolean
+}
+
+export interface Watched {
+  readonly watch: StreamWatch
+  former?: Former | undefined
+  isExamining?: boolean
+  standby?: { readonly id: string; readonly atMs: number } | undefined
+  lastProblem?: string | undefined
 }
 
 /** This node's relation to one shard. The methods throw on a transition that does not exist. */

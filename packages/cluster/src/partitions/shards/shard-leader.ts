@@ -199,7 +199,7 @@ export class ShardLeader implements Leadership {
         leadership: this,
         catalogVersionOf: (name) => this.#context.catalog.get(name)?.version ?? 0,
         isPartitioned: (name) => this.#context.catalog.get(name)?.layout !== undefined,
-        renewedPrefixOf: renewedPrefixes(this.shard, this.#context.table.of(this.shard).instance),
+        renewedPrefixOf: renewedPrefixes(this.shard, this.#context.instanceOf(this.shard)),
         replicator: this.#term.replicator(
           (last) => Math.max(last, ...streamIndex.topics.keys()) + 1,
         ),

@@ -40,9 +40,10 @@ export class Shards implements VacanciesHost {
   #claimsAfterMs = 0
   #isPolling = false
 
-  constructor(given: Omit<ShardContext, 'disk' | 'table'>, peers: Peers, requests: Requests) {
+  constructor(given: Omit<ShardContext, 'disk' | 'instanceOf'>, peers: Peers, requests: Requests) {
     const disk = new ShardDisk(given.broker, given.files)
-    const context = { ...given, disk, files: disk.files, table: this.#table }
+    const instanceOf: ShardContext['instanceOf'] = (shard) => this.#table.of(shard).instance
+    const context = { ...given, disk, files: disk.files, table: this.#table, instanceOf }
     this.#context = context
     this.#peers = peers
     this.#moves = new Moves(context, peers, requests, this)

@@ -5,9 +5,8 @@ import {
   isClaimDue,
   type VacancyFacts,
 } from '../../../src/partitions/shards/failover/claim-decision.ts'
-import { ShardTable } from '../../../src/partitions/shards/roles.ts'
+import { type Copy, ShardTable } from '../../../src/partitions/shards/roles.ts'
 import type { ShardLeader } from '../../../src/partitions/shards/shard-leader.ts'
-import type { Copy } from '../../../src/partitions/shards/standby/read-ahead.ts'
 
 const FOLLOWED = { follows: {} } as Copy
 const LEADER = {} as ShardLeader

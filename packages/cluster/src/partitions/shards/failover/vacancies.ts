@@ -1,9 +1,9 @@
 import type { StreamView } from '../../../replication/stream/replica-streams.ts'
 import { FORMAT } from '../../../replication/term/owner-record.ts'
-import { type LastOwner, lastOwnerOf } from '../../../replication/term/owners.ts'
+import { lastOwnerOf } from '../../../replication/term/owners.ts'
 import type { Take } from '../../peers/messages.ts'
 import type { Peers } from '../../peers/peers.ts'
-import type { ShardContext } from '../context.ts'
+import type { Former, RoleContext, Watched } from '../roles.ts'
 import { standbyOf, successors } from '../placement.ts'
 import { StreamWatch } from './stream-watch.ts'
 import { isClaimDue, isFirstClaimDue, type Precedence } from './claim-decision.ts'
@@ -24,28 +24,14 @@ export interface VacanciesHost {
   onLeaderless(shard: number, view: StreamView): void
 }
 
-/** The owner of a stream that ends with a given record. */
-interface Former extends LastOwner {
-  readonly view: StreamView
-  isConnected: boolean
-}
-
-export interface Watched {
-  readonly watch: StreamWatch
-  former?: Former | undefined
-  isExamining?: boolean
-  standby?: { readonly id: string; readonly atMs: number } | undefined
-  lastProblem?: string | undefined
-}
-
 /** Watches the shards, and gathers the facts on which this node claims one. */
 export class Vacancies {
-  readonly #context: ShardContext
+  readonly #context: RoleContext
   readonly #peers: Peers
   readonly #host: VacanciesHost
   #cancelProbe: (() => void) | undefined
 
-  constructor(context: ShardContext, peers: Peers, host: VacanciesHost) {
+  constructor(context: RoleContext, peers: Peers, host: VacanciesHost) {
     this.#context = context
     this.#peers = peers
     this.#host = host

@@ -5,7 +5,7 @@ import type { StreamView } from '../../../replication/stream/replica-streams.ts'
 import { within } from '../../deadline.ts'
 import type { Follow, Prepare, Take } from '../../peers/messages.ts'
 import type { Peers, StandbyStatus } from '../../peers/peers.ts'
-import type { ShardContext } from '../context.ts'
+import type { Copy, RoleContext } from '../roles.ts'
 import { LocalCopy } from '../local-copy.ts'
 import { nextResignation, refusalAfter } from './resignations.ts'
 import { ABANDONED_MS, MAX_FAILING_REQUESTS, READ_MS } from '../times.ts'
@@ -14,26 +14,13 @@ import { ABANDONED_MS, MAX_FAILING_REQUESTS, READ_MS } from '../times.ts'
 const RESERVE = { share: 0.2, maxBytes: 20 * 1024 ** 3 }
 const NO_ROOM = 'too little disk space'
 
-export interface Copy {
-  readonly localCopy: LocalCopy
-  atMs: number
-  /** Set for a standby: its leader's latest request. */
-  follows: Follow | undefined
-  isFollowing?: boolean
-  /** When its last completed read as a standby began. */
-  currentMs?: number
-  hasCaughtUp?: boolean
-  /** See {@link MAX_FAILING_REQUESTS}. */
-  failingRequests: number
-}
-
 /** This node's copies of shards that others lead: for a handover, or as their standby. */
 export class ReadAhead {
-  readonly #context: ShardContext
+  readonly #context: RoleContext
   readonly #onRetired: (folder: string) => void
 
   /** @param onRetired takes over the folder of a former standby. */
-  constructor(context: ShardContext, onRetired: (folder: string) => void) {
+  constructor(context: RoleContext, onRetired: (folder: string) => void) {
     this.#onRetired = onRetired
     this.#context = context
   }

@@ -2,7 +2,7 @@ import * as json from '../../../json-codec.ts'
 import { FOLLOW, type Follow } from '../../peers/messages.ts'
 import type { Peers, Status } from '../../peers/peers.ts'
 import type { Requests } from '../../peers/requests.ts'
-import type { ShardContext } from '../context.ts'
+import type { Choice, RoleContext } from '../roles.ts'
 import { ROOM_FACTOR } from '../moves.ts'
 import { standbyOf } from '../placement.ts'
 import type { ShardLeader } from '../shard-leader.ts'
@@ -22,23 +22,15 @@ export interface StandbyState {
   readonly problem: string | undefined
 }
 
-export interface Choice {
-  id: string | undefined
-  /** When a standby last had everything that it was asked to read. At first, the start of the term. */
-  currentMs: number
-  /** By node, its last refusal. */
-  readonly refusals: Map<string, { readonly atMs: number; readonly text: string }>
-}
-
 const load = ({ shards, standbys = [] }: Status): number => shards.length + standbys.length
 
 /** The leader's side: chooses a standby for each of its shards, and tells it how far to read. */
 export class Standbys {
-  readonly #context: ShardContext
+  readonly #context: RoleContext
   readonly #peers: Peers
   readonly #requests: Requests
 
-  constructor(context: ShardContext, peers: Peers, requests: Requests) {
+  constructor(context: RoleContext, peers: Peers, requests: Requests) {
     this.#context = context
     this.#peers = peers
     this.#requests = requests
