@@ -43,6 +43,8 @@ const VALUES: Record<string, string> = {
   relayed: 'true',
   seconds: '1',
   rate: '0',
+  copy: 'c',
+  skip: '1:1',
 }
 /** `opt` is part of the path, and the other two routes are nsqlookupd's own. */
 const NOT_FROM_THE_TABLE = ['/config/:opt', '/lookup', '/channels']
