@@ -9,6 +9,7 @@ import { repositoryFolder } from '../folders.ts'
 
 interface Service {
   readonly volumes?: readonly { type: string; source: string; target: string }[]
+  readonly environment?: Readonly<Record<string, string>>
   readonly stop_grace_period?: string
   readonly healthcheck?: { readonly test: readonly string[] }
 }

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import path from 'node:path'
 
 import { manifestOf, root } from './manifests.ts'
-import { layOutCommands } from './packages.ts'
+import { CONTRIB_FILES, layOutCommands } from './packages.ts'
 
 const INPUTS = [
   'package.json',
@@ -14,6 +14,7 @@ const INPUTS = [
   'dist/.tsbuildinfo',
   'dist/static.from',
   'dist/static-feeds.from',
+  ...CONTRIB_FILES,
 ]
 
 /** `npx tsq` in a checkout runs a launcher too, and must get the current build instead of the bundle. */

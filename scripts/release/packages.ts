@@ -16,6 +16,14 @@ const PAGES = [
   ['feeds', 'static-feeds'],
 ] as const
 
+/** What `tsq cluster` copies to machines. */
+export const CONTRIB_FILES = [
+  ...['contrib/cluster', 'contrib/systemd'].flatMap((folder) =>
+    readdirSync(path.join(root, folder)).map((name) => `${folder}/${name}`),
+  ),
+  'contrib/prometheus/tsq-nsqd.rules.yml',
+]
+
 /** Packs the published packages. Returns the packages of others that are bundled in them. */
 export async function packAll(output: string): Promise<Bundled[]> {
   const work = mkdtempSync(path.join(tmpdir(), 'tsq-release-'))
@@ -59,6 +67,7 @@ export async function layOutCommands(into: string): Promise<Bundled[]> {
     cpSync(path.join(root, 'packages', owner, 'dist', name), page, { recursive: true })
     for (const one of takeLicenses(page)) bundled.set(`${one.name} ${one.version}`, one)
   }
+  for (const file of CONTRIB_FILES) cpSync(path.join(root, file), path.join(into, file))
   writeNotice([...bundled.values()], path.join(into, 'THIRD-PARTY-LICENSES.md'))
   return [...bundled.values()]
 }

@@ -10,7 +10,7 @@ import type { NodeFailure, TopicSummary } from './admin/types.ts'
 import { type Finding, listed } from './findings/finding.ts'
 import { clusterFindings } from './findings/index.ts'
 import { type NodeReport, reportOf } from './findings/report.ts'
-import { Api } from './http/api.ts'
+import { Api, type ApiOptions } from './http/api.ts'
 import { gather } from './http/gather.ts'
 import { localCluster } from './local-cluster.ts'
 import { lookupdTraces } from './lookupd-traces.ts'
@@ -19,7 +19,7 @@ import { statsIn } from './stats/shape/index.ts'
 const REQUEST_TIMEOUT_MS = 5_000
 const STATS_PARAMS = { format: 'json', include_clients: 'false' }
 
-export interface StatusOptions {
+export interface StatusOptions extends Pick<ApiOptions, 'tls'> {
   /** Undefined for the cluster of this machine. */
   readonly servers: Servers | undefined
   /** Whether to ask the replicated nodes that the given nsqds know, too. Implied with nsqlookupd. */
@@ -40,8 +40,13 @@ export interface ClusterStatus {
 
 /** A server that does not respond is a finding. @throws {AdminError} `NO_CLUSTER` if none is given and this machine has none. */
 export async function clusterStatus(options: StatusOptions): Promise<ClusterStatus> {
-  const { servers, isWholeCluster, nsqdSecret } = options
-  const api = new Api({ nsqdSecret, requestTimeoutMs: REQUEST_TIMEOUT_MS, quotesErrors: true })
+  const { servers, isWholeCluster, ...login } = options
+  const api = new Api({
+    ...login,
+    lookupds: servers?.lookupds,
+    requestTimeoutMs: REQUEST_TIMEOUT_MS,
+    quotesErrors: true,
+  })
   try {
     const { lookupds, nsqds } = servers ?? (await localCluster(api))
     const [found, traces] = await Promise.all([

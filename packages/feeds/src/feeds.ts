@@ -1,11 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import type { ProducerOptions } from '@tsq/client'
 import {
+  claimPort,
   ConnectionMemory,
   HttpServer,
   type Logger,
-  silentLogger,
+  nsqdTlsOf,
   readNsqdSecret,
+  silentLogger,
   StartupError,
   withDefaults,
 } from '@tsq/daemon'
@@ -51,7 +54,7 @@ export class Feeds implements AsyncDisposable {
   readonly #nsqd: readonly string[]
   readonly #logger: Logger
   readonly #coordinator: Coordinator
-  readonly #authSecret: string
+  readonly #login: Pick<ProducerOptions, 'authSecret' | 'tls'>
   readonly #claim: PrefixClaim
   readonly #queue: Queue
   readonly #outage: Outage
@@ -141,13 +144,16 @@ export class Feeds implements AsyncDisposable {
     })
     coordinator.addObservers(cache, pulled, olderMembers, enricher.cache)
     if (groups.rankings.size > 0) coordinator.addObservers(ranked)
-    const authSecret = (this.#authSecret = readNsqdSecret(options.nsqdSecretFile))
-    this.#claim = new PrefixClaim({ nsqd, authSecret, topicPrefix, sharedId, logger })
+    const login = (this.#login = {
+      authSecret: readNsqdSecret(options.nsqdSecretFile),
+      ...nsqdTlsOf(options.nsqdCaFile),
+    })
+    this.#claim = new PrefixClaim({ nsqd, login, topicPrefix, sharedId, logger })
     // With several processes, a client must be able to read its write through any of them.
     const acceptsQueued = (): boolean => sharedId === undefined && !this.#outage.isOngoing
-    this.#queue = new Queue({ nsqd, authSecret, topicPrefix, stamps, acceptsQueued, logger })
+    this.#queue = new Queue({ nsqd, login, topicPrefix, stamps, acceptsQueued, logger })
     const stats = new Stats()
-    this.#recovery = new Recovery({ nsqd, authSecret, topicPrefix, stats, logger })
+    this.#recovery = new Recovery({ nsqd, login, topicPrefix, stats, logger })
     this.#context = {
       store: cache,
       catchUp: () => coordinator.catchUp(),
@@ -208,6 +214,7 @@ export class Feeds implements AsyncDisposable {
       isWriter: () => this.#coordinator.isWriter,
       realtimeClients: () => this.#realtime?.clients ?? 0,
     })
+    await claimPort(httpAddress)
     this.#http = await HttpServer.start({
       address: httpAddress,
       routes: [...feedsRoutes(this.#context, () => this.#readiness()), metrics.route()],
@@ -266,7 +273,7 @@ export class Feeds implements AsyncDisposable {
     const isShared = this.#coordinator.sharedId !== undefined
     const writer = new Writer(term, {
       nsqd: this.#nsqd,
-      authSecret: this.#authSecret,
+      login: this.#login,
       options: this.#options,
       groups,
       queue: this.#queue,

@@ -3,13 +3,15 @@ import path from 'node:path'
 
 import {
   addressList,
-  isHostPort,
   choice,
   connectionBytesOption,
+  connectionOption,
   defineOptions,
   duration,
   integer,
+  isHostPort,
   logOptions,
+  nsqdCaOption,
   nsqdSecretOption,
   type OptionsOf,
   tables,
@@ -98,6 +100,17 @@ export const feedsOptions = defineOptions({
     },
   }),
   nsqdSecretFile: { ...nsqdSecretOption({ group: QUEUE }), isKeyShared: true },
+  nsqdCaFile: nsqdCaOption({ group: QUEUE }),
+  connectionFile: connectionOption({
+    group: QUEUE,
+    uses: [
+      {
+        addresses: ['nsqd-tcp-address'],
+        byDefault: ({ nsqdTcp }) => nsqdTcp,
+        logins: ['nsqd-secret-file', 'nsqd-tls-root-ca-file'],
+      },
+    ],
+  }),
   topicPrefix: text({
     flag: 'topic-prefix',
     default: 'feeds',

@@ -3,6 +3,7 @@ import {
   addressList,
   boolean,
   connectionBytesOption,
+  connectionOption,
   defineOptions,
   duration,
   integer,
@@ -76,6 +77,17 @@ export const nsqadminOptions = defineOptions({
     doc: 'HTTP address of an nsqd (host:port), for a cluster without nsqlookupd',
   }),
   nsqdSecretFile: nsqdSecretOption({ group: CLUSTER }),
+  connectionFile: connectionOption({
+    group: CLUSTER,
+    isOptIn: true,
+    uses: [
+      {
+        addresses: ['lookupd-http-address', 'nsqd-http-address'],
+        byDefault: ({ lookupds }) => lookupds,
+        logins: ['nsqd-secret-file', 'http-client-tls-root-ca-file'],
+      },
+    ],
+  }),
   httpClientConnectTimeoutMs: duration({
     flag: 'http-client-connect-timeout',
     default: 2_000,

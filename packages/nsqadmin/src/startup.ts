@@ -48,7 +48,7 @@ export async function prepare(options: NsqadminOptions, logger: Logger): Promise
   const serverTls = options.tlsCert === '' ? undefined : loadPair(options.tlsCert, options.tlsKey)
   await Promise.all([
     ...options.lookupdHttpAddresses.map((address) =>
-      resolve('lookupd-http-address', address, logger),
+      resolve('lookupd-http-address', address.replace(/^https:\/\//, ''), logger),
     ),
     ...options.nsqdHttpAddresses.map((address) => resolve('nsqd-http-address', address, logger)),
   ])

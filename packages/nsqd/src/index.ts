@@ -26,3 +26,4 @@ export { checkEmpty, restoreBackup, verifyBackup } from './offline/backup/restor
 export { checkDataPath, describeDataPath } from './offline/check/data-path.ts'
 export type { ChannelReport, DataPathReport, Finding, TopicReport } from './offline/check/report.ts'
 export type { Progress } from '@tsq/cluster'
+export { loadUsers } from './auth/access.ts'

@@ -5,6 +5,7 @@ import type { Command, CommandEntry } from '@tsq/daemon/command'
 import * as daemons from './drop-ins/daemons.ts'
 
 const local = from(() => import('./up/commands.ts'))
+const machines = from(() => import('./machines/verbs.ts'))
 const status = from(() => import('./status/status.ts'))
 const drill = from(() => import('./drill/drill.ts'))
 const pub = from(() => import('./pub.ts'))
@@ -138,6 +139,11 @@ export const commands: readonly CommandEntry[] = [
     row('nsq_tail', 'print the messages of topics', tools('nsqTail')),
   ]),
   ...under('Set up', [
+    row('tsq cluster', 'write the files for a cluster of machines with systemd'),
+    row('tsq cluster init', 'write keys, configuration and install scripts', machines('init')),
+    row('tsq cluster add', 'add a machine', machines('add')),
+    row('tsq cluster replace', 'replace a lost machine', machines('replace')),
+    row('tsq cluster renew', 'renew the certificates', machines('renew')),
     row(
       'tsq hash-password',
       'hash a password for nsqd or nsqadmin',

@@ -5,14 +5,18 @@ import { createReadStream } from 'node:fs'
 import {
   HandshakeError,
   Producer,
+  type ProducerOptions,
   type PublishOptions,
   QueueTimeoutError,
   ServerError,
 } from '@tsq/client'
 import {
+  connectionOption,
   defineOptions,
   duration,
+  nsqdCaOption,
   nsqdSecretOption,
+  nsqdTlsOf,
   type OptionsOf,
   readNsqdSecret,
   text,
@@ -41,9 +45,20 @@ const pubOptions = defineOptions({
     flag: 'nsqd-tcp-address',
     default: '127.0.0.1:4150',
     group: CONNECTION,
-    doc: 'host:port of the nsqd to publish to',
+    doc: 'host:port of the nsqd to publish to; of several, comma-separated, the first that can be reached',
   }),
   nsqdSecretFile: nsqdSecretOption({ group: CONNECTION }),
+  nsqdCaFile: nsqdCaOption({ group: CONNECTION }),
+  connectionFile: connectionOption({
+    group: CONNECTION,
+    uses: [
+      {
+        addresses: ['nsqd-tcp-address'],
+        byDefault: ({ nsqdTcp }) => nsqdTcp,
+        logins: ['nsqd-secret-file', 'nsqd-tls-root-ca-file'],
+      },
+    ],
+  }),
   files: textList({
     flag: 'file',
     group: MESSAGE,
@@ -153,14 +168,33 @@ function parseHeader(header: string): [name: string, value: string] {
   return [header.slice(0, at).trim(), header.slice(at + 1).trim()]
 }
 
+/** The last is not tried, so that the publish reports why it fails. */
+async function firstReachable(list: string, login: Omit<ProducerOptions, 'nsqd'>): Promise<string> {
+  // The path of a socket may contain a comma.
+  const addresses = list.includes('/') ? [list] : list.split(/,\s*/)
+  for (const nsqd of addresses.slice(0, -1)) {
+    await using producer = new Producer({ nsqd, ...login })
+    producer.on('error', () => {})
+    if (
+      await producer.connect().then(
+        () => true,
+        () => false,
+      )
+    )
+      return nsqd
+  }
+  return addresses.at(-1)!
+}
+
 async function publish(
-  { nsqdTcpAddress: nsqd, nsqdSecretFile }: PubOptions,
+  { nsqdTcpAddress, nsqdSecretFile, nsqdCaFile }: PubOptions,
   topic: string,
   bodies: readonly Buffer[],
   options: PublishOptions,
 ): Promise<void> {
-  const authSecret = readNsqdSecret(nsqdSecretFile)
-  await using producer = new Producer({ nsqd, authSecret, queueTimeoutMs: LIMIT_MS })
+  const login = { authSecret: readNsqdSecret(nsqdSecretFile), ...nsqdTlsOf(nsqdCaFile) }
+  const nsqd = await firstReachable(nsqdTcpAddress, login)
+  await using producer = new Producer({ nsqd, ...login, queueTimeoutMs: LIMIT_MS })
   // Failures are reported by the publish itself.
   producer.on('error', () => {})
   for (const [done, body] of bodies.entries()) {

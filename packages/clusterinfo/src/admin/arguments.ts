@@ -130,7 +130,8 @@ function addressesOf(given: string | readonly string[] = []): string[] {
         .trim()
         .replace(/^http:\/\//, '')
         .replace(/\/$/, '')
-      if (/[/?#@]/.test(address) || !URL.canParse(`http://${address}`)) {
+      const bare = address.replace(/^https:\/\//, '')
+      if (/[/?#@]/.test(bare) || !URL.canParse(`http://${bare}`)) {
         invalid(
           `invalid address ${JSON.stringify(maskSecrets(text))}: must be the host:port of an HTTP listener`,
         )

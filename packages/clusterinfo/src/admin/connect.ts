@@ -34,6 +34,7 @@ export async function connect(
 ): Promise<Transport> {
   if (servers !== undefined && 'request' in servers) return embeddedTransport(servers)
   const api = new Api({
+    lookupds: servers?.lookupds,
     nsqdSecret: authSecret,
     requestTimeoutMs,
     quotesErrors: true,

@@ -26,6 +26,8 @@ export interface ApiOptions {
   readonly requestTimeoutMs?: number
   /** For servers that require TLS. */
   readonly tls?: ConnectionOptions
+  /** If any of them is an `https://` URL, every request needs TLS. */
+  readonly lookupds?: readonly string[] | undefined
   readonly maxResponseBytes?: number
   /** Sent to nsqds that ask for a secret; empty for none. */
   readonly nsqdSecret?: string
@@ -54,6 +56,7 @@ export class Api {
       maxResponseBytes: options.maxResponseBytes ?? MAX_RESPONSE_BYTES,
       ...(options.tls === undefined ? {} : { tls: options.tls }),
       nsqdSecret: options.nsqdSecret || undefined,
+      requiresTls: options.lookupds?.some(isHttps),
     }
     this.#reads = new HttpClient({ ...client, keepAliveMs: KEEP_ALIVE_MS })
     // Each write gets a new connection. The server may close a keep-alive connection just as it is reused, and a write
@@ -221,9 +224,13 @@ const REASONS: Readonly<Record<string, string>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'the certificate does not match the host name',
 }
 
+function isHttps(address: string): boolean {
+  return address.startsWith('https://')
+}
+
 function urlOf(address: string, path: string, params: Params): string {
   const query = Object.entries(params)
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
     .join('&')
-  return `http://${address}${path}${query === '' ? '' : `?${query}`}`
+  return `${isHttps(address) ? '' : 'http://'}${address}${path}${query === '' ? '' : `?${query}`}`
 }

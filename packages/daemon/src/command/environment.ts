@@ -1,3 +1,4 @@
+import { CONNECTION_FLAG } from '../connection/option.ts'
 import { maskSecretsIn } from '../log/mask-secrets.ts'
 import { type Environment, environmentName } from '../options/environment.ts'
 import { UsageError } from './arguments.ts'
@@ -33,7 +34,8 @@ export function environmentOf(
     const isShared =
       group === CONNECTION && !rivals.some((one) => currentIo().env[environmentName(name, one)])
     const source = isShared ? environmentName('cli', flag) : own
-    env[own] = rivals.some((one) => given.includes(one)) ? undefined : env[source]
+    const stronger = addresses.includes(flag) ? [...rivals, CONNECTION_FLAG] : rivals
+    env[own] = stronger.some((one) => given.includes(one)) ? undefined : env[source]
     if (!env[own] || !verb.isDestructive) continue
     if (CONSENT_FLAGS.has(flag))
       throw new UsageError(`${source} is set, but --${flag} must be given as a flag`)
@@ -59,9 +61,10 @@ function refuseIgnoredVariables(
   const isSet = (flag: string): boolean =>
     given.includes(flag) || Boolean(env[environmentName(name, flag)])
   for (const { flag, group } of Object.values(verb.options)) {
-    const isAddress = addresses.includes(flag)
+    const isAddress = addresses.includes(flag) || flag === CONNECTION_FLAG
+    if (isAddress && given.includes(CONNECTION_FLAG)) continue
     const matters = isAddress || group === SELECTION || flag === 'dry-run' || flag === 'keep-unread'
-    if (!matters || (isAddress ? addresses : [flag]).some(isSet)) continue
+    if (!matters || (isAddress ? [flag, ...addresses] : [flag]).some(isSet)) continue
     const own = environmentName(name, flag)
     const shared = environmentName('cli', flag)
     const empty = [own, shared].find((variable) => currentIo().env[variable] === '')

@@ -1,5 +1,6 @@
 import { typographyHint } from '@tsq/protocol/values'
 
+import { applyConnection } from '../connection/option.ts'
 import { maskSecrets, maskSecretsIn } from '../log/mask-secrets.ts'
 import { ConfigError, emptySource, keepStoredData, readConfigFile } from './config-file.ts'
 import type { OptionSource, ReadFile } from './config-file.ts'
@@ -56,7 +57,7 @@ export type Resolution<T extends OptionTable> =
       readonly exitCode: 1 | 2
     }
 
-/** Returns checked, frozen options. Precedence: flag, environment, configuration file, default. */
+/** Returns checked, frozen options. Precedence: flag, environment, configuration file, connection file, default. */
 export function resolveOptions<T extends OptionTable>(
   table: T,
   input: ResolveInput<T>,
@@ -99,6 +100,7 @@ export function resolveOptions<T extends OptionTable>(
     const refusals = refusalsOf(table, ignored, names)
     if (refusals.length > 0) throw new ConfigError(refusals.join('; '))
 
+    applyConnection(table, given, flags.values, env)
     const values = { ...defaultsOf(table), ...given }
     const origins = { ...shared.origins, ...file.origins, ...variables.origins }
     for (const name of Object.keys(flags.values)) origins[name] = `--${table[name]!.flag}`

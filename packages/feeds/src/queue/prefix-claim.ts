@@ -3,7 +3,7 @@
 
 import { hostname } from 'node:os'
 
-import { Consumer, Producer } from '@tsq/client'
+import { Consumer, Producer, type ProducerOptions } from '@tsq/client'
 import { type Logger, StartupError } from '@tsq/daemon'
 import { isObject } from '@tsq/protocol'
 
@@ -13,7 +13,7 @@ import { FAILING_OVER, RECONNECTING } from './reconnecting.ts'
 export interface PrefixClaimOptions {
   /** `host:port` of each nsqd. */
   readonly nsqd: readonly string[]
-  readonly authSecret: string
+  readonly login: Pick<ProducerOptions, 'authSecret' | 'tls'>
   readonly topicPrefix: string
   /** Processes with the same shared store may use the prefix together. */
   readonly sharedId: string | undefined
@@ -49,14 +49,14 @@ export class PrefixClaim implements AsyncDisposable {
   #settle!: () => void
   #lose!: (error: StartupError) => void
 
-  constructor({ nsqd, authSecret, topicPrefix, sharedId, logger }: PrefixClaimOptions) {
+  constructor({ nsqd, login, topicPrefix, sharedId, logger }: PrefixClaimOptions) {
     this.#sharedId = sharedId
     this.#topicPrefix = topicPrefix
     this.#topic = `${topicPrefix}.processes#ephemeral`
     this.settled = new Promise((resolve) => (this.#settle = resolve))
     this.lost = new Promise((resolve) => (this.#lose = resolve))
     this.#producers = nsqd.map(
-      (one) => new Producer({ ...RECONNECTING, nsqd: one, authSecret, logger }),
+      (one) => new Producer({ ...RECONNECTING, nsqd: one, ...login, logger }),
     )
     const channel = `${this.#at}#ephemeral`
     this.#consumer = new Consumer({
@@ -64,7 +64,7 @@ export class PrefixClaim implements AsyncDisposable {
       topic: this.#topic,
       channel,
       nsqd,
-      authSecret,
+      ...login,
       logger,
     })
     // Also after each reconnect, because another process may have started meanwhile.

@@ -1,4 +1,4 @@
-import { ProducerPool } from '@tsq/client'
+import { type ProducerOptions, ProducerPool } from '@tsq/client'
 import type { Logger } from '@tsq/daemon'
 import { stringifyJson } from '@tsq/daemon/json'
 
@@ -17,7 +17,7 @@ export const commandTopic = (prefix: string): string => `${prefix}.activities`
 export interface QueueOptions {
   /** `host:port` of each nsqd. */
   readonly nsqd: readonly string[]
-  readonly authSecret: string
+  readonly login: Pick<ProducerOptions, 'authSecret' | 'tls'>
   readonly topicPrefix: string
   readonly stamps: Stamps
   /** Whether a command that nsqd has counts as done after the timeout, as long as the store works. */
@@ -38,12 +38,12 @@ export class Queue implements AsyncDisposable {
   readonly #onApplied = new Map<string, () => void>()
 
   constructor(options: QueueOptions) {
-    const { nsqd, authSecret, logger } = options
+    const { nsqd, login, logger } = options
     this.#options = options
     this.#producer = new ProducerPool({
       ...RECONNECTING,
       nsqd,
-      authSecret,
+      ...login,
       logger,
       queueTimeoutMs: NSQD_TIMEOUT_MS,
     })

@@ -4,7 +4,13 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { Consumer, NotSupportedError, Producer, ServerError } from '@tsq/client'
+import {
+  Consumer,
+  NotSupportedError,
+  Producer,
+  type ProducerOptions,
+  ServerError,
+} from '@tsq/client'
 import type { Logger } from '@tsq/daemon'
 
 import type { Loss } from '../cluster/coordinator.ts'
@@ -15,7 +21,7 @@ import { RECONNECTING } from './reconnecting.ts'
 export interface RecoveryContext {
   /** `host:port` of each nsqd. */
   readonly nsqd: readonly string[]
-  readonly authSecret: string
+  readonly login: Pick<ProducerOptions, 'authSecret' | 'tls'>
   readonly topicPrefix: string
   readonly stats: Stats
   readonly logger: Logger
@@ -88,10 +94,10 @@ export class Recovery {
 
   /** Publishes one nsqd's history again. Returns false if it was interrupted, which deletes the channel. */
   async #requeue(nsqd: string, { from, untilMs, noticedMs }: Period): Promise<boolean> {
-    const { authSecret, topicPrefix, stats, logger } = this.#context
+    const { login, topicPrefix, stats, logger } = this.#context
     const topic = commandTopic(topicPrefix)
     const channel = `recovery-${randomUUID()}#ephemeral`
-    const common = { ...RECONNECTING, nsqd, authSecret, logger }
+    const common = { ...RECONNECTING, nsqd, ...login, logger }
     await using producer = new Producer(common)
     await using consumer = new Consumer({ ...common, topic, channel, from, maxInFlight: IN_FLIGHT })
     let activeMs = Infinity

@@ -1,4 +1,4 @@
-import { Consumer, type Message, ServerError } from '@tsq/client'
+import { Consumer, type Message, type ProducerOptions, ServerError } from '@tsq/client'
 import type { Logger } from '@tsq/daemon'
 import { withLimitHint } from '@tsq/protocol'
 
@@ -22,7 +22,7 @@ import { type BatchResult, Worker } from './worker.ts'
 export interface WriterContext {
   /** `host:port` of each nsqd. */
   readonly nsqd: readonly string[]
-  readonly authSecret: string
+  readonly login: Pick<ProducerOptions, 'authSecret' | 'tls'>
   readonly options: FeedsOptions
   readonly groups: Groups
   readonly queue: Queue
@@ -154,13 +154,13 @@ export class Writer {
     maxInFlight: number,
     read: (body: string, publishedAt: Date) => () => Promise<void>,
   ): void {
-    const { nsqd, authSecret, isShared, logger } = this.#context
+    const { nsqd, login, isShared, logger } = this.#context
     const consumer = new Consumer({
       ...(isShared ? FAILING_OVER : RECONNECTING),
       topic,
       channel,
       nsqd,
-      authSecret,
+      ...login,
       maxInFlight,
       // Messages wait in the worker's queue, behind a slow store or more urgent work.
       autoTouch: true,

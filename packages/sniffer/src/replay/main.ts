@@ -1,6 +1,6 @@
 // `tsq replay`: sends recorded traffic again.
 
-import { defineOptions, type Option } from '@tsq/daemon'
+import { connectionOption, defineOptions, type Option } from '@tsq/daemon'
 import { argument, defineVerb, repeated, UsageError, type Verb } from '@tsq/daemon/command'
 
 import { ignoreOtherProtocol, ignoreOtherSources } from '../pipeline/options.ts'
@@ -26,8 +26,11 @@ export function defineReplay<Given>(flags: ClientFlags<Given>): Verb {
     flag: 'producer-opt',
     doc: 'client option for the targets as key,value, such as tls_v1 or auth_secret,SECRET',
   })
+  const connectionFile = connectionOption({
+    uses: [{ addresses: ['to', 'lookupd-http-address'], logins: ['producer-opt'] }],
+  })
   return defineVerb({
-    options: defineOptions({ ...replayOptions, producerOpt }),
+    options: defineOptions({ ...replayOptions, producerOpt, connectionFile }),
     args: {
       file: repeated(argument('recordings or captures, merged by time; - for standard input'), 0),
     },
@@ -61,7 +64,10 @@ export function defineReplay<Given>(flags: ClientFlags<Given>): Verb {
           return replayPublishes(values, files, client, safely(warn))
         }
         ignoreOtherProtocol('http', ignore)
-        ignore(['deferred', 'included', 'targetApis', 'producerOpt'], 'with --protocol=http')
+        ignore(
+          ['deferred', 'included', 'targetApis', 'producerOpt', 'connectionFile'],
+          'with --protocol=http',
+        )
         if (!values.isCompared) ignore(Object.keys(compareOptions), 'without --compare')
         if (values.isDryRun) ignore(['html'], 'with --dry-run')
         const { replayHttp } = await import('./http/main.ts')

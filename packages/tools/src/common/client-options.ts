@@ -196,6 +196,10 @@ export const clientKeys: Readonly<Record<string, Key>> = {
   lookupd_poll_timeout: duration('nsqlookupd request timeout (10s)', { min: 1 }, (ms) =>
     consumer({ lookupdPollTimeoutMs: Math.min(ms, MAX_TIMEOUT_MS) }),
   ),
+  lookupd_tls_root_ca_file: text(
+    'PEM file of CA certificates for nsqlookupd at https:// addresses',
+    (file) => consumer({ lookupdTls: { ca: readPem('custom Certificate Authority', file) } }),
+  ),
   max_requeue_delay: duration('maximum requeue delay (15m)', { min: 0, max: HOUR_MS }, (ms) =>
     consumer({ maxRequeueDelayMs: ms }),
   ),

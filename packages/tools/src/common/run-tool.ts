@@ -38,6 +38,10 @@ interface ToolSpec<T extends OptionTable, R extends Running> extends Pick<
   readonly argv: readonly string[]
   /** Whether the tool has `--version`; true by default. */
   readonly hasVersion?: boolean
+  /** Groups of option names. A group of which nothing else sets any is read from `TSQ_CLI_<FLAG>`. */
+  readonly shared?: readonly (readonly (keyof T & string)[])[]
+  /** `process.env` by default. */
+  readonly env?: NodeJS.ProcessEnv
   /** Returns the first problem with the values, which ends the process with exit code 1. */
   readonly check: (values: OptionsOf<T>, positional: readonly string[]) => string | undefined
   /** The same, but checked even before `--version`. */
@@ -52,9 +56,9 @@ interface ToolSpec<T extends OptionTable, R extends Running> extends Pick<
 export async function runTool<T extends OptionTable, R extends Running>(
   spec: ToolSpec<T, R>,
 ): Promise<void> {
-  const { program, table, argv, hasVersion = true } = spec
+  const { program, table, argv, hasVersion = true, shared = [], env = process.env } = spec
   const builtIn = { config: false, version: hasVersion }
-  const resolution = resolveOptions(table, { program, argv, builtIn })
+  const resolution = resolveOptions(table, { program, argv, builtIn, shared, env })
   if (resolution.kind === 'version' || resolution.kind === 'options') {
     refuse(spec.checkFirst?.(resolution.values, resolution.positional))
   }

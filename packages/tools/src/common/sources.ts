@@ -1,6 +1,6 @@
 // The source flags, shared by every consuming tool.
 
-import { addressList, integer } from '@tsq/daemon'
+import { addressList, connectionOption, integer } from '@tsq/daemon'
 import type { OptionsOf } from '@tsq/daemon'
 
 import { clientOptions } from './client-options.ts'
@@ -32,6 +32,17 @@ export function sourceOptions(maxInFlightDoc = 'maximum number of messages in fl
       flag: 'consumer-opt',
       group: GROUP,
       doc: 'consumer option as key,value; see the list of client options',
+    }),
+    connectionFile: connectionOption({
+      group: GROUP,
+      uses: [
+        {
+          addresses: ['lookupd-http-address', 'nsqd-tcp-address'],
+          byDefault: ({ lookupds }) => lookupds,
+          logins: ['nsqd-secret-file', 'consumer-opt'],
+        },
+        { addresses: ['destination-nsqd-tcp-address'], logins: ['producer-opt'] },
+      ],
     }),
   }
 }

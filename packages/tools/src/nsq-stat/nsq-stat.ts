@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { type ChannelStats, ClusterInfo, mergeChannels, readNsqdSecret } from '@tsq/clusterinfo'
-import { MAX_TIMER_MS } from '@tsq/daemon'
+import { MAX_TIMER_MS, nsqdTlsOf } from '@tsq/daemon'
 
 import { FatalError } from '../common/fatal-error.ts'
 import { metricsOf, metricsOfNodes } from './metrics.ts'
@@ -23,6 +23,7 @@ export async function watchChannel(values: NsqStatOptions, output: Output): Prom
     connectTimeoutMs: values.connectTimeoutMs,
     requestTimeoutMs: values.requestTimeoutMs,
     nsqdSecret: readNsqdSecret(values.nsqdSecretFile),
+    ...nsqdTlsOf(values.nsqdCaFile),
   })
   try {
     let before: ChannelStats | undefined

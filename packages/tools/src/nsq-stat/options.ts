@@ -2,9 +2,11 @@ import { nsqdSecretOption } from '@tsq/clusterinfo'
 import {
   addressList,
   boolean,
+  connectionOption,
   custom,
   defineOptions,
   duration,
+  nsqdCaOption,
   type OptionsOf,
   OptionValueError,
   text,
@@ -26,6 +28,16 @@ export const nsqStatOptions = defineOptions({
     doc: 'HTTP address of an nsqlookupd to discover nsqd nodes from, host:port',
   }),
   nsqdSecretFile: nsqdSecretOption(),
+  nsqdCaFile: nsqdCaOption(),
+  connectionFile: connectionOption({
+    uses: [
+      {
+        addresses: ['lookupd-http-address', 'nsqd-http-address'],
+        byDefault: ({ lookupds }) => lookupds,
+        logins: ['nsqd-secret-file', 'nsqd-tls-root-ca-file'],
+      },
+    ],
+  }),
   intervalMs: duration({ flag: 'interval', default: 2_000, doc: 'polling interval' }),
   count: custom<number | undefined>({
     flag: 'count',
@@ -68,7 +80,8 @@ export function nsqStatProblem(values: NsqStatOptions): string | undefined {
   if (address !== undefined) return address
   const scheme = 'error - address should not contain scheme'
   if (nsqdHttpAddresses.some(hasScheme)) return `--nsqd-http-address ${scheme}`
-  if (lookupdHttpAddresses.some(hasScheme)) return `--lookupd-http-address ${scheme}`
+  if (values.connectionFile === '' && lookupdHttpAddresses.some(hasScheme))
+    return `--lookupd-http-address ${scheme}`
   return undefined
 }
 

@@ -20,8 +20,13 @@ export async function guardBacklog(
   confirm: Confirm,
 ): Promise<void> {
   if (values.channel !== '' && !values.channel.endsWith('#ephemeral')) return
+  const tls = values.consumerOpt.consumer.lookupdTls
   for (const topic of values.topics) {
-    const backlog = await backlogOf(topic, servers, readNsqdSecret(values.nsqdSecretFile))
+    const backlog = await backlogOf(
+      topic,
+      { ...servers, tls },
+      readNsqdSecret(values.nsqdSecretFile),
+    )
     if (backlog === 0) continue
     logLine(
       `topic ${topic} has no channel, so this consumes its backlog of ${backlog}; to keep a backlog, run "tsq channel create ${topic} <channel>" first`,
@@ -33,7 +38,7 @@ export async function guardBacklog(
 
 async function backlogOf(
   topic: string,
-  servers: Pick<AdminOptions, 'lookupd' | 'nsqd'>,
+  servers: Pick<AdminOptions, 'lookupd' | 'nsqd' | 'tls'>,
   authSecret: string,
 ): Promise<number> {
   const unchecked = (reason: string): void =>

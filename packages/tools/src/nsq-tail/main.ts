@@ -32,6 +32,8 @@ export function tsqTail(argv: readonly string[], confirm: Confirm): Promise<void
     program: 'tsq tail',
     table: nsqTailOptions,
     argv,
+    shared: [['nsqdSecretFile'], ['nsqdTcpAddresses', 'lookupdHttpAddresses']],
+    env: sharedEnvironment(),
     check: (values, words) => {
       const { nsqdTcpAddresses, lookupdHttpAddresses } = values
       const hasTopic = values.topics.length + words.length > 0
@@ -43,7 +45,7 @@ export function tsqTail(argv: readonly string[], confirm: Confirm): Promise<void
       return problem ?? formatProblem(values)
     },
     prepare: (values, words) =>
-      withAddresses(withEnvironment(withTopics(values, words)), confirm).catch((cause: Error) => {
+      withAddresses(withTopics(values, words), confirm).catch((cause: Error) => {
         throw new FatalError(cause.message, { cause })
       }),
     // It calls `exit` only when its output pipe is closed, which every tsq command treats as success.
@@ -65,19 +67,21 @@ function withTopics(values: NsqTailOptions, words: readonly string[]): NsqTailOp
   return { ...values, topics: [...values.topics, ...words] }
 }
 
-/** Applies the environment variables shared by the tsq commands, so that all of them reach the same cluster. */
-function withEnvironment(values: NsqTailOptions): NsqTailOptions {
-  const nsqdSecretFile = values.nsqdSecretFile || (process.env['TSQ_CLI_NSQD_SECRET_FILE'] ?? '')
-  const hasAddress = values.nsqdTcpAddresses.length + values.lookupdHttpAddresses.length > 0
-  if (hasAddress) return { ...values, nsqdSecretFile }
-  // `tsq pub` needs one nsqd's address, but only nsqlookupd knows all nodes.
-  const lookupdHttpAddresses = listIn('TSQ_CLI_LOOKUPD_HTTP_ADDRESS')
-  const nsqdTcpAddresses = lookupdHttpAddresses.length > 0 ? [] : listIn('TSQ_CLI_NSQD_TCP_ADDRESS')
-  return { ...values, nsqdSecretFile, lookupdHttpAddresses, nsqdTcpAddresses }
+/** `tsq pub` needs one nsqd's address, but only nsqlookupd knows all nodes, so its variable is preferred. */
+function sharedEnvironment(): NodeJS.ProcessEnv {
+  const lookupds = listIn('TSQ_CLI_LOOKUPD_HTTP_ADDRESS')
+  return {
+    ...process.env,
+    TSQ_CLI_LOOKUPD_HTTP_ADDRESS: lookupds,
+    TSQ_CLI_NSQD_TCP_ADDRESS: lookupds === '' ? listIn('TSQ_CLI_NSQD_TCP_ADDRESS') : '',
+  }
 }
 
-function listIn(variable: string): string[] {
-  return (process.env[variable] ?? '').split(/[\s,]+/).filter((address) => address !== '')
+function listIn(variable: string): string {
+  return (process.env[variable] ?? '')
+    .split(/[\s,]+/)
+    .filter(Boolean)
+    .join(',')
 }
 
 async function withAddresses(values: NsqTailOptions, confirm: Confirm): Promise<NsqTailOptions> {

@@ -1,5 +1,7 @@
 // Topic discovery.
 
+import type { ConnectionOptions } from 'node:tls'
+
 import { ClusterInfo, UpstreamError } from '@tsq/clusterinfo'
 import { type Logger, MAX_TIMER_MS } from '@tsq/daemon'
 
@@ -8,6 +10,7 @@ import { FatalError } from '../common/fatal-error.ts'
 interface DiscoverySettings {
   /** `host:port` of every nsqlookupd. */
   readonly lookupds: readonly string[]
+  readonly tls?: ConnectionOptions | undefined
   readonly refreshMs: number
   readonly connectTimeoutMs: number
   readonly requestTimeoutMs: number
@@ -26,6 +29,7 @@ export class Discovery {
     this.#settings = settings
     this.#cluster = new ClusterInfo({
       lookupds: settings.lookupds,
+      ...(settings.tls && { tls: settings.tls }),
       connectTimeoutMs: settings.connectTimeoutMs,
       requestTimeoutMs: settings.requestTimeoutMs,
     })
@@ -64,10 +68,10 @@ export function checkPort(address: string): void {
     throw new FatalError('missing port')
 }
 
-/** The address to query for topics. @throws {FatalError} for anything but `host:port` and `http://host:port`. */
+/** The address to query for topics. @throws {FatalError} for anything but `host:port`, with or without a scheme. */
 export function hostAndPort(address: string): string {
   const bare = address.replace(/^http:\/\//, '').replace(/\/+$/, '')
-  if (/^https:|[/?]/.test(bare)) {
+  if (/[/?]/.test(bare.replace(/^https:\/\//, ''))) {
     throw new FatalError(`cannot discover topics at ${address}: expected host:port`)
   }
   checkPort(bare)

@@ -43,6 +43,7 @@ export class NsqToFile {
     }
     this.#discovery = new Discovery({
       lookupds: options.lookupdHttpAddresses.map(hostAndPort),
+      tls: options.consumerOpt.consumer.lookupdTls,
       refreshMs: options.topicRefreshMs,
       connectTimeoutMs: options.httpConnectTimeoutMs,
       requestTimeoutMs: options.httpRequestTimeoutMs,

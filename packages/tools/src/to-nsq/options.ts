@@ -1,4 +1,11 @@
-import { addressList, defineOptions, integer, type OptionsOf, text } from '@tsq/daemon'
+import {
+  addressList,
+  connectionOption,
+  defineOptions,
+  integer,
+  type OptionsOf,
+  text,
+} from '@tsq/daemon'
 import { parseTopicName } from '@tsq/protocol'
 
 import { clientOptions } from '../common/client-options.ts'
@@ -18,6 +25,17 @@ export const toNsqOptions = defineOptions({
     flag: 'producer-opt',
     group: DESTINATION,
     doc: 'producer option as key,value; see the list of client options',
+  }),
+  connectionFile: connectionOption({
+    group: DESTINATION,
+    uses: [
+      {
+        addresses: ['nsqd-tcp-address'],
+        // Every address gets every record.
+        byDefault: ({ nsqdTcp }) => nsqdTcp.slice(0, 1),
+        logins: ['producer-opt'],
+      },
+    ],
   }),
   delimiter: text({
     flag: 'delimiter',

@@ -15,6 +15,7 @@ import {
 import { formatSize } from '@tsq/protocol'
 
 import { counted, printable } from '../output.ts'
+import { coverageNotes, type CoverageOptions } from './coverage.ts'
 import { openSeekable, readRange, showingProgress, STANDARD_STREAM, writerOf } from './files.ts'
 
 type Warn = (text: string) => void
@@ -26,7 +27,7 @@ interface RestoreOptions extends NatsConnectionOptions {
 }
 
 export async function backUpFromNats(
-  options: NatsConnectionOptions,
+  options: NatsConnectionOptions & CoverageOptions,
   file: string,
   warn: Warn,
 ): Promise<boolean> {
@@ -34,7 +35,7 @@ export async function backUpFromNats(
   const report = await connected(options, 'tsq backup', (context) =>
     showingProgress(warn, (show) => backUpCluster(context, write, show)),
   )
-  warn("messages of topics without partitions are not included; back up each node's data path too")
+  for (const note of await coverageNotes(options, report)) warn(printable(note))
   return conclude('backed up', report, warn, file === STANDARD_STREAM ? warn : print)
 }
 

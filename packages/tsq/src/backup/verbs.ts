@@ -2,7 +2,13 @@
 
 import { statSync } from 'node:fs'
 
-import { boolean, type OptionsOf, textList } from '@tsq/daemon'
+import {
+  boolean,
+  connectionOption,
+  type ConnectionUse,
+  type OptionsOf,
+  textList,
+} from '@tsq/daemon'
 import { argument, defineVerb, optional, print, UsageError } from '@tsq/daemon/command'
 import {
   backUp,
@@ -15,17 +21,29 @@ import {
 import { connectionProblems, maxBytesOption, natsConnectionOptions } from '@tsq/cluster/backup'
 import { formatSize } from '@tsq/protocol'
 
+import { HTTP_USE } from '../cluster/nodes.ts'
 import { counted, printable } from '../output.ts'
 import { backUpFromNats, restoreToNats, verify } from './cluster.ts'
+import { coverageOptions } from './coverage.ts'
 import { refuseDirectory, showingProgress, sourceOf, STANDARD_STREAM, writerOf } from './files.ts'
 
 const FILE = 'the backup file to create, or - for standard output'
 
+const NATS_USE: ConnectionUse = {
+  addresses: ['replicate-to'],
+  byDefault: ({ nats }) => nats,
+  logins: ['replicate-tls-root-ca-file', 'replicate-tls-cert', 'replicate-tls-key', 'cluster-name'],
+}
+
 export const backup = defineVerb({
-  options: natsConnectionOptions,
+  options: {
+    connectionFile: connectionOption({ uses: [NATS_USE, HTTP_USE] }),
+    ...natsConnectionOptions,
+    ...coverageOptions,
+  },
   args: {
     'data-path': {
-      doc: "nsqd's data directory, unless --replicate-to is given; nsqd may be running",
+      doc: "nsqd's data directory, to back up one node instead of the cluster; nsqd may be running",
       isOptional: true,
       take: (words) => (words.length > 1 ? words.shift() : undefined),
     },
@@ -34,11 +52,15 @@ export const backup = defineVerb({
   examples: ['/var/lib/nsq nsqd-1.tsqbackup', '--replicate-to=nats://nats:4222 cluster.tsqbackup'],
   notes: [
     "A node's backup has every message that was on disk and unfinished when it began, with channels, settings and history. Partitioned topics are stored in NATS and are skipped.",
-    'With `--replicate-to` it backs up what a cluster has in NATS instead: partitioned topics, shared settings and channels, and schedules. If NATS had already lost some of that, the rest is backed up, the problems are listed and the exit code is 1.',
+    'With `--replicate-to`, or a connection file and no data path, it backs up what a cluster has in NATS instead: partitioned topics, shared settings and channels, and schedules. It names the topics that this does not cover. If NATS had already lost some of that, the rest is backed up, the problems are listed and the exit code is 1.',
   ],
-  async run({ options, args: { 'data-path': dataPath, file }, warn }) {
+  async run({ options, args: { 'data-path': dataPath, file }, warn, ignore }) {
     if (isForCluster(options, dataPath)) return backUpFromNats(options, file, warn)
-    if (dataPath === undefined) throw new UsageError(`missing <file>: ${FILE}`)
+    if (dataPath === undefined)
+      throw new UsageError(
+        `missing <file>: ${FILE}. A cluster's backup needs --replicate-to, or a connection file with replicate_to`,
+      )
+    ignore(['connectionFile', ...Object.keys(coverageOptions)], 'with <data-path>')
     const write = writerOf(file)
     const report = await showingProgress(warn, (show) => backUp(dataPath, write, show))
     for (const note of report.notes) warn(note)
@@ -66,6 +88,7 @@ export const restore = defineVerb({
       default: false,
       doc: 'discard the messages that the restored topics have in the cluster now',
     }),
+    connectionFile: connectionOption({ uses: [NATS_USE] }),
     ...natsConnectionOptions,
     replicateMaxBytes: maxBytesOption,
   },
@@ -83,14 +106,17 @@ export const restore = defineVerb({
   notes: [
     'A damaged backup is refused and nothing is restored. If the original was already damaged, the backup is restored, the problems are listed and the exit code is 1.',
     "Restoring a data path contacts no other node. The restored node starts a new replica stream and never claims the original's.",
-    "A cluster's backup is restored with `--replicate-to`, whether or not its nodes are running. Each shard pauses while it is written. If the restore fails, run it again: it continues where it stopped.",
+    "A cluster's backup is restored with `--replicate-to` or a connection file, whether or not its nodes are running. Each shard pauses while it is written. If the restore fails, run it again: it continues where it stopped.",
   ],
-  async run({ options, args: { file, 'data-path': dataPath }, warn }) {
+  async run({ options, args: { file, 'data-path': dataPath }, warn, isGiven }) {
     if (file === STANDARD_STREAM && process.stdin.isTTY) {
       throw new UsageError('redirect the input, or name a file')
     }
     refuseDirectory(file)
-    if (isForCluster(options, dataPath)) return restoreToNats(options, file, warn)
+    // A default connection file must not keep a dry run from verifying a node's backup, or make it need NATS.
+    const onlyVerifies =
+      options.dryRun && options.connectionFile !== '' && !isGiven('connectionFile')
+    if (!onlyVerifies && isForCluster(options, dataPath)) return restoreToNats(options, file, warn)
     const checkNodeFlags = (): void => {
       if (options.topics.length === 0 && !options.replace) return
       throw new UsageError("--topic and --replace are for a cluster's backup, with --replicate-to")
@@ -125,13 +151,14 @@ export const restore = defineVerb({
 
 /** @throws {UsageError} */
 function isForCluster(
-  options: OptionsOf<typeof natsConnectionOptions>,
+  options: OptionsOf<typeof natsConnectionOptions> & { readonly connectionFile: string },
   dataPath: string | undefined,
 ): boolean {
   const [problem] = connectionProblems(options)
   if (problem !== undefined) throw new UsageError(problem)
   if (options.replicateTo === '') return false
   if (dataPath === undefined) return true
+  if (options.connectionFile !== '') return false
   throw new UsageError('give either <data-path> for one node, or --replicate-to for a cluster')
 }
 

@@ -2,12 +2,26 @@
 
 import { nsqdSecretOption, readNsqdSecret } from '@tsq/clusterinfo'
 import { Admin, AdminError, type AdminResult } from '@tsq/clusterinfo/admin'
-import { addressList, boolean, defineOptions } from '@tsq/daemon'
+import {
+  addressList,
+  boolean,
+  connectionOption,
+  type ConnectionUse,
+  defineOptions,
+  nsqdCaOption,
+  nsqdTlsOf,
+} from '@tsq/daemon'
 import { argument, CONNECTION, type Invocation, print, UsageError } from '@tsq/daemon/command'
 import { stringifyJson } from '@tsq/daemon/json'
 
 import { json, printable } from '../output.ts'
 import { confirm, isInteractive, safetyOptions } from '../safety.ts'
+
+export const HTTP_USE: ConnectionUse = {
+  addresses: ['lookupd-http-address', 'nsqd-http-address'],
+  byDefault: ({ lookupds }) => lookupds,
+  logins: ['nsqd-secret-file', 'nsqd-tls-root-ca-file'],
+}
 
 export const clusterOptions = defineOptions({
   json,
@@ -28,6 +42,8 @@ export const clusterOptions = defineOptions({
     doc: 'with --nsqd-http-address: apply changes to replicated topics on all nodes, through the catalog',
   }),
   nsqdSecretFile: { ...nsqdSecretOption(), group: CONNECTION },
+  nsqdCaFile: nsqdCaOption({ group: CONNECTION }),
+  connectionFile: connectionOption({ group: CONNECTION, uses: [HTTP_USE] }),
 })
 
 export const destructiveOptions = defineOptions({ ...safetyOptions, ...clusterOptions })
@@ -55,6 +71,7 @@ export async function onCluster<R extends AdminResult>(
       lookupd,
       nsqd,
       authSecret,
+      ...nsqdTlsOf(options.nsqdCaFile),
       allowPartial: true,
       wholeCluster,
       requestTimeoutMs,

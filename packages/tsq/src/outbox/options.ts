@@ -1,6 +1,7 @@
 import { nsqdSecretOption } from '@tsq/clusterinfo'
 import {
   addressList,
+  connectionOption,
   defineOptions,
   duration,
   logOptions,
@@ -43,6 +44,16 @@ export const relayOptions = defineOptions({
     doc: 'HTTP address of each --nsqd-tcp-address, to check that topics deduplicate',
   }),
   nsqdSecretFile: nsqdSecretOption({ group }),
+  connectionFile: connectionOption({
+    group,
+    uses: [
+      {
+        addresses: ['lookupd-http-address', 'nsqd-tcp-address', 'nsqd-http-address'],
+        byDefault: ({ lookupds }) => lookupds,
+        logins: ['nsqd-secret-file', 'producer-opt'],
+      },
+    ],
+  }),
   maxMessageBytes: size({
     flag: 'max-msg-size',
     default: 1_048_576,

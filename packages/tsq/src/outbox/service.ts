@@ -54,6 +54,7 @@ export const relay: Service = {
 async function start(options: RelayOptions, logger: Logger): Promise<Running> {
   const cluster = clusterOf(options)
   const authSecret = readNsqdSecret(cluster.secretFile)
+  const { lookupdTls } = options.producerOpt.consumer
   const producer = new ProducerPool({
     ...PRODUCER_DEFAULTS,
     ...POOL_DEFAULTS,
@@ -61,6 +62,7 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
     ...connectionOptionsOf(options.producerOpt),
     nsqd: cluster.nsqd,
     lookupd: cluster.lookupd,
+    lookupdTls,
     maxMessageBytes: options.maxMessageBytes,
     userAgent: `tsq-outbox/${VERSION}`,
   })
@@ -71,7 +73,7 @@ async function start(options: RelayOptions, logger: Logger): Promise<Running> {
   if (!canCheck) logger.warn('cannot check that topics deduplicate without --nsqd-http-address')
   const servers = nsqdHttp.length > 0 ? { nsqd: nsqdHttp } : { lookupd }
   const topicCheck = new TopicCheck(
-    canCheck ? { ...servers, authSecret } : undefined,
+    canCheck ? { ...servers, authSecret, tls: lookupdTls } : undefined,
     () => producer.nodes.length,
     (topic, text) => logger.child({ topic }).warn(text),
   )

@@ -11,7 +11,7 @@ import {
   readNsqdSecret,
 } from '@tsq/clusterinfo'
 import { AdminError } from '@tsq/clusterinfo/admin'
-import { boolean, defineOptions } from '@tsq/daemon'
+import { boolean, defineOptions, nsqdTlsOf } from '@tsq/daemon'
 import { CONNECTION, defineVerb, type Invocation, print, printJson } from '@tsq/daemon/command'
 
 import { clusterOptions } from '../cluster/nodes.ts'
@@ -50,8 +50,8 @@ export const status = defineVerb({
   options,
   examples: ['', '--lookupd-http-address=lookup1:4161 --json'],
   notes: [
-    'It lists the nodes, NATS and the leaders of partitions, then every problem with its cause and the next step. Without an address or `--data`, it shows the cluster of `tsq up` in this folder, or else the one in `TSQ_CLI_*` or on the default ports of this machine.',
-    'With an address on the command line or `--strict`, the exit code is 1 if there is an error or a warning, and 0 if there are only notices. Otherwise it is 1 unless `tsq up` runs and every process is healthy.',
+    'It lists the nodes, NATS and the leaders of partitions, then every problem with its cause and the next step. Without an address or `--data`, it shows the cluster of `tsq up` in this folder, or else the one in `TSQ_CLI_*`, in the connection file or on the default ports of this machine.',
+    'With an address on the command line, a connection file or `--strict`, the exit code is 1 if there is an error or a warning, and 0 if there are only notices. Otherwise it is 1 unless `tsq up` runs and every process is healthy.',
   ],
   async run(call) {
     const report = await inspect(call)
@@ -65,11 +65,11 @@ async function inspect(call: Invocation<typeof options>): Promise<Report> {
   const { options: given, ignore, isGiven } = call
   const { lookupds, data, strict } = given
   // The addresses may come from the environment, which must not override a cluster of `tsq up`.
-  if (data !== '') ignore(['lookupds', 'nsqds'], 'with --data')
+  if (data !== '') ignore(['lookupds', 'nsqds', 'connectionFile'], 'with --data')
   else if (lookupds.length > 0 && !isGiven('nsqds'))
     ignore(['nsqds'], 'with --lookupd-http-address')
   const folder = path.resolve(data || upOptions.data.default)
-  const isAddressed = data === '' && (isGiven('lookupds') || isGiven('nsqds'))
+  const isAddressed = data === '' && ['lookupds', 'nsqds', 'connectionFile'].some(isGiven)
   const state = isAddressed ? undefined : await readState(folder)
   const isRemote = state === undefined && lookupds.length + given.nsqds.length > 0
   const nsqds = lookupds.length === 0 || isGiven('nsqds') ? given.nsqds : []
@@ -79,6 +79,7 @@ async function inspect(call: Invocation<typeof options>): Promise<Report> {
       servers,
       isWholeCluster: given.wholeCluster,
       nsqdSecret: readNsqdSecret(given.nsqdSecretFile),
+      ...nsqdTlsOf(given.nsqdCaFile),
     })
   if (state === undefined && data !== '') return noCluster(`no cluster runs on ${folder}`)
   try {
@@ -92,7 +93,7 @@ async function inspect(call: Invocation<typeof options>): Promise<Report> {
     )
     const unhealthy = daemonFindings(daemons)
     const report = reportOf(cluster, daemons, [...unhealthy, ...findings, ...queues])
-    if (isAddressed || strict) return report
+    if (isAddressed || strict || (isRemote && given.connectionFile !== '')) return report
     // Scripts use the exit code to decide whether to start or restart `tsq up`.
     if (state !== undefined) return { ...report, ok: unhealthy.length === 0 }
     const other: Finding = {

@@ -1,12 +1,25 @@
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { type DataPathLock, hostPort, lockDataPath, makeFolder, StartupError } from '@tsq/daemon'
+import {
+  type DataPathLock,
+  hostPort,
+  lockDataPath,
+  makeFolder,
+  openPortAlias,
+  StartupError,
+} from '@tsq/daemon'
 
 import { packageFolder } from '../package-folder.ts'
 import { feedsFlags } from './feeds-demo.ts'
 import { freePorts } from './free-ports.ts'
-import { checkNatsProgram, NATS_PROGRAM, NATS_SERVERS, natsArguments } from './nats.ts'
+import {
+  checkNatsProgram,
+  NATS_PROGRAM,
+  NATS_SERVERS,
+  natsArguments,
+  replicationFlags,
+} from './nats.ts'
 import {
   demoPorts,
   feedsPorts,
@@ -77,6 +90,7 @@ export class Cluster {
   readonly #lock: DataPathLock
   readonly #options: ClusterOptions
   readonly #events: ProcessEvents
+  #alias: Disposable | undefined
   #closing: Promise<void> | undefined
 
   /**
@@ -158,6 +172,8 @@ export class Cluster {
     }
     await startTogether([...this.#natsServers, ...this.#lookupds])
     stop.throwIfAborted()
+    await this.#aliasNatsPort()
+    stop.throwIfAborted()
     for (let i = 0; i < nsqd; i++) this.#nodes.push(this.#makeNode(i))
     await startTogether(this.#nodes)
     stop.throwIfAborted()
@@ -215,17 +231,23 @@ export class Cluster {
       ...(this.#gossip.length === 0
         ? []
         : [`--gossip-address=${this.#gossip[index]}`, `--gossip-join=${this.#gossip.join(',')}`]),
-      ...this.#replicationFlags(),
+      ...replicationFlags(
+        this.host,
+        this.#natsServers.map(({ ports }) => ports),
+      ),
     ])
   }
 
-  #replicationFlags(): string[] {
-    if (this.#natsServers.length === 0) return []
-    const urls = (scheme: string, port: keyof Ports): string =>
-      this.#natsServers
-        .map(({ ports }) => `${scheme}://${hostPort(this.host, ports[port] ?? 0)}`)
-        .join(',')
-    return [`--replicate-to=${urls('nats', 'tcp')}`, `--replicate-monitor=${urls('http', 'http')}`]
+  async #aliasNatsPort(): Promise<void> {
+    for (const [i, server] of this.#natsServers.entries()) {
+      const { tcp: port, alias } = natsPorts(i, this.#options.basePort)
+      if (alias === undefined) continue
+      try {
+        this.#alias = await openPortAlias(hostPort(this.host, alias), { host: this.host, port })
+      } catch (error) {
+        this.#events.onLine(server, `reachable on port ${port} only: ${asText(error)}`)
+      }
+    }
   }
 
   #makeArchiver(): SupervisedProcess {
@@ -330,6 +352,7 @@ export class Cluster {
     await Promise.all(this.#nodes.map((process) => process.stop()))
     const used = [...this.#lookupds, ...this.#natsServers]
     await Promise.all(used.map((process) => process.stop()))
+    this.#alias?.[Symbol.dispose]()
     rmSync(stateFile(this.dataFolder), { force: true })
     await this.#lock.release()
   }

@@ -32,7 +32,7 @@ export const up = defineVerb({
   examples: ['', '--nsqd=3 --replicated', '--config=nsqd.cfg'],
   notes: [
     'It starts nsqlookupd, nsqd and nsqadmin, restarts them if they exit, and merges their logs, omitting routine polling. Ctrl-C or `tsq down` shuts down gracefully; a second Ctrl-C kills the processes.',
-    'With `--replicated` all replicas are on this machine, so it only demonstrates failover; see `tsq drill`.',
+    'With `--replicated` all replicas are on this machine, so it only demonstrates failover; see `tsq drill`. Each NATS server may grow by a fifth of the free disk space. The first listens on port 4183, and also on 4180 until `tsq feeds` needs that.',
   ],
   async run({ options, ignore, warn }) {
     if (options.gossip) ignore(['nsqlookupd'], 'with --gossip')
@@ -46,6 +46,9 @@ export const up = defineVerb({
       warn(`${name} is not passed to the daemons`)
       delete process.env[name]
     }
+    if (process.env['TSQ_CLI_CONNECTION_FILE'])
+      warn('TSQ_CLI_CONNECTION_FILE is set, so commands without an address use that cluster')
+    delete process.env['TSQ_CLI_CONNECTION_FILE']
     const { flags, warnings } = await readNsqdConfig(options)
     warnings.forEach(warn)
     return supervise(options, flags)

@@ -1,12 +1,13 @@
 // The NATS servers of `tsq up --replicated`, which store a replica of every topic.
 
 import { execFile } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { readdirSync, statfsSync, statSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { promisify } from 'node:util'
 
 import { hostPort, makeFolder, StartupError } from '@tsq/daemon'
 
+import { diskBudget } from '../machines/plan.ts'
 import type { Ports } from './options.ts'
 
 export const NATS_SERVERS = 3
@@ -42,6 +43,7 @@ interface NatsNode {
 export function natsArguments(node: NatsNode, { tcp = 0, http = 0 }: Ports): string[] {
   const { name, folder, host, routes } = node
   const listenOn = (port: number): string => JSON.stringify(hostPort(host, port === 0 ? -1 : port))
+  makeFolder(folder)
   const config = `server_name: ${name}
 listen: ${listenOn(tcp)}
 http: ${listenOn(http)}
@@ -49,6 +51,7 @@ jetstream {
   store_dir: ${JSON.stringify(folder)}
   # Without it a message could be lost when two machines lose power at once.
   sync_interval: always
+  max_file_store: ${storeLimit(folder)}
 }
 cluster {
   name: tsq
@@ -56,8 +59,23 @@ cluster {
   routes: ${JSON.stringify(routes.map((route) => `nats://${route}`))}
 }
 `
-  makeFolder(folder)
   const file = path.join(folder, 'nats-server.conf')
   writeFileSync(file, config)
   return ['--config', file]
+}
+
+/** What a server has stored, plus its share of the free space. A folder that is already large must stay writable. */
+function storeLimit(folder: string): number {
+  const { bavail, bsize } = statfsSync(folder)
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+  const stored = names.reduce((sum, name) => sum + statSync(path.join(folder, name)).size, 0)
+  return stored + diskBudget(bavail * bsize).natsBytes
+}
+
+/** The flags with which an nsqd uses these servers. */
+export function replicationFlags(host: string, servers: readonly Ports[]): string[] {
+  if (servers.length === 0) return []
+  const urls = (scheme: string, port: keyof Ports): string =>
+    servers.map((ports) => `${scheme}://${hostPort(host, ports[port] ?? 0)}`).join(',')
+  return [`--replicate-to=${urls('nats', 'tcp')}`, `--replicate-monitor=${urls('http', 'http')}`]
 }

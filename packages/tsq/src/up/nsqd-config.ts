@@ -21,11 +21,16 @@ export interface NsqdConfig {
  * @throws {StartupError} if it cannot be read or has an invalid value.
  */
 export async function readNsqdConfig(up: UpOptions): Promise<NsqdConfig> {
-  if (up.config === '') return { flags: [], warnings: [] }
+  const standby = up.replicated ? ['--replicate-standby'] : []
+  if (up.config === '') return { flags: standby, warnings: [] }
   // Loaded on demand, since `tsq up` otherwise runs no broker code.
   const { nsqdOptions } = await import('@tsq/nsqd')
   const flag = `--config=${path.resolve(up.config)}`
-  const file = resolveOptions(nsqdOptions, { program: 'nsqd', argv: [flag], env: {} })
+  const table = {
+    ...nsqdOptions,
+    replicateStandby: { ...nsqdOptions.replicateStandby, default: true },
+  }
+  const file = resolveOptions(table, { program: 'nsqd', argv: [flag], env: {} })
   if (file.kind !== 'options') {
     throw new StartupError(`invalid --config: ${file.kind === 'error' ? file.message : up.config}`)
   }
@@ -40,7 +45,14 @@ export async function readNsqdConfig(up: UpOptions): Promise<NsqdConfig> {
   }
   // The archive's flag would replace the file's list instead of adding to it.
   const channels = up.archive === '' ? [] : file.values.newTopicChannels
-  return { flags: [flag, ...channels.map((name) => `--new-topic-channel=${name}`)], warnings }
+  return {
+    flags: [
+      flag,
+      ...(file.values.replicateStandby ? standby : []),
+      ...channels.map((name) => `--new-topic-channel=${name}`),
+    ],
+    warnings,
+  }
 }
 
 /** The options that `Cluster` passes to each nsqd. */

@@ -5,6 +5,7 @@ import {
   integer,
   type Option,
   type OptionsOf,
+  SHARED_PORT,
   text,
 } from '@tsq/daemon'
 
@@ -51,7 +52,7 @@ const clusterOptions = defineOptions({
     min: 0,
     max: 60_000,
     group: CLUSTER,
-    doc: 'base for all ports: nsqd +50 (TCP), +51 (HTTP) and +52 (gossip), nsqlookupd +60 and +61, nsqadmin +71, NATS +80 to +82, feeds +90, the demo +91; each further node adds 100; 0 picks free ports',
+    doc: 'base for all ports: nsqd +50 (TCP), +51 (HTTP) and +52 (gossip), nsqlookupd +60 and +61, nsqadmin +71, NATS +80 to +84, feeds +90, the demo +91; each further node adds 100; 0 picks free ports',
   }),
   nsqadmin: boolean({
     flag: 'nsqadmin',
@@ -135,9 +136,12 @@ export function gossipPort(index: number, basePort: number): number {
 export function natsPorts(
   index: number,
   basePort: number,
-): Required<Ports> & { readonly route: number } {
+): Required<Ports> & { readonly route: number; readonly alias?: number } {
   if (basePort === 0) return { tcp: 0, http: 0, route: 0 }
   const first = basePort + NATS_OFFSET + index * STEP
+  // Feeds uses this port by default, and commonly the next for realtime updates.
+  if (first === SHARED_PORT)
+    return { tcp: first + 3, route: first + 4, http: first + 2, alias: first }
   return { tcp: first, route: first + 1, http: first + 2 }
 }
 

@@ -29,6 +29,8 @@ interface HttpClientOptions {
   readonly keepAliveMs?: number
   /** Sent only to an nsqd that asks for it. */
   readonly nsqdSecret?: string | undefined
+  /** Plain HTTP is used only to ask for the HTTPS port, so that no secret or message travels over it. */
+  readonly requiresTls?: boolean | undefined
 }
 
 interface HttpQuery {
@@ -89,9 +91,14 @@ export class HttpClient {
       Math.min(Math.ceil(this.#options.requestTimeoutMs), MAX_TIMER_MS),
     )
     const signal = query.signal === undefined ? late : AbortSignal.any([late, query.signal])
-    const response = await this.#exchange(url, { ...query, signal })
+    const isProbe = this.#options.requiresTls === true && url.protocol === 'http:'
+    const response = await (isProbe
+      ? this.#send(new URL('/info', url), { method: 'GET', signal })
+      : this.#exchange(url, { ...query, signal }))
     const httpsPort =
       url.protocol === 'http:' && response.status === 403 ? portIn(response) : undefined
+    if (httpsPort === undefined && isProbe)
+      throw new Error('it was discovered over HTTPS, but does not run with --tls-required')
     if (httpsPort === undefined) return response
     const secure = new URL(url)
     secure.protocol = 'https:'

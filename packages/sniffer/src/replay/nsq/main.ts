@@ -32,7 +32,8 @@ export async function replayPublishes(
     return undefined
   }
   const topicFor = topicSelector(values)
-  const found = lookupds.length > 0 ? await nsqdsOf(lookupds).catch(warnIfDryRun) : undefined
+  const found =
+    lookupds.length > 0 ? await nsqdsOf(lookupds, client).catch(warnIfDryRun) : undefined
   const targets = [...(found?.keys() ?? values.targets)].map(parseTarget)
   const apis = new Map(
     [...(found?.values() ?? values.targetApis)].map((address, i) => [

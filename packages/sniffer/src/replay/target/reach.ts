@@ -15,8 +15,12 @@ const AUTH_ADVICE = 'give a valid secret with --producer-opt=auth_secret,SECRET'
  *
  * @throws {Error} when there are none
  */
-export async function nsqdsOf(lookupds: readonly string[]): Promise<Map<string, string>> {
-  const cluster = new ClusterInfo({ lookupds, quotesErrors: true })
+export async function nsqdsOf(
+  lookupds: readonly string[],
+  { tls }: ClientOptions,
+): Promise<Map<string, string>> {
+  const isSecure = typeof tls === 'object' && lookupds.some((one) => one.startsWith('https://'))
+  const cluster = new ClusterInfo({ lookupds, quotesErrors: true, ...(isSecure && { tls }) })
   try {
     const { value: nodes } = await cluster.nodes()
     if (nodes.length === 0) throw new Error(`no nsqd is registered at ${lookupds.join(', ')}`)

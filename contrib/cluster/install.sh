@@ -1,0 +1,129 @@
+#!/bin/sh
+# Installs or updates one machine from the folder that "tsq cluster" wrote for it. It can be repeated.
+set -eu
+cd "$(dirname "$0")"
+. ./machine.env
+umask 022
+# As in systemd's units, which do not see a Node that only root's shell has.
+PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+monitor=http://127.0.0.1:8222
+
+fail() {
+  echo "install.sh: $*" >&2
+  exit 1
+}
+
+require_version() {
+  found=$("$1" --version 2>/dev/null) || fail "install $1 $2 or later in /usr/local/bin or /usr/bin"
+  printf '%s\n' "$2" "${found##*v}" | sort -V -C || fail "$1 must be $2 or later, not ${found##*v}"
+}
+
+# Prints the response of the URL $2, as soon as it succeeds and lacks the text $3. Gives up after $1 seconds.
+await() {
+  node --input-type=module -e '
+    const [seconds, url, stale] = process.argv.slice(1)
+    let text
+    while (process.uptime() < seconds) {
+      try {
+        const response = await fetch(url, { signal: AbortSignal.timeout(5000) })
+        text = await response.text()
+        if (response.ok && !(stale && text.includes(stale))) {
+          console.log(text)
+          process.exit(0)
+        }
+      } catch (error) {
+        text = error.cause?.message ?? error.message
+      }
+      await new Promise((resolve) => setTimeout(resolve, 500))
+    }
+    if (!stale) console.error(`${url}: ${text}`)
+    process.exit(1)' "$@"
+}
+
+expect() {
+  await "$2" "$3" >/dev/null || fail "$1 is not ready after $2 s. See journalctl -u $1, and repeat this before going on."
+}
+
+# A step is recorded only when it has succeeded, so an interrupted run is completed by the next.
+is_applied() { sha256sum --status -c "/etc/nsqd/applied/$1" 2>/dev/null; }
+record() {
+  step=$1
+  shift
+  sha256sum "$@" >"/etc/nsqd/applied/$step"
+}
+
+# put <mode> <group> <folder> <file>...: replaces each file atomically, since the servers reload some by themselves.
+put() {
+  mode=$1 group=$2 folder=$3
+  shift 3
+  for file; do
+    target=$folder/${file##*/}
+    if [ -e "$target" ] && ! cmp -s "$file" "$target"; then
+      cp -p "$target" "$target~"
+      echo "replacing $target; the former is $target~"
+    fi
+    install -m "$mode" -g "$group" "$file" "$target.new"
+    sync "$target.new"
+    mv "$target.new" "$target"
+  done
+}
+
+[ "$(id -u)" = 0 ] || fail "run it as root"
+[ -d /run/systemd/system ] || fail "this machine does not run systemd"
+require_version node 20.19.0
+[ ! -e nats.conf ] || require_version nats-server "$oldest_nats"
+node -e 'net.createServer().listen(0, process.argv[1], process.exit)' "$host" 2>/dev/null ||
+  fail "this folder is for $host, which is not an address of this machine"
+if [ -e /etc/nsqd/nsqd.cfg ]; then
+  grep -qsxF "host=$host" /etc/nsqd/machine.env && cmp -s ca.pem /etc/nsqd/ca.pem ||
+    fail "/etc/nsqd belongs to another machine or cluster; nothing was changed"
+fi
+if ! grep -qsxF "disk_kib=$disk_kib" /etc/nsqd/machine.env; then
+  room=$({ df -k --output=avail /var/lib | tail -1; du -sk /var/lib/nsqd /var/lib/tsq-nats /var/backups/tsq 2>/dev/null; } |
+    awk '{ sum += $1 } END { printf "%.0f", sum }')
+  [ "$room" -ge $((disk_kib * 4 / 5)) ] ||
+    fail "/var/lib has room for $((room / 1024)) MiB, not $((disk_kib / 1024)); repeat \"tsq cluster init\" with a smaller --disk"
+fi
+
+getent passwd nsqd >/dev/null || useradd --system --user-group nsqd
+install -d -m 750 -g nsqd /etc/nsqd /etc/nsqd/applied
+install -d -m 700 /etc/tsq /var/backups/tsq
+if ! is_applied package || ! command -v nsqd >/dev/null; then
+  npm install --global --prefix=/usr/local --no-audit --no-fund ./tsq.tgz
+  record package tsq.tgz
+fi
+put 640 nsqd /etc/nsqd machine.env ca.pem host.key host.pem gossip.key users.toml backup.sh nsqd.cfg
+put 600 root /etc/tsq admin/*
+put 644 root /etc/systemd/system ./*.service ./*.timer
+systemctl daemon-reload
+
+# A new cluster cannot be ready before all its machines are installed, so only a restart waits for that.
+if [ -e nats.conf ]; then
+  nats-server -t --config nats.conf >/dev/null
+  put 640 nsqd /etc/nsqd nats.conf
+  systemctl enable --quiet --now tsq-nats
+  expect tsq-nats 60 $monitor/varz
+  if [ -e /etc/nsqd/applied/nats ] && ! is_applied nats; then
+    # NATS only logs a change that it cannot apply by reloading.
+    loaded=$(await 60 $monitor/varz | grep -o '"config_load_time": *"[^"]*"')
+    is_applied nats-unit && systemctl reload tsq-nats && await 15 $monitor/varz "$loaded" >/dev/null ||
+      restarts_nats=yes
+  fi
+  if [ "${restarts_nats-}" ]; then
+    echo "restarting tsq-nats"
+    systemctl restart tsq-nats
+    expect tsq-nats 600 $monitor/healthz
+  fi
+  record nats-unit tsq-nats.service
+  record nats nats.conf host.pem tsq-nats.service
+fi
+
+if systemctl is-active --quiet nsqd && ! is_applied nsqd; then
+  echo "restarting nsqd"
+  systemctl restart nsqd
+  [ ! -e /etc/nsqd/applied/nsqd ] || expect nsqd 600 http://127.0.0.1:4151/ready
+fi
+systemctl enable --quiet --now nsqd tsq-backup.timer
+expect nsqd 60 http://127.0.0.1:4151/live
+record nsqd nsqd.cfg nsqd.service tsq.tgz
+echo "$host is installed. When all machines are, check with: tsq status"

@@ -1,0 +1,59 @@
+// A connection file: the addresses of one cluster, and the credentials of one of its users.
+
+import path from 'node:path'
+
+import { ConfigError, readConfigFile } from '../options/config-file.ts'
+import { addressList, text } from '../options/kinds.ts'
+import type { Option } from '../options/option.ts'
+import { type OptionsOf, withDefaults } from '../options/table.ts'
+
+const list = (flag: string): Option<readonly string[]> => addressList({ flag, doc: '' })
+const word = (flag: string): Option<string> => text({ flag, default: '', doc: '' })
+
+const FILES = {
+  secretFile: word('nsqd-secret-file'),
+  caFile: word('tls-root-ca-file'),
+  natsCertFile: word('replicate-tls-cert'),
+  natsKeyFile: word('replicate-tls-key'),
+}
+
+const KEYS = {
+  lookupds: list('lookupd-http-addresses'),
+  nsqdTcp: list('nsqd-tcp-addresses'),
+  nsqdHttp: list('nsqd-http-addresses'),
+  nats: list('replicate-to'),
+  clusterName: word('cluster-name'),
+  ...FILES,
+}
+
+export type Connection = OptionsOf<typeof KEYS>
+
+/** The files that it names are relative to it, and are returned as absolute paths. @throws {ConfigError} */
+export function readConnectionFile(file: string): Connection {
+  const { values, ignored, warnings } = readConfigFile(KEYS, file)
+  // A key that is skipped could send a command to another cluster, or a secret without TLS.
+  const [problem] = [...ignored.map(({ warning }) => warning), ...warnings]
+  if (problem !== undefined) throw new ConfigError(problem.replace(/(?:; it)? is ignored/, ''))
+  for (const name of Object.keys(FILES)) {
+    if (values[name]) values[name] = path.resolve(path.dirname(file), values[name] as string)
+  }
+  const connection = withDefaults(KEYS, values)
+  for (const name of ['lookupds', 'nsqdTcp'] as const) {
+    if (connection[name].length === 0 || connection[name].some((one) => one.trim() === ''))
+      throw new ConfigError(`${file}: ${KEYS[name].key} is missing or empty`)
+  }
+  return connection
+}
+
+/** Whether the file has this address, with any scheme or path. */
+export function listsAddress(connection: Connection, address: string): boolean {
+  const { lookupds, nsqdTcp, nsqdHttp, nats } = connection
+  return [lookupds, nsqdTcp, nsqdHttp, nats].flat().map(hostPortOf).includes(hostPortOf(address))
+}
+
+function hostPortOf(address: string): string {
+  return address
+    .replace(/^\w+:\/\//, '')
+    .replace(/\/.*/, '')
+    .toLowerCase()
+}

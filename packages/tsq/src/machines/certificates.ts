@@ -1,0 +1,93 @@
+// Keys from Node, and certificates from the openssl command.
+
+import { execFileSync } from 'node:child_process'
+import { generateKeyPairSync, randomBytes } from 'node:crypto'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { isIP } from 'node:net'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+
+/** Every client has a copy of the authority's certificate, so it is made to outlast the cluster. */
+const AUTHORITY_DAYS = 30 * 365
+/** The most that Apple's systems accept. */
+export const CERTIFICATE_DAYS = 825
+
+export function newKey(): string {
+  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  return privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()
+}
+
+export function authorityCertificate(keyFile: string): string {
+  const extensions = [
+    'basicConstraints=critical,CA:true,pathlen:0',
+    'keyUsage=critical,keyCertSign,cRLSign',
+  ]
+  // Unique, so that one trust store can hold the authorities of several clusters.
+  const name = `tsq cluster ${randomBytes(4).toString('hex')}`
+  return sign(name, keyFile, extensions, ['-signkey', keyFile, '-days', `${AUTHORITY_DAYS}`])
+}
+
+/** @param host undefined for the administrator, whose certificate cannot be used by a server. */
+export function issueCertificate(
+  authority: { readonly cert: string; readonly key: string },
+  keyFile: string,
+  host?: string,
+): string {
+  const extensions = [
+    'basicConstraints=critical,CA:false',
+    'keyUsage=critical,digitalSignature',
+    'authorityKeyIdentifier=keyid',
+    ...(host === undefined
+      ? ['extendedKeyUsage=clientAuth']
+      : [
+          'extendedKeyUsage=clientAuth,serverAuth',
+          `subjectAltName=${isIP(host) === 0 ? 'DNS' : 'IP'}:${host}`,
+        ]),
+  ]
+  const signer = ['-CA', authority.cert, '-CAkey', authority.key, '-days', `${CERTIFICATE_DAYS}`]
+  return sign(host?.slice(0, 64) ?? 'tsq admin', keyFile, extensions, signer)
+}
+
+function sign(
+  name: string,
+  keyFile: string,
+  extensions: readonly string[],
+  signer: readonly string[],
+): string {
+  const work = mkdtempSync(path.join(tmpdir(), 'tsq-certificate-'))
+  try {
+    // The system's configuration could add extensions, or be missing.
+    const config = path.join(work, 'openssl.cnf')
+    const lines = ['[req]', 'prompt=no', 'distinguished_name=name', '[name]', `CN=${name}`]
+    writeFileSync(
+      config,
+      [...lines, '[v3]', 'subjectKeyIdentifier=hash', ...extensions, ''].join('\n'),
+    )
+    const request = openssl(['req', '-new', '-config', config, '-key', keyFile])
+    const fields = [
+      '-set_serial',
+      `0x${randomBytes(16).toString('hex')}`,
+      '-extfile',
+      config,
+      '-extensions',
+      'v3',
+    ]
+    return openssl(['x509', '-req', '-sha256', ...fields, ...signer], request)
+  } finally {
+    rmSync(work, { recursive: true, force: true })
+  }
+}
+
+function openssl(args: readonly string[], input = ''): string {
+  try {
+    return execFileSync('openssl', args, {
+      input,
+      encoding: 'utf8',
+      stdio: 'pipe',
+      timeout: 60_000,
+    })
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') throw cause
+    throw new Error('openssl is not in PATH; it is needed to create certificates', { cause })
+  }
+}

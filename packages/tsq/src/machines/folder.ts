@@ -1,0 +1,89 @@
+// The private folder of a cluster. A file in it is either created once, or derived from those.
+
+import {
+  existsSync,
+  linkSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import path from 'node:path'
+
+import { readTextFile } from '@tsq/daemon'
+
+import { NATS_SERVERS, parseHost, type Plan } from './plan.ts'
+
+const PLAN_FILE = 'cluster.json'
+
+export class ClusterFolder {
+  readonly path: string
+
+  constructor(folder: string) {
+    this.path = path.resolve(folder)
+  }
+
+  at(name: string): string {
+    return path.join(this.path, name)
+  }
+
+  has(name: string): boolean {
+    return existsSync(this.at(name))
+  }
+
+  read(name: string): Buffer {
+    return readFileSync(this.at(name))
+  }
+
+  write(name: string, content: string | Buffer): void {
+    this.#put(name, content, renameSync)
+  }
+
+  /** Never replaces the file, even if another process creates it meanwhile. */
+  createOnce(name: string, make: () => string): void {
+    if (!this.has(name)) this.#put(name, make(), linkSync)
+  }
+
+  /** Moves a machine's folder out of `machines/`, so that it is not installed again. */
+  retire(host: string, nodeId: number): void {
+    if (!this.has(`machines/${host}`)) return
+    mkdirSync(this.at('replaced'), { recursive: true, mode: 0o700 })
+    renameSync(this.at(`machines/${host}`), this.at(`replaced/${nodeId}-${host}`))
+  }
+
+  /** Undefined until the first `init` has completed. */
+  readPlan(): Plan | undefined {
+    if (!this.has(PLAN_FILE)) return undefined
+    try {
+      const plan = JSON.parse(readTextFile(this.at(PLAN_FILE))) as Plan
+      const isValid =
+        Number.isSafeInteger(plan.diskBytes) &&
+        plan.machines.filter(({ nats }) => nats !== undefined).length === NATS_SERVERS &&
+        plan.machines.every(({ host, nodeId }) => parseHost(host) === host && nodeId > 0)
+      if (isValid) return plan
+      throw new Error('invalid machines or disk size')
+    } catch (cause) {
+      throw new Error(`cannot read ${this.at(PLAN_FILE)}: ${(cause as Error).message}`, { cause })
+    }
+  }
+
+  writePlan(plan: Plan): void {
+    this.write(PLAN_FILE, `${JSON.stringify(plan, undefined, 2)}\n`)
+  }
+
+  #put(name: string, content: string | Buffer, place: (from: string, to: string) => void): void {
+    const file = this.at(name)
+    const partial = `${file}.${process.pid}.partial`
+    mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 })
+    try {
+      writeFileSync(partial, content, {
+        mode: name.endsWith('.sh') ? 0o700 : 0o600,
+        flush: place === linkSync,
+      })
+      place(partial, file)
+    } finally {
+      rmSync(partial, { force: true })
+    }
+  }
+}

@@ -1,0 +1,123 @@
+// Fills a cluster's folder.
+
+import { randomBytes } from 'node:crypto'
+import path from 'node:path'
+
+import { OLDEST_NATS_SERVER } from '@tsq/cluster/nats'
+import { hashPassword, parseToml, readNsqdSecret, readTextFile, resolveOptions } from '@tsq/daemon'
+import { loadUsers, nsqdOptions } from '@tsq/nsqd'
+
+import { contribFile } from './assets.ts'
+import { authorityCertificate, issueCertificate, newKey } from './certificates.ts'
+import * as configs from './configs.ts'
+import type { ClusterFolder } from './folder.ts'
+import type { Machine, Plan } from './plan.ts'
+
+const PACKAGE_FILE = 'tsq.tgz'
+const EXTRA_FILE = 'nsqd.extra.cfg'
+const SHARED = ['ca.pem', 'gossip.key', 'users.toml']
+const CONTRIB = [
+  'cluster/install.sh',
+  'cluster/backup.sh',
+  'cluster/tsq-backup.service',
+  'cluster/tsq-backup.timer',
+  'systemd/nsqd.service',
+]
+
+/** For a new cluster only: new secrets would not match those of running machines. */
+export async function createSecrets(folder: ClusterFolder): Promise<void> {
+  if (!folder.has('.')) folder.write('.gitignore', '*\n')
+  if (!folder.has('ca.pem')) folder.createOnce('ca.key', newKey)
+  folder.createOnce('ca.pem', () => authorityCertificate(folder.at('ca.key')))
+  folder.createOnce('gossip.key', () => `${randomBytes(32).toString('base64')}\n`)
+  const tables: string[] = []
+  for (const [name, rights] of Object.entries(configs.USERS)) {
+    // Without a newline, so that a program can use the whole file as its secret.
+    folder.createOnce(`${name}/secret`, () => `${name}:${randomBytes(24).toString('hex')}`)
+    const hash = await hashPassword(
+      readNsqdSecret(folder.at(`${name}/secret`)).slice(name.length + 1),
+    )
+    tables.push(`[[users]]\nname = "${name}"\npassword_hash = "${hash}"\n${rights}\n`)
+  }
+  folder.createOnce('users.toml', () => tables.join('\n'))
+}
+
+interface Changes {
+  readonly renews?: boolean
+  /** A new package for the machines. */
+  readonly tarball?: Buffer
+}
+
+/** Writes everything that follows from the plan and the secrets, and last the plan. */
+export function generate(
+  folder: ClusterFolder,
+  plan: Plan,
+  { renews, tarball }: Changes = {},
+): void {
+  const missing = ['ca.key', 'admin/secret', ...SHARED].filter((name) => !folder.has(name))
+  if (missing.length > 0)
+    throw new Error(`${folder.path} lacks ${missing.join(', ')}; restore from a copy of the folder`)
+  loadUsers({ users: [], usersFile: folder.at('users.toml') }, '')
+  const extra = readExtra(folder, plan)
+  if (tarball !== undefined) folder.write(PACKAGE_FILE, tarball)
+
+  const authority = { cert: folder.at('ca.pem'), key: folder.at('ca.key') }
+  const certify = (name: string, host?: string): void => {
+    if (!renews && folder.has(`${name}.key`) && folder.has(`${name}.pem`)) return
+    folder.createOnce(`${name}.key`, newKey)
+    folder.write(`${name}.pem`, issueCertificate(authority, folder.at(`${name}.key`), host))
+  }
+  certify('admin/nats')
+  for (const user of Object.keys(configs.USERS))
+    folder.write(`${user}/ca.pem`, folder.read('ca.pem'))
+  for (const user of ['admin', 'app'] as const)
+    folder.write(`${user}/connection.toml`, configs.connectionFile(plan, user))
+  folder.write('prometheus/prometheus.yml', configs.prometheusConfig(plan))
+  folder.write('prometheus/tsq-nsqd.rules.yml', contribFile('prometheus/tsq-nsqd.rules.yml'))
+  for (const machine of plan.machines) {
+    certify(`machines/${machine.host}/host`, machine.host)
+    writeMachine(folder, plan, machine, extra)
+  }
+  folder.writePlan(plan)
+}
+
+function writeMachine(folder: ClusterFolder, plan: Plan, machine: Machine, extra: string): void {
+  const write = (name: string, content: string | Buffer): void =>
+    folder.write(`machines/${machine.host}/${name}`, content)
+  const admin = ['ca.pem', 'secret', 'nats.pem', 'nats.key'].map((name) => `admin/${name}`)
+  for (const name of [...SHARED, ...admin, PACKAGE_FILE]) write(name, folder.read(name))
+  for (const name of CONTRIB) write(path.basename(name), contribFile(name))
+  write('admin/connection.toml', configs.connectionFile(plan, 'admin', machine.host))
+  write('machine.env', configs.machineVariables(plan, machine, OLDEST_NATS_SERVER))
+  write('nsqd.cfg', configs.nsqdConfig(plan, machine, extra))
+  if (machine.nats === undefined) return
+  write('nats.conf', configs.natsConfig(plan, machine))
+  write('tsq-nats.service', contribFile('systemd/tsq-nats.service'))
+}
+
+/** @throws for options that nsqd would refuse or ignore, and those that the generated configuration relies on. */
+function readExtra(folder: ClusterFolder, plan: Plan): string {
+  folder.createOnce(EXTRA_FILE, () => configs.EXTRA_CONFIG)
+  const file = folder.at(EXTRA_FILE)
+  const read = resolveOptions(nsqdOptions, { program: 'nsqd', argv: [`--config=${file}`], env: {} })
+  if (read.kind === 'error') throw new Error(read.message)
+  if (read.kind === 'options' && read.warnings.length > 0) throw new Error(read.warnings.join('; '))
+  const text = readTextFile(file)
+  const generated = Object.keys(parseToml(configs.nsqdConfig(plan, plan.machines[0]!, '')))
+  const fixed = [
+    ...generated,
+    'node_id',
+    'users',
+    'data_path',
+    'cluster_name',
+    'tcp_address',
+    'http_address',
+    'https_address',
+  ]
+  const taken = Object.keys(parseToml(text)).filter((key) =>
+    fixed.includes(key.replaceAll('-', '_')),
+  )
+  if (taken.length > 0)
+    throw new Error(`${file}: remove ${taken.join(', ')}, which "tsq cluster" sets`)
+  return text
+}

@@ -1,0 +1,94 @@
+// What a cluster consists of: its machines and their disk budget.
+
+import { isIP, SocketAddress } from 'node:net'
+
+import { UsageError } from '@tsq/daemon/command'
+
+export const NATS_SERVERS = 3
+export const PORTS = {
+  tcp: 4150,
+  http: 4151,
+  https: 4152,
+  nats: 4222,
+  route: 6222,
+  monitor: 8222,
+  gossip: 7946,
+} as const
+
+const MIB = 2 ** 20
+const HOST_NAME =
+  /^(?=.{1,253}$)(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.)*(?!\d+$)[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/
+
+export interface Machine {
+  readonly host: string
+  readonly nodeId: number
+  /** The name of its NATS server, if it has one. NATS knows a member by it, so a replacement inherits it. */
+  readonly nats?: string
+}
+
+export interface Plan {
+  readonly diskBytes: number
+  readonly machines: readonly Machine[]
+}
+
+export interface DiskBudget {
+  readonly natsBytes: number
+  readonly backupBytes: number
+  readonly segmentBytes: number
+}
+
+/** Of five parts, NATS and backups get one each and nsqd's copies two. The last stays free, as standbys require. */
+export function diskBudget(diskBytes: number): DiskBudget {
+  const part = (divisor: number): number => Math.max(1, Math.floor(diskBytes / divisor / MIB)) * MIB
+  // Every topic and partition may keep two segments of finished messages.
+  return {
+    natsBytes: part(5),
+    backupBytes: part(5),
+    segmentBytes: Math.min(part(1_000), 100 * MIB),
+  }
+}
+
+/** The canonical form of a host name or IP address; undefined for anything else. */
+export function parseHost(word: string): string | undefined {
+  const host = word.toLowerCase().replace(/^\[(.*)\]$/, '$1')
+  if (isIP(host) === 0) return HOST_NAME.test(host) ? host : undefined
+  const family = isIP(host) === 6 ? 'ipv6' : 'ipv4'
+  const { address } = new SocketAddress({ address: host, family })
+  return host.includes('%') || ['0.0.0.0', '::'].includes(address) ? undefined : address
+}
+
+/** @throws {UsageError} */
+export function newPlan(hosts: readonly string[], diskBytes: number): Plan {
+  if (hosts.length < NATS_SERVERS)
+    throw new UsageError(
+      `a cluster needs at least ${NATS_SERVERS} machines to survive the loss of one`,
+    )
+  return hosts.reduce<Plan>(withMachine, { diskBytes, machines: [] })
+}
+
+/** @throws {UsageError} */
+export function withMachine(plan: Plan, host: string): Plan {
+  const count = plan.machines.length
+  const nats = count < NATS_SERVERS && { nats: `nats-${count + 1}` }
+  return { ...plan, machines: [...plan.machines, { ...newMachine(plan, host), ...nats }] }
+}
+
+/** @throws {UsageError} */
+export function withReplacement(plan: Plan, old: string, host: string): Plan {
+  if (!hostsOf(plan).includes(old))
+    throw new UsageError(`${old} is not one of the machines: ${hostsOf(plan).join(', ')}`)
+  if (host === old) return plan
+  const machines = plan.machines.map((one) =>
+    one.host === old ? { ...one, ...newMachine(plan, host) } : one,
+  )
+  return { ...plan, machines }
+}
+
+export function hostsOf({ machines }: Plan): string[] {
+  return machines.map(({ host }) => host)
+}
+
+function newMachine(plan: Plan, host: string): Machine {
+  if (hostsOf(plan).includes(host)) throw new UsageError(`${host} is already one of the machines`)
+  return { host, nodeId: Math.max(0, ...plan.machines.map(({ nodeId }) => nodeId)) + 1 }
+}

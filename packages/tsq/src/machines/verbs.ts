@@ -1,0 +1,159 @@
+// `tsq cluster init|add|replace|renew`. They write files, and contact no machine.
+
+import { readFileSync } from 'node:fs'
+import path from 'node:path'
+
+import { size, text } from '@tsq/daemon'
+import { argument, defineVerb, optional, print, repeated, UsageError } from '@tsq/daemon/command'
+import { formatSize } from '@tsq/protocol'
+
+import { packSelf } from './assets.ts'
+import { CERTIFICATE_DAYS } from './certificates.ts'
+import { ClusterFolder } from './folder.ts'
+import { createSecrets, generate } from './generate.ts'
+import {
+  diskBudget,
+  hostsOf,
+  newPlan,
+  parseHost,
+  type Plan,
+  withMachine,
+  withReplacement,
+} from './plan.ts'
+
+const MIN_DISK_BYTES = 1e9
+/** NATS needs up to 100 MB for each node and each of 12 shards. */
+const ADVISED_DISK_BYTES = 1e10
+const GZIP_MAGIC = '1f8b'
+
+const dir = text({
+  flag: 'dir',
+  default: 'tsq-cluster',
+  doc: "the cluster's folder, which holds its keys",
+  check: (value) => (value === '' ? 'must not be empty' : undefined),
+})
+const host = argument(
+  'a host name or IP address, without a port, that clients and the other machines can reach',
+  parseHost,
+)
+
+export const init = defineVerb({
+  options: {
+    diskBytes: size({
+      flag: 'disk',
+      default: 0,
+      doc: 'free space in /var/lib that tsq may use on each machine; required for a new cluster',
+      check: (bytes) =>
+        bytes === 0 || bytes >= MIN_DISK_BYTES ? undefined : 'must be at least 1GB, with its unit',
+    }),
+    dir,
+    tarball: text({
+      flag: 'package',
+      default: '',
+      doc: 'tarball of tsq for the machines; by default the version that runs this command',
+    }),
+  },
+  args: { host: repeated(host, 0) },
+  examples: ['--disk=100GB 10.0.0.11 10.0.0.12 10.0.0.13'],
+  notes: [
+    'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
+    "NATS is limited to a fifth of `--disk`, and stored backups to another. Two fifths are for nsqd's copies and history, and the rest stays free.",
+    'Repeat it, without hosts, after editing `users.toml` or `nsqd.extra.cfg`, or for another disk size or version of tsq. Then install again.',
+    'The install script restarts only what has changed, and then waits until it is ready. It refuses a machine that has another address, less than four fifths of `--disk` free at the first installation, or the configuration of another cluster.',
+    'Every night, each machine backs up its node and the cluster to `/var/backups/tsq`. It keeps the latest two files, and up to 14 within the budget. A backup fails rather than take more than half of the free space; `systemctl status tsq-backup` shows the result.',
+  ],
+  async run({ options, args: { host: hosts }, warn }) {
+    const folder = new ClusterFolder(options.dir)
+    const saved = folder.readPlan()
+    const diskBytes = options.diskBytes || (saved?.diskBytes ?? 0)
+    const plan = saved ? { ...saved, diskBytes } : newPlan(hosts, diskBytes)
+    if (diskBytes === 0) throw new UsageError('--disk is required, such as --disk=100GB')
+    if (hosts.length > 0 && hosts.toSorted().join() !== hostsOf(plan).toSorted().join()) {
+      throw new Error(
+        `${folder.path} has a cluster of ${hostsOf(plan).join(', ')}; use "tsq cluster add", "tsq cluster replace" or another --dir`,
+      )
+    }
+    const tarball = options.tarball === '' ? packSelf() : readFileSync(options.tarball)
+    if (tarball.toString('hex', 0, 2) !== GZIP_MAGIC)
+      throw new UsageError('--package is not a .tgz file')
+    if (saved === undefined) await createSecrets(folder)
+    generate(folder, plan, { tarball })
+    if (diskBytes < ADVISED_DISK_BYTES)
+      warn('a disk below 10GB leaves NATS little room for a backlog')
+    print(
+      `Wrote ${folder.path}. Keep it private, and keep a copy.`,
+      `NATS may store ${formatSize(diskBudget(diskBytes).natsBytes)}, enough for a backlog of half that.`,
+    )
+    printSteps(options.dir, hostsOf(plan))
+  },
+})
+
+export const add = defineVerb({
+  options: { dir },
+  args: { host },
+  examples: ['10.0.0.14'],
+  notes: [
+    'The machine runs an nsqd, and uses the three NATS servers. The other machines need no change. The connection files and the targets of Prometheus gain its address.',
+  ],
+  run({ options, args }) {
+    const { folder, plan } = open(options.dir)
+    generate(folder, withMachine(plan, args.host))
+    printSteps(options.dir, [args.host])
+  },
+})
+
+export const replace = defineVerb({
+  options: { dir },
+  args: {
+    old: { ...host, doc: 'the machine that is gone' },
+    new: optional({ ...host, doc: 'its replacement; by default at the same address' }),
+  },
+  examples: ['10.0.0.12', '10.0.0.12 10.0.0.15'],
+  notes: [
+    'The old machine must stay off, because the new one takes its place in NATS. Keep the others running until `tsq status` shows three NATS servers again.',
+    "Nothing is revoked. If the old machine's keys were stolen, create a new cluster and restore a backup.",
+  ],
+  run({ options, args: { old, new: successor = old } }) {
+    const { folder, plan } = open(options.dir)
+    const next = withReplacement(plan, old, successor)
+    generate(folder, next)
+    print(`The former ${old} must stay off.`)
+    if (successor === old) return printSteps(options.dir, [old])
+    folder.retire(old, plan.machines.find((one) => one.host === old)!.nodeId)
+    printSteps(options.dir, [successor, ...hostsOf(next).filter((one) => one !== successor)])
+  },
+})
+
+export const renew = defineVerb({
+  options: { dir },
+  examples: [''],
+  notes: [
+    `It issues new certificates for the same keys, valid for ${CERTIFICATE_DAYS} days. Installing them restarts nothing, and applications need no change. Copies of \`admin/\` need the new \`nats.pem\`. The authority is valid for 30 years.`,
+  ],
+  run({ options }) {
+    const { folder, plan } = open(options.dir)
+    generate(folder, plan, { renews: true })
+    print(`The new certificates are valid for ${CERTIFICATE_DAYS} days.`)
+    printSteps(options.dir, hostsOf(plan))
+  },
+})
+
+function open(given: string): { folder: ClusterFolder; plan: Plan } {
+  const folder = new ClusterFolder(given)
+  const plan = folder.readPlan()
+  if (plan !== undefined) return { folder, plan }
+  throw new Error(`no cluster in ${folder.path}; give --dir, or run "tsq cluster init"`)
+}
+
+function printSteps(folder: string, hosts: readonly string[]): void {
+  const quoted = (name: string): string => {
+    const file = path.join(folder, name)
+    return /^[\w./:-]+$/.test(file) ? file : `'${file.replaceAll("'", String.raw`'\''`)}'`
+  }
+  const steps = hosts.map((one) => {
+    const target = one.includes(':') ? `'root@[${one}]:'` : `root@${one}:`
+    return `  scp -r ${quoted(`machines/${one}`)} ${target} && ssh root@${one} sh ${one}/install.sh`
+  })
+  print('', 'Copy and install, in this order:', steps.join(' &&\n'), '', 'Then check:')
+  print(`  tsq status --connection-file=${quoted('admin/connection.toml')}`)
+}

@@ -1,0 +1,153 @@
+// interop/deploy/containers/machines installs and runs what these verbs write.
+
+import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { after, before, test } from 'node:test'
+import { gzipSync } from 'node:zlib'
+
+import { type Outcome, TempFolder } from '@tsq/testing'
+
+import { startNsqd, tsq, tsqWith } from '../support/tsq.ts'
+
+const folder = new TempFolder('machines')
+const at = (name: string): string => folder.at(`cluster/${name}`)
+const read = (name: string): string => readFileSync(at(name), 'utf8')
+const cluster = (...args: string[]): Promise<Outcome> => tsq('cluster', ...args, `--dir=${at('')}`)
+const init = (...args: string[]): Promise<Outcome> =>
+  cluster('init', `--package=${folder.at('tsq.tgz')}`, ...args)
+
+function files(pattern: RegExp): string[][] {
+  return readdirSync(at(''), { recursive: true, encoding: 'utf8' })
+    .filter((name) => pattern.test(name) && statSync(at(name)).isFile())
+    .toSorted()
+    .map((name) => [name, read(name)])
+}
+
+before(async () => {
+  writeFileSync(folder.at('tsq.tgz'), gzipSync(''))
+  const { code, err } = await init('--disk=50GB', '127.0.0.1', 'B.example', '[fd00:0::3]')
+  assert.deepEqual([code, err], [0, ''])
+})
+after(() => folder[Symbol.dispose]())
+
+test("every file is private, and no machine gets the authority's key", () => {
+  for (const [name = '', text] of files(/./)) {
+    assert.equal(statSync(at(name)).mode & 0o077, 0, name)
+    assert.equal(text === read('ca.key'), name === 'ca.key')
+  }
+  assert.ok(new X509Certificate(read('machines/b.example/host.pem')).checkHost('b.example'))
+  assert.ok(new X509Certificate(read('machines/fd00::3/host.pem')).checkIP('fd00::3'))
+})
+
+test('invalid hosts and sizes are refused', async () => {
+  for (const line of [
+    'a b',
+    'a b A',
+    'a b c:4150',
+    'a b ../c',
+    'a b 10.0.0.256',
+    'a b 0.0.0.0',
+    'a b c --disk=100',
+    'a b c --disk=0',
+  ]) {
+    const { code } = await tsq(
+      'cluster',
+      'init',
+      `--dir=${folder.at('no')}`,
+      '--disk=50GB',
+      ...line.split(' '),
+    )
+    assert.equal(code, 2, line)
+  }
+  assert.match((await init('x', 'y', 'z')).err, /has a cluster of 127.0.0.1, b.example, fd00::3/)
+})
+
+test('a repeated init changes nothing, and a renewal only the certificates', async () => {
+  const earlier = files(/./)
+  assert.equal((await init()).code, 0)
+  assert.deepEqual(files(/./), earlier)
+  assert.equal((await cluster('renew')).code, 0)
+  for (const [name = '', text] of earlier)
+    assert.equal(read(name) !== text, /(host|nats)\.pem/.test(name), name)
+})
+
+test('a lost key is not replaced, and invalid edits reach no machine', async () => {
+  const earlier = files(/^machines/)
+  for (const [name, text, error] of [
+    ['gossip.key', undefined, /lacks gossip.key/],
+    ['users.toml', '[[users]]\nname = "x"', /password_hash/],
+    ['nsqd.extra.cfg', 'tls-required = false', /remove tls-required/],
+    ['nsqd.extra.cfg', 'msg_timeot = "5s"', /did you mean msg_timeout/],
+  ] as const) {
+    const original = read(name)
+    if (text === undefined) rmSync(at(name))
+    else writeFileSync(at(name), text)
+    assert.match((await init()).err, error)
+    writeFileSync(at(name), original)
+  }
+  assert.deepEqual(files(/^machines/), earlier)
+})
+
+test('an added machine changes no other, and a replacement inherits the name of its NATS server', async () => {
+  const earlier = files(/example\/.*\.(cfg|conf)$/)
+  await cluster('add', 'd')
+  assert.deepEqual(files(/example\/.*\.(cfg|conf)$/), earlier)
+  assert.deepEqual(files(/\/d\/nats/), [])
+  await cluster('replace', 'b.example', 'e')
+  assert.match(read('machines/e/nats.conf'), /^server_name: nats-2$/m)
+  assert.match(read('machines/e/nsqd.cfg'), /^id = 5$/m)
+  assert.doesNotMatch(files(/^(machines|app|admin|prometheus)/).join(), /b\.example/)
+})
+
+test("commands take a connection file's credentials for its own servers only", async (t) => {
+  const secured = await startNsqd(t, 1, {
+    tlsCert: at('machines/127.0.0.1/host.pem'),
+    tlsKey: at('machines/127.0.0.1/host.key'),
+    tlsRequired: 'true',
+    httpsAddress: '127.0.0.1:0',
+    gossipAddress: '127.0.0.1:0',
+    usersFile: at('users.toml'),
+    httpAuth: true,
+  })
+  const open = await startNsqd(t, 2)
+  const file = at('app/local.toml')
+  const text = `lookupd_http_addresses = ["https://${secured.httpsAddress}"]
+    nsqd_tcp_addresses = ["${open.tcpAddress}", "${secured.tcpAddress}"]
+    nsqd_secret_file = "secret"
+    tls_root_ca_file = "ca.pem"`
+  writeFileSync(file, text)
+  const env = { TSQ_CLI_CONNECTION_FILE: file }
+  // The first node offers no TLS, so it is skipped.
+  assert.equal((await tsqWith({ env }, 'pub', 'orders', 'x')).err, '')
+  assert.match((await tsqWith({ env }, 'topic', 'list')).out, /^orders +1/m)
+  assert.match((await tsqWith({ env }, 'topic', 'delete', 'orders')).err, /UNAUTHORIZED/)
+  assert.doesNotMatch((await tsqWith({ env }, 'status')).out, /no cluster/)
+
+  writeFileSync(file, text.replace(`"${open.tcpAddress}",`, ''))
+  assert.equal(
+    (await tsqWith({ env }, 'pub', 'other', 'x', `--nsqd-tcp-address=${open.tcpAddress}`)).err,
+    '',
+  )
+  const elsewhere = { env: { ...env, TSQ_CLI_NSQD_HTTP_ADDRESS: open.httpAddress } }
+  assert.match((await tsqWith(elsewhere, 'topic', 'list')).out, /^other/m)
+  assert.match(
+    (await tsqWith(elsewhere, 'topic', 'list', `--connection-file=${file}`)).out,
+    /^orders/m,
+  )
+  const mixed = `--lookupd-http-address=https://${secured.httpsAddress},${open.httpAddress}`
+  assert.match(
+    (await tsq('topic', 'list', `--connection-file=${file}`, mixed)).err,
+    /does not run with --tls-required/,
+  )
+
+  writeFileSync(file, text.replace('tls_root_ca', 'tls_rot_ca'))
+  assert.match(
+    (await tsqWith({ env }, 'topic', 'list')).err,
+    /unknown key tls_rot_ca_file; did you mean/,
+  )
+  assert.match(
+    (await tsqWith(elsewhere, 'topic', 'delete', 'other', '--connection-file=')).err,
+    /needs a value/,
+  )
+})
