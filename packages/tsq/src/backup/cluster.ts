@@ -17,6 +17,7 @@ import { formatSize } from '@tsq/protocol'
 import { counted, printable } from '../output.ts'
 import { coverageNotes, type CoverageOptions } from './coverage.ts'
 import { openSeekable, readRange, showingProgress, STANDARD_STREAM, writerOf } from './files.ts'
+import { counting, withFileSize } from './file-size.ts'
 
 type Warn = (text: string) => void
 
@@ -31,12 +32,20 @@ export async function backUpFromNats(
   file: string,
   warn: Warn,
 ): Promise<boolean> {
-  const write = writerOf(file)
+  const store = writerOf(file)
+  let fileBytes = 0
+  const write = (chunks: AsyncIterable<Buffer>): Promise<void> =>
+    store(counting(chunks, (bytes) => (fileBytes += bytes)))
   const report = await connected(options, 'tsq backup', (context) =>
     showingProgress(warn, (show) => backUpCluster(context, write, show)),
   )
   for (const note of await coverageNotes(options, report)) warn(printable(note))
-  return conclude('backed up', report, warn, file === STANDARD_STREAM ? warn : print)
+  return conclude(
+    'backed up',
+    withFileSize(report, fileBytes, warn),
+    warn,
+    file === STANDARD_STREAM ? warn : print,
+  )
 }
 
 /** Checks a backup without a connection to NATS. */
@@ -46,10 +55,17 @@ export async function verify(
   topics: readonly string[],
   warn: Warn,
 ): Promise<boolean> {
+  let fileBytes = 0
+  const chunks = counting(source, (bytes) => (fileBytes += bytes))
   const backup = await showingProgress(warn, (show) =>
-    verifyClusterBackup(source, totalBytes, show),
+    verifyClusterBackup(chunks, totalBytes, show),
   )
-  return conclude('verified', summarize(backup, topics), warn)
+  const report = summarize(backup, topics)
+  return conclude(
+    'verified',
+    topics.length > 0 ? report : withFileSize(report, fileBytes, warn),
+    warn,
+  )
 }
 
 export async function restoreToNats(
