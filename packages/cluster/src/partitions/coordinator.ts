@@ -21,6 +21,7 @@ import { DirectLinks } from './direct/direct-links.ts'
 import type { Network } from './direct/network.ts'
 import { Forwarder } from './forwarding/forwarder.ts'
 import { Router, type RouterHost } from './forwarding/router.ts'
+import { SendWindow } from './forwarding/send-window.ts'
 import { Operations } from './operations.ts'
 import { Backlogs } from './peers/backlogs.ts'
 import { ClockDifferences } from './peers/clock-differences.ts'
@@ -73,6 +74,7 @@ export class Coordinator implements RouterHost {
   readonly #restored: RestoredNode
   readonly #routers = new Map<TopicName, Router>()
   readonly #forwarders = new Map<number, Forwarder>()
+  readonly #window: SendWindow
   readonly #probers = new Map<number, Forwarder>()
   /** Channels that a SUB is creating. */
   readonly #creating = new Map<string, Promise<void>>()
@@ -136,6 +138,7 @@ export class Coordinator implements RouterHost {
     this.catalog = catalog
     this.peers = peers
     this.#requests = requests
+    this.#window = new SendWindow(clock)
     this.#direct = direct
     this.#topics = topics
     this.#lostChanges = new LostChanges(catalog, streams.logger, streams.metrics)
@@ -354,7 +357,12 @@ export class Coordinator implements RouterHost {
   #forwarderIn(forwarders: Map<number, Forwarder>, shard: number): Forwarder {
     let forwarder = forwarders.get(shard)
     if (forwarder === undefined) {
-      const context = { ...this.#context.streams, peers: this.peers, requests: this.#requests }
+      const context = {
+        ...this.#context.streams,
+        peers: this.peers,
+        requests: this.#requests,
+        window: this.#window,
+      }
       forwarders.set(shard, (forwarder = new Forwarder(shard, context)))
     }
     return forwarder

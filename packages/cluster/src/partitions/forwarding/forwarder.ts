@@ -7,18 +7,12 @@ import { REFUSALS } from '../peers/messages.ts'
 import type { Leader, Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../../replication/transport.ts'
-import {
-  BatchWriter,
-  MESSAGE_HEADER_BYTES,
-  type MessageKind,
-  PREFIX_OFFSET,
-  RESULT_BYTES,
-} from './batch.ts'
+import { MESSAGE_HEADER_BYTES, type MessageKind, PREFIX_OFFSET, RESULT_BYTES } from './batch.ts'
+import { type Batch, BatchQueue } from './batch-queue.ts'
 import { Probes } from './probes.ts'
+import { LARGE_BATCH_BYTES, type SendWindow } from './send-window.ts'
 import type { Sender, ShardQueue } from './sender.ts'
 
-/** Publishes are refused while more than this is queued for one shard. */
-const MAX_WAITING_BYTES = 32 * 1024 * 1024
 const MAX_BATCH_BYTES = 256 * 1024
 /** The delay before an undelivered batch is sent again, unless a new leader announces itself sooner. */
 const RESEND_MS = 100
@@ -43,25 +37,11 @@ interface Unconfirmed {
   failure?: { readonly atMs: number; readonly reason: string }
 }
 
-class Batch {
-  readonly writer = new BatchWriter()
-  /** One element for each message. */
-  readonly senders: Sender[] = []
-  readonly numbers: number[] = []
-  readonly offsets: number[] = []
-  readonly sinceMs: number
-  probes: Probes | undefined
-  onDone: (() => void) | undefined
-
-  constructor(sinceMs: number) {
-    this.sinceMs = sinceMs
-  }
-}
-
 export interface ForwarderContext {
   readonly clock: Clock
   readonly peers: Peers
   readonly requests: Requests
+  readonly window: SendWindow
   readonly quorumTimeoutMs: number
 }
 
@@ -74,10 +54,9 @@ export interface ForwarderContext {
 export class Forwarder implements ShardQueue {
   readonly #shard: number
   readonly #context: ForwarderContext
-  readonly #batchBytes: number
-  /** The last one takes new messages. */
-  readonly #waiting: Batch[] = []
-  #waitingBytes = 0
+  readonly #waiting: BatchQueue
+  /** The batch of the last message that was added. */
+  #added: Batch | undefined
   #current: Batch | undefined
   #unconfirmed: Unconfirmed | undefined
   #isSending = false
@@ -86,7 +65,8 @@ export class Forwarder implements ShardQueue {
   constructor(shard: number, context: ForwarderContext) {
     this.#shard = shard
     this.#context = context
-    this.#batchBytes = Math.min(MAX_BATCH_BYTES, context.requests.fragmentBytes)
+    const batchBytes = Math.min(MAX_BATCH_BYTES, context.requests.fragmentBytes)
+    this.#waiting = new BatchQueue(shard, batchBytes, context)
   }
 
   /** Undefined while the leader confirms this node's publishes, or there are none. */
@@ -108,7 +88,7 @@ export class Forwarder implements ShardQueue {
 
   /** Resolves once the messages that were added so far are stored or have failed. */
   flushed(): Promise<void> {
-    const last = this.#waiting.at(-1) ?? this.#current
+    const last = this.#waiting.last ?? this.#current
     return new Promise((resolve) => (last === undefined ? resolve() : (last.onDone = resolve)))
   }
 
@@ -122,18 +102,12 @@ export class Forwarder implements ShardQueue {
     start: number,
     end: number,
   ): void {
-    if (this.#waitingBytes > MAX_WAITING_BYTES) {
-      throw new PublishFailure(`too many bytes are waiting for the leader of shard ${this.#shard}`)
-    }
-    let batch = this.#waiting.at(-1)
     const bytes = target.length + MESSAGE_HEADER_BYTES + end - start
-    if (batch === undefined || batch.writer.length + bytes > this.#batchBytes) {
-      this.#waiting.push((batch = new Batch(this.#context.clock.now())))
-    }
+    const batch = (this.#added = this.#waiting.batchFor(sender.name, bytes))
     const { writer } = batch
-    this.#waitingBytes -= writer.length
+    this.#waiting.bytes -= writer.length
     batch.offsets.push(writer.add(target, kind, sender.id, delayMs, source, start, end))
-    this.#waitingBytes += writer.length
+    this.#waiting.bytes += writer.length
     batch.senders.push(sender)
     batch.numbers.push(number)
     this.#sendSoon()
@@ -152,7 +126,7 @@ export class Forwarder implements ShardQueue {
     start: number,
     end: number,
   ): void {
-    const batch = this.#waiting.at(-1)!
+    const batch = this.#added!
     batch.probes ??= new Probes(batch)
     batch.probes.sendLast(prober, target, kind, source, start, end)
   }
@@ -169,10 +143,14 @@ export class Forwarder implements ShardQueue {
   }
 
   async #sendAll(): Promise<void> {
-    for (let batch = this.#waiting.shift(); batch !== undefined; batch = this.#waiting.shift()) {
+    while (this.#waiting.first !== undefined) {
+      // It stays in the queue meanwhile, so that other topics can join it.
+      const release = this.#needsSlot(this.#waiting.first)
+        ? await this.#context.window.acquire()
+        : undefined
+      const batch = this.#waiting.shift()!
       this.#current = batch
       if (this.#isFailureOver) this.#unconfirmed = undefined
-      this.#waitingBytes -= batch.writer.length
       const { senders, numbers } = batch
       try {
         if (batch.probes !== undefined) await batch.probes.done()
@@ -185,11 +163,18 @@ export class Forwarder implements ShardQueue {
         }
         senders.forEach((sender, i) => sender.failed(numbers[i]!, failure))
       }
+      release?.()
       for (const sender of senders) sender.wake()
       batch.onDone?.()
     }
-    this.#current = undefined
+    this.#current = this.#added = undefined
     this.#isSending = false
+  }
+
+  /** A batch must not hold a slot while it waits for a leader, or for probes that need one too. */
+  #needsSlot({ writer, probes }: Batch): boolean {
+    if (writer.length < LARGE_BATCH_BYTES || probes !== undefined) return false
+    return this.#context.peers.leaderOf(this.#shard)?.isServing === true
   }
 
   async #deliver({ writer, senders, numbers, offsets, sinceMs }: Batch): Promise<Buffer> {

@@ -6,6 +6,8 @@ import type { MessageKind } from './batch.ts'
 export interface Sender {
   /** Unique within this process. */
   readonly id: number
+  /** Its topic. Probes have none. */
+  readonly name?: string
   /** The first message that failed; Infinity if none has. */
   readonly failedNumber: number
   /** @param sequence in the partition's log; 0 for a duplicate. */

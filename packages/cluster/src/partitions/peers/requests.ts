@@ -160,6 +160,7 @@ export class Requests {
       timeoutMs,
       transmit,
       () => !signal.aborted && isWanted(),
+      request.length,
     )
     const body = response.subarray(1)
     if (response[0] === STATUS.done) return body

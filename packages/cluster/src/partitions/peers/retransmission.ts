@@ -11,6 +11,10 @@ import { NotDelivered } from '../../replication/transport.ts'
 
 export const FIRST_INTERVAL_MS = 500
 const MAX_INTERVAL_MS = 2_000
+/** A large request waits longer, as if sent at this rate. On a slow link, its copies would otherwise crowd out everything else. */
+const SLOW_BYTES_PER_MS = 64
+const SMALL_BYTES = 16 * 1024
+const MAX_TRANSFER_MS = 4_000
 /** Of all senders together, including processes that have exited. The least recently used is forgotten first. */
 const MAX_SLOTS = 4_096
 
@@ -19,6 +23,7 @@ const MAX_SLOTS = 4_096
  *
  * @param transmit sends one copy.
  * @param isWanted is checked before each retransmission.
+ * @param bytes the size of a copy.
  * @throws {NotDelivered} if no copy can have arrived, or another error if the outcome is unknown.
  */
 export function retransmit(
@@ -26,7 +31,10 @@ export function retransmit(
   timeoutMs: number,
   transmit: (timeoutMs: number) => Promise<Buffer>,
   isWanted: () => boolean,
+  bytes = 0,
 ): Promise<Buffer> {
+  const transferMs =
+    bytes <= SMALL_BYTES ? 0 : Math.min(bytes / SLOW_BYTES_PER_MS, MAX_TRANSFER_MS, timeoutMs / 4)
   const endMs = clock.now() + timeoutMs
   let attempts = 0
   let reason = 'timeout'
@@ -37,7 +45,7 @@ export function retransmit(
       if (attempts > 0 && (leftMs < 1 || !isWanted())) return reject(new Error(reason))
       attempts += 1
       const nextIntervalMs = Math.min(2 * intervalMs, MAX_INTERVAL_MS)
-      cancel = clock.after(Math.min(intervalMs, leftMs), () => send(nextIntervalMs))
+      cancel = clock.after(Math.min(intervalMs + transferMs, leftMs), () => send(nextIntervalMs))
       transmit(leftMs).then(resolve, (error: Error) => {
         if (attempts === 1 && error instanceof NotDelivered) reject(error)
         reason = error.message

@@ -11,6 +11,11 @@ const RETRY_MS = 1_000
 /** Switch servers after this long without success: a server that is cut off from its cluster keeps its connections open. */
 const RECONNECT_MS = 5_000
 
+/** A larger record gets more time, as if sent at this rate. On a slow link, a second copy would only delay the first. */
+const SMALL_BYTES = 64 * 1024
+const SLOW_BYTES_PER_MS = 128
+const MAX_TRANSFER_MS = 2_000
+
 /** Another node owns the stream now, so nothing more may be written to it. */
 export class StreamLost extends Error {
   override readonly name = 'StreamLost'
@@ -70,7 +75,11 @@ export class FencedAppender {
   async #writeUntilKnown(record: Uint8Array, isClaim: boolean): Promise<void> {
     const clock = this.#clock
     const startMs = clock.now()
-    let timeoutMs = RESPONSE_MS
+    const transferMs =
+      record.length <= SMALL_BYTES
+        ? 0
+        : Math.min(record.length / SLOW_BYTES_PER_MS, MAX_TRANSFER_MS)
+    let timeoutMs = RESPONSE_MS + transferMs
     let cancelReconnect: (() => void) | undefined
     try {
       while (!this.#isClosed) {
@@ -85,7 +94,7 @@ export class FencedAppender {
           cancelReconnect?.()
           cancelReconnect = this.#reconnectAfter(RECONNECT_MS)
         }
-        cancelReconnect ??= this.#reconnectAfter(startMs + RECONNECT_MS - clock.now())
+        cancelReconnect ??= this.#reconnectAfter(startMs + transferMs + RECONNECT_MS - clock.now())
         const leftMs = triedMs + RETRY_MS - clock.now()
         if (leftMs > 0) await new Promise<void>((resolve) => clock.after(leftMs, resolve))
       }

@@ -47,11 +47,11 @@ export class ReplicatedTopic implements TopicReplica, Acknowledged {
   }
 
   get refusal(): string | undefined {
-    return this.#writer.refusal
+    return this.#writer.refusalFor(false, this.#epoch)
   }
 
   get deadLetterRefusal(): string | undefined {
-    return this.#writer.refusalFor(true)
+    return this.#writer.refusalFor(true, this.#epoch)
   }
 
   failureOf(from: number, to: number): PublishFailure | undefined {

@@ -21,9 +21,14 @@ const HEARTBEAT_MS = 3_000
 const SHARD_HEARTBEAT_MS = 1_000
 /** A missing acknowledgement is logged after this long. */
 const WARN_AFTER_MS = 5_000
-/** With more waiting than this, publishes are refused. */
+/** With more than this in drafts, which are sent in order, batches are queued by topic. */
+const BURST_BYTES = 1024 * 1024
+/** After a slower record, a topic adds only one fragment to the next. */
+const SLOW_RECORD_MS = 250
+/** With more waiting than this, the topics that have a queue are refused. The others may add `SPARE_BYTES`. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024
-/** The same as a share of the free space of NATS, for which other streams have records waiting too. */
+const SPARE_BYTES = 16 * 1024 * 1024
+/** The limit as a share of the free space of NATS, for which other streams have records waiting too. */
 const MAX_WAITING_SHARE = 1 / 4
 /** The size of the pool of reusable drafts. */
 const MAX_FREE_DRAFTS = 4
@@ -58,7 +63,7 @@ export interface WriterEvents {
  *
  * ```
  *   entries ──► open draft ──► sealed drafts ──► appender ──► JetStream
- *         └───► fragment queue (large entries) ──┘
+ *         └───► fragment queue (by topic) ───────┘
  * ```
  */
 export class StreamWriter implements EntrySink, Dispatchable {
@@ -180,15 +185,25 @@ export class StreamWriter implements EntrySink, Dispatchable {
     return this.refusalFor(false)
   }
 
-  refusalFor(isDeadLetter: boolean): string | undefined {
+  /** @param topic its epoch; undefined for a topic that has nothing queued. */
+  refusalFor(isDeadLetter: boolean, topic?: number): string | undefined {
     const reason = this.#replicaStreams?.fullBecause?.(this.#name, isDeadLetter) ?? this.#noQuorum
     if (reason !== undefined) return reason
     const freeBytes = this.#replicaStreams?.space?.freeBytes ?? Infinity
     if (this.waitingBytes > freeBytes * MAX_WAITING_SHARE)
       return 'NATS storage is full (the waiting publishes would use too much of what is left)'
-    return this.waitingBytes > MAX_WAITING_BYTES
+    return this.#isBackedUp(topic)
       ? 'too many bytes are waiting for the quorum of NATS servers'
       : undefined
+  }
+
+  #isBackedUp(topic: number | undefined): boolean {
+    const bytes = this.waitingBytes
+    if (bytes <= BURST_BYTES) return false
+    const sinceMs = topic === undefined ? undefined : this.#fragments.sinceMs(topic)
+    if (sinceMs === undefined) return bytes > MAX_WAITING_BYTES + SPARE_BYTES
+    const waitedMs = this.lastAckedMs - sinceMs
+    return waitedMs > this.#quorumTimeoutMs || bytes > MAX_WAITING_BYTES
   }
 
   join(topic: WriterTopic): void {
@@ -210,12 +225,21 @@ export class StreamWriter implements EntrySink, Dispatchable {
     if (this.#isOver) return
     let bytes = 0
     for (const part of parts) bytes += part.length
-    if (bytes > this.#partBytes || this.#fragments.holdsBack(kind, topic)) {
+    const isBurst =
+      kind === ENTRY.batch && this.#sealed.length > 1 && this.#draftBytes > BURST_BYTES
+    if (bytes > this.#partBytes || isBurst || this.#fragments.holdsBack(kind, topic)) {
       if (kind === ENTRY.channel && bytes > this.#partBytes) {
         this.spacing.sent(topic, channelNameIn(Buffer.from(parts[0]!))!, bytes)
       }
       const before = this.#sent + this.#sealed.length
-      this.#fragments.add(kind, topic, parts, mark, this.#open.isEmpty ? before : before + 1)
+      this.#fragments.add(
+        kind,
+        topic,
+        parts,
+        mark,
+        this.#open.isEmpty ? before : before + 1,
+        this.#clock.now(),
+      )
     } else {
       if (this.#open.record.room < bytes) this.#seal()
       this.#open.add(kind, topic, parts, false, mark)
@@ -323,7 +347,9 @@ export class StreamWriter implements EntrySink, Dispatchable {
     const hasDraft = this.#sealed.length > 0 || !this.#open.isEmpty
     if (!this.#fragments.isEmpty && !(hasDraft && this.#hadFragments)) {
       const draft = this.#freshDraft()
-      this.#fragments.fill(draft, this.#sent)
+      const isFast = this.lastAckedMs - this.lastConfirmedMs < SLOW_RECORD_MS
+      const fillsRecord = isFast && this.#fragments.bytes > MAX_PART_BYTES
+      this.#fragments.fill(draft, this.#sent, fillsRecord ? this.#recordBytes : this.#partBytes)
       this.#draftBytes += draft.bytes
       this.#hadFragments = true
       if (!draft.isEmpty) return draft
@@ -332,7 +358,8 @@ export class StreamWriter implements EntrySink, Dispatchable {
     this.#hadFragments = false
     if (!hasDraft) return undefined
     if (this.#sealed.length === 0) {
-      if (this.#groupCommit.shouldWait(this.#demand)) return undefined
+      // After a wait it would be the fragments' turn again, for as long as there are any.
+      if (this.#fragments.isEmpty && this.#groupCommit.shouldWait(this.#demand)) return undefined
       this.#seal()
     }
     this.#sent += 1

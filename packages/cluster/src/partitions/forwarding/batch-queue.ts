@@ -1,0 +1,103 @@
+// Hot: chooses the batch of every forwarded message.
+
+import { type Clock, PublishFailure } from '@tsq/broker'
+
+import { BatchWriter } from './batch.ts'
+import type { Probes } from './probes.ts'
+import type { Sender } from './sender.ts'
+
+/** While more than this is queued for one shard, topics that already have a full batch waiting are refused. */
+const MAX_WAITING_BYTES = 32 * 1024 * 1024
+/** Other topics may add this much. */
+const SPARE_BYTES = 8 * 1024 * 1024
+
+export class Batch {
+  readonly writer = new BatchWriter()
+  /** One element for each message. */
+  readonly senders: Sender[] = []
+  readonly numbers: number[] = []
+  readonly offsets: number[] = []
+  readonly round: number
+  readonly sinceMs: number
+  probes: Probes | undefined
+  onDone: (() => void) | undefined
+
+  constructor(round: number, sinceMs: number) {
+    this.round = round
+    this.sinceMs = sinceMs
+  }
+}
+
+interface QueueContext {
+  readonly clock: Pick<Clock, 'now'>
+  readonly quorumTimeoutMs: number
+}
+
+/**
+ * The batches that wait for a shard's leader, served round robin so that one topic's burst does not hold up the others. A topic is in
+ * at most one batch of each round, which keeps its messages in order. Topics share a batch while it has room.
+ */
+export class BatchQueue {
+  /** The caller adds what it writes to a batch. */
+  bytes = 0
+  readonly #shard: number
+  readonly #batchBytes: number
+  readonly #context: QueueContext
+  /** Ordered by round. */
+  readonly #batches: Batch[] = []
+  readonly #lastOfTopic = new Map<string | undefined, Batch>()
+  /** Of the last batch that was taken. */
+  #round = 0
+
+  constructor(shard: number, batchBytes: number, context: QueueContext) {
+    this.#shard = shard
+    this.#batchBytes = batchBytes
+    this.#context = context
+  }
+
+  get first(): Batch | undefined {
+    return this.#batches[0]
+  }
+
+  get last(): Batch | undefined {
+    return this.#batches.at(-1)
+  }
+
+  /** The batch that takes a topic's next message. @throws {PublishFailure} */
+  batchFor(topic: string | undefined, bytes: number): Batch {
+    const maxLength = this.#batchBytes - bytes
+    const own = this.#lastOfTopic.get(topic)
+    if (own !== undefined && own.writer.length <= maxLength) return own
+    const nowMs = this.#context.clock.now()
+    const isFull =
+      own === undefined
+        ? this.bytes > MAX_WAITING_BYTES + SPARE_BYTES
+        : this.bytes > MAX_WAITING_BYTES || this.#isOverdue(own, nowMs)
+    if (isFull)
+      throw new PublishFailure(`too many bytes are waiting for the leader of shard ${this.#shard}`)
+    const round = (own?.round ?? this.#round) + 1
+    let at = this.#batches.length
+    while (at > 0 && this.#batches[at - 1]!.round > round) at -= 1
+    let batch = this.#batches[at - 1]
+    if (batch?.round !== round || batch.writer.length > maxLength)
+      this.#batches.splice(at, 0, (batch = new Batch(round, nowMs)))
+    this.#lastOfTopic.set(topic, batch)
+    return batch
+  }
+
+  /** Whether the queue is longer than the quorum timeout, and this batch is in its last round. */
+  #isOverdue({ round }: Batch, nowMs: number): boolean {
+    const waitedMs = nowMs - this.#batches[0]!.sinceMs
+    return waitedMs > this.#context.quorumTimeoutMs && round === this.last!.round
+  }
+
+  shift(): Batch | undefined {
+    const batch = this.#batches.shift()
+    if (batch === undefined) return undefined
+    this.#round = batch.round
+    this.bytes -= batch.writer.length
+    for (const [topic, last] of this.#lastOfTopic)
+      if (last === batch) this.#lastOfTopic.delete(topic)
+    return batch
+  }
+}
