@@ -119,6 +119,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
     ...(options.requeueFlags ? { requeue_flags: true, dead_letters: true } : {}),
     ...(options.limits ? { limits: true } : {}),
     ...(options.partitionTags ? { partition_tags: true } : {}),
+    ...(options.fastHeartbeats ? { fast_heartbeats: true } : {}),
   }
 }
 
@@ -129,4 +130,5 @@ export interface Extensions {
   readonly requeueFlags?: boolean
   readonly limits?: boolean
   readonly partitionTags?: boolean
+  readonly fastHeartbeats?: boolean
 }

@@ -89,6 +89,8 @@ export class Connection implements TransportSink {
   partitionTag: number | undefined
   readonly #options: ConnectionOptions & Extensions
   readonly #reader: FrameReader
+  /** The socket below TLS. */
+  readonly #dialled: Duplex
   #socket: Duplex
   #transport: Transport
   #layer: Layer | undefined
@@ -101,6 +103,7 @@ export class Connection implements TransportSink {
   private constructor(address: Address, options: ConnectionOptions & Extensions, socket: Duplex) {
     this.address = address
     this.#options = options
+    this.#dialled = socket
     this.#socket = socket
     this.#transport = new SocketTransport(socket)
     this.outbox = new Outbox(this.#transport)
@@ -171,6 +174,11 @@ export class Connection implements TransportSink {
     return this.#watchdog?.followsPause === true
   }
 
+  /** How long an nsqd that sends fast heartbeats has been silent; undefined for any other. */
+  get silentMs(): number | undefined {
+    return this.server?.fastHeartbeats ? this.#watchdog?.silentMs : undefined
+  }
+
   /** Records that the response to a request sent at `sentAt` has just arrived. */
   recordRoundTrip(sentAt: number): void {
     this.roundTripMs = Math.min(this.roundTripMs, performance.now() - sentAt)
@@ -226,6 +234,12 @@ export class Connection implements TransportSink {
       clearInterval(poll)
       this.destroy()
     }, 5)
+  }
+
+  /** Also discards what the kernel has not delivered, which would otherwise reach nsqd when the network recovers. */
+  reset(error: NsqError): void {
+    if (this.localKey !== '' && this.#dialled instanceof Socket) this.#dialled.resetAndDestroy()
+    this.destroy(error)
   }
 
   /** Closes at once. The first call's error is the one reported. */

@@ -36,6 +36,12 @@ export interface ServerInfo {
    */
   readonly deadLetters?: true
   /**
+   * Whether it sends a heartbeat every second. Only pools request that.
+   *
+   * @internal
+   */
+  readonly fastHeartbeats?: true
+  /**
    * Absent unless they were requested and nsqd reports them.
    *
    * @internal
@@ -84,6 +90,7 @@ export function readServerInfo(text: string): ServerInfo | undefined {
     headers: reply['extend_support'] === true,
     ...(reply['requeue_flags'] === true ? { requeueFlags: true } : {}),
     ...(reply['dead_letters'] === true ? { deadLetters: true } : {}),
+    ...(reply['fast_heartbeats'] === true ? { fastHeartbeats: true } : {}),
     ...(isObject(reply['limits']) ? { limits: readLimits(reply['limits']) } : {}),
   }
 }

@@ -65,6 +65,11 @@ export class Watchdog {
     return this.#ticker.followsPause
   }
 
+  /** How long nothing has been read, without the pauses of this process. */
+  get silentMs(): number {
+    return this.hasRead ? 0 : this.#silentMs
+  }
+
   /** Reports a pause that no tick has detected yet. */
   checkForPause(): void {
     this.#ticker.check()

@@ -21,11 +21,12 @@ import type { Destination, Publish } from './publish.ts'
 const RECHECK_GRACE_MS = 250
 
 export interface LinkHost {
-  readonly options: ProducerSettings & Pick<Extensions, 'partitionTags'>
+  readonly options: ProducerSettings & Pick<Extensions, 'partitionTags' | 'fastHeartbeats'>
   readonly reporter: Reporter<ProducerEvents>
   /** @param error undefined for `OK`. */
   onResult(link: Link, publish: Publish, error: Error | undefined): void
   onUnread(publish: Publish): void
+  isLost(silentMs: number): boolean
   /** Called before the event is emitted. */
   onChange(link: Link, change: LinkChange): void
 }
@@ -63,7 +64,7 @@ export class Link {
     this.#keepsConnected = host.options.keepConnected
   }
 
-  /** Whether the last connection attempt failed. A lost connection alone does not mark the node as down. */
+  /** Whether the last connection attempt failed, or the node fell silent. A closed connection alone does not mark the node as down. */
   get isDown(): boolean {
     return this.#failures > 0 && this.#grace === undefined
   }
@@ -140,6 +141,7 @@ export class Link {
       },
       onUnread: (publish) => host.onUnread(publish),
       onError: (error) => host.reporter.error(error),
+      isLost: (silentMs) => host.isLost(silentMs),
       onClose: (error, reason) => this.#onDisconnected(error, reason),
     })
     this.pipeline = pipeline
@@ -165,6 +167,11 @@ export class Link {
     const { address } = this
     const { options, reporter } = this.#host
     this.pipeline = undefined
+    if (reason === 'silence') {
+      // Its keys would otherwise wait for a connection attempt to time out.
+      this.#failures++
+      this.#checkedAt = performance.now()
+    }
     this.#closeIfRetired()
     const isClosed = this.state === 'closed'
     if (!isClosed) {

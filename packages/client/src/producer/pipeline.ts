@@ -21,8 +21,8 @@ const NOP = encodeNop()
 /** The codes with which nsqd rejects an MPUB for its size or for one of its messages, before storing any. */
 const INVALID_BATCH_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_BAD_BODY'])
 
-/** Why a connection closed: nsqd closes it after refusing a publish, or drops it while this process is paused. */
-export type CloseReason = 'refusal' | 'pause' | 'other'
+/** Why a connection closed: nsqd closes it after refusing a publish, drops it while this process is paused, or falls silent. */
+export type CloseReason = 'refusal' | 'pause' | 'silence' | 'other'
 
 export interface PipelineEvents {
   /** @param error undefined for `OK`. */
@@ -31,6 +31,8 @@ export interface PipelineEvents {
   onUnread(publish: Publish): void
   /** An error frame that is not the response to a publish. */
   onError(error: ServerError): void
+  /** Whether to give up an nsqd whose fast heartbeats have been missing for this long. */
+  isLost(silentMs: number): boolean
   /** Called after all publishes have been handed back. */
   onClose(error: NsqError | undefined, reason: CloseReason): void
 }
@@ -52,6 +54,7 @@ export class Pipeline implements ConnectionHandler, Load {
   /** Created at the first response for a partitioned topic. */
   #rounds: Rounds | undefined
   #isRefused = false
+  #isSilent = false
   #closeCause: Error | undefined
   /** The oldest command at the last tick, and how long it has been the oldest. */
   #oldest: Command | undefined
@@ -163,6 +166,11 @@ export class Pipeline implements ConnectionHandler, Load {
   }
 
   onServerError(error: ServerError): void {
+    // It follows the response to the last command that nsqd has read.
+    if (error.serverCode === 'E_STALLED') {
+      this.#isRefused = true
+      return
+    }
     const command = this.#commands.shift()
     if (command === undefined) {
       this.#events.onError(error)
@@ -222,8 +230,13 @@ export class Pipeline implements ConnectionHandler, Load {
     this.#oldestMs = isStuck ? this.#oldestMs + elapsedMs : 0
     const address = this.#address
     const { responseTimeoutMs } = this.#options
+    const { silentMs } = this.connection
     if (this.#hold !== undefined) {
       if (++this.#hold.ticks > 1) this.#endHold(isStuck)
+    } else if (silentMs !== undefined && this.#events.isLost(silentMs)) {
+      this.#isSilent = true
+      const text = `${address} sent no heartbeat for ${silentMs} ms`
+      this.connection.reset(new ConnectionError('ERR_READ_TIMEOUT', text, { address }))
     } else if (this.#oldestMs >= responseTimeoutMs) {
       const text = `${address} did not acknowledge a publish within ${responseTimeoutMs} ms`
       this.connection.destroy(new ConnectionError('ERR_RESPONSE_TIMEOUT', text, { address }))
@@ -279,7 +292,8 @@ export class Pipeline implements ConnectionHandler, Load {
       else this.#handBack(next, new OutcomeUnknownError(details))
     }
     this.#handBackUnread(this.#batcher?.take() ?? [])
-    const reason = isPause ? 'pause' : 'other'
+    let reason: CloseReason = isPause ? 'pause' : 'other'
+    if (this.#isSilent) reason = 'silence'
     this.#events.onClose(error, this.#isRefused ? 'refusal' : reason)
   }
 }

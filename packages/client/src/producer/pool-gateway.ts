@@ -31,6 +31,8 @@ interface Seen {
 export class PoolGateway {
   /** Undefined until a node has reported a partitioned topic. */
   link: Link | undefined
+  /** Whether any node ever has. */
+  hasSeenPartitions = false
   readonly #maxMessages: number
   readonly #maxBytes: number
   /** Makes different pools choose different gateways. */
@@ -113,6 +115,7 @@ export class PoolGateway {
     let topics = this.#seen.get(link)
     if (topics === undefined) {
       this.#seen.set(link, (topics = new Map()))
+      this.hasSeenPartitions = true
       this.#choose()
     }
     const seen = topics.get(topic)

@@ -1,5 +1,12 @@
 import { lookupOptions } from '../consumer/consumer-options.ts'
-import { flag, oneOf, resolveOptions, type GivenOptions, type OptionsOf } from '../options.ts'
+import {
+  flag,
+  integer,
+  oneOf,
+  resolveOptions,
+  type GivenOptions,
+  type OptionsOf,
+} from '../options.ts'
 import { producerOptions, producerRules } from './producer-options.ts'
 
 export const poolOptions = {
@@ -8,16 +15,23 @@ export const poolOptions = {
   strategy: oneOf({ values: ['round_robin', 'random'], default: 'round_robin' }),
   /** Publish a message again if its connection is lost before nsqd responds. It may then be delivered twice. */
   retryUnknown: flag({ default: true }),
+  /** With partitioned topics, treat an nsqd as down after this long without a heartbeat, if another one responds; -1 for never. */
+  silenceTimeoutMs: integer({ default: 4_000, min: 4_000, or: -1 }),
 }
 
 const allOptions = { ...producerOptions, ...poolOptions }
 
-export type PoolSettings = OptionsOf<typeof allOptions> & { readonly partitionTags: true }
+export type PoolSettings = OptionsOf<typeof allOptions> & {
+  readonly partitionTags: true
+  readonly fastHeartbeats: boolean
+}
 export type GivenPoolOptions = GivenOptions<typeof allOptions>
 
 export function resolvePoolOptions(given: GivenPoolOptions): PoolSettings {
+  const options = resolveOptions(allOptions, given, producerRules)
   return {
-    ...resolveOptions(allOptions, given, producerRules),
+    ...options,
+    fastHeartbeats: options.silenceTimeoutMs !== -1 && options.heartbeatIntervalMs !== -1,
     keepConnected: true,
     partitionTags: true,
   }

@@ -19,6 +19,8 @@ import type { Router } from './send-queue.ts'
 const RECHECK_MS = 1_000
 /** The longest wait before reconnecting to a node that a key waits for. */
 const RECONNECT_MS = 250
+/** The interval of fast heartbeats. */
+const RESPONSIVE_MS = 1_000
 
 /** The publishes of one key that have no response yet. */
 interface InFlight {
@@ -93,6 +95,17 @@ export class PoolRouter implements Router {
     if (error instanceof OutcomeUnknownError) return this.#options.retryUnknown
     if (publish.key !== undefined) return true
     return this.#nodes.links.some((other) => other !== link && !hasFailedAt(publish, other))
+  }
+
+  /**
+   * Only a partitioned topic keeps a key's order on another node. If all nodes are silent, the fault is more likely here, and
+   * sending again would only create duplicates.
+   */
+  isLost(silentMs: number): boolean {
+    if (silentMs < this.#options.silenceTimeoutMs || !this.#gateway.hasSeenPartitions) return false
+    return this.#nodes.links.some(
+      ({ pipeline }) => (pipeline?.connection.silentMs ?? Infinity) <= RESPONSIVE_MS,
+    )
   }
 
   onChange(link: Link, change: LinkChange): void {

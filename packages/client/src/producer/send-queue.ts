@@ -52,6 +52,8 @@ export interface Router {
   onReturn?(publish: Publish, acknowledgedBy: Link | undefined): void
   /** Whether to send it again after it failed at `link`. */
   mayRetry?(publish: Publish, link: Link, error: Error): boolean
+  /** Whether to give up an nsqd whose fast heartbeats have been missing for this long. */
+  isLost?(silentMs: number): boolean
   onChange(link: Link, change: LinkChange): void
   /** The queue is closing its links. */
   onClose(error: ClosedError): void
@@ -279,6 +281,10 @@ export class SendQueue implements LinkHost {
   onUnread(publish: Publish): void {
     this.#router.onReturn?.(publish, undefined)
     this.#requeue(publish)
+  }
+
+  isLost(silentMs: number): boolean {
+    return this.#router.isLost?.(silentMs) === true
   }
 
   #requeue(publish: Publish): void {

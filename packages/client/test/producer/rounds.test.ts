@@ -25,6 +25,7 @@ async function twoGroups(t: TestContext, count = 8, nextTopic = 't', signal?: Ab
     onResult: (publish, error) => error ?? publish.resolve(),
     onUnread: (publish) => unread.push(publish),
     onError() {},
+    isLost: () => false,
     onClose() {},
   })
   outbox.mayFlush = () => pipeline.mayFlush()

@@ -64,3 +64,47 @@ export class Heartbeat {
     this.#wakeAt(Math.min(this.#nextBeatMs, deadlineMs))
   }
 }
+
+const FAST_INTERVAL_MS = 1_000
+/** A client waits at least a second longer before it gives the connection up. */
+const STALL_MS = 3_000
+
+/**
+ * Sends a heartbeat every second, so that a client can tell a lost machine from a publish that waits for a failover.
+ *
+ * If nsqd itself was stalled, the client may have sent its publishes to another node. The copies in the socket would then be stored
+ * a second time, after later messages, so they must not be read.
+ */
+export class FastHeartbeat {
+  readonly #clock: Pick<Clock, 'now' | 'after'>
+  readonly #send: () => void
+  readonly #onStall: () => void
+  #sentMs = 0
+  #cancel: (() => void) | undefined
+
+  constructor(clock: Pick<Clock, 'now' | 'after'>, send: () => void, onStall: () => void) {
+    this.#clock = clock
+    this.#send = send
+    this.#onStall = onStall
+    this.#beatLater()
+  }
+
+  /** Must be called before input is read, which may arrive before the overdue timer runs. */
+  checkForStall(): void {
+    if (this.#clock.now() - this.#sentMs >= STALL_MS) this.#onStall()
+  }
+
+  stop(): void {
+    this.#cancel?.()
+    this.#cancel = undefined
+  }
+
+  #beatLater(): void {
+    this.#sentMs = this.#clock.now()
+    this.#cancel = this.#clock.after(FAST_INTERVAL_MS, () => {
+      this.checkForStall()
+      this.#send()
+      if (this.#cancel !== undefined) this.#beatLater()
+    })
+  }
+}

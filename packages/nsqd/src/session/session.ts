@@ -34,7 +34,7 @@ import { CommandReader } from './command-reader.ts'
 import { execute, executeWithoutTls } from './commands.ts'
 import { type PublishCommand, recordRefusal } from './commands/publishing.ts'
 import { EchoError } from './echo-error.ts'
-import { Heartbeat } from './heartbeat.ts'
+import { FastHeartbeat, Heartbeat } from './heartbeat.ts'
 import { defaultIdentity, type Identity } from './identify/identity.ts'
 import type { Input } from './input.ts'
 import { MpubWalk } from './mpub-walk.ts'
@@ -43,6 +43,7 @@ import { PublishTargets } from './publish-targets.ts'
 import { type SubscriberConnection, SessionSubscriber } from './session-subscriber.ts'
 import type { Transport, Upgrades } from './transport.ts'
 
+const STALLED = encodeError('E_STALLED nsqd was paused and has not read the later commands')
 const HEARTBEAT = encodeResponse(RESPONSE_HEARTBEAT)
 const BAD_PROTOCOL = encodeError('E_BAD_PROTOCOL')
 const INTERNAL_ERROR = encodeError('E_INVALID internal error, see the nsqd log')
@@ -126,6 +127,7 @@ export class Session
   readonly #outbox: Outbox
   readonly #reader: CommandReader
   readonly #heartbeat: Heartbeat
+  #fastHeartbeat: FastHeartbeat | undefined
   /** The size of the IDENTIFY body, which is kept as {@link identity}; 0 before IDENTIFY. */
   #identityBytes = 0
   #phase: Phase = 'open'
@@ -220,6 +222,7 @@ export class Session
   // ---- Input ----------------------------------------------------------------------------------------------------
 
   #read(bytes: Buffer, isWhole: boolean): void {
+    this.#fastHeartbeat?.checkForStall()
     const { turn } = this.#host
     const isAlone = isWhole && turn.beginAlone(this.id)
     try {
@@ -257,6 +260,9 @@ export class Session
     this.identity = identity
     this.#outbox.sendsPartitionTags = identity.takesPartitionTags
     this.#heartbeat.start(this.heartbeatIntervalMs)
+    if (!identity.takesFastHeartbeats) return
+    const send = (): void => this.sendHeartbeat()
+    this.#fastHeartbeat ??= new FastHeartbeat(this.#host.clock, send, () => this.#fail(STALLED))
   }
 
   handOverToCluster(): boolean {
@@ -464,8 +470,11 @@ export class Session
 
   sendHeartbeat(): void {
     // During an upgrade the client expects only responses.
-    if (this.#phase !== 'open' && this.#phase !== 'subscribing') return
-    this.send(HEARTBEAT, undefined)
+    const isOpen = this.#phase === 'open' || this.#phase === 'subscribing'
+    // The last responses may wait for a failover, and silence would make the client send those publishes again.
+    const isClosing = this.#phase === 'failed' || this.#phase === 'ending'
+    const isAwaited = isClosing && this.#fastHeartbeat !== undefined && this.#outbox.hasReplies
+    if (isOpen || isAwaited) this.send(HEARTBEAT, undefined)
   }
 
   // ---- Closing --------------------------------------------------------------------------------------------------
@@ -522,6 +531,7 @@ export class Session
     this.#phase = 'closed'
     this.#cancelTimer()
     this.#heartbeat.stop()
+    this.#fastHeartbeat?.stop()
     this.#reader.stop()
     this.#outbox.close()
     this.#countMemory()

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { ManualClock } from '@tsq/broker'
 
-import { type HeartbeatPeer, Heartbeat } from '../../src/session/heartbeat.ts'
+import { FastHeartbeat, type HeartbeatPeer, Heartbeat } from '../../src/session/heartbeat.ts'
 
 /** A clock for a suspended process: time goes on, but timers do not fire. */
 class StallingClock extends ManualClock {
@@ -71,4 +71,25 @@ test('time in which the process was stalled does not count against a peer', () =
   assert.equal(peer.dropped, undefined)
   clock.advance(1)
   assert.equal(peer.dropped, 'missed two heartbeats')
+})
+
+test('fast heartbeats report a stall, whether input or the timer comes first', () => {
+  const clock = new StallingClock()
+  const events: string[] = []
+  const heartbeat = new FastHeartbeat(
+    clock,
+    () => events.push('beat'),
+    () => events.push('stall'),
+  )
+  clock.advance(2_000)
+  clock.stallWithoutTimers(2_999)
+  heartbeat.checkForStall()
+  assert.deepEqual(events.splice(0), ['beat', 'beat'])
+  clock.stallWithoutTimers(1)
+  heartbeat.checkForStall()
+  assert.deepEqual(events.splice(0), ['stall'])
+  clock.advance(1_000)
+  heartbeat.stop()
+  clock.advance(10_000)
+  assert.deepEqual(events, ['stall', 'beat'])
 })

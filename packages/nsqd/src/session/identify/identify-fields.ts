@@ -29,6 +29,7 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['dead_letters', () => true],
   ['limits', () => true],
   ['partition_tags', () => true],
+  ['fast_heartbeats', () => true],
 ])
 
 /** The fields of a body. Those that are null or absent have Go's zero value. */

@@ -43,6 +43,7 @@ export interface Identity {
   readonly takesHeaders: boolean
   /** Whether responses to its publishes may carry a partition tag. */
   readonly takesPartitionTags: boolean
+  readonly takesFastHeartbeats: boolean
 }
 
 /** The identity of a client that has not sent IDENTIFY. */
@@ -60,6 +61,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     topologyZone: '',
     takesHeaders: false,
     takesPartitionTags: false,
+    takesFastHeartbeats: false,
   }
 }
 
@@ -116,6 +118,8 @@ export function negotiate(
     // Without a negotiation response, the client could not know which format it gets.
     takesHeaders: isNegotiating && fields.boolean('extend_support'),
     takesPartitionTags: isNegotiating && fields.boolean('partition_tags'),
+    takesFastHeartbeats:
+      isNegotiating && options.replicateTo !== '' && fields.boolean('fast_heartbeats'),
   }
   const wanted = {
     tls: fields.boolean('tls_v1'),
@@ -133,6 +137,7 @@ export function negotiate(
     ...(fields.boolean('dead_letters') ? { dead_letters: true } : {}),
     ...(fields.boolean('limits') ? { limits: limitsOf(options) } : {}),
     ...(identity.takesPartitionTags ? { partition_tags: true } : {}),
+    ...(identity.takesFastHeartbeats ? { fast_heartbeats: true } : {}),
   }
   return { identity, response, upgrades }
 }
