@@ -6,6 +6,7 @@ import type { ReplicatedCluster } from '@tsq/testing/cluster'
 
 import { ElectionProbe } from './election.ts'
 import { Invoices } from './invoices.ts'
+import { PoolProbe } from './pool-probe.ts'
 import { Probe } from './probe.ts'
 import { createPartitioned, STUCK_MS, verifyDepth } from './topics.ts'
 
@@ -15,12 +16,15 @@ const FILL_BATCH = 500
 /** Acknowledgements that each probe needs before the fault, and after it. */
 const STEADY_ACKS = 20
 
-export const FAULTS = ['killed nsqd', 'lost machine', 'SIGTERM'] as const
+/** `pool` is a lost machine through which a `ProducerPool` publishes. */
+export const FAULTS = ['killed nsqd', 'lost machine', 'pool', 'SIGTERM'] as const
 export type Fault = (typeof FAULTS)[number]
 
 export interface Outage {
   /** The longest time without an acknowledgement on either of the other two nodes. */
   readonly seconds: number
+  /** The same for the slowest key of the pool, if there is one. */
+  readonly poolSeconds: number | undefined
   readonly failedPublishes: number
   /** The longest time for which JetStream had no leader for the shard's stream. */
   readonly natsSeconds: number
@@ -73,16 +77,20 @@ export class Failover {
     await using election = await ElectionProbe.start(cluster.nats.urls[survivor]!, stream)
     await using first = new Probe(one!.tcpAddress, TOPIC, this.#invoices)
     await using second = new Probe(other!.tcpAddress, TOPIC, this.#invoices)
-    await untilSteady(cluster, [first, second])
+    await using pool =
+      fault === 'pool' ? await PoolProbe.through(leader, cluster, TOPIC, this.#invoices) : undefined
+    const probes = [first, second, ...(pool === undefined ? [] : [pool])]
+    await untilSteady(cluster, probes)
     const repair = await this.#inject(fault, leader, server)
-    await untilSteady(cluster, [first, second])
-    await Promise.all([first.stop(), second.stop()])
+    await untilSteady(cluster, probes)
+    await Promise.all(probes.map((probe) => probe.stop()))
     const natsSeconds = election.longestGapMs / 1_000
     await repair()
     await verifyDepth(cluster, TOPIC, this.#invoices.count)
     return {
       seconds: Math.max(first.longestGapMs, second.longestGapMs) / 1_000,
-      failedPublishes: first.failed + second.failed,
+      poolSeconds: pool && pool.longestGapMs / 1_000,
+      failedPublishes: probes.reduce((sum, { failed }) => sum + failed, 0),
       natsSeconds,
     }
   }
@@ -93,7 +101,7 @@ export class Failover {
     leader: NsqdProcess,
     server: NatsServer,
   ): Promise<() => Promise<void>> {
-    if (fault !== 'lost machine') {
+    if (fault === 'killed nsqd' || fault === 'SIGTERM') {
       await leader.end(fault === 'SIGTERM' ? 'SIGTERM' : 'SIGKILL')
       return () => leader.restart()
     }
@@ -121,7 +129,10 @@ function isHealthy(server: NatsServer): Promise<boolean> {
   )
 }
 
-async function untilSteady(cluster: ReplicatedCluster, probes: readonly Probe[]): Promise<void> {
+async function untilSteady(
+  cluster: ReplicatedCluster,
+  probes: readonly Pick<Probe, 'acknowledged'>[],
+): Promise<void> {
   const goals = probes.map(({ acknowledged }) => acknowledged + STEADY_ACKS)
   await cluster.until(
     'publishes are acknowledged',

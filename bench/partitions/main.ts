@@ -128,12 +128,14 @@ async function reportFailover(): Promise<void> {
       log(`${fault}, ${size} MB: ${JSON.stringify(outages.at(-1))}`)
     }
     const pauses = outages.map((outage) => outage.seconds)
+    const poolPauses = outages.flatMap(({ poolSeconds }) => poolSeconds ?? [])
     const natsPauses = outages.map(({ natsSeconds }) => natsSeconds)
     const failed = outages.reduce((sum, { failedPublishes }) => sum + failedPublishes, 0)
     printRow(
       fault,
       size.toLocaleString('en-US'),
       summarize(pauses, 1),
+      poolPauses.length === 0 ? '' : summarize(poolPauses, 1),
       summarize(natsPauses, 1),
       String(failed),
     )
@@ -142,6 +144,7 @@ async function reportFailover(): Promise<void> {
     'Fault',
     'Shard, MB',
     'Publishes pause for, s',
+    'The pool pauses for, s',
     'JetStream pauses for, s',
     'Failed publishes on other nodes',
   )
