@@ -92,6 +92,18 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   ),
   faults('reserves no RDY', 'nsqd/dist/src/session/session-subscriber.js', ' - this.reserved', ''),
   faults(
+    'releases keys when the relay is fenced',
+    `${REMOTE}/remote-partition.js`,
+    'if (isReopening)',
+    'if (false)',
+  ),
+  faults(
+    'overlooks the consumers of a reopened topic',
+    `${REMOTE}/served-watch.js`,
+    'this.offers.own = own;',
+    '',
+  ),
+  faults(
     'ignores a lowered RDY',
     `${REMOTE}/subscription.js`,
     'Math.min(messages.count, room)',

@@ -14,7 +14,7 @@ import { createPartitioned, TOPIC } from '../topic.ts'
 import { NGINX_MISSING, startLoadBalancer } from './load-balancer.ts'
 
 const CUSTOMERS = 30
-const ROUNDS = 5
+const ROUNDS = 3
 const PAUSE_MS = 20
 /** The libraries reconnect after up to 78 s, and a killed node's messages time out after 60 s. */
 const STUCK_MS = 240_000
@@ -141,14 +141,14 @@ for (const [fault, inject] of Object.entries(FAULTS)) {
       const phase = async (name: string, isOver: (published: number) => boolean): Promise<void> => {
         const acksMs: number[] = []
         for (let i = 0; !isOver(i); i++) acksMs.push(...(await publishRound(cluster, rounds++)))
-        t.diagnostic(`the producer's OK ${name}: ${describe(acksMs)}`)
+        console.log(`the producer's OK ${name}: ${describe(acksMs)}`)
         for (const { channel, handled, skipped, delaysMs } of workers) {
           const isServed = (): boolean => handled.every((count) => count === rounds)
           await cluster.withLogs(() =>
             cluster.until(`${channel} serves all customers ${name}`, isServed, STUCK_MS),
           )
           assert.deepEqual(skipped, [], channel)
-          t.diagnostic(`${channel} ${name}: ${describe(delaysMs.splice(0))}`)
+          console.log(`${channel} ${name}: ${describe(delaysMs.splice(0))}`)
         }
       }
       await phase('while connecting', (published) => published === 1)

@@ -18,8 +18,8 @@ const isReady = ({ readyCount = 0 }: Subscriber): boolean => readyCount > 0
 /** On a leader: decides when one channel of a partition has messages for other nodes. */
 export class Offers implements RemoteConsumers {
   readonly channel: Channel
-  /** The node's own channel, which has its subscribers. */
-  readonly own: Channel
+  /** The node's own channel, which has its subscribers. It changes when the node reopens its replicated topics. */
+  own: Channel
   readonly #takers = new Set<OfferTaker>()
   #waitedTicks = 0
 

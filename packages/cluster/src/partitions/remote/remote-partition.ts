@@ -166,7 +166,11 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
   }
 
   unsubscribe({ id }: Subscriber, inFlight: number): void {
-    this.#subscriptions.get(id)?.leave(inFlight)
+    const subscription = this.#subscriptions.get(id)
+    // A node that was cut off closes its consumers' connections, while their handlers run on.
+    const isReopening = this.watched.topic.own.isStopping && !this.broker.isStopping
+    if (isReopening) subscription?.close()
+    else subscription?.leave(inFlight)
     this.#subscriptions.delete(id)
     if (this.watched.channel.subscribers.length === 0) this.setWatching(false)
   }

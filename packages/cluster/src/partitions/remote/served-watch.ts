@@ -51,7 +51,7 @@ export class ServedWatch implements OfferTaker {
   #watch: Watch | undefined
   #untilMs = 0
   /** The channel that it has kept alive, if that is ephemeral. */
-  #own: Channel | undefined
+  #kept: { readonly topic: Topic; readonly own: Channel } | undefined
   /** The relay learns of changes to an offer by fetching. */
   #hasOffer = false
 
@@ -82,7 +82,7 @@ export class ServedWatch implements OfferTaker {
   update(): void {
     if (this.#context.broker.clock.now() >= this.#untilMs) this.#watch = undefined
     if (this.#watch !== undefined) {
-      if (this.offers === undefined) this.#attach(this.#watch)
+      this.#attach(this.#watch)
       return
     }
     for (const [consumer, { inFlight }] of this.#subscribers) {
@@ -90,7 +90,7 @@ export class ServedWatch implements OfferTaker {
     }
     if (!this.isOver) return
     this.detach()
-    this.#own?.deleteIfAbandoned()
+    if (this.#kept?.topic.isExiting === false) this.#kept.own.deleteIfAbandoned()
   }
 
   #attach(watch: Watch): void {
@@ -102,8 +102,9 @@ export class ServedWatch implements OfferTaker {
     const channel = part.channels.get(watch.channel)
     if (own === undefined || channel === undefined) return
     const known = channel.remoteConsumers
-    this.#own = own
+    this.#kept = { topic, own }
     this.offers = known instanceof Offers ? known : new Offers(own, channel)
+    this.offers.own = own
     this.offers.add(this)
   }
 

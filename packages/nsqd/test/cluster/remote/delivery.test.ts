@@ -65,6 +65,7 @@ test('REQ, TOUCH, FIN and the timeout of the connection apply on the leader', as
     consumer.respond('TOUCH')
   }
   assert.deepEqual(consumer.seen(), ['1/1', '1/2'])
+  assert.equal(channel.stats().timeoutCount, 0)
   await pass(3_300)
   consumer.respond('FIN')
   consumer.respond('FIN')

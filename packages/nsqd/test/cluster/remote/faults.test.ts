@@ -23,6 +23,35 @@ test('a key stays in flight while its relay is cut off, until the response arriv
   assert.deepEqual([remote.seen(), local.seen()], [['1/1'], ['2/1']])
 })
 
+test('a relay that has lost its replica stream disconnects its consumer, and releases no key', async () => {
+  const { leader, relay, publish, pass, isolate } = await stage({}, { msgTimeoutMs: 40_000 })
+  await publish([0])
+  const remote = consumerOn(relay)
+  await pass(200)
+  const local = consumerOn(leader)
+  isolate(relay, 25_000)
+  await pass(39_000)
+  assert.ok(remote.connection.isClosed)
+  assert.deepEqual(local.seen(), [])
+  await pass(3_000)
+  assert.deepEqual(local.seen(), ['1/2'])
+})
+
+test('a leader that has reopened its topics still prefers its own consumer', async () => {
+  const { cluster, leader, relay, publish, pass } = await stage()
+  const remote = consumerOn(relay, { finishes: true })
+  await pass(200)
+  const before = leader.broker.find(TOPIC)
+  await cluster.timeline.wait(leader.broker.closeReplicated())
+  leader.broker.openReplicated()
+  assert.notEqual(leader.broker.find(TOPIC), before)
+  const local = consumerOn(leader)
+  await pass(1_500)
+  await publish([0, 1])
+  await pass(300)
+  assert.deepEqual([local.seen(), remote.seen()], [['1/1'], []])
+})
+
 test('a handler has its whole timeout after a slow fetch, even if the relay dies', async () => {
   const { leader, relay, publish, pass, untilFetched } = await stage()
   await publish([0])
