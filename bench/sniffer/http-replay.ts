@@ -1,6 +1,7 @@
 // How fast `tsq replay --speed=max` sends requests to nginx, compared with wrk and with goreplay on the same file.
 // Needs nginx and wrk:
 // node bench/dist/sniffer/http-replay.js [--requests=40000] [--runs=3] [--goreplay=PATH]
+// With --against=CHECKOUT, it compares only plain replay with that of another build.
 
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -24,6 +25,7 @@ const { values } = parseArgs({
     requests: { type: 'string', default: '40000' },
     runs: { type: 'string', default: '3' },
     goreplay: { type: 'string' },
+    against: { type: 'string' },
   },
 })
 const requests = Number(values.requests)
@@ -107,11 +109,15 @@ async function measure([program = '', ...words]: readonly string[]): Promise<Rea
 }
 
 const replay = [process.execPath, TSQ, 'replay', `--to=${url}`, '--speed=max']
-const commands: Record<string, string[]> = {
+let commands: Record<string, string[]> = {
   wrk: ['wrk', '-t1', `-c${CONNECTIONS}`, '-d120s', `${url}/orders/17`],
   'tsq replay': [...replay, recording],
   'tsq replay, .gor': [...replay, gor],
   'tsq replay --compare': [...replay, recording, '--compare'],
+}
+if (values.against !== undefined) {
+  const other = replay.with(1, path.join(values.against, 'packages/tsq/bin/tsq.js'))
+  commands = { 'tsq replay': [...replay, recording], [values.against]: [...other, recording] }
 }
 if (values.goreplay !== undefined) {
   // With the default depth, its reader sleeps 100 ms after every hundred records.

@@ -149,7 +149,8 @@ test("Django's admin", options, (t) =>
       '--ignore=GET /admin/shop/product/:id/history/ $',
     ],
     {
-      'lost-write': /change\/: 3 of \d+ different\n {2}body: .*\n.*value="5".*\n.*value="2"/,
+      'lost-write':
+        /change\/: 3 of \d+ different\n {2}input#id_price\[value\]: .*\n.*value="5".*\n.*value="2"/,
       redirect: /header location: 3 responses.*\n.*\n +replayed {2}\/admin\/\n/,
       crash: /status 200 → 500: 3 responses/,
     },

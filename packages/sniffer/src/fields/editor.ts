@@ -68,7 +68,9 @@ export class FieldEditor {
       const changed = this.#field({ kind: 'segment', place, name, path: [name], value })
       return changed === undefined ? all : percentEncoded(changed) + ending
     })
-    const tail = rest.replace(/[^?#][^#]*/g, (query) => this.#parameters(query, `${outer} ?`))
+    const tail = rest.replace(/[^?#][^#]*/g, (query) =>
+      this.#parameters(query, `${outer} ?`, 'query', path),
+    )
     const session = sessions.map((one) => `;${this.#parameters(one, `${outer} ;`)}`).join('')
     // A login in the request line is masked as a credential.
     const site = outer === 'target' ? origin : this.#embedded(origin, outer)
@@ -178,14 +180,23 @@ export class FieldEditor {
     return changed === undefined ? pair : pair.slice(0, at) + changed
   }
 
-  #parameters(query: string, outer: string, kind: 'query' | 'form' = 'query'): string {
+  #parameters(query: string, outer: string, kind: 'query' | 'form' = 'query', action = ''): string {
+    const owner = kind === 'query' ? query : undefined
     return query.replace(/[^&]+/g, (parameter) => {
       const [key = ''] = parameter.split('=', 1)
       const [name, value] = [key, parameter.slice(key.length + 1)].map((part) =>
         percentDecoded(part.replaceAll('+', ' ')),
       ) as [string, string]
       const place = this.#unique(outer + name)
-      const changed = this.#nested({ kind, place, name, path: pathOfName(name), value })
+      const changed = this.#nested({
+        kind,
+        place,
+        name,
+        path: pathOfName(name),
+        value,
+        owner,
+        action,
+      })
       return changed === undefined ? parameter : `${key}=${percentEncoded(changed)}`
     })
   }
@@ -247,7 +258,13 @@ export class FieldEditor {
     return distinct === undefined ? stringifyJson(edited) : withOriginalKeys(stringifyJson(edited))
   }
 
-  #json(value: unknown, outer: string, path: readonly Step[], name = nameOf(path)): unknown {
+  #json(
+    value: unknown,
+    outer: string,
+    path: readonly Step[],
+    name = nameOf(path),
+    owner?: string,
+  ): unknown {
     const isNumber = typeof value === 'number' || isLosslessNumber(value)
     const type = isNumber ? 'number' : typeof value === 'string' ? 'string' : 'other'
     const changed = this.#nested({
@@ -257,16 +274,25 @@ export class FieldEditor {
       path,
       value: type === 'other' ? '' : String(value),
       type,
+      owner,
     })
     if (changed !== undefined)
       return isNumber && JSON_NUMBER.test(changed) ? parseJson(changed) : changed
     if (!Array.isArray(value) && !isJsonObject(value)) return value
     const fields = value as Record<Step, unknown>
     const pair = secretPairOf(value, path.at(-1))
+    const { id } = fields
+    const own = typeof id === 'string' || typeof id === 'number' ? String(id) : undefined
     for (const step of Array.isArray(value) ? value.keys() : Object.keys(value)) {
       const key = typeof step === 'string' ? originalKey(step) : step
       const given = key === pair?.step ? pair.name : undefined
-      fields[step] = this.#json(fields[step], outer, [...path, key], given)
+      fields[step] = this.#json(
+        fields[step],
+        outer,
+        [...path, key],
+        given,
+        key === 'id' ? undefined : own,
+      )
     }
     return value
   }

@@ -30,7 +30,9 @@ export interface Field {
   readonly type?: 'string' | 'number' | 'other'
   /** For a part of a URL, the path of the JSON string that holds the URL. */
   readonly within?: readonly Step[]
-  /** For an input, the `action` of its form. */
+  /** What the value belongs to: the `id` of its JSON object, or the whole query of a parameter. */
+  readonly owner?: string | undefined
+  /** For an input, the `action` of its form. For a parameter, the path of its URL. */
   readonly action?: string
 }
 

@@ -25,6 +25,10 @@ const PAIR_KEYS = [
 ] as const
 const JWT = /^eyJ[\w-]+\.[\w-]+\.[\w-]*$/
 const DATE = /^\d{4}-\d\d-\d\d(?:$|[T_ ])/
+const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i
+/** Random values under these names are usually public. */
+const PUBLIC =
+  /(?:^|_)(?:(?:[ug]u)?ids?|hash|sha\d*|md5|digest|checksum|etag|match|commit|cursor|ver|version|trace\w*|(?:idempotency|public)_key)$/
 const MAX_TOKEN_CHARS = 8_192
 
 /** A text without this has no field that {@link isSecret}. */
@@ -103,6 +107,16 @@ export function isDistinctive(value: string): boolean {
   if (!/^[\w+/=.:~|%$!*-]+$/.test(value) || DATE.test(value) || isUrl(value)) return false
   if (/\d/.test(value)) return /[a-z]/i.test(value) || /^\d{15,}$/.test(value)
   return value.length >= 16 && (value.match(/[a-z][A-Z]/g)?.length ?? 0) >= 2
+}
+
+/** Whether it looks like a generated key, whatever its name. */
+export function isKeyLike({ kind, name, value }: Field): boolean {
+  if (value.length < 16 || value.length > 512 || kind === 'segment' || !isDistinctive(value))
+    return false
+  const words = snakeCase(name)
+  if (PUBLIC.test(words)) return false
+  if (/(?:key|code)s?$/.test(words)) return true
+  return !UUID.test(value) && (value.match(/\d[a-zA-Z]|[a-z][A-Z]/g)?.length ?? 0) >= 3
 }
 
 /** Whether a segment of a path looks like an id. */

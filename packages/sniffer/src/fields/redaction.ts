@@ -5,6 +5,8 @@ import { isJsonObject } from '@tsq/daemon/json'
 import { covers, nameOf, parseRules, type PathRule, pathText, type Step } from './paths.ts'
 
 export const MASK = '***'
+/** Replayed in place of a credential that the recorded server refused. */
+export const REFUSED = 'Refused-When-Recorded-401'
 
 interface Rule {
   readonly text: string

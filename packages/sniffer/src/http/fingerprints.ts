@@ -17,6 +17,7 @@ interface Seen {
   readonly fingerprint: string
   /** Whether it was masked as a session or another secret, rather than as any cookie. */
   isSecret: boolean
+  isMasked: boolean
   /** The name of a field that has it unmasked. */
   clearIn: string | undefined
 }
@@ -35,11 +36,18 @@ export class Fingerprints {
   ofMasked(field: Field): string | undefined {
     if (field.value === '' || isPassword(field) || / basic$/i.test(field.place)) return undefined
     const seen = this.#see(field)
+    seen.isMasked = true
     const isSession =
       field.kind !== 'cookie' || isSecretName(field.name) || /sess/i.test(field.name)
     seen.isSecret ||= isSession && isDistinctive(valueOf(field))
     if (seen.isSecret && seen.clearIn !== undefined) this.#onLeak(seen.clearIn)
     return seen.fingerprint
+  }
+
+  /** The one that {@link ofMasked} has returned for this value. */
+  ofRepeated(value: string): string | undefined {
+    const seen = this.#seen.get(value)
+    return seen?.isMasked === true ? seen.fingerprint : undefined
   }
 
   /** Whether the value of this field was masked as a secret elsewhere. */
@@ -77,7 +85,12 @@ export class Fingerprints {
     let seen = this.#seen.get(value)
     if (seen !== undefined) return seen
     const hash = createHmac('sha256', this.#key).update(value).digest('base64url')
-    seen = { fingerprint: hash.slice(0, FINGERPRINT_CHARS), isSecret: false, clearIn: undefined }
+    seen = {
+      fingerprint: hash.slice(0, FINGERPRINT_CHARS),
+      isSecret: false,
+      isMasked: false,
+      clearIn: undefined,
+    }
     this.#seen.set(value, seen)
     return seen
   }

@@ -1,8 +1,9 @@
 // Removes credentials and chosen fields from exchanges before they are shown or stored.
 
+import { Echoes } from '../fields/echoes.ts'
 import { FieldEditor, withBody } from '../fields/editor.ts'
 import type { Field } from '../fields/field.ts'
-import { isSecret, isSecretName, SECRET_HINT } from '../fields/names.ts'
+import { isKeyLike, isPassword, isSecret, isSecretName, SECRET_HINT } from '../fields/names.ts'
 import { detached } from '../fields/recent-map.ts'
 import { MASK, Redaction } from '../fields/redaction.ts'
 import { whole } from '../show/units.ts'
@@ -18,7 +19,7 @@ import {
   MASKED_BODY,
   MASKED_QUERY,
 } from './exchange.ts'
-import { Fingerprints } from './fingerprints.ts'
+import { Fingerprints, valueOf } from './fingerprints.ts'
 import { type RouteOf, routesWith } from './route.ts'
 import { searchableText, unlocatedSecret } from './unlocated-secrets.ts'
 
@@ -78,6 +79,9 @@ export class Masking {
   /** The names of fields that look like secrets and were kept, and of those that repeat a masked value. */
   readonly #clearNames = new Set<string>()
   readonly #leaks = new Set<string>()
+  readonly #keyNames = new Set<string>()
+  /** Set if a flag asks for more than the default masking, which changes no body. */
+  readonly #echoes: Echoes | undefined
   /** Those that were masked because they look like secrets. */
   readonly #maskedNames = new Set<string>()
   /** The fingerprints of recent Cookie headers, which a client repeats in every request. */
@@ -98,6 +102,7 @@ export class Masking {
     this.#redaction = new Redaction(redacted)
     this.#routeOf = routesWith(options.routes)
     this.#isStored = isStored
+    if (redactsSecrets || redacted.length + named.length > 0) this.#echoes = new Echoes()
   }
 
   /** What was masked, and what was not although the user may think so. One line each. */
@@ -120,6 +125,8 @@ export class Masking {
       'values that are masked elsewhere are in clear text (--redact masks a field)': new Set(
         [...this.#leaks].filter((name) => !this.#clearNames.has(name)),
       ),
+      'values that look generated, and may be credentials, are in clear text (--redact masks a field)':
+        new Set([...this.#keyNames].filter((name) => !this.#leaks.has(name))),
     }
     return [
       ...Object.entries(counts).flatMap(([text, n]) => (n > 0 ? [`${text}: ${whole(n)}`] : [])),
@@ -133,6 +140,7 @@ export class Masking {
 
   apply({ connection, request, response }: Exchange): Exchange {
     this.#hasSeenCredentials = false
+    this.#echoes?.beginExchange()
     const route = this.#redaction.isEmpty ? '' : this.#routeOf(request)
     const masked = {
       connection,
@@ -140,7 +148,14 @@ export class Masking {
       response: response && this.#mask(response, route, isWriting(request.method)),
     }
     if (this.#hasSeenCredentials) this.credentialCount += 1
-    return masked
+    if (this.#echoes === undefined) return masked
+    const fingerprintOf = (value: string): string | undefined =>
+      this.#isStored ? this.#fingerprints.ofRepeated(value) : undefined
+    return {
+      connection,
+      request: this.#echoes.mask(masked.request, fingerprintOf),
+      response: masked.response && this.#echoes.mask(masked.response, fingerprintOf),
+    }
   }
 
   #mask<M extends HttpMessage & { readonly target?: string }>(
@@ -231,13 +246,15 @@ export class Masking {
       isChosen ||
       (redactsSecrets && (looksSecret || this.#fingerprints.isMaskedElsewhere(field)))
     ) {
+      this.#remember(field, isChosen && !pass.isAllMasked)
       if (looksSecret) note(this.#maskedNames, field.name)
       const fingerprint = field.type === 'number' ? undefined : this.#fingerprints.ofMasked(field)
       if (fingerprint !== undefined) pass.fingerprints.push([field.place, fingerprint])
       return MASK
     }
-    if (!this.#isStored || field.value === '') return undefined
+    if (!this.#isStored || field.value === '' || this.#echoes?.has(field.value)) return undefined
     if (looksSecret) note(this.#clearNames, field.name)
+    else if (isKeyLike(field)) note(this.#keyNames, field.name || 'a whole body')
     const masksNothing = keepsCredentials && this.#redaction.isEmpty && this.#headers.size === 0
     if (masksNothing && !redactsSecrets) return undefined
     // With `--redact`, a page is masked entirely, and only fingerprints connect its hidden fields with a form.
@@ -248,6 +265,21 @@ export class Masking {
     const fingerprint = this.#fingerprints.ofClear(field, mayBeToken)
     if (fingerprint !== undefined) pass.fingerprints.push([field.place, fingerprint])
     return undefined
+  }
+
+  #remember(field: Field, isNamed: boolean): void {
+    if (this.#echoes === undefined) return
+    const { kind, name, place } = field
+    // Other cookies hold such things as a language or a user's name.
+    if (kind === 'cookie' && !isSecretName(name) && !/sess/i.test(name)) return
+    this.#echoes.add(valueOf(field), isNamed || isPassword(field))
+    if (kind === 'header' && / basic$/i.test(place))
+      this.#echoes.add(
+        Buffer.from(field.value, 'base64')
+          .toString()
+          .replace(/^[^:]*:/, ''),
+        false,
+      )
   }
 
   #isChosen({ kind, name, path }: Field, route: string): boolean {

@@ -13,6 +13,8 @@ const NONE: readonly never[] = []
 export interface MessageListener<H extends Head> {
   /** Returns whether a body may follow. */
   onHead(head: H): boolean
+  /** Gets all of a body as it arrives, also what is not kept. @param chunk a part of what `read` was given */
+  onBody?(chunk: Buffer): void
   /** Called once after each `onHead`. @param wireBytes its captured bytes; 0 if it is unfinished */
   onMessage(message: H & Content, wireBytes: number): void
   /** Called when an unknown number of messages may be missing, after the `onMessage` of an unfinished one. */
@@ -145,6 +147,7 @@ export class MessageReader<H extends Head> {
   #readBody(bytes: Buffer, from: number): number {
     const to = Math.min(bytes.length, from + this.#left)
     this.#body.add(bytes, from, to)
+    this.#listener.onBody?.(bytes.subarray(from, to))
     this.pendingBytes += to - from
     this.#advance(to - from)
     return to

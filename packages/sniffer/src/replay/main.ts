@@ -39,6 +39,7 @@ export function defineReplay<Given>(flags: ClientFlags<Given>): Verb {
       '--live --to=staging:4150 --sample=10% --sample-key=body.json.user',
       `monday.tsqrec --to=staging:4150 --middleware='python3 scrub.py'`,
       `shop.tsqrec --to=http://staging:8080 --correlate --compare --ignore='**.updated_at' --html=report.html`,
+      'shop.tsqrec --to=http://new:8080 --baseline=http://current:8080 --correlate',
     ],
     notes: [
       'Each publish is scheduled relative to the start of the replay, so delays do not accumulate. While a target is down, publishes are retried; those that may have arrived before count as `maybe twice`. The exit code is 0 only if every publish was acknowledged and, with `--strict`, the [input is complete](../../guides/companions/capturing.md).',
@@ -49,7 +50,12 @@ export function defineReplay<Given>(flags: ClientFlags<Given>): Verb {
       'With a URL in `--to`, an HTTP recording or `--protocol=http`, it [replays HTTP requests](../../guides/companions/test-a-new-version.md), and the flags for publishes apply to requests. A request that may have arrived is never sent again. The exit code is 0 only if every request was answered and `--compare` found no difference.',
       'SIGINT waits for outstanding responses; a second SIGINT gives up on them after one second.',
     ],
-    run({ options: values, args: { file: files }, ignore, warn }) {
+    run({ options, args: { file: files }, ignore, warn }) {
+      const values = {
+        ...options,
+        isCompared: options.isCompared || options.baseline !== '',
+        isCorrelated: options.isCorrelated || options.links.length > 0,
+      }
       const problem = problemOf(values, files)
       if (problem !== undefined) throw new UsageError(problem)
       ignoreOtherSources(files, values.proxy, ignore)

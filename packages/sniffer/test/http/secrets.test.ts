@@ -218,3 +218,67 @@ test('a password has no fingerprint, and those of two recordings are unrelated',
   )
   assert.notDeepEqual(one, other)
 })
+
+test('a masked value is masked wherever a response or a later exchange repeats it', () => {
+  const password = 'SECRET "é" & 42'
+  const request = json({ password })
+  for (const response of [
+    json({ detail: [{ input: password }] }),
+    json({ error: `'${password}' is too long` }),
+    typed('application/json', String.raw`{"input":"SECRET \"\u00e9\" & 42"}`),
+    typed('text/html', '<p>SECRET &quot;é&quot; &amp; 42</p>'),
+    typed('text/plain', `bad ${password}`),
+    binary(gzipSync(JSON.stringify([password])), ['Content-Encoding', 'gzip']),
+    { headers: [['Location', `/retry?was=${encodeURIComponent(password)}`]] },
+  ]) {
+    for (const options of [{ redactsSecrets: true }, { redacted: ['password'] }]) {
+      const { text } = mask(
+        options,
+        exchange('POST /', 0, { request, response }),
+        exchange('GET /', 1, { response }),
+      )
+      assert.doesNotMatch(text, /SECRET|base64|fingerprints/)
+    }
+  }
+})
+
+test('a password that is an ordinary word is masked only in its own response', () => {
+  const response = json({ admin: 'admin', url: '/admin/', text: 'admin, not administer' })
+  const request = json({ user: 'admin', password: 'admin' })
+  const [own, later] = mask(
+    { redactsSecrets: true },
+    exchange('POST /', 0, { request, response }),
+    exchange('GET /', 1, { response }),
+  ).masked
+  assert.equal(String(own!.request.body), '{"user":"admin","password":"***"}')
+  assert.equal(
+    String(own!.response!.body),
+    '{"admin":"***","url":"/admin/","text":"***, not administer"}',
+  )
+  assert.equal(String(later!.response!.body), response.body)
+})
+
+test('a field that looks like a generated key is named, and an id is not', () => {
+  const value = '3f9c1be07a5d42c88e61f0b9'
+  const response = json({
+    key: `ak_${value}`,
+    plain: value,
+    id: value,
+    slug: 'ten-best-lamps-of-2026',
+  })
+  assert.match(
+    mask({ redactsSecrets: true }, exchange('POST /', 0, { response })).report,
+    /look generated.*: key, plain$/,
+  )
+})
+
+test('an input is masked in a comment, in a template, and after any attribute', () => {
+  const input = '<input name=csrf value=SECRET>'
+  for (const html of [
+    `<!-- it's ${input} -->`,
+    `<script>if (a<b) add('${input}')</script>`,
+    `<input title=it's name="api&lowbar;key" value=SECRET>`,
+    `<input ${'a '.repeat(5_000)}name=csrf value=SECRET>`,
+  ])
+    assert.equal(String(bodyOf(typed('text/html', html))), html.replace('SECRET', '"***"'))
+})

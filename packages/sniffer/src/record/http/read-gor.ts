@@ -168,6 +168,10 @@ class GorPairs {
     reader.end('missing', true)
     if (messages.length === 0 || reader.skippedBytes + reader.pendingBytes > 0)
       this.#countInvalid(wire)
+    // What follows the last message, and begins no other, is a part of its body that its length does not count.
+    const rest = wire.subarray(wire.length - reader.skippedBytes - reader.pendingBytes)
+    if (messages.length > 0 && /\S/.test(rest.toString('latin1')) && !grammar.begins(rest))
+      Object.assign(messages.at(-1)!, { flaw: 'missing' })
     return messages
   }
 

@@ -25,6 +25,7 @@ const URL_PARTS = /^(?:http|ws)(s?):\/\/(?:[^/?#]*@)?([^/?#]+)([^#]*)/i
 /** A connection that reappears after this many others gets a new number. */
 const MAX_CONNECTIONS = 100_000
 const MAX_HOSTS = 5
+const EMPTY_UPLOAD = /filename="[^"\r\n]+"\r\n(?:[^\r\n]+\r\n){0,9}\r\n\r\n--/
 
 export function isHar(start: Buffer): boolean {
   return /^\s*\{\s*(?:"[^"]*"\s*:\s*"[^"]*"\s*,\s*)*"log"\s*:\s*\{/.test(
@@ -80,17 +81,19 @@ function exchangeOf(entry: Fields, connections: Connections): Exchange | undefin
   const type = textOf(posted['mimeType'])
   if (type !== '' && headerOf(headers, 'content-type') === undefined)
     headers.push(['Content-Type', asBytes(type)])
-  const body = bodyOf(posted, posted['_encoding'] ?? posted['encoding']) ?? formOf(posted)
-  // Browsers leave the contents of uploaded files out.
-  const size = Number(headerOf(headers, 'content-length') ?? asked['bodySize'])
-  const isCut = size > body.length && (body.length === 0 || /multipart/i.test(type))
+  const cookies = pairsOf(asked['cookies'], asBytes).join('; ')
+  if (cookies !== '' && headerOf(headers, 'cookie') === undefined) headers.push(['Cookie', cookies])
+  const query = path.includes('?') ? '' : pairsOf(asked['queryString'], percentEncoded).join('&')
+  const size =
+    Number.parseInt(headerOf(headers, 'content-length') ?? String(asked['bodySize'])) || 0
+  const { body, isWhole } = requestBodyOf(posted, headers, size)
   const request = {
     method,
-    target: asBytes(path.startsWith('/') ? path : `/${path}`).replace(
+    target: asBytes((path.startsWith('/') ? path : `/${path}`) + (query && `?${query}`)).replace(
       /[^!-\u00ff]/g,
       percentEncoded,
     ),
-    ...messageOf(asked, headers, body, isCut ? size : undefined),
+    ...messageOf(asked, headers, body, isWhole ? undefined : size),
     beganAt,
     endedAt: sentAt,
   }
@@ -222,13 +225,62 @@ function bodyOf({ text, params }: Fields, encoding: unknown): Buffer | undefined
   return Buffer.from(digits, 'base64')
 }
 
-function formOf({ params, mimeType }: Fields): Buffer {
-  if (/multipart/i.test(textOf(mimeType))) return Buffer.alloc(0)
-  const pairs = listOf(params).map((one) => {
+/** Browsers leave out uploaded files, cut long bodies, and decode binary ones as text. @param size 0 or less if unknown */
+function requestBodyOf(
+  posted: Fields,
+  headers: readonly Header[],
+  size: number,
+): { body: Buffer; isWhole: boolean } {
+  const type = headerOf(headers, 'content-type') ?? ''
+  const body = bodyOf(posted, posted['_encoding'] ?? posted['encoding'])
+  if (body === undefined) {
+    const { params } = posted
+    if (listOf(params).length > 0 && /^$|urlencoded/i.test(type))
+      return { body: formOf(params, size), isWhole: true }
+    const hadBody = size > 0 || listOf(params).length > 0 || '_file' in posted
+    const mayHaveHad =
+      size < 0 && (/multipart/i.test(type) || headerOf(headers, 'transfer-encoding') !== undefined)
+    return { body: Buffer.alloc(0), isWhole: !hadBody && !mayHaveHad }
+  }
+  if (body.length === size) return { body, isWhole: true }
+  const text = textOf(posted['text'])
+  if (text.length === size && body.length > size && !/[\u0100-\uffff]/.test(text) && !isJson(text))
+    return { body: Buffer.from(text, 'latin1'), isWhole: true }
+  // JSON shows by itself that it is whole, so it may have been edited or formatted.
+  if (isJson(text)) return { body, isWhole: true }
+  const isInflated = body.length > 0 && headerOf(headers, 'content-encoding') !== undefined
+  const lacksFile = /multipart/i.test(type) && EMPTY_UPLOAD.test(text)
+  return {
+    body,
+    isWhole: (body.length > size || isInflated) && !lacksFile && !text.includes('\uFFFD'),
+  }
+}
+
+function isJson(text: string): boolean {
+  try {
+    return typeof JSON.parse(text) === 'object'
+  } catch {
+    return false
+  }
+}
+
+/** Some programs decode the parameters and some do not. The size shows which. */
+function formOf(params: unknown, size: number): Buffer {
+  const spellings = [
+    percentEncoded,
+    (text: string) => percentEncoded(text).replaceAll('%20', '+'),
+    String,
+  ]
+  const forms = spellings.map((encode) => Buffer.from(pairsOf(params, encode).join('&')))
+  return forms.find(({ length }) => length === size) ?? forms[0]!
+}
+
+function pairsOf(list: unknown, encode: (text: string) => string): string[] {
+  return listOf(list).map((one) => {
     const { name, value } = objectOf(one)
-    return `${percentEncoded(textOf(name))}=${percentEncoded(textOf(value))}`
+    const isScalar = typeof value === 'number' || typeof value === 'boolean'
+    return `${encode(textOf(name))}=${encode(isScalar ? String(value) : textOf(value))}`
   })
-  return Buffer.from(pairs.join('&'))
 }
 
 /** Requests that overlap on one connection, as with HTTP/2, get connections of their own. */

@@ -2,6 +2,7 @@
 
 import { editMessage, type Message } from '../../fields/editor.ts'
 import { editEmbedded } from '../../fields/embedded.ts'
+import { isIdLike } from '../../fields/names.ts'
 import { pathText, type Step } from '../../fields/paths.ts'
 import { MASK } from '../../fields/redaction.ts'
 import { decodedBody, textOf } from '../../http/content.ts'
@@ -16,28 +17,42 @@ import {
 } from '../../http/exchange.ts'
 import { type Doubt, labelOf, type Pairing } from '../correlate/correlator.ts'
 import { increase } from '../http/planner.ts'
-import type { Reply } from '../http/reply.ts'
+import type { Reply } from '../send/reply.ts'
 import { namesIn } from '../http/rewriter.ts'
-import type { Result } from '../http/sender.ts'
+import type { Result } from '../send/sender.ts'
+import { changedWords } from './changes.ts'
 import { Concealer } from './concealer.ts'
-import { ABSENT, type Difference, difference } from './difference.ts'
+import { ABSENT, type Difference, difference, type Evidence, reported } from './difference.ts'
 import { documentsIn, type Format, formatOf } from './documents.ts'
+import { pageDifferences } from './html-differences.ts'
 import { IgnoredPaths } from './ignored-paths.ts'
-import { findDifferences } from './json-differences.ts'
+import { findDifferences, typeOf } from './json-differences.ts'
 import { locationDifferences, matches, type Site, withoutOrigins } from './location.ts'
 
-/** Further differences in one body are not listed. */
-const MAX_PLACES = 100
+/** Further differences in one body are reported as one. */
+const MAX_PLACES = 10_000
+const MAX_NOTES = 100
+const NEVER_NOISE = { tolerance: 'none' } as const
+const TOO_MANY = difference(
+  'body',
+  '(not listed)',
+  `(more than ${MAX_PLACES} differences)`,
+  'body',
+  NEVER_NOISE,
+)
 const NO_SITE: Site = { hosts: [], prefix: '' }
+/** How a body that is no text is shown. The first bytes of a binary one name its format. */
+const NOT_TEXT = /^\((?:empty\)|cannot be|longer than|hex\) .{0,4})/
 const LOCATION = ['header', 'location']
 /** A Content-Security-Policy has another one in every page. */
 const NONCE = /(?<=\snonce=")[^"]*/g
 
 export interface CompareOptions {
   readonly comparedHeaders: readonly string[]
-  readonly comparedBodies: 'json' | 'all' | 'none'
+  readonly comparedBodies: 'auto' | 'json' | 'all' | 'none'
   readonly ignoredPaths: readonly string[]
   readonly absentPaths?: readonly string[]
+  readonly baseline?: string
 }
 
 /** One response and its counterpart. */
@@ -60,21 +75,37 @@ export class Comparer {
   readonly concealer: Concealer
   readonly #headers: ReadonlySet<string>
   readonly #bodies: CompareOptions['comparedBodies']
+  readonly #hasBaseline: boolean
 
-  /** @param secrets values that the report must not show */
-  constructor(options: CompareOptions, secrets?: readonly string[]) {
+  constructor(options: CompareOptions, concealer = new Concealer()) {
     this.#headers = new Set(['content-type', ...namesIn(options.comparedHeaders)])
-    this.#bodies = options.comparedBodies
+    this.#hasBaseline = Boolean(options.baseline)
+    const byDefault = this.#hasBaseline ? 'all' : 'json'
+    this.#bodies = options.comparedBodies === 'auto' ? byDefault : options.comparedBodies
     this.ignored = new IgnoredPaths(options.ignoredPaths, options.absentPaths)
-    this.concealer = new Concealer(secrets)
+    this.concealer = concealer
   }
 
-  /** Returns at most one certain difference of each group. After another status, nothing else is compared. */
+  /**
+   * After another status, nothing else is compared. With a baseline, it returns every difference with its evidence, and
+   * otherwise one for each path of JSON.
+   */
   compare(
     exchange: Exchange,
     route: string,
     result: Result,
     site = NO_SITE,
+    pair?: () => Pairing,
+  ): Difference[] {
+    const found = this.#inResult(exchange, route, result, site, pair)
+    return this.#hasBaseline ? found : found.flatMap((one) => reported(one))
+  }
+
+  #inResult(
+    exchange: Exchange,
+    route: string,
+    result: Result,
+    site: Site,
     pair?: () => Pairing,
   ): Difference[] {
     if (result.kind === 'unsent' || result.kind === 'dropped') return []
@@ -83,18 +114,26 @@ export class Comparer {
     this.compared += 1
     this.concealer.learn(exchange)
     const { status } = exchange.response
-    if (result.kind === 'unanswered') return [difference('no response', `${status}`, result.error)]
+    if (result.kind === 'unanswered')
+      return [difference('no response', `${status}`, result.error, undefined, NEVER_NOISE)]
     const { reply } = result
-    if (reply.status !== status)
+    if (reply.status !== status) {
+      const evidence = { tolerance: mayBeNoise(status, reply.status) ? 'exact' : 'none' } as const
       return [
-        difference('status', `${status}`, `${reply.status}`, `status ${status} → ${reply.status}`),
+        difference(
+          'status',
+          `${status}`,
+          `${reply.status}`,
+          `status ${status} → ${reply.status}`,
+          evidence,
+        ),
       ]
+    }
     const pairing = pair?.()
     const response = pairing?.expected ?? exchange.response
     const sides = { exchange, response, reply, route, site, isCorrelated: pairing !== undefined }
     const found = [...this.#inHeaders(sides), ...this.#inLocation(sides), ...this.#inBody(sides)]
-    for (const doubt of pairing?.doubts.slice(0, MAX_PLACES) ?? [])
-      found.push(...this.#inDoubt(doubt, sides))
+    for (const doubt of pairing?.doubts ?? []) found.push(...this.#inDoubt(doubt, sides))
     return found
   }
 
@@ -140,7 +179,12 @@ export class Comparer {
     return parts.slice(0, MAX_PLACES).flatMap(({ name, isAbsent }) => {
       const path = name === '' ? LOCATION : [...LOCATION, name]
       if (this.ignored.coversOutsideBody(route, path, isAbsent)) return []
-      return [difference(`header ${path.slice(1).join('.')}`, recorded, replayed)]
+      // Another page, such as the login, is not noise, but another id is.
+      const isMoved = name === '' && pageOf(recorded) !== pageOf(replayed)
+      const evidence = isAbsent || isMoved ? NEVER_NOISE : {}
+      return [
+        difference(`header ${path.slice(1).join('.')}`, recorded, replayed, undefined, evidence),
+      ]
     })
   }
 
@@ -207,7 +251,13 @@ export class Comparer {
           (other !== undefined && !places.has(pathText(path, true)))
         )
       if (typeof one !== 'string' || typeof other !== 'string') return false
-      if (isMasked && (matches(one, other) || one === editEmbedded(other, () => MASK))) return true
+      if (
+        isMasked &&
+        (matches(one, other) ||
+          matchesMasked(one, other) ||
+          one === editEmbedded(other, () => MASK))
+      )
+        return true
       return (
         isCorrelated &&
         matches(withoutOrigins(one, siteOf(sides)), withoutOrigins(other, siteOf(sides)))
@@ -216,24 +266,39 @@ export class Comparer {
     for (let i = 0; i < Math.min(recorded.length, replayed.length); i++) {
       findDifferences(recorded[i], replayed[i], (path, one, other) => {
         if (found.size === MAX_PLACES || isEquivalent(path, one, other)) return
-        if (this.ignored.covers(route, path, other === undefined)) return
+        if (this.ignored.covers(route, path, other === undefined)) {
+          this.#noteIgnored(route, path, one, other)
+          return
+        }
         const group = pathText(path, false)
-        if (found.has(group)) return
+        if (!this.#hasBaseline && found.has(group)) return
         const place = pathText(path, true) + (format === 'json' ? '' : ` of ${format} ${i + 1}`)
         const shown = (value: unknown, document: unknown): string =>
           value === undefined ? ABSENT : this.concealer.json(path, value, document)
         found.set(
-          group,
-          difference(place, shown(one, recorded[i]), shown(other, replayed[i]), group),
+          this.#hasBaseline ? place : group,
+          difference(place, shown(one, recorded[i]), shown(other, replayed[i]), group, {
+            tolerance: toleranceOf(path, one, other),
+          }),
         )
       })
     }
+    if (found.size === MAX_PLACES) found.set('', TOO_MANY)
     if (recorded.length === replayed.length || this.ignored.covers(route, []))
       return [...found.values()]
     return [
       ...found.values(),
-      difference(`number of ${format}s`, `${recorded.length}`, `${replayed.length}`),
+      difference(`number of ${format}s`, `${recorded.length}`, `${replayed.length}`, undefined, {
+        tolerance: 'exact',
+      }),
     ]
+  }
+
+  #noteIgnored(route: string, path: readonly Step[], one: unknown, other: unknown): void {
+    if (one === undefined || other === undefined || typeOf(one) === typeOf(other)) return
+    const note = `ignored, but changed from ${typeOf(one)} to ${typeOf(other)}: ${route} ${pathText(path, false).slice(0, 200)}`
+    const isListed = this.omissions.size < MAX_NOTES || this.omissions.has(note)
+    this.#omit(isListed ? note : 'other ignored values that changed their type')
   }
 
   #inText(sides: Sides): Difference[] {
@@ -241,19 +306,48 @@ export class Comparer {
     const recorded = this.#textOf(response, sides)
     const replayed = reply.isWhole ? this.#textOf(reply, sides) : '(longer than --max-body)'
     if (recorded === replayed || this.ignored.covers(route, [])) return []
+    const isMasked = response.masked.includes(MASKED_BODY)
+    const isPage = /html/i.test(headerOf(response.headers, 'content-type') ?? '')
+    const [form, otherForm] = [recorded, replayed].map((text) => NOT_TEXT.exec(text)?.[0])
+    if (isPage && form === undefined && otherForm === undefined) {
+      try {
+        return this.#inPage(recorded, replayed, route, isMasked)
+      } catch (error) {
+        if (!(error instanceof RangeError)) throw error
+      }
+    }
+    if (isMasked && matchesMasked(recorded, replayed)) return []
     // In a body of another format, what is masked could be anywhere.
-    const isOpaque =
-      response.masked.includes(MASKED_BODY) &&
-      !/html/i.test(headerOf(response.headers, 'content-type') ?? '')
-    return [
-      difference(
-        'body',
-        this.concealer.text(recorded),
-        isOpaque
-          ? '(not shown, because the recorded one has masked fields)'
-          : this.concealer.text(replayed),
-      ),
-    ]
+    const isOpaque = isMasked && !isPage
+    const shown = isOpaque
+      ? '(not shown, because the recorded one has masked fields)'
+      : this.concealer.text(replayed)
+    const evidence = isOpaque || form !== otherForm ? NEVER_NOISE : { isText: form === undefined }
+    return [difference('body', this.concealer.text(recorded), shown, 'body', evidence)]
+  }
+
+  #inPage(
+    recordedPage: string,
+    replayedPage: string,
+    route: string,
+    isMasked: boolean,
+  ): Difference[] {
+    const counts = new Map<string, number>()
+    const all = pageDifferences(
+      this.concealer.text(recordedPage),
+      this.concealer.text(replayedPage),
+    )
+    const found = all.slice(0, MAX_PLACES).flatMap((one) => {
+      const { selector, names, key, recorded = ABSENT, replayed = ABSENT } = one
+      const isInBoth = one.recorded !== undefined && one.replayed !== undefined
+      if (isInBoth && isMasked && matchesMasked(recorded, replayed)) return []
+      if (names.some((name) => this.ignored.coversOutsideBody(route, ['html', name]))) return []
+      increase(counts, selector, 1)
+      const place = counts.get(selector) === 1 ? selector : `${selector} (${counts.get(selector)})`
+      const tolerance = isInBoth ? 'words' : 'shape'
+      return [difference(selector, recorded, replayed, place, { key, tolerance, isText: isInBoth })]
+    })
+    return all.length > MAX_PLACES ? [...found, TOO_MANY] : found
   }
 
   /** Without what is masked, and with hidden fields escaped alike. */
@@ -264,7 +358,11 @@ export class Comparer {
     })
     const body = decodedBody(edited)
     if (body === undefined) return '(cannot be decompressed)'
-    const text = body.length === 0 ? '(empty)' : (textOf(body) ?? `(hex) ${body.toString('hex')}`)
+    const isText = /^text\/|html/i.test(headerOf(message.headers, 'content-type') ?? '')
+    const text =
+      body.length === 0
+        ? '(empty)'
+        : (textOf(body) ?? (isText ? body.toString('latin1') : `(hex) ${body.toString('hex')}`))
     return sides.isCorrelated ? withoutOrigins(text, siteOf(sides)).replace(NONCE, MASK) : text
   }
 
@@ -296,7 +394,10 @@ export class Comparer {
       path.length > 0 ? pathText(path, hasIndexes) : label,
     )
     return [
-      { ...difference(exact!, shown(field.value), shown(replayed), group), holds: negated(isUsed) },
+      {
+        ...difference(exact!, shown(field.value), shown(replayed), group, { key: place }),
+        holds: negated(isUsed),
+      },
     ]
   }
 
@@ -304,6 +405,28 @@ export class Comparer {
     increase(this.omissions, what, 1)
     return []
   }
+}
+
+/** Not if the request has failed, as has a form that is shown again instead of redirecting: then it is untested. */
+function mayBeNoise(recorded: number, replayed: number): boolean {
+  if (recorded >= 400) return replayed < 400 || recorded === 429 || recorded >= 500
+  return [recorded, replayed].every((status) => status < 300 || status === 304)
+}
+
+function toleranceOf(path: readonly Step[], one: unknown, other: unknown): Evidence['tolerance'] {
+  if (typeOf(one) === typeOf(other)) return 'words'
+  // The baseline's list may have another order or length, and the target's is then right to agree with it.
+  return one === undefined || path.some((step) => typeof step === 'number') ? 'shape' : 'none'
+}
+
+function matchesMasked(recorded: string, replayed: string): boolean {
+  return recorded.includes(MASK) && changedWords(recorded, replayed).length === 0
+}
+
+/** The path of a URL, without its ids. */
+function pageOf(url: string): string {
+  const path = url.replace(/^\w+:\/\/[^/]*|[?#].*/g, '')
+  return path.replace(/[^/.]+/g, (part) => (isIdLike(part) ? '' : part))
 }
 
 function negated(test: () => boolean): () => boolean {

@@ -32,6 +32,15 @@ export function findDifferences(
   } else if (!isSame(recorded, replayed)) onDifference(path, recorded, replayed)
 }
 
+/** JSON's name for it, or `absent`. An empty string is a type of its own, since it holds no value. */
+export function typeOf(value: unknown): string {
+  if (value === undefined) return 'absent'
+  if (value === null) return 'null'
+  if (value === '') return 'empty'
+  if (Array.isArray(value)) return 'array'
+  return isNumber(value) ? 'number' : typeof value
+}
+
 function ownValue(object: Record<string, unknown>, key: string): unknown {
   return Object.hasOwn(object, key) ? object[key] : undefined
 }

@@ -6,6 +6,12 @@ const TABLE_BYTES = 16 << 20
 /** How many earlier bindings of a renewed value are kept. */
 const MAX_HISTORY = 4
 
+/** A session that began before the recording, by the credential that shows it. */
+export interface EarlierSession {
+  readonly label: string
+  readonly isMasked: boolean
+}
+
 /** What one recorded value is on the target. */
 export class Binding {
   /** Where it was first seen, such as `cookie sid`. */
@@ -18,6 +24,10 @@ export class Binding {
   value: string | undefined
   /** Whether a later request carries it. */
   isUsed = false
+  /** Whether a request has ended it, by logging out or exchanging it for a new one. */
+  isRevoked = false
+  /** Set if it was given to such a session, which the target has refused. */
+  earlier: EarlierSession | undefined
   /** What the same recorded value meant before. It holds if the target does not renew it. */
   previous: Binding | undefined
   /** The numbers of the unanswered requests whose recorded response has it, in ascending order. */

@@ -5,23 +5,27 @@
 // `finish` reads the latter from the target's response.
 
 import { editMessage, fieldsOf } from '../../fields/editor.ts'
-import { type Field, percentEncoded } from '../../fields/field.ts'
-import { isDistinctive, isSecretName, isUrl } from '../../fields/names.ts'
+import type { Field } from '../../fields/field.ts'
+import { isPassword, isSecretName } from '../../fields/names.ts'
 import { pathText } from '../../fields/paths.ts'
 import { detached } from '../../fields/recent-map.ts'
 import { MASK } from '../../fields/redaction.ts'
 import { type HttpRequest, type HttpResponse, pathOf } from '../../http/exchange.ts'
 import { valueOf } from '../../http/fingerprints.ts'
 import type { Plan } from '../http/planner.ts'
-import type { Reply } from '../http/reply.ts'
+import type { Reply } from '../send/reply.ts'
 import { Binding, Bindings } from './binding.ts'
+import { type Credential, Credentials, isCredential, isRefusal, isRenamed } from './credentials.ts'
 import { isInArray, type Key, keyOfToken, Keys } from './keys.ts'
+import { LinkTokens } from './link-tokens.ts'
+import { LinkCandidates } from './links.ts'
 import { recordedFieldsOf, withMaskedFields, withoutMaskedFields } from './masked.ts'
 import type { CorrelationTally } from './tally.ts'
+import { tokensIn, translated } from './translation.ts'
 
 const MAX_VALUES = 2_000
-const TOKEN = /[\w-]{8,}/g
-const COOKIE_VALUE = /^[\w!#$%&'()*+./:<=>?@[\]^`{|}~-]*$/
+/** A value can have several keys, and times are not counted as values. */
+const MAX_KEYS = 5 * MAX_VALUES
 /** What a failed write gives instead of an id or a token. */
 const NO_VALUE = /^(?:[0-]+|-1|null|undefined|none|nil|nan)$/i
 const ISSUING_HEADER = /^(?:etag|last-modified|x-.*)$/
@@ -37,16 +41,25 @@ interface Issue {
   readonly isGenerated: boolean
 }
 
-/** One request to the target. */
-export interface Step {
+/** What the recording says about the values of one exchange. */
+interface Values {
   readonly number: number
   readonly plan: Plan
   readonly keys: Keys
   /** By key. */
   readonly carried: Map<string, Binding | undefined>
   readonly issues: Issue[]
+  /** The first fields of its recorded response. */
+  fields: readonly Field[]
   /** The earlier values in its recorded response, by key. The table may forget them before the target responds. */
   repeated: Map<string, Binding> | undefined
+}
+
+/** One request to the target. */
+export interface Step extends Values {
+  readonly credentials: Credentials
+  /** Values of `--link` that may explain why its response differs. */
+  readonly suggestions: Set<string>
 }
 
 /** A field that differs or is absent, and whether that counts depends on the requests that are still to come. */
@@ -66,33 +79,50 @@ export interface Pairing {
 export class Correlator {
   readonly #bindings = new Bindings()
   readonly #tally: CorrelationTally
+  readonly #candidates = new LinkCandidates()
+  readonly #isSupplied: (field: Field, route: string) => boolean
   #count = 0
 
-  constructor(tally: CorrelationTally) {
+  /** @param isSupplied whether a flag gives the value of a request's field */
+  constructor(
+    tally: CorrelationTally,
+    isSupplied: (field: Field, route: string) => boolean = () => false,
+  ) {
+    this.#isSupplied = isSupplied
     this.#tally = tally
   }
 
   plan(plan: Plan): Step {
     const { request, response } = plan.exchange
-    const keys = new Keys(pathOf(request))
-    const step: Step = {
+    const keys = new Keys(pathOf(request), plan.route, this.#tally.links)
+    const step: Values = {
       number: this.#count++,
       plan,
       keys,
       carried: new Map(),
       issues: [],
+      fields: [],
       repeated: undefined,
     }
     const fingerprints = new Map(request.fingerprints)
+    const secrets: Credential[] = []
     for (const field of fieldsOf(withMaskedFields(request))) {
       const own = keys.of(field, fingerprints.get(field.place))
       for (const key of own) this.#carry(step, key, field)
       for (const token of tokensIn(field))
         this.#carry(step, { text: keyOfToken(token), kind: 'distinctive' })
+      if (!isCredential(field) || (!isPassword(field) && this.#isSupplied(field, plan.route)))
+        continue
+      const bindings = own.flatMap(({ text }) => step.carried.get(text) ?? [])
+      secrets.push({ field, label: labelOf(field), bindings })
     }
     if (response !== undefined) this.#issue(step, response)
     this.#tally.hasForgotten ||= this.#bindings.hasForgotten
-    return step
+    const issued = step.issues.map(({ binding }) => binding)
+    return Object.assign(step, {
+      credentials: new Credentials(plan, secrets, issued),
+      suggestions: new Set<string>(),
+    })
   }
 
   /** Whether the request must wait for a response. If so, `wake` is called when it is worth asking again. */
@@ -102,20 +132,30 @@ export class Correlator {
   }
 
   /** The recorded request, with the target's values. */
-  request({ plan, keys, carried }: Step): HttpRequest {
+  request({ plan, keys, carried, credentials, suggestions }: Step): HttpRequest {
+    credentials.findEarlierSession(carried.values())
     const { request } = plan.exchange
     const fingerprints = new Map(request.fingerprints)
     const [replaced, missing] = [new Set<string>(), new Set<string>()]
     const edited = editMessage(withMaskedFields(request), (field) => {
+      const refused = credentials.refusedValueOf(field)
+      if (refused !== undefined) return refused
       const own = keys.of(field, fingerprints.get(field.place))
       const value = translated(field, own, (key) => carried.get(key), replaced)
       const bindings = own.flatMap(({ text }) => carried.get(text) ?? [])
+      const isGiven = bindings.some(
+        ({ source, current }) => source !== 'request' && current !== undefined,
+      )
+      const rule =
+        value === undefined && !isGiven ? this.#candidates.ruleFor(field, plan.route) : undefined
+      if (rule !== undefined) suggestions.add(rule)
       if (value !== undefined || bindings.some(({ current }) => current !== undefined)) return value
       if (bindings.length > 0) missing.add(bindings[0]!.label)
       else if (field.value === MASK) this.#tally.addUnknown(labelOf(field), own.length > 0)
       return undefined
     })
     this.#tally.addRequest(replaced, missing)
+    this.#tally.withheld += Number(credentials.isWithheld)
     return withoutMaskedFields(edited)
   }
 
@@ -127,16 +167,39 @@ export class Correlator {
   finish(step: Step, reply: Reply | undefined): (() => Pairing) | undefined {
     const replayed = new Map((reply ? fieldsOf(reply) : []).map((field) => [field.place, field]))
     const pairs = reply === undefined ? [] : this.#learn(step, replayed)
-    for (const { binding } of step.issues) binding.removeIssuer(step.number)
-    const { response } = step.plan.exchange
+    const { plan, credentials } = step
+    const { response } = plan.exchange
+    const earlier = isRefusal(reply?.status, plan) ? credentials.earlier : undefined
+    for (const { binding } of step.issues) {
+      binding.earlier = earlier
+      binding.removeIssuer(step.number)
+    }
+    if (reply?.status === response?.status) this.#noteChanges(step, replayed)
     return response && reply && (() => this.#pairing(step, response, replayed, pairs))
   }
 
-  #carry(step: Step, key: Key, field?: Field): void {
+  #noteChanges({ plan, fields, credentials }: Step, replayed: ReadonlyMap<string, Field>): void {
+    for (const field of fields) {
+      const other = replayed.get(field.place)
+      if (other !== undefined && other.value !== field.value)
+        this.#candidates.add(field, other.value, plan.route, plan.isWriting)
+      if (other !== undefined || field.kind !== 'cookie') continue
+      for (const { kind, name } of replayed.values())
+        credentials.hasRenamedCookie ||= kind === 'cookie' && isRenamed(field.name, name)
+    }
+  }
+
+  #carry(step: Values, key: Key, field?: Field): void {
     if (step.carried.has(key.text)) return
     let binding = this.#bindings.use(key.text)?.at(step.plan.beganUs)
     const isOwn = field !== undefined && field.kind !== 'header' && field.value !== MASK
-    if (binding === undefined && isOwn && key.kind !== 'renewed' && key.isWeak !== true) {
+    if (
+      binding === undefined &&
+      isOwn &&
+      key.kind !== 'renewed' &&
+      key.isWeak !== true &&
+      key.link === undefined
+    ) {
       binding = new Binding('', step.plan.beganUs, 'request')
       binding.value = detached(field.value)
       this.#bindings.set(key, binding)
@@ -145,14 +208,19 @@ export class Correlator {
     step.carried.set(key.text, binding)
   }
 
-  #issue(step: Step, response: HttpResponse): void {
+  #issue(step: Values, response: HttpResponse): void {
     const fields = recordedFieldsOf(response)
+    step.fields = fields.slice(0, MAX_VALUES)
+    step.keys.readResponse(fields)
+    let count = 0
     const lists = listsIn(fields)
     const fingerprints = new Map(response.fingerprints)
     const made = new Map<string, Binding | undefined>()
     for (const field of fields) {
       const { kind, name, place } = field
-      if (kind === 'header' && !ISSUING_HEADER.test(name) && !isSecretName(name)) continue
+      const isPlain = kind === 'header' && !ISSUING_HEADER.test(name) && !isSecretName(name)
+      if (isPlain && !this.#tally.links.some((link) => link.isSource(field, step.plan.route)))
+        continue
       for (const token of tokensIn(field)) this.#repeat(step, keyOfToken(token))
       const isCreated = step.plan.isWriting && step.keys.isOwnId(field)
       for (const key of step.keys.of(field, fingerprints.get(place))) {
@@ -160,7 +228,8 @@ export class Correlator {
           this.#repeat(step, key.text)
           continue
         }
-        if (step.issues.length === MAX_VALUES) {
+        if (key.link !== 'time' && step.issues.at(-1)?.field !== field) count += 1
+        if (count > MAX_VALUES || step.issues.length === MAX_KEYS) {
           this.#tally.oversized += 1
           return
         }
@@ -180,26 +249,31 @@ export class Correlator {
           key,
           binding,
           isListed,
-          isGenerated: isCreated || isToken || isInPage,
+          isGenerated:
+            key.link === undefined
+              ? isCreated || isToken || isInPage
+              : key.link === 'rule' && step.plan.isWriting,
         })
       }
     }
   }
 
-  #repeat(step: Step, key: string): void {
+  #repeat(step: Values, key: string): void {
     const known = step.carried.has(key) ? undefined : this.#bindings.get(key)
     if (known !== undefined) (step.repeated ??= new Map()).set(key, known)
   }
 
   /** Returns undefined if the value is known already, so that this response must agree with it. */
   #bindingFor(
-    { plan, carried }: Step,
+    { plan, carried }: Values,
     key: Key,
     field: Field,
     isCreated: boolean,
   ): Binding | undefined {
     const known = this.#bindings.get(key.text)
-    if (key.kind !== 'renewed') {
+    const isRenewed =
+      key.kind === 'renewed' || (key.link !== undefined && plan.isWriting && !isInArray(field))
+    if (!isRenewed) {
       if (carried.has(key.text)) return undefined
       // A database gives the id of a deleted row again, and a read may show a new row before its write is answered.
       const isNew =
@@ -212,7 +286,7 @@ export class Correlator {
         return isDecided ? undefined : known
       }
     }
-    const previous = key.kind === 'renewed' ? known : undefined
+    const previous = isRenewed ? known : undefined
     const source = plan.isWriting ? 'write' : 'read'
     const binding = new Binding(detached(labelOf(field)), plan.endedUs, source, previous)
     this.#bindings.set(key, binding)
@@ -220,15 +294,25 @@ export class Correlator {
   }
 
   /** Returns the issues for which the target has another value. */
-  #learn({ issues, keys, carried, plan }: Step, replayed: ReadonlyMap<string, Field>): Issue[] {
+  #learn(
+    { issues, keys, carried, plan, credentials }: Step,
+    replayed: ReadonlyMap<string, Field>,
+  ): Issue[] {
     const textsOf = (fields: Iterable<Field>): Set<string> =>
       new Set([...fields].flatMap((field) => keys.of(field).map(({ text }) => text)))
     let [inRecorded, inReplayed, anchored]: (Set<string> | undefined)[] = []
     const pairs: Issue[] = []
+    let tokens: LinkTokens | undefined
+    const translate = (field: Field): string | undefined =>
+      translated(field, keys.of(field), (text) => this.#bindings.get(text))
     let counted: Field | undefined
     for (const issue of issues) {
       const { field, key, binding, isListed } = issue
-      const other = replayed.get(field.place)
+      const isLinkToken = isListed && field.kind === 'query' && key.kind !== 'short'
+      const moved = isLinkToken
+        ? (tokens ??= new LinkTokens(replayed.values())).counterpartOf(field, translate)
+        : undefined
+      const other = moved ?? replayed.get(field.place)
       if (other === undefined || other.type !== field.type) continue
       let value = key.isRaw === true ? other.value : valueOf(other)
       const recorded = key.isRaw === true ? field.value : valueOf(field)
@@ -256,9 +340,14 @@ export class Correlator {
         if (value !== recorded && field !== counted) this.#tally.addValue(binding.label)
         counted = field
       }
-      if (value !== recorded && (binding.value === value || key.kind === 'renewed'))
+      if (
+        value !== recorded &&
+        replayed.has(field.place) &&
+        (binding.value === value || key.kind === 'renewed')
+      )
         pairs.push(issue)
     }
+    if (credentials.isWithheld) return pairs
     // The target may renew a cookie where the recorded server did not.
     for (const { kind, name, value, place } of replayed.values()) {
       if (kind !== 'cookie' || issues.some(({ field }) => field.place === place)) continue
@@ -270,7 +359,7 @@ export class Correlator {
   }
 
   #pairing(
-    { keys, issues, carried, repeated }: Step,
+    { plan, keys, issues, carried, repeated, suggestions }: Step,
     response: HttpResponse,
     replayed: ReadonlyMap<string, Field>,
     pairs: readonly Issue[],
@@ -292,8 +381,18 @@ export class Correlator {
       if (field.value === MASK || field.kind === 'cookie' || other?.value === field.value)
         return undefined
       const same = paired.get(field.place)
-      if (same === undefined) return translated(field, keys.of(field), find)
-      if (!same.some(({ isGenerated }) => isGenerated)) doubt(same, other!.value)
+      const own = keys.of(field)
+      // An earlier response has established it under one of its keys.
+      const isKnown =
+        other !== undefined &&
+        own.some(({ text }) => (repeated?.get(text) ?? carried.get(text))?.current === other.value)
+      if (isKnown && other.type === field.type) return other.value
+      if (same?.some(({ isGenerated }) => isGenerated) === true) return other!.value
+      const rule =
+        other && /id$/i.test(field.name) && this.#candidates.ruleFor(field, plan.route, other.value)
+      if (rule) suggestions.add(rule)
+      if (same === undefined) return translated(field, own, find)
+      doubt(same, other!.value)
       return other!.value
     })
     const lacking = issues.filter(
@@ -341,36 +440,6 @@ function byPlace(issues: readonly Issue[]): Map<string, Issue[]> {
   for (const issue of issues)
     groups.set(issue.field.place, [...(groups.get(issue.field.place) ?? []), issue])
   return groups
-}
-
-/** Returns undefined if the field stays as it is. @param labels gets those of the bindings that change it */
-function translated(
-  field: Field,
-  keys: readonly Key[],
-  find: (key: string) => Binding | undefined,
-  labels?: Set<string>,
-): string | undefined {
-  for (const { text, isRaw } of keys) {
-    const { current, label = '' } = find(text) ?? {}
-    if (current === undefined) continue
-    if (current === (isRaw === true ? field.value : valueOf(field))) return undefined
-    labels?.add(label)
-    const isUnsafe = field.kind === 'cookie' && isRaw !== true && !COOKIE_VALUE.test(current)
-    return isUnsafe ? percentEncoded(current) : current
-  }
-  if (tokensIn(field).length === 0) return undefined
-  const value = field.value.replace(TOKEN, (token) => {
-    const { current = token, label = '' } = find(keyOfToken(token)) ?? {}
-    if (current !== token) labels?.add(label)
-    return current
-  })
-  return value === field.value ? undefined : value
-}
-
-/** Distinctive values inside a longer text, such as a GraphQL query. URLs and JSON have fields of their own. */
-function tokensIn({ value, kind }: Field): string[] {
-  if (isUrl(value) || (kind !== 'text' && /^\s*(?:\{\s*"|\[)/.test(value))) return []
-  return (value.match(TOKEN) ?? []).filter((token) => token !== value && isDistinctive(token))
 }
 
 export function labelOf({ kind, name, path, place }: Field): string {

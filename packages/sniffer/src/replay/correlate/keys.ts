@@ -7,8 +7,10 @@ import type { Field } from '../../fields/field.ts'
 import { isDistinctive, isIdLike, isSecret, isUrl, snakeCase } from '../../fields/names.ts'
 import { MASK } from '../../fields/redaction.ts'
 import { valueOf } from '../../http/fingerprints.ts'
+import type { Link } from './links.ts'
 
 const ID_NAME = /^_?(?:(.+)_)?(?:ids?|pk|uuid|guid|slug|ref|number)$|^_?selected(?:_action)?$/
+const OWN_ID = /^_?(?:id|pk)$/i
 const SHORT_ID = /^(?!0$)[\w-]{1,64}$/
 /** Keys that wrap a response without naming it. */
 const WRAPPER = /^(?:data|results?|payload|rows|records|content|list|node|edges|attributes)$/
@@ -27,6 +29,13 @@ const VALIDATORS: Readonly<Record<string, string>> = {
   'if-modified-since': 'modified',
   'if-unmodified-since': 'modified',
 }
+/** A GraphQL operation, such as `createNote`, is named after its result. */
+const OPERATION =
+  /^(?:(create|add|insert|new)|update|edit|save|upsert|delete|remove|get|list|all|my)_(?=.)/
+const TIME = /^(?:\d{10}(?:\d{3}|\.\d+)?$|\d{4}-?\d\d-?\d\d[T ]\d)/
+/** A time that clients send back as an optimistic lock. */
+const LOCK = /updated|modified/i
+const MAX_QUERY_CHARS = 1_024
 const MAX_HIDDEN_CHARS = 256 << 10
 
 export interface Key {
@@ -40,6 +49,8 @@ export interface Key {
   readonly isRaw?: boolean
   /** Whether it may find a value, but is too weak a sign to learn one from. */
   readonly isWeak?: boolean
+  /** Set for a value that clients send back as they got it, by what says so. Each write gives it anew. */
+  readonly link?: 'rule' | 'time'
 }
 
 export const keyOfToken = (token: string): string => `value ${token}`
@@ -51,20 +62,72 @@ export class Keys {
   readonly #subject: string
   /** Order 7 in `/orders/7/cancel`, whose response has the order's `id`. Not in `/orders/7/items`. */
   readonly #owner: { readonly resource: string; readonly id: string } | undefined
+  readonly #route: string
+  readonly #links: readonly Link[]
+  readonly #lastId: string | undefined
+  /** Whether the request asks for a collection, as `GET /orders` does. */
+  readonly #isListing: boolean
+  /** Whether the response's only ids are those of one list, which is then the collection under any name. */
+  #hasOneList = false
 
   /** @param path of the request */
-  constructor(path: string) {
+  constructor(path: string, route = '', links: readonly Link[] = []) {
     const segments = path.split('/').map((segment) => segment.replace(/\.[a-z]{2,5}$/, ''))
     const noun = segments.findLast((one) => one !== '' && !isIdLike(one) && !VERB.test(one))
     this.#path = path
     this.#subject = stemOf(noun ?? '')
     const at = segments.lastIndexOf(noun ?? '')
+    this.#route = route
+    this.#links = links
+    this.#lastId = segments.findLast(isIdLike)
+    this.#isListing = /^GET |\/(?:search|list)$/.test(route) && !segments.slice(at).some(isIdLike)
     if (at >= 2 && isIdLike(segments[at - 1]!) && !/[^su]s$/.test(segments[at]!))
       this.#owner = { resource: stemOf(segments[at - 2]!), id: segments[at - 1]! }
   }
 
+  /** Call it before asking for the keys of these fields. */
+  readResponse(fields: readonly Field[]): void {
+    if (!this.#isListing) return
+    const ids = fields.filter(({ kind, name }) => kind === 'json' && OWN_ID.test(name))
+    const lists = new Set(ids.filter(isRowId).map(({ path }) => path.slice(0, -2).join('.')))
+    this.#hasOneList = lists.size === 1 && ids.every(isInArray)
+  }
+
   /** The more specific ones come first. */
   of(field: Field, fingerprint?: string): Key[] {
+    const guessed = this.#guessed(field, fingerprint)
+    const { kind, name, value, owner } = field
+    const isTime = TIME.test(value)
+    if ((this.#links.length === 0 && !isTime) || value === '' || value === MASK) return guessed
+    const linked = this.#links.flatMap((link, i) => {
+      const [isSource, isUse] = [link.isSource(field, this.#route), link.isUse(field, this.#route)]
+      return isSource || isUse ? this.#linked(`link ${i}`, field, 'rule', !isSource) : []
+    })
+    if (linked.length > 0 || !isTime) return [...linked, ...guessed]
+    if (kind === 'query') {
+      // As with the expiry of a signed link, the rest of the URL shows that it is the same value.
+      const text = `time ${name} ${this.#pathOf(field.action)} ${(owner ?? value).slice(0, MAX_QUERY_CHARS)} ${value}`
+      return [...guessed, { text, kind: 'renewed', link: 'time' }]
+    }
+    return kind === 'json' && LOCK.test(name)
+      ? [...guessed, ...this.#linked('time', field, 'time', false)]
+      : guessed
+  }
+
+  /** Two rows can have one version or time in the recording, and different ones on the target. */
+  #linked(prefix: string, field: Field, link: 'rule' | 'time', isWeak: boolean): Key[] {
+    const isId = field.kind === 'segment' || ID_NAME.test(snakeCase(field.name))
+    const owner = isId ? undefined : (field.owner ?? this.#lastId)
+    const scopes = owner === undefined ? [''] : [owner, '']
+    return scopes.map((scope) => ({
+      text: `${prefix} ${scope} ${field.value}`,
+      kind: 'short',
+      isWeak,
+      link,
+    }))
+  }
+
+  #guessed(field: Field, fingerprint: string | undefined): Key[] {
     const { kind, name } = field
     const value = valueOf(field)
     const isMasked = value === MASK
@@ -92,13 +155,22 @@ export class Keys {
       const text = `form ${this.#pathOf(field.action)} ${name} ${value}`
       if (id === undefined || id.isWeak === true) keys.push({ text, kind: 'renewed' })
     }
-    return id === undefined ? keys : [...keys, id]
+    if (id === undefined) return keys
+    const text = `id ${this.#subject} ${value}`
+    if (!this.#isListing || text === id.text || !isRowId(field)) return [...keys, id]
+    const row: Key = { text, kind: 'short', isWeak: !this.#hasOneList }
+    return this.#hasOneList ? [...keys, row, id] : [...keys, id, row]
   }
 
   /** Whether a field of the response is the id of what the request is about, rather than of something related. */
   isOwnId(field: Field): boolean {
     if (field.kind === 'segment') return field.place.startsWith('header location')
     if (field.kind !== 'json' || isInArray(field)) return false
+    const [operation = '', ...inner] = field.path
+      .slice(1, -1)
+      .map((step) => snakeCase(String(step)))
+    if (OWN_ID.test(field.name) && OPERATION.exec(operation)?.[1] !== undefined)
+      return inner.every((name) => operation.endsWith(name))
     return /id$|^pk$/i.test(field.name) && this.#resourceOf(field) === this.#subject
   }
 
@@ -129,7 +201,7 @@ export class Keys {
     const names = path.filter((step) => typeof step === 'string').map(snakeCase)
     const match = ID_NAME.exec(names.pop() ?? '')
     if (match === null) return undefined
-    const named = match[1] ?? names.findLast((name) => !WRAPPER.test(name))
+    const named = match[1] ?? names.findLast((name) => !WRAPPER.test(name))?.replace(OPERATION, '')
     if (named === undefined) return this.#owner?.id === value ? this.#owner.resource : this.#subject
     return MEASURE.test(named) ? undefined : stemOf(named)
   }
@@ -142,6 +214,12 @@ export class Keys {
 
 export function isInArray({ path }: Field): boolean {
   return path.some((step) => typeof step === 'number')
+}
+
+/** Whether it is the id of an element of an outermost list. */
+function isRowId({ kind, name, path }: Field): boolean {
+  const at = path.findIndex((step) => typeof step === 'number')
+  return kind === 'json' && at >= 0 && at === path.length - 2 && OWN_ID.test(name)
 }
 
 /** The same for a singular and its plural. */

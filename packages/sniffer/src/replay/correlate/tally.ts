@@ -2,6 +2,7 @@
 
 import { detached } from '../../fields/recent-map.ts'
 import { counted, whole } from '../../show/units.ts'
+import { Link } from './links.ts'
 
 /** Further names are counted together. */
 const MAX_LABELS = 30
@@ -15,6 +16,9 @@ export class CorrelationTally {
   hasForgotten = false
   /** Responses with more values than are followed. */
   oversized = 0
+  /** Requests in which a refused credential was not replaced by the target's. */
+  withheld = 0
+  readonly links: readonly Link[]
   /** Each by the field that a value came from. */
   readonly #values = new Map<string, number>()
   readonly #replaced = new Map<string, number>()
@@ -22,6 +26,11 @@ export class CorrelationTally {
   /** Masked values that no response gave, by the field that carries them. */
   readonly #unknown = new Map<string, number>()
   readonly #withoutFingerprint = new Map<string, number>()
+
+  /** @param links the values of `--link` */
+  constructor(links: readonly string[] = []) {
+    this.links = links.map((text) => new Link(text))
+  }
 
   addValue(label: string): void {
     add(this.#values, label)
@@ -48,6 +57,16 @@ export class CorrelationTally {
       ...list(this.#missing, "because the target's response lacked it"),
       ...list(this.#unknown, 'because it is masked and no replayed response gave it'),
       ...list(this.#withoutFingerprint, 'because it is masked without a fingerprint'),
+      ...this.links.flatMap(({ text, hasSource, hasUse }) =>
+        hasSource && hasUse
+          ? []
+          : [`--link matched no field with its ${hasSource ? 'right' : 'left'} side: ${text}`],
+      ),
+      ...(this.withheld > 0
+        ? [
+            `requests recorded with 401, sent with an invalid credential and checked only for a refusal: ${whole(this.withheld)}`,
+          ]
+        : []),
       ...(this.oversized > 0
         ? [`responses with too many values to follow all: ${whole(this.oversized)}`]
         : []),

@@ -9,7 +9,7 @@ import type { LineFormat } from '../middleware.ts'
 import type { ReplayValues } from '../options.ts'
 import type { Exchanges } from '../source/exchange-order.ts'
 import { ExchangeSource, ignoredIn } from '../source/exchange-source.ts'
-import type { Result } from './sender.ts'
+import type { Result } from '../send/sender.ts'
 import type { HttpGuard } from './targets.ts'
 
 /** A live replay marks its requests with this header, so that no live replay sends them again. */

@@ -7,6 +7,8 @@ import { currentIo, painterFor, UsageError } from '@tsq/daemon/command'
 
 import { onSignals } from '../../pipeline/signals.ts'
 import { Comparer } from '../compare/comparer.ts'
+import { Concealer } from '../compare/concealer.ts'
+import { Noise } from '../compare/noise.ts'
 import { CorrelationTally } from '../correlate/tally.ts'
 import { dropAfterMsOf, LIVE_DELAY_MS, type ReplayValues } from '../options.ts'
 import { plannedTime, WOULD_FAIL } from '../report.ts'
@@ -29,6 +31,7 @@ import { HttpGuard, type HttpTarget, parseHttpTarget, reachHttp } from './target
 interface Replay {
   readonly values: ReplayValues
   readonly targets: readonly HttpTarget[]
+  readonly baseline: HttpTarget | undefined
   readonly planner: Planner
   readonly input: HttpInput
   readonly files: readonly string[]
@@ -44,11 +47,18 @@ export async function replayHttp(
   const mark = given.isLive ? [`${REPLAY_HEADER}: 1`] : []
   const values = { ...given, setHeaders: [...given.setHeaders, ...mark] }
   const targets = values.targets.map(parseHttpTarget)
+  const baseline = values.baseline === '' ? undefined : parseHttpTarget(values.baseline)
+  if (targets.some(({ address }) => address === baseline?.address))
+    throw new UsageError(
+      '--baseline must be another server than --to, which would get each request twice',
+    )
   const planner = new Planner(values, targets)
   await refuseOverwriting(values.html, files)
-  const guard = values.isSameCluster ? undefined : await HttpGuard.of(targets)
+  const guard = values.isSameCluster
+    ? undefined
+    : await HttpGuard.of(targets.concat(baseline ?? []))
   await using input = new HttpInput(values, files, guard, warn)
-  const replay = { values, targets, planner, input, files, warn }
+  const replay = { values, targets, baseline, planner, input, files, warn }
   return await (values.isDryRun ? dryRun(replay) : play(replay))
 }
 
@@ -93,7 +103,9 @@ function withoutResponses({ isCompared, isCorrelated }: ReplayValues): string | 
 /** Reads the files once before anything is sent, so that every refusal comes before the first request. */
 async function announce(replay: Replay, comparer: Comparer | undefined): Promise<void> {
   const { values, targets, input, warn } = replay
-  const to = [...new Set(targets.map(({ address }) => address))].join(', ')
+  const to = [...new Set(targets.concat(replay.baseline ?? []).map(({ address }) => address))].join(
+    ', ',
+  )
   if (!input.canReread) {
     warn(`sending requests to ${to}, writing ones too; they cannot be counted in advance`)
     return
@@ -126,31 +138,41 @@ async function middlewareAddsResponses({ values, files }: Replay): Promise<boole
 }
 
 async function play(replay: Replay): Promise<boolean> {
-  const { values, targets, planner, input, warn } = replay
+  const { values, targets, baseline, planner, input, warn } = replay
   const { isLive, isCompared, isCorrelated, feedsResponses, order, rootCaFile } = values
   const trust = loadClientTls({ rootCa: { flag: 'tls-root-ca-file', file: rootCaFile } })
   const tls = { ...trust, rejectUnauthorized: !values.isInsecure }
-  const comparer = isCompared ? new Comparer(values, planner.supplied.secrets) : undefined
+  const concealer = new Concealer(planner.supplied.secrets)
+  const comparer = isCompared ? new Comparer(values, concealer) : undefined
   await announce(replay, comparer)
   // With any other --host, the name on the certificate depends on the request.
   const hasOwnName = values.host === 'target' && values.headerRules.length === 0
-  await Promise.all(targets.map((target) => reachHttp(target, hasOwnName ? tls : undefined)))
+  await Promise.all(
+    targets.concat(baseline ?? []).map((target) => reachHttp(target, hasOwnName ? tls : undefined)),
+  )
   // The report quotes recorded responses, so it is as private as a recording.
   await using html = values.html === '' ? undefined : await open(values.html, 'w', 0o600)
   const results = new Results(
     targets.length > 1,
     comparer,
-    isCorrelated ? new CorrelationTally() : undefined,
+    isCorrelated ? new CorrelationTally(values.links) : undefined,
+    baseline && {
+      comparer: new Comparer(values, concealer),
+      correlation: new CorrelationTally(values.links),
+      noise: new Noise(),
+    },
   )
   await using run = new ReplayRun(values, input, warn)
   const replayer = new HttpReplayer({
     targets,
+    baseline,
     planner,
     results,
     sleeper: run.sleeper,
     rounds: values.rounds,
     speed: values.speed,
     isCausal: order === 'auto' ? isCompared : order === 'causal',
+    isSerial: order === 'auto' && baseline !== undefined && !isLive,
     liveDelayMs: isLive ? LIVE_DELAY_MS : undefined,
     maxConnections: values.maxConnections,
     timeoutMs: values.timeoutMs,
@@ -177,8 +199,14 @@ async function play(replay: Replay): Promise<boolean> {
   const isInputGood = await input.report(planner.counts.recorded, planner.counts.requests)
   const { total, counts } = results
   if (comparer?.compared === 0) throw new Error('--compare found no recorded response to compare')
-  const isExact = counts.dropped + planner.counts.unsendable === 0
-  const isDone = !replayer.isStopped && total.failed + total.differing === 0
+  const skipped = isCompared ? results.notReplayableCount : 0
+  if (comparer?.compared === skipped)
+    throw new Error(
+      'no request was replayable; record the logins too, or give a test login with --set-header',
+    )
+  const unverified = isCompared ? results.uncertainCount + results.baselineFailures : 0
+  const isExact = counts.dropped + planner.counts.unsendable + skipped === 0
+  const isDone = !replayer.isStopped && total.failed + total.differing + unverified === 0
   return isInputGood && isDone && (isExact || !values.isStrict)
 }
 

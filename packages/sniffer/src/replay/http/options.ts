@@ -5,9 +5,11 @@ import { boolean, choice, defineOptions, duration, text, textList } from '@tsq/d
 import { httpOptions } from '../../command/options.ts'
 import { HTTP } from '../../pipeline/options.ts'
 import { ignoredPathProblem } from '../compare/ignored-paths.ts'
+import { Link } from '../correlate/links.ts'
 import { headerProblem, nameProblem } from './rewriter.ts'
 import { parseHeaderRule, parseParameter, problemIn, Substitution } from './rules.ts'
 import { parseSetting } from './supplied-fields.ts'
+import { isUrl, urlProblem } from './targets.ts'
 
 const COMPARE = 'Comparing HTTP responses'
 
@@ -24,15 +26,15 @@ export const compareOptions = defineOptions({
   }),
   comparedBodies: choice({
     flag: 'compare-bodies',
-    choices: ['json', 'all', 'none'],
-    default: 'json',
+    choices: ['auto', 'json', 'all', 'none'],
+    default: 'auto',
     group: COMPARE,
-    doc: 'which bodies to compare: json includes lines and events of JSON, and all compares the others byte by byte',
+    doc: 'which bodies to compare: json includes lines and events of JSON. all adds HTML, by its structure, and the others byte by byte. auto is all with --baseline, and otherwise json',
   }),
   ignoredPaths: textList({
     flag: 'ignore',
     group: COMPARE,
-    doc: "field whose value may differ, such as meta.time, 'items[].id', '**.updated_at' or header.location. With a route before it, such as 'GET /orders/:id total', it applies only there",
+    doc: "field whose value may differ, such as meta.time, 'items[].id', '**.updated_at', header.location, or html.NAME for elements with that id or class. With a route before it, such as 'GET /orders/:id total', it applies only there",
     check: firstProblem(ignoredPathProblem),
   }),
   absentPaths: textList({
@@ -51,6 +53,12 @@ export const httpReplayOptions = defineOptions({
     default: false,
     group: HTTP,
     doc: "follow the target's state: where its response has another cookie, id or token than the recorded one, send its value in later requests",
+  }),
+  links: textList({
+    flag: 'link',
+    group: HTTP,
+    doc: "follow a value that --correlate misses, from a field of a response to a field of later requests, such as 'POST /checkout id=order_ref'. One name, such as version, stands for both. Implies --correlate",
+    check: problemIn((rule) => new Link(rule)),
   }),
   credentialsFile: text({
     flag: 'credentials',
@@ -123,7 +131,7 @@ export const httpReplayOptions = defineOptions({
     choices: ['auto', 'connection', 'causal'],
     default: 'auto',
     group: HTTP,
-    doc: 'connection keeps the order within each recorded connection. causal also keeps it across connections, where a request began after another had ended and either one writes. auto is causal with --compare',
+    doc: 'connection keeps the order within each recorded connection. causal also keeps it across connections, where a request began after another had ended and either one writes. auto is causal with --compare, and with --baseline sends one request at a time',
   }),
   timeoutMs: duration({
     flag: 'timeout',
@@ -157,6 +165,16 @@ export const httpReplayOptions = defineOptions({
     default: false,
     group: COMPARE,
     doc: 'compare the status, headers and body of each response with the recorded one, and exit with code 1 on a difference',
+  }),
+  baseline: text({
+    flag: 'baseline',
+    default: '',
+    group: COMPARE,
+    doc: 'URL of the unchanged version, with its own copy of the data. It gets the same requests, writing ones too, and what differs there from the recording is noise. Implies --compare',
+    check: (url) => {
+      if (url === '') return undefined
+      return isUrl(url) ? urlProblem(url) : 'must be a URL such as http://staging:8081'
+    },
   }),
   ...compareOptions,
 })

@@ -2,6 +2,7 @@
 
 import { filterFrom } from '../../command/request.ts'
 import { compileExchangeFilter, type ExchangeFilter } from '../../filter/exchange-filter.ts'
+import type { Field } from '../../fields/field.ts'
 import { MASK } from '../../fields/redaction.ts'
 import {
   type Exchange,
@@ -16,7 +17,7 @@ import { type ReplayValues, scheduleOptionsOf } from '../options.ts'
 import { isKeySampled, shareOf } from '../sampling.ts'
 import { Schedule } from '../schedule.ts'
 import { targetsFor } from '../target/targets.ts'
-import { Rewriter, type Rewritten, UNSENDABLE } from './rewriter.ts'
+import { isRefusedWrite, Rewriter, type Rewritten, UNSENDABLE } from './rewriter.ts'
 import { type RequestKey, requestKeyFor } from './sample-key.ts'
 import { SuppliedFields } from './supplied-fields.ts'
 import type { HttpTarget } from './targets.ts'
@@ -50,6 +51,7 @@ export class PlanCounts {
   withoutCredentials = 0
   withMaskedFields = 0
   withoutTrailers = 0
+  withoutSupplied = 0
   asNewerVersion = 0
   outOfOrder = 0
 }
@@ -92,6 +94,13 @@ export class Planner {
     return [...this.#rewriter.unused, ...this.supplied.unused]
   }
 
+  /** Whether a flag decides what is sent for a field of a request. */
+  readonly supplies = (field: Field, route: string): boolean => {
+    const { kind, name } = field
+    if (kind !== 'header' && kind !== 'cookie') return this.supplied.supplies(field, route)
+    return this.#rewriter.overrides(kind === 'cookie' ? kind : name)
+  }
+
   /** @param correlated the exchange's request with a target's values */
   rewrite(
     exchange: Exchange,
@@ -102,7 +111,9 @@ export class Planner {
     const request = correlated ?? exchange.request
     return this.#rewriter.apply(
       exchange,
-      supplied.isEmpty ? request : supplied.apply(request, route, exchange.request),
+      supplied.isEmpty
+        ? request
+        : supplied.apply(request, route, exchange.request, isRefusedWrite(exchange)),
     )
   }
 
@@ -191,6 +202,11 @@ export class Planner {
     if (plan.exchange.response !== undefined) counts.answered += copies
     // With correlation, that is known only when it is sent.
     if (!this.#values.isCorrelated) this.countMasked(plan.exchange, plan.request, copies)
+    if (
+      isRefusedWrite(plan.exchange) &&
+      (!this.supplied.isEmpty || this.#values.setHeaders.length > 0)
+    )
+      counts.withoutSupplied += copies
     if (trailers.length > 0) counts.withoutTrailers += copies
     if (version !== '1.1') counts.asNewerVersion += copies
     if (this.#schedule.isOutOfOrder && !this.#values.isLive) counts.outOfOrder += 1

@@ -5,31 +5,40 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Exchange, weightOf } from '../../http/exchange.ts'
 import type { Site } from '../compare/location.ts'
 import { Correlator } from '../correlate/correlator.ts'
+import { type Job, type Result, Sender, type SenderOptions } from '../send/sender.ts'
+import { StreamEnd } from '../send/stream-end.ts'
 import type { Sleeper } from '../sleeper.ts'
 import type { Exchanges } from '../source/exchange-order.ts'
 import type { Plan, Planner } from './planner.ts'
 import type { Results } from './results.ts'
 import { hostAt, type Rewritten } from './rewriter.ts'
-import { type Job, type Result, Sender, type SenderOptions } from './sender.ts'
 import type { HttpTarget } from './targets.ts'
+import { Verdicts } from './verdicts.ts'
 
 /** Limits on requests that are due and unfinished. Reading waits beyond them. */
 const MAX_OPEN = 10_000
 const MAX_OPEN_BYTES = 64 << 20
 /** Requests handed over before yielding to the event loop, so that responses are read. */
 const BURST = 256
+/** How long a request waits for one that overlapped it in the recording, which may be a long poll that waits for it. */
+const MAX_OVERLAP_WAIT_MS = 10_000
+const MAX_POLLING_ROUTES = 1_000
 
 export interface HttpReplayOptions extends Omit<
   SenderOptions,
   'delays' | 'prepare' | 'onSent' | 'onResult'
 > {
   readonly targets: readonly HttpTarget[]
+  /** It gets every request that a target gets. */
+  readonly baseline: HttpTarget | undefined
   readonly planner: Planner
   readonly results: Results
   readonly sleeper: Sleeper
   readonly rounds: number
   /** Whether a request waits for those of other connections that it may depend on. */
   readonly isCausal: boolean
+  /** Whether it waits for all earlier ones, so that all servers get one order. Reads can have side effects too. */
+  readonly isSerial: boolean
   /** The delay of a live replay. Undefined for a recording, which is timed from the start of the replay. */
   readonly liveDelayMs: number | undefined
   /** Called for each result, and without a target for a request that is left out. */
@@ -47,23 +56,30 @@ export class HttpReplayer {
   readonly #stop = new AbortController()
   readonly #reads = new Set<Job>()
   readonly #writes = new Set<Job>()
+  /** The routes that have exceeded the wait for an overlapping request. Nothing waits for them again. */
+  readonly #pollingRoutes = new Set<string>()
+  /** Undefined for a plain replay. */
+  readonly #verdicts: Verdicts | undefined
   #openBytes = 0
   #wake: (() => void) | undefined
 
   constructor(options: HttpReplayOptions) {
     this.#options = options
+    const { results, baseline } = options
+    if (results.comparer ?? results.correlation)
+      this.#verdicts = new Verdicts(results, baseline?.address)
     const handlers = {
       delays: ({ target, step }: Job, wake: () => void): boolean =>
         this.#correlators.get(target)!.delays(step!, wake),
       prepare: (job: Job): Rewritten | string => this.#prepare(job),
-      onSent: (lateMs: number): void => options.results.sent(lateMs * 1_000),
+      onSent: (lateMs: number): void => results.sent(lateMs * 1_000),
       onResult: (job: Job, result: Result): void => this.#end(job, result),
       onFatal: (reason: string): void => {
         this.stop()
         options.onFatal(reason)
       },
     }
-    for (const target of options.targets) {
+    for (const target of options.targets.concat(baseline ?? [])) {
       if (this.#senders.has(target.address)) continue
       this.#targets.set(target.address, target)
       this.#senders.set(target.address, new Sender(target, { ...options, ...handlers }))
@@ -88,7 +104,7 @@ export class HttpReplayer {
   /** Stops sending, and abandons outstanding responses. */
   giveUp(): void {
     this.stop()
-    void this.#close()
+    this.#close()
   }
 
   /** Resolves when every request is accounted for. @param open restarts the input for each round */
@@ -101,7 +117,13 @@ export class HttpReplayer {
         const { correlation } = results
         if (correlation !== undefined)
           for (const address of this.#targets.keys())
-            this.#correlators.set(address, new Correlator(correlation))
+            this.#correlators.set(
+              address,
+              new Correlator(
+                this.#isBaseline(address) ? results.baseline!.correlation : correlation,
+                planner.supplies,
+              ),
+            )
         await this.#play(open())
         while (this.open > 0) await this.#nextResult()
         await this.#options.afterRound()
@@ -110,12 +132,12 @@ export class HttpReplayer {
       while (this.open > 0) await this.#nextResult()
       results.settle()
       results.tookMs = performance.now() - beganMs
-      await this.#close()
+      this.#close()
     }
   }
 
   async #play(exchanges: Exchanges): Promise<void> {
-    const { planner, sleeper } = this.#options
+    const { planner, sleeper, baseline, isSerial } = this.#options
     let startMs: number | undefined
     let burst = 0
     for await (const batch of exchanges) {
@@ -133,8 +155,9 @@ export class HttpReplayer {
         for (let job; (job = this.#obstacleOf(plan)) !== undefined;) {
           while (this.#reads.has(job) || this.#writes.has(job)) await this.#nextResult()
         }
+        if (isSerial) await this.#awaitEarlier(plan)
         while (this.open >= MAX_OPEN || this.#openBytes >= MAX_OPEN_BYTES) await this.#nextResult()
-        for (const target of plan.targets) {
+        for (const target of baseline ? [...plan.targets, baseline.address] : plan.targets) {
           const step = this.#correlators.get(target)?.plan(plan)
           this.#send({ plan, target, step, dueMs, next: undefined })
         }
@@ -156,6 +179,26 @@ export class HttpReplayer {
     return undefined
   }
 
+  async #awaitEarlier({ beganUs }: Plan): Promise<void> {
+    const polling = this.#pollingRoutes
+    for (const job of [...this.#writes, ...this.#reads]) {
+      const { exchange, route, endedUs } = job.plan
+      if (polling.has(route) || StreamEnd.of(exchange, 1) !== undefined) continue
+      const timer = setTimeout(() => {
+        if (endedUs <= beganUs && exchange.response !== undefined) return
+        if (polling.size === MAX_POLLING_ROUTES) polling.clear()
+        polling.add(route)
+        this.#wake?.()
+      }, MAX_OVERLAP_WAIT_MS)
+      while (this.#setOf(job).has(job) && !polling.has(route)) await this.#nextResult()
+      clearTimeout(timer)
+    }
+  }
+
+  #isBaseline(address: string): boolean {
+    return address === this.#options.baseline?.address
+  }
+
   #send(job: Job): void {
     this.#setOf(job).add(job)
     this.#openBytes += bytesOf(job)
@@ -166,7 +209,7 @@ export class HttpReplayer {
     const { planner } = this.#options
     const request = planner.rewrite(exchange, route, this.#correlators.get(target)!.request(step!))
     if (typeof request === 'string') return 'a value of the target is not valid in a header'
-    planner.countMasked(exchange, request)
+    if (!this.#isBaseline(target)) planner.countMasked(exchange, request)
     return request
   }
 
@@ -180,12 +223,9 @@ export class HttpReplayer {
       this.#correlators
         .get(target)!
         .finish(step, result.kind === 'answered' ? result.reply : undefined)
-    results.add(
-      job,
-      result,
-      results.comparer?.compare(plan.exchange, plan.route, result, this.#siteOf(job), pair),
-    )
-    feedBack?.(plan.exchange, target, result)
+    if (this.#verdicts === undefined) results.add(job, result)
+    else this.#verdicts.add(job, result, this.#siteOf(job), pair)
+    if (!this.#isBaseline(target)) feedBack?.(plan.exchange, target, result)
     this.#wake?.()
     this.#wake = undefined
   }
@@ -203,8 +243,8 @@ export class HttpReplayer {
     return new Promise((resolve) => (this.#wake = resolve))
   }
 
-  async #close(): Promise<void> {
-    await Promise.all([...this.#senders.values()].map((sender) => sender.close()))
+  #close(): void {
+    for (const sender of this.#senders.values()) sender.close()
   }
 }
 

@@ -36,6 +36,10 @@ export function changeLines(counts: PlanCounts, rounds = 1): string[] {
       'with *** in place of masked fields (--credentials and --set-field supply values)',
       counts.withMaskedFields,
     ],
+    [
+      'without the supplied credentials, as writes that were recorded with 401',
+      counts.withoutSupplied,
+    ],
     ['without their trailers', counts.withoutTrailers],
     ['as HTTP/1.1 instead of 1.0', counts.asNewerVersion],
   ]
@@ -175,6 +179,17 @@ function planLines({ counts, clock, unused }: Planner): string[] {
   ]
 }
 
+/** `a=b` and `a=c` become `a=b,c`. A side with a route stays by itself. */
+function withJoinedLinks(advice: ReadonlyMap<string, number>): Iterable<readonly [string, number]> {
+  const bySource = new Map<string, readonly [string, number]>()
+  for (const [text, count] of advice) {
+    const [, source = text, use] = /^(--link='[^=]+=)([\w-]+)'/.exec(text) ?? []
+    const [known, sum = 0] = bySource.get(source) ?? []
+    bySource.set(source, [known?.replace("', ", `,${use}', `) ?? text, sum + count])
+  }
+  return bySource.values()
+}
+
 function summaryLines({ planner, results, isTimed }: Outcome): string[] {
   const { counts, errors, comparer, total, lateness, tookMs } = results
   const rate = (counts.answered / tookMs) * 1_000 || 0
@@ -185,13 +200,27 @@ function summaryLines({ planner, results, isTimed }: Outcome): string[] {
     ...(counts.dropped > 0 ? [`dropped as too late: ${whole(counts.dropped)}`] : []),
     ...[...errors].map(([what, count]) => `${safe(what)}: ${whole(count)}`),
     ...(results.correlation?.lines ?? []).map((line) => safe(line)),
+    ...(results.baseline?.noise.lines ?? []).map((line) => safe(line)),
+    ...[...results.notReplayable].map(
+      ([label, count]) =>
+        `not replayable, because no recorded login gave the session: ${safe(label)} in ${counted(count, 'request')}`,
+    ),
+    ...(results.uncertainCount > 0
+      ? [
+          'the target refused those credentials; --baseline shows whether the unchanged version does too',
+        ]
+      : []),
+    ...[...withJoinedLinks(results.advice)].map(
+      ([what, count]) => `try ${safe(what)}: ${counted(count, 'response')}`,
+    ),
   ]
   if (comparer === undefined) return lines
   const { compared, omissions, ignored } = comparer
+  const skipped = results.notReplayableCount
   return [
     ...lines,
-    ...[...omissions].map(([what, count]) => `${what}: ${whole(count)}`),
+    ...[...omissions].map(([what, count]) => `${safe(what)}: ${whole(count)}`),
     ...ignored.unused.map((line) => safe(line)),
-    `${counted(compared, 'response')} compared, ${whole(total.differing)} different`,
+    `${counted(compared - skipped, 'response')} compared, ${whole(total.differing)} different${skipped > 0 ? `, ${whole(skipped)} not replayable` : ''}`,
   ]
 }

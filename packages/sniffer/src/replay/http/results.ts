@@ -5,17 +5,18 @@ import { latencyOf, pathAndQueryOf, readable } from '../../http/exchange.ts'
 import { Durations } from '../../measure/durations.ts'
 import type { Comparer } from '../compare/comparer.ts'
 import type { Difference } from '../compare/difference.ts'
+import type { Noise } from '../compare/noise.ts'
 import type { CorrelationTally } from '../correlate/tally.ts'
 import { increase, type Plan } from './planner.ts'
-import type { Job, Result } from './sender.ts'
+import type { Job, Result } from '../send/sender.ts'
 
 /** Further ones are counted together. */
 const MAX_ROUTES = 1_000
-const MAX_FINDINGS = 20
+const MAX_FINDINGS = 100
 const MAX_ERRORS = 20
 const MAX_EXAMPLE_CHARS = 200
 /** Differences that later requests may yet explain. Beyond this, the oldest are decided. */
-const MAX_UNDECIDED = 10_000
+const MAX_UNDECIDED = 50_000
 
 type Example = Pick<Finding, 'request' | 'at'>
 
@@ -23,6 +24,14 @@ interface Undecided {
   readonly route: RouteResults
   readonly differences: readonly Difference[]
   readonly example: Example
+  readonly advice: readonly string[]
+}
+
+/** What the responses of `--baseline` go through, so that they count nowhere else. */
+export interface Baseline {
+  readonly comparer: Comparer
+  readonly correlation: CorrelationTally
+  readonly noise: Noise
 }
 
 /** The responses of a route that differ at the same path, with the first of them. */
@@ -59,6 +68,15 @@ export class Results {
   readonly errors = new Map<string, number>()
   readonly comparer: Comparer | undefined
   readonly correlation: CorrelationTally | undefined
+  readonly baseline: Baseline | undefined
+  baselineFailures = 0
+  /** Requests of sessions that began before the recording, by their credential. */
+  readonly notReplayable = new Map<string, number>()
+  notReplayableCount = 0
+  /** Those of them whose refusal may be a regression. */
+  uncertainCount = 0
+  /** Flags that may help, with the number of responses. */
+  readonly advice = new Map<string, number>()
   /** How much later than planned requests were sent, in microseconds. */
   readonly lateness = new Durations()
   lateNow = 0
@@ -68,7 +86,13 @@ export class Results {
   readonly #undecided: Undecided[] = []
   #undecidedCount = 0
 
-  constructor(hasSeveralTargets: boolean, comparer?: Comparer, correlation?: CorrelationTally) {
+  constructor(
+    hasSeveralTargets: boolean,
+    comparer?: Comparer,
+    correlation?: CorrelationTally,
+    baseline?: Baseline,
+  ) {
+    this.baseline = baseline
     this.correlation = correlation
     this.#hasSeveralTargets = hasSeveralTargets
     this.comparer = comparer
@@ -97,7 +121,12 @@ export class Results {
     return route
   }
 
-  add({ plan, target }: Job, result: Result, differences?: readonly Difference[]): void {
+  add(
+    { plan, target }: Job,
+    result: Result,
+    differences?: readonly Difference[],
+    advice?: readonly string[],
+  ): void {
     this.counts[result.kind] += 1
     if (result.kind === 'dropped') return
     const route = this.addPlan(plan, target)
@@ -110,11 +139,36 @@ export class Results {
       }
     }
     if (differences !== undefined && differences.length > 0)
-      this.#addDifferences({ route, differences, example: exampleOf(plan) })
+      this.#addDifferences({ route, differences, example: exampleOf(plan), advice: advice ?? [] })
+    if (differences === undefined && advice !== undefined) this.#advise(advice)
     if (result.kind === 'answered') return
     const what = result.kind === 'unsent' ? 'not sent' : 'sent without a response, and not retried'
-    const isListed = this.errors.size < MAX_ERRORS || this.errors.has(`${what} (${result.error})`)
-    increase(this.errors, `${what} (${isListed ? result.error : 'other errors'})`, 1)
+    this.#addError(what, result.error)
+  }
+
+  addBaselineFailure(result: Exclude<Result, { kind: 'answered' }>): void {
+    this.baselineFailures += Number(result.kind !== 'dropped')
+    this.#addError(
+      'no response from --baseline',
+      result.kind === 'dropped' ? 'too late' : result.error,
+    )
+  }
+
+  addNotReplayable(credential: string, isCertain: boolean): void {
+    const isListed = this.notReplayable.size < MAX_ERRORS || this.notReplayable.has(credential)
+    increase(this.notReplayable, isListed ? detached(credential) : 'other credentials', 1)
+    this.notReplayableCount += 1
+    this.uncertainCount += Number(!isCertain)
+  }
+
+  #advise(advice: readonly string[]): void {
+    for (const one of advice)
+      if (this.advice.size < MAX_ERRORS || this.advice.has(one)) increase(this.advice, one, 1)
+  }
+
+  #addError(what: string, error: string): void {
+    const isListed = this.errors.size < MAX_ERRORS || this.errors.has(`${what} (${error})`)
+    increase(this.errors, `${what} (${isListed ? error : 'other errors'})`, 1)
   }
 
   /** Decides the differences that depend on later requests, oldest first, until only this many are left. */
@@ -136,11 +190,12 @@ export class Results {
     }
   }
 
-  #decide({ route, differences, example }: Undecided): void {
+  #decide({ route, differences, example, advice }: Undecided): void {
     const groups = new Map<string, Difference>()
     for (const one of differences)
       if (one.holds?.() !== false && !groups.has(one.group)) groups.set(one.group, one)
     if (groups.size === 0) return
+    this.#advise(advice)
     route.differing += 1
     this.total.differing += 1
     addFindings(route.findings, groups.values(), example)

@@ -1,7 +1,8 @@
 // Turns a recorded request into the one to send.
 
 import { percentDecoded } from '../../fields/field.ts'
-import { MASK } from '../../fields/redaction.ts'
+import { isSecretName } from '../../fields/names.ts'
+import { MASK, REFUSED } from '../../fields/redaction.ts'
 import {
   type Exchange,
   type Header,
@@ -9,6 +10,7 @@ import {
   hostOf,
   type HttpRequest,
   isSwitch,
+  isWriting,
   pathAndQueryOf,
 } from '../../http/exchange.ts'
 import { splitAddress } from '../../tcp/address.ts'
@@ -37,6 +39,7 @@ const ABSOLUTE_URL = /^(https?):\/\/([^/?#]+)(.*)$/is
 export const UNSENDABLE = {
   incomplete: 'the body is incomplete',
   switching: 'they switch to another protocol',
+  encoded: 'the body has a Transfer-Encoding other than chunked',
   invalid: 'the request line or a header is invalid',
 } as const
 
@@ -65,6 +68,8 @@ export interface RewriteOptions {
 export class Rewriter {
   readonly #host: string
   readonly #added: readonly string[]
+  /** The same headers, with invalid credentials. */
+  readonly #addedIfRefused: readonly string[]
   readonly #removed: ReadonlySet<string>
   readonly #headerRules: readonly (readonly [string, Substitution])[]
   readonly #urlRules: readonly Substitution[]
@@ -76,6 +81,11 @@ export class Rewriter {
   constructor(options: RewriteOptions) {
     const added = options.setHeaders.map(parseHeader)
     this.#added = added.flat()
+    this.#addedIfRefused = added.flatMap(([name, value]) => {
+      const isCredential =
+        /^cookie$/i.test(name) || (isSecretName(name) && !/^proxy-|[cx]srf/i.test(name))
+      return [name, isCredential ? (/^\w+ /.exec(value)?.[0] ?? '') + REFUSED : value]
+    })
     const replaced = added.map(([name]) => name.toLowerCase())
     this.#removed = new Set([
       ...HOP_BY_HOP,
@@ -105,6 +115,11 @@ export class Rewriter {
     ]
   }
 
+  /** Whether a flag replaces or removes a header. @param name in lower case */
+  overrides(name: string): boolean {
+    return this.#removed.has(name) || this.#headerRules.some(([header]) => header === name)
+  }
+
   /** @param request that of the exchange, if values in it have been replaced */
   apply(exchange: Exchange, request = exchange.request): Rewritten | keyof typeof UNSENDABLE {
     const { method, body, masked } = request
@@ -119,6 +134,7 @@ export class Rewriter {
     let ownUrls: number[] | undefined
     for (const [name, recorded] of request.headers) {
       const lower = name.toLowerCase()
+      if (lower === 'transfer-encoding' && /gzip|deflate|compress/i.test(recorded)) return 'encoded'
       if (this.#removed.has(lower)) continue
       if (client !== undefined && lower === this.#clientHeader.toLowerCase()) continue
       if (!TOKEN.test(name) || !VALUE.test(recorded)) return 'invalid'
@@ -133,7 +149,7 @@ export class Rewriter {
       headers.push(name, value)
     }
     if (client !== undefined) headers.push(this.#clientHeader, client)
-    headers.push(...this.#added)
+    headers.push(...(isRefusedWrite(exchange) ? this.#addedIfRefused : this.#added))
     return { method, path, headers, body, lacksCredentials, ownUrls }
   }
 
@@ -169,6 +185,11 @@ export class Rewriter {
     if (host === undefined) this.#withoutClient += 1
     return host
   }
+}
+
+/** Its client may have repeated it with another credential, so a valid one would apply it twice. */
+export function isRefusedWrite({ request, response }: Exchange): boolean {
+  return response?.status === 401 && isWriting(request.method)
 }
 
 /** The Host header that a target gets. */

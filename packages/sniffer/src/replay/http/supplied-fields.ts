@@ -6,9 +6,9 @@ import { isJsonObject, isLosslessNumber, parseJson } from '@tsq/daemon/json'
 
 import { editMessage, fieldsOf } from '../../fields/editor.ts'
 import type { Field } from '../../fields/field.ts'
-import { isSecretName } from '../../fields/names.ts'
+import { isSecret, isSecretName } from '../../fields/names.ts'
 import { covers, nameOf, parseRules, type PathRule } from '../../fields/paths.ts'
-import { MASK } from '../../fields/redaction.ts'
+import { MASK, REFUSED } from '../../fields/redaction.ts'
 import type { HttpRequest } from '../../http/exchange.ts'
 
 type Account = ReadonlyMap<string, string>
@@ -63,11 +63,21 @@ export class SuppliedFields {
     ]
   }
 
-  /** @param recorded the request before any value was replaced, by which an account is chosen */
-  apply(request: HttpRequest, route: string, recorded = request): HttpRequest {
+  supplies(field: Field, route: string): boolean {
+    if (!isParameter(field)) return false
+    if (this.#settings.some((one) => isAt(one, field, route))) return true
+    return field.value === MASK && this.#accounts.some((one) => valueIn(one, field) !== undefined)
+  }
+
+  /**
+   * @param recorded the request before any value was replaced, by which an account is chosen
+   * @param wasRefused whether the recorded server refused its credentials, which must then not become valid
+   */
+  apply(request: HttpRequest, route: string, recorded = request, wasRefused = false): HttpRequest {
     let accounts: readonly Account[] | undefined
     return editMessage(request, (field) => {
       if (!isParameter(field)) return undefined
+      if (wasRefused && isSecret(field) && this.supplies(field, route)) return REFUSED
       const setting = this.#settings.findLast((one) => isAt(one, field, route))
       if (field.value === MASK) {
         accounts ??= this.#accountsOf(recorded)

@@ -11,7 +11,7 @@ import type { Endpoint } from '../../tcp/stream.ts'
 import { resolveHost } from '../target/guard.ts'
 import { parseTarget, type Target } from '../target/targets.ts'
 
-const CONNECT_TIMEOUT_MS = 10_000
+export const CONNECT_TIMEOUT_MS = 10_000
 const DEFAULT_PORTS: ReadonlySet<number> = new Set([80, 443])
 /** The cache is cleared at this size. */
 const MAX_VERDICTS = 10_000

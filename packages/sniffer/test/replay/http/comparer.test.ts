@@ -8,7 +8,7 @@ import type { Header } from '../../../src/http/exchange.ts'
 import { type CompareOptions, Comparer } from '../../../src/replay/compare/comparer.ts'
 import { Concealer } from '../../../src/replay/compare/concealer.ts'
 import { ignoredPathProblem } from '../../../src/replay/compare/ignored-paths.ts'
-import type { Reply } from '../../../src/replay/http/reply.ts'
+import type { Reply } from '../../../src/replay/send/reply.ts'
 import { exchange, JSON_TYPE } from './support.ts'
 
 const TYPE: Header = ['content-type', 'Application/JSON']

@@ -237,3 +237,77 @@ test('a slow response is compared by values that the table has forgotten meanwhi
   assert.match(report, /reached its memory limit/)
   assert.deepEqual(differences, [])
 })
+
+test('a list has the ids of its collection under any name', () => {
+  for (const name of ['items', 'hits', 'value']) {
+    const { differences } = play([
+      ['POST /tasks', {}, json({ id: 6 }), json({ id: 5 })],
+      ['GET /tasks', {}, json({ [name]: [{ id: 6 }] }), json({ [name]: [{ id: 5 }] })],
+      ['GET /tasks/6', {}, json({ tags: [{ id: 6 }] }), json({ tags: [{ id: 5 }] })],
+    ])
+    assert.deepEqual(differences, ['$.tags[0].id'], name)
+  }
+})
+
+const note = (id: string) => json({ data: { createNote: { id } } })
+
+test('the id that a GraphQL mutation creates is followed', () => {
+  const { sent, differences } = play([
+    ['POST /graphql', {}, note('6'), note('5')],
+    ['POST /graphql', json({ variables: { noteId: '6', userId: '6' } })],
+  ])
+  assert.deepEqual(
+    [sent[1], differences],
+    ['/graphql {"variables":{"noteId":"5","userId":"6"}}', []],
+  )
+})
+
+const row = (n: number, id?: number) => json({ id, updated_at: `2026-01-0${n}T10:00:00Z` })
+const signed = (n: number) => `/file?expires=170000000${n}&sig=abcdef0${n}`
+
+test('a time that is sent back is that of the same row or link on the target', () => {
+  const { sent } = play([
+    ['POST /files', {}, row(1, 7), row(2, 7)],
+    ['POST /files', {}, row(1, 8), row(3, 8)],
+    ['GET /link', {}, json({ url: signed(1) }), json({ url: signed(2) })],
+    ['GET /link', {}, json({ url: `/other${signed(1)}` }), json({ url: `/other${signed(3)}` })],
+    ['PUT /files/7', row(1), row(1, 7), row(4, 7)],
+    ['PUT /files/7', row(1)],
+    [`GET ${signed(1)}`],
+  ])
+  assert.deepEqual(sent.slice(4), [`/files/7 ${row(2).body}`, `/files/7 ${row(4).body}`, signed(2)])
+})
+
+test('a credential that was refused is not made valid, unless the target must have revoked it', () => {
+  for (const masked of [undefined, { redactsSecrets: true }]) {
+    for (const [request, recorded, replayed] of [
+      [header('Authorization', `Bearer ${OLD}`), json({ token: OLD }), json({ token: NEW })],
+      [
+        header('Cookie', `s=${OLD}`),
+        header('Set-Cookie', `s=${OLD}`),
+        header('Set-Cookie', `s=${NEW}`),
+      ],
+    ] as const) {
+      const refused: Turn = ['POST /orders', request, { status: 401 }]
+      const { sent } = play(
+        [['POST /in', {}, recorded, replayed], refused, ['POST /logout', request], refused],
+        masked,
+      )
+      assert.deepEqual(
+        sent.map((text) => text.includes(NEW)),
+        [false, false, true, true],
+      )
+    }
+  }
+})
+
+const trash = (nonce: string, ...ids: number[]) =>
+  page(ids.map((id) => `<a href="/trash?post=${id}&amp;n=${nonce}${id}">Trash</a>`).join(''))
+
+test("a link's token is that of the same row, wherever the target lists it", () => {
+  const { sent } = play([
+    ['GET /', {}, trash(OLD, 1, 2), trash(NEW, 2, 1)],
+    [`GET /trash?post=1&n=${OLD}1`],
+  ])
+  assert.equal(sent[1], `/trash?post=1&n=${NEW}1`)
+})

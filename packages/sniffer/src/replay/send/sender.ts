@@ -2,19 +2,17 @@
 
 import type { ConnectionOptions } from 'node:tls'
 
-import { buildConnector, Client, type Dispatcher } from 'undici'
-
-import { hasBody, type Header, latencyOf } from '../../http/exchange.ts'
+import { type Header, latencyOf, type ResponseHead } from '../../http/exchange.ts'
 import type { Step } from '../correlate/correlator.ts'
-import type { Plan } from './planner.ts'
+import type { Plan } from '../http/planner.ts'
+import type { Rewritten } from '../http/rewriter.ts'
+import { type HttpTarget, reasonOf, tlsAdviceFor } from '../http/targets.ts'
+import { Client, type ResponseHandler } from './client.ts'
 import type { Reply } from './reply.ts'
-import { headersAt, type Rewritten } from './rewriter.ts'
 import { StreamEnd } from './stream-end.ts'
-import { type HttpTarget, reasonOf, tlsAdviceFor } from './targets.ts'
 
 const RETRY_MS = 100
 const SWEEP_MS = 100
-const MAX_HEAD_BYTES = 1 << 20
 const EMPTY = Buffer.alloc(0)
 
 export type Result =
@@ -62,7 +60,6 @@ export interface SenderOptions {
 export class Sender {
   readonly #target: HttpTarget
   readonly #options: SenderOptions
-  readonly #connect: buildConnector.connector
   readonly #clients: Client[] = []
   /** A stack, so that few sockets are kept in use. */
   readonly #idle: Client[] = []
@@ -79,7 +76,6 @@ export class Sender {
   constructor(target: HttpTarget, options: SenderOptions) {
     this.#target = target
     this.#options = options
-    this.#connect = buildConnector(options.tls as buildConnector.BuildOptions)
   }
 
   send(job: Job): void {
@@ -106,21 +102,15 @@ export class Sender {
   }
 
   /** Abandons outstanding responses. */
-  async close(): Promise<void> {
+  close(): void {
     this.stop()
     clearInterval(this.#sweeper)
-    await Promise.all(this.#clients.map((client) => client.destroy(new Error('interrupted'))))
+    for (const client of this.#clients) client.abort(new Error('interrupted'))
   }
 
   #newClient(): Client | undefined {
     if (this.#clients.length >= this.#options.maxConnections) return undefined
-    const client = new Client(this.#target.origin, {
-      connect: this.#connect,
-      maxHeaderSize: MAX_HEAD_BYTES,
-      // These only measure silence, and would never end an event stream.
-      headersTimeout: 0,
-      bodyTimeout: 0,
-    })
+    const client = new Client(this.#target, this.#options.tls)
     this.#clients.push(client)
     return client
   }
@@ -151,20 +141,15 @@ export class Sender {
   }
 
   #dispatch(job: Job, request: Rewritten, client: Client, giveUpAtMs: number): void {
-    const { method, path, body } = request
-    const headers = headersAt(request, this.#target)
-    const attempt: Attempt = new Attempt(job, this.#options, (result, error) => {
+    const attempt: Attempt = new Attempt(job, client, this.#options, (result, error) => {
       this.#attempts.delete(attempt)
       this.#hasAnswered = true
       if (result.kind === 'unsent' && this.#mayRetry(error!, giveUpAtMs))
         setTimeout(() => this.#retry(job, request, client, giveUpAtMs), RETRY_MS)
-      // undici is still cleaning up after an error, and would fail the next request with it.
-      else if (error !== undefined)
-        setImmediate(() => this.#start(this.#finish(job, result), client))
       else this.#start(this.#finish(job, result), client)
     })
     this.#attempts.add(attempt)
-    client.dispatch({ method, path: this.#target.prefix + path, headers, body }, attempt)
+    client.send(request, attempt)
   }
 
   #retry(job: Job, request: Rewritten, client: Client, giveUpAtMs: number): void {
@@ -175,8 +160,7 @@ export class Sender {
 
   /** For a request of which nothing was written. */
   #mayRetry(error: NodeJS.ErrnoException, giveUpAtMs: number): boolean {
-    const { code = '' } = error
-    if (this.#isStopped || code === 'UND_ERR_INVALID_ARG') return false
+    if (this.#isStopped) return false
     const advice = tlsAdviceFor(error)
     if (advice === undefined && performance.now() < giveUpAtMs) return true
     const problem = `cannot connect to ${this.#target.address}: ${reasonOf(error)}`
@@ -208,15 +192,15 @@ export class Sender {
   }
 }
 
-/** Follows one request through undici, which calls `onConnect` just before it writes. */
-class Attempt implements Dispatcher.DispatchHandler {
+/** Collects the response to one request, and limits its time. */
+class Attempt implements ResponseHandler {
+  readonly #client: Client
   readonly #job: Job
   readonly #options: SenderOptions
   readonly #onEnd: (result: Result, error?: Error) => void
-  #abort: ((error: Error) => void) | undefined
   #writtenMs = Infinity
   #status = 0
-  readonly #headers: Header[] = []
+  #headers: readonly Header[] = []
   readonly #chunks: Buffer[] = []
   #bytes = 0
   #keptBytes = 0
@@ -225,8 +209,14 @@ class Attempt implements Dispatcher.DispatchHandler {
   #streamEnd: StreamEnd | undefined
   #isLeft = false
 
-  constructor(job: Job, options: SenderOptions, onEnd: (result: Result, error?: Error) => void) {
+  constructor(
+    job: Job,
+    client: Client,
+    options: SenderOptions,
+    onEnd: (result: Result, error?: Error) => void,
+  ) {
     this.#job = job
+    this.#client = client
     this.#options = options
     this.#onEnd = onEnd
   }
@@ -236,7 +226,7 @@ class Attempt implements Dispatcher.DispatchHandler {
     const { timeoutMs, extendsTimeout } = this.#options
     if (this.#streamEnd !== undefined) {
       this.#isLeft = this.#streamEnd.isDue(nowMs - this.#headMs, quietMs, timeoutMs)
-      if (this.#isLeft) this.#abort!(new Error('the recorded stream ended here'))
+      if (this.#isLeft) this.#client.abort(new Error('the recorded stream ended here'))
       return
     }
     if (nowMs - this.#writtenMs <= timeoutMs) return
@@ -247,56 +237,40 @@ class Attempt implements Dispatcher.DispatchHandler {
       nowMs - this.#writtenMs <= timeoutMs + recordedMs
     )
       return
-    this.#abort!(new Error('no whole response in --timeout'))
+    this.#client.abort(new Error('no whole response in --timeout'))
   }
 
-  onConnect(abort: (error: Error) => void): void {
-    // undici writes a request again after some of its own disconnects.
-    if (this.#abort !== undefined) {
-      abort(new Error('the connection was closed'))
-      return
-    }
-    this.#abort = abort
+  onWrite(): void {
     this.#writtenMs = performance.now()
     this.#options.onSent(this.#writtenMs - this.#job.dueMs)
   }
 
-  onHeaders(status: number, raw: Buffer[]): boolean {
-    if (status < 200) return true
+  onHead({ status, headers }: ResponseHead): void {
     this.#status = status
     const { exchange } = this.#job.plan
     const { keptBytes, speed } = this.#options
     if (status === exchange.response?.status) this.#streamEnd = StreamEnd.of(exchange, speed)
     if (this.#streamEnd !== undefined) this.#headMs = performance.now()
-    if (keptBytes === undefined) return true
+    if (keptBytes === undefined) return
     // The recording may have been made with a larger --max-body.
     this.#keptBytes = Math.max(keptBytes, 2 * (exchange.response?.body.length ?? 0))
-    for (let i = 0; i < raw.length; i += 2)
-      this.#headers.push([raw[i]!.toString('latin1'), raw[i + 1]!.toString('latin1').trim()])
-    return true
+    this.#headers = headers
   }
 
-  onData(chunk: Buffer): boolean {
+  onData(chunk: Buffer): void {
     this.#bytes += chunk.length
     if (this.#bytes <= this.#keptBytes) this.#chunks.push(chunk)
     this.#streamEnd?.add(chunk)
-    return true
   }
 
-  onComplete(): void {
-    this.#onEnd(this.#answered(this.#bytes <= this.#keptBytes))
-  }
-
-  onError(error: Error): void {
+  onEnd(error?: Error): void {
     const flaw = this.#job.plan.exchange.response?.flaw
-    // undici rejects a 304 that has the Content-Length of the body that it omits.
-    if (this.#status !== 0 && !hasBody(this.#job.plan.request.method, this.#status))
-      this.#onEnd(this.#answered(true), error)
+    if (error === undefined) this.#onEnd(this.#answered(this.#bytes <= this.#keptBytes))
     // The recorded response did not end either, as with an event stream.
     else if (this.#status !== 0 && (this.#isLeft || flaw === 'partial' || flaw === 'aborted'))
       this.#onEnd(this.#answered(false), error)
     else {
-      const kind = this.#abort === undefined ? 'unsent' : 'unanswered'
+      const kind = this.#writtenMs === Infinity ? 'unsent' : 'unanswered'
       this.#onEnd({ kind, error: reasonOf(error) }, error)
     }
   }

@@ -1,0 +1,136 @@
+// Pages by their structure, and what `--baseline` takes for noise.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Comparer } from '../../../src/replay/compare/comparer.ts'
+import { Noise } from '../../../src/replay/compare/noise.ts'
+import { exchange, JSON_TYPE } from './support.ts'
+
+const json = (value: unknown) => ({ headers: JSON_TYPE, body: JSON.stringify(value) })
+const page = (body: string) => ({ headers: [['Content-Type', 'text/html']], body })
+const image = (hex: string) => ({ base64: Buffer.from(hex, 'hex').toString('base64') })
+const redirect = (to: string) => ({ status: 302, headers: [['Location', to]] })
+const comparerWith = (baseline: string, ...ignoredPaths: string[]) =>
+  new Comparer({ comparedHeaders: [], comparedBodies: 'all', ignoredPaths, baseline })
+
+function compare(recorded: object, response: object, comparer = comparerWith('')) {
+  const reply = { ...exchange('GET /', 0, { response }).response!, isWhole: true, latencyUs: 1 }
+  return comparer.compare(exchange('GET /', 0, { response: recorded }), 'GET /', {
+    kind: 'answered',
+    reply,
+  })
+}
+
+/** Each argument is the recorded response, the baseline's and the target's. Returns the target's differing values. */
+function remaining(...requests: object[][]): string[] {
+  const [noise, comparer] = [new Noise(), comparerWith('http://old')]
+  const found = requests.flatMap(([recorded, baseline, target]) => {
+    const known = compare(recorded!, baseline!, comparer)
+    noise.learn('GET /', known)
+    return noise.subtract('GET /', compare(recorded!, target!, comparer), known)
+  })
+  return found.filter(({ holds }) => holds?.() !== false).map(({ replayed }) => replayed)
+}
+
+const values = (...all: unknown[]) => all.map((value) => json({ value }))
+const inPages = (one: string, other: string, ...ignored: string[]) =>
+  compare(page(one), page(other), comparerWith('', ...ignored)).map(
+    ({ group, replayed }) => `${group}: ${replayed}`,
+  )
+
+test('the spelling of a page does not count, and every other change does', () => {
+  assert.deepEqual(
+    inPages('<P a=1 b="&eacute;">x  y<!-- 1 --><br/>', "<p b='é' a=1>x\ny<br></p>"),
+    [],
+  )
+  assert.deepEqual(inPages('<pre>a b</pre>', '<pre>a  b</pre>'), ['pre: a  b'])
+  const sides = [
+    '<i id=clock>1</i><p>a</p><p>b</p><img src=a>',
+    '<i id=clock>2</i><p>c</p><p>d</p><img><b>new</b>',
+  ] as const
+  const rest = ['p: c', 'p (2): d', 'img[src]: (absent)', 'b: new <b> </b>']
+  assert.deepEqual(inPages(...sides), ['i#clock: 2', ...rest])
+  assert.deepEqual(inPages(...sides, 'html.clock'), rest)
+  assert.equal(inPages(`${'<b>'.repeat(600)}a`, `${'<b>'.repeat(600)}c`).length, 1)
+})
+
+test('a value that varies on the baseline is noise', () => {
+  for (const all of [
+    values(1, 2.5, 3),
+    values('2026-01-01T10:00:05Z', '2026-01-01T10:00:59.5Z', '2026-01-01T10:01:00Z'),
+    values('a1b2c3d4e5', 'ffe1a2b3c4', '1234567890'),
+    values('aB3/x+Y9==', 'Qq7zz/1k==', '/9Kd2mPw=='),
+    values('Eat more fruit', 'Sleep more', 'Take a walk today'),
+    values([1, 2], [2], [2]),
+    ['89504e01', '89504e02', '89504e0304'].map(image),
+    ['/orders/1', '/orders/2', '/orders/3'].map(redirect),
+    [503, 200, 200].map((status) => ({ status })),
+  ])
+    assert.deepEqual(remaining(all), [], JSON.stringify(all))
+})
+
+test('another type, a missing value and a failure are never noise', () => {
+  const times = ['2026-01-01T10:00:00Z', '2026-01-02T10:00:00Z']
+  const wrong = [
+    null,
+    undefined,
+    '',
+    17,
+    'None',
+    'soon',
+    '2026-01-02T10:00:00',
+    '1970-01-01T00:00:00Z',
+  ]
+  for (const all of [
+    ...wrong.map((value) => values(...times, value)),
+    values('a', null, null),
+    values([1, 2], [3, 4], [5]),
+    ['89504e01', '89504e02', ''].map(image),
+    ['<p>1</p>', '<p>2</p>', '<p></p>'].map(page),
+    ['<img src=a1>', '<img src=a2>', '<img src="">'].map(page),
+    ['/home', '/login', '/login'].map(redirect),
+    [302, 200, 200].map((status) => ({ status })),
+    [200, 403, 403].map((status) => ({ status })),
+  ])
+    assert.equal(remaining(all).length, 1, JSON.stringify(all))
+})
+
+const script = (time: number, mode: string) =>
+  page(`<script>t = ${time}; ${'f(); '.repeat(99)}m = "${mode}"</script>`)
+
+test('a clock hides no other word of its text', () => {
+  for (const text of [
+    'Lost 5 at 10:02',
+    'Saved 6 at 10:02',
+    'Saved 5 at NaN',
+    'Saved 5 at 10:02 twice',
+  ])
+    assert.deepEqual(remaining(values('Saved 5 at 10:00', 'Saved 5 at 10:01', text)), [`"${text}"`])
+  assert.match(
+    remaining([script(1, 'on'), script(2, 'on'), script(3, 'off')]).join('|'),
+    /^[^|]*"off"$/,
+  )
+  assert.equal(compare(script(1, 'on'), script(3, 'off')).length, 2)
+})
+
+test('noise in one row or response hides no other, unless it is usual for the route', () => {
+  assert.deepEqual(remaining(values([1, 5], [2, 5], [3, 6])), ['6'])
+  const [varying, steady] = [values(1, 2, 3), values(1, 1, 4)]
+  assert.deepEqual(remaining(steady, varying), ['4'])
+  assert.deepEqual(remaining(steady, varying, varying, varying, values(1, 1, null)), ['null'])
+  const random = values('at 1 on 1 for 5', 'at 2 on 2 for 5', 'at 3 on 3 for 5')
+  const rest = [5, 6].map((sum) =>
+    values('at 1 on 1 for 5', 'at 2 on 1 for 5', `at 3 on 3 for ${sum}`),
+  )
+  assert.deepEqual(remaining(random, random, random, ...rest), ['"at 3 on 3 for 6"'])
+})
+
+test('an ignored field that changes its type is mentioned', () => {
+  const comparer = comparerWith('', 'meta')
+  assert.deepEqual(compare(json({ meta: { at: 'a' } }), json({ meta: { at: null } }), comparer), [])
+  assert.deepEqual(
+    [...comparer.omissions],
+    [['ignored, but changed from string to null: GET / $.meta.at', 1]],
+  )
+})
