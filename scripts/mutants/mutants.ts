@@ -7,6 +7,7 @@ import { CHECKPOINT_MUTANTS } from './checkpoints.ts'
 import { CLIENT_MUTANTS } from './client.ts'
 import { FAILOVER_MUTANTS } from './failover.ts'
 import { HTTP_MUTANTS } from './http.ts'
+import { ID_MUTANTS } from './ids.ts'
 import { LIMIT_MUTANTS } from './limits.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATION_MUTANTS } from './operations.ts'
@@ -36,6 +37,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...OPERATION_MUTANTS,
   ...CHECKPOINT_MUTANTS,
   ...CHANNEL_MUTANTS,
+  ...ID_MUTANTS,
   ...LIMIT_MUTANTS,
   ...PADDING_MUTANTS,
   ...STORAGE_MUTANTS,

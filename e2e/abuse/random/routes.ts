@@ -62,6 +62,7 @@ export const nsqadminRoutes: readonly string[] = [
   'POST /api/logout',
   'POST /api/publish',
   'POST /api/cancel',
+  'POST /api/replace',
   'POST /api/bulk',
   'POST /api/topics',
   'POST /api/topics/NAME',

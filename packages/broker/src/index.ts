@@ -148,3 +148,5 @@ export {
   maxRequeueMs,
   type TimeFlags,
 } from './settings/time-limits.ts'
+export { readBody, resolvePublishId } from './peek/publish-id.ts'
+export { type Replacement, type ReplaceResult, whenStored } from './publishing/outcomes.ts'

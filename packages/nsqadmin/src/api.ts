@@ -252,9 +252,17 @@ export interface PublishRequest {
 }
 
 /** `POST /api/cancel` */
-export interface CancelRequest {
+export type CancelRequest = { readonly topic: string } & (
+  { readonly id: string } | { readonly publish_id: string }
+)
+
+/** `POST /api/replace` */
+export interface ReplaceRequest {
   readonly topic: string
-  readonly id: string
+  readonly publish_id: string
+  readonly body: string
+  readonly defer_ms?: number
+  readonly key?: string
 }
 
 export interface CancelResult extends ActionResult {

@@ -17,6 +17,7 @@ import { HttpAuth } from './auth/http-auth.ts'
 import type { DescriptorShares } from './system/descriptors.ts'
 import { withLookupDeletes, lookupRoutes } from './gossip/routes.ts'
 import { awaitReplication } from './http/middleware/await-replication.ts'
+import { isForPublishers } from './http/jobs/message-ids.ts'
 import { requireAuth } from './http/middleware/require-auth.ts'
 import type { HttpHost } from './http/host.ts'
 import { nsqdRoutes } from './http/routes.ts'
@@ -117,7 +118,9 @@ export function routesOf(nsqd: HttpHost, { authenticator }: Access): Route[] {
   if (gossip !== undefined) routes = withLookupDeletes(routes, gossip)
   if (replication !== undefined) routes = awaitReplication(routes, replication)
   if (nsqd.options.httpAuth && authenticator !== undefined) {
-    routes = requireAuth(routes, new HttpAuth(authenticator), nsqd.logger)
+    routes = requireAuth(routes, new HttpAuth(authenticator), nsqd.logger, (request) =>
+      isForPublishers(nsqd.broker, request),
+    )
   }
   return gossip === undefined ? routes : [...routes, ...lookupRoutes(gossip)]
 }

@@ -18,6 +18,7 @@ const schedule = from(() => import('./cluster/schedule.ts'))
 const find = from(() => import('./cluster/find.ts'))
 const cancel = from(() => import('./cluster/cancel.ts'))
 const stranded = from(() => import('./cluster/stranded.ts'))
+const replace = from(() => import('./cluster/replace.ts'))
 const outbox = from(() => import('./outbox/verbs.ts'))
 const outboxService = from(() => import('./outbox/service.ts'))
 const dataPath = from(() => import('./data-path.ts'))
@@ -42,6 +43,7 @@ export const commands: readonly CommandEntry[] = [
     row('tsq tail', 'print the messages published to topics', tools('tail')),
     row('tsq find', 'show what has become of a message', find('find')),
     row('tsq cancel', 'cancel a message that has not been delivered yet', cancel('cancel')),
+    row('tsq replace', 'replace a message that has not been delivered yet', replace('replace')),
     row('tsq dead', 'manage the dead letters of a channel'),
     row('tsq dead list', 'list dead letters', dead('list')),
     row('tsq dead return', 'return dead letters to their channel', dead('returnLetters')),

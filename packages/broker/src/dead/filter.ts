@@ -16,6 +16,7 @@ import { isPointer, pointerHint } from '../settings/kinds.ts'
 
 const POINTER = 'json:'
 const DEAD_ID = new HeaderFinder('##dead_id')
+const PUBLISH_ID = new HeaderFinder('##id')
 const VALUE = new JsonValue()
 const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i
 const JSON_STRING = /^"(?:[^"\\]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"$/
@@ -51,6 +52,8 @@ export function parseFailure(text: string): Failure | undefined {
 export interface DeadLetterSelector {
   /** Ids of dead letters or of their original messages. */
   readonly ids?: ReadonlySet<string> | undefined
+  /** The header `##id`. */
+  readonly publishId?: string | undefined
   readonly where?: Where | undefined
   readonly why?: Failure | undefined
   /** The `last` of the previous removal with the same criteria. The search continues there. */
@@ -60,12 +63,14 @@ export interface DeadLetterSelector {
 export class DeadLetterFilter {
   readonly #choice: DeadLetterSelector
   readonly #pointer: JsonPointer | undefined
+  readonly #publishId: string | undefined
   readonly #values: ReadonlySet<string>
   readonly #why = new HeaderFinder('##dead_why')
 
   constructor(choice: DeadLetterSelector) {
     this.#choice = choice
-    const { where } = choice
+    const { where, publishId } = choice
+    if (publishId !== undefined) this.#publishId = canonical(Buffer.from(JSON.stringify(publishId)))
     if (where !== undefined) this.#pointer = new JsonPointer(where.pointer)
     // Matches both the string and the number, so that users need not know the JSON type.
     const value = where?.value ?? ''
@@ -77,13 +82,20 @@ export class DeadLetterFilter {
   /** Whether it matches every dead letter. */
   get matchesAll(): boolean {
     const { ids, where, why } = this.#choice
-    return ids === undefined && where === undefined && why === undefined
+    return (
+      ids === undefined && where === undefined && why === undefined && this.#publishId === undefined
+    )
   }
 
   matches({ bytes: frames, start, hasHeaders }: FoundFrame): boolean {
     const { ids, why } = this.#choice
     if (ids !== undefined && !this.#hasId(ids, frames, start, hasHeaders)) return false
     if (why !== undefined && headerOf(this.#why, frames, start, hasHeaders) !== why) return false
+    if (this.#publishId !== undefined) {
+      if (!hasHeaders || !PUBLISH_ID.findInFrame(frames, start)) return false
+      if (canonical(frames, PUBLISH_ID.start - 1, PUBLISH_ID.end + 1) !== this.#publishId)
+        return false
+    }
     const pointer = this.#pointer
     if (pointer === undefined) return true
     const at = start + MESSAGE_BODY_OFFSET

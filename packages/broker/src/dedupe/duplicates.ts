@@ -1,17 +1,22 @@
 // Hot: runs for every publish to a topic with `dedupe_by`.
 
-import { HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protocol'
+import { type HeaderFinder, HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protocol'
 
+import { SequenceSet } from '../channel/window/sequence-set.ts'
 import type { Clock } from '../clock.ts'
+import type { JsonValue } from '../json-value.ts'
 import type { TopicValues } from '../settings/table.ts'
 import { ValueFinder } from '../value-finder.ts'
 import { WarningThreshold } from '../warning-threshold.ts'
+import { CANCEL, cancelledBy, directiveIn } from './directives.ts'
 import { MAX_STAGED, PublishedIds } from './published-ids.ts'
 
 /** Size of a message's length in an MPUB. */
 const SIZE_BYTES = 4
 
-export type DedupeSettings = Pick<TopicValues, 'dedupeBy' | 'dedupeForMs' | 'dedupeCount'>
+export type DedupeSettings = Pick<TopicValues, 'dedupeBy' | 'dedupeForMs' | 'dedupeCount'> & {
+  readonly trackIds?: boolean | undefined
+}
 
 /** Detects duplicate publishes to a topic. */
 export class Duplicates {
@@ -26,6 +31,11 @@ export class Duplicates {
   #settings: DedupeSettings
   /** Created for the first id, since many topics are idle. */
   #ids: PublishedIds | undefined
+  /** The same for each pair of an id and the token of its directive. */
+  #tokens: PublishedIds | undefined
+  #tokenKey = Buffer.alloc(0)
+  /** Cancelled messages, whose ids are free again. */
+  #released: SequenceSet | undefined
   /** Whether the last message checked has an id. */
   #hasId = false
   /** For each staged message of a batch, the position of its id among the staged ids; -1 if it has none. */
@@ -44,6 +54,7 @@ export class Duplicates {
     if (settings.dedupeBy !== dedupeBy || settings.dedupeCount !== dedupeCount) return false
     this.#settings = settings
     if (this.#ids !== undefined) this.#ids.lifetimeMs = settings.dedupeForMs
+    if (this.#tokens !== undefined) this.#tokens.lifetimeMs = settings.dedupeForMs
     return true
   }
 
@@ -60,6 +71,52 @@ export class Duplicates {
     const headers = start + HEADERS_LENGTH_BYTES
     const body = headers + source.readUInt16BE(start)
     return this.#firstOf(source, headers, body, end, this.#clock.now())
+  }
+
+  /** The id of the last message checked, if it has one. */
+  get id(): JsonValue | undefined {
+    return this.#hasId ? this.#id.value : undefined
+  }
+
+  /** Looks up an id in canonical form. */
+  find(id: Buffer): number {
+    return this.#unlessReleased(this.#ids?.find(id, 0, id.length, this.#clock.now()) ?? 0)
+  }
+
+  /** The message that had the id of the last message checked and the same token, or 0. */
+  findToken(source: Buffer, token: HeaderFinder, nowMs = this.#clock.now()): number {
+    const { bytes, start, end } = this.#id.value
+    const length = token.end - token.start + 1 + end - start
+    if (length > this.#tokenKey.length) this.#tokenKey = Buffer.alloc(2 * length)
+    const key = this.#tokenKey
+    let at = source.copy(key, 0, token.start, token.end)
+    key[at++] = 0
+    for (let i = start; i < end; i++) key[at++] = bytes[i]!
+    return (this.#tokens ??= this.#makeIds()).find(key, 0, length, nowMs)
+  }
+
+  /** Records the token of the last {@link findToken}. */
+  storedToken(sequence: number, nowMs = this.#clock.now()): void {
+    this.#tokens!.add(sequence, nowMs)
+  }
+
+  /** Frees the id of a cancelled message. Returns false if it has left the window anyway. */
+  release(sequence: number): boolean {
+    const oldest = this.#ids?.oldestSequence ?? Infinity
+    if (sequence < oldest) return false
+    const released = (this.#released ??= new SequenceSet())
+    while (released.next() < oldest) released.delete(released.next())
+    released.add(sequence)
+    return true
+  }
+
+  /** Undoes {@link release}. */
+  retain(sequence: number): void {
+    this.#released?.delete(sequence)
+  }
+
+  #unlessReleased(first: number): number {
+    return first > 0 && this.#released?.has(first) === true ? 0 : first
   }
 
   /** Records that the last message checked was stored under this sequence number. */
@@ -110,7 +167,7 @@ export class Duplicates {
         const end = at + SIZE_BYTES + readUint32(source, at)
         const position = this.#positions[i % MAX_STAGED]!
         this.#hasId = position !== -1
-        const first = this.#hasId ? this.#ids!.findStaged(position, nowMs) : 0
+        const first = this.#hasId ? this.#unlessReleased(this.#ids!.findStaged(position, nowMs)) : 0
         if (first === 0) {
           // Added immediately, since the next message in the batch may be its duplicate.
           this.#add(sequence, nowMs)
@@ -161,16 +218,31 @@ export class Duplicates {
     headers: number,
     body: number,
     end: number,
+    isTombstone = false,
   ): void {
+    const cancelled = isTombstone ? cancelledBy(source, headers, body) : 0
+    if (cancelled > 0) {
+      this.release(cancelled)
+      return
+    }
     const atMs = this.#clock.now() - Math.max(0, this.#clock.wallMs() - publishedMs)
     // Also if it is known. It was stored again, so a new window began, although the first may not seem to have ended.
-    this.#firstOf(source, headers, body, end, atMs)
-    this.#add(sequence, atMs)
+    const first = this.#firstOf(source, headers, body, end, atMs)
+    if (isTombstone) this.release(first)
+    else this.#add(sequence, atMs)
+    const directive =
+      this.#hasId && this.#settings.trackIds === true
+        ? directiveIn(source, headers, body)
+        : undefined
+    if (directive === undefined || (directive === CANCEL && !isTombstone)) return
+    this.findToken(source, directive, atMs)
+    this.storedToken(sequence, atMs)
   }
 
   /** The messages `from`…`to` (exclusive) could not be stored, so they may be published again. */
   forget(from: number, to: number): void {
     this.#ids?.forget(from, to)
+    this.#tokens?.forget(from, to)
   }
 
   #firstOf(source: Buffer, headers: number, body: number, end: number, nowMs: number): number {
@@ -178,7 +250,7 @@ export class Duplicates {
     this.#hasId = id.find(source, headers, body, end)
     if (!this.#hasId) return 0
     this.#ids ??= this.#makeIds()
-    return this.#ids.find(id.value.bytes, id.value.start, id.value.end, nowMs)
+    return this.#unlessReleased(this.#ids.find(id.value.bytes, id.value.start, id.value.end, nowMs))
   }
 
   #makeIds(): PublishedIds {

@@ -21,19 +21,20 @@ export class PreparedIds {
   readonly #clockOffsetMs: number
 
   constructor(settings: DedupeSettings, clock: Clock, random: () => number) {
-    const { dedupeBy, dedupeCount, dedupeForMs } = settings
-    this.#settings = { dedupeBy, dedupeCount, dedupeForMs }
+    const { dedupeBy, dedupeCount, dedupeForMs, trackIds } = settings
+    this.#settings = { dedupeBy, dedupeCount, dedupeForMs, trackIds }
     this.#clock = clock
     this.#clockOffsetMs = clock.wallMs() - clock.now()
     this.duplicates = new Duplicates(this.#settings, clock, random)
   }
 
   /** Whether reading the log now, with these settings, would give the same ids. */
-  isValidFor({ dedupeBy, dedupeCount, dedupeForMs }: DedupeSettings): boolean {
+  isValidFor({ dedupeBy, dedupeCount, dedupeForMs, trackIds }: DedupeSettings): boolean {
     const own = this.#settings
     const stepMs = this.#clock.wallMs() - this.#clock.now() - this.#clockOffsetMs
     return (
       Math.abs(stepMs) <= MAX_CLOCK_STEP_MS &&
+      Boolean(own.trackIds) === Boolean(trackIds) &&
       own.dedupeBy === dedupeBy &&
       own.dedupeCount === dedupeCount &&
       own.dedupeForMs === dedupeForMs

@@ -168,6 +168,11 @@ export class PublishedIds {
     this.#nextIndex = index + 1 === this.#capacity ? 0 : index + 1
   }
 
+  /** No id belongs to a message below. */
+  get oldestSequence(): number {
+    return this.#oldest === this.#next ? Infinity : this.#sequenceAt(this.#oldestIndex)
+  }
+
   /** Forgets the ids of the messages `from`…`to` (exclusive). */
   forget(from: number, to: number): void {
     for (let number = this.#next - 1; number >= this.#oldest; number--) {

@@ -167,6 +167,11 @@ export class TopicLog extends ReadableLog {
     return this.#writer?.failureOf(from, to) ?? this.#replica?.failureOf(from, to)
   }
 
+  /** Fails the unacknowledged messages. The kernel reports an error once, so the log's own sync could still succeed. */
+  syncFailed(error: Error): void {
+    this.#writer?.syncFailed(error)
+  }
+
   /** Ends the segment that is being written, so that it can be deleted. */
   seal(): void {
     this.segments?.seal()

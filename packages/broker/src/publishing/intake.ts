@@ -5,6 +5,7 @@ import {
   HEADERS_LENGTH_BYTES,
   MESSAGE_FRAME_HEADER_BYTES,
   MESSAGE_ID_BYTES,
+  readUint32,
   type TimestampNs,
   writeMessageId,
 } from '@tsq/protocol'
@@ -16,23 +17,36 @@ import {
   FOR_RETURN,
 } from '../compaction/disk-reserve.ts'
 import { KEPT } from '../dead/format.ts'
+import { encodeTombstone, TOMBSTONE_MARKER } from '../dedupe/directives.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
+import { PendingIds, type TrackedPart } from '../dedupe/pending-ids.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import { restoreIds } from '../dedupe/restore-ids.ts'
+import {
+  HAS_HEADERS,
+  IS_CONTINUED,
+  IS_PROBE,
+  NOT_HERE,
+  TrackedPublishes,
+  WANTS_RESULT,
+} from '../dedupe/tracked-publishes.ts'
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { TopicValues } from '../settings/table.ts'
 import type { Steps } from '../steps.ts'
-import type { TopicSaver } from '../checkpoint/topic-saver.ts'
-import type { TopicReplica } from '../replicator.ts'
 import type { PartHost } from '../topic/part-host.ts'
 import { HEADERS_FORMAT } from '../topic/stored-state.ts'
 import { type LimitedPart, refuseWhenFull } from './max-depth.ts'
-import { type AckWaiter, PublishFailure, type PublishOutcome } from './outcomes.ts'
+import {
+  type AckWaiter,
+  PublishFailure,
+  type PublishOutcome,
+  type Replacement,
+} from './outcomes.ts'
 
-interface IntakePart extends LimitedPart {
-  readonly saver: TopicSaver
-  readonly replica: TopicReplica | undefined
-  readonly isExiting: boolean
+/** Size of a message's length in an MPUB. */
+const SIZE_BYTES = 4
+
+interface IntakePart extends LimitedPart, TrackedPart {
   readonly hasMaxDepth: boolean
   ensureChannel(name: ChannelName): void
   commit(): void
@@ -47,6 +61,10 @@ export class Intake {
   messageBytes = 0
   /** Messages refused because a channel was full. */
   refusedCount = 0
+  /** Undefined without `track_ids`. */
+  tracked: TrackedPublishes | undefined
+  /** Of the topic's adopted logs, whose ids count for this one too. */
+  adopted: readonly Intake[] = []
   readonly #topic: IntakePart
   readonly #host: PartHost
   readonly #reserve: DiskReserve | undefined
@@ -87,9 +105,28 @@ export class Intake {
 
   /** Applies new effective settings. */
   apply(values: TopicValues): void {
-    if (this.#duplicates?.change(values) === true) return
-    const { clock, random } = this.#host
-    this.#duplicates = values.dedupeBy === 'off' ? undefined : new Duplicates(values, clock, random)
+    const { clock, random, logContext, kind } = this.#host
+    const isKept = this.#duplicates?.change(values) === true
+    if (!isKept)
+      this.#duplicates =
+        values.dedupeBy === 'off' ? undefined : new Duplicates(values, clock, random)
+    if (!isKept || !values.trackIds) {
+      this.tracked?.acked(Infinity)
+      this.tracked = undefined
+    }
+    if (!values.trackIds || this.#duplicates === undefined) return
+    if (this.tracked === undefined) {
+      // The other kinds are restored from their stream.
+      const mustSync = kind === 'own' && logContext.options.ackAfter === 'fsync'
+      const pending = new PendingIds(
+        this.#topic,
+        values.dedupeBy,
+        Math.floor(random() * 2 ** 32),
+        mustSync,
+      )
+      this.tracked = new TrackedPublishes(pending, this.#duplicates, this)
+    }
+    this.tracked.maxIds = values.maxTrackedIds
   }
 
   /** Rebuilds the deduplication window from the log. @param prepared the ids of the start of this log. */
@@ -99,6 +136,8 @@ export class Intake {
     if (prepared?.isValidFor(values) === true) {
       this.#duplicates = prepared.duplicates
       from = prepared.endSequence
+      this.tracked = undefined
+      this.apply(values)
     }
     const { log, replica } = this.#topic
     // Messages of an earlier epoch may never have reached the replica, and are delivered by another node.
@@ -106,8 +145,10 @@ export class Intake {
     const isWhole = replica === undefined || this.#host.kind === 'partition'
     const prefix = isWhole ? undefined : this.#idPrefix
     const sinceMs = this.#host.clock.wallMs() - values.dedupeForMs
-    yield* restoreIds(this.#duplicates, log, { sinceMs, from, prefix })
+    if (this.#topic.traits.appliesTopicSettings)
+      yield* restoreIds(this.#duplicates, log, { sinceMs, from, prefix })
     if (replica !== undefined) this.#duplicates.forget(replica.endAtStart, Infinity)
+    if (this.tracked !== undefined) yield* this.tracked.pending.restore(sinceMs)
   }
 
   /**
@@ -126,8 +167,10 @@ export class Intake {
     delayMs: number,
     isContinued = false,
   ): number {
+    if (this.tracked !== undefined)
+      return this.tracked.publish(source, start, end, delayMs, isContinued ? IS_CONTINUED : 0)
     const first = this.#duplicates?.firstOf(source, start, end) ?? 0
-    if (first > 0 && !this.#topic.isExiting) return this.#repeated(first)
+    if (first > 0 && !this.#topic.isExiting) return this.repeated(first)
     if (delayMs > 0 && !isContinued) this.#admitDeferred()
     this.#open(isContinued ? 0 : 1, this.#host.refusal)
     this.#takeSpace(1, end - start, isContinued)
@@ -137,7 +180,7 @@ export class Intake {
   }
 
   /**
-   * Looks a message up like a publish, but does not store it.
+   * Looks a message up like a publish, but stores it only if it supersedes one in this log.
    *
    * @returns as {@link publish} if it is a duplicate, and otherwise undefined.
    */
@@ -146,11 +189,79 @@ export class Intake {
     start: number,
     end: number,
     hasHeaders: boolean,
+    delayMs = 0,
   ): number | undefined {
+    if (this.tracked !== undefined) {
+      const from = this.tracked.publish(
+        source,
+        start,
+        end,
+        delayMs,
+        IS_PROBE | (hasHeaders ? HAS_HEADERS : 0),
+      )
+      return from === NOT_HERE ? undefined : from
+    }
     const first = hasHeaders
       ? this.#duplicates?.firstOfWithHeaders(source, start, end)
       : this.#duplicates?.firstOf(source, start, end)
-    return first ? this.#repeated(first) : undefined
+    return first ? this.repeated(first) : undefined
+  }
+
+  /**
+   * Publishes a message with `##id` and `##replace`, unless the earlier one with its id is running.
+   *
+   * @param isProbe leaves it out also if the result is `added`.
+   * @throws {PublishFailure}
+   */
+  replace(message: Buffer, delayMs: number, isProbe = false): Replacement {
+    if (this.tracked === undefined) throw new PublishFailure('track_ids is off')
+    const flags = HAS_HEADERS | WANTS_RESULT | (isProbe ? IS_PROBE : 0)
+    const from = this.tracked.publish(message, 0, message.length, delayMs, flags)
+    const { result } = this.tracked
+    return { from, result: () => result }
+  }
+
+  /** Appends a message that {@link tracked} has checked. @param delayMs or `TOMBSTONE_MARKER`, which a full topic accepts. */
+  store(source: Buffer, start: number, end: number, delayMs: number, flags: number): number {
+    const isContinued = (flags & IS_CONTINUED) !== 0
+    if (delayMs > 0 && !isContinued) this.#admitDeferred()
+    this.#open(isContinued || delayMs < 0 ? 0 : 1, this.#host.refusal)
+    this.#takeSpace(1, end - start, isContinued)
+    if (delayMs < 0) return this.#appendTombstone(source, start, end)
+    const dueMs = this.#dueAfter(delayMs)
+    return (flags & HAS_HEADERS) === 0
+      ? this.#append(source, start, end, dueMs)
+      : this.#appendWithHeaders(source, start, end, dueMs)
+  }
+
+  /** The latest message within `dedupe_for` with an id in canonical form, or 0. */
+  findRecent(id: Buffer): number {
+    return this.#duplicates?.find(id) ?? 0
+  }
+
+  /** Frees the id of a cancelled message. Returns the tombstone that records it, if one is needed. @throws {PublishFailure} */
+  releaseId(sequence: number): number | undefined {
+    const isKnown = this.#duplicates?.release(sequence) === true || this.tracked !== undefined
+    if (!isKnown || this.#topic.isEphemeral || !this.#topic.traits.appliesTopicSettings)
+      return undefined
+    const tombstone = encodeTombstone(sequence)
+    this.#open(0, this.#host.ownRefusal)
+    this.#takeSpace(1, tombstone.length, false, FOR_RETURN)
+    return this.#appendTombstone(tombstone, 0, tombstone.length)
+  }
+
+  #appendTombstone(source: Buffer, start: number, end: number): number {
+    const { log, saver } = this.#topic
+    saver.raiseVersion(HEADERS_FORMAT)
+    log.forceWrite()
+    log.appendWithHeaders(source, start, end, this.#stamp, this.#idPrefix, TOMBSTONE_MARKER)
+    return log.endSequence - 1
+  }
+
+  #remember(sequence: number, message: Buffer, hasHeaders: boolean): void {
+    const headers = hasHeaders ? HEADERS_LENGTH_BYTES : 0
+    const body = hasHeaders ? headers + message.readUInt16BE(0) : 0
+    this.tracked?.pending.remember(sequence, message, headers, body, message.length)
   }
 
   #dueAfter(delayMs: number): number {
@@ -178,8 +289,16 @@ export class Intake {
     delayMs: number,
     isContinued = false,
   ): number {
+    if (this.tracked !== undefined)
+      return this.tracked.publish(
+        source,
+        start,
+        end,
+        delayMs,
+        HAS_HEADERS | (isContinued ? IS_CONTINUED : 0),
+      )
     const first = this.#duplicates?.firstOfWithHeaders(source, start, end) ?? 0
-    if (first > 0 && !this.#topic.isExiting) return this.#repeated(first)
+    if (first > 0 && !this.#topic.isExiting) return this.repeated(first)
     if (delayMs > 0 && !isContinued) this.#admitDeferred()
     this.#open(isContinued ? 0 : 1, this.#host.refusal)
     this.#takeSpace(1, end - start, isContinued)
@@ -225,9 +344,11 @@ export class Intake {
     this.#takeSpace(1, message.length, false, isOwn ? FOR_RETURN : FOR_PUBLISH)
     if (isOwn) this.#topic.log.forceWrite()
     const dueMs = singleChannelMarkerOf(channel)
-    return hasHeaders
+    const sequence = hasHeaders
       ? this.#appendWithHeaders(message, 0, message.length, dueMs)
       : this.#append(message, 0, message.length, dueMs)
+    this.#remember(sequence, message, hasHeaders)
+    return sequence
   }
 
   /**
@@ -258,6 +379,7 @@ export class Intake {
       ? message.subarray(HEADERS_LENGTH_BYTES + message.readUInt16BE(0))
       : message
     this.#duplicates?.remember(body, sequence)
+    this.#remember(sequence, message, hasHeaders)
     return sequence
   }
 
@@ -282,6 +404,16 @@ export class Intake {
       this.#appendMany(source, start, count, bodyBytes)
       return next
     }
+    if (this.tracked !== undefined) {
+      let lowest = next
+      for (let i = 0, at = start; i < count; i++) {
+        const body = at + SIZE_BYTES
+        at = body + readUint32(source, at)
+        const hasBegun = isContinued || this.#topic.log.endSequence > next
+        lowest = Math.min(lowest, this.publish(source, body, at, 0, hasBegun))
+      }
+      return lowest
+    }
     const first = this.#duplicates.publishNew(source, start, count, next, (from, some, bytes) => {
       this.#open(isContinued ? 0 : some, this.#host.refusal)
       // For the whole batch, so that it is not refused halfway.
@@ -298,7 +430,7 @@ export class Intake {
   }
 
   /** Counts a duplicate. Returns the first sequence number whose acknowledgement it depends on. */
-  #repeated(first: number): number {
+  repeated(first: number): number {
     this.#duplicates!.count += 1
     return this.#pendingFrom(first)
   }
@@ -410,5 +542,6 @@ export class Intake {
   /** The messages `from`…`to` (exclusive) could not be stored. */
   failed(from: number, to: number): void {
     this.#duplicates?.forget(from, to)
+    this.tracked?.pending.doubtful.add(from, to)
   }
 }

@@ -8,6 +8,36 @@ export interface AckWaiter {
   acked(): void
 }
 
+/** `duplicate`: the same replacement was made before. `running`: the earlier message is in flight, and nothing was stored. */
+export type ReplaceResult = 'added' | 'replaced' | 'duplicate' | 'running'
+
+export interface Replacement {
+  /** The first sequence number whose acknowledgement it depends on. */
+  readonly from: number
+  /** Valid once that is acknowledged. */
+  result(): ReplaceResult
+}
+
+interface Outcomes {
+  outcomeOf(from: number, to: number): PublishOutcome
+  awaitAck(waiter: AckWaiter): void
+}
+
+/** Resolves once the messages `from`…`to` (exclusive) are acknowledged. @throws {PublishFailure} */
+export function whenStored(intake: Outcomes, from: number, to: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const waiter: AckWaiter = {
+      acked: () => {
+        const outcome = intake.outcomeOf(from, to)
+        if (outcome === 'pending') intake.awaitAck(waiter)
+        else if (outcome === 'acknowledged') resolve()
+        else reject(outcome)
+      },
+    }
+    waiter.acked()
+  })
+}
+
 /** A publish was refused or has failed. `message` is for the client: `exiting`, or what the disk reported. */
 export class PublishFailure extends Error {
   override readonly name = 'PublishFailure'

@@ -12,7 +12,13 @@ export interface Publisher {
   readonly endSequence: number
   readonly intake: Pick<
     Intake,
-    'publish' | 'publishWithHeaders' | 'publishMany' | 'publishFor' | 'outcomeOf' | 'awaitAck'
+    | 'publish'
+    | 'publishWithHeaders'
+    | 'publishMany'
+    | 'publishFor'
+    | 'replace'
+    | 'outcomeOf'
+    | 'awaitAck'
   >
   /** Equal on all nodes that would have stored each of its messages in the same partition. Absent unless that is so. */
   readonly partitionTag?: number | undefined

@@ -77,6 +77,19 @@ export const topicTable = {
     default: 0,
     doc: 'makes order_by and dedupe_by hold across the cluster; requires --replicate-to, and fixes those two settings and dedupe_count until the topic is deleted; changing the count pauses publishes',
   }),
+  trackIds: yesOrNo({
+    name: 'track_ids',
+    default: false,
+    doc: 'also remember an id for as long as its message is pending, so that it can be found, cancelled and replaced; requires dedupe_by, and turning it on blocks nsqd while it reads the backlog',
+  }),
+  maxTrackedIds: number({
+    name: 'max_tracked_ids',
+    isWhole: true,
+    min: 1_000,
+    max: 100_000_000,
+    default: 10_000_000,
+    doc: 'maximum number of pending ids on a node or partition, at up to 36 bytes each; further ids are refused as by a full topic',
+  }),
   maxDelayMs: span({
     name: 'max_delay',
     min: 1_000,

@@ -61,7 +61,9 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   readonly idPrefixes: number[]
   /** Dead letters in this log that are being returned. */
   readonly returning = new Set<number>()
-  /** Dead letters in this log that must not be deleted yet. */
+  /** While it has members, the channels deliver nothing. */
+  readonly suspensions = new Set<object>()
+  /** Dead letters and replacements in this log that must not be deleted yet. */
   readonly deadLetterHolds = new Set<Hold>()
   readonly channels = new Map<ChannelName, Channel>()
   isExiting = false
@@ -190,6 +192,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     log.forEachPendingDeferred((sequence, dueMs) => deferred.push([sequence, dueMs]))
     this.intake.commit()
     this.fanout.committed(log.countBetween(before, log.committedSequence), deferred)
+    this.intake.tracked?.committed()
   }
 
   /** With few active connections, the responses are sent at once instead of in another callback. */
@@ -205,6 +208,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   #acked(): void {
     if (this.traits.releasesAfterReplication && !this.isExiting) this.fanout.replicated()
+    this.intake.tracked?.acked()
     this.intake.wakeWaiters()
   }
 
@@ -322,8 +326,13 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   // ---- Handing over ---------------------------------------------------------------------------------------------
 
   mayDeliver(channel: Channel): boolean {
-    if (this.leadership?.mayDeliver === false) return false
+    if (this.leadership?.mayDeliver === false || this.suspensions.size > 0) return false
     return !this.#isHandingOver || !this.#delaysHandover(channel)
+  }
+
+  resume(suspension: object): void {
+    this.suspensions.delete(suspension)
+    for (const channel of this.channels.values()) this.channelChanged(channel)
   }
 
   /** While set, the channels that a handover waits for deliver nothing. */
@@ -385,7 +394,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   /** Saves the settings and applies them to this part and its channels. */
   settingsChanged(): void {
     this.saver.saveSettings()
-    this.#apply(this.settings.forTopic())
+    this.#reapply()
     for (const one of this.channels.values()) one.apply(this.settings.forChannel(one.name))
     this.applyTtl()
     this.fanout.dropOldest()
@@ -394,7 +403,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   /** Copies the settings of the node's own part. Channels get theirs from the channels they are joined to. */
   followSettings(own: TopicPart): void {
     if (this.settings.takeFrom(own.settings)) this.saver.saveSettings()
-    this.#apply(this.settings.forTopic())
+    this.#reapply()
     this.applyTtl()
     this.fanout.dropOldest()
   }
@@ -406,9 +415,23 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.saver.saveState()
   }
 
+  #reapply(): void {
+    const { intake } = this
+    const values = this.settings.forTopic()
+    const before = intake.tracked
+    if (intake.isDirty && (values.trackIds || before !== undefined)) this.commit()
+    this.#apply(values)
+    if (intake.tracked !== undefined && intake.tracked !== before)
+      doAll(intake.tracked.pending.restore(Infinity))
+  }
+
   /** Applies the effective settings. Nothing reads settings while messages flow. */
   #apply(values: TopicValues): void {
-    if (!this.traits.appliesTopicSettings) return
+    if (!this.traits.appliesTopicSettings) {
+      // Its messages can still be found, cancelled and replaced.
+      if (values.trackIds) this.intake.apply(values)
+      return
+    }
     this.hasMaxDepth = this.settings.mentions('max_depth')
     this.keepsTraces = values.traceHeaders
     this.maxDelayMs = values.maxDelayMs
@@ -458,6 +481,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   /** Expires and deletes messages in an idle topic, where no delivery or checkpoint would. */
   #expire(): void {
+    this.intake.tracked?.pending.table.sweep()
     this.fanout.releaseExpired(this.#host.clock.wallMs())
     for (const channel of this.channels.values()) channel.usage.passExpired()
     this.deleteUnneeded()
@@ -532,6 +556,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     await this.log.close()
     this.saver.isPersisted = this.log.failure === undefined
     this.saver.saveAll()
+    this.intake.tracked?.acked(Infinity)
     this.intake.wakeWaiters()
   }
 }

@@ -143,6 +143,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
     }
     if (isSettingNew) this.settingsChanged()
     this.#parts = [...this.#parts, part]
+    if (part.kind === 'adopted') this.intake.adopted = [...this.intake.adopted, part.intake]
     for (const channel of this.channels.values()) joinChannel(this.own, channel, part)
     part.followSettings(this.own)
     part.setPaused(this.isPaused)
@@ -151,6 +152,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
 
   removePart(part: TopicPart): void {
     this.#parts = this.#parts.filter((other) => other !== part)
+    this.intake.adopted = this.intake.adopted.filter((other) => other !== part.intake)
     const counts = { ...part.stats(), depth: 0, backendDepth: 0 }
     this.#formerCounts = addTopicStats(counts, this.#formerCounts)
     for (const channel of this.channels.values()) separateChannel(channel, part)

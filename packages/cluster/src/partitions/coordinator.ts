@@ -262,7 +262,9 @@ export class Coordinator implements RouterHost {
     this.#topics.createPartitioned()
     this.operations.resizer.resumeAbandoned()
     for (const [name, router] of this.#routers) {
-      const windowMs = broker.find(name)?.settings.forTopic().dedupeForMs ?? Infinity
+      const values = broker.find(name)?.settings.forTopic()
+      // A delayed message may keep its id in a former partition for any time.
+      const windowMs = values?.trackIds === false ? values.dedupeForMs : Infinity
       router.probeOnly(this.operations.resizer.recentCounts(name, windowMs))
     }
     const used = [...usedShards(this.catalog.entries), ...this.#otherShards]

@@ -6,13 +6,14 @@ import {
   serversOf,
 } from './arguments.ts'
 import { AdminError } from './error.ts'
-import type { Declaration, Declared } from './job-types.ts'
+import type { Declaration, Declared, PublishId, Replaced, ReplaceOptions } from './job-types.ts'
 import { incomplete, Operation } from './operation.ts'
 import { declare } from './operations/declare.ts'
 import { channelKeys } from './operations/keys.ts'
 import { discard, setPaused } from './operations/lifecycle.ts'
 import { cancel, findMessage, listDeadLetters, settleDeadLetters } from './operations/messages.ts'
 import { copyChannel, createChannel, seek } from './operations/positions.ts'
+import { cancelByPublishId, findByPublishId, replace } from './operations/publish-ids.ts'
 import {
   actOnSchedule,
   deleteSchedule,
@@ -279,27 +280,47 @@ export class Admin implements Disposable {
   /**
    * What has become of a message in each channel of its topic.
    *
-   * @param id as from `publishForId`, or `message.id`.
-   * @param options `channel` limits the search to that one, so that the permission for it is enough.
+   * @param id as from `publishForId`, or `message.id`. Or `{ publishId }`, on a topic with `dedupe_by`.
+   * @param options `channel` limits the search to that one, so that the permission for it is enough. `maxBytes` adds the body.
    * @throws {AdminError} `MESSAGE_NOT_FOUND` if no nsqd knows the id.
    */
   findMessage(
     topic: string,
-    id: string,
-    options: { readonly channel?: string | undefined } = {},
+    id: string | PublishId,
+    options: { readonly channel?: string | undefined; readonly maxBytes?: number | undefined } = {},
   ): Promise<TotalResult<MessageStatus>> {
-    return this.#run({ topic, id, options }, ['channel'], (op) =>
-      findMessage(op, topic, id, options.channel),
+    return this.#run({ topic, ...idArgument(id), options }, ['channel', 'maxBytes'], (op) =>
+      typeof id === 'string'
+        ? findMessage(op, topic, id, options)
+        : findByPublishId(op, topic, id.publishId, options),
     )
   }
 
-  /** Removes a message from every channel in which it is waiting or deferred. */
+  /** Removes a message from every channel in which it is waiting or deferred. Its publish id can then be used again. */
   cancel(
     topic: string,
-    id: string,
+    id: string | PublishId,
     options: DryRunOptions = {},
   ): Promise<TotalResult<Cancellation>> {
-    return this.#run({ topic, id, options }, ['dryRun'], (op) => cancel(op, topic, id, options))
+    return this.#run({ topic, ...idArgument(id), options }, ['dryRun'], (op) =>
+      typeof id === 'string'
+        ? cancel(op, topic, id, options)
+        : cancelByPublishId(op, topic, id.publishId, options),
+    )
+  }
+
+  /** Publishes a message in place of the pending one with the same publish id, atomically. The topic needs `track_ids`. */
+  replace(
+    topic: string,
+    publishId: string,
+    body: string | Uint8Array,
+    options: ReplaceOptions = {},
+  ): Promise<TotalResult<Replaced>> {
+    return this.#run(
+      { topic, publishId, body, options },
+      ['delayMs', 'key', 'ttlMs', 'headers', 'token'],
+      (op) => replace(op, topic, publishId, body, options),
+    )
   }
 
   listDeadLetters(
@@ -418,4 +439,8 @@ export class Admin implements Disposable {
     }
     throw incomplete(result)
   }
+}
+
+function idArgument(id: string | PublishId): Arguments {
+  return typeof id === 'object' && id !== null ? { publishId: id.publishId } : { id }
 }

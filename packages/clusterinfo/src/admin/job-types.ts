@@ -21,3 +21,25 @@ export interface Declared {
     readonly maxRunTimeMs: number
   }
 }
+
+/** Names a message by the `id` that it was published with. */
+export interface PublishId {
+  readonly publishId: string
+}
+
+export interface ReplaceOptions {
+  readonly delayMs?: number | undefined
+  /** In a partitioned topic with `order_by`, it must be that of the earlier message. */
+  readonly key?: string | undefined
+  readonly ttlMs?: number | undefined
+  readonly headers?: Readonly<Record<string, unknown>> | undefined
+  /** Unique to this replacement. A repeat with the same token within `dedupe_for` changes nothing. */
+  readonly token?: string | undefined
+}
+
+export interface Replaced {
+  /** `added`: no message with the id was pending. `duplicate`: this token was applied before. `running`: it is in flight, and nothing has changed. */
+  readonly result: 'added' | 'replaced' | 'duplicate' | 'running'
+  /** The id of the new message. */
+  readonly id: string | undefined
+}

@@ -281,6 +281,12 @@ export interface MessageInChannel {
 }
 
 export interface MessageStatus {
+  /** The message id, if it was found by its publish id. */
+  readonly id?: string
+  /** With `maxBytes`, while nsqd has the message or its dead letter. */
+  readonly body?: Buffer
+  /** The length before truncation. */
+  readonly bodyBytes?: number
   /** Whether nsqd's log still has the message. Without channels, it then waits for the first one. */
   readonly stored: boolean
   readonly channels: readonly MessageInChannel[]

@@ -26,6 +26,7 @@ export const INPUTS: Readonly<Record<string, RouteInput>> = {
   'DELETE /api/nodes/:node': { body: ['topic'] },
   'POST /api/publish': { body: PUBLISH_FIELDS },
   'POST /api/cancel': STRICT,
+  'POST /api/replace': STRICT,
   'POST /api/seek': STRICT,
   'POST /api/dead': STRICT,
   'POST /api/bulk': STRICT,

@@ -5,8 +5,10 @@ import { adminRoutes } from '../http/admin/admin-routes.ts'
 import { messageRoute } from '../http/admin/message-route.ts'
 import { scheduleRoutes } from '../http/admin/schedule-routes.ts'
 import { declareRoute } from '../http/jobs/declare-route.ts'
+import { replaceRoute } from '../http/jobs/replace-route.ts'
 import { strict } from '../http/spec/strict.ts'
 import { FEATURES, statsRoute } from '../http/status-routes.ts'
+import type { NsqdOptions } from '../options/options.ts'
 import type { ScheduleService } from '../schedules/service.ts'
 import type { Sessions } from '../session/sessions.ts'
 import { DiskSpace } from '../stats/disk-space.ts'
@@ -17,6 +19,7 @@ import { NSQ_VERSION, VERSION_TEXT } from '../version.ts'
 /** The part of nsqd's HTTP API that Admin uses, so that an embedded broker behaves exactly like a node. */
 export function embeddedRoutes(
   broker: Broker,
+  options: NsqdOptions,
   sessions: Sessions,
   schedules: ScheduleService,
   dataPath: string,
@@ -49,6 +52,7 @@ export function embeddedRoutes(
     statsRoute({ slicer, startedAt, statsSource, versionText: VERSION_TEXT }),
     ...adminRoutes({ broker, slicer }).map(strict),
     strict(declareRoute({ broker, slicer, schedules })),
+    strict(replaceRoute({ broker, options })),
     strict(messageRoute({ broker, slicer, statsSource })),
     ...scheduleRoutes({ schedules, slicer, options: { httpAuth: false } }).map(strict),
   ]

@@ -50,6 +50,7 @@ export class EmbeddedBroker implements AsyncDisposable {
   readonly #startedAt = new Date()
   /** Admin requests in progress. */
   readonly #requests = new Set<Promise<unknown>>()
+  readonly #options: NsqdOptions
   #routes: Route[] | undefined
   #closing: Promise<void> | undefined
 
@@ -66,6 +67,7 @@ export class EmbeddedBroker implements AsyncDisposable {
     const { files, clock, lock, configured } = context
     this.address = lock === undefined ? 'broker in memory' : `broker at ${lock.path}`
     this.#lock = lock
+    this.#options = options
     this.#graceMs = options.shutdownGraceMs
     this.#broker = new Broker(
       { ...options, prefersNear: false },
@@ -124,6 +126,7 @@ export class EmbeddedBroker implements AsyncDisposable {
     const dataPath = this.#lock?.path ?? MEMORY_PATH
     this.#routes ??= embeddedRoutes(
       this.#broker,
+      this.#options,
       this.#sessions,
       this.#schedules,
       dataPath,

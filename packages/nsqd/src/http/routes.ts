@@ -8,6 +8,7 @@ import { configRoutes } from './config-routes.ts'
 import { debugRoutes } from './debug/debug-routes.ts'
 import type { HttpHost } from './host.ts'
 import { declareRoute } from './jobs/declare-route.ts'
+import { replaceRoute } from './jobs/replace-route.ts'
 import { peekRoutes } from './peek-routes.ts'
 import { publishRoutes } from './publish/publish-routes.ts'
 import { inputOf, strict } from './spec/strict.ts'
@@ -32,6 +33,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     ...adminRoutes(nsqd).map((route) => oncePerRequestId(withTombstones(route, nsqd))),
     ...scheduleRoutes(nsqd).map(oncePerRequestId),
     declareRoute(nsqd),
+    replaceRoute(nsqd),
     ...configRoutes(nsqd),
   ].map((route) => strict(ignored.watch(warnOfUnused(route, nsqd.logger), inputOf(route))))
 }

@@ -1,19 +1,20 @@
 import type { Cancellation } from '@tsq/clusterinfo/admin'
-import { argument, defineVerb } from '@tsq/daemon/command'
+import { defineVerb } from '@tsq/daemon/command'
 
+import { idArgs, idOf, idOptions } from './message-id.ts'
 import { destroyOnCluster, destructiveOptions, topicArgs } from './nodes.ts'
 
 export const cancel = defineVerb({
-  options: destructiveOptions,
-  args: { ...topicArgs, id: argument('the message id, as returned by POST /pub?answer=id') },
+  options: { ...idOptions, ...destructiveOptions },
+  args: { ...topicArgs, ...idArgs },
   isDestructive: true,
-  examples: ['orders 18a423ccc1669000'],
+  examples: ['orders 18a423ccc1669000', 'mail trial-17'],
   notes: [
     'The message is removed from every channel in which it is waiting or deferred, and stays removed after a crash. A seek or a new channel that starts before it delivers it again. Channels that have it in flight or have finished it are reported as too late. The exit code is 1 if no nsqd has the message.',
   ],
   run: (call) =>
     destroyOnCluster(call, {
-      operation: (admin, dryRun) => admin.cancel(call.args.topic, call.args.id, { dryRun }),
+      operation: (admin, dryRun) => admin.cancel(call.args.topic, idOf(call), { dryRun }),
       question: ({ cancelled, late }) =>
         (cancelled.length > 0 || late.length === 0) && `Cancel 1 message${forChannels(cancelled)}`,
       describe: (node) => describe(node),

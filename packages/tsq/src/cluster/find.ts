@@ -1,9 +1,10 @@
 import type { MessageInChannel, MessageStatus } from '@tsq/clusterinfo/admin'
 import { text } from '@tsq/daemon'
-import { argument, defineVerb } from '@tsq/daemon/command'
+import { defineVerb } from '@tsq/daemon/command'
 
 import { counted } from '../output.ts'
 import { withoutDefault } from '../selector.ts'
+import { idArgs, idOf, idOptions } from './message-id.ts'
 import { clusterOptions, onCluster, topicArgs } from './nodes.ts'
 
 export const find = defineVerb({
@@ -15,18 +16,18 @@ export const find = defineVerb({
         doc: 'look in this channel only, so that the permission for it is enough',
       }),
     ),
+    ...idOptions,
     ...clusterOptions,
   },
-  args: { ...topicArgs, id: argument('the message id, as returned by POST /pub?answer=id') },
-  examples: ['orders 18a423ccc1669000'],
+  args: { ...topicArgs, ...idArgs },
+  examples: ['orders 18a423ccc1669000', 'mail trial-17'],
   notes: [
     'The exit code is 1 if no nsqd knows the message. See [the guide](../../guides/build/replay.md#find-a-message).',
   ],
   run: (call) =>
     onCluster(
       call,
-      (admin) =>
-        admin.findMessage(call.args.topic, call.args.id, { channel: call.options.channel }),
+      (admin) => admin.findMessage(call.args.topic, idOf(call), { channel: call.options.channel }),
       ({ nodes }) => nodes.flatMap(linesOf),
     ),
 })

@@ -1,8 +1,9 @@
 import type { Outcome } from '../messages.ts'
 import type { Backlog } from '../sizes/backlog.ts'
 import type { ChannelState } from '../state.ts'
+import { DEAD_LETTERING, IN_FLIGHT, SETTLED } from '../window/cells.ts'
 import { copyBelow } from './copying.ts'
-import { dropMessages } from './dropping.ts'
+import { dropMessages, isWaiting } from './dropping.ts'
 
 /** The exclusive upper bound of channel epochs. A checkpoint stores the epoch in 24 bits. */
 export const EPOCHS = 2 ** 24
@@ -41,6 +42,21 @@ export class Administration {
   /** Completes the scan for deferred messages up to `end`, for an operation that must know them. */
   scanBelow(end: number): void {
     this.#state.deferral.scanBelow(end, this.#released)
+  }
+
+  /** Whether an existing message is unsettled. Without {@link scanBelow}, a settled deferred one may count too. */
+  isPending(sequence: number): boolean {
+    const { window, deferral } = this.#state
+    return (
+      window.stateOf(sequence) !== SETTLED ||
+      isWaiting(window, sequence, deferral.ahead.has(sequence))
+    )
+  }
+
+  /** Whether it is too late to remove a pending message. */
+  isRunning(sequence: number): boolean {
+    const state = this.#state.window.stateOf(sequence)
+    return state === IN_FLIGHT || state === DEAD_LETTERING
   }
 
   // ---- Removing messages ----------------------------------------------------------------------------------------

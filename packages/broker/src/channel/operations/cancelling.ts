@@ -2,10 +2,11 @@ import type { ChannelName } from '@tsq/protocol'
 
 import { checkedSequenceOf } from '../../history/positions.ts'
 import { isForAnother, singleChannelMarkerOf } from '../../log/single-channel.ts'
+import { PublishFailure, whenStored } from '../../publishing/outcomes.ts'
 import type { TopicPart } from '../../topic/part.ts'
 import type { Topic } from '../../topic/topic.ts'
 import { isWaiting } from './dropping.ts'
-import type { AdministeredChannel } from '../interfaces.ts'
+import type { Channel } from '../channel.ts'
 
 export interface Cancelled {
   /** The channels that will not deliver or redeliver it. */
@@ -37,11 +38,16 @@ export async function cancelMessage(
 async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Promise<Cancelled> {
   let due = 0
   owner.log.forEachDeferred(sequence, (_, dueMs) => (due = dueMs), sequence + 1)
-  const channels: AdministeredChannel[] = [...owner.channels.values()].filter(
+  const channels = [...owner.channels.values()].filter(
     ({ name }) => !isForAnother(due, singleChannelMarkerOf(name)),
   )
   if (sequence >= owner.releasedSequence) {
-    if (!isDryRun) await new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve))
+    if (!isDryRun) {
+      const dropped = new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve))
+      // It may be the only record of a replacement, until the channels are saved.
+      const replaced = owner.intake.tracked === undefined ? [] : channels
+      await Promise.all([dropped, saved(owner, replaced), releaseId(owner, sequence)])
+    }
     return { cancelled: channels.map(({ name }) => name), late: [] }
   }
   const cancelled = channels.filter((channel) =>
@@ -51,10 +57,35 @@ async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Pr
   )
   const late = channels.filter((channel) => !cancelled.includes(channel))
   const changed = isDryRun ? [] : cancelled
-  await Promise.all(
-    changed.map(
-      (channel) => new Promise<void>((resolve) => channel.checkpoints.onceDurable(resolve)),
-    ),
-  )
+  const isGone =
+    changed.length > 0 && late.every((one) => one.isEphemeral || !one.admin.isPending(sequence))
+  await Promise.all([saved(owner, changed), isGone ? releaseId(owner, sequence) : undefined])
   return { cancelled: cancelled.map(({ name }) => name), late: late.map(({ name }) => name) }
+}
+
+function saved(owner: TopicPart, channels: readonly Channel[]): Promise<unknown> {
+  const all = channels.map(
+    (channel) => new Promise<void>((resolve) => channel.checkpoints.onceDurable(resolve)),
+  )
+  // An application cancels its jobs while a user waits.
+  if (owner.intake.tracked !== undefined)
+    for (const channel of channels) owner.channelAwaitsSave(channel)
+  return Promise.all(all)
+}
+
+/** Otherwise the next publish with its id would be discarded as a duplicate. A full disk must not prevent a cancellation. */
+async function releaseId(owner: TopicPart, sequence: number): Promise<void> {
+  try {
+    const tombstone = owner.intake.releaseId(sequence)
+    if (tombstone === undefined) return
+    await whenStored(owner.intake, tombstone, tombstone + 1)
+    // It would count in the depth of a topic that is paused or has no channel. The window is restored from dropped messages too.
+    if (tombstone >= owner.releasedSequence && owner.kind === 'own' && !owner.isExiting)
+      owner.dropUnreleased(tombstone, () => {})
+  } catch (error) {
+    if (!(error instanceof PublishFailure)) throw error
+    owner.logger.warn(
+      `a restart within dedupe_for would make the id of a cancelled message a duplicate again - ${error.message}`,
+    )
+  }
 }

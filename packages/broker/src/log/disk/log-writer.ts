@@ -165,6 +165,14 @@ export class LogWriter {
     if (!this.syncs.isSyncing) this.ackedSequence = end
   }
 
+  syncFailed(error: Error): void {
+    this.#context.metrics.syncFailures += 1
+    if (this.#context.disk.failed(error))
+      this.#events.logger.error(`sync failed - ${error.message}`)
+    this.#segments.abandonFrom(this.ackedSequence)
+    this.#addFailed(this.ackedSequence, this.#tail.writtenSequence, error)
+  }
+
   #addFailed(from: number, to: number, error: Error): void {
     this.#events.onFailed(from, to)
     this.#failed.add(from, to)

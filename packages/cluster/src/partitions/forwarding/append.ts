@@ -1,18 +1,16 @@
 // Hot: the leader's side of forwarding.
 
 import {
-  type AckWaiter,
   checkRoomToReturn,
   PublishFailure,
   TopicFull,
   type TopicPart,
+  whenStored,
 } from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
 import { type Refusal, REFUSALS, type Target } from '../peers/messages.ts'
-import { BatchReader, DUPLICATE, KIND, NOT_FOUND, RESULT_BYTES } from './batch.ts'
-
-type Intake = TopicPart['intake']
+import { BatchReader, DUPLICATE, KIND, NOT_FOUND, RESULT_BYTES, WAS_PENDING } from './batch.ts'
 
 const NO_REFUSALS = json.toBytes(REFUSALS, [])
 const OUTDATED = 'the topic was deleted, or its partition count is changing'
@@ -58,6 +56,10 @@ export async function appendBatch(
         if (from === undefined) result = NOT_FOUND
         else if (from < (awaited.get(part) ?? Infinity)) awaited.set(part, from)
         if (part.endSequence > next) result = next
+        if (reader.kind >= KIND.replacement) {
+          const done = part.intake.tracked!.result
+          if (done === 'replaced' || done === 'running') result += WAS_PENDING
+        }
       }
     } catch (error) {
       if (!(error instanceof PublishFailure)) throw error
@@ -71,7 +73,7 @@ export async function appendBatch(
     at = results.writeUInt32BE(part?.idPrefixes[0] ?? 0, at)
   }
   await Promise.all(
-    Array.from(awaited, ([{ intake, endSequence }, from]) => stored(intake, from, endSequence)),
+    Array.from(awaited, ([{ intake, endSequence }, from]) => whenStored(intake, from, endSequence)),
   )
   return Buffer.concat([
     results,
@@ -89,7 +91,12 @@ function publish(
   const { intake } = part
   const { kind, start, end, delayMs } = message
   if (kind === KIND.plainProbe || kind === KIND.probeWithHeaders) {
-    return intake.findDuplicate(batch, start, end, kind === KIND.probeWithHeaders)
+    return intake.findDuplicate(batch, start, end, kind === KIND.probeWithHeaders, delayMs)
+  }
+  if (kind >= KIND.replacement) {
+    const isProbe = kind === KIND.replacementProbe
+    const replacement = intake.replace(batch.subarray(start, end), delayMs, isProbe)
+    return isProbe && replacement.result() === 'added' ? undefined : replacement.from
   }
   const hasHeaders = kind === KIND.withHeaders
   if (channel !== undefined) {
@@ -99,23 +106,4 @@ function publish(
   return hasHeaders
     ? intake.publishWithHeaders(batch, start, end, delayMs)
     : intake.publish(batch, start, end, delayMs)
-}
-
-/** Resolves once these messages are acknowledged. @throws {PublishFailure} */
-export function stored(
-  intake: Pick<Intake, 'outcomeOf' | 'awaitAck'>,
-  from: number,
-  to: number,
-): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const waiter: AckWaiter = {
-      acked: () => {
-        const outcome = intake.outcomeOf(from, to)
-        if (outcome === 'pending') intake.awaitAck(waiter)
-        else if (outcome === 'acknowledged') resolve()
-        else reject(outcome)
-      },
-    }
-    waiter.acked()
-  })
 }

@@ -7,6 +7,8 @@
 //
 // There is one result for each message: its sequence number, 0 for a duplicate, or -n for the nth refusal.
 // A probe is a message that is only looked up in the deduplication window. Its result is 1 if it is not a duplicate.
+// With `track_ids`, a probe that supersedes a message is stored. The two kinds of replacement need the feature `jobs`. Their result
+// is 0.5 higher if an earlier message was pending, so 0.5 itself means that it is running.
 
 import { readUint32, writeUint32 } from '@tsq/protocol'
 
@@ -20,10 +22,13 @@ export const KIND = {
   withdrawn: 4,
   plainProbe: 5,
   probeWithHeaders: 6,
+  replacement: 7,
+  replacementProbe: 8,
 } as const
-export type MessageKind = (typeof KIND)['plain' | 'withHeaders' | 'plainProbe' | 'probeWithHeaders']
+export type MessageKind = (typeof KIND)[Exclude<keyof typeof KIND, 'target' | 'withdrawn'>]
 export const DUPLICATE = 0
 export const NOT_FOUND = 1
+export const WAS_PENDING = 0.5
 export const PREFIX_OFFSET = 8
 export const RESULT_BYTES = 12
 
@@ -120,7 +125,7 @@ export class BatchReader {
     if (at === bytes.length) return false
     this.kind = bytes[at]!
     this.start = at + (this.kind === KIND.target ? ENTRY_BYTES : MESSAGE_HEADER_BYTES)
-    const isKnown = this.kind >= KIND.target && this.kind <= KIND.probeWithHeaders
+    const isKnown = this.kind >= KIND.target && this.kind <= KIND.replacementProbe
     if (!isKnown || this.start > bytes.length) throw new RangeError('invalid batch')
     this.end = this.start + readUint32(bytes, at + 1)
     if (this.end > bytes.length) throw new RangeError('invalid batch')

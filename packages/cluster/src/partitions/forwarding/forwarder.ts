@@ -122,13 +122,14 @@ export class Forwarder implements ShardQueue {
     prober: Forwarder,
     target: Buffer,
     kind: MessageKind,
+    delayMs: number,
     source: Buffer,
     start: number,
     end: number,
   ): void {
     const batch = this.#added!
     batch.probes ??= new Probes(batch)
-    batch.probes.sendLast(prober, target, kind, source, start, end)
+    batch.probes.sendLast(prober, target, kind, delayMs, source, start, end)
   }
 
   #sendSoon(): void {
@@ -233,7 +234,7 @@ export class Forwarder implements ShardQueue {
   }
 }
 
-function report({ senders, numbers }: Batch, response: Buffer): void {
+function report({ senders, numbers, probes }: Batch, response: Buffer): void {
   const end = senders.length * RESULT_BYTES
   const failures = json
     .parse(REFUSALS, response.toString('utf8', end))
@@ -242,6 +243,8 @@ function report({ senders, numbers }: Batch, response: Buffer): void {
     const at = i * RESULT_BYTES
     const result = response.readDoubleBE(at)
     if (result < 0) senders[i]!.failed(numbers[i]!, failures[-result - 1]!)
+    else if (probes?.handled.has(i) === true)
+      senders[i]!.stored(numbers[i]!, ...probes.handled.get(i)!)
     else senders[i]!.stored(numbers[i]!, result, response.readUInt32BE(at + PREFIX_OFFSET))
   }
 }

@@ -1,8 +1,8 @@
-// Hot for `dedupe_for` after the partition count has changed.
+// Hot after the partition count has changed: for `dedupe_for`, or for as long as `track_ids` is on.
 
 import { PublishFailure } from '@tsq/broker'
 
-import { type BatchWriter, DUPLICATE, type MessageKind } from './batch.ts'
+import { type BatchWriter, DUPLICATE, type MessageKind, NOT_FOUND } from './batch.ts'
 import type { Sender, ShardQueue } from './sender.ts'
 
 interface ProbedBatch {
@@ -21,6 +21,8 @@ export class Probes implements Sender {
   id = 0
   /** No probe may be withdrawn: its result would read as a duplicate. */
   readonly failedNumber = Infinity
+  /** The results of the messages that a former partition has handled, other than as a duplicate. */
+  readonly handled = new Map<number, readonly [result: number, idPrefix: number]>()
   readonly #batch: ProbedBatch
   #pending = 0
   #onDone: (() => void) | undefined
@@ -34,6 +36,7 @@ export class Probes implements Sender {
     prober: ShardQueue,
     target: Buffer,
     kind: MessageKind,
+    delayMs: number,
     source: Buffer,
     start: number,
     end: number,
@@ -42,7 +45,7 @@ export class Probes implements Sender {
     this.id = this.#batch.senders[index]!.id
     this.#pending += 1
     try {
-      prober.add(this, index, target, kind, 0, source, start, end)
+      prober.add(this, index, target, kind, delayMs, source, start, end)
     } catch (error) {
       if (!(error instanceof PublishFailure)) throw error
       this.failed(index, error)
@@ -57,10 +60,12 @@ export class Probes implements Sender {
     })
   }
 
-  stored(index: number, result: number): void {
+  stored(index: number, result: number, idPrefix: number): void {
     const { writer, offsets } = this.#batch
     this.#pending -= 1
-    if (result === DUPLICATE) writer.withdraw(offsets[index]!)
+    if (result === NOT_FOUND) return
+    writer.withdraw(offsets[index]!)
+    if (result !== DUPLICATE) this.handled.set(index, [result, idPrefix])
   }
 
   failed(index: number, failure: PublishFailure): void {

@@ -6,6 +6,7 @@ import {
   PublishFailure,
   type PublishOutcome,
   type Receipt,
+  type Replacement,
 } from '@tsq/broker'
 import {
   type ChannelName,
@@ -16,12 +17,17 @@ import {
   writeMessageId,
 } from '@tsq/protocol'
 
-import { DUPLICATE, KIND, type MessageKind } from './batch.ts'
+import { DUPLICATE, KIND, type MessageKind, WAS_PENDING } from './batch.ts'
 import type { Forwarder } from './forwarder.ts'
 import type { Sender } from './sender.ts'
 
 const SIZE_BYTES = 4
 const PENDING = -1
+const PROBES: Partial<Record<MessageKind, MessageKind>> = {
+  [KIND.plain]: KIND.plainProbe,
+  [KIND.withHeaders]: KIND.probeWithHeaders,
+  [KIND.replacement]: KIND.replacementProbe,
+}
 /** Results that were reported are dropped once there are this many. */
 const MAX_REPORTED_RESULTS = 1_024
 
@@ -83,6 +89,25 @@ export class RoutedPublisher implements Publisher, Sender {
     return this.#forward(this.#routes.target, KIND.withHeaders, source, start, end, delayMs)
   }
 
+  replace(message: Buffer, delayMs: number): Replacement {
+    const from = this.#forward(
+      this.#routes.target,
+      KIND.replacement,
+      message,
+      0,
+      message.length,
+      delayMs,
+    )
+    return {
+      from,
+      result: () => {
+        const result = this.#results[from - this.#firstNumber]!
+        if (Number.isInteger(result)) return result === DUPLICATE ? 'duplicate' : 'added'
+        return result === WAS_PENDING ? 'running' : 'replaced'
+      },
+    }
+  }
+
   publishMany(source: Buffer, start: number, count: number): number {
     const first = this.endSequence
     for (let i = 0, at = start; i < count; i++) {
@@ -110,8 +135,8 @@ export class RoutedPublisher implements Publisher, Sender {
     if (this.#failure !== undefined) throw this.#failure
     const { refusal } = this.#routes
     if (refusal !== undefined) throw new PublishFailure(refusal)
-    const headers = kind === KIND.withHeaders ? start + HEADERS_LENGTH_BYTES : start
-    const body = kind === KIND.withHeaders ? headers + source.readUInt16BE(start) : start
+    const headers = kind === KIND.plain ? start : start + HEADERS_LENGTH_BYTES
+    const body = kind === KIND.plain ? start : headers + source.readUInt16BE(start)
     let forwarder = this.#routes.forwarderFor(source, headers, body, end)
     if (forwarder === undefined) {
       // It stays in a partition of this node, so a client that sent all such messages here would leave the others idle.
@@ -125,8 +150,7 @@ export class RoutedPublisher implements Publisher, Sender {
     // A message for one channel is not deduplicated.
     if (target !== this.#routes.target) return number
     for (const prober of this.#routes.probersFor(source, headers, body, end)) {
-      const probe = kind === KIND.withHeaders ? KIND.probeWithHeaders : KIND.plainProbe
-      forwarder.probeLast(prober, target, probe, source, start, end)
+      forwarder.probeLast(prober, target, PROBES[kind]!, delayMs, source, start, end)
     }
     return number
   }
@@ -148,7 +172,7 @@ export class RoutedPublisher implements Publisher, Sender {
   }
 
   receiptOf(number: number): Receipt | undefined {
-    const sequence = this.#results[number - this.#firstNumber]!
+    const sequence = Math.floor(this.#results[number - this.#firstNumber]!)
     if (sequence === DUPLICATE) return undefined
     const id = Buffer.allocUnsafe(MESSAGE_ID_BYTES)
     writeMessageId(id, 0, this.#idPrefixes[number - this.#firstNumber]!, sequence)

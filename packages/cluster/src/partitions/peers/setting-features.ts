@@ -2,6 +2,8 @@ import { DECLARED, maxRequeueMs, type RawValue, type SettingLimits, SETTINGS } f
 
 const FOR_JOBS = new Set([
   DECLARED,
+  'track_ids',
+  'max_tracked_ids',
   'max_delay',
   'max_run_time',
   'retry_jitter',

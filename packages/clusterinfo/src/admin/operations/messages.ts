@@ -75,17 +75,18 @@ export async function findMessage(
   operation: Operation,
   topic: string,
   id: string,
-  channel: string | undefined,
+  { channel, maxBytes }: FindOptions,
 ): Promise<TotalResult<MessageStatus>> {
   if (!/^[0-9a-f]{16}$/.test(id)) invalid('id must be 16 hexadecimal digits')
   operation.absentCodes.add('MESSAGE_NOT_FOUND')
   const having = await operation.topicNodes(topic)
-  const able = await operation.supporting(having, 'find_message', 'finding a message')
-  const params = { topic, id, ...(channel === undefined ? {} : { channel }) }
-  const nodes = await operation.read(able, '/message', params, (json) => ({
-    stored: flagIn(json, 'stored'),
-    channels: listIn(json, 'channels').map((one) => inChannel(objectIn(one, 'a channel'))),
-  }))
+  const able = await operation.supporting(
+    having,
+    maxBytes === undefined ? 'find_message' : 'jobs',
+    'finding a message',
+  )
+  const params = { topic, id, ...given({ channel, max_bytes: maxBytes }) }
+  const nodes = await operation.read(able, '/message', params, statusIn)
   const unseen = nodes.length === 0 ? await unsearched(operation, able, topic) : undefined
   const reason =
     unseen === undefined
@@ -97,6 +98,41 @@ export async function findMessage(
     ...operation.result(nodes),
     // Only one node has the message.
     absent: [],
+    ...totalStatus(nodes),
+  }
+}
+
+export interface FindOptions {
+  readonly channel?: string | undefined
+  readonly maxBytes?: number | undefined
+}
+
+/** Without those that are undefined. */
+export function given(params: Readonly<Record<string, string | number | undefined>>): Params {
+  return Object.fromEntries(
+    Object.entries(params).flatMap(([name, value]) =>
+      value === undefined ? [] : [[name, String(value)]],
+    ),
+  )
+}
+
+export function statusIn(json: Json): MessageStatus {
+  const { id, body_base64: body } = json
+  return {
+    ...(typeof id === 'string' && { id }),
+    ...(typeof body === 'string' && {
+      body: Buffer.from(body, 'base64'),
+      bodyBytes: numberIn(json, 'body_bytes'),
+    }),
+    stored: flagIn(json, 'stored'),
+    channels: listIn(json, 'channels').map((one) => inChannel(objectIn(one, 'a channel'))),
+  }
+}
+
+export function totalStatus(nodes: readonly OnNode<MessageStatus>[]): MessageStatus {
+  const { node: _, ...first } = nodes[0] ?? {}
+  return {
+    ...first,
     stored: nodes.some(({ stored }) => stored),
     channels: nodes.flatMap(({ channels }) => channels),
   }
@@ -293,7 +329,7 @@ async function unsearched(
  * Says which partitions none of these nodes leads, as during a failover, or that a restore has yet to write some. Failures are left to
  * the operation's own requests.
  */
-async function unseenPartitions(
+export async function unseenPartitions(
   operation: Operation,
   nodes: readonly string[],
   topic: string,

@@ -1,9 +1,9 @@
-import { AdminError } from '@tsq/clusterinfo/admin'
+import { AdminError, type PublishId } from '@tsq/clusterinfo/admin'
 import { HttpError, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'
 import { messageOf, nodeResults } from '../../actions/cluster-admin.ts'
-import type { CancelResult, FoundMessage } from '../../api.ts'
+import type { ActionResult, CancelResult, FoundMessage } from '../../api.ts'
 import { changeRoute, readRoute } from '../api-route.ts'
 import { strictBody, topicIn } from '../params.ts'
 import type { WriteContext } from '../context.ts'
@@ -13,12 +13,35 @@ export function cancelRoutes(context: WriteContext): Route[] {
   return [
     // Errors may quote message bodies, which viewers may not see.
     readRoute(context.gatekeeper, '/api/message', 'operator', ({ query }) =>
-      find(context, topicIn(query.get('topic')), idIn(query.get('id'))),
+      find(
+        context,
+        topicIn(query.get('topic')),
+        targetIn(query.get('id'), query.get('publish_id')),
+      ),
     ),
     changeRoute(context.gatekeeper, 'POST', '/api/cancel', 'operator', (actor) =>
       cancel(context, actor),
     ),
+    changeRoute(context.gatekeeper, 'POST', '/api/replace', 'operator', (actor) =>
+      replace(context, actor),
+    ),
   ]
+}
+
+function targetIn(id: unknown, publishId: unknown): string | PublishId {
+  return id === undefined && publishId !== undefined
+    ? { publishId: textIn('publish_id', publishId) }
+    : idIn(id)
+}
+
+function textIn(name: string, value: unknown): string {
+  if (typeof value === 'string' && value.trim() !== '') return value
+  throw new HttpError(
+    400,
+    `INVALID_ARG_${name.toUpperCase()}`,
+    {},
+    `${name} must be a non-empty string`,
+  )
 }
 
 function idIn(id: unknown): string {
@@ -26,7 +49,11 @@ function idIn(id: unknown): string {
   throw new HttpError(400, 'INVALID_ARG_ID', {}, 'id must be 16 hexadecimal digits')
 }
 
-async function find({ admin }: WriteContext, topic: string, id: string): Promise<FoundMessage> {
+async function find(
+  { admin }: WriteContext,
+  topic: string,
+  id: string | PublishId,
+): Promise<FoundMessage> {
   try {
     const result = await admin.findMessage(topic, id)
     // A node that is too old to be searched may well have the message.
@@ -41,10 +68,15 @@ async function find({ admin }: WriteContext, topic: string, id: string): Promise
 }
 
 async function cancel({ admin, actions }: WriteContext, actor: Actor): Promise<CancelResult> {
-  const given = strictBody(actor.request, ['topic', 'id'])
+  const given = strictBody(actor.request, ['topic', 'id', 'publish_id'])
   const topic = topicIn(given['topic'])
-  const id = idIn(given['id'])
-  const action = { name: 'cancel_message', topic, detail: id, isPrivate: true }
+  const id = targetIn(given['id'], given['publish_id'])
+  const action = {
+    name: 'cancel_message',
+    topic,
+    detail: typeof id === 'string' ? id : id.publishId,
+    isPrivate: true,
+  }
   let outcome: Pick<CancelResult, 'cancelled' | 'late'> = { cancelled: [], late: [] }
   const result = await actions.run(actor, action, async () => {
     const { cancelled, late, ...done } = await admin.cancel(topic, id)
@@ -58,4 +90,25 @@ async function cancel({ admin, actions }: WriteContext, actor: Actor): Promise<C
     )
   })
   return { ...result, ...outcome }
+}
+
+function replace({ admin, actions }: WriteContext, actor: Actor): Promise<ActionResult> {
+  const given = strictBody(actor.request, ['topic', 'publish_id', 'body', 'defer_ms', 'key'])
+  const topic = topicIn(given['topic'])
+  const id = textIn('publish_id', given['publish_id'])
+  const body = textIn('body', given['body'])
+  const key = given['key'] === undefined ? undefined : textIn('key', given['key'])
+  const { defer_ms: delayMs = 0 } = given
+  if (typeof delayMs !== 'number' || delayMs < 0) throw new HttpError(400, 'INVALID_DEFER_MS')
+  return actions.run(actor, { name: 'replace_message', topic, detail: id, isPrivate: true }, () =>
+    nodeResults(
+      admin.replace(topic, id, body, { delayMs, key }).then((done) => {
+        if (done.result === 'running')
+          throw new HttpError(409, 'MESSAGE_IN_FLIGHT', {}, 'it is in flight, and was not replaced')
+        const added =
+          done.result === 'added' ? ['added: no message with this id and key was pending'] : []
+        return { ...done, warnings: [...done.warnings, ...added] }
+      }),
+    ),
+  )
 }

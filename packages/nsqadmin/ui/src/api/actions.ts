@@ -10,6 +10,7 @@ import type {
   DeadResult,
   FoundMessage,
   PublishRequest,
+  ReplaceRequest,
   ScheduleRequest,
   ScheduleRow,
   SeekRequest,
@@ -66,6 +67,10 @@ export function cancelMessage(request: CancelRequest): Promise<CancelResult> {
   return post('/cancel', request)
 }
 
+export function replaceMessage(request: ReplaceRequest): Promise<ActionResult> {
+  return post('/replace', request)
+}
+
 export function settleDead(request: DeadRequest): Promise<DeadResult> {
   return post('/dead', request)
 }
@@ -74,11 +79,11 @@ export type ScheduleAction = 'run' | 'pause' | 'unpause' | 'delete'
 
 const schedulePath = (name: string): string => `/schedules/${encodeURIComponent(name)}`
 
-/** With its body, for editing. */
-export function findMessage(topic: string, id: string): Promise<FoundMessage> {
-  return get('/message', { topic, id })
+export function findMessage(request: CancelRequest): Promise<FoundMessage> {
+  return get('/message', request)
 }
 
+/** With its body, for editing. */
 export function readSchedule(name: string): Promise<ScheduleRow> {
   return get(schedulePath(name))
 }

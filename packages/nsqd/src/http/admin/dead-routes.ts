@@ -10,6 +10,7 @@ import {
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
+import { messageIdsOf } from '../jobs/message-ids.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 import { messagesReply } from '../peek-routes.ts'
 import { withSaveTimeout } from './save-timeout.ts'
@@ -70,12 +71,15 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       path: '/message/cancel',
       handle: async (request) => {
         const topic = topicOf(nsqd, cancelling.topic(request))
-        const outcome = await withSaveTimeout(
-          nsqd,
-          cancelMessage(topic, cancelling.id(request), cancelling.dry_run(request)),
-        )
-        if (outcome === undefined) throw new HttpError(404, 'MESSAGE_NOT_FOUND')
-        return outcome
+        const isDryRun = cancelling.dry_run(request)
+        const ids = messageIdsOf(topic, cancelling.id(request), cancelling.publish_id(request))
+        const all = Promise.all(ids.map((id) => cancelMessage(topic, id, isDryRun)))
+        const outcomes = (await withSaveTimeout(nsqd, all)).filter((one) => one !== undefined)
+        if (outcomes.length === 0) throw new HttpError(404, 'MESSAGE_NOT_FOUND')
+        return {
+          cancelled: outcomes.flatMap(({ cancelled }) => cancelled),
+          late: outcomes.flatMap(({ late }) => late),
+        }
       },
     },
   ]

@@ -1,11 +1,25 @@
-import { DeadLetterQueue, deadTopicName, locateMessage, type Whereabouts } from '@tsq/broker'
+import {
+  DeadLetterQueue,
+  type DeadLetterSelector,
+  deadTopicName,
+  locateMessage,
+  readBody,
+  type Whereabouts,
+} from '@tsq/broker'
 import { HttpError, type Route } from '@tsq/daemon'
 
 import type { HttpHost } from '../host.ts'
+import { messageIdsOf } from '../jobs/message-ids.ts'
 import { channelOf, paramsOf, topicOf } from '../params.ts'
 import { clientName } from '../peek-routes.ts'
 
 type MessageHost = Pick<HttpHost, 'broker' | 'slicer' | 'statsSource'>
+
+interface Message {
+  readonly id: string | undefined
+  readonly body: Buffer | undefined
+  readonly bodyBytes: number | undefined
+}
 
 /** `GET /message`: what has become of a message in each channel. */
 export function messageRoute(host: MessageHost): Route {
@@ -15,23 +29,43 @@ export function messageRoute(host: MessageHost): Route {
     path: '/message',
     handle: async (request) => {
       const topic = topicOf(host, params.topic(request))
-      const id = params.id(request)
+      const publishId = params.publish_id(request)
+      const maxBytes = params.max_bytes(request)
       const only = params.channel(request)
+      const [id] = messageIdsOf(topic, params.id(request), publishId)
       const names =
         only === undefined ? [...topic.channels.keys()].toSorted() : [channelOf(topic, only).name]
       // First, since a message moves from its channel to the dead letters and so cannot be missed in between.
-      const located = locateMessage(topic, id, host.broker.clock.wallMs())
+      const located =
+        id === undefined ? undefined : locateMessage(topic, id, host.broker.clock.wallMs())
+      const body =
+        maxBytes !== undefined && located?.isStored === true ? readBody(topic, id!) : undefined
+      let message: Message = { id, body: body?.subarray(0, maxBytes), bodyBytes: body?.length }
+      const selector = id === undefined ? { publishId } : { ids: new Set([id]) }
       const channels: object[] = []
       for (const channel of names) {
         const found = located?.channels.get(channel)
         const mayBeDead = found === undefined || found.state === 'finished'
-        const dead = mayBeDead ? await deadLetterOf(host, topic.name, channel, id) : undefined
-        const known = dead ?? (found && viewOf(host, found))
+        const dead = mayBeDead
+          ? await deadLetterOf(host, topic.name, channel, selector, maxBytes)
+          : undefined
+        if (dead !== undefined && body === undefined) message = dead.message
+        const known = dead?.view ?? (found && viewOf(host, found))
         if (known !== undefined) channels.push({ channel, ...known })
       }
       if (located === undefined && channels.length === 0)
         throw new HttpError(404, 'MESSAGE_NOT_FOUND')
-      return { stored: located?.isStored === true, channels }
+      // The permission for one channel does not cover a message for another.
+      const showsBody = maxBytes !== undefined && (only === undefined || channels.length > 0)
+      return {
+        ...(publishId !== undefined && { id: message.id }),
+        stored: located?.isStored === true,
+        channels,
+        ...(showsBody && {
+          body_base64: message.body?.toString('base64'),
+          body_bytes: message.bodyBytes,
+        }),
+      }
     },
   }
 }
@@ -44,17 +78,25 @@ async function deadLetterOf(
   { broker, slicer }: MessageHost,
   topic: string,
   channel: string,
-  id: string,
-): Promise<object | undefined> {
+  selector: DeadLetterSelector,
+  maxBytes = 1,
+): Promise<{ view: object; message: Message } | undefined> {
   const dead = broker.find(deadTopicName(topic, channel) ?? '')
   if (dead === undefined) return undefined
   const queue = new DeadLetterQueue(dead, (steps) => slicer.run(steps))
-  const { messages } = await queue.list({ ids: new Set([id]) }, { limit: 1, maxBytes: 1 })
+  const { messages } = await queue.list(selector, { limit: 1, maxBytes })
   if (messages[0] === undefined) return undefined
   const headers = JSON.parse(messages[0].headers ?? '{}') as Record<string, unknown>
-  const [attempts, client, why, error] = ['attempts', 'by', 'why', 'error'].map((name) => {
-    const value = headers[`##dead_${name}`]
-    return typeof value === 'string' ? value : undefined
-  })
-  return { state: 'dead', attempts: Number(attempts) || 0, client, why, error }
+  const [attempts, client, why, error, id] = ['attempts', 'by', 'why', 'error', 'id'].map(
+    (name) => {
+      const value = headers[`##dead_${name}`]
+      return typeof value === 'string' ? value : undefined
+    },
+  )
+  const body = Buffer.from(messages[0].body_base64, 'base64')
+  const bodyBytes = messages[0].body_bytes
+  return {
+    view: { state: 'dead', attempts: Number(attempts) || 0, client, why, error },
+    message: { id: id?.split('/')[0], body, bodyBytes },
+  }
 }

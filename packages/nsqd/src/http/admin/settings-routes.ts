@@ -69,6 +69,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           warnings.push(...deadLetterLimitWarning(topic, channel))
         if (values['when_expired'] === 'dead_letter')
           warnings.push(...ignoredBy(topic, 'when_expired'))
+        warnings.push(...trackingWarning(topic))
         warnings.push(...ceilingWarnings(values, broker.topicRules.limits))
         for (const [setting, value] of Object.entries(values)) {
           if (value !== null && featureFor(setting, value, broker.topicRules.limits) === 'jobs')
@@ -156,6 +157,11 @@ export function ceilingWarnings(values: Values, flags: TimeFlags): string[] {
     if (wantedMs <= limitMs) return []
     return `${name}=${values[name]} is limited to ${formatDuration(limitMs)} by nsqd's --${flag}`
   })
+}
+
+export function trackingWarning({ settings }: Topic): string[] {
+  const { trackIds, dedupeBy } = settings.forTopic()
+  return trackIds && dedupeBy === 'off' ? ['track_ids has no effect without dedupe_by'] : []
 }
 
 function deadLetterLimitWarning({ name, settings }: Topic, channel = KEPT): string[] {

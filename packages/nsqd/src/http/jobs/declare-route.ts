@@ -16,7 +16,7 @@ import type { WantedSchedules } from '../../declare/schedules.ts'
 import { settingProblems } from '../../options/topics.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
 import { httpErrorOf } from '../admin/schedule-routes.ts'
-import { ceilingWarnings, settingsIn } from '../admin/settings-routes.ts'
+import { ceilingWarnings, settingsIn, trackingWarning } from '../admin/settings-routes.ts'
 import { type AdminHost, paramsOf } from '../params.ts'
 
 const MAX_BODY_BYTES = 1024 * 1024
@@ -79,7 +79,11 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<object>
       max_requeue_delay: Math.floor(maxRequeueMs(flags, maxDelayMs)),
       max_run_time: Math.floor(maxInFlightMs(flags, effective.forChannel(channel).maxRunTimeMs)),
     },
-    warnings: [...warnings, ...ceilingWarnings(settings, flags)],
+    warnings: [
+      ...warnings,
+      ...ceilingWarnings(settings, flags),
+      ...trackingWarning(declaration.topic),
+    ],
   }
 }
 

@@ -11,7 +11,12 @@ const MAX_WARNINGS = 100
 const grants = new WeakMap<HttpRequest['raw'], Grant>()
 
 /** The routes with `--http-auth`: all but the health checks require a secret, which is checked before a body is read. */
-export function requireAuth(routes: readonly Route[], auth: HttpAuth, logger?: Logger): Route[] {
+export function requireAuth(
+  routes: readonly Route[],
+  auth: HttpAuth,
+  logger?: Logger,
+  isForPublishers?: (request: HttpRequest) => boolean,
+): Route[] {
   const warned = new Set<string>()
 
   function warnOfDiscarding(grant: Grant, { path }: Route, { query }: HttpRequest): void {
@@ -25,7 +30,7 @@ export function requireAuth(routes: readonly Route[], auth: HttpAuth, logger?: L
     )
   }
 
-  return routes.map((route) => {
+  function guarded(route: Route): Route {
     const { permission, discards } = endpointOf(route)
     if (permission === 'none') return route
     if (permission !== 'manage' && permission !== 'declare')
@@ -37,6 +42,21 @@ export function requireAuth(routes: readonly Route[], auth: HttpAuth, logger?: L
           grants.set(request.raw, grant)
           if (discards === true) warnOfDiscarding(grant, route, request)
         }),
+    }
+  }
+
+  return routes.map((route) => {
+    const usual = guarded(route)
+    if (endpointOf(route).optional?.['publish_id'] === undefined) return usual
+    return {
+      ...route,
+      guard: async (request) => {
+        let mayPublish = false
+        await auth.check(request, undefined, (grant) => {
+          mayPublish = grant.allows('publish', request.query.get('topic') ?? '', '')
+        })
+        if (!mayPublish || isForPublishers?.(request) !== true) await usual.guard!(request)
+      },
     }
   })
 }

@@ -140,7 +140,7 @@ function publishToChannel(
   return acknowledged(nsqd, topic, sequence, pub.answer(request) ? sequence : undefined)
 }
 
-function limitsOf({ options, broker }: Pick<HttpHost, 'options' | 'broker'>): PublishLimits {
+export function limitsOf({ options, broker }: Pick<HttpHost, 'options' | 'broker'>): PublishLimits {
   return {
     maxMsgSize: options.maxMsgSize,
     maxBodySize: options.maxBodySize,
@@ -148,7 +148,7 @@ function limitsOf({ options, broker }: Pick<HttpHost, 'options' | 'broker'>): Pu
   }
 }
 
-function checkDefer(delayMs: number, limitMs: number): void {
+export function checkDefer(delayMs: number, limitMs: number): void {
   if (Number.isNaN(delayMs)) throw new HttpError(400, 'INVALID_DEFER')
   if (delayMs <= limitMs) return
   const detail = `the delay exceeds ${Math.floor(limitMs)} ms (see nsqd's --max-defer-timeout, which defaults to --max-req-timeout, and the topic's max_delay)`

@@ -1,9 +1,12 @@
 // The table of nsqd's HTTP routes. Permissions, the parsing of parameters, the check for unsupported ones, the OpenAPI
 // document and the reference page all come from it.
 
+import { parseCount } from '@tsq/protocol'
+
 import type { RoutePermission } from '../../auth/grant.ts'
 import {
   anyText,
+  checked,
   count,
   type Declared,
   described,
@@ -29,6 +32,7 @@ import {
   peekedChannel,
   peekedTopic,
   position,
+  publishId,
   requestId,
   requiredPosition,
   schedule,
@@ -40,7 +44,7 @@ import {
   ttl,
   word,
 } from './parameters.ts'
-import { boolean, type SchemaName, text } from './schemas.ts'
+import { boolean, integer, type SchemaName, text } from './schemas.ts'
 
 /** A JSON schema's name, or a media type. */
 export type Content = SchemaName | `${string}/${string}`
@@ -68,6 +72,8 @@ export interface Endpoint extends Declared {
 
 const TEXT = 'text/plain'
 const BYTES = 'application/octet-stream'
+const BY_PUBLISH_ID =
+  'Give `id` or `publish_id`. With `track_ids`, the permission to publish is enough for the latter.'
 const NO_TOPIC = { 404: 'TOPIC_NOT_FOUND' }
 const NO_CHANNEL = { 404: 'TOPIC_NOT_FOUND CHANNEL_NOT_FOUND' }
 const NOT_REPLICATED = { 503: 'NOT_REPLICATED' }
@@ -202,8 +208,18 @@ const TABLE = {
     'GET /message': {
       summary: 'Show what has become of a message in each channel',
       permission: 'subscribe',
-      required: { topic, id: matching('Message id.', MESSAGE_ID, '16 hexadecimal digits') },
-      optional: { channel },
+      notes: `${BY_PUBLISH_ID} That does not cover \`max_bytes\`.`,
+      required: { topic },
+      optional: {
+        id: matching('Message id.', MESSAGE_ID, '16 hexadecimal digits'),
+        publish_id: publishId,
+        channel,
+        max_bytes: checked(
+          { ...integer('Include the body, truncated to this size.'), minimum: 1 },
+          (given) => parseCount(given) || undefined,
+          'a positive integer',
+        ),
+      },
       refuses: 'all',
       returns: ['MessageStatus'],
       errors: { 404: `${NO_CHANNEL[404]} MESSAGE_NOT_FOUND` },
@@ -212,11 +228,37 @@ const TABLE = {
       summary: 'Remove a waiting or deferred message from every channel',
       permission: 'manage',
       discards: true,
-      required: { topic, id: anyText('Message id.') },
-      optional: dryRun,
+      notes: `Its publish id can then be used again. ${BY_PUBLISH_ID}`,
+      required: { topic },
+      optional: { id: anyText('Message id.'), publish_id: publishId, ...dryRun },
       refuses: 'all',
       returns: ['Cancelled'],
       errors: { 404: 'TOPIC_NOT_FOUND MESSAGE_NOT_FOUND', 503: 'NOT_SAVED NOT_REPLICATED' },
+    },
+    'POST /message/replace': {
+      summary: 'Publish a message in place of the pending one with its id',
+      notes:
+        'Requires `track_ids`. Nothing of the earlier message is kept. In a partitioned topic with `order_by`, both must have the same key.',
+      permission: 'publish',
+      required: { topic, publish_id: publishId },
+      optional: {
+        token: textIfAny(
+          'Unique to this replacement. A repeat with the same token within `dedupe_for` changes nothing.',
+        ),
+        defer,
+        key: anyText('Ordering key.'),
+        ttl,
+      },
+      refuses: 'all',
+      body: 'Replacement',
+      returns: ['Replaced'],
+      errors: {
+        400: 'MSG_EMPTY INVALID_BODY INVALID_DEFER INVALID_HEADER',
+        ...NO_TOPIC,
+        409: 'IDS_NOT_TRACKED',
+        413: 'MSG_TOO_BIG',
+        ...PUBLISH_REFUSED,
+      },
     },
   },
   Topics: {

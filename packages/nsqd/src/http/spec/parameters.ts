@@ -114,6 +114,15 @@ export const word = (
   understood: [value, ...others],
 })
 
+export const publishId = checked(
+  {
+    ...text('The id that its publisher gave the message, on a topic with `dedupe_by`.'),
+    minLength: 1,
+  },
+  (given) => given || undefined,
+  'at least one character',
+)
+
 // --- changes
 
 export const dryRun = { dry_run: flag('Report the effect and change nothing.') }

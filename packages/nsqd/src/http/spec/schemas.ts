@@ -135,29 +135,58 @@ export const SCHEMAS = {
   Discarded: object({
     messages: integer('Unfinished messages that would be discarded, counted once per channel.'),
   }),
-  MessageStatus: object({
-    stored: boolean('Whether the log still has the message.'),
-    channels: list(
-      object(
-        {
-          channel: text(),
-          state: {
-            ...text(
-              '`finished` also stands for cancelled, expired and dropped, which nsqd does not record.',
-            ),
-            enum: ['waiting', 'deferred', 'in_flight', 'finished', 'dead'],
+  MessageStatus: object(
+    {
+      stored: boolean('Whether the log still has the message.'),
+      channels: list(
+        object(
+          {
+            channel: text(),
+            state: {
+              ...text(
+                '`finished` also stands for cancelled, expired and dropped, which nsqd does not record.',
+              ),
+              enum: ['waiting', 'deferred', 'in_flight', 'finished', 'dead'],
+            },
           },
-        },
-        {
-          attempts: integer('Deliveries so far. Not kept for a finished message.'),
-          due: integer('Unix ms at which it comes due, or times out in flight.'),
-          client: text('The consumer that has it in flight, or that had it last if it is dead.'),
-          why: text('How the last delivery of a dead letter failed.'),
-          error: text('The last error of a dead letter.'),
-        },
+          {
+            attempts: integer('Deliveries so far. Not kept for a finished message.'),
+            due: integer('Unix ms at which it comes due, or times out in flight.'),
+            client: text('The consumer that has it in flight, or that had it last if it is dead.'),
+            why: text('How the last delivery of a dead letter failed.'),
+            error: text('The last error of a dead letter.'),
+          },
+        ),
       ),
+    },
+    {
+      id: text('With `publish_id`: the message id.'),
+      body_base64: text('With `max_bytes`.'),
+      body_bytes: integer('Length before truncation.'),
+    },
+  ),
+  Replacement: {
+    ...object(
+      {},
+      {
+        body: text('Give this or `body_base64`.'),
+        body_base64: text(),
+        headers: map('Message headers.'),
+      },
     ),
-  }),
+    examples: [{ body: 'hello' }],
+  },
+  Replaced: object(
+    {
+      result: {
+        ...text(
+          '`added`: no message with the id was pending. `duplicate`: this token was applied before. `running`: the message is in flight, and nothing has changed.',
+        ),
+        enum: ['added', 'replaced', 'duplicate', 'running'],
+      },
+    },
+    { id: text('The id of the new message.') },
+  ),
   Cancelled: object({
     cancelled: list(text(), 'Channels that will not deliver it.'),
     late: list(text(), 'Channels that have it in flight or have finished it.'),

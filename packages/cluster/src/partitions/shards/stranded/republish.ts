@@ -6,10 +6,10 @@ import {
   type StoredMessage,
   type TimeSlicer,
   type Topic,
+  whenStored,
 } from '@tsq/broker'
 import { type ChannelName, MESSAGE_BODY_OFFSET, type TopicName } from '@tsq/protocol'
 
-import { stored } from '../../forwarding/append.ts'
 import type { ComparedLog } from './comparison.ts'
 
 /** What is in flight at a time, and so can be published twice if the node dies. */
@@ -98,5 +98,5 @@ function publish(
   else if (hasHeaders) from = intake.publishWithHeaders(body, 0, body.length, delayMs)
   else from = intake.publish(body, 0, body.length, delayMs)
   const to = publisher.endSequence
-  return () => stored(intake, from, to)
+  return () => whenStored(intake, from, to)
 }

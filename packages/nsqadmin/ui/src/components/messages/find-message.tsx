@@ -1,13 +1,16 @@
 import { useMutation } from '@tanstack/react-query'
 import { type FormEvent, useState } from 'react'
-import { Button, Field, Notice, Panel, Row, TextInput } from '@tsq/ui'
+import { Button, Field, monoInputClass, Notice, Panel, Row, TextInput } from '@tsq/ui'
 import { formatDate } from '@tsq/ui/format'
 
-import type { FoundMessage } from '../../../../src/api.ts'
-import { findMessage } from '../../api/actions.ts'
+import type { CancelRequest, FoundMessage } from '../../../../src/api.ts'
+import { findMessage, replaceMessage } from '../../api/actions.ts'
+import { useConfirm } from '../../state/confirm.tsx'
+import { useMay } from '../../state/session.tsx'
 import { type Column, Table } from '../tables/table.tsx'
 import { errorText, Warnings } from '../ui.tsx'
 import styles from './messages.module.css'
+import { CancelButton } from './peek.tsx'
 
 type InChannel = FoundMessage['channels'][number]
 
@@ -25,17 +28,49 @@ const COLUMNS: readonly Column<InChannel>[] = [
   { id: 'error', label: 'Last error', cell: ({ error }) => error ?? '–' },
 ]
 
+const ask = async (request: CancelRequest) => ({ request, found: await findMessage(request) })
+
+/** A publisher's id may look like a message id. */
+async function search(
+  topic: string,
+  text: string,
+): Promise<{ request: CancelRequest; found: FoundMessage }> {
+  const first = /^[0-9a-f]{16}$/i.test(text)
+    ? await ask({ topic, id: text.toLowerCase() })
+    : undefined
+  if (first !== undefined && isKnown(first.found)) return first
+  const second = ask({ topic, publish_id: text })
+  if (first === undefined) return second
+  return second.then(
+    (one) => (isKnown(one.found) ? one : first),
+    () => first,
+  )
+}
+
+function isKnown({ stored, channels }: FoundMessage): boolean {
+  return stored || channels.length > 0
+}
+
+function isWaiting({ stored, channels }: FoundMessage): boolean {
+  return channels.length === 0
+    ? stored
+    : channels.some(({ state }) => state === 'waiting' || state === 'deferred')
+}
+
 export function FindMessage({ topic }: { readonly topic: string }) {
   const [id, setId] = useState('')
-  const finding = useMutation({ mutationFn: () => findMessage(topic, id.trim().toLowerCase()) })
+  const finding = useMutation({ mutationFn: (text: string) => search(topic, text) })
+  const mayAct = useMay('operator')
+  const { data } = finding
+  const refresh = (): void => finding.mutate(finding.variables!)
   const submit = (event: FormEvent): void => {
     event.preventDefault()
-    finding.mutate()
+    finding.mutate(id.trim())
   }
   return (
     <Panel title="Find a message">
       <form onSubmit={submit} className={styles['form']}>
-        <Field label="Message id">
+        <Field label="Message id" hint="Or the id that it was published with.">
           <TextInput isMono value={id} onText={setId} placeholder="18a423ccc1669000" />
         </Field>
         <Row>
@@ -46,9 +81,74 @@ export function FindMessage({ topic }: { readonly topic: string }) {
         {finding.error === null ? undefined : (
           <Notice tone="bad">{errorText(finding.error)}</Notice>
         )}
-        {finding.data === undefined ? undefined : <Found {...finding.data} />}
+        {data === undefined ? undefined : <Found {...data.found} />}
+        {mayAct && data !== undefined && isWaiting(data.found) ? (
+          <>
+            <Row>
+              <CancelButton request={data.request} onDone={refresh} />
+            </Row>
+            {'publish_id' in data.request ? (
+              <Replace topic={topic} id={data.request.publish_id} onDone={refresh} />
+            ) : undefined}
+          </>
+        ) : undefined}
       </form>
     </Panel>
+  )
+}
+
+function Replace({
+  topic,
+  id,
+  onDone,
+}: {
+  readonly topic: string
+  readonly id: string
+  readonly onDone: () => void
+}) {
+  const confirmAction = useConfirm()
+  const [body, setBody] = useState('')
+  const [key, setKey] = useState('')
+  const [delay, setDelay] = useState('')
+  const delayMs = Math.round(Number(delay) * 1000)
+  const confirm = (): void =>
+    confirmAction({
+      title: `Replace message ${id}?`,
+      text: "Its body, headers, key and due time are discarded. This can't be undone.",
+      verb: 'Replace message',
+      isDestructive: true,
+      run: () =>
+        replaceMessage({
+          topic,
+          publish_id: id,
+          body,
+          defer_ms: delayMs,
+          ...(key !== '' && { key }),
+        }).finally(onDone),
+    })
+  return (
+    <>
+      <Field label="New body">
+        <textarea
+          className={monoInputClass}
+          rows={3}
+          value={body}
+          onChange={(event) => setBody(event.target.value)}
+          spellCheck={false}
+        />
+      </Field>
+      <div className={styles['tools']}>
+        <Field label="Its ordering key">
+          <TextInput isMono value={key} onText={setKey} />
+        </Field>
+        <Field label="New delay in seconds">
+          <TextInput value={delay} onText={setDelay} placeholder="0" />
+        </Field>
+        <Button disabled={body.trim() === '' || !(delayMs >= 0)} onClick={confirm}>
+          Replace
+        </Button>
+      </div>
+    </>
   )
 }
 

@@ -137,7 +137,7 @@ function Peeked({ topic, result, at }: PeekedProps) {
                 labels={<StateLabel message={one} at={at} />}
                 action={
                   mayAct && one.state === 'deferred' ? (
-                    <CancelButton topic={topic} id={one.id} />
+                    <CancelButton request={{ topic, id: one.id }} />
                   ) : undefined
                 }
               />
@@ -149,7 +149,15 @@ function Peeked({ topic, result, at }: PeekedProps) {
   )
 }
 
-function CancelButton({ topic, id }: CancelRequest) {
+export function CancelButton({
+  request,
+  onDone,
+}: {
+  readonly request: CancelRequest
+  readonly onDone?: () => void
+}) {
+  const { topic } = request
+  const id = 'id' in request ? request.id : request.publish_id
   const confirmAction = useConfirm()
   const confirm = (): void =>
     confirmAction({
@@ -158,7 +166,7 @@ function CancelButton({ topic, id }: CancelRequest) {
       verb: 'Cancel message',
       dismiss: 'Keep it',
       isDestructive: true,
-      run: () => cancelMessage({ topic, id }),
+      run: () => cancelMessage(request).finally(onDone),
     })
   return (
     <Button kind="danger" aria-label={`Cancel ${id}`} onClick={confirm}>

@@ -1,0 +1,120 @@
+// Hot: runs for every publish with an id to a topic with `track_ids`.
+
+import { murmurHash } from './murmur-hash.ts'
+
+/** The table is split by hash, so that growing it never copies more than one part. */
+const PARTS = 256
+const WORDS = 3
+const MIN_SLOTS = 64
+const MAX_LOAD = 0.8
+/** After a rebuild. A slot has 20 bytes, so an id takes 25 to 35. */
+const MIN_LOAD = 0.58
+/** Keeps the slot of a deleted id occupied until the next rebuild. */
+const DELETED = -1
+
+/** Open addressing, with linear probing. */
+class Part {
+  count = 0
+  readonly hashes: Uint32Array
+  /** 0 for an empty slot. */
+  readonly sequences: Float64Array
+
+  constructor(slots: number) {
+    this.hashes = new Uint32Array(slots * WORDS)
+    this.sequences = new Float64Array(slots)
+  }
+
+  /** The slot of the hash at `at` in `source`, or the empty one in which it belongs. */
+  slotOf(source: Uint32Array, at: number): number {
+    const { hashes, sequences } = this
+    let slot = source[at]! % sequences.length
+    while (sequences[slot] !== 0) {
+      const own = slot * WORDS
+      if (
+        hashes[own] === source[at] &&
+        hashes[own + 1] === source[at + 1] &&
+        hashes[own + 2] === source[at + 2]
+      )
+        break
+      slot = slot + 1 === sequences.length ? 0 : slot + 1
+    }
+    return slot
+  }
+
+  set(source: Uint32Array, at: number, sequence: number): void {
+    const slot = this.slotOf(source, at)
+    if (this.sequences[slot] === 0) this.count += 1
+    for (let word = 0; word < WORDS; word++) this.hashes[slot * WORDS + word] = source[at + word]!
+    this.sequences[slot] = sequence
+  }
+}
+
+/**
+ * Maps ids, by 104 bits of their hash, to the sequence number of their latest message. It is not told when a message is settled,
+ * so that responses cost nothing more. Such entries are dropped when their part is rebuilt.
+ */
+export class IdTable {
+  /** Includes entries whose message is settled. */
+  count = 0
+  /** Of the last lookup. */
+  readonly hash = new Uint32Array(WORDS + 1)
+  readonly #parts = Array.from<Part | undefined>({ length: PARTS })
+  readonly #seed: number
+  readonly #isPending: (sequence: number) => boolean
+  #swept = 0
+
+  constructor(seed: number, isPending: (sequence: number) => boolean) {
+    this.#seed = seed
+    this.#isPending = isPending
+  }
+
+  get bytes(): number {
+    return this.#parts.reduce(
+      (sum, part) => sum + (part ? part.hashes.byteLength + part.sequences.byteLength : 0),
+      0,
+    )
+  }
+
+  /** Returns 0 for an unknown id. The message may be settled. */
+  find(bytes: Uint8Array, from: number, to: number): number {
+    const { hash } = this
+    murmurHash(bytes, from, to, this.#seed, hash)
+    const part = this.#parts[hash[WORDS]! % PARTS]
+    return part === undefined ? 0 : Math.max(part.sequences[part.slotOf(hash, 0)]!, 0)
+  }
+
+  /** For the id of the last lookup, or a copy of its {@link hash}. @param sequence 0 deletes it. */
+  set(sequence: number, hash: Uint32Array = this.hash): void {
+    const index = hash[WORDS]! % PARTS
+    const full = this.#parts[index]
+    if (full !== undefined && full.count >= full.sequences.length * MAX_LOAD) this.#rebuild(index)
+    const part = (this.#parts[index] ??= new Part(MIN_SLOTS))
+    this.count -= part.count
+    part.set(hash, 0, sequence || DELETED)
+    this.count += part.count
+  }
+
+  /** Rebuilds the next part, so that an idle table shrinks too. */
+  sweep(): void {
+    this.#swept = (this.#swept + 1) % PARTS
+    this.#rebuild(this.#swept)
+  }
+
+  #rebuild(index: number): void {
+    const old = this.#parts[index]
+    if (old === undefined) return
+    const { hashes, sequences } = old
+    let live = 0
+    for (let slot = 0; slot < sequences.length; slot++) {
+      if (sequences[slot]! <= 0) continue
+      if (this.#isPending(sequences[slot]!)) live += 1
+      else sequences[slot] = DELETED
+    }
+    const part = live === 0 ? undefined : new Part(Math.max(MIN_SLOTS, Math.ceil(live / MIN_LOAD)))
+    for (let slot = 0; slot < sequences.length; slot++) {
+      if (sequences[slot]! > 0) part!.set(hashes, slot * WORDS, sequences[slot]!)
+    }
+    this.#parts[index] = part
+    this.count += live - old.count
+  }
+}

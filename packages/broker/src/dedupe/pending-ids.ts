@@ -1,0 +1,228 @@
+// Hot: runs for every publish with an id to a topic with `track_ids`.
+
+import { extensionBytesAt, frameBytesAt, HEADERS_AT, MESSAGE_BODY_OFFSET } from '@tsq/protocol'
+
+import type { TopicSaver } from '../checkpoint/topic-saver.ts'
+import type { Hold } from '../dead/dead-letters.ts'
+import { Holes } from '../log/holes.ts'
+import type { SegmentView } from '../log/readable-log.ts'
+import { publishedMsAt } from '../log/reading/frame-time.ts'
+import type { TopicReplica } from '../replicator.ts'
+import type { Steps } from '../steps.ts'
+import type { PartState } from '../topic/part-state.ts'
+import { ValueFinder } from '../value-finder.ts'
+import { cancelledBy, directiveIn, REPLACE, TOMBSTONE_MARKER } from './directives.ts'
+import { IdTable } from './id-table.ts'
+
+/** How much of the log one step of {@link PendingIds.restore} reads. */
+const STEP_BYTES = 1024 * 1024
+
+export interface TrackedPart extends PartState {
+  readonly saver: TopicSaver
+  readonly replica: TopicReplica | undefined
+  readonly isExiting: boolean
+  readonly deadLetterHolds: Set<Hold>
+  /** While it has members, the channels deliver nothing. */
+  readonly suspensions: Set<object>
+  resume(suspension: object): void
+}
+
+/** The ids of a log's pending messages. Nothing is stored for it: it follows from the log and the checkpoints. */
+export class PendingIds {
+  readonly table: IdTable
+  readonly part: TrackedPart
+  /** Messages that are delivered although they may not be durable. A publish must not count as their duplicate. */
+  readonly doubtful = new Holes()
+  /** Why some ids may be missing. */
+  error: Error | undefined
+  readonly #id: ValueFinder
+  readonly #mustSync: boolean
+
+  /** @param mustSync whether acknowledged messages must survive a power cut. */
+  constructor(part: TrackedPart, dedupeBy: string, seed: number, mustSync: boolean) {
+    this.part = part
+    this.table = new IdTable(seed, (sequence) => this.#isPending(sequence))
+    this.#id = new ValueFinder(dedupeBy, '##id')
+    this.#mustSync = mustSync
+  }
+
+  /** The pending message with an id in canonical form, or 0. `table.set` may follow. */
+  find(bytes: Uint8Array, start: number, end: number): number {
+    const sequence = this.table.find(bytes, start, end)
+    if (sequence === 0) return 0
+    this.#scanBelow(sequence + 1)
+    return this.#isPending(sequence) ? sequence : 0
+  }
+
+  #scanBelow(end: number): void {
+    for (const { admin } of this.part.channels.values()) admin.scanBelow(end)
+  }
+
+  /** An ephemeral channel of a durable topic only watches, so it neither keeps an id nor prevents a replacement. */
+  #isPending(sequence: number): boolean {
+    const { log, channels, releasedSequence, isEphemeral } = this.part
+    if (sequence < log.firstSequence || !log.exists(sequence)) return false
+    if (sequence >= releasedSequence) return true
+    for (const channel of channels.values()) {
+      if ((isEphemeral || !channel.isEphemeral) && channel.admin.isPending(sequence)) return true
+    }
+    return false
+  }
+
+  isRunning(sequence: number): boolean {
+    const { channels, isEphemeral } = this.part
+    for (const channel of channels.values()) {
+      if ((isEphemeral || !channel.isEphemeral) && channel.admin.isRunning(sequence)) return true
+    }
+    return false
+  }
+
+  /** Whether the table and the largest backlog have both reached `limit`. The table alone also counts settled messages. */
+  isFull(limit: number): boolean {
+    if (this.table.count < limit) return false
+    const { log, channels, releasedSequence } = this.part
+    let largest = 0
+    for (const { pendingCount } of channels.values()) largest = Math.max(largest, pendingCount)
+    return largest + log.countBetween(releasedSequence, log.endSequence) >= limit
+  }
+
+  /** Adds a message that was stored unchecked, such as a returned dead letter, unless its id is taken. */
+  remember(sequence: number, source: Buffer, headers: number, body: number, end: number): void {
+    if (!this.#id.find(source, headers, body, end)) return
+    const { value } = this.#id
+    if (this.find(value.bytes, value.start, value.end) === 0) this.table.set(sequence)
+  }
+
+  /** Must precede {@link drop}, since a checkpoint could otherwise outlast the successors. @throws file system errors. */
+  syncFrom(sequence: number): void {
+    if (!this.#mustSync) return
+    for (const segment of this.part.log.segmentsBelow(Infinity)) {
+      if (segment.endSequence > sequence) segment.sync()
+    }
+  }
+
+  /**
+   * Removes superseded messages from all channels.
+   *
+   * @param from their first successor. Until the removal is saved, the log from there on is its only record.
+   */
+  drop(sequences: readonly number[], from: number): void {
+    const { log, channels, releasedSequence, saver, deadLetterHolds } = this.part
+    const all = sequences
+      .filter((one) => one >= log.firstSequence && log.exists(one))
+      .toSorted((a, b) => a - b)
+    const released = all.filter((one) => one < releasedSequence)
+    const hold = (): (() => void) => {
+      const one = { from }
+      deadLetterHolds.add(one)
+      return () => deadLetterHolds.delete(one)
+    }
+    for (const channel of released.length > 0 ? channels.values() : []) {
+      if (channel.admin.take(released, false).length > 0) channel.checkpoints.onceDurable(hold())
+    }
+    if (released.length === all.length) return
+    for (const one of all.slice(released.length)) log.holes.add(one, one + 1)
+    saver.saveState(hold())
+  }
+
+  // ---- Opening --------------------------------------------------------------------------------------------------
+
+  /**
+   * Reads the log, and completes the replacements and cancellations that the checkpoints lack. Must end before any delivery.
+   *
+   * @param retriedMs publishes from this Unix ms on may still be retried.
+   */
+  *restore(retriedMs: number): Steps<void> {
+    const { log, channels, logger } = this.part
+    let next = log.tailSequence
+    for (const segment of log.segmentsBelow(Infinity)) {
+      const { firstSequence, endSequence } = segment
+      next = Math.max(next, endSequence)
+      const isHistory =
+        endSequence <= this.part.releasedSequence &&
+        ![...channels.values()].some(({ usage }) => usage.needs(firstSequence, endSequence))
+      // Later history may supersede a pending message.
+      if (isHistory && this.table.count === 0) continue
+      try {
+        for (let from = firstSequence; from < endSequence;) {
+          from = this.#restoreStep(segment, from, retriedMs)
+          yield
+        }
+      } catch (error) {
+        this.error = error as Error
+        logger.error(
+          `track_ids: some ids are unknown until the next restart - ${this.error.message}`,
+        )
+      }
+    }
+    // These are in memory only.
+    for (
+      next = log.holes.skip(next);
+      next < log.committedSequence;
+      next = log.holes.skip(next + 1)
+    ) {
+      const chunk = log.chunkAt(next)
+      if (chunk !== undefined)
+        this.#restoreFrame(next, chunk.bytes, chunk.offsetOf(next), chunk.hasHeaders(next), 0)
+    }
+  }
+
+  /** Returns where to continue. */
+  #restoreStep(segment: SegmentView, from: number, retriedMs: number): number {
+    const { log, replica } = this.part
+    const superseded: number[] = []
+    const safeEnd = segment.isDoubtful ? 0 : (replica?.endAtStart ?? Infinity)
+    const scanner = log.scanFrom(from)
+    let next = from
+    for (let bytes = 0; bytes < STEP_BYTES || next === from;) {
+      if (scanner?.next() !== true) {
+        next = segment.endSequence
+        break
+      }
+      const { firstSequence, count, hasHeaders, dueMs } = scanner.header
+      const frames = scanner.frames()
+      for (let i = 0, at = 0; i < count; i++, at += frameBytesAt(frames, at)) {
+        const sequence = firstSequence + i
+        if (sequence < from || !log.exists(sequence)) continue
+        if (sequence >= safeEnd && publishedMsAt(frames, at) >= retriedMs)
+          this.doubtful.add(sequence, sequence + 1)
+        const earlier = this.#restoreFrame(sequence, frames, at, hasHeaders, dueMs)
+        if (earlier > 0 && this.#isPending(earlier)) superseded.push(earlier)
+      }
+      next = Math.max(next, firstSequence + count)
+      bytes += frames.length
+    }
+    // Only now, since it reads the log too.
+    this.#scanBelow(next)
+    const left = superseded.filter((sequence) => this.#isPending(sequence))
+    if (left.length > 0) {
+      this.syncFrom(from)
+      this.drop(left, from)
+    }
+    return next
+  }
+
+  /** Returns the message that it supersedes, or 0. */
+  #restoreFrame(
+    sequence: number,
+    frames: Buffer,
+    at: number,
+    hasHeaders: boolean,
+    dueMs: number,
+  ): number {
+    const begin = at + MESSAGE_BODY_OFFSET
+    const headers = hasHeaders ? begin + HEADERS_AT : begin
+    const body = hasHeaders ? begin + extensionBytesAt(frames, begin) : begin
+    const isTombstone = dueMs === TOMBSTONE_MARKER
+    const cancelled = isTombstone ? cancelledBy(frames, headers, body) : 0
+    if (cancelled > 0 || !this.#id.find(frames, headers, body, at + frameBytesAt(frames, at)))
+      return cancelled
+    const { value } = this.#id
+    const earlier = this.table.find(value.bytes, value.start, value.end)
+    if (isTombstone) return earlier
+    // A returned dead letter keeps its headers, but supersedes nothing.
+    const isTaken = dueMs < 0 && this.#isPending(earlier)
+    if (!isTaken && this.#isPending(sequence)) this.table.set(sequence)
+    return earlier > 0 && dueMs >= 0 && directiveIn(frames, headers, body) === REPLACE ? earlier : 0
+  }
+}

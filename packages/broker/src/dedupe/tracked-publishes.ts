@@ -1,0 +1,176 @@
+// Hot: every publish to a topic with `track_ids` goes through here. See ADR 46.
+
+import { HEADERS_LENGTH_BYTES } from '@tsq/protocol'
+
+import { TopicFull } from '../publishing/max-depth.ts'
+import type { ReplaceResult } from '../publishing/outcomes.ts'
+import { CANCEL, directiveIn, REPLACE, TOMBSTONE_MARKER } from './directives.ts'
+import type { Duplicates } from './duplicates.ts'
+import type { PendingIds } from './pending-ids.ts'
+
+// The flags of a publish.
+export const HAS_HEADERS = 1
+/** Earlier messages of its batch were published. */
+export const IS_CONTINUED = 2
+/** The publisher learns the result, so a replacement of a running message is left out instead of added. */
+export const WANTS_RESULT = 4
+/** It belongs to another partition, unless this one has its id. */
+export const IS_PROBE = 8
+
+/** For a probe that found nothing. */
+export const NOT_HERE = -1
+
+/** What it needs of `Intake`. */
+interface Appender {
+  refusedCount: number
+  readonly adopted: readonly { readonly tracked: TrackedPublishes | undefined }[]
+  store(source: Buffer, start: number, end: number, delayMs: number, flags: number): number
+  repeated(first: number): number
+}
+
+/** A message that replaces or cancels an earlier one. */
+interface Successor {
+  readonly sequence: number
+  readonly earlier: number
+  readonly owner: PendingIds
+  readonly hash: Uint32Array
+}
+
+/** Decides whether a publish is added, is a duplicate, or supersedes the pending message with its id. */
+export class TrackedPublishes {
+  /** Of the last publish. */
+  result: ReplaceResult = 'added'
+  maxIds = Infinity
+  readonly pending: PendingIds
+  readonly #duplicates: Duplicates
+  readonly #intake: Appender
+  /** Those of this turn. */
+  #uncommitted: Successor[] = []
+  /** Those whose earlier message is in an adopted log. That has a stream of its own, so the removal waits for this one. */
+  #unreplicated: Successor[] = []
+
+  constructor(pending: PendingIds, duplicates: Duplicates, intake: Appender) {
+    this.pending = pending
+    this.#duplicates = duplicates
+    this.#intake = intake
+  }
+
+  /** As `Intake.publish`, and sets {@link result}. */
+  publish(source: Buffer, start: number, end: number, delayMs: number, flags: number): number {
+    const { pending } = this
+    const { log, isExiting } = pending.part
+    const duplicates = this.#duplicates
+    const hasHeaders = (flags & HAS_HEADERS) !== 0
+    const recent = hasHeaders
+      ? duplicates.firstOfWithHeaders(source, start, end)
+      : duplicates.firstOf(source, start, end)
+    const { id } = duplicates
+    this.result = 'added'
+    if (id === undefined || isExiting) {
+      if ((flags & IS_PROBE) !== 0) return NOT_HERE
+      const sequence = this.#intake.store(source, start, end, delayMs, flags)
+      duplicates.stored(sequence)
+      return sequence
+    }
+    const headers = start + HEADERS_LENGTH_BYTES
+    const directive = hasHeaders
+      ? directiveIn(source, headers, headers + source.readUInt16BE(start))
+      : undefined
+    const applied = directive === undefined ? 0 : duplicates.findToken(source, directive)
+    if (applied > 0) return this.#repeated(applied)
+
+    let owner = pending
+    let earlier = pending.find(id.bytes, id.start, id.end)
+    const { adopted } = this.#intake
+    for (let i = 0; earlier === 0 && i < adopted.length; i++) {
+      owner = adopted[i]!.tracked?.pending ?? pending
+      earlier = owner.find(id.bytes, id.start, id.end)
+    }
+    if (directive !== REPLACE && directive !== CANCEL) {
+      if (earlier === 0 && recent > 0) return this.#repeated(recent)
+      if (earlier > 0 && owner !== pending) return this.#repeated(0)
+      if (earlier > 0 && pending.doubtful.skip(earlier) === earlier) return this.#repeated(earlier)
+    }
+    if (earlier === 0 && (flags & IS_PROBE) !== 0) return NOT_HERE
+    if (earlier > 0 && (flags & WANTS_RESULT) !== 0 && owner.isRunning(earlier)) {
+      this.result = 'running'
+      return log.endSequence
+    }
+    const cancels = directive === CANCEL
+    if (earlier === 0 && !cancels) this.#checkRoom()
+
+    const sequence = this.#intake.store(
+      source,
+      start,
+      end,
+      cancels ? TOMBSTONE_MARKER : delayMs,
+      flags,
+    )
+    if (cancels) duplicates.release(recent)
+    else duplicates.stored(sequence)
+    if (directive !== undefined) duplicates.storedToken(sequence)
+    if (earlier > 0) {
+      this.result = 'replaced'
+      log.forceWrite()
+      this.#uncommitted.push({ sequence, earlier, owner, hash: owner.table.hash.slice() })
+      owner.table.set(0)
+    }
+    if (!cancels) pending.table.set(sequence)
+    return sequence
+  }
+
+  #repeated(first: number): number {
+    this.result = 'duplicate'
+    return this.#intake.repeated(first)
+  }
+
+  #checkRoom(): void {
+    if (!this.pending.isFull(this.maxIds)) return
+    this.#intake.refusedCount += 1
+    throw new TopicFull(
+      `topic ${this.pending.part.name} is full: it has max_tracked_ids=${this.maxIds} pending ids`,
+    )
+  }
+
+  /** Removes the messages that this turn has superseded. Runs after the write and before any delivery. */
+  committed(): void {
+    if (this.#uncommitted.length === 0) return
+    const { pending } = this
+    const all = this.#uncommitted
+    const first = all[0]!.sequence
+    this.#uncommitted = []
+    // One write has all messages of a turn.
+    if (!pending.part.log.exists(first)) {
+      for (const { earlier, owner, hash } of all.toReversed()) {
+        owner.table.set(earlier, hash)
+        if (owner === pending) this.#duplicates.retain(earlier)
+      }
+      return
+    }
+    for (const one of all.filter(({ owner }) => owner !== pending)) {
+      one.owner.part.suspensions.add(one)
+      this.#unreplicated.push(one)
+    }
+    try {
+      pending.syncFrom(first)
+    } catch (error) {
+      // The successors are delivered like any message whose sync has failed, and their publishers retry.
+      pending.part.log.syncFailed(error as Error)
+    }
+    pending.drop(
+      all.filter(({ owner }) => owner === pending).map(({ earlier }) => earlier),
+      first,
+    )
+    this.acked()
+  }
+
+  /** Call when more messages are acknowledged. @param end Infinity if no more calls follow. */
+  acked(end = this.pending.part.log.ackedSequence): void {
+    while (this.#unreplicated.length > 0 && this.#unreplicated[0]!.sequence < end) {
+      const one = this.#unreplicated.shift()!
+      if (one.owner.part.isExiting) continue
+      one.owner.drop([one.earlier], Infinity)
+      one.owner.part.resume(one)
+    }
+  }
+}

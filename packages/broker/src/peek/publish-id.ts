@@ -1,0 +1,67 @@
+// Finds messages by the id that their publisher gave them.
+
+import {
+  extensionBytesAt,
+  frameBytesAt,
+  MESSAGE_BODY_OFFSET,
+  MESSAGE_ID_OFFSET,
+} from '@tsq/protocol'
+
+import { checkedSequenceOf } from '../history/positions.ts'
+import type { TopicPart } from '../topic/part.ts'
+import type { Topic } from '../topic/topic.ts'
+import { type FoundFrame, LogReader } from './log-reader.ts'
+
+/**
+ * The ids of the pending messages with a publish id, at most one per log. If there is none, those within `dedupe_for`.
+ *
+ * @throws if a read fails or has failed, so that the answer is unknown.
+ */
+export function resolvePublishId(topic: Topic, publishId: string): string[] {
+  // An id in the body may be a number.
+  const forms = [`"${publishId}"`, ...(/^-?\d+$/.test(publishId) ? [publishId] : [])].map((text) =>
+    Buffer.from(text),
+  )
+  const search = (find: (part: TopicPart, id: Buffer) => number | undefined): string[] =>
+    topic.parts.flatMap((part) => {
+      const sequence = forms.map((id) => find(part, id)).find(Boolean)
+      return sequence === undefined ? [] : messageIdOf(part, sequence)
+    })
+  for (const part of topic.parts) if (part.intake.isDirty) part.commit()
+  const pending = search(({ intake }, id) => intake.tracked?.pending.find(id, 0, id.length))
+  if (pending.length > 0) return pending
+  for (const { intake } of topic.parts)
+    if (intake.tracked?.pending.error) throw intake.tracked.pending.error
+  return search(({ intake }, id) => intake.findRecent(id))
+}
+
+function messageIdOf(part: TopicPart, sequence: number): string {
+  const frame = part.idPrefixes.length > 1 ? frameOf(part, sequence) : undefined
+  if (frame === undefined) return part.intake.idOf(sequence)
+  return frame.bytes.toString(
+    'latin1',
+    frame.start + MESSAGE_ID_OFFSET,
+    frame.start + MESSAGE_BODY_OFFSET,
+  )
+}
+
+/** A copy of a message's body; undefined if it is no longer stored. @throws if a read fails. */
+export function readBody(topic: Topic, id: string): Buffer | undefined {
+  for (const part of topic.parts) {
+    const sequence = checkedSequenceOf(part, id)
+    const frame = sequence === undefined ? undefined : frameOf(part, sequence)
+    if (frame === undefined) continue
+    const { bytes, start, hasHeaders } = frame
+    const at = start + MESSAGE_BODY_OFFSET
+    const body = hasHeaders ? at + extensionBytesAt(bytes, at) : at
+    return Buffer.from(bytes.subarray(body, start + frameBytesAt(bytes, start)))
+  }
+  return undefined
+}
+
+function frameOf({ log }: TopicPart, sequence: number): FoundFrame | undefined {
+  const found = new LogReader(log).find(sequence)
+  if (found.kind === 'frame') return found
+  if (found.error !== undefined) throw found.error
+  return undefined
+}

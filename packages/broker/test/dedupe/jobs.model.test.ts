@@ -1,0 +1,222 @@
+// Adds, replacements and cancellations race with deliveries, pauses, compaction, kills and power cuts.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Random, SEED } from '@tsq/testing'
+
+import { ManualClock } from '../../src/in-memory/manual-clock.ts'
+import type { BrokerOptions } from '../../src/options.ts'
+import type { Consumer, Delivery } from '../support/consumer.ts'
+import { freshFiles } from '../support/manual-broker.ts'
+import { MemoryBroker } from '../support/memory-broker.ts'
+import { randomCut } from '../support/random-cut.ts'
+import { add, cancel, find, replace, TRACKED } from './jobs.ts'
+
+const RUNS = Number(process.env['TSQ_MODEL_RUNS'] ?? 20)
+const STEPS = 120
+const DAY_MS = 86_400_000
+
+interface Job {
+  readonly id: string
+  pending?: string | undefined
+  /** When it was last stored; -Infinity after a cancellation, and NaN if that is unknown. */
+  storedMs: number
+  readonly replacements: { body: string; atMs: number }[]
+}
+
+class Model {
+  readonly #random: Random
+  readonly #options: Partial<BrokerOptions>
+  readonly #jobs: Job[] = ['a', 'b', 'c', 'd'].map((id) => ({
+    id,
+    storedMs: -Infinity,
+    replacements: [],
+  }))
+  /** A crash may bring these back. */
+  readonly #finished = new Set<string>()
+  readonly #removed = new Set<string>()
+  #broker: MemoryBroker
+  #consumer: Consumer
+  #running: Delivery[] = []
+  #count = 0
+
+  constructor(random: Random) {
+    this.#random = random
+    const keys = random.pick([{}, {}, { order_by: 'json:/key' }, { fair_by: 'json:/key' }])
+    const ackAfter = random.pick(['write', 'fsync'] as const)
+    this.#options = {
+      topics: [{ match: 't', ...TRACKED, ...keys }],
+      ackAfter,
+      maxBytesPerFile: random.pick([600, 1e6]),
+    }
+    this.#broker = new MemoryBroker(this.#options, freshFiles())
+    this.#consumer = this.#subscribe()
+  }
+
+  #subscribe(): Consumer {
+    return this.#broker.consume('c', { readyCount: 0, msgTimeoutMs: DAY_MS })
+  }
+
+  async step(): Promise<void> {
+    const random = this.#random
+    const job = random.pick(this.#jobs)
+    await random.weighted<() => unknown>([
+      [4, () => this.#add(job)],
+      [5, () => this.#replace(job, this.#newBody())],
+      [2, () => this.#retry(job)],
+      [2, () => this.#cancel(job)],
+      [1, () => this.#cancelByHeader(job)],
+      [4, () => this.#respond()],
+      [2, () => this.#consumer.setReady(random.below(4))],
+      [1, () => this.#broker.t.setPaused(random.chance(0.3))],
+      [2, () => this.#pass(random.pick([200, 1_500, 15_000]))],
+      [1, () => this.#crash(job)],
+    ])()
+    // Otherwise the next step is in the same turn.
+    if (random.chance(0.7)) this.#pass(0)
+  }
+
+  #newBody(): string {
+    return `{"key":${this.#random.below(2)},"n":${++this.#count}}`
+  }
+
+  #delayMs(): number {
+    return this.#random.pick([0, 0, 100, 1_000, 600_000])
+  }
+
+  #isRunning({ pending }: Job): boolean {
+    return this.#running.some(({ body }) => body === pending)
+  }
+
+  #supersede(job: Job, body: string | undefined): void {
+    const wasFinished = this.#finished.has(job.pending ?? '')
+    if (job.pending !== undefined && !wasFinished) this.#removed.add(job.pending)
+    job.pending = body
+    if (body !== undefined) job.storedMs = this.#broker.clock.wallMs()
+    else job.storedMs = wasFinished ? Number.NaN : -Infinity
+  }
+
+  #add(job: Job): void {
+    const body = this.#newBody()
+    const ageMs = this.#broker.clock.wallMs() - job.storedMs
+    const isStored = add(this.#broker, job.id, body, this.#delayMs())
+    if (job.pending !== undefined || ageMs < 9_000) assert.ok(!isStored, `${body} is stored twice`)
+    else if (ageMs > 11_000) assert.ok(isStored, `${body} is discarded`)
+    if (isStored) this.#supersede(job, body)
+  }
+
+  #replace(job: Job, body: string): void {
+    const result = replace(this.#broker, job.id, body, this.#delayMs())
+    if (this.#isRunning(job)) {
+      assert.equal(result, 'running')
+      return
+    }
+    assert.equal(result, job.pending === undefined ? 'added' : 'replaced')
+    this.#supersede(job, body)
+    job.replacements.push({ body, atMs: job.storedMs })
+  }
+
+  #retry({ id, replacements }: Job): void {
+    for (const { body, atMs } of replacements) {
+      if (this.#broker.clock.wallMs() - atMs < 9_000)
+        assert.equal(replace(this.#broker, id, body), 'duplicate')
+    }
+  }
+
+  async #cancel(job: Job): Promise<void> {
+    const isInTime = job.pending !== undefined && !this.#isRunning(job)
+    assert.equal(await cancel(this.#broker, job.id), isInTime)
+    if (isInTime) this.#supersede(job, undefined)
+    this.#pass(0)
+  }
+
+  #cancelByHeader(job: Job): void {
+    if (this.#isRunning(job)) return
+    const body = this.#newBody()
+    add(this.#broker, job.id, body, 0, { '##cancel': body })
+    this.#removed.add(body)
+    this.#supersede(job, undefined)
+  }
+
+  #respond(mustFinish = false): void {
+    const delivery = this.#running.shift()
+    if (delivery === undefined) return
+    if (!mustFinish && this.#random.chance(0.3)) {
+      this.#consumer.requeue(delivery, this.#delayMs())
+      return
+    }
+    assert.equal(this.#consumer.finish(delivery), 'done')
+    this.#finished.add(delivery.body)
+    for (const job of this.#jobs) if (job.pending === delivery.body) job.pending = undefined
+  }
+
+  #pass(ms: number): void {
+    this.#broker.advance(0)
+    this.#broker.pass(ms)
+    for (const delivery of this.#consumer.take()) {
+      assert.ok(
+        !this.#removed.has(delivery.body),
+        `${delivery.body} is delivered after its removal`,
+      )
+      this.#running.push(delivery)
+    }
+    for (const { id, pending } of this.#jobs) assert.equal(find(this.#broker, id), pending)
+  }
+
+  /** Interrupts a replacement, which must then have happened whole or not at all. */
+  #crash(job: Job): void {
+    const random = this.#random
+    this.#pass(0)
+    const body = this.#newBody()
+    const { files, clock, turn, t, c } = this.#broker
+    replace(this.#broker, job.id, body, this.#delayMs())
+    if (random.chance(0.7)) turn.run()
+    if (random.chance(0.5)) t.own.saver.saveChannel(c, true)
+    const left =
+      this.#options.ackAfter === 'fsync'
+        ? files.afterPowerCut(randomCut(random))
+        : files.afterKill()
+    this.#broker = new MemoryBroker(this.#options, left, new ManualClock(clock.wallMs()))
+    this.#consumer = this.#subscribe()
+    this.#running = []
+    const isStored = find(this.#broker, job.id) === body
+    if (isStored) this.#supersede(job, body)
+    for (const one of this.#jobs) {
+      const found = find(this.#broker, one.id)
+      const wereFinished = [found, one.pending].every(
+        (each) => each === undefined || this.#finished.has(each),
+      )
+      if (wereFinished) one.pending = found
+      else assert.equal(found, one.pending)
+    }
+    if (isStored) assert.equal(replace(this.#broker, job.id, body), 'duplicate')
+    else this.#replace(job, body)
+  }
+
+  drain(): void {
+    this.#broker.t.setPaused(false)
+    this.#consumer.setReady(100)
+    this.#broker.advance(0)
+    this.#broker.advance(601_000)
+    for (this.#pass(0); this.#running.length > 0; this.#pass(0)) this.#respond(true)
+    assert.deepEqual(
+      this.#jobs.flatMap(({ pending }) => pending ?? []),
+      [],
+      'lost',
+    )
+    assert.equal(this.#broker.c.pendingCount, 0)
+  }
+}
+
+test('an id has one pending message, which is delivered unless it is replaced or cancelled', async () => {
+  for (let run = 0; run < RUNS; run++) {
+    const model = new Model(new Random(SEED * 1_000_003 + run))
+    try {
+      for (let step = 0; step < STEPS; step++) await model.step()
+      model.drain()
+    } catch (cause) {
+      throw new Error(`run ${run}`, { cause })
+    }
+  }
+})

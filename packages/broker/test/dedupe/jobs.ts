@@ -1,0 +1,48 @@
+// A publisher's view of topic `t` with `track_ids`.
+
+import { withHeaders } from '@tsq/protocol'
+
+import { cancelMessage } from '../../src/channel/operations/cancelling.ts'
+import { locateMessage } from '../../src/peek/locate.ts'
+import { readBody, resolvePublishId } from '../../src/peek/publish-id.ts'
+import type { ManualBroker } from '../support/manual-broker.ts'
+
+export const TRACKED = { dedupe_by: 'id', dedupe_for: '10s', track_ids: true }
+
+/** Returns whether it is stored. The turn has not run yet. */
+export function add(
+  broker: ManualBroker,
+  id: string,
+  body: string,
+  delayMs = 0,
+  headers = {},
+): boolean {
+  const next = broker.topic('t').endSequence
+  return broker.publish('t', body, delayMs, { '##id': id, ...headers }).end > next
+}
+
+/** The body is also the token. */
+export function replace(broker: ManualBroker, id: string, body: string, delayMs = 0): string {
+  const headers = Buffer.from(JSON.stringify({ '##id': id, '##replace': body }))
+  return broker
+    .topic('t')
+    .intake.replace(withHeaders(headers, Buffer.from(body)), delayMs)
+    .result()
+}
+
+/** Returns whether it was in time. */
+export async function cancel(broker: ManualBroker, id: string): Promise<boolean> {
+  const topic = broker.topic('t')
+  const cancelling = resolvePublishId(topic, id).map((one) => cancelMessage(topic, one))
+  broker.pass(topic.intake.tracked === undefined ? 2_000 : 50)
+  return (await Promise.all(cancelling)).some((one) => one?.late.length === 0)
+}
+
+/** The body of the pending message. */
+export function find(broker: ManualBroker, id: string): string | undefined {
+  const topic = broker.topic('t')
+  const [found] = resolvePublishId(topic, id)
+  if (found === undefined) return undefined
+  const [channel] = locateMessage(topic, found, broker.clock.wallMs())?.channels.values() ?? []
+  return channel?.state === 'finished' ? undefined : readBody(topic, found)?.toString()
+}

@@ -1,0 +1,134 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { IdTable } from '../../src/dedupe/id-table.ts'
+import { adopt, otherNode } from '../support/adoption.ts'
+import { inputOutput } from '../support/faulty-files.ts'
+import { bodiesOf, drain, faultyBroker } from '../support/manual-broker.ts'
+import { MemoryBroker, withChannels, withSettings } from '../support/memory-broker.ts'
+import { add, cancel, find, replace, TRACKED } from './jobs.ts'
+
+test('the table takes at most 36 bytes per id, and gives them back', () => {
+  let oldest = 1
+  const table = new IdTable(1, (sequence) => sequence >= oldest)
+  const lookUp = (n: number): number => table.find(Buffer.from(`${n}`), 0, `${n}`.length)
+  for (let n = 1; n <= 50_000; n++) {
+    assert.equal(lookUp(n), 0)
+    table.set(n)
+    if (n >= 15_000 && n % 1_000 === 0) assert.ok(table.bytes <= 36 * n, `${table.bytes / n}`)
+  }
+  oldest = 50_000
+  for (let i = 0; i < 256; i++) table.sweep()
+  assert.deepEqual([lookUp(1), lookUp(50_000), table.count, table.bytes], [0, 50_000, 1, 1_280])
+})
+
+test('without track_ids a cancellation frees the id too, also after a kill', async () => {
+  for (const broker of [withChannels('c'), withChannels()]) {
+    broker.t.changeSettings({ dedupe_by: 'id' })
+    add(broker, 'a', 'old', 9_000)
+    assert.ok(await cancel(broker, 'a'))
+    assert.deepEqual([broker.t.stats().depth, broker.t.stats().messageCount], [0, 1])
+    for (const one of [broker.afterKill(), broker]) {
+      assert.deepEqual([add(one, 'a', 'new'), add(one, 'a', 'again')], [true, false])
+      assert.deepEqual(bodiesOf(drain(one, 't', 'c')), ['new'])
+    }
+  }
+})
+
+test('a repeat of an add, a cancellation and another add changes nothing', () => {
+  let broker = withSettings(TRACKED)
+  for (const isFirst of [true, false]) {
+    const stored = [{ '##once': '1' }, { '##cancel': '2' }, { '##once': '3' }].map((headers, i) =>
+      add(broker, 'a', `m${i}`, 0, headers),
+    )
+    assert.deepEqual(stored, [isFirst, isFirst, isFirst])
+    broker.run()
+    broker = broker.afterKill()
+  }
+  assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['m2'])
+})
+
+test('a replacement that cannot be written leaves the earlier message', () => {
+  const { broker, faulty } = faultyBroker({ topics: [{ match: 't', ...TRACKED }] })
+  broker.channel('t', 'c')
+  add(broker, 'a', 'old')
+  broker.run()
+  faulty.fail('writev', inputOutput)
+  replace(broker, 'a', 'new')
+  replace(broker, 'a', 'newer')
+  broker.run()
+  faulty.heal()
+  assert.equal(find(broker, 'a'), 'old')
+  assert.equal(replace(broker, 'a', 'new'), 'replaced')
+  assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['new'])
+})
+
+test('the retry of a publish whose sync has failed is stored in its place', () => {
+  const { broker, faulty } = faultyBroker({
+    topics: [{ match: 't', ...TRACKED }],
+    ackAfter: 'fsync',
+  })
+  broker.channel('t', 'c')
+  faulty.fail('syncLater', inputOutput)
+  add(broker, 'a', 'first')
+  broker.run()
+  faulty.heal()
+  assert.ok(add(broker, 'a', 'retry'))
+  assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['retry'])
+})
+
+test('turning it on finds the backlog, and discards none of it', () => {
+  const broker = new MemoryBroker({ ackAfter: 'memory' })
+  add(broker, 'a', 'first')
+  add(broker, 'a', 'second')
+  broker.pass(3_000)
+  add(broker, 'b', 'unwritten')
+  broker.t.changeSettings(TRACKED)
+  assert.deepEqual([find(broker, 'a'), find(broker, 'b')], ['second', 'unwritten'])
+  assert.equal(drain(broker, 't', 'c').length, 3)
+})
+
+test('an id outlasts the compaction of its segment', async () => {
+  const broker = withSettings(TRACKED, { maxBytesPerFile: 1_000_000 })
+  const consumer = broker.consume()
+  for (let i = 0; i < 400; i++) {
+    add(broker, `${i}`, i % 20 === 0 ? 'late' : 'x'.repeat(50_000), i % 20 === 0 ? 86_400_000 : 0)
+    broker.run()
+    consumer.finishAll()
+  }
+  broker.pass(300_000)
+  assert.ok(broker.t.log.diskBytes < 10_000_000, `${broker.t.log.diskBytes}`)
+  const next = await broker.reopen()
+  assert.deepEqual(
+    [find(next, '20'), add(next, '20', 'x'), add(next, '21', 'x')],
+    ['late', false, true],
+  )
+})
+
+test('at max_tracked_ids only new ids are refused', async () => {
+  const broker = withSettings({ ...TRACKED, max_tracked_ids: 1_000 })
+  broker.channel('t', 'c')
+  for (let i = 0; i < 1_000; i++) add(broker, `${i}`, 'x')
+  assert.throws(() => add(broker, 'more', 'x'), /max_tracked_ids=1000/)
+  assert.equal(replace(broker, '1', 'y'), 'replaced')
+  await cancel(broker, '2')
+  assert.ok(add(broker, 'more', 'x'))
+})
+
+test("a failed node's ids count on the node that adopts them", async () => {
+  const dead = otherNode()
+  dead.channel('t', 'c')
+  dead.t.changeSettings(TRACKED)
+  for (const id of ['a', 'b', 'c']) add(dead, id, `${id}1`, 5_000)
+  dead.pass(2_000)
+  replace(dead, 'a', 'a2')
+  dead.run()
+  const broker = new MemoryBroker()
+  adopt(broker, dead)
+  assert.deepEqual(
+    [find(broker, 'a'), add(broker, 'a', 'a3'), replace(broker, 'b', 'b2')],
+    ['a2', false, 'replaced'],
+  )
+  assert.ok(await cancel(broker, 'c'))
+  assert.deepEqual(bodiesOf(drain(broker, 't', 'c')), ['a2', 'b2'])
+})

@@ -1,0 +1,218 @@
+// Finds, cancels and replaces a message by the id that its publisher gave it.
+
+import { hostPort } from '@tsq/daemon'
+import { homeOf } from '@tsq/protocol'
+
+import { listIn, namesIn, numberIn, textIn } from '../../shapes.ts'
+import { statsIn } from '../../stats/shape/index.ts'
+import { invalid } from '../arguments.ts'
+import { AdminError } from '../error.ts'
+import type { Replaced, ReplaceOptions } from '../job-types.ts'
+import { missedNodes } from '../missed-nodes.ts'
+import { incomplete, type OnNode, type Operation } from '../operation.ts'
+import { describeFailures, type Params, statsParams } from '../transport.ts'
+import type { Cancellation, DryRunOptions, MessageStatus, TotalResult } from '../types.ts'
+import { type FindOptions, given, statusIn, totalStatus, unseenPartitions } from './messages.ts'
+
+/** Where a topic's ids can be. */
+interface Search {
+  /** With their TCP addresses. */
+  readonly nodes: readonly OnNode<{ readonly address: string }>[]
+  readonly addresses: readonly string[]
+  readonly isPartitioned: boolean
+  /** What cannot be searched now. */
+  doubt(): Promise<string | undefined>
+}
+
+export async function findByPublishId(
+  operation: Operation,
+  topic: string,
+  publishId: string,
+  { channel, maxBytes }: FindOptions,
+): Promise<TotalResult<MessageStatus>> {
+  const params = given({ topic, publish_id: publishId, channel, max_bytes: maxBytes })
+  const found = await onAll(operation, topic, publishId, (all) =>
+    operation.read(all, '/message', params, statusIn),
+  )
+  // Another node may know an earlier message with the id.
+  const pending = found.filter(
+    ({ channels }) =>
+      channels.length === 0 ||
+      channels.some(({ state }) => state !== 'finished' && state !== 'dead'),
+  )
+  if (pending.length > 1)
+    operation.warnings.push(`${pending.length} nodes have a message ${publishId}`)
+  const nodes = pending.length > 0 ? pending : found
+  return { ...operation.result(nodes), absent: [], ...totalStatus(nodes) }
+}
+
+export async function cancelByPublishId(
+  operation: Operation,
+  topic: string,
+  publishId: string,
+  { dryRun = false }: DryRunOptions,
+): Promise<TotalResult<Cancellation>> {
+  const params = { topic, publish_id: publishId, dry_run: String(dryRun) }
+  const nodes = await onAll(operation, topic, publishId, (all) => cancelOn(operation, all, params))
+  return {
+    ...operation.result(nodes),
+    absent: [],
+    cancelled: nodes.flatMap(({ cancelled }) => cancelled),
+    late: nodes.flatMap(({ late }) => late),
+  }
+}
+
+function cancelOn(
+  operation: Operation,
+  nodes: readonly string[],
+  params: Params,
+): Promise<OnNode<Cancellation>[]> {
+  return operation.each(nodes, async (node) => {
+    const json = await operation.post(node, '/message/cancel', params)
+    return { cancelled: namesIn(json, 'cancelled'), late: namesIn(json, 'late') }
+  })
+}
+
+export async function replace(
+  operation: Operation,
+  topic: string,
+  publishId: string,
+  body: string | Uint8Array,
+  { delayMs = 0, key, ttlMs, headers, token }: ReplaceOptions,
+): Promise<TotalResult<Replaced>> {
+  const node = await nodeFor(operation, topic, publishId, key ?? publishId)
+  const request = {
+    method: 'POST',
+    path: '/message/replace',
+    params: given({
+      topic,
+      publish_id: publishId,
+      token,
+      key,
+      defer: Math.ceil(delayMs),
+      ttl: ttlMs,
+    }),
+    body: JSON.stringify({ body_base64: Buffer.from(body).toString('base64'), headers }),
+  } as const
+  const nodes = await operation.each([node], async () => {
+    const json = await operation.transport.request(node, request)
+    return {
+      result: textIn(json, 'result') as Replaced['result'],
+      id: textIn(json, 'id') || undefined,
+    }
+  })
+  operation.expectTarget(nodes, topic)
+  if (nodes[0] !== undefined)
+    return { ...operation.result(nodes), absent: [], result: nodes[0].result, id: nodes[0].id }
+  const { code, message } = operation.failed[0]!
+  if (/^(INVALID|MSG)_/.test(code)) invalid(message)
+  if (code === 'IDS_NOT_TRACKED') throw new AdminError('NOT_SUPPORTED', message)
+  throw incomplete(operation.result([]))
+}
+
+/** The node that knows the id, or else the one that a `ProducerPool` would choose. */
+async function nodeFor(
+  operation: Operation,
+  topic: string,
+  publishId: string,
+  key: string,
+): Promise<string> {
+  const search = await searchOf(operation, topic)
+  const { addresses } = search
+  if (search.isPartitioned) {
+    // Any node forwards it.
+    operation.failed.length = 0
+    return addresses[0]!
+  }
+  const lookUp = (): Promise<OnNode<Cancellation>[]> =>
+    cancelOn(operation, addresses, { topic, publish_id: publishId, dry_run: 'true' })
+  // A node that does not respond is not a reason to add the message to another.
+  const doubt = await search.doubt()
+  const known = addresses.length > 1 || doubt !== undefined ? await lookUp() : []
+  const holder = known.find(({ cancelled }) => cancelled.length > 0) ?? known[0]
+  if (holder === undefined) {
+    if (operation.failed[0]?.code.startsWith('INVALID_') === true)
+      invalid(operation.failed[0].message)
+    refuseDoubt(operation, publishId, doubt ?? (describeFailures(operation.failed) || undefined))
+  }
+  operation.failed.length = 0
+  const having = search.nodes.filter(
+    ({ node }) =>
+      !operation.absent.some((one) => one.node === node && one.code === 'TOPIC_NOT_FOUND'),
+  )
+  operation.expectTarget(having, topic)
+  return (holder ?? homeOf(key, having)!).node
+}
+
+/** @throws {AdminError} `MESSAGE_NOT_FOUND` only if every log was searched, and otherwise `UNREACHABLE`. */
+async function onAll<T>(
+  operation: Operation,
+  topic: string,
+  publishId: string,
+  ask: (nodes: readonly string[]) => Promise<T[]>,
+): Promise<T[]> {
+  const search = await searchOf(operation, topic)
+  // Before and after, since a log may have moved in between.
+  const doubt = await search.doubt()
+  const found = await ask(search.addresses)
+  if (found.length > 0 || operation.failed.length > 0) return found
+  refuseDoubt(operation, publishId, doubt ?? (await search.doubt()))
+  const reason =
+    'it was cancelled or never published, or dedupe_for has passed (with track_ids, an id is kept while its message is pending)'
+  throw new AdminError(
+    'MESSAGE_NOT_FOUND',
+    `no nsqd knows message ${publishId}: ${reason}`,
+    operation.result([]),
+  )
+}
+
+function refuseDoubt(operation: Operation, publishId: string, doubt: string | undefined): void {
+  if (doubt === undefined) return
+  throw new AdminError(
+    'UNREACHABLE',
+    `cannot tell whether message ${publishId} exists: ${doubt}`,
+    operation.result([]),
+  )
+}
+
+/** One replicated node stands for its cluster. */
+async function searchOf(operation: Operation, topic: string): Promise<Search> {
+  operation.absentCodes.add('MESSAGE_NOT_FOUND')
+  const describe = (addresses: readonly string[]) =>
+    operation.read(addresses, '/info', {}, (json) => ({
+      address: hostPort(textIn(json, 'broadcast_address'), numberIn(json, 'tcp_port')),
+      http: hostPort(textIn(json, 'broadcast_address'), numberIn(json, 'http_port')),
+      isAble: listIn(json, 'features').includes('jobs'),
+      peers: json['peers'] === undefined ? undefined : listIn(json, 'peers').map(String),
+    }))
+  const discovered = await operation.topicNodes(topic)
+  const nodes = await describe(discovered)
+  const known = new Set([...discovered, ...nodes.map(({ http }) => http)])
+  const others = new Set(nodes.flatMap(({ peers = [] }) => peers).filter((one) => !known.has(one)))
+  nodes.push(...(await describe([...others])))
+  const old = nodes
+    .filter(({ isAble }) => !isAble)
+    .map(({ node }) => node)
+    .join(', ')
+  if (old !== '')
+    throw new AdminError(
+      'NOT_SUPPORTED',
+      `a message id has 16 hexadecimal digits, and these nodes support no other ids: ${old}`,
+    )
+  const addresses = nodes.map(({ node }) => node)
+  const replicated = nodes.filter(({ peers }) => peers !== undefined).map(({ node }) => node)
+  const readStats = () =>
+    operation.read(replicated, '/stats', statsParams(topic), (json) => ({ stats: statsIn(json) }))
+  const isPartitioned = (await readStats()).some(({ stats }) =>
+    stats.topics?.some(({ partitions }) => partitions !== undefined),
+  )
+  const doubt = async (): Promise<string | undefined> => {
+    if (isPartitioned) return unseenPartitions(operation, addresses, topic)
+    if (replicated.length === 0) return undefined
+    return (
+      describeFailures(missedNodes((await readStats()).map(({ stats }) => stats.replication))) ||
+      undefined
+    )
+  }
+  return { nodes, addresses, isPartitioned, doubt }
+}

@@ -1,0 +1,33 @@
+import { type Broker, resolvePublishId, type Topic } from '@tsq/broker'
+import { HttpError, type HttpRequest } from '@tsq/daemon'
+
+import { missingArg } from '../spec/parameter.ts'
+
+/** The messages that a request names. @throws {HttpError} 400 */
+export function messageIdsOf(
+  topic: Topic,
+  id: string | undefined,
+  publishId: string | undefined,
+): string[] {
+  if (publishId === undefined) {
+    if (id === undefined) throw missingArg('id')
+    return [id]
+  }
+  if (id !== undefined) refuse('give either id or publish_id')
+  const { dedupeBy } = topic.settings.forTopic()
+  if (dedupeBy === 'off' || dedupeBy === 'body')
+    refuse(
+      `a message id has 16 hexadecimal digits, and topic ${topic.name} knows no other ids: set dedupe_by=id and track_ids=yes`,
+    )
+  return resolvePublishId(topic, publishId)
+}
+
+function refuse(detail: string): never {
+  throw new HttpError(400, 'INVALID_ARG_PUBLISH_ID', {}, detail)
+}
+
+/** Whether a find or a cancel does no more than a publisher could with `##replace` and `##cancel`. */
+export function isForPublishers(broker: Broker, { query }: HttpRequest): boolean {
+  const isTracked = broker.find(query.get('topic') ?? '')?.intake.tracked !== undefined
+  return isTracked && query.has('publish_id') && !query.has('max_bytes')
+}

@@ -1,0 +1,101 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import type { TopicName } from '@tsq/protocol'
+import { Client, until } from '@tsq/testing'
+
+import { allowAll, FakeAuthServer } from '../support/fake-auth-server.ts'
+import { call, post } from '../support/http.ts'
+import { runNsqd } from '../support/nsqd.ts'
+import { adminOf, withAdmin } from './support.ts'
+
+const settings = { dedupe_by: 'id', track_ids: true, max_attempts: 1 }
+const publishId = 'trial "é"/17'
+const job = { publishId }
+
+test('a job is found, replaced and cancelled on the node that has it', async (t) => {
+  const nodes = [await runNsqd(t), await runNsqd(t)]
+  const admin = adminOf(t, nodes)
+  await admin.declare('t', 'c', { settings })
+  for (const nsqd of nodes) {
+    await post(nsqd, `/pub?topic=t&id=${encodeURIComponent(publishId)}`, 'old')
+    const replace = () =>
+      admin.replace('t', publishId, 'new', { delayMs: 60_000, token: nsqd.httpAddress })
+    const { result, id } = await replace()
+    assert.deepEqual([result, (await replace()).result], ['replaced', 'duplicate'])
+    const found = await admin.findMessage('t', job, { maxBytes: 2 })
+    assert.deepEqual(
+      [found.id, found.channels[0]?.state, String(found.body), found.bodyBytes],
+      [id, 'deferred', 'ne', 3],
+    )
+    assert.deepEqual((await admin.cancel('t', job)).cancelled, ['c'])
+    await assert.rejects(admin.findMessage('t', job), { code: 'MESSAGE_NOT_FOUND' })
+  }
+  await nodes[1]!.close()
+  await assert.rejects(admin.findMessage('t', job), { code: 'INCOMPLETE' })
+  await assert.rejects(admin.replace('t', publishId, 'x'), { code: 'UNREACHABLE' })
+})
+
+test('a job keeps its id while it runs, is dead and is returned', async (t) => {
+  const { admin, nsqd } = await withAdmin(t)
+  await admin.declare('t', 'c', { settings })
+  const state = async () => (await admin.findMessage('t', job)).channels[0]?.state
+  const { id, result } = await admin.replace('t', publishId, 'first')
+  const client = await Client.open(nsqd.tcpAddress)
+  client.command('SUB t c')
+  client.command('RDY 1')
+  await until('it runs', async () => (await state()) === 'in_flight')
+  assert.deepEqual(
+    [result, (await admin.replace('t', publishId, 'x')).result],
+    ['added', 'running'],
+  )
+  assert.deepEqual((await admin.cancel('t', job)).late, ['c'])
+  client.close()
+  await until('it is dead', async () => (await admin.listDeadLetters('t', 'c')).count === 1)
+  // Empties the window, as the end of dedupe_for would.
+  await admin.setTopicSettings('t', { dedupe_count: 1_000 })
+  assert.deepEqual([await state(), (await admin.findMessage('t', job)).id], ['dead', id])
+  await admin.returnDeadLetters('t', 'c')
+  assert.equal(await state(), 'waiting')
+})
+
+test('a request that cannot work names the cause', async (t) => {
+  const { admin, nsqd } = await withAdmin(t)
+  await admin.createTopic('t')
+  await assert.rejects(admin.findMessage('t', job), /set dedupe_by=id and track_ids=yes/)
+  await assert.rejects(admin.replace('t', 'a', 'x'), /needs dedupe_by=id and track_ids=yes/)
+  await admin.declare('t', 'c', { settings })
+  await assert.rejects(admin.replace('t', 'a', 'x', { delayMs: 1e10 }), /max_delay/)
+  await assert.rejects(
+    admin.replace('t', 'a', 'x', { headers: { '##cancel': '1' } }),
+    /not allowed/,
+  )
+  const raw = await call(
+    nsqd.httpAddress,
+    'POST',
+    '/message/replace?topic=t&publish_id=a',
+    '{"to":1}',
+  )
+  assert.match(raw.body, /INVALID_BODY/)
+})
+
+test('a publisher may find and cancel tracked jobs, but not read them', async (t) => {
+  const server = await FakeAuthServer.start()
+  t.after(() => server[Symbol.asyncDispose]())
+  const authorizations = [{ topic: '^(t|plain)$', channels: ['.*'], permissions: ['publish_only'] }]
+  server.onQuery = (response) => response.end(allowAll({ authorizations }))
+  const topics = [
+    { match: '*', ...settings },
+    { match: 'plain', track_ids: false },
+  ]
+  const nsqd = await runNsqd(t, { authHttpAddresses: [server.address], httpAuth: true, topics })
+  for (const name of ['t', 'plain', 'other']) nsqd.broker.topic(name as TopicName)
+  const admin = adminOf(t, [nsqd], 'secret')
+  const { id } = await admin.replace('t', publishId, 'x')
+  assert.equal((await admin.findMessage('t', job)).id, id)
+  await assert.rejects(admin.findMessage('t', job, { maxBytes: 9 }), /UNAUTHORIZED|permission/)
+  for (const topic of ['plain', 'other'])
+    await assert.rejects(admin.cancel(topic, job), /UNAUTHORIZED|permission/)
+  await assert.rejects(admin.declare('t', 'c'), /UNAUTHORIZED|permission/)
+  assert.ok((await admin.cancel('t', job)).ok)
+})

@@ -1,0 +1,25 @@
+import type { PublishId } from '@tsq/clusterinfo/admin'
+import { boolean } from '@tsq/daemon'
+import { argument } from '@tsq/daemon/command'
+
+export const idArgs = {
+  id: argument('the id that it was published with, or the message id from POST /pub?answer=id'),
+}
+
+export const idOptions = {
+  isPublishId: boolean({
+    flag: 'publish-id',
+    default: false,
+    doc: 'the id is the one that it was published with, although it has 16 hexadecimal digits',
+  }),
+}
+
+export function idOf({
+  args,
+  options,
+}: {
+  readonly args: { readonly id: string }
+  readonly options: { readonly isPublishId: boolean }
+}): string | PublishId {
+  return options.isPublishId || !/^[0-9a-f]{16}$/i.test(args.id) ? { publishId: args.id } : args.id
+}

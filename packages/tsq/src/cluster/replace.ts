@@ -1,0 +1,56 @@
+import { duration, text } from '@tsq/daemon'
+import { argument, defineVerb } from '@tsq/daemon/command'
+
+import { clusterOptions, onCluster, topicArgs } from './nodes.ts'
+
+const RESULTS = {
+  added: 'added; no message with this id was pending',
+  replaced: 'replaced',
+  duplicate: 'already done with this token',
+  running: 'not replaced: the message is in flight',
+} as const
+
+export const replace = defineVerb({
+  options: {
+    delayMs: duration({ flag: 'delay', default: 0, min: 0, doc: 'deliver it after this time' }),
+    key: text({
+      flag: 'key',
+      default: '',
+      doc: 'ordering key; in a partitioned topic, that of the earlier message',
+    }),
+    token: text({
+      flag: 'token',
+      default: '',
+      doc: 'makes a repeat of the command within dedupe_for change nothing',
+    }),
+    ...clusterOptions,
+  },
+  args: {
+    ...topicArgs,
+    id: argument('the id that it was published with'),
+    message: argument('the new body'),
+  },
+  examples: [`mail trial-17 '{"user":17}' --delay=30m`],
+  notes: [
+    'The topic needs `track_ids`. Nothing of the earlier message is kept. The exit code is 1 if that is in flight.',
+  ],
+  async run(call) {
+    const { topic, id, message } = call.args
+    const { delayMs, key, token } = call.options
+    let isRunning = false
+    const isOk = await onCluster(
+      call,
+      async (admin) => {
+        const done = await admin.replace(topic, id, message, {
+          delayMs,
+          key: key || undefined,
+          token: token || undefined,
+        })
+        isRunning = done.result === 'running'
+        return done
+      },
+      ({ nodes }) => nodes.map(({ node, result }) => `${node}: ${RESULTS[result]}`),
+    )
+    return isOk && !isRunning
+  },
+})

@@ -1,0 +1,51 @@
+import type { Mutant } from './mutant.ts'
+
+const MODEL = 'packages/broker/test/dedupe/jobs.model.test.ts'
+const FAILOVER = 'packages/nsqd/test/jobs/failover.full.test.ts'
+const PUBLISHES = 'broker/dist/src/dedupe/tracked-publishes.js'
+
+/** Bugs in `track_ids`. */
+export const ID_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'track_ids: replaces a running message',
+    file: PUBLISHES,
+    text: 'owner.isRunning(earlier)',
+    replacement: 'false',
+    caughtBy: MODEL,
+  },
+  {
+    name: 'track_ids: applies a retried replacement again',
+    file: PUBLISHES,
+    text: 'applied > 0',
+    replacement: 'false',
+    caughtBy: MODEL,
+  },
+  {
+    name: 'track_ids: drops a message before its successor is synced',
+    file: PUBLISHES,
+    text: 'pending.syncFrom(first);',
+    replacement: '',
+    caughtBy: MODEL,
+  },
+  {
+    name: 'track_ids: forgets a cancellation in a restart',
+    file: 'broker/dist/src/dedupe/duplicates.js',
+    text: 'this.release(cancelled);',
+    replacement: '',
+    caughtBy: MODEL,
+  },
+  {
+    name: 'track_ids: delivers a replaced message after a failover',
+    file: 'broker/dist/src/dedupe/pending-ids.js',
+    text: 'this.drop(left, from);',
+    replacement: '',
+    caughtBy: FAILOVER,
+  },
+  {
+    name: 'track_ids: stores a replacement in two partitions after a resize',
+    file: 'cluster/dist/src/partitions/forwarding/probes.js',
+    text: 'result === NOT_FOUND',
+    replacement: 'result !== DUPLICATE',
+    caughtBy: FAILOVER,
+  },
+]
