@@ -14,6 +14,7 @@ export type { Change } from './partitions/catalog/changes.ts'
 export {
   allPartitions,
   channelIn,
+  FIXED_SETTINGS,
   hasApplied,
   PAUSE_MS,
   settingsOf,
@@ -31,6 +32,7 @@ export {
 } from './partitions/errors.ts'
 export { missingPartitions, warnOfMissingPartitions } from './partitions/missing-partitions.ts'
 export type { KnownBacklog } from './partitions/peers/backlogs.ts'
+export { featureFor } from './partitions/peers/setting-features.ts'
 export type { StandbyState } from './partitions/shards/standby/standbys.ts'
 export type { StrandedCopies, StrandedCopy } from './partitions/shards/stranded/stranded-copies.ts'
 export type { Replication } from './replication.ts'
@@ -38,5 +40,3 @@ export { explainMissingLibrary, natsOptionsOf } from './replication/connecting.t
 export { listOf, replicationOptions, replicationRules } from './replication/options.ts'
 export { replicationLines, replicationSnapshot } from './replication/stats.ts'
 export type { ReplicationView } from './replication/stats.ts'
-export { FIXED_SETTINGS } from './partitions/catalog/changes.ts'
-export { featureFor } from './partitions/peers/setting-features.ts'

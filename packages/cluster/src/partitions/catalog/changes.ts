@@ -7,6 +7,7 @@ import { ChangeRefused } from '../errors.ts'
 import {
   allPartitions,
   channelIn,
+  FIXED_SETTINGS,
   hasApplied,
   type Layout,
   type Operation,
@@ -23,8 +24,6 @@ const MAX_OPERATIONS = 64
 /** A request with a fingerprint takes two. */
 const MAX_REQUESTS = 128
 const MAX_TOMBSTONES = 256
-/** These decide where a message goes and whether it is a duplicate. */
-export const FIXED_SETTINGS = ['partitions', 'order_by', 'dedupe_by', 'dedupe_count']
 
 export type Settings = Readonly<Record<string, RawValue>>
 
