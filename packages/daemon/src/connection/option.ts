@@ -78,7 +78,7 @@ export function applyConnection(
   if (flags[own] === '') throw new ConfigError(`--${CONNECTION_FLAG} needs a value`)
   const file = (given[own] as string | undefined) || (spec.isOptIn ? '' : defaultFile(env))
   if (file === '') return
-  const connection = readConnectionFile(file)
+  const connection = readNamingOption(file)
   given[own] = ''
 
   let isElsewhere = false
@@ -114,6 +114,16 @@ export function applyConnection(
         throw new ConfigError(`${file}: cannot use it for --${flag}: ${reasonOf(cause)}`, { cause })
       }
     }
+  }
+}
+
+/** The file may come from the environment or from its default path, so an error says what it is for. */
+function readNamingOption(file: string): Connection {
+  try {
+    return readConnectionFile(file)
+  } catch (cause) {
+    if (!(cause instanceof ConfigError)) throw cause
+    throw new ConfigError(`--${CONNECTION_FLAG}: ${cause.message}`, { cause })
   }
 }
 
