@@ -23,11 +23,19 @@ for (const { name, command } of await loadCommands(commands)) {
         const set = `http://${httpAddress}/schedule?name=nightly&topic=reports`
         assert.equal((await fetch(set, { method: 'PUT', body })).status, 200)
       }
+      if (path[0] === 'replace') {
+        const set = `http://${httpAddress}/topic/settings?topic=mail`
+        const body = JSON.stringify({ dedupe_by: 'id', track_ids: true })
+        await fetch(`http://${httpAddress}/topic/create?topic=mail`, { method: 'POST' })
+        assert.equal((await fetch(set, { method: 'PUT', body })).status, 200)
+      }
       const example = command.examples[0]!.replace(/--lookupd\S+/, '').replace(/\w{16}/, id)
       words.splice(0, 1, ...wordsOf(example), `--nsqd-http-address=${httpAddress}`)
     }
     const closed = await tsqIntoClosedPipe(...path, ...words)
-    assert.equal(closed.code, 0, closed.err)
+    // Only a replicated node can have a copy to drop.
+    if (name === 'tsq stranded drop') assert.match(closed.err, /no nsqd has copy/)
+    else assert.equal(closed.code, 0, closed.err)
     assert.doesNotMatch(unknown.err + closed.err, /EPIPE|^ {4}at /m)
   })
 }

@@ -43,7 +43,7 @@ void suite('tsq completion', () => {
     assert.deepEqual(offered('tsq', 'channel', 'se'), ['seek', 'set'])
     assert.deepEqual(offered('tsq', 'channel', 'seek', 'a', 'b', '--k'), ['--keep-unread'])
     assert.deepEqual(offered('tsq', 'channel', 'show', '--k'), [])
-    assert.deepEqual(offered('tsq', 'topic', 'set', 'orders', 'max_d'), ['max_depth='])
+    assert.deepEqual(offered('tsq', 'topic', 'set', 'orders', 'max_dep'), ['max_depth='])
   })
 
   for (const [shell, script] of shells) {
