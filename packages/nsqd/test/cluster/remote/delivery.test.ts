@@ -4,7 +4,8 @@ import { test } from 'node:test'
 import { findingsOf } from '../../support/status.ts'
 import { TOPIC } from '../simulation/clients.ts'
 import { MSG_TIMEOUT_MS } from '../simulation/node.ts'
-import { CHANNEL } from '../support.ts'
+import { NAMED_AFTER_MOVE_MS } from '../simulation/status-judge.ts'
+import { CHANNEL, leaderOf } from '../support.ts'
 import { consumerOn, stage } from './support.ts'
 
 const keys = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
@@ -180,4 +181,19 @@ test('the findings count consumers on other nodes', async () => {
   assert.deepEqual(findings(), [
     'DELIVERY_STALLED: its consumers are busy with the messages in flight',
   ])
+})
+
+test('a stall is timed from the start of the current leader, and named again', async () => {
+  const { cluster, leader, relay, other, publish, pass } = await stage()
+  const isNamed = () =>
+    findingsOf(cluster.listening).some(({ code }) => code === 'DELIVERY_STALLED')
+  await publish(keys(5))
+  for (const node of [leader, relay, other]) consumerOn(node, { ready: 0 })
+  await pass(30_000)
+  assert.ok(isNamed())
+  leader.kill()
+  assert.ok(await cluster.timeline.until(() => leaderOf(cluster) !== undefined, 20_000))
+  assert.ok(!isNamed(), 'the history was in the memory of the old leader')
+  await pass(NAMED_AFTER_MOVE_MS)
+  assert.ok(isNamed())
 })

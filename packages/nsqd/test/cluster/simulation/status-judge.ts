@@ -12,6 +12,9 @@ const CHECK_MS = 1_000
 /** A channel with a backlog that has delivered nothing for this long must be named, and then be an error. */
 const NAMED_MS = 40_000
 const ERROR_MS = 150_000
+/** A new leader has no history, so it needs this long to name a stall, and this long to call it an error. */
+export const NAMED_AFTER_MOVE_MS = 16_000
+const ERROR_AFTER_MOVE_MS = 96_000
 /** No error may remain this long after the clients are done. */
 const HEALED_MS = 90_000
 const STALL_CODES = new Set([
@@ -23,13 +26,22 @@ const STALL_CODES = new Set([
   'HANDOVER',
 ])
 
+interface Progress {
+  readonly deliveries: number
+  stalledMs: number
+  /** The last level that was checked. */
+  checked?: 'named' | 'error'
+}
+
 const isHealed = (all: Finding[]) => all.every(({ level }) => level !== 'error')
 
 export class StatusJudge {
   /** How many of each were checked. */
   readonly judged = { refusals: 0, stalls: 0 }
   readonly #cluster: SimulatedCluster
-  readonly #channels = new Map<string, { readonly deliveries: number; checks: number }>()
+  readonly #channels = new Map<string, Progress>()
+  readonly #leaders = new WeakSet<object>()
+  #movedMs = 0
 
   constructor(cluster: SimulatedCluster) {
     this.#cluster = cluster
@@ -52,23 +64,40 @@ export class StatusJudge {
         one.code === 'PUBLISHES_REFUSED' && namesTopic(one, TOPIC) && one.cause.includes(node.name)
       this.#expect(`a refusal by ${node.name} is not named`, (all) => all.some(isNamed))
     }
+    this.#noteMoves()
     for (const [channel, deliveries] of history.deliveries) {
       const last = this.#channels.get(channel)
       const isStalled =
         last?.deliveries === deliveries &&
         listening.length > 0 &&
         history.missing(FIRST_CHANNEL).some((one) => one.endsWith(` on ${channel}`))
-      if (isStalled) this.#checkStall(channel, ++last.checks * CHECK_MS)
-      else this.#channels.set(channel, { deliveries, checks: 0 })
+      if (isStalled) this.#checkStall(channel, last)
+      else this.#channels.set(channel, { deliveries, stalledMs: 0 })
     }
   }
 
-  #checkStall(channel: string, ms: number): void {
-    if (ms !== NAMED_MS && ms !== ERROR_MS) return
+  #noteMoves(): void {
+    const { timeline, listening } = this.#cluster
+    for (const { replication } of listening) {
+      for (const leader of replication.coordinator?.shards.led.values() ?? []) {
+        if (!this.#leaders.has(leader)) this.#movedMs = timeline.now
+        this.#leaders.add(leader)
+      }
+    }
+  }
+
+  #checkStall(channel: string, progress: Progress): void {
+    const ms = (progress.stalledMs += CHECK_MS)
+    const ledMs = this.#cluster.timeline.now - this.#movedMs
+    if (progress.checked === undefined && ms >= NAMED_MS && ledMs >= NAMED_AFTER_MOVE_MS)
+      progress.checked = 'named'
+    else if (progress.checked === 'named' && ms >= ERROR_MS && ledMs >= ERROR_AFTER_MOVE_MS)
+      progress.checked = 'error'
+    else return
     this.judged.stalls += 1
     // A channel without any consumer may be intended.
     const isSevere = ({ level, code }: Finding) =>
-      ms < ERROR_MS || level === 'error' || code === 'NO_CONSUMER'
+      progress.checked === 'named' || level === 'error' || code === 'NO_CONSUMER'
     // An outage of NATS stalls every topic, and is reported once.
     const isNamed = (one: Finding) =>
       one.code === 'NO_QUORUM' ||
