@@ -41,6 +41,7 @@ export { mergeChannel, mergeChannels, mergeTopic } from './stats/merge-stats.ts'
 export { compareText, httpAddressOf, tcpAddressOf } from './node-info.ts'
 export type { NodeInfo } from './node-info.ts'
 export { findLocalLookupd } from './local-cluster.ts'
+export { locate, type Located } from './locate.ts'
 export { nsqdSecretOption, readNsqdSecret } from '@tsq/daemon'
 export type { PartitionSummary } from './admin/types.ts'
 export {

@@ -9,6 +9,11 @@ export function isTableName(name: string): boolean {
   return TABLE.test(name)
 }
 
+export function checkTable(name: string): void {
+  if (!isTableName(name))
+    throw new TypeError(`invalid table ${JSON.stringify(name)}: expected ${TABLE_RULE}`)
+}
+
 /** Quotes a valid table name for SQL, because it may be a keyword. */
 export function quoted(name: string): string {
   return `"${name.replace('.', '"."')}"`

@@ -3,7 +3,7 @@
 import { encodeJson, type MessageHeaders, type Tracing, type TypedTopic } from '@tsq/client'
 import { checkHeaders, encodeHeaders, parseTopicName } from '@tsq/protocol'
 
-import { DEFAULT_TABLE, isTableName, quoted, TABLE_RULE } from './names.ts'
+import { checkTable, DEFAULT_TABLE, quoted } from './names.ts'
 import { type OutboxTransaction, runnerFor } from './transactions.ts'
 
 export interface OutboxOptions {
@@ -51,12 +51,8 @@ export class Outbox<Topics extends object = Record<string, unknown>> {
     if (tracing && tracing.kind !== 'tsq tracing')
       throw new TypeError('tracing must be the result of tracing() from tsq/otel')
     this.#tracing = tracing
-    if (!isTableName(table))
-      throw new TypeError(`invalid table ${JSON.stringify(table)}: expected ${TABLE_RULE}`)
-    // Drivers encode a value by the type of its parameter, and some would encode JSON text a second time.
-    this.#insert = `INSERT INTO ${quoted(table)} (topic, body, body_bytes, key, id, headers, deliver_at)
-      VALUES ($1::text, $2::text, $3::bytea, $4::text, coalesce($5::text, gen_random_uuid()::text), $6::text::json,
-        clock_timestamp() + $7::float8 * interval '1 ms')`
+    checkTable(table)
+    this.#insert = insertSql(table, 1)
   }
 
   /**
@@ -99,16 +95,31 @@ export class Outbox<Topics extends object = Record<string, unknown>> {
     if (typeof topic !== 'string' || parseTopicName(topic) === undefined)
       throw new TypeError(`invalid topic name ${JSON.stringify(topic)}`)
     checkOptions(options)
-    const { key, id, delayMs } = options
-    const columns = [topic, ...bodyColumns(body), key, id]
     const insert = async (trace?: MessageHeaders): Promise<void> => {
-      const headers = headersColumn({ ...options, headers: { ...options.headers, ...trace } })
-      const values = [...columns, headers, delayMs].map((value) => value ?? null)
-      await run(this.#insert, values)
+      const headers = { ...options.headers, ...trace }
+      await run(this.#insert, rowValues(topic, body, { ...options, headers }))
     }
     const publish = { topic, address: undefined, batchSize: undefined }
     await (this.#tracing ? this.#tracing.send(publish, insert) : insert())
   }
+}
+
+/** Its parameters are the {@link rowValues} of each row. @internal */
+export function insertSql(table: string, rowCount: number): string {
+  // Drivers encode a value by the type of its parameter, and some would encode JSON text a second time.
+  const row = `($::text, $::text, $::bytea, $::text, coalesce($::text, gen_random_uuid()::text), $::text::json,
+    clock_timestamp() + $::float8 * interval '1 ms')`
+  let parameter = 0
+  const rows = Array.from({ length: rowCount }, () => row.replaceAll('$', () => `$${++parameter}`))
+  return `INSERT INTO ${quoted(table)} (topic, body, body_bytes, key, id, headers, deliver_at) VALUES ${rows.join()}`
+}
+
+/** @internal */
+export function rowValues(topic: string, body: unknown, options: OutboxMessageOptions): unknown[] {
+  checkOptions(options)
+  const { key, id, delayMs } = options
+  const values = [topic, ...bodyColumns(body), key, id, headersColumn(options), delayMs]
+  return values.map((value) => value ?? null)
 }
 
 function checkOptions(options: OutboxMessageOptions): void {

@@ -68,6 +68,22 @@ export type {
   ScheduleTable,
   TopicSettings,
 } from './open-broker.ts'
+export { Queue } from './queue/queue.ts'
+export type {
+  AddOptions,
+  AddResult,
+  CancelOptions,
+  CancelResult,
+  FoundJob,
+  Job,
+  JobOptions,
+  QueueConnection,
+  QueueEvents,
+  QueueOptions,
+  QueueSchedule,
+  QueueWorker,
+  WorkOptions,
+} from './queue/types.ts'
 export { Outbox } from '@tsq/outbox'
 export type { OutboxMessageOptions, OutboxOptions } from '@tsq/outbox'
 export { startOutboxRelay } from '@tsq/outbox'

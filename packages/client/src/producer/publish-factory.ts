@@ -5,7 +5,11 @@ import { bodyBytes, checkedTopic, type Body } from '../body.ts'
 import { ArgumentError } from '../errors.ts'
 import { headerBytes, headersOf, type PublishHeaders, traceContexts } from './publish-headers.ts'
 import type { ProducerSettings } from './producer-options.ts'
-import { warnOfUnknownOptions, type PublishOptions } from './publish-options.ts'
+import {
+  warnOfUnknownOptions,
+  type PublishManyOptions,
+  type PublishOptions,
+} from './publish-options.ts'
 import { Publish } from './publish.ts'
 
 const MAX_CACHED_HEADS = 1_000
@@ -72,8 +76,10 @@ export class PublishFactory {
   ): Publish {
     const { inject, optionalHeaders, tracing } = this.#options
     if (options === undefined && inject === undefined && !wantsReceipt) return plain
-    if (options !== undefined) warnOfUnknownOptions(options)
-    const own = headersOf(options, inject, wantsReceipt, verb === 'MPUB_EXT')
+    if (options !== undefined) warnOfUnknownOptions(options, verb === 'MPUB_EXT')
+    let own = headersOf(options, inject, wantsReceipt, verb === 'MPUB_EXT')
+    if (idsOf(verb, plain, options) !== undefined)
+      own = { values: own?.values ?? {}, isNeeded: true }
     let untraced = plain
     if (own !== undefined) {
       untraced = this.#extend(verb, plain, own.values, options)
@@ -97,19 +103,24 @@ export class PublishFactory {
   /** @throws {ArgumentError} */
   #extend(
     verb: ExtendedVerb,
-    { topic, bodies }: Publish,
+    plain: Publish,
     headers: PublishHeaders['values'],
     options: PublishOptions | undefined,
   ): Publish {
     const { maxMessageBytes } = this.#options
-    const json = headerBytes(headers, options?.delayMs)
-    const extend = (body: Uint8Array): Uint8Array => {
+    const { topic, bodies } = plain
+    const ids = idsOf(verb, plain, options)
+    const shared = headerBytes(headers, options?.delayMs)
+    const extend = (body: Uint8Array, id?: string): Uint8Array => {
+      const json =
+        id === undefined ? shared : headerBytes({ ...headers, '##id': id }, options?.delayMs)
       const bytes = withHeaders(json, body)
       if (bytes.length <= maxMessageBytes) return bytes
       const text = `body too big with its headers ${bytes.length} > ${maxMessageBytes} (see the option maxMessageBytes)`
       throw new ArgumentError('ERR_BODY_TOO_BIG', text)
     }
-    const extended = bodies instanceof Uint8Array ? extend(bodies) : bodies.map((b) => extend(b))
+    const extended =
+      bodies instanceof Uint8Array ? extend(bodies) : bodies.map((b, i) => extend(b, ids?.[i]))
     const publish = new Publish(topic, this.#head(verb, topic), extended)
     publish.hasHeaders = true
     publish.key = options?.key ?? options?.id
@@ -131,6 +142,21 @@ export class PublishFactory {
     this.#lastHead = head
     return head
   }
+}
+
+/** @throws {ArgumentError} `ERR_HEADERS`. */
+function idsOf(
+  verb: ExtendedVerb,
+  { messages }: Publish,
+  options: PublishManyOptions | undefined,
+): readonly string[] | undefined {
+  const ids = verb === 'MPUB_EXT' ? options?.ids : undefined
+  if (ids === undefined) return undefined
+  if (Array.isArray(ids) && ids.length === messages && !ids.includes(undefined)) return ids
+  throw new ArgumentError(
+    'ERR_HEADERS',
+    `ids must have one id for each of the ${messages} messages`,
+  )
 }
 
 /** @throws {ArgumentError} `ERR_TOPIC_NAME` or `ERR_DELAY`. */

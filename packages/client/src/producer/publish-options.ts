@@ -32,7 +32,10 @@ export interface PublishOptions {
  *
  * @category Producer
  */
-export type PublishManyOptions = Omit<PublishOptions, 'id'>
+export type PublishManyOptions = Omit<PublishOptions, 'id'> & {
+  /** An `id` for each message. A pool does not route a batch by them. */
+  readonly ids?: readonly string[] | undefined
+}
 
 /** The key under which a traced publish has its trace context. Unlike other headers, it is omitted on NSQ. */
 export const TRACE_HEADERS = Symbol('trace headers')
@@ -50,9 +53,10 @@ const MAX_WARNINGS = 10
 const warned = new Set<string>()
 
 /** Warns once per process for each name. It does not throw, because existing programs may pass objects with other fields. */
-export function warnOfUnknownOptions(options: object): void {
+export function warnOfUnknownOptions(options: object, isBatch = false): void {
   if (warned.size >= MAX_WARNINGS) return
   for (const name in options) {
+    if (isBatch && name === 'ids') continue
     if (Object.hasOwn(KNOWN, name) || warned.has(name) || warned.size >= MAX_WARNINGS) continue
     warned.add(name)
     const text = `unknown publish option ${JSON.stringify(name)} is ignored; the options are ${Object.keys(KNOWN).join(', ')} (printed once)`

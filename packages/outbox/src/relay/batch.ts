@@ -5,6 +5,7 @@ import { encodeHeaders, RawJson, withLimitHint } from '@tsq/protocol'
 
 import type { Failure, Row } from '../sql/table.ts'
 import type { Limits } from './limits.ts'
+import { planLanes } from './superseding.ts'
 
 /** nsqd's refusals of the message itself. Any other error is about the topic, the node or the relay's permissions. */
 const INVALID_MESSAGE_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_BAD_TOPIC'])
@@ -65,7 +66,8 @@ class Batch {
     this.#options = options
   }
 
-  async publish(rows: readonly Row[]): Promise<BatchResult> {
+  async publish(all: readonly Row[]): Promise<BatchResult> {
+    const { rows, laneOf } = planLanes(all)
     const { abandoning } = this.#options
     const abandon = (): void => {
       for (const one of [...this.#topics.values(), ...this.#doubtful.values()]) one.abort()
@@ -74,10 +76,7 @@ class Batch {
     const lanes = [...groupBy(rows, (row) => row.topic)].flatMap((ofTopic) => {
       const topic = new AbortController()
       this.#topics.set(ofTopic[0]!.topic, topic)
-      // A row without a key waits for no other.
-      return [...groupBy(ofTopic, (row) => row.key ?? row)].map((lane) =>
-        this.#publishInOrder(lane, topic),
-      )
+      return [...groupBy(ofTopic, laneOf)].map((lane) => this.#publishInOrder(lane, topic))
     })
     await Promise.all(lanes)
     abandoning.removeEventListener('abort', abandon)

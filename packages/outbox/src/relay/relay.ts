@@ -11,6 +11,7 @@ import { ineffective, OutboxDatabaseError } from '../sql/database-error.ts'
 import { OutboxSession } from '../sql/session.ts'
 import { type Backlog, BATCH_ROWS, type Filter, OutboxTable, type Row } from '../sql/table.ts'
 import { Limits } from './limits.ts'
+import { supersedes } from './superseding.ts'
 import type { TopicCheck } from './topic-check.ts'
 
 /** How often a standby tries the lock, the lag is measured, and a failed step or topic is retried. */
@@ -319,6 +320,7 @@ export class Relay {
 
   async #record(): Promise<void> {
     if (this.#unrecorded === undefined) return
+    await this.#table.removeEarlier(this.#unrecorded.published.filter(supersedes))
     await this.#table.remove(this.#unrecorded.published)
     await this.#table.setAside(this.#unrecorded.invalid)
     this.#unrecorded = undefined

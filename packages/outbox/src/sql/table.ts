@@ -133,6 +133,15 @@ export class OutboxTable {
     if (gone!.count < rows.length) await this.#expectGone(rows)
   }
 
+  /** Deletes the earlier rows with the topic and id of one of these. */
+  async removeEarlier(rows: readonly Row[]): Promise<void> {
+    if (rows.length === 0) return
+    const text = `DELETE FROM ${this.#outbox} AS earlier
+      USING (SELECT seq, topic, id FROM ${this.#outbox} WHERE ${LISTED}) AS later
+      WHERE earlier.topic = later.topic AND earlier.id = later.id AND earlier.seq < later.seq`
+    await this.#session.write({ text, values: listOf(rows) })
+  }
+
   async setAside(failures: readonly Failure[]): Promise<void> {
     if (failures.length === 0) return
     const rows = failures.map(({ row }) => row)

@@ -201,6 +201,11 @@ async function searchOf(operation: Operation, topic: string): Promise<Search> {
     )
   const addresses = nodes.map(({ node }) => node)
   const replicated = nodes.filter(({ peers }) => peers !== undefined).map(({ node }) => node)
+  // Any replicated node names all the others, so one nsqlookupd is enough.
+  if (replicated.length > 0) {
+    const failed = operation.failed.splice(0)
+    operation.failed.push(...failed.filter(({ kind }) => kind !== 'nsqlookupd'))
+  }
   const readStats = () =>
     operation.read(replicated, '/stats', statsParams(topic), (json) => ({ stats: statsIn(json) }))
   const isPartitioned = (await readStats()).some(({ stats }) =>

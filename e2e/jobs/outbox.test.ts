@@ -1,0 +1,93 @@
+// Jobs in PostgreSQL transactions.
+
+import assert from 'node:assert/strict'
+import { after, type TestContext, test } from 'node:test'
+
+import { until } from '@tsq/testing'
+import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
+import { openBroker, Queue, startOutboxRelay } from 'tsq'
+
+import { connect, emptied, outboxCommand } from '../outbox/setup.ts'
+
+const DAY_MS = 86_400_000
+const skip = postgresMissing()
+const postgres = skip === false ? await TestPostgres.start() : undefined
+after(() => postgres?.[Symbol.asyncDispose]())
+const postgresUrl = postgres?.url ?? ''
+const logger = { debug() {}, info() {}, warn() {}, error() {} }
+
+async function setUp(t: TestContext, table: string, flags: { maxDeferTimeoutMs?: number } = {}) {
+  await outboxCommand('create', `--postgres-url=${postgresUrl}`, `--table=${table}`)
+  const [db, transaction] = [await connect(postgresUrl), await connect(postgresUrl)]
+  const broker = await openBroker({ inMemory: true, ...flags })
+  const queue = new Queue<string>('mail', { connection: broker, outbox: { db, table } })
+  t.after(async () => {
+    await queue.close()
+    await Promise.all([broker.close(), db.end(), transaction.end()])
+  })
+  await queue.ready()
+  const seen: string[] = []
+  queue.work(({ data }) => seen.push(data))
+  const within = async (end: string, work: () => Promise<unknown>): Promise<void> => {
+    await transaction.query('BEGIN')
+    await work()
+    await transaction.query(end)
+  }
+  const relay = async (wait = () => emptied(db, table)): Promise<void> => {
+    await using _relay = await startOutboxRelay({ postgresUrl, table, nsqd: broker, logger })
+    await wait()
+  }
+  return { broker, db, queue, seen, transaction, within, relay }
+}
+
+test('jobs in the outbox are found, replaced and cancelled', { skip }, async (t) => {
+  const { broker, queue, seen, transaction, within, relay } = await setUp(t, 'tsq.first')
+  await within('ROLLBACK', () => queue.add('never', { id: 'a', transaction }))
+  assert.equal(await queue.find('a'), undefined)
+  const jobs = ['a', 'b', 'c'].map((id) => ({ id, data: `${id}1`, key: `key of ${id}` }))
+  await within('COMMIT', () => queue.addBulk(jobs, { transaction }))
+  const found = await queue.find('a')
+  assert.deepEqual([found?.state, found?.data], ['outbox', 'a1'])
+  assert.equal((await queue.add('a2', { id: 'a' })).status, 'duplicate')
+  assert.equal((await queue.add('a3', { id: 'a', replace: true, delay: '14d' })).status, 'outbox')
+  assert.equal((await queue.find('a'))?.data, 'a3')
+  assert.deepEqual([await queue.cancel('b'), await queue.cancel('c')], ['outbox', 'outbox'])
+  assert.deepEqual([await queue.find('b'), await queue.cancel('b')], [undefined, 'not_found'])
+  assert.equal((await queue.add('c2', { id: 'c' })).status, 'outbox')
+
+  await relay()
+  assert.equal((await queue.find('a'))?.state, 'delayed')
+  await broker.advance(15 * DAY_MS)
+  assert.deepEqual(seen, ['c2', 'a3'])
+})
+
+test('a transaction cancels or replaces a job in nsqd only if it commits', { skip }, async (t) => {
+  const { broker, queue, seen, transaction, within, relay } = await setUp(t, 'tsq.second')
+  await queue.addBulk(['a', 'b', 'c'].map((id) => ({ id, data: `${id}1`, delay: '1d' })))
+  await within('ROLLBACK', () => queue.cancel('a', { transaction }))
+  await within('COMMIT', async () => {
+    await queue.cancel('b', { transaction })
+    await queue.add('c2', { id: 'c', replace: true, transaction })
+  })
+  await relay()
+  await broker.advance(2 * DAY_MS)
+  assert.deepEqual(seen, ['c2', 'a1'])
+})
+
+test("rows that wait for nsqd's delay limit keep their effect", { skip }, async (t) => {
+  const flags = { maxDeferTimeoutMs: DAY_MS }
+  const { broker, db, queue, seen, transaction, within, relay } = await setUp(t, 'tsq.third', flags)
+  const distant = { delay: '14d', transaction }
+  await queue.add('b1', { id: 'b', delay: '1h' })
+  await within('COMMIT', () => queue.add('a1', { id: 'a', ...distant }))
+  await relay(async () => {
+    await queue.cancel('a')
+    await within('COMMIT', () => queue.add('b2', { id: 'b', replace: true, ...distant }))
+    await until('one row is left', async () => {
+      const { rows } = await db.query('SELECT body FROM tsq.third')
+      return rows.map(({ body }) => body).join() === '"b2"'
+    })
+  })
+  await broker.advance(DAY_MS)
+  assert.deepEqual([seen, await queue.find('a')], [[], undefined])
+})

@@ -1,0 +1,103 @@
+// Queue against real processes.
+
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { hashPassword } from '@tsq/daemon'
+import { findFreePort, NsqdProcess, TempFolder, TEST_CERT, TEST_KEY, until } from '@tsq/testing'
+import { Queue } from 'tsq'
+
+const ignore = (): void => undefined
+
+test('it waits for an nsqd that is down, and a planned restart waits for running jobs', async () => {
+  using folder = new TempFolder('queue')
+  const [http, tcp] = [`127.0.0.1:${await findFreePort()}`, `127.0.0.1:${await findFreePort()}`]
+  const start = () =>
+    NsqdProcess.start({
+      dataPath: folder.path,
+      flags: [`--http-address=${http}`, `--tcp-address=${tcp}`],
+    })
+  await using impatient = new Queue('mail', { connection: http, timeoutMs: 200 }).on(
+    'error',
+    ignore,
+  )
+  await assert.rejects(impatient.add(0), /connection refused.*tried for 0.2 s/)
+
+  await using queue = new Queue<number>('mail', { connection: http }).on('error', ignore)
+  const started: number[] = []
+  let release = ignore
+  const released = new Promise<void>((resolve) => (release = resolve))
+  queue.work(({ data }) => (started.push(data), released), { concurrency: 2 })
+  const adding = Promise.all([queue.add(1), queue.add(2), queue.add(9, { id: 'x', delay: '14d' })])
+  await using first = await start()
+  await adding
+  await until('two jobs run', () => started.length === 2)
+  const stopped = first.stop()
+  assert.equal(await Promise.race([stopped, sleep(500, 'waiting')]), 'waiting')
+  release()
+  await stopped
+
+  const replacing = queue.add(3, { id: 'x', replace: true })
+  await using second = await start()
+  assert.equal((await replacing).status, 'replaced')
+  await second.drained('mail', 'workers')
+  assert.deepEqual(started, [1, 2, 3])
+})
+
+test('a job outlasts the message timeout, and a TCP port is named as the mistake', async () => {
+  await using nsqd = await NsqdProcess.start({ flags: ['--msg-timeout=1s'] })
+  await using wrong = new Queue('mail', { connection: nsqd.tcpAddress }).on('error', ignore)
+  await assert.rejects(wrong.add(1), { code: 'INVALID_ARGUMENT', message: /is this a TCP port/ })
+  await using queue = new Queue('mail', { connection: nsqd.httpAddress })
+  const limits: number[] = []
+  queue.work(({ message }) => (limits.push(message.timeUntilTimeoutMs(true)!), sleep(1_500)), {
+    concurrency: 2,
+  })
+  await queue.add(1)
+  await nsqd.drained('mail', 'workers')
+  assert.equal(limits.length, 1)
+  assert.ok(limits[0]! > 23 * 3_600_000)
+})
+
+test('with TLS and a secret, it needs no right to delete', async () => {
+  using folder = new TempFolder('queue')
+  const write = (name: string, text: string): string => (
+    writeFileSync(folder.at(name), text),
+    folder.at(name)
+  )
+  const users = `[[users]]\nname = "app"\npassword_hash = "${await hashPassword('pw')}"
+authorizations = [{ topic = ".*", channels = [".*"], permissions = ["declare", "subscribe_only"] }]`
+  const address = `127.0.0.1:${await findFreePort()}`
+  await using nsqd = await NsqdProcess.start({
+    flags: [
+      `--tls-cert=${write('ca.pem', TEST_CERT)}`,
+      `--tls-key=${write('key.pem', TEST_KEY)}`,
+      `--auth-users-file=${write('users.toml', users)}`,
+      `--https-address=${address}`,
+      '--tls-required=true',
+      '--http-auth',
+    ],
+  })
+  const connection = { address: `https://${address}`, tls: { ca: TEST_CERT } }
+  await using anonymous = new Queue('mail', { connection }).on('error', ignore)
+  await assert.rejects(anonymous.ready(), /AUTH_FIRST|secret/)
+  await using untrusting = new Queue('mail', { connection: connection.address }).on('error', ignore)
+  await assert.rejects(untrusting.ready(), { code: 'INVALID_ARGUMENT' })
+
+  write('secret', 'app:pw\n')
+  const file = write(
+    'connection.toml',
+    `lookupd_http_addresses = ["https://${address}"]\nnsqd_tcp_addresses = ["${nsqd.tcpAddress}"]
+nsqd_secret_file = "secret"\ntls_root_ca_file = "ca.pem"`,
+  )
+  const schedules = { yearly: { cron: '@yearly', data: 0 } }
+  await using writer = new Queue('mail', { connection: { file }, schedules })
+  await using worker = new Queue('mail', { connection: { ...connection, authSecret: 'app:pw' } })
+  await writer.addBulk(['x', 'y'].map((id) => ({ id, data: 1, delay: '14d' })))
+  assert.equal((await writer.find('x'))?.data, 1)
+  assert.equal(await writer.cancel('x'), 'cancelled')
+  assert.equal((await writer.add(2, { id: 'y', replace: true })).status, 'replaced')
+  assert.equal(await new Promise((resolve) => worker.work(({ data }) => resolve(data))), 2)
+})

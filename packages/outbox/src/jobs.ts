@@ -1,0 +1,109 @@
+// The rows of a `Queue`: jobs, replacements and cancellations. It ships in the `tsq` package and does not import pg.
+
+import { randomUUID } from 'node:crypto'
+
+import type { MessageHeaders, Tracing } from '@tsq/client'
+
+import { checkTable, DEFAULT_TABLE, quoted } from './names.ts'
+import { insertSql, type OutboxMessageOptions, rowValues } from './outbox.ts'
+import { type OutboxClient, type OutboxTransaction, runnerFor } from './transactions.ts'
+
+/** A topic with `track_ids` delivers no cancellation. On any other, its worker fails on this. */
+const CANCELLATION = 'a cancellation, on a topic without track_ids'
+const ROWS_PER_STATEMENT = 1_000
+
+export interface JobWrite extends Omit<OutboxMessageOptions, 'headers'> {
+  readonly id: string
+  readonly action: 'add' | 'replace' | 'cancel'
+  readonly body?: string | undefined
+}
+
+/** What an id's rows amount to. */
+export interface JobRow {
+  readonly isCancelled: boolean
+  readonly key: string | undefined
+  readonly body: string | undefined
+  readonly due: Date | undefined
+}
+
+interface Stored {
+  readonly id: string
+  readonly key: string | null
+  readonly body: string | null
+  readonly due: number | null
+  readonly cancels: boolean
+  readonly replaces: boolean
+}
+
+const DIRECTIVES = { add: '##once', replace: '##replace', cancel: '##cancel' } as const
+
+export class OutboxJobs {
+  readonly #topic: string
+  readonly #table: string
+  readonly #db: OutboxClient
+  readonly #tracing: Tracing | undefined
+
+  /** @throws {TypeError} for an invalid table name. */
+  constructor(topic: string, db: OutboxClient, table = DEFAULT_TABLE, tracing?: Tracing) {
+    checkTable(table)
+    this.#topic = topic
+    this.#table = table
+    this.#db = db
+    this.#tracing = tracing
+  }
+
+  /** @throws {TypeError} for an invalid job or transaction, before any SQL runs. */
+  async write(
+    transaction: OutboxTransaction | undefined,
+    jobs: readonly JobWrite[],
+  ): Promise<void> {
+    const run = runnerFor(transaction ?? { query: (text, values) => this.#db.query(text, values) })
+    const insert = async (trace?: MessageHeaders): Promise<void> => {
+      const rows = jobs.flatMap(withCancellation).map(({ action, body = CANCELLATION, ...job }) =>
+        // With a token, a relay that publishes a row again repeats nothing.
+        rowValues(this.#topic, body, {
+          ...job,
+          headers: { ...trace, [DIRECTIVES[action]]: randomUUID() },
+        }),
+      )
+      for (let start = 0; start < rows.length; start += ROWS_PER_STATEMENT) {
+        const some = rows.slice(start, start + ROWS_PER_STATEMENT)
+        await run(insertSql(this.#table, some.length), some.flat())
+      }
+    }
+    const publish = { topic: this.#topic, address: undefined, batchSize: undefined }
+    await (this.#tracing ? this.#tracing.send(publish, insert) : insert())
+  }
+
+  /** The committed rows of these ids. A row is deleted after nsqd has it, so look here first. */
+  async read(ids: readonly string[]): Promise<Map<string, JobRow>> {
+    const result = await this.#db.query(
+      `SELECT id, key, body, (extract(epoch FROM deliver_at) * 1000)::float8 AS due,
+        headers -> '##cancel' IS NOT NULL AS cancels, headers -> '##replace' IS NOT NULL AS replaces
+      FROM ${quoted(this.#table)}
+      WHERE topic = $1::text AND id IN (SELECT json_array_elements_text($2::text::json)) ORDER BY seq`,
+      [this.#topic, JSON.stringify(ids)],
+    )
+    const rows = Array.isArray(result) ? result : (result as { rows?: unknown } | undefined)?.rows
+    if (!Array.isArray(rows))
+      throw new TypeError('outbox.db.query() must resolve with the rows, or with { rows }')
+    const jobs = new Map<string, JobRow>()
+    for (const { id, key, body, due, cancels, replaces } of rows as Stored[]) {
+      const isDuplicate = !cancels && !replaces && jobs.get(id)?.isCancelled === false
+      if (isDuplicate) continue
+      jobs.set(id, {
+        isCancelled: cancels,
+        key: key ?? undefined,
+        body: body ?? undefined,
+        due: due === null ? undefined : new Date(due),
+      })
+    }
+    return jobs
+  }
+}
+
+/** A row that is due beyond nsqd's limit waits in the outbox. The job that it replaces must not run meanwhile. */
+function withCancellation(job: JobWrite): JobWrite[] {
+  const { action, id, key, delayMs = 0 } = job
+  return action === 'replace' && delayMs > 0 ? [{ action: 'cancel', id, key }, job] : [job]
+}

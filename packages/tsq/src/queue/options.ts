@@ -1,0 +1,162 @@
+// Checks the arguments of Queue, and turns its options into a declaration.
+
+import { ArgumentError, encodeJson, OptionError } from '@tsq/client'
+import type { Declaration } from '@tsq/clusterinfo/admin'
+import { isObject, parseChannelName, parseDuration, parseTopicName } from '@tsq/protocol'
+
+import type { Duration, QueueOptions } from './types.ts'
+
+export const DEFAULT_CHANNEL = 'workers'
+const MAX_TEXT_BYTES = 256
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+/** They apply only where neither an instance nor an operator has set a value. */
+const DEFAULTS = {
+  // go-nsq and pynsq discard a message after five attempts.
+  max_attempts: 5,
+  retry: '10s..1h',
+  retry_jitter: 0.25,
+  max_delay: '3650d',
+  max_run_time: '1d',
+  finish_on_shutdown: 'yes',
+  dedupe_for: '1h',
+  // With replication only. It makes an id unique in the whole cluster.
+  partitions: 6,
+}
+const REQUIRED = { dedupe_by: 'id', track_ids: 'yes' }
+const SETTING_OF = {
+  attempts: 'max_attempts',
+  retry: 'retry',
+  orderBy: 'order_by',
+  fairBy: 'fair_by',
+  rate: 'rate',
+} as const
+const LIMITS = ['timeoutMs', 'closeTimeoutMs', 'maxMessageBytes'] as const
+const OPTIONS = [
+  ...'connection schema channel settings schedules outbox tracing'.split(' '),
+  ...Object.keys(SETTING_OF),
+  ...LIMITS,
+]
+
+type AnyOptions = QueueOptions<unknown, unknown>
+
+/** @throws {OptionError} */
+export function checkOptions(name: string, options: AnyOptions): void {
+  const { channel = DEFAULT_CHANNEL, connection, schema, outbox, settings, schedules } = options
+  const problems = unknownIn(options, OPTIONS)
+  const expect = (isValid: boolean, text: string): unknown => isValid || problems.push(text)
+  const rule = '1 to 64 letters, digits, ".", "_" and "-"'
+  expect(typeof name === 'string' && !!parseTopicName(name), `a queue's name must have ${rule}`)
+  expect(typeof channel === 'string' && !!parseChannelName(channel), `channel must have ${rule}`)
+  expect(
+    schema === undefined || schema?.['~standard']?.version === 1,
+    'schema is no Standard Schema',
+  )
+  for (const limit of LIMITS) {
+    const value = options[limit] ?? 1
+    const min = limit === 'closeTimeoutMs' ? 0 : 1
+    const isValid = Number.isInteger(value) && value >= min && value <= MAX_TIMER_MS
+    expect(isValid, `${limit} must be an integer from ${min} to ${MAX_TIMER_MS}`)
+  }
+  if (outbox !== undefined) {
+    expect(
+      typeof outbox?.db?.query === 'function',
+      'outbox.db must have a method query(text, values)',
+    )
+    problems.push(...unknownIn(outbox ?? {}, ['db', 'table']))
+  }
+  for (const [option, setting] of Object.entries(SETTING_OF)) {
+    const isTwice = options[option as 'rate'] !== undefined && settings?.[setting] !== undefined
+    expect(!isTwice, `give either ${option} or settings.${setting}`)
+  }
+  for (const setting of Object.keys(REQUIRED))
+    expect(settings?.[setting] === undefined, `settings.${setting} is set by Queue itself`)
+  expect(
+    options.attempts !== 0,
+    'attempts must be at least 1; for no limit, set settings.max_attempts to 0',
+  )
+  for (const [key, one] of Object.entries(schedules ?? {})) {
+    expect(isObject(one) && one['data'] !== undefined, `schedule ${key} needs data`)
+    problems.push(
+      ...unknownIn(one ?? {}, ['data', 'key', 'cron', 'zone', 'every', 'missed', 'maxMissed']),
+    )
+  }
+  if (connection !== undefined) problems.push(...connectionProblems(connection))
+  if (problems.length > 0) throw new OptionError(problems)
+}
+
+function connectionProblems(connection: unknown): string[] {
+  if (isObject(connection) && 'request' in connection) return []
+  if (isObject(connection) && typeof connection['file'] === 'string')
+    return unknownIn(connection, ['file'])
+  const fields = isObject(connection) ? connection : { address: connection }
+  const addresses = [fields['address']].flat()
+  if (addresses.length > 0 && addresses.every((one) => typeof one === 'string' && one !== ''))
+    return unknownIn(fields, ['address', 'authSecret', 'tls', 'tcpAddress'])
+  return [
+    'connection must be an HTTP address such as 127.0.0.1:4161, { address, authSecret, tls }, { file }, or a broker from openBroker()',
+  ]
+}
+
+function unknownIn(given: object, known: readonly string[]): string[] {
+  return Object.keys(given)
+    .filter((name) => !known.includes(name))
+    .map((name) => `unknown option "${name}": expected ${known.join(', ')}`)
+}
+
+/** @throws {ArgumentError} */
+export function checkNames(given: object, known: readonly string[]): void {
+  if (!isObject(given)) refuse('the options must be an object')
+  for (const name in given) if (!known.includes(name)) refuse(unknownIn(given, known)[0]!)
+}
+
+/** For an id or a key. @throws {ArgumentError} */
+export function checkText(name: string, text: unknown): void {
+  if (typeof text !== 'string' || text === '' || Buffer.byteLength(text) > MAX_TEXT_BYTES)
+    refuse(`${name} must be a string of 1 to ${MAX_TEXT_BYTES} bytes`)
+}
+
+export function refuse(text: string): never {
+  throw new ArgumentError('ERR_ARGUMENT', text)
+}
+
+/** A time in the past is no delay. @throws {ArgumentError} */
+export function delayMsOf(delay: Duration | Date): number {
+  let ms = typeof delay === 'string' ? parseDuration(delay) : delay
+  if (ms instanceof Date) ms = Math.max(ms.getTime() - Date.now(), 0)
+  if (typeof ms === 'number' && ms >= 0 && Number.isSafeInteger(Math.ceil(ms))) return Math.ceil(ms)
+  const expected = 'milliseconds from 0, a duration such as "14d", or a Date'
+  throw new ArgumentError('ERR_DELAY', `invalid delay ${String(delay)}: expected ${expected}`)
+}
+
+/** @throws {ArgumentError} */
+export function jsonOf(data: unknown): string {
+  const text = JSON.stringify(data) as string | undefined
+  if (text !== undefined) return text
+  throw new ArgumentError('ERR_BODY_TYPE', `the data of a job cannot be ${typeof data}`)
+}
+
+/** @throws {ValidationError} if the data of a schedule does not match the schema. */
+export async function declarationOf(topic: string, options: AnyOptions): Promise<Declaration> {
+  const named = Object.entries(SETTING_OF).map(([option, setting]) => [
+    setting,
+    options[option as 'rate'],
+  ])
+  const given = [...Object.entries(options.settings ?? {}), ...named]
+  const settings = {
+    ...Object.fromEntries(given.filter(([, value]) => value !== undefined)),
+    ...REQUIRED,
+  }
+  if (options.schedules === undefined) return { settings, defaults: DEFAULTS }
+  const { schema } = options
+  const schedules: Record<string, Record<string, unknown>> = {}
+  for (const [name, { data, maxMissed, ...timing }] of Object.entries(options.schedules)) {
+    const body = jsonOf(data)
+    const example = body
+      .replaceAll('{{due}}', new Date().toISOString())
+      .replaceAll('{{due_ms}}', String(Date.now()))
+    if (schema !== undefined) await encodeJson({ topic, schema }, JSON.parse(example))
+    schedules[`${topic}.${name}`] = { ...timing, body, max_missed: maxMissed }
+  }
+  return { settings, defaults: DEFAULTS, schedules }
+}

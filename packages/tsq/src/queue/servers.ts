@@ -1,0 +1,57 @@
+// Turns a queue's `connection` into the options of Admin, producers and consumers. Loaded on first use.
+
+import type { ProducerPoolOptions } from '@tsq/client'
+import { locate } from '@tsq/clusterinfo'
+import type { AdminOptions } from '@tsq/clusterinfo/admin'
+import { nsqdTlsOf, readConnectionFile, readNsqdSecret } from '@tsq/daemon'
+
+import type { EmbeddedBroker } from '../open-broker.ts'
+import type { QueueConnection } from './types.ts'
+
+/** So that a node that joins or returns is used within seconds. */
+const PROMPT = { reconnectMaxMs: 2_000, lookupdPollIntervalMs: 5_000 }
+
+export type Remote = Exclude<QueueConnection, EmbeddedBroker>
+type Addressed = Extract<
+  QueueConnection,
+  { readonly address: unknown; readonly authSecret?: unknown }
+>
+
+export interface Servers {
+  readonly admin: AdminOptions
+  readonly client: Pick<
+    ProducerPoolOptions,
+    'nsqd' | 'lookupd' | 'authSecret' | 'tls' | 'lookupdTls' | keyof typeof PROMPT
+  >
+  readonly warnings: readonly string[]
+}
+
+export async function serversOf(connection: Remote): Promise<Servers> {
+  const { address, authSecret = '', tls: given, tcpAddress } = fieldsOf(connection)
+  const addresses = [address].flat()
+  const tls = given ?? (addresses.some((one) => one.startsWith('https://')) ? {} : undefined)
+  const secret = authSecret.replace(/\r?\n$/, '')
+  const located = await locate(addresses, { nsqdSecret: secret, ...(tls && { tls }) })
+  const login = { authSecret: secret, tls }
+  if ('lookupd' in located) {
+    return {
+      admin: { ...login, ...located },
+      client: { ...login, ...located, ...PROMPT, lookupdTls: tls },
+      warnings: tcpAddress === undefined ? [] : ['tcpAddress is not used: it is for a single nsqd'],
+    }
+  }
+  const { nsqdHttp, nsqdTcp, hasPeers } = located
+  const alone = `${nsqdHttp} is one node of a cluster, and the queue uses no other; give the address of nsqlookupd`
+  return {
+    admin: { ...login, nsqd: nsqdHttp },
+    client: { ...login, ...PROMPT, nsqd: tcpAddress ?? nsqdTcp },
+    warnings: hasPeers ? [alone] : [],
+  }
+}
+
+function fieldsOf(connection: Remote): Exclude<Addressed, EmbeddedBroker> {
+  if (typeof connection === 'string' || Array.isArray(connection)) return { address: connection }
+  if (!('file' in connection)) return connection as Exclude<Addressed, EmbeddedBroker>
+  const { lookupds, secretFile, caFile } = readConnectionFile(connection.file)
+  return { address: lookupds, authSecret: readNsqdSecret(secretFile), ...nsqdTlsOf(caFile) }
+}

@@ -1,0 +1,101 @@
+// A consumer with the options that jobs need.
+
+import { Consumer, type ConsumerOptions, type Message } from '@tsq/client'
+
+import { delayMsOf } from './options.ts'
+import type { Session } from './session.ts'
+import type { Duration, Job, QueueWorker } from './types.ts'
+
+export interface WorkerSettings<Data> {
+  readonly options: Pick<ConsumerOptions<Data>, 'topic' | 'schema' | 'closeTimeoutMs'>
+  readonly concurrency: number
+  handler(job: Job<Data>): unknown
+  onFailed(error: Error, job: Job<Data>): void
+  onClosed(): void
+}
+
+export class Worker<Data> implements QueueWorker {
+  /** Resolves at its first subscription, or when that has failed. */
+  started: Promise<void> | undefined
+  readonly #settings: WorkerSettings<Data>
+  #consumer: Consumer<Data> | undefined
+  #closing: Promise<void> | undefined
+
+  constructor(session: Session, settings: WorkerSettings<Data>) {
+    this.#settings = settings
+    const { options, concurrency } = settings
+    // A subscription would create the channel without its settings.
+    session.whenDeclared(({ consumerOptions }) => {
+      if (this.#closing !== undefined) return
+      const consumer = (this.#consumer = new Consumer<Data>({
+        ...consumerOptions,
+        ...options,
+        channel: session.channel,
+        channelLimits: session.limits,
+        concurrency,
+        // A job that is fetched ahead could not be cancelled, nor taken by an idle worker.
+        maxInFlight: concurrency,
+        maxBackoffMs: 0,
+        autoTouch: true,
+        headers: true,
+      }))
+      session.watch(consumer)
+      for (const event of ['handlerError', 'invalid'] as const)
+        consumer.on(event, (error: Error, message: Message) =>
+          settings.onFailed(error, new MessageJob(message as Message<Data>)),
+        )
+      this.started = new Promise((resolve) => {
+        for (const event of ['connect', 'error', 'close'] as const)
+          consumer.once(event, () => resolve())
+      })
+      consumer.run((message) => settings.handler(new MessageJob(message)))
+    })
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= Promise.resolve(this.#consumer?.close()).then(() => this.#settings.onClosed())
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}
+
+/** Its methods are bound, so that a handler may destructure it. */
+class MessageJob<Data> implements Job<Data> {
+  readonly message: Message<Data>
+
+  constructor(message: Message<Data>) {
+    this.message = message
+  }
+
+  /** A scheduled job, or one from another client, may have only nsqd's id. */
+  get id(): string {
+    return this.message.publishId ?? this.message.id
+  }
+
+  get data(): Data {
+    return this.message.data
+  }
+
+  get attempts(): number {
+    return this.message.attempts
+  }
+
+  get key(): string | undefined {
+    return this.message.key
+  }
+
+  get signal(): AbortSignal {
+    return this.message.signal
+  }
+
+  get deadLetter(): (reason?: unknown) => void {
+    return (reason) => this.message.deadLetter(reason)
+  }
+
+  get postpone(): (delay: Duration | Date) => void {
+    return (delay) => this.message.requeue(delayMsOf(delay), { counts: false })
+  }
+}

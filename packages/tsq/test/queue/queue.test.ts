@@ -1,0 +1,293 @@
+// Queue on an in-memory broker.
+
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { until } from '@tsq/testing'
+import { z } from 'zod'
+
+import { Admin, openBroker, Producer, Queue, type QueueOptions } from '../../src/index.ts'
+
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
+
+async function setUp(t: TestContext, flags: { maxDeferTimeoutMs?: number } = {}) {
+  const broker = await openBroker({ inMemory: true, ...flags })
+  const admin = new Admin({ nsqd: broker })
+  const queues: AsyncDisposable[] = []
+  const reports: string[] = []
+  t.after(async () => {
+    for (const queue of queues) await queue[Symbol.asyncDispose]()
+    await broker.close()
+  })
+  const open = <I = unknown, O = I>(options: QueueOptions<I, O> = {}): Queue<I, O> => {
+    const queue = new Queue('mail', { connection: broker, ...options })
+    queue.on('warning', (text) => reports.push(text))
+    queue.on('error', ({ message }) => reports.push(message))
+    queue.on('failed', ({ message }, { id }) => reports.push(`${id}: ${message}`))
+    queues.push(queue)
+    return queue
+  }
+  const settings = async () => (await admin.channelSettings('mail', 'workers')).nodes[0]!.settings
+  return { broker, admin, open, reports, settings }
+}
+
+function collect<I, O>(queue: Queue<I, O>): O[] {
+  const seen: O[] = []
+  queue.work(({ data }) => seen.push(data))
+  return seen
+}
+
+function gate(): { opened: Promise<void>; open: () => void } {
+  let open!: () => void
+  return { opened: new Promise((resolve) => (open = resolve)), open }
+}
+
+test('a job sees its id, and an id stays taken for the whole of a 14-day delay', async (t) => {
+  const { broker, open, reports } = await setUp(t)
+  const queue = open()
+  const ids: string[] = []
+  queue.work(({ id }) => ids.push(id))
+  const { id } = await queue.add('now')
+  assert.deepEqual(await queue.add('a', { id: 'x', delay: '14d' }), { id: 'x', status: 'added' })
+  await broker.advance(13 * DAY_MS)
+  assert.equal((await queue.add('b', { id: 'x' })).status, 'duplicate')
+  const found = await queue.find('x')
+  assert.deepEqual([found?.state, found?.data, ids], ['delayed', 'a', [id]])
+  assert.ok(found!.due! > new Date(Date.now() + 13 * DAY_MS))
+  await broker.advance(DAY_MS)
+  assert.deepEqual([ids, reports], [[id, 'x'], []])
+})
+
+test('a job is replaced or cancelled by its id, which is then free', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open()
+  const seen = collect(queue)
+  const replace = async (data: string) =>
+    (await queue.add(data, { id: 'x', delay: '1d', replace: true })).status
+  assert.deepEqual([await replace('a'), await replace('b')], ['added', 'replaced'])
+  await queue.add('c', { id: 'y', delay: new Date(Date.now() + HOUR_MS) })
+  assert.deepEqual([await queue.cancel('y'), await queue.cancel('y')], ['cancelled', 'not_found'])
+  assert.equal(await queue.find('y'), undefined)
+  assert.equal((await queue.add('d', { id: 'y' })).status, 'added')
+  await broker.advance(1_000)
+  assert.equal(await queue.cancel('y'), 'finished')
+  await broker.advance(2 * DAY_MS)
+  assert.deepEqual(seen, ['d', 'b'])
+})
+
+test('a running job is neither replaced nor cancelled, and concurrency needs no other option', async (t) => {
+  const queue = (await setUp(t)).open()
+  const { opened, open } = gate()
+  let running = 0
+  queue.work(() => (running++, opened), { concurrency: 10 })
+  await queue.addBulk(Array.from({ length: 11 }, (_, i) => ({ data: i, id: `${i}` })))
+  await until('ten jobs run', () => running === 10)
+  assert.equal((await queue.add(0, { id: '0', replace: true })).status, 'running')
+  assert.deepEqual([await queue.cancel('0'), await queue.cancel('10')], ['running', 'cancelled'])
+  open()
+})
+
+test('a failure affects only its job, which ends as a dead letter', async (t) => {
+  const { broker, open, reports } = await setUp(t)
+  const queue = open()
+  const seen: unknown[] = []
+  queue.work(({ data }) => {
+    if (data === 'bad') throw new Error('no such user')
+    seen.push(data)
+  })
+  await queue.addBulk([{ data: 'bad', id: 'x' }, { data: 'good' }])
+  await broker.advance(0)
+  assert.deepEqual(seen, ['good'])
+  await broker.advance(HOUR_MS)
+  assert.deepEqual(reports, Array(5).fill('x: no such user'))
+  const { state, attempts, data, error } = (await queue.find('x'))!
+  assert.deepEqual([state, attempts, data], ['dead', 5, 'bad'])
+  assert.match(error!, /no such user/)
+})
+
+test('retries of 12 hours need no flag, and have jitter', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open({ retry: '12h..12h', attempts: 2 })
+  let retried = 0
+  queue.work(({ attempts }) => (attempts === 1 ? Promise.reject(new Error('down')) : retried++))
+  await queue.addBulk(Array.from({ length: 60 }, (_, data) => ({ data })))
+  await broker.advance(8.9 * HOUR_MS)
+  assert.equal(retried, 0)
+  await broker.advance(1.6 * HOUR_MS)
+  assert.ok(retried > 0 && retried < 60, `${retried}`)
+  await broker.advance(1.6 * HOUR_MS)
+  assert.equal(retried, 60)
+})
+
+test('a handler postpones or rejects its job', async (t) => {
+  const { broker, open, reports } = await setUp(t)
+  const queue = open({ attempts: 1 })
+  let runs = 0
+  queue.work(({ postpone, deadLetter }) => (++runs < 3 ? postpone('2d') : deadLetter('enough')))
+  await queue.add(1, { id: 'x' })
+  await broker.advance(3 * DAY_MS)
+  assert.equal(runs, 2)
+  await broker.advance(2 * DAY_MS)
+  assert.deepEqual([(await queue.find('x'))?.error, reports], ['enough', []])
+})
+
+test('the clock waits for the declaration, and for a scheduled job with real I/O', async (t) => {
+  const { broker, admin, open } = await setUp(t)
+  const schema = z.object({ due: z.coerce.date() })
+  const queue = open({ schema, schedules: { daily: { every: '24h', data: { due: '{{due}}' } } } })
+  const seen: number[] = []
+  queue.work(async ({ data }) => seen.push(await sleep(50, data.due.getUTCHours())))
+  await broker.advance(DAY_MS)
+  assert.deepEqual(seen, [0])
+  const names = async () => (await admin.listSchedules()).schedules.map(({ name }) => name)
+  await open().ready()
+  assert.deepEqual(await names(), ['mail.daily'])
+  await open({ schedules: {} }).ready()
+  assert.deepEqual(await names(), [])
+})
+
+test('a schema guards both ends, and a slow one does not reorder adds', async (t) => {
+  const { broker, open, reports } = await setUp(t)
+  const schema = z.number().refine((ms) => sleep(ms, true))
+  const queue = open({ schema })
+  await assert.rejects(queue.addBulk([{ data: 1 }, { data: 'x' as never }]), {
+    code: 'ERR_VALIDATION',
+  })
+  await Promise.all([queue.add(20), queue.add(0)])
+  await using producer = new Producer({ nsqd: broker })
+  await producer.publish('mail', '"text"', { id: 'foreign' })
+  const seen = collect(queue)
+  await broker.advance(0)
+  assert.deepEqual([seen, (await queue.find('foreign'))?.state], [[20, 0], 'dead'])
+  assert.match(reports.join(), /^foreign: invalid message/)
+})
+
+test('a bulk keeps its order, and each job has an id and a result', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open()
+  const plain = await queue.addBulk(Array.from({ length: 1_500 }, (_, data) => ({ data })))
+  assert.equal((await queue.find(plain[1_200]!.id))?.data, 1_200)
+  const mixed = await queue.addBulk([
+    { data: 'a', id: 'x' },
+    { data: 'b', id: 'x' },
+    { data: 'c', id: 'x', replace: true },
+    { data: 'd' },
+  ])
+  assert.deepEqual(
+    mixed.map(({ status }) => status),
+    ['added', 'duplicate', 'replaced', 'added'],
+  )
+  const seen = collect(queue)
+  await broker.advance(0)
+  assert.deepEqual(seen, [...plain.keys(), 'c', 'd'])
+  assert.deepEqual(await queue.addBulk([]), [])
+})
+
+test('order and rate are declared with the queue', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open({ orderBy: 'key', rate: '3/h' })
+  const seen: unknown[] = []
+  queue.work(async ({ data }) => seen.push(await sleep(Number(data), data)), { concurrency: 5 })
+  await queue.addBulk([30, 10, 0, 1].map((data) => ({ data, key: 'ann' })))
+  await broker.advance(HOUR_MS / 2)
+  assert.deepEqual(seen, [30, 10, 0])
+  await broker.advance(HOUR_MS)
+  assert.equal(seen.length, 4)
+})
+
+test("an omitted option changes nothing, and an operator's value wins", async (t) => {
+  const { admin, open, reports, settings } = await setUp(t)
+  await open({ attempts: 3, fairBy: 'key' }).ready()
+  await open().ready()
+  assert.deepEqual(
+    [(await settings())['max_attempts'], (await settings())['fair_by']],
+    ['3', 'key'],
+  )
+  await open({ attempts: null }).ready()
+  assert.equal((await settings())['max_attempts'], '5')
+  await admin.setChannelSettings('mail', 'workers', { max_attempts: 9 })
+  await open({ attempts: 4 }).ready()
+  assert.equal((await settings())['max_attempts'], '9')
+  assert.deepEqual(reports, ['max_attempts=4 is not applied: an operator has set max_attempts=9'])
+})
+
+test("an operator's flag stays the ceiling of a delay", async (t) => {
+  const queue = (await setUp(t, { maxDeferTimeoutMs: HOUR_MS })).open()
+  await assert.rejects(queue.add(1, { delay: '2h' }), /out of range 0-3600000/)
+  assert.equal((await queue.add(1, { delay: '1h' })).status, 'added')
+})
+
+test('a deleted topic is declared again', async (t) => {
+  const { admin, open, settings } = await setUp(t)
+  const queue = open({ attempts: 3 })
+  const seen = collect(queue)
+  await queue.add(1)
+  await until('the job has run', () => seen.length === 1)
+  await admin.deleteTopic('mail')
+  const attempts = async () => (await settings().catch(() => undefined))?.['max_attempts']
+  await until('the setting is back', async () => (await attempts()) === '3')
+})
+
+test('close waits for a running job, which may add another, but not for ever', async (t) => {
+  const { open } = await setUp(t)
+  const [queue, impatient] = [open(), open({ closeTimeoutMs: 10, channel: 'other' })]
+  await Promise.all([queue.ready(), impatient.ready()])
+  const { opened, open: release } = gate()
+  const signals: AbortSignal[] = []
+  queue.work(async ({ signal }) => {
+    signals[0] = signal
+    await opened
+    await queue.add(2, { id: 'next' })
+  })
+  impatient.work(({ signal }) => new Promise(() => (signals[1] = signal)))
+  await queue.add(1, { id: 'first' })
+  await until('both run', () => signals.filter(Boolean).length === 2)
+  const closing = queue.close()
+  await impatient.close()
+  release()
+  await closing
+  assert.deepEqual(
+    signals.map(({ aborted }) => aborted),
+    [false, true],
+  )
+  const later = open()
+  assert.equal((await later.find('first'))?.state, 'finished')
+  assert.equal((await later.find('next'))?.state, 'waiting')
+  await assert.rejects(queue.add(3), { code: 'ERR_CLOSED' })
+  assert.throws(() => queue.work(() => 0), { code: 'ERR_CLOSED' })
+})
+
+test('bad input is refused with its cause', async (t) => {
+  const { open } = await setUp(t)
+  for (const [options, cause] of [
+    [{ backoff: 1 }, /unknown option "backoff"/],
+    [{ connection: { host: 'a', port: 1 } }, /connection must be an HTTP address/],
+    [{ attempts: 0 }, /at least 1/],
+    [{ attempts: 1, settings: { max_attempts: 2 } }, /either attempts or/],
+    [{ settings: { dedupe_by: 'body' } }, /set by Queue/],
+    [{ schedules: { a: { every: '1h' } } }, /needs data/],
+    [{ outbox: {} }, /outbox\.db/],
+    [{ timeoutMs: NaN }, /timeoutMs must be/],
+  ] as const)
+    assert.throws(() => open(options as QueueOptions), cause)
+  assert.throws(() => new Queue('a b'), /name must have/)
+  await assert.rejects(open({ retry: 'soon' }).add(1), /retry/)
+  await assert.rejects(open({ attempts: NaN }).ready(), /max_attempts/)
+  await assert.rejects(open({ schedules: { a: { cron: 'x', data: 1 } } }).ready(), /cron/)
+  const queue = open()
+  for (const [options, cause] of [
+    [{ jobId: 'a' }, /unknown option "jobId"/],
+    [{ id: 7 }, /id must be a string/],
+    [{ delay: '5' }, /invalid delay 5/],
+    [{ delay: -1 }, /invalid delay/],
+    [{ delay: new Date(NaN) }, /invalid delay/],
+    [{ replace: true }, /needs an id/],
+    [{ transaction: { query: () => 0 } }, /needs the queue option outbox/],
+  ] as const)
+    await assert.rejects(queue.add(1, options as object), cause)
+  await assert.rejects(queue.add(undefined), /cannot be undefined/)
+  await assert.rejects(queue.add('x'.repeat(2 ** 20)), /too big/)
+  assert.throws(() => queue.work(() => 0, { concurrency: 0 }), /positive integer/)
+})
