@@ -53,7 +53,15 @@ const EXAMPLES: readonly Examples.Example[] = [
   { page: guide('build/headers'), number: 1, prints: /source: 'web'.* c7 order-17\n/s },
   { page: guide('build/delays-and-schedules'), number: 1, prints: /^[\da-f]{16}\n$/ },
   { page: guide('build/delays-and-schedules'), number: 2, prints: /^(?:{"due":"\S+Z"}\n){3}$/ },
-  { page: guide('migrate/from-bullmq'), number: 1, prints: /^sent to ann@example\.com\n$/ },
+  { page: 'README.md', number: 2, isTyped: true, prints: /^mail to ann@example\.com\n$/ },
+  { page: guide('build/jobs'), number: 1, prints: /^job \S{36}: mail to ann@example\.com\n$/ },
+  { page: guide('build/jobs'), number: 2, isTyped: true, prints: /'delayed'.*\ncancelled\n$/s },
+  {
+    page: guide('migrate/from-bullmq'),
+    number: 1,
+    isTyped: true,
+    prints: /^sent to ann@example\.com\n$/,
+  },
   { page: guide('start/choosing-a-setup'), number: 1, prints: /^billed {"id":1}\n$/ },
   { page: guide('run/administration'), number: 1, prints: /^1\n$/ },
 ]
