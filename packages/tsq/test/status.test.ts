@@ -32,6 +32,20 @@ test('a notice leaves a cluster healthy, and says what to do', async (t) => {
   assert.match(out, /\nhealthy, \d notices?\n$/)
 })
 
+test('--max-unconsumed fails the command once a backlog has had no consumer for that long', async (t) => {
+  const nsqd = await startNsqd(t)
+  await fetch(`http://${nsqd.httpAddress}/pub?topic=t`, { method: 'POST', body: 'm' })
+  await fetch(`http://${nsqd.httpAddress}/channel/create?topic=t&channel=c`, { method: 'POST' })
+  const levelOf = async (...flags: string[]) =>
+    (await statusOf(at(nsqd.httpAddress), ...flags)).codes.filter((one) => one.endsWith('NO_CONSUMER'))
+  assert.deepEqual(await levelOf('--max-unconsumed=5m'), ['notice NO_CONSUMER'])
+  const { clock } = nsqd.broker
+  const now = clock.now.bind(clock)
+  t.mock.method(clock, 'now', () => now() + 300_000)
+  assert.deepEqual(await levelOf('--max-unconsumed=5m'), ['error NO_CONSUMER'])
+  assert.deepEqual(await levelOf(), ['notice NO_CONSUMER'])
+})
+
 test('a node that does not respond is listed, and fails the command', async (t) => {
   const [nsqd, gone] = [await startNsqd(t), `127.0.0.1:${await findFreePort()}`]
   const { ok, nodes, codes } = await statusOf(at(nsqd.httpAddress), at(gone))

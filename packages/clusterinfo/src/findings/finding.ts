@@ -16,6 +16,9 @@ export interface Finding {
   readonly link?: string
 }
 
+export const HOUR_MS = 3_600_000
+export const DAY_MS = 24 * HOUR_MS
+
 /** How many nodes a sentence names. */
 export const MAX_NAMED = 5
 
@@ -43,6 +46,8 @@ export function countText(count: number): string {
 }
 
 export function waitText(ms: number): string {
+  if (ms >= 2 * DAY_MS) return `${Math.floor(ms / DAY_MS)} days`
+  if (ms >= 2 * HOUR_MS) return `${Math.floor(ms / HOUR_MS)} hours`
   const seconds = Math.round(ms / 1_000)
   return seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`
 }

@@ -1,6 +1,8 @@
-// Findings about the backlogs of topics and channels. They are notices, since they say nothing about the cluster's health.
+// Findings about the backlogs of topics and channels. They are notices by default, since each may be intended.
 
-import { countText, type Finding, topicLink } from './finding.ts'
+import { countText, type Finding, topicLink, waitText } from './finding.ts'
+import { observed } from './flow/observed.ts'
+import type { NodeReport } from './report.ts'
 
 /** How many channels with the same problem are named. */
 const MAX_PER_PROBLEM = 12
@@ -37,7 +39,18 @@ interface ChannelFinding extends Finding {
   readonly depth: number
 }
 
-export function queueFindings(topics: readonly Queue[], dead: DeadLetterNames): Finding[] {
+/**
+ * @param nodes tell how long messages have waited.
+ * @param maxUnconsumedMs after how long a backlog without a consumer is an error. Only the operator can tell a crashed
+ * consumer from one that runs nightly.
+ */
+export function queueFindings(
+  topics: readonly Queue[],
+  dead: DeadLetterNames,
+  nodes: readonly NodeReport[] = [],
+  maxUnconsumedMs = Infinity,
+): Finding[] {
+  const waits = unconsumedWaits(nodes)
   const owners = deadLetterOwners(topics, dead)
   const withDeadLetters = new Set(
     topics.flatMap(({ name, channels }) => {
@@ -63,9 +76,10 @@ export function queueFindings(topics: readonly Queue[], dead: DeadLetterNames): 
     }
     for (const channel of topic.channels) {
       const owner = channel.name === dead.channel ? owners.get(topic.name) : undefined
+      const key = `${topic.name} ${channel.name}`
       const finding = owner
         ? deadLetterFinding(owner, channel.depth)
-        : channelFinding(topic.name, channel, withDeadLetters.has(`${topic.name} ${channel.name}`))
+        : channelFinding(topic.name, channel, withDeadLetters.has(key), waits.get(key), maxUnconsumedMs)
       if (finding !== undefined) found.push({ ...finding, depth: channel.depth })
     }
   }
@@ -75,6 +89,16 @@ export function queueFindings(topics: readonly Queue[], dead: DeadLetterNames): 
       what,
     ),
   )
+}
+
+/** The longest wait on any node, by topic and channel. Nodes report none of under 10 s. */
+function unconsumedWaits(nodes: readonly NodeReport[]): Map<string, number> {
+  const waits = new Map<string, number>()
+  for (const { topic, channel, reason, stalled_ms: ms } of observed(nodes, (flow) => flow.stalls)) {
+    const key = `${topic} ${channel}`
+    if (reason === 'no_consumer') waits.set(key, Math.max(ms, waits.get(key) ?? 0))
+  }
+  return waits
 }
 
 const KINDS = {
@@ -98,6 +122,8 @@ function channelFinding(
   topic: string,
   channel: Queue['channels'][number],
   hasDeadLetters: boolean,
+  waitedMs: number | undefined,
+  maxUnconsumedMs: number,
 ): Finding | undefined {
   const { depth, consumers, paused, isStalled = false, growingMs = 0 } = channel
   const isUnconsumed = depth > 0 && consumers === 0
@@ -124,14 +150,17 @@ function channelFinding(
       `consumers of ${name} finish nothing: their messages time out`,
       'Check their handlers, or raise their message timeout.',
     )
-  if (isUnconsumed)
-    return finding(
+  if (isUnconsumed) {
+    const wait = waitedMs === undefined ? '' : `; its backlog has not moved for ${waitText(waitedMs)}`
+    const notice = finding(
       'NO_CONSUMER',
-      `${name} has ${waiting} and no consumer`,
+      `${name} has ${waiting} and no consumer${wait}`,
       hasDeadLetters
         ? `${fullDiskAdvice({ topic, channel: channel.name })} Otherwise start a consumer.`
         : 'Start one, or delete the channel if it is no longer needed.',
     )
+    return (waitedMs ?? 0) >= maxUnconsumedMs ? { ...notice, level: 'error' } : notice
+  }
   const minutes = Math.floor(growingMs / 60_000)
   return finding(
     'FALLING_BEHIND',
@@ -167,13 +196,13 @@ function deadLetterFinding(owner: Owner, depth: number): Finding | undefined {
   }
 }
 
-/** Names the deepest channels with the same problem, and says how many more there are. */
+/** Names the deepest channels with the same problem, and says how many more there are. Errors come first. */
 function deepest(channels: readonly ChannelFinding[], what: string): Finding[] {
-  const sorted = channels.toSorted((a, b) => b.depth - a.depth || 0)
+  const sorted = channels.toSorted((a, b) => Number(b.level === 'error') - Number(a.level === 'error') || b.depth - a.depth || 0)
   const named: Finding[] = sorted.slice(0, MAX_PER_PROBLEM)
 
   const more = channels.length - named.length
   if (more === 0) return named
   const cause = `${more} more channels ${what}`
-  return [...named, { code: named[0]!.code, level: 'notice', cause, next: '' }]
+  return [...named, { code: named[0]!.code, level: sorted[named.length]!.level, cause, next: '' }]
 }

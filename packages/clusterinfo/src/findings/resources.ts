@@ -1,10 +1,8 @@
 // Findings about what runs out: disk space and certificates. The alert rules have the same limits.
 
-import { type Finding, groupBy, listed, notChecked, waitText } from './finding.ts'
+import { DAY_MS, type Finding, groupBy, HOUR_MS, listed, notChecked, waitText } from './finding.ts'
 import type { NodeReport } from './report.ts'
 
-const HOUR_MS = 3_600_000
-const DAY_MS = 24 * HOUR_MS
 const MIN_FREE_SHARE = 0.1
 /** A large disk with this much room is not almost full, whatever the share. */
 const AMPLE_FREE_BYTES = 10 * 1024 ** 3
@@ -45,7 +43,7 @@ function fillingFindings(nodes: readonly NodeReport[]): Finding[] {
     const isTight =
       (node?.disk_free_bytes ?? Infinity) < FILLING.maxFreeShare * (node?.disk_size_bytes ?? 0)
     return health === 'OK' && isTight && ms < FILLING.withinMs
-      ? [`on ${address} in ${longWaitText(ms)}`]
+      ? [`on ${address} in ${waitText(ms)}`]
       : []
   })
   if (filling.length === 0) return []
@@ -104,13 +102,8 @@ export function certificateFindings(
     found.push({ code: 'CERTIFICATE_EXPIRED', level: 'warning', cause, next })
   }
   if (expiring.length > 0) {
-    const cause = `${what} expires ${listed(expiring.map(({ owner, leftMs }) => `on ${owner} in ${longWaitText(leftMs)}`))}.`
+    const cause = `${what} expires ${listed(expiring.map(({ owner, leftMs }) => `on ${owner} in ${waitText(leftMs)}`))}.`
     found.push({ code: 'CERTIFICATE_EXPIRING', level: 'notice', cause, next })
   }
   return found
-}
-
-function longWaitText(ms: number): string {
-  if (ms >= 2 * DAY_MS) return `${Math.floor(ms / DAY_MS)} days`
-  return ms >= 2 * HOUR_MS ? `${Math.floor(ms / HOUR_MS)} hours` : waitText(ms)
 }

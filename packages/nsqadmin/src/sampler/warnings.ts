@@ -19,7 +19,7 @@ export function warnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>)
   return warningsOf([
     ...clusterFindings(reports, sampler.problems, queues),
     ...versionFindings(sampler),
-    ...queueFindings(queues, { topicOf: deadTopicName, channel: KEPT }),
+    ...queueFindings(queues, { topicOf: deadTopicName, channel: KEPT }, reports),
   ])
 }
 

@@ -53,7 +53,7 @@ export function findingsOf(nodes: readonly StatusNode[]): Finding[] {
   const queues = totalsOf(all.flatMap(({ topics }) => topics!.map(summaryOf)))
   return [
     ...clusterFindings(reports, [], queues),
-    ...queueFindings(queues, { topicOf: deadTopicName, channel: KEPT }),
+    ...queueFindings(queues, { topicOf: deadTopicName, channel: KEPT }, reports),
   ]
 }
 

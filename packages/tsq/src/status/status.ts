@@ -11,7 +11,7 @@ import {
   readNsqdSecret,
 } from '@tsq/clusterinfo'
 import { AdminError } from '@tsq/clusterinfo/admin'
-import { boolean, defineOptions, nsqdTlsOf } from '@tsq/daemon'
+import { boolean, defineOptions, duration, nsqdTlsOf } from '@tsq/daemon'
 import { CONNECTION, defineVerb, type Invocation, print, printJson } from '@tsq/daemon/command'
 
 import { clusterOptions } from '../cluster/nodes.ts'
@@ -38,6 +38,12 @@ const options = defineOptions({
     flag: 'strict',
     default: false,
     doc: 'without an address: exit with 1 for any error or warning, not only by the processes of "tsq up"',
+  }),
+  maxUnconsumedMs: duration({
+    flag: 'max-unconsumed',
+    default: 0,
+    min: 0,
+    doc: 'report an error for a channel whose backlog has had no consumer for this long, and at least 10s; 0 for only a notice',
   }),
   data: {
     ...upOptions.data,
@@ -84,7 +90,7 @@ async function inspect(call: Invocation<typeof options>): Promise<Report> {
   if (state === undefined && data !== '') return noCluster(`no cluster runs on ${folder}`)
   try {
     const cluster = await ask(isRemote ? { lookupds, nsqds } : state && serversOf(daemons))
-    const queues = queueFindings(cluster.topics, { topicOf: deadTopicName, channel: KEPT })
+    const queues = queueFindings(cluster.topics, { topicOf: deadTopicName, channel: KEPT }, cluster.nodes, given.maxUnconsumedMs || Infinity)
     // The health of a process is known without the secret that its statistics may need.
     const findings = cluster.findings.map((one) =>
       state !== undefined && one.code === 'UNAUTHORIZED'
