@@ -4,7 +4,7 @@ import { formatSize } from '@tsq/protocol'
 
 import { countText, type Finding, nodeLink, waitText } from './finding.ts'
 import type { NodeReport } from './report.ts'
-import { FREE_SPACE, isAlmostFull, isOutOfSpace } from './resources.ts'
+import { FREE_SPACE, fullDiskSteps, isAlmostFull, isOutOfSpace } from './resources.ts'
 
 /** As in the alert rules. */
 const MAX_CLOCK_DIFFERENCE_MS = 2_000
@@ -41,7 +41,7 @@ export function nodeFindings({ address, health, node, replication, flow }: NodeR
       'error',
       `${address} refuses publishes: ${health.replace(/^NOK - /, '')}.`,
       node?.disk_full === true
-        ? `${FREE_SPACE}; nsqd then recovers by itself.`
+        ? fullDiskSteps(node)
         : 'Free disk space or repair the disk; nsqd then recovers by itself.',
     )
   } else if (isOutOfSpace(node)) {

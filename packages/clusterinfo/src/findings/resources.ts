@@ -82,6 +82,15 @@ export function isOutOfSpace(node: NodeReport['node']): boolean {
   return node.disk_full === true || (free < needed && isAlmostFull(free, node.disk_size_bytes ?? 0))
 }
 
+/** What to do about a full disk. Consuming alone may free nothing once the reserve is gone, as after a release without one. */
+export function fullDiskSteps(node: NodeReport['node']): string {
+  const usual = `${FREE_SPACE}; nsqd then recovers by itself.`
+  const reserve = Math.max(node?.disk_reserve_bytes ?? 0, MIN_ROOM_BYTES)
+  if ((node?.disk_free_bytes ?? Infinity) >= reserve / 2) return usual
+  const size = `${Math.ceil(reserve / 1024 ** 2)} MiB`
+  return `${usual} If consumers free no space, remove ${size} of other files from the volume: compaction and dead letters need room to begin.`
+}
+
 interface Certificate {
   readonly owner: string
   readonly leftMs: number

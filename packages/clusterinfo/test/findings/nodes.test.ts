@@ -58,6 +58,16 @@ test('a disk without room is a warning before a write fails, unlike one that is 
   }
 })
 
+test('a full disk whose reserve is gone asks for as much outside space as the reserve', () => {
+  const nextOf = (free: number, reserve: number) => {
+    const node = { disk_full: true, disk_free_bytes: free, disk_reserve_bytes: reserve }
+    return nodeFindings(report('a:1', { health: 'NOK - ENOSPC', node }))[0]!.next
+  }
+  assert.match(nextOf(139_264, 1.5 * 1024 ** 2), /remove 2 MiB of other files/)
+  assert.match(nextOf(0, 0), /remove 1 MiB of other files/)
+  assert.match(nextOf(120e6, 128e6), /recovers by itself\.$/)
+})
+
 test('an outage of the auth servers is an error', () => {
   const [found] = nodeFindings(report('a:1', { health: 'OK', node: { auth_unavailable: true } }))
   assert.deepEqual([found?.code, found?.level], ['AUTH_UNAVAILABLE', 'error'])
