@@ -37,7 +37,9 @@ test('--max-unconsumed fails the command once a backlog has had no consumer for 
   await fetch(`http://${nsqd.httpAddress}/pub?topic=t`, { method: 'POST', body: 'm' })
   await fetch(`http://${nsqd.httpAddress}/channel/create?topic=t&channel=c`, { method: 'POST' })
   const levelOf = async (...flags: string[]) =>
-    (await statusOf(at(nsqd.httpAddress), ...flags)).codes.filter((one) => one.endsWith('NO_CONSUMER'))
+    (await statusOf(at(nsqd.httpAddress), ...flags)).codes.filter((one) =>
+      one.endsWith('NO_CONSUMER'),
+    )
   assert.deepEqual(await levelOf('--max-unconsumed=5m'), ['notice NO_CONSUMER'])
   const { clock } = nsqd.broker
   const now = clock.now.bind(clock)

@@ -79,7 +79,13 @@ export function queueFindings(
       const key = `${topic.name} ${channel.name}`
       const finding = owner
         ? deadLetterFinding(owner, channel.depth)
-        : channelFinding(topic.name, channel, withDeadLetters.has(key), waits.get(key), maxUnconsumedMs)
+        : channelFinding(
+            topic.name,
+            channel,
+            withDeadLetters.has(key),
+            waits.get(key),
+            maxUnconsumedMs,
+          )
       if (finding !== undefined) found.push({ ...finding, depth: channel.depth })
     }
   }
@@ -111,7 +117,7 @@ const KINDS = {
 
 /** A failed message counts in its channel's depth until its dead letter is stored, but no consumer gets it. */
 export function fullDiskAdvice({ topic, channel }: Owner): string {
-  return `If the disk is full, failed messages wait for room for their dead letters: enlarge it, or run "tsq dead return ${topic} ${channel}" with a working consumer, or "tsq dead drop ${topic} ${channel}". If those find none, free the size of --disk-reserve first, or fix the handler and restart nsqd.`
+  return `If the disk is full, failed messages wait for room for their dead letters: enlarge it, or run "tsq dead return ${topic} ${channel}" with a working consumer, or "tsq dead drop ${topic} ${channel}". If those find none, fix the handler and restart nsqd, which delivers the messages again.`
 }
 
 function channelLink({ topic, channel }: Owner): string {
@@ -151,7 +157,8 @@ function channelFinding(
       'Check their handlers, or raise their message timeout.',
     )
   if (isUnconsumed) {
-    const wait = waitedMs === undefined ? '' : `; its backlog has not moved for ${waitText(waitedMs)}`
+    const wait =
+      waitedMs === undefined ? '' : `; its backlog has not moved for ${waitText(waitedMs)}`
     const notice = finding(
       'NO_CONSUMER',
       `${name} has ${waiting} and no consumer${wait}`,
@@ -198,7 +205,9 @@ function deadLetterFinding(owner: Owner, depth: number): Finding | undefined {
 
 /** Names the deepest channels with the same problem, and says how many more there are. Errors come first. */
 function deepest(channels: readonly ChannelFinding[], what: string): Finding[] {
-  const sorted = channels.toSorted((a, b) => Number(b.level === 'error') - Number(a.level === 'error') || b.depth - a.depth || 0)
+  const sorted = channels.toSorted(
+    (a, b) => Number(b.level === 'error') - Number(a.level === 'error') || b.depth - a.depth || 0,
+  )
   const named: Finding[] = sorted.slice(0, MAX_PER_PROBLEM)
 
   const more = channels.length - named.length

@@ -90,14 +90,21 @@ const DEAD = { topicOf: () => undefined, channel: 'kept' }
 const unconsumed = (ms: number, topic = 't') =>
   report('n', {
     flow: [
-      { topic_name: topic, stalls: [{ channel: 'c', reason: 'no_consumer', count: 1, stalled_ms: ms }] },
+      {
+        topic_name: topic,
+        stalls: [{ channel: 'c', reason: 'no_consumer', count: 1, stalled_ms: ms }],
+      },
     ],
   })
 
 test('a channel without consumers says for how long, and is an error only beyond a given limit', () => {
   const nodes = [unconsumed(3 * 86_400_000), unconsumed(20_000)]
-  const findingAt = (limitMs?: number) => queueFindings([queue('t', 'c', 5)], DEAD, nodes, limitMs)[0]!
-  assert.match(findingAt().cause, /5 messages and no consumer; its backlog has not moved for 3 days$/)
+  const findingAt = (limitMs?: number) =>
+    queueFindings([queue('t', 'c', 5)], DEAD, nodes, limitMs)[0]!
+  assert.match(
+    findingAt().cause,
+    /5 messages and no consumer; its backlog has not moved for 3 days$/,
+  )
   assert.deepEqual(
     [undefined, 4 * 86_400_000, 300_000].map((limitMs) => findingAt(limitMs).level),
     ['notice', 'notice', 'error'],
@@ -106,9 +113,17 @@ test('a channel without consumers says for how long, and is an error only beyond
 
 test('deeper channels that have just lost their consumers do not hide one beyond the limit', () => {
   const deeper = Array.from({ length: 20 }, (_, i) => queue(`deep${i}`, 'c', 100))
-  const findings = queueFindings([...deeper, queue('t', 'c', 1)], DEAD, [unconsumed(60_000)], 60_000)
+  const findings = queueFindings(
+    [...deeper, queue('t', 'c', 1)],
+    DEAD,
+    [unconsumed(60_000)],
+    60_000,
+  )
   const errors = findings.filter(({ level }) => level === 'error')
-  assert.deepEqual(errors.map(({ link }) => link), ['/topics/t/c'])
+  assert.deepEqual(
+    errors.map(({ link }) => link),
+    ['/topics/t/c'],
+  )
 })
 
 test('the advice for a refusal follows its error', () => {

@@ -58,11 +58,12 @@ test('a disk without room is a warning before a write fails, unlike one that is 
   }
 })
 
+const nextOf = (free: number, reserve: number) => {
+  const node = { disk_full: true, disk_free_bytes: free, disk_reserve_bytes: reserve }
+  return nodeFindings(report('a:1', { health: 'NOK - ENOSPC', node }))[0]!.next
+}
+
 test('a full disk whose reserve is gone asks for as much outside space as the reserve', () => {
-  const nextOf = (free: number, reserve: number) => {
-    const node = { disk_full: true, disk_free_bytes: free, disk_reserve_bytes: reserve }
-    return nodeFindings(report('a:1', { health: 'NOK - ENOSPC', node }))[0]!.next
-  }
   assert.match(nextOf(139_264, 1.5 * 1024 ** 2), /remove 2 MiB of other files/)
   assert.match(nextOf(0, 0), /remove 1 MiB of other files/)
   assert.match(nextOf(120e6, 128e6), /recovers by itself\.$/)

@@ -90,7 +90,12 @@ async function inspect(call: Invocation<typeof options>): Promise<Report> {
   if (state === undefined && data !== '') return noCluster(`no cluster runs on ${folder}`)
   try {
     const cluster = await ask(isRemote ? { lookupds, nsqds } : state && serversOf(daemons))
-    const queues = queueFindings(cluster.topics, { topicOf: deadTopicName, channel: KEPT }, cluster.nodes, given.maxUnconsumedMs || Infinity)
+    const queues = queueFindings(
+      cluster.topics,
+      { topicOf: deadTopicName, channel: KEPT },
+      cluster.nodes,
+      given.maxUnconsumedMs || Infinity,
+    )
     // The health of a process is known without the secret that its statistics may need.
     const findings = cluster.findings.map((one) =>
       state !== undefined && one.code === 'UNAUTHORIZED'
