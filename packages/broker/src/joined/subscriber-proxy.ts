@@ -9,12 +9,14 @@ import { type Subscriber, totalInFlight } from '../subscriber.ts'
 export class SubscriberProxy implements Subscriber {
   readonly id: number
   isListed = false
+  readonly deliverParts: Subscriber['deliverParts']
   readonly #subscriber: Subscriber
   #inFlight = 0
 
   constructor(subscriber: Subscriber) {
     this.id = subscriber.id
     this.#subscriber = subscriber
+    this.deliverParts = subscriber.deliverParts?.bind(subscriber)
   }
 
   get inFlight(): number {

@@ -1,5 +1,5 @@
 import { lstatSync, unlinkSync } from 'node:fs'
-import { type AddressInfo, connect, type Server } from 'node:net'
+import { type AddressInfo, connect, type ListenOptions, type Server } from 'node:net'
 import { StartupError } from '../process/startup-error.ts'
 
 /** Where a daemon listens. An empty host means every interface. */
@@ -22,6 +22,8 @@ export class ListenError extends StartupError {
 const MAX_PORT = 65_535
 /** As in Go, this listens on IPv6 too where the system has it. Node does that when it is given no host. */
 const WILDCARD = '0.0.0.0'
+/** The kernel lowers this to its own limit, `somaxconn` on Linux, which is what Go uses. Node's default is 511. */
+const BACKLOG = 65_535
 
 /**
  * Reads `0.0.0.0:4150`, `:4150`, `[::1]:4150` or, as anything that doesn't split as host and port, the path
@@ -93,10 +95,14 @@ export async function listen(server: Server, text: string): Promise<ListenAddres
       resolve(isWildcard && bound.kind === 'tcp' ? { ...bound, host: WILDCARD } : bound)
     }
     server.once('error', onError).once('listening', onListening)
-    if (address.kind === 'unix') server.listen({ path: address.path })
-    else if (address.host === '' || address.host === WILDCARD) server.listen({ port: address.port })
-    else server.listen({ host: address.host, port: address.port })
+    server.listen({ ...bindOptions(address), backlog: BACKLOG })
   })
+}
+
+function bindOptions(address: ListenAddress): ListenOptions {
+  if (address.kind === 'unix') return { path: address.path }
+  const { host, port } = address
+  return host === '' || host === WILDCARD ? { port } : { host, port }
 }
 
 /** Leaves everything else in place, for `listen` to report: a socket in use, another kind of file. */

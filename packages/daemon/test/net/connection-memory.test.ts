@@ -48,3 +48,28 @@ test('released bytes no longer count', () => {
   assert.deepEqual([first!.isClosed, second!.isClosed], [false, false])
   assert.equal(memory.heldBytes, 90)
 })
+
+test('a buffer that many connections hold counts once, until the last has sent it', () => {
+  const memory = new ConnectionMemory(100)
+  const message = new Uint8Array(60)
+  const all = Array.from({ length: 10 }, () => new Holder())
+  for (const holder of all) memory.set(holder, 61, [message])
+  assert.equal(memory.heldBytes, 70)
+  assert.ok(all.every(({ isClosed }) => !isClosed))
+  for (const holder of all.slice(1)) memory.set(holder, 0)
+  assert.equal(memory.heldBytes, 61)
+  memory.set(all[0]!, 20, [message.subarray(40)])
+  assert.equal(memory.heldBytes, 20)
+  memory.set(all[0]!, 0)
+  assert.equal(memory.heldBytes, 0)
+})
+
+test('a connection with memory of its own is closed before those that share more', () => {
+  const memory = new ConnectionMemory(100)
+  const message = new Uint8Array(60)
+  const sharing = [new Holder(), new Holder(), new Holder()]
+  for (const holder of sharing) memory.set(holder, 60, [message])
+  const [own] = holders(memory, 50)
+  assert.deepEqual([own!.isClosed, sharing.some(({ isClosed }) => isClosed)], [true, false])
+  assert.equal(memory.heldBytes, 60)
+})

@@ -85,3 +85,18 @@ test('a stale Unix socket is replaced, but not a live one or another file', asyn
   await assert.rejects(listen(createServer(), file), /address already in use/)
   assert.equal(readFileSync(file, 'utf8'), 'kept')
 })
+
+test('a burst of connections waits in the backlog while the process is busy', async (t) => {
+  const count = 600
+  const limit = process.platform === 'linux' && readFileSync('/proc/sys/net/core/somaxconn', 'utf8')
+  if (Number(limit) < count) return t.skip('the kernel allows no such backlog')
+  const server = createServer((socket) => socket.destroy())
+  t.after(() => server.close())
+  const address = await listen(server, '127.0.0.1:0')
+  assert.ok(address.kind === 'tcp')
+  const dial = `let left = ${count}
+    for (let i = 0; i < ${count}; i++)
+      net.connect(${address.port}, '127.0.0.1', () => --left === 0 && process.exit(0))`
+  // Nothing is accepted until this returns.
+  assert.equal(spawnSync(process.execPath, ['-e', dial], { timeout: 20_000 }).status, 0)
+})

@@ -7,6 +7,9 @@ import { formatAddress, formatEndpoint, parseAddress } from '../core/address.ts'
 import type { Endpoint, Network, Stream, StreamListener } from '../core/environment.ts'
 import { MemberlistError } from '../errors.ts'
 
+/** The kernel lowers this to its own limit, which is what Go uses. Node's default is 511. */
+const BACKLOG = 65_535
+
 /** Attempts to find an ephemeral port that is free for both TCP and UDP. */
 const MAX_TRIES = 10
 const RECEIVE_BUFFER_BYTES = 2 * 1_024 * 1_024
@@ -43,7 +46,7 @@ export class Sockets implements Network {
       let packets: PacketSocket | undefined
       try {
         // As in Go, 0.0.0.0 includes IPv6 where the system has it. Node does that when it is given no host.
-        server.listen(address === '0.0.0.0' ? { port } : { host: address, port })
+        server.listen({ ...(address !== '0.0.0.0' && { host: address }), port, backlog: BACKLOG })
         await once(server, 'listening')
         const bound = server.address() as AddressInfo
         packets = createSocket(bound.family === 'IPv6' ? 'udp6' : 'udp4')

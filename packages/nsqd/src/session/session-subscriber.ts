@@ -101,6 +101,11 @@ export class SessionSubscriber implements Subscriber {
     this.#connection.send(frames, lender)
   }
 
+  deliverParts(head: Uint8Array, body: Uint8Array, lender: Lender): void {
+    this.#connection.send(head, undefined)
+    this.deliver(body, 1, lender)
+  }
+
   finish(source: Buffer, offset: number): ResponseOutcome {
     const outcome = this.#channel!.finish(this, source, offset)
     if (outcome === 'done') this.finishCount += 1

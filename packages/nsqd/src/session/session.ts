@@ -169,6 +169,7 @@ export class Session
       onBroken: (why) => this.drop(`sent invalid data: ${why}`),
       onError: (error) => this.#log('debug', `connection failed - ${error.message}`),
       onClosed: () => this.#closed(),
+      isMemoryShort: () => host.memory.isShort,
     })
   }
 
@@ -449,12 +450,15 @@ export class Session
   }
 
   #countMemory(): void {
-    let bytes = 0
-    if (this.#phase !== 'closed') {
-      const handshakeBytes = this.#identityBytes + (this.auth?.secretBytes ?? 0)
-      bytes = handshakeBytes + this.#reader.heldBytes + this.#transport.heldBytes
+    const { memory } = this.#host
+    if (this.#phase === 'closed') {
+      memory.set(this, 0)
+      return
     }
-    if (bytes !== this.heldBytes) this.#host.memory.set(this, bytes)
+    const handshakeBytes = this.#identityBytes + (this.auth?.secretBytes ?? 0)
+    const bytes = handshakeBytes + this.#reader.heldBytes + this.#transport.heldBytes
+    const slices = this.#transport.heldSlices
+    if (bytes !== this.heldBytes || slices !== undefined) memory.set(this, bytes, slices)
   }
 
   closeForMemory(): void {

@@ -14,6 +14,8 @@ export interface Transport {
   readonly unreadBytes: number
   /** Bytes waiting here, in both directions. */
   readonly heldBytes: number
+  /** Those of them that are still slices of what was written, which other connections may hold too. */
+  readonly heldSlices?: readonly Uint8Array[] | undefined
   /** Starts reading. Called once, before any other method. */
   start(events: TransportEvents): void
   /**
@@ -55,6 +57,8 @@ export interface TransportEvents {
   onError(error: Error): void
   /** The connection is closed, whichever side did it. */
   onClosed(): void
+  /** Whether output should be encrypted and compressed only as fast as the peer reads it. */
+  isMemoryShort?(): boolean
 }
 
 export type Compression =

@@ -19,6 +19,8 @@ import { DeflateLayer } from './layers/deflate-layer.ts'
 import type { Below, Layer } from './layers/layer.ts'
 import { SnappyLayer } from './layers/snappy-layer.ts'
 import { startReading } from './read-buffer.ts'
+import { SteppedWrites } from './stepped-writes.ts'
+import { UnsentSlices } from './unsent-slices.ts'
 
 export interface StreamTransportOptions {
   /** Undefined where there is no TLS. */
@@ -38,6 +40,9 @@ export class StreamTransport implements Transport {
   /** -1 unless `#stream` may be bypassed. */
   #descriptor = -1
   #layer: Layer | undefined
+  /** Both are created when they are first needed. */
+  #stepped: SteppedWrites | undefined
+  #unsent: UnsentSlices | undefined
   #events!: TransportEvents
   /** The session has paused reading. */
   #isPaused = false
@@ -77,6 +82,7 @@ export class StreamTransport implements Transport {
       this.#events.onClosed()
       // After onClosed, so that the session does not send more when it gets its buffers back.
       this.#layer?.close()
+      this.#stepped?.close()
     })
   }
 
@@ -99,20 +105,48 @@ export class StreamTransport implements Transport {
   }
 
   get pendingBytes(): number {
-    const { writableLength } = this.#stream
-    return this.#layer === undefined ? writableLength : writableLength + this.#layer.pendingBytes
+    return this.unreadBytes + (this.#layer?.pendingBytes ?? 0)
   }
 
   get heldBytes(): number {
-    const { writableLength } = this.#stream
-    return this.#layer === undefined ? writableLength : writableLength + this.#layer.bufferedBytes
+    return this.unreadBytes + (this.#layer?.bufferedBytes ?? 0)
   }
 
   get unreadBytes(): number {
-    return this.#stream.writableLength
+    return this.#stream.writableLength + this.#steppedBytes
+  }
+
+  get heldSlices(): readonly Uint8Array[] | undefined {
+    return this.#unsent?.within(this.#uncopiedBytes)
+  }
+
+  get #steppedBytes(): number {
+    return this.#stepped?.bytes ?? 0
+  }
+
+  get #copiesOutput(): boolean {
+    return this.#layer !== undefined || this.tls !== undefined
+  }
+
+  /** How much of the output waits in the buffers that it was written from. */
+  get #uncopiedBytes(): number {
+    return this.#copiesOutput ? this.#steppedBytes : this.#stream.writableLength
   }
 
   write(pieces: readonly Uint8Array[], written: () => void): void {
+    if (this.#copiesOutput && (this.#steppedBytes > 0 || this.#events.isMemoryShort?.() === true)) {
+      this.#stepped ??= new SteppedWrites({
+        write: (step, done) => this.#writeNow(step, done),
+        end: () => this.#endNow(),
+      })
+      this.#stepped.write(pieces, written)
+    } else {
+      this.#writeNow(pieces, written)
+    }
+    if (this.#uncopiedBytes > 0) (this.#unsent ??= new UnsentSlices()).add(pieces)
+  }
+
+  #writeNow(pieces: readonly Uint8Array[], written: () => void): void {
     if (this.#layer !== undefined) this.#layer.write(pieces, written)
     else if (pieces.length > 1) writeGathered(this.#stream, pieces, written)
     else writeDirectly(this.#stream, this.#descriptor, pieces[0]!, written)
@@ -144,6 +178,11 @@ export class StreamTransport implements Transport {
   }
 
   end(): void {
+    if (this.#stepped === undefined) this.#endNow()
+    else this.#stepped.end()
+  }
+
+  #endNow(): void {
     if (this.#layer === undefined) this.#stream.end()
     else this.#layer.end()
   }

@@ -14,7 +14,7 @@ import { CopiedRun } from './copied-run.ts'
 import type { Expiry } from './expiry.ts'
 import type { FreshFrames } from './fresh-frames.ts'
 import type { Redelivery } from './redelivery.ts'
-import { deliverReframed } from './reframing.ts'
+import { deliverReframed, deliverReframedInParts } from './reframing.ts'
 import type { ChannelCounts } from '../stats/stats.ts'
 import { FRESH } from '../order/index/entries.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
@@ -156,7 +156,8 @@ export class Delivery {
     }
     const hasHeaders = chunk.hasHeaders(sequence)
     if (hasHeaders !== (subscriber.takesHeaders === true)) {
-      deliverReframed(subscriber, chunk.bytes, start, end, hasHeaders)
+      if (!deliverReframedInParts(subscriber, chunk, start, end, count, hasHeaders))
+        deliverReframed(subscriber, chunk.bytes, start, end, hasHeaders)
       return
     }
     chunk.borrow()

@@ -11,8 +11,12 @@ import {
   writeUint32,
 } from '@tsq/protocol'
 
+import type { Chunk } from '../../log/memory/chunk.ts'
 import type { Subscriber } from '../../subscriber.ts'
 import { MIN_POOLED_BYTES, RUN_BUFFER_BYTES, RunBuffer } from './run-buffer.ts'
+
+/** Frames of this average size are converted without copying their bodies. */
+const LARGE_FRAME_BYTES = 16 * 1024
 
 /**
  * Copies the frame at `start` into `target`. Strips its headers or, if it has none, inserts the "no headers" byte.
@@ -67,6 +71,34 @@ export function deliverReframed(
     subscriber.deliver(target.subarray(0, length), count, lender)
     from = to
   }
+}
+
+/**
+ * The same for large frames, whose bodies stay in the chunk: a broadcast must not take a copy for each channel. Returns false,
+ * and sends nothing, if they are to be copied.
+ */
+export function deliverReframedInParts(
+  subscriber: Pick<Subscriber, 'deliverParts'>,
+  chunk: Chunk,
+  start: number,
+  end: number,
+  count: number,
+  hasHeaders: boolean,
+): boolean {
+  if (end - start < count * LARGE_FRAME_BYTES || subscriber.deliverParts === undefined) return false
+  const { bytes } = chunk
+  for (let at = start; at < end; at += frameBytesAt(bytes, at)) {
+    const fixedEnd = at + MESSAGE_BODY_OFFSET
+    const bodyStart = hasHeaders ? fixedEnd + extensionBytesAt(bytes, fixedEnd) : fixedEnd
+    const body = bytes.subarray(bodyStart, at + frameBytesAt(bytes, at))
+    const head = Buffer.allocUnsafe(MESSAGE_BODY_OFFSET + (hasHeaders ? 0 : HEADERS_KIND_BYTES))
+    bytes.copy(head, 0, at, fixedEnd)
+    if (!hasHeaders) head[MESSAGE_BODY_OFFSET] = NO_HEADERS
+    writeUint32(head, 0, head.length + body.length - FRAME_SIZE_BYTES)
+    chunk.borrow()
+    subscriber.deliverParts(head, body, chunk)
+  }
+  return true
 }
 
 /** Removes the headers from the `count` frames at the beginning of `bytes`. Returns the new length of the frames. */

@@ -66,7 +66,8 @@ export class DeflateLayer implements Layer {
   }
 
   get bufferedBytes(): number {
-    return this.#inflate.writableLength + this.#inflate.readableLength
+    const inflate = this.#inflate
+    return inflate.writableLength + inflate.readableLength + this.#deflate.writableLength
   }
 
   write(pieces: readonly Uint8Array[], written: () => void): void {

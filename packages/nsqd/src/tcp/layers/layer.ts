@@ -3,7 +3,7 @@ export interface Layer {
   readonly name: 'deflate' | 'snappy'
   /** More than 0 while something given to `write` has not left for the socket. */
   readonly pendingBytes: number
-  /** Bytes received but not handed on yet. */
+  /** Bytes in either direction that have not been handed on yet. */
   readonly bufferedBytes: number
   /**
    * Sends the pieces in order and flushes, so that the peer can decompress all of them.
