@@ -13,6 +13,8 @@ export interface Subscriber {
   readonly sampleRate: number
   /** Whether it asked for messages with their headers; absent for no. */
   readonly takesHeaders?: boolean
+  /** Whether its library may finish a message unhandled after five attempts; absent for no. */
+  readonly mayDiscard?: boolean
   /** Absent unless topology-aware consumption applies. */
   readonly locality?: Locality
   /** Its messages in flight in this channel. Maintained by the channel. */

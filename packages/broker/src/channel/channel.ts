@@ -142,7 +142,7 @@ export class Channel
     })
     this.usage = new LogUsage(this, state, host, this.#expiry)
     this.settler = new Settler(state, onChanged)
-    const delivery = new Delivery(host, shared, state, this.#expiry)
+    const delivery = new Delivery(this, host, shared, state, this.#expiry)
     this.#dispatcher = new Dispatcher(
       state,
       delivery,

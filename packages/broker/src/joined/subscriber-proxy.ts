@@ -48,6 +48,10 @@ export class SubscriberProxy implements Subscriber {
     return this.#subscriber.takesHeaders === true
   }
 
+  get mayDiscard(): boolean {
+    return this.#subscriber.mayDiscard === true
+  }
+
   get locality(): Locality {
     return this.#subscriber.locality ?? ANYWHERE
   }

@@ -110,7 +110,7 @@ const retry: Setting<Retry | 'off'> = {
   name: 'retry',
   default: 'off',
   allowed: 'off, or min..max such as 1s..10m, from 10ms to --max-req-timeout if that is set',
-  doc: 'exponential backoff before a failed message is redelivered, unless the client requests a delay',
+  doc: 'exponential backoff before a failed message is redelivered, unless the client requests a delay and force_retry is off',
   read: (raw, { maxReqTimeoutMs = MAX_DURATION_MS }) => {
     if (isOff(raw)) return 'off'
     if (typeof raw !== 'string') return undefined
@@ -185,7 +185,7 @@ export const channelTable = {
     max: 65_535,
     zero: 'unlimited',
     default: 0,
-    doc: 'dead-letter a message after this many failed deliveries; use at most 5 with go-nsq and pynsq, which discard it after that',
+    doc: 'dead-letter a message after this many failed deliveries; go-nsq and pynsq discard it after 5, unless max_reported_attempts is 5',
   }),
   retry,
   countRequeues: yesOrNo({
@@ -244,6 +244,20 @@ export const channelTable = {
     name: 'finish_on_shutdown',
     default: false,
     doc: 'a graceful shutdown waits up to --shutdown-grace for the messages in flight, as it always does with order_by or replication',
+  }),
+  forceRetry: yesOrNo({
+    name: 'force_retry',
+    default: false,
+    doc: 'the backoff of retry also replaces the delay that a client requests, such as the 90 s of go-nsq and pynsq',
+  }),
+  maxReportedAttempts: number({
+    name: 'max_reported_attempts',
+    isWhole: true,
+    min: 1,
+    max: 65_535,
+    zero: 'unlimited',
+    default: 0,
+    doc: 'highest attempt count that consumers are shown; 5 keeps go-nsq and pynsq from discarding a message',
   }),
 }
 

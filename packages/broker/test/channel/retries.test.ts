@@ -36,6 +36,39 @@ test('a delay requested by the client overrides retry', () => {
   assert.equal(consumer.take().length, 1)
 })
 
+test('force_retry replaces the delay of a failure, but not that of a postponement', () => {
+  const broker = new MemoryBroker()
+  broker.t.changeSettings({ force_retry: true })
+  const consumer = broker.consume()
+  broker.pub('m')
+  const assertReturnsAfter = (ms: number): void => {
+    const { length } = consumer.deliveries
+    broker.advance(ms - 1)
+    assert.equal(consumer.deliveries.length, length)
+    broker.advance(1)
+    assert.equal(consumer.deliveries.length, length + 1)
+  }
+  fail(broker, consumer, 700)
+  assertReturnsAfter(700)
+  broker.t.changeSettings({ retry: '100ms..10s' })
+  fail(broker, consumer, 90_000)
+  assertReturnsAfter(200)
+  fail(broker, consumer, 10)
+  assertReturnsAfter(400)
+  broker.c.requeue(consumer, Buffer.from(consumer.newest.id), 0, 5_000, 'postponed')
+  assertReturnsAfter(5_000)
+})
+
+test('max_reported_attempts changes what consumers see, and not when a message is dead-lettered', () => {
+  const broker = new MemoryBroker()
+  broker.t.changeSettings({ max_attempts: 7, max_reported_attempts: 5 })
+  const consumer = broker.consume()
+  broker.pub('m')
+  const seen = Array.from({ length: 8 }, () => fail(broker, consumer))
+  assert.deepEqual(seen, [1, 2, 3, 4, 5, 5, 5, undefined])
+  assert.equal(broker.c.stats().deadCount, 1)
+})
+
 test('retry also applies to timeouts and lost connections', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ retry: '1s..10s' })

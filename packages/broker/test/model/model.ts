@@ -140,6 +140,7 @@ export class ModelChannel {
         expiredCount: 0,
         heldCount: 0,
         missingKeyCount: 0,
+        givenUpCount: 0,
       },
       `stats of ${this.name}`,
     )

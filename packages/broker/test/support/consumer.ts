@@ -31,6 +31,7 @@ export interface ConsumerSettings {
   readonly msgTimeoutMs?: number
   readonly sampleRate?: number
   readonly takesHeaders?: boolean
+  readonly mayDiscard?: boolean
   readonly name?: string
   /** Whether it releases borrowed bytes only on request, like a slow socket. */
   readonly isSlow?: boolean
@@ -42,6 +43,7 @@ export class Consumer implements Subscriber {
   readonly msgTimeoutMs: number
   readonly sampleRate: number
   readonly takesHeaders: boolean
+  readonly mayDiscard: boolean
   readonly name: string | undefined
   inFlight = 0
   inFlightElsewhere = 0
@@ -64,6 +66,7 @@ export class Consumer implements Subscriber {
     this.msgTimeoutMs = settings.msgTimeoutMs ?? 60_000
     this.sampleRate = settings.sampleRate ?? 0
     this.takesHeaders = settings.takesHeaders ?? false
+    this.mayDiscard = settings.mayDiscard ?? false
     this.name = settings.name
     this.#isSlow = settings.isSlow ?? false
     channel.subscribe(this)

@@ -4,6 +4,7 @@
 import { type Broker, type Steps, TimeSlicer, type Topic } from '@tsq/broker'
 import type { FlowSnapshot } from '@tsq/clusterinfo/stats'
 
+import { ClientRisks } from './client-risks.ts'
 import { Discards } from './discards.ts'
 import { Pointers } from './pointers.ts'
 import { Refusals } from './refusals.ts'
@@ -18,6 +19,7 @@ export class FlowMonitor {
   readonly #stalls = new Stalls()
   readonly #discards = new Discards()
   readonly #pointers = new Pointers()
+  readonly #risks = new ClientRisks()
   #cancelTimer: (() => void) | undefined
 
   /** Samples until {@link close}. */
@@ -52,10 +54,12 @@ export class FlowMonitor {
     const stalls = this.#stalls.sample(topic, nowMs)
     const discards = this.#discards.sample(topic, nowMs)
     const pointers = this.#pointers.sample(topic, nowMs)
+    const risks = this.#risks.sample(topic, nowMs)
     return {
       ...(stalls.length > 0 && { stalls }),
       ...(discards.length > 0 && { discards }),
       ...(pointers.length > 0 && { unmatched_pointers: pointers }),
+      ...(risks.length > 0 && { client_risks: risks }),
     }
   }
 

@@ -2,6 +2,7 @@
 
 import {
   ANYWHERE,
+  type Clock,
   type ResponseOutcome,
   type ConsumerChannel,
   type Lender,
@@ -11,6 +12,8 @@ import {
 } from '@tsq/broker'
 
 import type { Identity } from './identify/identity.ts'
+import { buffersResponses, mayDiscard } from './identify/libraries.ts'
+import { type PromptedPeer, ResponsePrompter } from './response-prompter.ts'
 
 /** Client ids are arbitrary, so they are truncated for display. */
 const MAX_NAME_LENGTH = 200
@@ -23,13 +26,15 @@ export interface SubscriberConnection {
   readonly takesMessages: boolean
   /** @param frames borrowed until `lender.release()`; owned if there is no lender. */
   send(frames: Uint8Array, lender: Lender | undefined): void
+  sendHeartbeat(): void
   close(): void
 }
 
 /** The channel subscriber of a session, with its counters for `/stats`. */
-export class SessionSubscriber implements Subscriber {
+export class SessionSubscriber implements Subscriber, PromptedPeer {
   readonly id: number
   locality: Locality = ANYWHERE
+  mayDiscard = false
   inFlight = 0
   inFlightElsewhere = 0
   reserved = 0
@@ -39,9 +44,12 @@ export class SessionSubscriber implements Subscriber {
   finishCount = 0
   requeueCount = 0
   readonly #connection: SubscriberConnection
+  readonly #clock: Clock
   #channel: ConsumerChannel | undefined
+  #prompter: ResponsePrompter | undefined
 
-  constructor(id: number, connection: SubscriberConnection) {
+  constructor(id: number, connection: SubscriberConnection, clock: Clock) {
+    this.#clock = clock
     this.id = id
     this.#connection = connection
   }
@@ -70,6 +78,9 @@ export class SessionSubscriber implements Subscriber {
 
   /** @throws {ChannelFull} */
   join(channel: ConsumerChannel): void {
+    const { userAgent } = this.#connection.identity
+    this.mayDiscard = mayDiscard(userAgent)
+    if (buffersResponses(userAgent)) this.#prompter = new ResponsePrompter(this.#clock, this)
     channel.subscribe(this)
     this.#channel = channel
   }
@@ -78,6 +89,7 @@ export class SessionSubscriber implements Subscriber {
   leave(): void {
     const channel = this.#channel
     this.#channel = undefined
+    this.#prompter?.stop()
     channel?.unsubscribe(this)
   }
 
@@ -99,11 +111,22 @@ export class SessionSubscriber implements Subscriber {
   deliver(frames: Uint8Array, count: number, lender: Lender | undefined): void {
     this.messageCount += count
     this.#connection.send(frames, lender)
+    this.#prompter?.delivered()
   }
 
   deliverParts(head: Uint8Array, body: Uint8Array, lender: Lender): void {
     this.#connection.send(head, undefined)
     this.deliver(body, 1, lender)
+  }
+
+  awaitsResponse(): boolean {
+    const settings = this.#channel?.settings
+    if (settings === undefined || this.inFlight + this.inFlightElsewhere === 0) return false
+    return settings.orderBy !== 'off' || (settings.fairBy !== 'off' && settings.maxPerKey > 0)
+  }
+
+  sendHeartbeat(): void {
+    this.#connection.sendHeartbeat()
   }
 
   finish(source: Buffer, offset: number): ResponseOutcome {

@@ -150,7 +150,7 @@ export class Session
     const { remoteHost, remotePort } = transport
     this.remoteAddress = remoteHost === '' ? '@' : hostPort(remoteHost, remotePort ?? 0)
     this.identity = defaultIdentity(remoteHost, host.options)
-    this.subscriber = new SessionSubscriber(id, this)
+    this.subscriber = new SessionSubscriber(id, this, host.clock)
     this.auth = host.auth && new SessionAuth(host.auth, transport, () => this.#reader.retry())
     this.#outbox = new Outbox(transport, {
       onPublishFailed: (frame, { name }, failure) => {

@@ -137,7 +137,7 @@ test('a long job that a deploy has interrupted does not count as a failing key',
   pass(190)
   assert.match(status(), /^notice DELIVERY_STALLED .*same key.*$/)
   pass(20)
-  assert.match(status(), /^error DELIVERY_STALLED .*key is blocked.*$/)
+  assert.match(status(), /^error DELIVERY_STALLED .*key is blocked.*\nnotice ORDER_AT_RISK .*$/)
 })
 
 test('handlers that fail every message are an error, unless they postpone it', () => {

@@ -48,12 +48,10 @@ export class Client implements Disposable {
     magic: string | Buffer = MAGIC_V2,
   ): Promise<T> {
     const at = address.lastIndexOf(':')
-    const socket = connect({
-      host: address.slice(0, at),
-      port: Number(address.slice(at + 1)),
-      noDelay: true,
-      allowHalfOpen: true,
-    })
+    const target = address.startsWith('/')
+      ? { path: address }
+      : { host: address.slice(0, at), port: Number(address.slice(at + 1)) }
+    const socket = connect({ ...target, noDelay: true, allowHalfOpen: true })
     await once(socket, 'connect')
     const client = new this(socket)
     if (magic.length > 0) client.send(magic)

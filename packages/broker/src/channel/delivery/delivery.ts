@@ -19,6 +19,8 @@ import type { ChannelCounts } from '../stats/stats.ts'
 import { FRESH } from '../order/index/entries.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
 import type { DeliveredIds } from '../responses/delivered-ids.ts'
+import { CLIENT_MAX_ATTEMPTS, reportedAttempts } from '../responses/failures.ts'
+import type { ChannelValues } from '../../settings/table.ts'
 import type { ChannelState } from '../state.ts'
 import type { WindowView } from '../window/window.ts'
 import type { Logger } from '../../logger.ts'
@@ -34,6 +36,7 @@ interface DeliveryHost {
 
 /** Sends messages to a subscriber: unread ones as slices of the log; redeliveries and the choices of the key scheduler as copies. */
 export class Delivery {
+  readonly #channel: { readonly settings: ChannelValues }
   readonly #host: DeliveryHost
   readonly #clock: Clock
   readonly #random: () => number
@@ -51,22 +54,24 @@ export class Delivery {
   #lost: { count: number; from: number; to: number } | undefined
 
   constructor(
+    channel: { readonly settings: ChannelValues },
     host: DeliveryHost,
     shared: { clock: Clock; random: () => number },
-    channel: ChannelState,
+    state: ChannelState,
     expiry: Expiry,
   ) {
+    this.#channel = channel
     this.#host = host
     this.#clock = shared.clock
     this.#random = shared.random
-    this.#window = channel.window
-    this.#messages = channel.messages
-    this.#fresh = channel.fresh
-    this.#redelivery = channel.redelivery
-    this.#ids = channel.ids
-    this.#counts = channel.counts
+    this.#window = state.window
+    this.#messages = state.messages
+    this.#fresh = state.fresh
+    this.#redelivery = state.redelivery
+    this.#ids = state.ids
+    this.#counts = state.counts
     this.#expiry = expiry
-    this.#wakeups = channel.wakeups
+    this.#wakeups = state.wakeups
   }
 
   /** Delivers the next run of new messages. Returns false if none is available now. */
@@ -305,7 +310,9 @@ export class Delivery {
   /** Counts the message that was copied last as delivered. */
   #keep(sequence: number, subscriber: Subscriber, now: number): void {
     const run = this.#run
-    run.keep(this.#markRedelivered(sequence, subscriber, now))
+    const attempts = this.#markRedelivered(sequence, subscriber, now)
+    if (attempts > CLIENT_MAX_ATTEMPTS) this.#counts.hasExceededClientLimit = true
+    run.keep(reportedAttempts(attempts, this.#channel.settings))
     this.#ids.record(run.bytes, run.last, sequence, 1)
     if (this.#window.tracksPublishTime)
       this.#recordPublishTimes(run.bytes, run.last, sequence, 1, now)

@@ -19,3 +19,8 @@ export function countsInterruptions({ maxAttempts }: ChannelValues): boolean {
 
 /** By default, go-nsq and pynsq discard a message whose attempt count is higher. */
 export const CLIENT_MAX_ATTEMPTS = 5
+
+/** The attempt count that a consumer is shown. */
+export function reportedAttempts(attempts: number, { maxReportedAttempts }: ChannelValues): number {
+  return maxReportedAttempts > 0 ? Math.min(attempts, maxReportedAttempts) : attempts
+}

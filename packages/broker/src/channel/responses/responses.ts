@@ -13,6 +13,7 @@ import type { ReportedFailure, ResponseOutcome, RequeueKind } from '../window/ou
 import { IN_FLIGHT } from '../window/cells.ts'
 import type { WindowView } from '../window/window.ts'
 import type { DeliveredIds } from './delivered-ids.ts'
+import { CLIENT_MAX_ATTEMPTS, reportedAttempts } from './failures.ts'
 
 interface RespondingChannel {
   readonly settings: ChannelValues
@@ -64,11 +65,19 @@ export class Responses {
     const { latency } = this.#channel
     const sequence = this.#sequenceAt(source, offset)
     const publishedAt = latency === undefined ? 0 : this.#window.publishedAtOf(sequence)
+    if (this.#counts.hasExceededClientLimit) this.#countIfGivenUp(subscriber, sequence)
     const outcome = this.#messages.finish(sequence, subscriber)
     if (outcome !== 'done') return outcome
     latency?.record(publishedAt)
     this.#responded(subscriber)
     return 'done'
+  }
+
+  /** A client with the usual limit never lets a message fail a sixth time, so later attempts do not count. */
+  #countIfGivenUp(subscriber: Subscriber, sequence: number): void {
+    if (subscriber.mayDiscard !== true || this.#checkOwner(subscriber, sequence) !== 'done') return
+    const attempts = reportedAttempts(this.#window.attemptsOf(sequence), this.#channel.settings)
+    if (attempts === CLIENT_MAX_ATTEMPTS + 1) this.#counts.givenUp += 1
   }
 
   requeue(
@@ -86,9 +95,11 @@ export class Responses {
       this.#window.uncount(sequence)
       this.#retries.deliverSoon(sequence)
     } else {
-      const isAttempt = kind !== 'postponed' && this.#channel.settings.countRequeues
+      const { countRequeues, forceRetry, retry } = this.#channel.settings
+      const isAttempt = kind !== 'postponed' && countRequeues
+      const waitMs = kind !== 'postponed' && forceRetry && retry !== 'off' ? 0 : delayMs
       const report = typeof kind === 'string' ? undefined : kind
-      this.#retries.failed(sequence, 'requeued', subscriber, delayMs, isAttempt, report)
+      this.#retries.failed(sequence, 'requeued', subscriber, waitMs, isAttempt, report)
     }
     this.#responded(subscriber)
     return 'done'

@@ -72,6 +72,7 @@ export class ChannelDepth {
       droppedCount: counts.dropped,
       deadCount: counts.dead,
       missingKeyCount: counts.missingKey,
+      givenUpCount: counts.givenUp,
       expiredCount: counts.expired,
       heldCount: messages.order?.heldCount ?? 0,
     }

@@ -11,6 +11,9 @@ export class ChannelCounts {
   dead = 0
   expired = 0
   missingKey = 0
+  givenUp = 0
+  /** Until a message has been delivered with more attempts than clients accept, no FIN is checked for `givenUp`. */
+  hasExceededClientLimit = false
   /** Deliveries from memory, including redeliveries and messages dropped by sampling. */
   readonly handedOut = new LocalityCounts()
 
@@ -24,6 +27,7 @@ export class ChannelCounts {
     this.dead += other.dead
     this.expired += other.expired
     this.missingKey += other.missingKey
+    this.givenUp += other.givenUp
     this.handedOut.zone += other.handedOut.zone
     this.handedOut.region += other.handedOut.region
     this.handedOut.global += other.handedOut.global
@@ -54,6 +58,8 @@ export interface ChannelStats {
   readonly heldCount: number
   /** Without a value for `order_by` or `fair_by`. */
   readonly missingKeyCount: number
+  /** Finished at their sixth attempt by a client that may have discarded them. Part of `finishCount`. */
+  readonly givenUpCount: number
 }
 
 export function addStats(a: ChannelStats, b: ChannelStats): ChannelStats {

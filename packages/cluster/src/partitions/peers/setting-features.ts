@@ -8,6 +8,8 @@ const FOR_JOBS = new Set([
   'max_run_time',
   'retry_jitter',
   'finish_on_shutdown',
+  'force_retry',
+  'max_reported_attempts',
 ])
 
 /** The feature that a node must have to apply a setting. Undefined if every node with a catalog can. */

@@ -51,6 +51,7 @@ export interface Fetch extends OfFetch {
   readonly msgTimeoutMs: number
   readonly sampleRate: number
   readonly takesHeaders: boolean
+  readonly mayDiscard: boolean
   readonly takesSuspect: boolean
 }
 
@@ -118,6 +119,7 @@ const FETCH = json.object<Fetch>({
   msgTimeoutMs: ['msgTimeoutMs', json.number],
   sampleRate: ['sampleRate', json.number],
   takesHeaders: ['takesHeaders', json.boolean],
+  mayDiscard: ['mayDiscard', json.boolean],
   takesSuspect: ['takesSuspect', json.boolean],
 })
 

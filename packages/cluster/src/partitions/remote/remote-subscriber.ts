@@ -15,6 +15,7 @@ export class RemoteSubscriber implements Subscriber {
   readonly msgTimeoutMs: number
   readonly sampleRate: number
   readonly takesHeaders: boolean
+  readonly mayDiscard: boolean
   inFlight = 0
   inFlightElsewhere = 0
   isListed = false
@@ -33,6 +34,7 @@ export class RemoteSubscriber implements Subscriber {
     this.msgTimeoutMs = fetch.msgTimeoutMs + FETCH_MS
     this.sampleRate = fetch.sampleRate
     this.takesHeaders = fetch.takesHeaders
+    this.mayDiscard = fetch.mayDiscard
   }
 
   fetch({ fetch, count, takesSuspect }: Fetch, nowMs: number): { count: number; runs: Buffer[] } {

@@ -57,7 +57,8 @@ export class Subscription implements AlarmTarget {
   fetch(count: number, takesSuspect: boolean): void {
     const { broker, queue, watch } = this.#host
     const { id: consumer, name, msgTimeoutMs, sampleRate, takesHeaders = false } = this.#subscriber
-    const identity = { consumer, name, msgTimeoutMs, sampleRate, takesHeaders }
+    const { mayDiscard = false } = this.#subscriber
+    const identity = { consumer, name, msgTimeoutMs, sampleRate, takesHeaders, mayDiscard }
     this.#open = { count, takesSuspect, sentMs: broker.clock.now() }
     this.#reserve(count)
     broker.alarms.set(this, this.#open.sentMs + FETCH_MS)

@@ -3,6 +3,7 @@
 import { type Finding, listed, notChecked } from '../finding.ts'
 import type { Queue } from '../queues.ts'
 import type { NodeReport } from '../report.ts'
+import { clientFindings } from './clients.ts'
 import { discardFindings } from './discards.ts'
 import { limited } from './observed.ts'
 import { refusalFindings } from './refusals.ts'
@@ -14,6 +15,7 @@ export function flowFindings(nodes: readonly NodeReport[], queues: readonly Queu
     ...refusalFindings(nodes),
     ...stallFindings(nodes, queues),
     ...discardFindings(nodes),
+    ...clientFindings(nodes),
     ...pointerFindings(nodes),
     ...differenceFindings(nodes),
   ])

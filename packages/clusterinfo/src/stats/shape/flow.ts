@@ -29,7 +29,9 @@ export const STALL_REASONS = [
   'falling_behind',
 ] as const
 export const DISCARD_REASONS = ['dropped', 'expired', 'lost'] as const
+export const RISK_REASONS = ['given_up', 'order_timeout'] as const
 
+export type RiskReason = (typeof RISK_REASONS)[number]
 export type RefusalReason = (typeof REFUSAL_REASONS)[number]
 export type StallReason = (typeof STALL_REASONS)[number]
 export type DiscardReason = (typeof DISCARD_REASONS)[number]
@@ -47,6 +49,7 @@ const run = {
 
 const REFUSAL = object({ reason: oneOf(REFUSAL_REASONS), ...run, error: text('Of the last one.') })
 const DISCARD = object({ channel, reason: oneOf(DISCARD_REASONS), ...run })
+const RISK = object({ channel: text(), reason: oneOf(RISK_REASONS), ...run })
 const STALL = object({
   channel,
   reason: oneOf(STALL_REASONS),
@@ -77,6 +80,10 @@ export const FLOW = object(
       'Messages that were discarded in the last hour, or lost since the start.',
     ),
     unmatched_pointers: list(UNMATCHED, 'JSON pointers that match none of the newest messages.'),
+    client_risks: list(
+      RISK,
+      'Messages that a client may have discarded or handled out of order in the last hour.',
+    ),
   },
 )
 
@@ -84,4 +91,5 @@ export type FlowSnapshot = TypeOf<typeof FLOW>
 export type RefusalSnapshot = TypeOf<typeof REFUSAL>
 export type StallSnapshot = TypeOf<typeof STALL>
 export type DiscardSnapshot = TypeOf<typeof DISCARD>
+export type RiskSnapshot = TypeOf<typeof RISK>
 export type UnmatchedPointer = TypeOf<typeof UNMATCHED>

@@ -20,6 +20,8 @@ export type {
   FlowSnapshot,
   RefusalReason,
   RefusalSnapshot,
+  RiskReason,
+  RiskSnapshot,
   StallReason,
   StallSnapshot,
   UnmatchedPointer,

@@ -69,6 +69,9 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           warnings.push(...deadLetterLimitWarning(topic, channel))
         if (values['when_expired'] === 'dead_letter')
           warnings.push(...ignoredBy(topic, 'when_expired'))
+        const { forceRetry, retry } = topic.settings.forChannel(channel)
+        if (forceRetry && retry === 'off' && ('force_retry' in values || 'retry' in values))
+          warnings.push('force_retry has no effect without retry')
         warnings.push(...trackingWarning(topic))
         warnings.push(...ceilingWarnings(values, broker.topicRules.limits))
         for (const [setting, value] of Object.entries(values)) {

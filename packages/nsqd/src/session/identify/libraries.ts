@@ -1,0 +1,11 @@
+// What a user agent tells about the defaults of a client library.
+
+/** go-nsq, pynsq and several ports of them finish a message unhandled after five attempts. These libraries do not. */
+export function mayDiscard(userAgent: string): boolean {
+  return !/\b(tsq-client|nsqjs|nsq-j)\//.test(userAgent)
+}
+
+/** nsq-j sends its responses once it has a third of its RDY count, after up to 2 s, or with its reply to a heartbeat. */
+export function buffersResponses(userAgent: string): boolean {
+  return /\bnsq-j\//.test(userAgent)
+}
