@@ -15,7 +15,7 @@ const run = promisify(execFile)
 const BUILD_TIMEOUT_MS = 10 * 60_000
 const PROBE_TIMEOUT_MS = 10_000
 
-/** A required tool (Go, Python, npm) is not installed. Its tests are skipped outside CI. */
+/** A required tool (Go, Python, Java, npm) is not installed. Its tests are skipped outside CI. */
 export class ToolMissingError extends Error {
   override readonly name = 'ToolMissingError'
   readonly code = 'TOOL_MISSING'
@@ -153,6 +153,19 @@ export async function fetchPythonSource(name: string, version: string): Promise<
     const archive = join(output, `${name}-${version}.tar.gz`)
     await run('tar', ['-xzf', archive, '-C', output, '--strip-components=1'])
   })
+}
+
+/** Fetches nsq-j with its dependencies, and returns the command that runs a Java source file with them. */
+export async function buildJava(): Promise<string[]> {
+  await probe('javac', ['-version'], 'A JDK')
+  await probe('mvn', ['--version'], 'Maven')
+  const pom = join(interopFolder, 'java', 'pom.xml')
+  const key = hash(await readFile(pom, 'utf8'))
+  const folder = await makeOnce(join(cacheFolder, `java-${key}`), async (output) => {
+    const args = ['-B', '-q', '-f', pom, 'dependency:copy-dependencies']
+    await run('mvn', [...args, `-DoutputDirectory=${output}`], { timeout: BUILD_TIMEOUT_MS })
+  })
+  return ['java', '-cp', join(folder, '*')]
 }
 
 /** Installs nsqjs beside the tests, from the lockfile, unless that version is there already. */

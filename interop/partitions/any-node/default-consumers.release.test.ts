@@ -81,7 +81,7 @@ function describe(timesMs: readonly number[]): string {
 }
 
 const FAULTS: Readonly<Record<string, (cluster: ReplicatedCluster) => Promise<void>>> = {
-  // nginx gives the first node to one of its consumers, and the second to the other.
+  // nginx gives each node to one of its consumers.
   async 'a kill'(cluster) {
     const [node] = cluster.nodes
     await node!.end('SIGKILL')
@@ -112,7 +112,7 @@ for (const [fault, inject] of Object.entries(FAULTS)) {
       await using cluster = await ReplicatedCluster.start({ natsServer: programs.natsServer })
       await using nginx = await startLoadBalancer(folder, cluster.addresses)
       const routes = { nsqlookupd: [cluster.lookupd.httpAddress], nginx: [nginx.address, '--nsqd'] }
-      const setups = ['go-nsq', 'pynsq'].flatMap((library) =>
+      const setups = ['go-nsq', 'pynsq', 'nsqjs'].flatMap((library) =>
         Object.entries(routes).map(([route, args]) => ({
           library,
           args,
