@@ -1,24 +1,17 @@
 // Places an order: node order.js <customer> <cents>
 
-import { Outbox } from 'tsq'
+import { close, inTransaction, mail } from './shared.js'
 
-import { db, orders } from './shared.js'
+const [to, cents] = process.argv.slice(2)
 
-const [customer, cents] = process.argv.slice(2)
-const outbox = new Outbox()
-
-const client = await db.connect()
-try {
-  await client.query('BEGIN')
-  const insert = 'INSERT INTO orders (customer, cents) VALUES ($1, $2) RETURNING *'
-  const { rows } = await client.query(insert, [customer, cents])
-  // The message is published only if the transaction commits.
-  await outbox.publishJson(client, orders, rows[0])
-  await client.query('COMMIT')
-  console.log(`placed order ${rows[0].id}`)
-} catch (error) {
-  await client.query('ROLLBACK')
-  throw error
-} finally {
-  client.release()
-}
+const placed = await inTransaction(async (transaction) => {
+  const insert = 'INSERT INTO orders (customer, cents) VALUES ($1, $2) RETURNING id'
+  const [{ id }] = (await transaction.query(insert, [to, cents])).rows
+  // The jobs exist only if the transaction commits.
+  await mail.add({ to, subject: `receipt for order ${id}` }, { transaction })
+  const review = { to, subject: `review of order ${id}` }
+  await mail.add(review, { id: `review-${id}`, delay: '14d', transaction })
+  return id
+})
+console.log(`placed order ${placed}`)
+await close()

@@ -1,23 +1,44 @@
-// The connections and the message types that all programs share.
-
-import { readFileSync } from 'node:fs'
+// The database and the queues that all programs share.
 
 import { Pool } from 'pg'
+import { Queue } from 'tsq'
 import { z } from 'zod'
 
-const { DATABASE_URL, NSQD_TCP = '127.0.0.1:4150', NSQD_HTTP = '127.0.0.1:4151' } = process.env
+const { DATABASE_URL, TSQ_ADDRESS: connection } = process.env
 if (!DATABASE_URL) throw new Error('set DATABASE_URL, such as postgres://localhost/shop')
 
-export const db = new Pool({ connectionString: DATABASE_URL, allowExitOnIdle: true })
+export const db = new Pool({ connectionString: DATABASE_URL })
 // Without a listener, a restart of PostgreSQL would end the process.
 db.on('error', (error) => console.warn(error.message))
 
-const authSecret = readFileSync(new URL('secret.txt', import.meta.url), 'utf8').trim()
-export const tcp = { nsqd: NSQD_TCP, authSecret }
-export const http = { nsqd: NSQD_HTTP, authSecret }
+export const mail = new Queue('mail', {
+  connection,
+  schema: z.object({ subject: z.string(), to: z.string() }),
+  outbox: { db, table: 'tsq.outbox' },
+  // One customer's backlog does not delay the mail of others.
+  fairBy: 'json:/to',
+})
+export const reports = new Queue('reports', {
+  connection,
+  schedules: { nightly: { cron: '0 2 * * *', zone: 'Europe/Berlin', data: { due: '{{due}}' } } },
+})
 
-export const orders = {
-  topic: 'orders',
-  schema: z.object({ id: z.int(), customer: z.string(), cents: z.int32().positive() }),
+export async function close() {
+  await Promise.all([mail.close(), reports.close()])
+  await db.end()
 }
-export const reports = { topic: 'reports', schema: z.object({ due: z.coerce.date() }) }
+
+export async function inTransaction(work) {
+  const client = await db.connect()
+  try {
+    await client.query('BEGIN')
+    const result = await work(client)
+    await client.query('COMMIT')
+    return result
+  } catch (error) {
+    await client.query('ROLLBACK')
+    throw error
+  } finally {
+    client.release()
+  }
+}
