@@ -9,8 +9,8 @@ import { median } from '../metrics.ts'
 import { startBullMq } from './bullmq.ts'
 import { measure, type Rates } from './measure.ts'
 import { startPgBoss } from './pg-boss.ts'
-import { BULK, CONCURRENCY, type Sync } from './system.ts'
-import { startTsq } from './tsq.ts'
+import { BULK, CONCURRENCY, type JobQueue, type Sync } from './system.ts'
+import { startQueue, startTsq } from './tsq.ts'
 
 const HELP = `Usage: node bench/dist/jobs/main.js [--repeats=3] [--seconds=0.5] [--sync=background|always]
 
@@ -37,10 +37,11 @@ const [repeats, seconds] = [Number(values.repeats), Number(values.seconds)]
 const syncs = SYNCS.filter((sync) => sync === (values.sync ?? sync))
 
 async function compare(sync: Sync): Promise<string> {
+  await using tsqQueue = await startQueue(sync)
   await using tsq = await startTsq(sync)
   await using bullMq = await startBullMq(sync)
   await using pgBoss = await startPgBoss(sync)
-  const systems = [tsq, bullMq, pgBoss].map((queue) => ({ queue, runs: [] as Rates[] }))
+  const systems = [tsqQueue, tsq, bullMq, pgBoss].map((queue) => ({ queue, runs: [] as Rates[] }))
   // Warms up the clients and the servers.
   for (const { queue } of systems) await measure(queue, seconds / 2)
   for (let repeat = 0; repeat < repeats; repeat++) {
@@ -51,10 +52,12 @@ async function compare(sync: Sync): Promise<string> {
       process.stderr.write(`${queue.label}: ${rates.join(' ')}\n`)
     }
   }
-  const ratios = COLUMNS.map(([name]) => {
-    const [ours, ...peers] = systems.map(({ runs }) => median(runs.map((run) => run[name]))!)
-    return (ours! / Math.max(...peers)).toFixed(1)
-  })
+  const ratios = (ours: JobQueue, ...peers: JobQueue[]): string[] =>
+    COLUMNS.map(([name]) => {
+      const rateOf = (one: JobQueue): number =>
+        median(systems.find(({ queue }) => queue === one)!.runs.map((run) => run[name]))!
+      return (rateOf(ours) / Math.max(...peers.map(rateOf))).toFixed(1)
+    })
   const table = [
     ['jobs/s', ...COLUMNS.map(([, heading]) => heading)],
     ['---', ...COLUMNS.map(() => '---:')],
@@ -62,7 +65,8 @@ async function compare(sync: Sync): Promise<string> {
       queue.label,
       ...COLUMNS.map(([name]) => summary(runs.map((run) => run[name]))),
     ]),
-    ['tsq / the faster of the others', ...ratios],
+    ['Queue / BullMQ', ...ratios(tsqQueue, bullMq)],
+    ['Producer and Consumer / the faster of the others', ...ratios(tsq, bullMq, pgBoss)],
   ]
   return table.map((cells) => `| ${cells.join(' | ')} |\n`).join('')
 }

@@ -1,5 +1,6 @@
 import { Consumer, Producer } from '@tsq/client'
 import { NsqdProcess } from '@tsq/testing'
+import { Queue } from 'tsq'
 
 import { BULK, CONCURRENCY, type Job, type JobQueue, QUEUE, type Sync } from './system.ts'
 
@@ -13,7 +14,7 @@ export async function startTsq(sync: Sync): Promise<JobQueue> {
   const nsqd = server.tcpAddress
   const producer = new Producer({ nsqd })
   return {
-    label: `tsq, ${flag}`,
+    label: `tsq Producer and Consumer, ${flag}`,
     add: (job) => producer.publishJson(QUEUE, job),
     addBulk: (jobs) => producer.publishManyJson(QUEUE, jobs),
     work: (handler) => {
@@ -25,6 +26,25 @@ export async function startTsq(sync: Sync): Promise<JobQueue> {
     isEmpty: () => server.isDrained(QUEUE, CHANNEL),
     [Symbol.asyncDispose]: async () => {
       await producer.close()
+      await server[Symbol.asyncDispose]()
+    },
+  }
+}
+
+/** With its defaults: every job has a tracked id, and none is fetched ahead. */
+export async function startQueue(sync: Sync): Promise<JobQueue> {
+  const flag = `--ack-after=${ACK_AFTER[sync]}`
+  const server = await NsqdProcess.start({ flags: [flag], killsOnDispose: true })
+  const queue = new Queue<Job>(QUEUE, { connection: server.httpAddress })
+  await queue.ready()
+  return {
+    label: `tsq Queue, ${flag}`,
+    add: (job) => queue.add(job),
+    addBulk: (jobs) => queue.addBulk(jobs.map((data) => ({ data }))),
+    work: (handler) => queue.work(async ({ data }) => handler(data), { concurrency: CONCURRENCY }),
+    isEmpty: () => server.isDrained(QUEUE, CHANNEL),
+    [Symbol.asyncDispose]: async () => {
+      await queue.close()
       await server[Symbol.asyncDispose]()
     },
   }
