@@ -221,6 +221,14 @@ export class Subscriptions {
     if (error !== undefined && !this.#isClosing) {
       this.#reporter.logger.warn(`disconnected from ${address}: ${error.message}`)
       if (!(error instanceof ServerError)) this.#reporter.error(error)
+      const { topic, channel, options } = this.#settings
+      // A program that has declared its channel has chosen that setting.
+      const hasLongJobs = options.autoTouch && options.channelLimits === undefined
+      if (hasLongJobs && subscription.inFlight > 0 && error.code === 'ERR_CONNECTION_LOST') {
+        this.#reporter.warnOnce(
+          `running messages of ${topic}/${channel} are delivered again, because their connection is lost; a planned restart of tsq's nsqd waits for them if the channel has finish_on_shutdown=yes`,
+        )
+      }
     }
     this.nodes.onClosed(subscription)
     this.#reporter.emit('disconnect', address, error)
