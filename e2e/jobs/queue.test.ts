@@ -1,13 +1,13 @@
 // Queue against real processes.
 
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { hashPassword } from '@tsq/daemon'
-import { findFreePort, NsqdProcess, TempFolder, TEST_CERT, TEST_KEY, until } from '@tsq/testing'
-import { Queue } from 'tsq'
+import { findFreePort, NsqdProcess, TempFolder, TEST_CERT, until } from '@tsq/testing'
+import { Consumer, Queue } from 'tsq'
+
+import { SECRET, securedFlags, writeConnectionFile } from './secured.ts'
 
 const ignore = (): void => undefined
 
@@ -23,6 +23,7 @@ test('it waits for an nsqd that is down, and a planned restart waits for running
     'error',
     ignore,
   )
+  await new Promise((resolve) => impatient.once('error', resolve))
   await assert.rejects(impatient.add(0), /connection refused.*tried for 0.2 s/)
 
   await using queue = new Queue<number>('mail', { connection: http }).on('error', ignore)
@@ -63,41 +64,37 @@ test('a job outlasts the message timeout, and a TCP port is named as the mistake
 
 test('with TLS and a secret, it needs no right to delete', async () => {
   using folder = new TempFolder('queue')
-  const write = (name: string, text: string): string => (
-    writeFileSync(folder.at(name), text),
-    folder.at(name)
-  )
-  const users = `[[users]]\nname = "app"\npassword_hash = "${await hashPassword('pw')}"
-authorizations = [{ topic = ".*", channels = [".*"], permissions = ["declare", "subscribe_only"] }]`
-  const address = `127.0.0.1:${await findFreePort()}`
-  await using nsqd = await NsqdProcess.start({
-    flags: [
-      `--tls-cert=${write('ca.pem', TEST_CERT)}`,
-      `--tls-key=${write('key.pem', TEST_KEY)}`,
-      `--auth-users-file=${write('users.toml', users)}`,
-      `--https-address=${address}`,
-      '--tls-required=true',
-      '--http-auth',
-    ],
-  })
-  const connection = { address: `https://${address}`, tls: { ca: TEST_CERT } }
+  await using nsqd = await NsqdProcess.start({ flags: await securedFlags(folder) })
+  const connection = { address: `https://${nsqd.httpsAddress}`, tls: { ca: TEST_CERT } }
   await using anonymous = new Queue('mail', { connection }).on('error', ignore)
   await assert.rejects(anonymous.ready(), /AUTH_FIRST|secret/)
   await using untrusting = new Queue('mail', { connection: connection.address }).on('error', ignore)
   await assert.rejects(untrusting.ready(), { code: 'INVALID_ARGUMENT' })
 
-  write('secret', 'app:pw\n')
-  const file = write(
-    'connection.toml',
-    `lookupd_http_addresses = ["https://${address}"]\nnsqd_tcp_addresses = ["${nsqd.tcpAddress}"]
-nsqd_secret_file = "secret"\ntls_root_ca_file = "ca.pem"`,
-  )
+  const file = writeConnectionFile(folder, [nsqd])
   const schedules = { yearly: { cron: '@yearly', data: 0 } }
   await using writer = new Queue('mail', { connection: { file }, schedules })
-  await using worker = new Queue('mail', { connection: { ...connection, authSecret: 'app:pw' } })
+  await using worker = new Queue('mail', { connection: { ...connection, authSecret: SECRET } })
   await writer.addBulk(['x', 'y'].map((id) => ({ id, data: 1, delay: '14d' })))
   assert.equal((await writer.find('x'))?.data, 1)
   assert.equal(await writer.cancel('x'), 'cancelled')
   assert.equal((await writer.add(2, { id: 'y', replace: true })).status, 'replaced')
   assert.equal(await new Promise((resolve) => worker.work(({ data }) => resolve(data))), 2)
+})
+
+test('a Consumer whose long job is cut off by a restart names the setting that would wait', async () => {
+  await using nsqd = await NsqdProcess.start()
+  await nsqd.publish('mail', 'x')
+  const warnings: string[] = []
+  const logger = {
+    debug() {},
+    info() {},
+    warn: (text: string) => void warnings.push(text),
+    error() {},
+  }
+  const where = { nsqd: nsqd.tcpAddress, topic: 'mail', channel: 'send' }
+  await using consumer = new Consumer({ ...where, autoTouch: true, closeTimeoutMs: 0, logger })
+  await new Promise((started) => consumer.run(() => new Promise(() => started(undefined))))
+  await nsqd.stop()
+  await until('the warning', () => warnings.some((text) => text.includes('finish_on_shutdown=yes')))
 })

@@ -9,5 +9,8 @@ type Runs<Tx> = (work: (tx: Transaction & Tx) => Promise<void>) => Promise<void>
 declare global {
   const outbox: Outbox
   const data: object
-  const prisma: { $transaction: Runs<{ order: { create(args: object): Promise<object> } }> }
+  const prisma: {
+    $transaction: Runs<{ order: { create(args: object): Promise<{ id: number; email: string }> } }>
+  }
+  const pool: { query(text: string, values: unknown[]): Promise<unknown> }
 }

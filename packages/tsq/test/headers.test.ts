@@ -40,3 +40,20 @@ test('headers reach consumers that request them, and publishForId returns the me
     ],
   )
 })
+
+test('a batch takes an id for each message', async () => {
+  await using broker = await openBroker({
+    inMemory: true,
+    topics: [{ match: 't', dedupe_by: 'id' }],
+  })
+  await using producer = new Producer({ nsqd: broker })
+  await assert.rejects(producer.publishMany('t', ['1', '2'], { ids: ['a'] }), {
+    code: 'ERR_HEADERS',
+  })
+  await producer.publishMany('t', ['1', '2', '3'], { ids: ['a', 'a', 'b'] })
+  await using consumer = new Consumer({ nsqd: broker, topic: 't', channel: 'c', headers: true })
+  const seen: string[] = []
+  consumer.run((message) => seen.push(`${message.publishId}${message.text()}`))
+  await broker.advance(0)
+  assert.deepEqual(seen, ['a1', 'b3'])
+})

@@ -1,0 +1,95 @@
+// Queue on three replicated nodes that gossip, with TLS and an application's user.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import {
+  commandMissing,
+  findFreePort,
+  NatsCluster,
+  NsqdProcess,
+  TempFolder,
+  TEST_CERT,
+  until,
+} from '@tsq/testing'
+import { Admin, Queue } from 'tsq'
+
+import { SECRET, securedFlags, writeConnectionFile } from './secured.ts'
+
+const skip = commandMissing('nats-server', 'see https://nats.io/download')
+const PATIENT = { timeoutMs: 90_000, everyMs: 100 }
+
+test('ids and order hold across the cluster, through the loss of a node', { skip }, async () => {
+  using folder = new TempFolder('queue')
+  await using nats = await NatsCluster.start('nats-server')
+  const seed = `127.0.0.1:${await findFreePort()}`
+  const secured = await securedFlags(folder)
+  const start = (id: number): Promise<NsqdProcess> =>
+    NsqdProcess.start({
+      killsOnDispose: true,
+      flags: [
+        ...secured,
+        `--node-id=${id}`,
+        '--broadcast-address=127.0.0.1',
+        `--replicate-to=${nats.urls.join()}`,
+        ...(id === 1
+          ? [`--gossip-address=${seed}`]
+          : ['--gossip-address=127.0.0.1:0', `--gossip-join=${seed}`]),
+      ],
+    })
+  await using first = await start(1)
+  await using second = await start(2)
+  await using third = await start(3)
+  const connection = { file: writeConnectionFile(folder, [first, second, third]) }
+  const warnings: string[] = []
+  const open = (name: string, options = {}) =>
+    new Queue<number>(name, { connection, timeoutMs: 60_000, ...options })
+      .on('error', () => undefined)
+      .on('warning', (text) => warnings.push(text))
+  const options = { schedules: { yearly: { cron: '@yearly', data: -1 } } }
+  await using writer = open('mail', options)
+  await using worker = open('mail', options)
+  await using ordered = open('steps', { orderBy: 'key' })
+  const [seen, steps]: [Set<number>, number[]] = [new Set(), []]
+  worker.work(({ data }) => seen.add(data), { concurrency: 10 })
+  ordered.work(({ data }) => steps.push(data), { concurrency: 10 })
+
+  const numbers = [...Array(12).keys()]
+  const delayed = numbers.map((n) => ({ id: `job-${n}`, data: 1_000 + n, delay: '14d' }))
+  await writer.addBulk(delayed)
+  const repeated = await worker.addBulk(delayed)
+  assert.deepEqual(new Set(repeated.map(({ status }) => status)), new Set(['duplicate']))
+  const plain = await writer.addBulk(numbers.map((n) => ({ data: 100 + n })))
+  await Promise.all(numbers.map((n) => ordered.add(n, { key: 'ann' })))
+  await until('the first jobs have run', () => seen.size === 12 && steps.length === 12, PATIENT)
+  assert.deepEqual([steps, warnings], [numbers, []])
+  for (const { id } of plain) assert.notEqual(await writer.find(id), undefined)
+  await ordered.add(1, { id: 'x', key: 'bob', delay: '1h' })
+  assert.equal(
+    (await ordered.add(2, { id: 'x', key: 'bob', delay: '2h', replace: true })).status,
+    'replaced',
+  )
+  assert.deepEqual([(await ordered.find('x'))?.data, await ordered.cancel('x')], [2, 'cancelled'])
+  using admin = new Admin({
+    nsqd: `https://${second.httpsAddress}`,
+    authSecret: SECRET,
+    tls: { ca: TEST_CERT },
+  })
+  assert.equal((await admin.topicSettings('mail')).nodes[0]!.settings['partitions'], '6')
+
+  await first.lose()
+  await using late = open('mail', options)
+  await Promise.all(
+    delayed.map(async ({ id, data }, n) => {
+      assert.equal((await late.find(id))?.data, data)
+      if (n % 2 === 1) assert.equal(await writer.cancel(id), 'cancelled')
+      else assert.equal((await writer.add(n, { id, replace: true })).status, 'replaced')
+    }),
+  )
+  await until('the replacements have run', () => seen.size === 18, PATIENT)
+  assert.equal(await late.find('job-1'), undefined)
+  assert.deepEqual(
+    [...seen].filter((n) => n < 100).toSorted((a, b) => a - b),
+    [0, 2, 4, 6, 8, 10],
+  )
+})

@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import * as fc from '@tsq/testing/fast-check'
+
+import { planLanes, supersedes } from '../src/relay/superseding.ts'
+import type { Row } from '../src/sql/table.ts'
+
+const plan = fc.record({
+  id: fc.constantFrom('a', 'b'),
+  key: fc.constantFrom('x', 'y', null),
+  headers: fc.constantFrom<Row['headers']>(null, { '##cancel': '"t"' }, { '##replace': '"t"' }),
+})
+const REST = { topic: 't', size: 1, body: 'x', bytes: null, delayMs: null }
+
+test('no row can overtake or follow a cancellation or replacement of its id out of order', () => {
+  fc.assert(
+    fc.property(fc.array(plan, { minLength: 1, maxLength: 12 }), (plans) => {
+      const all: Row[] = plans.map((one, i) => ({ ...REST, ...one, seq: `${i}` }))
+      const { rows, laneOf } = planLanes(all)
+      assert.notEqual(rows.length, 0)
+      for (const successor of rows.filter(supersedes)) {
+        const same = rows.filter(({ id }) => id === successor.id)
+        assert.equal(same[0], successor)
+        assert.equal(new Set(same.map(laneOf)).size, 1)
+      }
+      // Whatever is left out before the last row is deleted with its successor.
+      for (const row of all.slice(0, Number(rows.at(-1)!.seq))) {
+        const isSuperseded = rows.some(
+          (later) =>
+            supersedes(later) && later.id === row.id && Number(later.seq) > Number(row.seq),
+        )
+        assert.equal(rows.includes(row), !isSuperseded)
+      }
+    }),
+  )
+})
