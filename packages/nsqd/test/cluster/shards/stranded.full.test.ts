@@ -76,6 +76,42 @@ test('a message goes to the channels that had not finished it, and a failed deli
   assert.deepEqual(keptCopies(cluster), [])
 })
 
+test('messages keep their headers, whether they go to all channels or to one', async () => {
+  const cluster = await clusterWith(PLAIN)
+  await cluster.change({ kind: 'create', channel: OTHER })
+  const rollBack = snapshotOf(cluster.nats.shards)
+  const leader = leaderOf(cluster)!
+  subscribe({ listening: [leader] }, (one) => one.id === 1 && finish(one), OTHER)
+  const headers = '{"##key":"ann","tenant":"a"}'
+  const messages = [1, 2].map(
+    (id) => `\0${String.fromCharCode(headers.length)}${headers}{"id":${id}}`,
+  )
+  const producer = leader.connect({ onClosed: () => undefined })
+  for (const message of messages) producer.send(`PUB_EXT ${TOPIC}\n`, message)
+  await cluster.timeline.pass(3_000)
+  leader.kill()
+  rollBack()
+  cluster.restart(leader)
+  await cluster.timeline.pass(15_000)
+  assert.deepEqual((await deliver(cluster)).failed, [])
+
+  const received: string[] = []
+  const consumer = leaderOf(cluster)!.connect({
+    onMessage: (id, body) => {
+      received.push(body)
+      consumer.send(`FIN ${id}\n`)
+    },
+    onClosed: () => undefined,
+  })
+  consumer.send('IDENTIFY\n', '{"feature_negotiation":true,"extend_support":true}')
+  consumer.send(`SUB ${TOPIC} ${CHANNEL}\nRDY 2\n`)
+  assert.deepEqual(await drain(cluster, OTHER), [2])
+  assert.deepEqual(
+    received,
+    messages.map((message) => `\x04${message}`),
+  )
+})
+
 test('a deferred message keeps its due time', async () => {
   const cluster = await clusterWith(PLAIN)
   const rollBack = snapshotOf(cluster.nats.shards)

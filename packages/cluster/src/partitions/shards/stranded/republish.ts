@@ -8,7 +8,12 @@ import {
   type Topic,
   whenStored,
 } from '@tsq/broker'
-import { type ChannelName, MESSAGE_BODY_OFFSET, type TopicName } from '@tsq/protocol'
+import {
+  type ChannelName,
+  HEADERS_KIND_BYTES,
+  MESSAGE_BODY_OFFSET,
+  type TopicName,
+} from '@tsq/protocol'
 
 import type { ComparedLog } from './comparison.ts'
 
@@ -90,7 +95,7 @@ function publish(
   wallMs: number,
 ): () => Promise<void> {
   const { intake } = publisher
-  const body = frame.subarray(MESSAGE_BODY_OFFSET)
+  const body = frame.subarray(MESSAGE_BODY_OFFSET + (hasHeaders ? HEADERS_KIND_BYTES : 0))
   const delayMs = Math.max(Math.ceil(dueMs - wallMs), 0)
   let from = publisher.endSequence
   if (channels !== 'all')
