@@ -14,6 +14,7 @@ const caughtBy =
   })
 const delivery = caughtBy('remote/delivery')
 const faults = caughtBy('remote/faults')
+const uneven = caughtBy('remote/uneven-consumers')
 const simulation = caughtBy('simulation/simulation')
 
 /** At least one for each rule of ADR 44, and one for each of the simulation's checks: order, RDY and progress. */
@@ -48,6 +49,13 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
     'this.#waitedTicks += 1;',
     ';',
   ),
+  uneven(
+    'leaves a slow consumer without help',
+    `${REMOTE}/offers.js`,
+    'this.#behindTicks + 1',
+    '0',
+  ),
+  uneven('offers its backlog to busy nodes', `${REMOTE}/offers.js`, '&& summary.hasRoom', ''),
   delivery(
     'takes no turns',
     `${REMOTE}/remote-partition.js`,

@@ -182,9 +182,9 @@ function dispatchLocal(channel: Channel): boolean {
   const before = channel.inFlightCount
   channel.listReady()
   channel.dispatch()
-  const hasDelivered = channel.inFlightCount > before
-  channel.remoteConsumers?.dispatched(hasDelivered)
-  return hasDelivered
+  const count = Math.max(channel.inFlightCount - before, 0)
+  channel.remoteConsumers?.dispatched(count)
+  return count > 0
 }
 
 function attach(

@@ -42,8 +42,8 @@ export function summarize(subscribers: readonly Subscriber[]): ConsumerSummary {
 export interface RemoteConsumers {
   /** As their nodes last reported it. */
   readonly summary: ConsumerSummary
-  /** This node's subscribers have had their turn. */
-  dispatched(hasDelivered: boolean): void
+  /** This node's subscribers have had their turn, and have taken `count` messages. */
+  dispatched(count: number): void
   /** The channel is no longer served. */
   close(): void
 }

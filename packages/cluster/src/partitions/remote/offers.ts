@@ -6,6 +6,10 @@ import { NO_OFFER, type Offer } from './records.ts'
 
 /** Subscribers that have left messages waiting at this many ticks, and have taken none in between, no longer count as ready. */
 const STALLED_TICKS = 2
+/** Subscribers that have been full, with messages waiting, throughout this many ticks get help from idle consumers elsewhere. */
+const BEHIND_TICKS = 2
+/** Above this many messages a tick, the limit may be the leader rather than the handlers, and fetches would add to its load. */
+const FAST_COUNT = 1_000
 
 export interface OfferTaker {
   readonly summary: ConsumerSummary
@@ -14,6 +18,7 @@ export interface OfferTaker {
 }
 
 const isReady = ({ readyCount = 0 }: Subscriber): boolean => readyCount > 0
+const hasRoom = (subscriber: Subscriber): boolean => subscriber.room() > 0
 
 /** On a leader: decides when one channel of a partition has messages for other nodes. */
 export class Offers implements RemoteConsumers {
@@ -22,6 +27,9 @@ export class Offers implements RemoteConsumers {
   own: Channel
   readonly #takers = new Set<OfferTaker>()
   #waitedTicks = 0
+  #behindTicks = 0
+  /** By this node's subscribers, since the last tick. */
+  #taken = 0
 
   constructor(own: Channel, channel: Channel) {
     this.own = own
@@ -38,12 +46,24 @@ export class Offers implements RemoteConsumers {
     if (this.#takers.size === 0) this.channel.remoteConsumers = undefined
   }
 
-  get isServedLocally(): boolean {
+  get #isServedLocally(): boolean {
     return this.#waitedTicks < STALLED_TICKS && this.own.subscribers.some(isReady)
   }
 
-  get current(): Offer {
-    const count = this.isServedLocally ? 0 : this.channel.deliverableCount
+  get #isBehind(): boolean {
+    return this.channel.deliverableCount > 0 && !this.own.subscribers.some(hasRoom)
+  }
+
+  isOpenTo({ summary }: OfferTaker): boolean {
+    return !this.#isServedLocally || (this.#behindTicks >= BEHIND_TICKS && summary.hasRoom)
+  }
+
+  offerFor(taker: OfferTaker): Offer {
+    return this.isOpenTo(taker) ? this.#offer : NO_OFFER
+  }
+
+  get #offer(): Offer {
+    const count = this.channel.deliverableCount
     if (count === 0) return NO_OFFER
     const { suspectCount } = this.channel
     return { count: suspectCount || count, isSuspect: suspectCount > 0 }
@@ -53,21 +73,27 @@ export class Offers implements RemoteConsumers {
     const all = Array.from(this.#takers, ({ summary }) => summary)
     return {
       count: all.reduce((sum, { count }) => sum + count, 0),
-      hasRoom: !this.isServedLocally && all.some(({ hasRoom }) => hasRoom),
-      isWorking: !this.isServedLocally && all.some(({ isWorking }) => isWorking),
+      hasRoom: !this.#isServedLocally && all.some((one) => one.hasRoom),
+      isWorking: !this.#isServedLocally && all.some(({ isWorking }) => isWorking),
     }
   }
 
-  dispatched(hasDelivered: boolean): void {
-    if (hasDelivered) this.#waitedTicks = 0
-    const offer = this.current
-    if (offer.count > 0) for (const taker of this.#takers) taker.offer(offer)
+  dispatched(count: number): void {
+    if (count > 0) this.#waitedTicks = 0
+    this.#taken += count
+    if (this.#behindTicks > 0 && !this.#isBehind) this.#behindTicks = 0
+    if (this.#isServedLocally && this.#behindTicks < BEHIND_TICKS) return
+    const offer = this.#offer
+    if (offer.count === 0) return
+    for (const taker of this.#takers) if (this.isOpenTo(taker)) taker.offer(offer)
   }
 
   /** Call once a second. */
   tick(): void {
     if (this.channel.deliverableCount > 0) this.#waitedTicks += 1
-    this.dispatched(false)
+    this.#behindTicks = this.#taken <= FAST_COUNT && this.#isBehind ? this.#behindTicks + 1 : 0
+    this.#taken = 0
+    this.dispatched(0)
   }
 
   close(): void {

@@ -75,7 +75,7 @@ export class ServedWatch implements OfferTaker {
     // The last one may have been lost.
     this.#hasOffer = false
     this.update()
-    this.offers?.dispatched(false)
+    this.offers?.dispatched(0)
   }
 
   /** Call once a second. However long the relay is silent, its messages stay in flight until they time out. */
@@ -136,7 +136,7 @@ export class ServedWatch implements OfferTaker {
 
   fetch(fetch: Fetch): void {
     const { offers } = this
-    if (offers === undefined || this.#watch === undefined || offers.isServedLocally) {
+    if (offers === undefined || this.#watch === undefined || !offers.isOpenTo(this)) {
       this.decline(fetch)
       return
     }
@@ -147,7 +147,7 @@ export class ServedWatch implements OfferTaker {
     this.#subscribers.set(fetch.consumer, subscriber)
     const { count, runs } = subscriber.fetch(fetch, context.broker.clock.now())
     const leaseMs = Math.floor(context.shards.led.get(this.#watch.shard)?.leaseLeftMs ?? 0)
-    const { current } = offers
+    const current = offers.offerFor(this)
     // Repeating an offer that came to nothing would make the relay spin. The channel's next turn renews it.
     const next = count > 0 || current.isSuspect !== fetch.takesSuspect ? current : NO_OFFER
     this.#answer(fetch, { count, leaseMs, next }, runs)
@@ -155,7 +155,7 @@ export class ServedWatch implements OfferTaker {
 
   /** Answers a fetch without messages. */
   decline(fetch: Fetch): void {
-    const next = this.#watch && this.offers?.current
+    const next = this.#watch && this.offers?.offerFor(this)
     this.#answer(fetch, { count: 0, leaseMs: 0, next: next ?? NO_OFFER }, [])
   }
 

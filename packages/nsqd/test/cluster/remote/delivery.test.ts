@@ -38,19 +38,29 @@ test('a node fetches no more than its consumer can take', async () => {
   assert.equal(channel.inFlightCount, 3)
 })
 
-test('a leader keeps its messages for its own consumer, until that takes no more', async () => {
+test('a leader keeps its messages for its own consumer that is briefly at its limit', async () => {
   const { leader, relay, publish, pass } = await stage()
   const local = consumerOn(leader)
   const remote = consumerOn(relay, { finishes: true })
-  await pass(100)
-  await publish(keys(12))
-  for (let i = 0; i < 8; i++) {
-    await pass(400)
+  await pass(6_000)
+  for (let i = 0; i < 12; i++) {
+    if (i % 3 === 0) await publish(keys(3))
+    await pass(300)
     local.respond('FIN')
   }
-  assert.deepEqual(remote.seen(), [])
+  assert.deepEqual([local.received.length, remote.seen()], [12, []])
+})
+
+test('a leader whose own consumer hangs offers even to a node that reported no spare RDY', async () => {
+  const { leader, relay, publish, pass } = await stage()
+  consumerOn(leader)
+  const remote = consumerOn(relay, { ready: 0, finishes: true })
+  // The relay repeats its watch at the first tick of every 5 s.
+  await pass(6_100 - (relay.broker.clock.now() % 5_000))
+  remote.connection.send('RDY 1\n')
+  await publish(keys(3))
   await pass(2_500)
-  assert.deepEqual(remote.seen(), ['10/1', '11/1', '12/1'])
+  assert.deepEqual(remote.seen(), ['2/1', '3/1'])
 })
 
 test('REQ, TOUCH, FIN and the timeout of the connection apply on the leader', async () => {

@@ -1,0 +1,35 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { consumerOn, stage } from './support.ts'
+
+const keys = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
+
+test("idle consumers elsewhere help a leader's consumer that stays behind", async () => {
+  const { leader, relay, channel, publish, pass } = await stage()
+  const slow = consumerOn(leader)
+  const idle = consumerOn(relay, { finishes: true })
+  // Until the relay has repeated its watch, with the consumer's RDY.
+  await pass(6_000)
+  await publish(keys(30))
+  for (let i = 0; i < 8; i++) {
+    await pass(400)
+    if (i < slow.received.length) slow.respond('FIN')
+  }
+  await pass(100)
+  assert.equal(channel.pendingCount, 0)
+  assert.ok(idle.received.length >= 23)
+  assert.equal(slow.received.length + idle.received.length, 30)
+})
+
+test('consumers that are busy on every node keep the direct path', async () => {
+  const { cluster, publish, pass } = await stage({ partitions: 3 })
+  await publish(keys(150))
+  const consumers = cluster.nodes.map((node) => consumerOn(node))
+  for (let i = 0; i < 30; i++) {
+    await pass(400)
+    for (const consumer of consumers) consumer.respond('FIN')
+  }
+  for (const { received } of consumers)
+    assert.equal(new Set(received.map(({ id }) => id.slice(0, 6))).size, 1)
+})
