@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto'
-import { isIP } from 'node:net'
 
 import type { GossipView } from '@tsq/clusterinfo/stats'
 import { hostPort, type Logger, StartupError } from '@tsq/daemon'
@@ -7,6 +6,7 @@ import { type Member, Memberlist, type MemberlistStats } from '@tsq/memberlist'
 
 import { decodeMeta, encodeMeta, isSameNode, LAYOUT, type NodeMeta } from './node-meta.ts'
 import { absentNodes } from './absent.ts'
+import { advertisedAddress } from './advertised-address.ts'
 import type { Change, Directory, Topics } from './directory.ts'
 import { Gossip } from './gossip.ts'
 import { followKeyFile } from './key-file.ts'
@@ -102,11 +102,12 @@ export class GossipMember {
     const hostAndPort = hostPort(about.broadcastAddress, about.tcpPort || about.httpPort)
     try {
       const meta = encodeMeta(about)
+      const address = await advertisedAddress(bind.address, about.broadcastAddress, seeds)
       const list = await Memberlist.create({
         // A restarted node gets a new member name, because the old one may still be taken.
         name: `${hostAndPort}-${randomBytes(4).toString('hex')}`,
         bind,
-        ...advertised(bind.address, about.broadcastAddress),
+        ...(address !== undefined && { advertise: { address } }),
         meta: () => meta,
         keys: this.#keys,
         label: gossipLabel,
@@ -257,10 +258,4 @@ export class GossipMember {
       this.#logger.debug(`GOSSIP: failed to send to ${node} - ${(error as Error).message}`)
     }
   }
-}
-
-/** Advertises the broadcast address if it is an IP address and the node listens on all interfaces. */
-function advertised(bound: string, broadcast: string): { advertise?: { address: string } } {
-  const isEvery = bound === '0.0.0.0' || bound === '::'
-  return isEvery && isIP(broadcast) !== 0 ? { advertise: { address: broadcast } } : {}
 }
