@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
-import { readFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { after, before, suite, test } from 'node:test'
 
-import { NsqdProcess, TempFolder, until } from '@tsq/testing'
+import { findFreePort, NsqdProcess, TempFolder, until } from '@tsq/testing'
 
 import { runTool, ToolProcess } from './tool-process.ts'
 
@@ -43,6 +43,23 @@ void suite('to_nsq', () => {
   test('empty records are left out, the last one needs no delimiter, \\r stays', async () => {
     const output = await through('lines', 'one\n\n\ntwo\r\nx')
     assert.equal(output.toString(), 'one\ntwo\r\nx\n')
+  })
+
+  test("of a connection file's nodes, only the first that can be reached gets the records", async () => {
+    const file = other.at('connection.toml')
+    const nodes = [`127.0.0.1:${await findFreePort()}`, nsqd.tcpAddress, second.tcpAddress]
+    await writeFile(
+      file,
+      `lookupd_http_addresses = ["unused:4161"]\nnsqd_tcp_addresses = ${JSON.stringify(nodes)}`,
+    )
+    const { code, stderr } = await runTool(
+      'to_nsq',
+      ['--topic=once', `--connection-file=${file}`],
+      'x',
+    )
+    assert.equal(code, 0, stderr)
+    assert.equal((await nsqd.topic('once'))?.message_count, 1)
+    assert.equal(await second.topic('once'), undefined)
   })
 
   test('any byte can be the delimiter', async () => {

@@ -31,8 +31,7 @@ export const toNsqOptions = defineOptions({
     uses: [
       {
         addresses: ['nsqd-tcp-address'],
-        // Every address gets every record.
-        byDefault: ({ nsqdTcp }) => nsqdTcp.slice(0, 1),
+        byDefault: ({ nsqdTcp }) => nsqdTcp,
         logins: ['producer-opt'],
       },
     ],
