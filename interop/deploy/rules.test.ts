@@ -39,7 +39,7 @@ test('tsq cluster init', async () => {
   const { natsConfig, nsqdConfig } = await load<typeof Configs>('machines/configs')
   const plan = (await load<typeof Plans>('machines/plan')).newPlan(['a', 'b', 'c'], 1e11)
   for (const one of plan.machines)
-    checkRules(natsConfig(plan, one), nsqdWith(['--config=x'], {}, nsqdConfig(plan, one, '')))
+    checkRules(natsConfig(plan, one, []), nsqdWith(['--config=x'], {}, nsqdConfig(plan, one, '')))
 })
 
 test('tsq up --replicated', async () => {

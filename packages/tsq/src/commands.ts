@@ -144,6 +144,7 @@ export const commands: readonly CommandEntry[] = [
     row('tsq cluster', 'write the files for a cluster of machines with systemd'),
     row('tsq cluster init', 'write keys, configuration and install scripts', machines('init')),
     row('tsq cluster add', 'add a machine', machines('add')),
+    row('tsq cluster remove', 'remove an added machine', machines('remove')),
     row('tsq cluster replace', 'replace a lost machine', machines('replace')),
     row('tsq cluster renew', 'renew the certificates', machines('renew')),
     row(

@@ -20,7 +20,7 @@ const FILES = {
 const KEYS = {
   lookupds: list('lookupd-http-addresses'),
   nsqdTcp: list('nsqd-tcp-addresses'),
-  nsqdHttp: list('nsqd-http-addresses'),
+  others: list('other-addresses'),
   nats: list('replicate-to'),
   clusterName: word('cluster-name'),
   ...FILES,
@@ -47,8 +47,8 @@ export function readConnectionFile(file: string): Connection {
 
 /** Whether the file has this address, with any scheme or path. */
 export function listsAddress(connection: Connection, address: string): boolean {
-  const { lookupds, nsqdTcp, nsqdHttp, nats } = connection
-  return [lookupds, nsqdTcp, nsqdHttp, nats].flat().map(hostPortOf).includes(hostPortOf(address))
+  const { lookupds, nsqdTcp, others, nats } = connection
+  return [lookupds, nsqdTcp, others, nats].flat().map(hostPortOf).includes(hostPortOf(address))
 }
 
 function hostPortOf(address: string): string {

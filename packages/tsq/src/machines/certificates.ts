@@ -1,7 +1,7 @@
 // Keys from Node, and certificates from the openssl command.
 
 import { execFileSync } from 'node:child_process'
-import { generateKeyPairSync, randomBytes } from 'node:crypto'
+import { createHash, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -27,25 +27,36 @@ export function authorityCertificate(keyFile: string): string {
   return sign(name, keyFile, extensions, ['-signkey', keyFile, '-days', `${AUTHORITY_DAYS}`])
 }
 
-/** @param host undefined for the administrator, whose certificate cannot be used by a server. */
+/** How NATS identifies a certificate's key in `pinned_certs`. A renewal does not change it. */
+export function pinOf(pem: Buffer): string {
+  const key = new X509Certificate(pem).publicKey.export({ type: 'spki', format: 'der' })
+  return createHash('sha256').update(key).digest('hex')
+}
+
+export function isValidFor(pem: Buffer, hosts: readonly string[]): boolean {
+  const certificate = new X509Certificate(pem)
+  return hosts.every((host) =>
+    isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host),
+  )
+}
+
+/** @param hosts empty for the administrator, whose certificate cannot be used by a server. */
 export function issueCertificate(
   authority: { readonly cert: string; readonly key: string },
   keyFile: string,
-  host?: string,
+  hosts: readonly string[],
 ): string {
+  const names = hosts.map((host) => `${isIP(host) === 0 ? 'DNS' : 'IP'}:${host}`)
   const extensions = [
     'basicConstraints=critical,CA:false',
     'keyUsage=critical,digitalSignature',
     'authorityKeyIdentifier=keyid',
-    ...(host === undefined
+    ...(hosts.length === 0
       ? ['extendedKeyUsage=clientAuth']
-      : [
-          'extendedKeyUsage=clientAuth,serverAuth',
-          `subjectAltName=${isIP(host) === 0 ? 'DNS' : 'IP'}:${host}`,
-        ]),
+      : ['extendedKeyUsage=clientAuth,serverAuth', `subjectAltName=${names.join(',')}`]),
   ]
   const signer = ['-CA', authority.cert, '-CAkey', authority.key, '-days', `${CERTIFICATE_DAYS}`]
-  return sign(host?.slice(0, 64) ?? 'tsq admin', keyFile, extensions, signer)
+  return sign(hosts[0]?.slice(0, 64) ?? 'tsq admin', keyFile, extensions, signer)
 }
 
 function sign(

@@ -13,7 +13,7 @@ import path from 'node:path'
 
 import { readTextFile } from '@tsq/daemon'
 
-import { NATS_SERVERS, parseHost, type Plan } from './plan.ts'
+import { type Machine, NATS_SERVERS, parseHost, type Plan } from './plan.ts'
 
 const PLAN_FILE = 'cluster.json'
 
@@ -46,7 +46,7 @@ export class ClusterFolder {
   }
 
   /** Moves a machine's folder out of `machines/`, so that it is not installed again. */
-  retire(host: string, nodeId: number): void {
+  retire({ host, nodeId }: Machine): void {
     if (!this.has(`machines/${host}`)) return
     mkdirSync(this.at('replaced'), { recursive: true, mode: 0o700 })
     renameSync(this.at(`machines/${host}`), this.at(`replaced/${nodeId}-${host}`))
@@ -60,9 +60,10 @@ export class ClusterFolder {
       const isValid =
         Number.isSafeInteger(plan.diskBytes) &&
         plan.machines.filter(({ nats }) => nats !== undefined).length === NATS_SERVERS &&
-        plan.machines.every(({ host, nodeId }) => parseHost(host) === host && nodeId > 0)
+        plan.machines.every(({ host, nodeId }) => parseHost(host) === host && nodeId > 0) &&
+        (plan.aliases ?? []).every((alias) => parseHost(alias) === alias)
       if (isValid) return plan
-      throw new Error('invalid machines or disk size')
+      throw new Error('invalid machines, aliases or disk size')
     } catch (cause) {
       throw new Error(`cannot read ${this.at(PLAN_FILE)}: ${(cause as Error).message}`, { cause })
     }

@@ -8,10 +8,16 @@ import { hashPassword, parseToml, readNsqdSecret, readTextFile, resolveOptions }
 import { loadUsers, nsqdOptions } from '@tsq/nsqd'
 
 import { contribFile } from './assets.ts'
-import { authorityCertificate, issueCertificate, newKey } from './certificates.ts'
+import {
+  authorityCertificate,
+  issueCertificate,
+  isValidFor,
+  newKey,
+  pinOf,
+} from './certificates.ts'
 import * as configs from './configs.ts'
 import type { ClusterFolder } from './folder.ts'
-import type { Machine, Plan } from './plan.ts'
+import { LOOPBACK, type Machine, type Plan } from './plan.ts'
 
 const PACKAGE_FILE = 'tsq.tgz'
 const EXTRA_FILE = 'nsqd.extra.cfg'
@@ -62,22 +68,22 @@ export function generate(
   if (tarball !== undefined) folder.write(PACKAGE_FILE, tarball)
 
   const authority = { cert: folder.at('ca.pem'), key: folder.at('ca.key') }
-  const certify = (name: string, host?: string): void => {
-    if (!renews && folder.has(`${name}.key`) && folder.has(`${name}.pem`)) return
+  const certify = (name: string, hosts: readonly string[]): void => {
+    const exists = folder.has(`${name}.key`) && folder.has(`${name}.pem`)
+    if (!renews && exists && isValidFor(folder.read(`${name}.pem`), hosts)) return
     folder.createOnce(`${name}.key`, newKey)
-    folder.write(`${name}.pem`, issueCertificate(authority, folder.at(`${name}.key`), host))
+    folder.write(`${name}.pem`, issueCertificate(authority, folder.at(`${name}.key`), hosts))
   }
-  certify('admin/nats')
+  certify('admin/nats', [])
   for (const user of Object.keys(configs.USERS))
     folder.write(`${user}/ca.pem`, folder.read('ca.pem'))
   for (const user of ['admin', 'app'] as const)
     folder.write(`${user}/connection.toml`, configs.connectionFile(plan, user))
   folder.write('prometheus/prometheus.yml', configs.prometheusConfig(plan))
   folder.write('prometheus/tsq-nsqd.rules.yml', contribFile('prometheus/tsq-nsqd.rules.yml'))
-  for (const machine of plan.machines) {
-    certify(`machines/${machine.host}/host`, machine.host)
-    writeMachine(folder, plan, machine, extra)
-  }
+  for (const { host } of plan.machines)
+    certify(`machines/${host}/host`, [host, ...(plan.aliases ?? []), ...LOOPBACK])
+  for (const machine of plan.machines) writeMachine(folder, plan, machine, extra)
   folder.writePlan(plan)
 }
 
@@ -91,7 +97,10 @@ function writeMachine(folder: ClusterFolder, plan: Plan, machine: Machine, extra
   write('machine.env', configs.machineVariables(plan, machine, OLDEST_NATS_SERVER))
   write('nsqd.cfg', configs.nsqdConfig(plan, machine, extra))
   if (machine.nats === undefined) return
-  write('nats.conf', configs.natsConfig(plan, machine))
+  const pins = configs
+    .natsHosts(plan)
+    .map((host) => pinOf(folder.read(`machines/${host}/host.pem`)))
+  write('nats.conf', configs.natsConfig(plan, machine, pins))
   write('tsq-nats.service', contribFile('systemd/tsq-nats.service'))
 }
 

@@ -15,6 +15,9 @@ export const PORTS = {
   gossip: 7946,
 } as const
 
+/** How programs on a machine reach its own nsqd. */
+export const LOOPBACK = ['localhost', '127.0.0.1', '::1']
+
 const MIB = 2 ** 20
 const HOST_NAME =
   /^(?=.{1,253}$)(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.)*(?!\d+$)[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/
@@ -29,6 +32,12 @@ export interface Machine {
 export interface Plan {
   readonly diskBytes: number
   readonly machines: readonly Machine[]
+  /** Further names under which clients reach any machine, such as a load balancer's. */
+  readonly aliases?: readonly string[]
+  /** The highest node id before the latest removal. Ids are not reused, because message ids contain them. */
+  readonly lastNodeId?: number
+  /** The version of tsq that last ran `init`. */
+  readonly version?: string
 }
 
 export interface DiskBudget {
@@ -48,13 +57,13 @@ export function diskBudget(diskBytes: number): DiskBudget {
   }
 }
 
-/** The canonical form of a host name or IP address; undefined for anything else. */
+/** The canonical form of a host name or IP address that other machines could reach; otherwise undefined. */
 export function parseHost(word: string): string | undefined {
   const host = word.toLowerCase().replace(/^\[(.*)\]$/, '$1')
-  if (isIP(host) === 0) return HOST_NAME.test(host) ? host : undefined
+  if (isIP(host) === 0) return HOST_NAME.test(host) && host !== 'localhost' ? host : undefined
   const family = isIP(host) === 6 ? 'ipv6' : 'ipv4'
   const { address } = new SocketAddress({ address: host, family })
-  return host.includes('%') || ['0.0.0.0', '::'].includes(address) ? undefined : address
+  return host.includes('%') || /^(?:0\.0\.0\.0|::1?|127\..*)$/.test(address) ? undefined : address
 }
 
 /** @throws {UsageError} */
@@ -75,13 +84,27 @@ export function withMachine(plan: Plan, host: string): Plan {
 
 /** @throws {UsageError} */
 export function withReplacement(plan: Plan, old: string, host: string): Plan {
-  if (!hostsOf(plan).includes(old))
-    throw new UsageError(`${old} is not one of the machines: ${hostsOf(plan).join(', ')}`)
+  machineAt(plan, old)
   if (host === old) return plan
   const machines = plan.machines.map((one) =>
     one.host === old ? { ...one, ...newMachine(plan, host) } : one,
   )
   return { ...plan, machines }
+}
+
+/** @throws {UsageError} */
+export function withoutMachine(plan: Plan, host: string): Plan {
+  if (machineAt(plan, host).nats !== undefined)
+    throw new UsageError(`${host} runs one of the three NATS servers; use "tsq cluster replace"`)
+  const machines = plan.machines.filter((one) => one.host !== host)
+  return { ...plan, machines, lastNodeId: lastNodeId(plan) }
+}
+
+/** @throws {UsageError} */
+export function machineAt(plan: Plan, host: string): Machine {
+  const machine = plan.machines.find((one) => one.host === host)
+  if (machine !== undefined) return machine
+  throw new UsageError(`${host} is not one of the machines: ${hostsOf(plan).join(', ')}`)
 }
 
 export function hostsOf({ machines }: Plan): string[] {
@@ -90,5 +113,9 @@ export function hostsOf({ machines }: Plan): string[] {
 
 function newMachine(plan: Plan, host: string): Machine {
   if (hostsOf(plan).includes(host)) throw new UsageError(`${host} is already one of the machines`)
-  return { host, nodeId: Math.max(0, ...plan.machines.map(({ nodeId }) => nodeId)) + 1 }
+  return { host, nodeId: lastNodeId(plan) + 1 }
+}
+
+function lastNodeId(plan: Plan): number {
+  return Math.max(plan.lastNodeId ?? 0, ...plan.machines.map(({ nodeId }) => nodeId))
 }

@@ -1,11 +1,11 @@
-// `tsq cluster init|add|replace|renew`. They write files, and contact no machine.
+// `tsq cluster init|add|remove|replace|renew`. They write files, and contact no machine.
 
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { size, text } from '@tsq/daemon'
+import { size, text, textList } from '@tsq/daemon'
 import { argument, defineVerb, optional, print, repeated, UsageError } from '@tsq/daemon/command'
-import { formatSize } from '@tsq/protocol'
+import { formatSize, VERSION } from '@tsq/protocol'
 
 import { packSelf } from './assets.ts'
 import { CERTIFICATE_DAYS } from './certificates.ts'
@@ -14,10 +14,12 @@ import { createSecrets, generate } from './generate.ts'
 import {
   diskBudget,
   hostsOf,
+  machineAt,
   newPlan,
   parseHost,
   type Plan,
   withMachine,
+  withoutMachine,
   withReplacement,
 } from './plan.ts'
 
@@ -25,6 +27,8 @@ const MIN_DISK_BYTES = 1e9
 /** NATS needs up to 100 MB for each node and each of 12 shards. */
 const ADVISED_DISK_BYTES = 1e10
 const GZIP_MAGIC = '1f8b'
+const NEW_ADDRESSES =
+  'Update the addresses in applications, load balancers, and copies of admin/, app/ and prometheus/.'
 
 const dir = text({
   flag: 'dir',
@@ -46,6 +50,17 @@ export const init = defineVerb({
       check: (bytes) =>
         bytes === 0 || bytes >= MIN_DISK_BYTES ? undefined : 'must be at least 1GB, with its unit',
     }),
+    aliases: {
+      ...textList({
+        flag: 'alias',
+        doc: "further name or address for the certificates, such as a load balancer's; adds to those of earlier runs",
+        check: (names) =>
+          names.every((name) => parseHost(name) !== undefined)
+            ? undefined
+            : 'must be a host name or IP address, without a port',
+      }),
+      parse: (names) => names.split(',').map((name) => name.trim()),
+    },
     dir,
     tarball: text({
       flag: 'package',
@@ -58,7 +73,7 @@ export const init = defineVerb({
   notes: [
     'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
     "NATS is limited to a fifth of `--disk`, and stored backups to another. Two fifths are for nsqd's copies and history, and the rest stays free.",
-    'Repeat it, without hosts, after editing `users.toml` or `nsqd.extra.cfg`, or for another disk size or version of tsq. Then install again.',
+    'Repeat it, without hosts, after editing `users.toml` or `nsqd.extra.cfg`, or for another alias, disk size or version of tsq. Then install again. An older version than the last one needs `--package`, so that it does not downgrade the machines by accident.',
     'The install script restarts only what has changed, and then waits until it is ready. It refuses a machine that has another address, less than four fifths of `--disk` free at the first installation, or the configuration of another cluster.',
     'Every night, each machine backs up its node and the cluster to `/var/backups/tsq`. It keeps the latest two files, and up to 14 within the budget. A backup fails rather than take more than half of the free space; `systemctl status tsq-backup` shows the result.',
   ],
@@ -66,11 +81,20 @@ export const init = defineVerb({
     const folder = new ClusterFolder(options.dir)
     const saved = folder.readPlan()
     const diskBytes = options.diskBytes || (saved?.diskBytes ?? 0)
-    const plan = saved ? { ...saved, diskBytes } : newPlan(hosts, diskBytes)
+    const aliases = [
+      ...new Set([...(saved?.aliases ?? []), ...options.aliases.map((name) => parseHost(name)!)]),
+    ]
+    const plan = { ...(saved ?? newPlan(hosts, diskBytes)), diskBytes, aliases, version: VERSION }
     if (diskBytes === 0) throw new UsageError('--disk is required, such as --disk=100GB')
     if (hosts.length > 0 && hosts.toSorted().join() !== hostsOf(plan).toSorted().join()) {
       throw new Error(
         `${folder.path} has a cluster of ${hostsOf(plan).join(', ')}; use "tsq cluster add", "tsq cluster replace" or another --dir`,
+      )
+    }
+    const former = saved?.version ?? VERSION
+    if (options.tarball === '' && former.localeCompare(VERSION, 'en', { numeric: true }) > 0) {
+      throw new Error(
+        `${folder.path} is for tsq ${former}, and this is ${VERSION}; upgrade this command, or give --package to downgrade the machines`,
       )
     }
     const tarball = options.tarball === '' ? packSelf() : readFileSync(options.tarball)
@@ -80,6 +104,8 @@ export const init = defineVerb({
     generate(folder, plan, { tarball })
     if (diskBytes < ADVISED_DISK_BYTES)
       warn('a disk below 10GB leaves NATS little room for a backlog')
+    if (former !== VERSION && options.tarball === '')
+      warn(`installing this upgrades the machines from tsq ${former} to ${VERSION}`)
     print(
       `Wrote ${folder.path}. Keep it private, and keep a copy.`,
       `NATS may store ${formatSize(diskBudget(diskBytes).natsBytes)}, enough for a backlog of half that.`,
@@ -95,10 +121,28 @@ export const add = defineVerb({
   notes: [
     'The machine runs an nsqd, and uses the three NATS servers. The other machines need no change. The connection files and the targets of Prometheus gain its address.',
   ],
-  run({ options, args }) {
-    const { folder, plan } = open(options.dir)
+  run({ options, args, warn }) {
+    const { folder, plan } = open(options.dir, warn)
     generate(folder, withMachine(plan, args.host))
     printSteps(options.dir, [args.host])
+  },
+})
+
+export const remove = defineVerb({
+  options: { dir },
+  args: { host: { ...host, doc: 'a machine that does not run NATS' } },
+  examples: ['10.0.0.14'],
+  notes: [
+    'First [drain](../../guides/run/administration.md#draining-a-node) its nsqd with `systemctl kill --signal=SIGUSR1 nsqd`. When that has ended, run `systemctl disable --now nsqd tsq-backup.timer`.',
+    'The connection files and the targets of Prometheus lose its address. Nothing is revoked.',
+  ],
+  run({ options, args, warn }) {
+    const { folder, plan } = open(options.dir, warn)
+    const next = withoutMachine(plan, args.host)
+    generate(folder, next)
+    folder.retire(machineAt(plan, args.host))
+    print(`If ${args.host} still runs, drain it; see "tsq cluster remove --help".`, NEW_ADDRESSES)
+    printSteps(options.dir, hostsOf(next))
   },
 })
 
@@ -110,16 +154,17 @@ export const replace = defineVerb({
   },
   examples: ['10.0.0.12', '10.0.0.12 10.0.0.15'],
   notes: [
-    'The old machine must stay off, because the new one takes its place in NATS. Keep the others running until `tsq status` shows three NATS servers again.',
+    'The old machine must stay off, because the new one takes its place in NATS. At a new address, the new one joins, and the old one is shut out, once the others are installed again. Keep the others running until `tsq status` shows three NATS servers again.',
     "Nothing is revoked. If the old machine's keys were stolen, create a new cluster and restore a backup.",
   ],
-  run({ options, args: { old, new: successor = old } }) {
-    const { folder, plan } = open(options.dir)
+  run({ options, args: { old, new: successor = old }, warn }) {
+    const { folder, plan } = open(options.dir, warn)
     const next = withReplacement(plan, old, successor)
     generate(folder, next)
     print(`The former ${old} must stay off.`)
     if (successor === old) return printSteps(options.dir, [old])
-    folder.retire(old, plan.machines.find((one) => one.host === old)!.nodeId)
+    folder.retire(machineAt(plan, old))
+    print(NEW_ADDRESSES)
     printSteps(options.dir, [successor, ...hostsOf(next).filter((one) => one !== successor)])
   },
 })
@@ -130,19 +175,25 @@ export const renew = defineVerb({
   notes: [
     `It issues new certificates for the same keys, valid for ${CERTIFICATE_DAYS} days. Installing them restarts nothing, and applications need no change. Copies of \`admin/\` need the new \`nats.pem\`. The authority is valid for 30 years.`,
   ],
-  run({ options }) {
-    const { folder, plan } = open(options.dir)
+  run({ options, warn }) {
+    const { folder, plan } = open(options.dir, warn)
     generate(folder, plan, { renews: true })
     print(`The new certificates are valid for ${CERTIFICATE_DAYS} days.`)
     printSteps(options.dir, hostsOf(plan))
   },
 })
 
-function open(given: string): { folder: ClusterFolder; plan: Plan } {
+function open(given: string, warn: (text: string) => void): { folder: ClusterFolder; plan: Plan } {
   const folder = new ClusterFolder(given)
   const plan = folder.readPlan()
-  if (plan !== undefined) return { folder, plan }
-  throw new Error(`no cluster in ${folder.path}; give --dir, or run "tsq cluster init"`)
+  if (plan === undefined)
+    throw new Error(`no cluster in ${folder.path}; give --dir, or run "tsq cluster init"`)
+  const { version = VERSION } = plan
+  if (version !== VERSION)
+    warn(
+      `the machines keep the package written by tsq ${version}, but get the configuration of ${VERSION}`,
+    )
+  return { folder, plan }
 }
 
 function printSteps(folder: string, hosts: readonly string[]): void {

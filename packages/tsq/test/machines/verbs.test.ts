@@ -26,7 +26,7 @@ function files(pattern: RegExp): string[][] {
 
 before(async () => {
   writeFileSync(folder.at('tsq.tgz'), gzipSync(''))
-  const { code, err } = await init('--disk=50GB', '127.0.0.1', 'B.example', '[fd00:0::3]')
+  const { code, err } = await init('--disk=50GB', '10.0.0.1', 'B.example', '[fd00:0::3]')
   assert.deepEqual([code, err], [0, ''])
 })
 after(() => folder[Symbol.dispose]())
@@ -48,6 +48,10 @@ test('invalid hosts and sizes are refused', async () => {
     'a b ../c',
     'a b 10.0.0.256',
     'a b 0.0.0.0',
+    'localhost b c',
+    'a b 127.0.1.1',
+    'a b ::1',
+    'a b c --alias=mq:4150',
     'a b c --disk=100',
     'a b c --disk=0',
   ]) {
@@ -60,7 +64,7 @@ test('invalid hosts and sizes are refused', async () => {
     )
     assert.equal(code, 2, line)
   }
-  assert.match((await init('x', 'y', 'z')).err, /has a cluster of 127.0.0.1, b.example, fd00::3/)
+  assert.match((await init('x', 'y', 'z')).err, /has a cluster of 10.0.0.1, b.example, fd00::3/)
 })
 
 test('a repeated init changes nothing, and a renewal only the certificates', async () => {
@@ -94,16 +98,66 @@ test('an added machine changes no other, and a replacement inherits the name of 
   await cluster('add', 'd')
   assert.deepEqual(files(/example\/.*\.(cfg|conf)$/), earlier)
   assert.deepEqual(files(/\/d\/nats/), [])
+  const pins = (host: string): string[] =>
+    read(`machines/${host}/nats.conf`).match(/\b[\da-f]{64}\b/g)!
+  const former = pins('10.0.0.1')
   await cluster('replace', 'b.example', 'e')
+  // NATS admits the new machine's key in place of the old one's.
+  assert.deepEqual(
+    pins('10.0.0.1').map((pin, i) => pin === former[i]),
+    [true, false, true],
+  )
+  assert.deepEqual(pins('e'), pins('10.0.0.1'))
   assert.match(read('machines/e/nats.conf'), /^server_name: nats-2$/m)
   assert.match(read('machines/e/nsqd.cfg'), /^id = 5$/m)
   assert.doesNotMatch(files(/^(machines|app|admin|prometheus)/).join(), /b\.example/)
 })
 
+test('a removed machine leaves no address behind, and its node id is not reused', async () => {
+  assert.match((await cluster('remove', 'e')).err, /runs one of the three NATS servers/)
+  await cluster('add', 'mistyped')
+  assert.equal((await cluster('remove', 'mistyped')).code, 0)
+  assert.doesNotMatch(files(/^(machines|app|admin|prometheus)/).join(), /mistyped/)
+  assert.match((await cluster('remove', 'mistyped')).err, /is not one of the machines/)
+  await cluster('add', 'f')
+  assert.match(read('machines/f/nsqd.cfg'), /^id = 7$/m)
+})
+
+test('aliases reach the certificates of present and later machines, and restart nothing', async () => {
+  const earlier = files(/\/e\/.*\.(key|cfg|conf)$/)
+  assert.equal((await init('--alias=MQ.example')).code, 0)
+  assert.equal((await init('--alias=10.0.0.100')).code, 0)
+  await cluster('add', 'g')
+  for (const host of ['e', 'g']) {
+    const certificate = new X509Certificate(read(`machines/${host}/host.pem`))
+    for (const name of [host, 'mq.example', 'localhost'])
+      assert.ok(certificate.checkHost(name), name)
+    for (const ip of ['10.0.0.100', '127.0.0.1']) assert.ok(certificate.checkIP(ip), ip)
+  }
+  assert.deepEqual(files(/\/e\/.*\.(key|cfg|conf)$/), earlier)
+  assert.match(read('app/connection.toml'), /^other_addresses = .*"mq.example:4150"/m)
+  // Only on a machine is the local nsqd known to be the cluster's.
+  assert.match(read('machines/e/admin/connection.toml'), /^other_addresses = .*"127.0.0.1:4151"/m)
+  assert.doesNotMatch(read('admin/connection.toml'), /127.0.0.1|localhost/)
+})
+
+test('an older tsq does not downgrade the machines by accident', async () => {
+  writeFileSync(
+    at('cluster.json'),
+    read('cluster.json').replace(/"version": ".*"/, '"version": "100.0.0"'),
+  )
+  const earlier = files(/./)
+  assert.match((await cluster('init')).err, /is for tsq 100.0.0/)
+  assert.deepEqual(files(/./), earlier)
+  assert.match((await cluster('renew')).err, /keep the package written by tsq 100.0.0/)
+  assert.equal((await init()).code, 0)
+  assert.equal((await cluster('renew')).err, '')
+})
+
 test("commands take a connection file's credentials for its own servers only", async (t) => {
   const secured = await startNsqd(t, 1, {
-    tlsCert: at('machines/127.0.0.1/host.pem'),
-    tlsKey: at('machines/127.0.0.1/host.key'),
+    tlsCert: at('machines/10.0.0.1/host.pem'),
+    tlsKey: at('machines/10.0.0.1/host.key'),
     tlsRequired: 'true',
     httpsAddress: '127.0.0.1:0',
     gossipAddress: '127.0.0.1:0',
