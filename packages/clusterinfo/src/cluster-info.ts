@@ -11,7 +11,6 @@ import {
   type RegisteredNodes,
   registeredNodesIn,
 } from './node-info.ts'
-import { StragglerTimeout } from './http/straggler-timeout.ts'
 import { type Json, namesIn } from './shapes.ts'
 import { topicNamesIn, topicStatsIn } from './stats/parse-stats.ts'
 import type { TopicStats } from './stats/stats.ts'
@@ -22,8 +21,6 @@ export interface ClusterInfoOptions extends ApiOptions {
   readonly lookupds: readonly string[]
   /** `host:port` of every nsqd, for a cluster without nsqlookupd. Ignored if there are lookupds. */
   readonly nsqds?: readonly string[]
-  /** How long the other servers may take once one has responded. Without it only the request timeout applies. */
-  readonly stragglerTimeoutMs?: number
   /** Unix milliseconds; tests supply their own clock. */
   readonly now?: () => number
 }
@@ -48,7 +45,6 @@ export class ClusterInfo {
   readonly lookupApi: Api
   readonly nsqds: readonly string[]
   readonly #now: () => number
-  readonly #stragglerTimeoutMs: number | undefined
   #lookupds: readonly string[]
 
   constructor(options: ClusterInfoOptions) {
@@ -57,7 +53,6 @@ export class ClusterInfo {
     this.nsqds = options.nsqds ?? []
     this.#lookupds = options.lookupds
     this.#now = options.now ?? Date.now
-    this.#stragglerTimeoutMs = options.stragglerTimeoutMs
   }
 
   /** A change takes effect with the next request. */
@@ -78,7 +73,7 @@ export class ClusterInfo {
   async topics(): Promise<PartialResult<string[]>> {
     const gathered = this.hasLookupds
       ? await this.#queryLookupds('/topics', {}, (json) => namesIn(json, 'topics'))
-      : await this.queryAll(this.nsqds, (address, deadline) => this.#topicNames(address, deadline))
+      : await gather(this.nsqds, (address) => this.#topicNames(address))
     const warnings = warningsOf(this.hasLookupds ? 'nsqlookupd' : 'nsqd', gathered)
     return { value: namesOf(gathered), warnings }
   }
@@ -103,10 +98,10 @@ export class ClusterInfo {
   /** Every node of the cluster. @throws {UpstreamError} */
   async nodes(): Promise<PartialResult<NodeInfo[]>> {
     if (!this.hasLookupds) {
-      const gathered = await this.queryAll(this.nsqds, async (address, deadline) => {
+      const gathered = await gather(this.nsqds, async (address) => {
         const [info, topics] = await Promise.all([
-          this.api.get(address, '/info', {}, (json) => json, deadline),
-          this.#topicNames(address, deadline),
+          this.api.get(address, '/info', {}, (json) => json),
+          this.#topicNames(address),
         ])
         return ownInfo(address, info, topics)
       })
@@ -142,32 +137,10 @@ export class ClusterInfo {
     read: (json: Json, node: NodeInfo) => T,
   ): Promise<PartialResult<T[]>> {
     const params = statsParams(filter)
-    const gathered = await this.queryAll(nodes, (node, deadline) =>
-      this.api.get(httpAddressOf(node), '/stats', params, (json) => read(json, node), deadline),
+    const gathered = await gather(nodes, (node) =>
+      this.api.get(httpAddressOf(node), '/stats', params, (json) => read(json, node)),
     )
     return { value: valuesOf(gathered), warnings: warningsOf('nsqd', gathered) }
-  }
-
-  /** Queries every source. The signal passed to `query` aborts when the straggler timeout expires. */
-  async queryAll<S, T>(
-    sources: readonly S[],
-    query: (source: S, deadline: AbortSignal | undefined) => Promise<T>,
-    concurrency?: number,
-  ): Promise<Gathered<S, T>> {
-    if (this.#stragglerTimeoutMs === undefined) {
-      return gather(sources, (source) => query(source, undefined), concurrency)
-    }
-    const timeout = new StragglerTimeout(this.#stragglerTimeoutMs)
-    try {
-      const queryOne = async (source: S): Promise<T> => {
-        const value = await query(source, timeout.onRequest())
-        timeout.onResponse()
-        return value
-      }
-      return await gather(sources, queryOne, concurrency)
-    } finally {
-      timeout.end()
-    }
   }
 
   /** Drops every connection. */
@@ -192,18 +165,18 @@ export class ClusterInfo {
 
   async #findAmongNsqds(topic: string): Promise<PartialResult<NodeInfo[]>> {
     const params = statsParams({ topic })
-    const gathered = await this.queryAll(this.nsqds, async (address, deadline) => {
-      const names = await this.api.get(address, '/stats', params, topicNamesIn, deadline)
+    const gathered = await gather(this.nsqds, async (address) => {
+      const names = await this.api.get(address, '/stats', params, topicNamesIn)
       if (!names.includes(topic)) return []
-      const info = await this.api.get(address, '/info', {}, (json) => json, deadline)
+      const info = await this.api.get(address, '/info', {}, (json) => json)
       return [ownInfo(address, info, [topic])]
     })
     const nodes = inOrder(valuesOf(gathered).flat())
     return { value: nodes, warnings: warningsOf('nsqd', gathered) }
   }
 
-  #topicNames(address: string, deadline: AbortSignal | undefined): Promise<string[]> {
-    return this.api.get(address, '/stats', statsParams({}), topicNamesIn, deadline)
+  #topicNames(address: string): Promise<string[]> {
+    return this.api.get(address, '/stats', statsParams({}), topicNamesIn)
   }
 
   #queryLookupds<T>(
@@ -211,8 +184,8 @@ export class ClusterInfo {
     params: Params,
     read: (json: Json, address: string) => T,
   ): Promise<Gathered<string, T>> {
-    return this.queryAll(this.#lookupds, (address, deadline) =>
-      this.lookupApi.get(address, path, params, (json) => read(json, address), deadline),
+    return gather(this.#lookupds, (address) =>
+      this.lookupApi.get(address, path, params, (json) => read(json, address)),
     )
   }
 

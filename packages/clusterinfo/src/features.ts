@@ -1,7 +1,7 @@
 // Features that tsq's nsqd has and NSQ's lacks.
 
 import type { ClusterInfo } from './cluster-info.ts'
-import { type PartialResult, warningsOf } from './http/gather.ts'
+import { gather, type PartialResult, warningsOf } from './http/gather.ts'
 import { httpAddressOf } from './node-info.ts'
 import { type Json, listIn } from './shapes.ts'
 
@@ -30,8 +30,8 @@ export async function featuresOf(
 ): Promise<PartialResult<NodeFeatures[]>> {
   const { value: nodes, warnings } = await cluster.topicNodes(topic)
   if (nodes.length === 0) return { value: [], warnings }
-  const gathered = await cluster.queryAll(nodes.map(httpAddressOf), (address, deadline) =>
-    cluster.api.get(address, '/info', {}, featuresIn, deadline),
+  const gathered = await gather(nodes.map(httpAddressOf), (address) =>
+    cluster.api.get(address, '/info', {}, featuresIn),
   )
   const value = gathered.responses.map(({ source, value: features }) => ({
     node: source,

@@ -233,27 +233,23 @@ function statsOf(topic: string): object {
   return { topics: [{ topic_name: topic, channels: [] }] }
 }
 
-const silent = (): void => undefined
-
 void suite('a server that accepts connections but does not respond', () => {
-  void test('is given up soon after another has responded', async (t) => {
-    const frozen = await upstream(t, { '/topics': silent })
-    const well = await upstream(t, { '/topics': { topics: ['a'] } })
-    const lookupds = [frozen.address, well.address]
-    const cluster = clusterOf(t, { lookupds, stragglerTimeoutMs: 50, requestTimeoutMs: 10_000 })
-    const { value, warnings } = await cluster.topics()
-    assert.deepEqual(value, ['a'])
-    assert.match(warnings.join(), /^Get "http:.*\/topics": no answer within 50ms$/)
-  })
-
-  void test('gets the full timeout while no other has responded', async (t) => {
+  void test('gets the next request if only one query was slow', async (t) => {
+    let isSlow = true
     const slow = await upstream(t, {
-      '/topics': (_, response) => void setTimeout(() => response.end('{"topics":["a"]}'), 100),
+      '/topics': (_, response) => void (isSlow || response.end('{"topics":["a"]}')),
+      '/ping': {},
     })
     const cluster = clusterOf(t, {
-      lookupds: [slow.address, await unusedAddress()],
-      stragglerTimeoutMs: 10,
+      lookupds: [slow.address],
+      skipsSilent: true,
+      requestTimeoutMs: 500,
     })
+    await assert.rejects(cluster.topics(), /no answer within 500ms/)
+    await until('it is pinged', () => slow.requests.includes('GET /ping'))
+    isSlow = false
+    // The response to the ping comes first.
+    await cluster.lookupApi.getText(slow.address, '/ping')
     assert.deepEqual((await cluster.topics()).value, ['a'])
   })
 
@@ -267,8 +263,8 @@ void suite('a server that accepts connections but does not respond', () => {
     const frozen = await upstream(t, { '/topics': reply, '/ping': reply })
     const well = await upstream(t, { '/topics': { topics: ['a'] } })
     const lookupds = [frozen.address, well.address]
-    const cluster = clusterOf(t, { lookupds, stragglerTimeoutMs: 50, requestTimeoutMs: 10_000 })
-    assert.match((await cluster.topics()).warnings.join(), /no answer within 50ms/)
+    const cluster = clusterOf(t, { lookupds, skipsSilent: true, requestTimeoutMs: 1_000 })
+    assert.match((await cluster.topics()).warnings.join(), /no answer within 1s/)
     for (let i = 0; i < 3; i++) {
       const { value, warnings } = await cluster.topics()
       assert.deepEqual(value, ['a'])

@@ -26,8 +26,6 @@ import { prepare, type Settings, watchCertificates } from './startup.ts'
 /** Maximum number of open event streams; each holds a connection. */
 const MAX_VIEWERS = 256
 const MAX_TAILS = 16
-/** How long a page waits for the remaining nodes once one has responded. */
-const STRAGGLER_TIMEOUT_MS = 1_500
 
 /**
  * A running nsqadmin.
@@ -84,7 +82,7 @@ export class Nsqadmin implements AsyncDisposable {
       nsqds: options.nsqdHttpAddresses,
       connectTimeoutMs: options.httpClientConnectTimeoutMs,
       requestTimeoutMs: options.httpClientRequestTimeoutMs,
-      stragglerTimeoutMs: STRAGGLER_TIMEOUT_MS,
+      skipsSilent: true,
       tls: settings.upstreamTls,
       nsqdSecret: settings.nsqdSecret,
     })

@@ -79,13 +79,34 @@ void suite('a cluster with failing servers', () => {
     assert.equal((overview.json['problems'] as unknown[]).length, 1)
   })
 
-  void test('one frozen node delays a page only briefly', async (t) => {
-    const { cluster, admin } = await startWithCluster(t, { httpClientRequestTimeoutMs: 10_000 })
+  void test('a frozen node costs one timeout, and is then skipped', async (t) => {
+    const { cluster, admin } = await startWithCluster(t, SHORT_TIMEOUT)
     await admin.request('GET /api/overview')
     cluster.setBehavior(0, 'silent')
+    await admin.request(`GET /api/topics/${TOPIC}`)
     const { json } = await admin.request(`GET /api/topics/${TOPIC}`)
-    assert.match(String(json['message']), /no answer within 1.5s$/)
+    assert.match(String(json['message']), /no answer for \d+s$/)
     assert.equal((json['nodes'] as unknown[]).length, 1)
+  })
+
+  void test('every page counts a slow node, from the first request on', async (t) => {
+    const { cluster, admin } = await startWithCluster(t)
+    const get = async (path: string) => (await admin.request(`GET /api/${path}`)).json
+    const paths = [`topics/${TOPIC}`, 'counter', `nodes/${cluster.nodeAddresses[0]}`]
+    await get('overview')
+    cluster.setBehavior(0, 'slow')
+    const later = await TestAdmin.start(t, { nsqdHttpAddresses: cluster.nodeAddresses })
+    const [summary, ...pages] = await Promise.all([
+      later.request(`GET /api/summary/topics/${TOPIC}`),
+      ...paths.map(get),
+    ])
+    assert.deepEqual(
+      pages.map((page) => page['message']),
+      ['', '', ''],
+    )
+    assert.equal((pages[0]!['nodes'] as unknown[]).length, 2)
+    assert.equal(summary.status, 200)
+    assert.deepEqual(later.admin.sampler.problems, [])
   })
 
   void test('the sampler reports a failing node, backs off and recovers', async (t) => {
@@ -114,7 +135,7 @@ void suite('a cluster with failing servers', () => {
   void test('a dead node is reported for a while after nsqlookupd drops it', async (t) => {
     const { cluster, admin } = await startWithCluster(t, { sampleIntervalMs: 1_000 })
     const { sampler } = admin.admin
-    await sampler.first(20_000)
+    await sampler.first()
     cluster.setBehavior(1, 'dead')
     sampler.refreshSoon()
     await until('the problem', () => sampler.problems.length === 1)

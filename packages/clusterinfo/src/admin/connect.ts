@@ -74,7 +74,6 @@ function embeddedTransport(broker: AdminBroker): Transport {
       return { addresses: responses.flatMap(({ value }) => value), failed, warnings: [] }
     },
     request,
-    readAll: gather,
     close() {},
   }
 }
@@ -127,7 +126,6 @@ function httpTransport(api: Api, { lookupds, nsqds }: Servers): Transport {
       return { addresses, failed, warnings, missed }
     },
     request: (address, request) => api.request(address, request),
-    readAll: gather,
     close: () => api.close(),
   }
 }

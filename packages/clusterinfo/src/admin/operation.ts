@@ -94,21 +94,16 @@ export class Operation {
     return able
   }
 
-  async read<T>(
+  read<T>(
     nodes: readonly string[],
     path: string,
     params: Params,
     parse: (json: Json, node: string) => T,
     kind: NodeFailure['kind'] = 'nsqd',
   ): Promise<OnNode<T>[]> {
-    const gathered = await this.transport.readAll(nodes, (node, signal) => {
-      const response = this.transport.request(node, { method: 'GET', path, params, kind, signal })
-      return checked(
-        node,
-        response.then((json) => parse(json, node)),
-      )
-    })
-    return this.#record(gathered, kind)
+    const read = async (node: string): Promise<T> =>
+      parse(await this.transport.request(node, { method: 'GET', path, params, kind }), node)
+    return this.each(nodes, read, kind)
   }
 
   /** Runs `work` for all nodes in parallel. Returns the results of those that succeed. */

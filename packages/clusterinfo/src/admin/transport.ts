@@ -1,4 +1,3 @@
-import type { Gathered } from '../http/gather.ts'
 import type { Json } from '../shapes.ts'
 import type { SourceError } from '../http/upstream-error.ts'
 import type { NodeFailure } from './types.ts'
@@ -15,7 +14,6 @@ export interface AdminRequest {
   readonly body?: string
   /** `nsqd` by default. */
   readonly kind?: NodeFailure['kind']
-  readonly signal?: AbortSignal | undefined
 }
 
 export interface Discovered {
@@ -35,11 +33,6 @@ export interface Transport {
   discover(topic?: string): Promise<Discovered>
   /** An empty response is `{}`. @throws {SourceError} */
   request(address: string, request: AdminRequest): Promise<Json>
-  /** Runs reads in parallel. It may abort slow ones. */
-  readAll<T>(
-    addresses: readonly string[],
-    read: (address: string, signal?: AbortSignal) => Promise<T>,
-  ): Promise<Gathered<string, T>>
   close(): void
 }
 

@@ -33,6 +33,8 @@ export interface ApiOptions {
   readonly nsqdSecret?: string
   /** Whether errors quote the server's full error text. For users who could query that server themselves. */
   readonly quotesErrors?: boolean
+  /** Whether reads skip a server whose last request timed out, until it responds to a ping. */
+  readonly skipsSilent?: boolean
 }
 
 /**
@@ -43,6 +45,7 @@ export interface ApiOptions {
 export class Api {
   readonly #requestTimeoutMs: number
   readonly #quotesErrors: boolean
+  readonly #skipsSilent: boolean
   readonly #breaker = new CircuitBreaker((address) => this.#ping(address))
   readonly #reads: HttpClient
   readonly #writes: HttpClient
@@ -50,6 +53,7 @@ export class Api {
   constructor(options: ApiOptions = {}) {
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 5_000
     this.#quotesErrors = options.quotesErrors ?? false
+    this.#skipsSilent = options.skipsSilent ?? false
     const client = {
       connectTimeoutMs: options.connectTimeoutMs ?? 2_000,
       requestTimeoutMs: this.#requestTimeoutMs,
@@ -66,8 +70,6 @@ export class Api {
 
   /**
    * @param read converts the JSON; it may throw a {@link ShapeError}.
-   * @param deadline aborts the request, with its reason as the error. If it is given, a server whose last request timed
-   * out is skipped.
    * @throws {SourceError}
    */
   async get<T>(
@@ -75,17 +77,17 @@ export class Api {
     path: string,
     params: Params,
     read: (json: Json) => T,
-    deadline?: AbortSignal,
+    skipsSilent = this.#skipsSilent,
   ): Promise<T> {
     const url = urlOf(address, path, params)
-    const silentMs = deadline === undefined ? undefined : this.#breaker.of(address)
+    const silentMs = skipsSilent ? this.#breaker.of(address) : undefined
     if (silentMs !== undefined) {
       const silence = formatGoDuration(Math.ceil(silentMs / 1_000) * 1_000)
       throw new SourceError(`Get "${url}": no answer for ${silence}`, address, 0)
     }
-    const text = await this.#request('Get', this.#reads, address, url, { signal: deadline }).catch(
+    const text = await this.#request('Get', this.#reads, address, url, {}).catch(
       (error: unknown) => {
-        if (deadline?.aborted === true || isTimeout(error)) this.#breaker.add(address)
+        if (this.#skipsSilent && isTimeout(error)) this.#breaker.add(address)
         throw error
       },
     )
@@ -102,11 +104,8 @@ export class Api {
   }
 
   /** Any request with a JSON response. A write without content gives `{}`. @throws {SourceError} */
-  async request(
-    address: string,
-    { method, path, params, body, signal }: AdminRequest,
-  ): Promise<Json> {
-    if (method === 'GET') return this.get(address, path, params, (json) => json, signal)
+  async request(address: string, { method, path, params, body }: AdminRequest): Promise<Json> {
+    if (method === 'GET') return this.get(address, path, params, (json) => json)
     const verb = method === 'PUT' ? 'Put' : 'Post'
     const url = urlOf(address, path, params)
     const text = await this.#request(verb, this.#writes, address, url, { body })
@@ -167,11 +166,9 @@ export class Api {
     {
       body,
       headers,
-      signal,
     }: {
       readonly body?: Uint8Array | string | undefined
       readonly headers?: Params | undefined
-      readonly signal?: AbortSignal | undefined
     },
   ): Promise<string> {
     const fail = (message: string, status: number, cause?: unknown): never => {
@@ -181,7 +178,6 @@ export class Api {
     const response = await client
       .request(new URL(url), {
         method: METHODS[verb],
-        ...(signal === undefined ? {} : { signal }),
         ...(body === undefined ? {} : { body }),
         ...(body instanceof Uint8Array ? { headers: { ...BYTES, ...headers } } : {}),
       })

@@ -8,10 +8,7 @@ interface Silent {
   isPinging: boolean
 }
 
-/**
- * Tracks servers that accept connections but do not respond, such as a stopped process. Requests with a deadline skip
- * them.
- */
+/** Tracks servers that accept connections but do not respond, such as a stopped process. */
 export class CircuitBreaker {
   readonly #servers = new LRUCache<string, Silent>({ max: MAX_SERVERS })
   readonly #ping: (address: string) => Promise<boolean>
@@ -32,10 +29,12 @@ export class CircuitBreaker {
     return performance.now() - silent.sinceMs
   }
 
-  /** Call when a request timed out. */
+  /** Call when a request timed out. It pings at once, so that a server that is merely slow gets the next request. */
   add(address: string): void {
     if (this.#servers.has(address)) return
-    this.#servers.set(address, { sinceMs: performance.now(), isPinging: false })
+    const silent = { sinceMs: performance.now(), isPinging: false }
+    this.#servers.set(address, silent)
+    void this.#probe(address, silent)
   }
 
   /** Call when a server responded. */

@@ -34,7 +34,6 @@ export function clusterAdmin(cluster: ClusterInfo, sampler: Sampler): Admin {
     },
     request: (address, request) =>
       (request.kind === 'nsqlookupd' ? cluster.lookupApi : cluster.api).request(address, request),
-    readAll: (addresses, read) => cluster.queryAll(addresses, read),
     close() {},
   }
   const options = { allowPartial: true, [TRANSPORT]: transport }

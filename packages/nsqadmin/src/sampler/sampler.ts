@@ -18,7 +18,7 @@ import { ClusterState } from './cluster-state.ts'
 import { NodeTopics } from './node-topics.ts'
 
 /** Limits the responses in memory at a time, since those of a big cluster are large. */
-const NODES_AT_A_TIME = 8
+const NODES_AT_A_TIME = 32
 /** How often the nsqlookupds are polled for nodes and topics. */
 const DISCOVERY_MS = 30_000
 /**
@@ -78,6 +78,8 @@ export class Sampler extends EventEmitter<SamplerEvents> {
   /** Whether an early sample has been requested. */
   #isRefreshRequested = false
   #isClosed = false
+  #endFirst = (): void => {}
+  readonly #first = new Promise<void>((resolve) => (this.#endFirst = resolve))
 
   constructor(options: SamplerOptions) {
     super()
@@ -127,22 +129,15 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     if (this.#sampling === undefined) this.#schedule(this.#soonMs)
   }
 
-  /** Resolves when there is a sample, or after the time limit. */
-  async first(timeoutMs: number): Promise<void> {
-    if (this.#sampledAt > 0 || this.#isClosed) return
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(done, timeoutMs)
-      function done(): void {
-        clearTimeout(timer)
-        resolve()
-      }
-      this.once('sample', done)
-    })
+  /** Resolves when the first sample has ended. The request timeout limits each of its requests. */
+  first(): Promise<void> {
+    return this.#first
   }
 
   /** Waits for the sample in progress. The owner closes the connections to the cluster. */
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#endFirst()
     clearTimeout(this.#timer)
     await this.#sampling
   }
@@ -155,6 +150,7 @@ export class Sampler extends EventEmitter<SamplerEvents> {
       this.#isRefreshRequested = false
       this.#sampling = this.#sample().finally(() => {
         this.#sampling = undefined
+        this.#endFirst()
         this.#tookMs = performance.now() - started
         this.#endedAt = performance.now()
         this.#schedule(this.#isRefreshRequested ? this.#soonMs : this.#pauseMs)
@@ -271,8 +267,13 @@ export class Sampler extends EventEmitter<SamplerEvents> {
   async #sampleNode(cluster: ClusterInfo, { address, topics }: SampledNode): Promise<void> {
     const sentMs = Date.now()
     try {
-      await cluster.api.get(address, '/stats', STATS_PARAMS, (json) =>
-        topics.take(json, performance.now(), { sentMs, receivedMs: Date.now() }),
+      await cluster.api.get(
+        address,
+        '/stats',
+        STATS_PARAMS,
+        (json) => topics.take(json, performance.now(), { sentMs, receivedMs: Date.now() }),
+        // A failing node has its own backoff here.
+        false,
       )
       this.#failing.delete(address)
     } catch (error) {

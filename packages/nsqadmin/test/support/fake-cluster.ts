@@ -6,6 +6,7 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 export interface FakeClusterOptions {
   readonly nodes: number
@@ -35,9 +36,11 @@ export const BIG: FakeClusterOptions = {
   channelsPerTopic: 2,
 }
 
+const SLOW_MS = 2_000
+
 /** How a node behaves. A dead one is also missing from nsqlookupd. */
 export type NodeBehavior =
-  'healthy' | 'dead' | 'silent' | 'malformed' | 'huge' | 'refusing' | 'phishing'
+  'healthy' | 'dead' | 'silent' | 'slow' | 'malformed' | 'huge' | 'refusing' | 'phishing'
 
 interface FakeNode {
   readonly index: number
@@ -122,8 +125,8 @@ export class FakeCluster implements AsyncDisposable {
       for (let topic = 0; topic < topics; topic++) {
         if ((index - topic + nodes * topics) % nodes < nodesPerTopic) own.push(topicName(topic))
       }
-      const server = createServer((request, response) =>
-        this.#respondAsNode(this.#nodes[index]!, request, response),
+      const server = createServer(
+        (request, response) => void this.#respondAsNode(this.#nodes[index]!, request, response),
       )
       const port = await listening(server)
       this.#nodes.push({ index, server, port, topics: own, behavior: 'healthy', startTime: 1 })
@@ -159,15 +162,18 @@ export class FakeCluster implements AsyncDisposable {
     }
   }
 
-  #respondAsNode(
+  async #respondAsNode(
     node: FakeNode,
     { method, url: target = '' }: IncomingMessage,
     response: ServerResponse,
-  ): void {
+  ): Promise<void> {
     const url = new URL(target, 'http://x')
     if (url.pathname !== '/stats') this.requests.push(`${method} ${target}`)
     this.requestCounts.set(url.pathname, (this.requestCounts.get(url.pathname) ?? 0) + 1)
+    if (node.behavior === 'slow' && url.pathname === '/stats') await sleep(SLOW_MS)
     switch (node.behavior) {
+      case 'slow':
+        break
       case 'silent':
         return
       case 'dead':

@@ -22,12 +22,6 @@ function adminOf(nodes: Readonly<Record<string, TestNode>>) {
       const request = { query: new Map(Object.entries(params)) }
       return (await routes.find((route) => route.path === path)!.handle(request as never)) as never
     },
-    readAll: async (addresses, read) => ({
-      responses: await Promise.all(
-        addresses.map(async (source) => ({ source, value: await read(source) })),
-      ),
-      errors: [],
-    }),
     close() {},
   }
   const options = { allowPartial: false, [TRANSPORT]: transport }

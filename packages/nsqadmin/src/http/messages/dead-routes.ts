@@ -15,7 +15,7 @@ import type { WriteContext } from '../context.ts'
 
 const BODY_BYTES = 16 * 1024
 const MAX_SELECTED = 100
-/** The web UI waits 20 s for a response. */
+/** So that the web UI can show progress. */
 const MAX_MS = 10_000
 
 export function deadRoutes(context: WriteContext): Route[] {

@@ -1,5 +1,6 @@
 import {
   type ClusterInfo,
+  gather,
   httpAddressOf,
   type Json,
   listIn,
@@ -20,7 +21,7 @@ import { readRoute } from '../api-route.ts'
 import { integerParam, optionalChannelIn, topicIn } from '../params.ts'
 
 const STATES: readonly MessageState[] = ['waiting', 'in_flight', 'deferred']
-const NODES_AT_A_TIME = 8
+const NODES_AT_A_TIME = 32
 const BODY_BYTES = 64 * 1024
 
 /** `GET /api/peek`: messages of a channel on every node, without taking them. */
@@ -58,15 +59,15 @@ async function peek(cluster: ClusterInfo, request: HttpRequest): Promise<PeekRes
     limit: String(limit),
     max_bytes: String(maxBytes),
   }
-  const gathered = await cluster.queryAll(
+  const gathered = await gather(
     addresses,
-    (node, deadline) => {
+    (node) => {
       const read = (json: Json): { messages: PeekedMessage[]; isCutShort: boolean } => ({
         messages: messagesIn(json, node, state, maxBytes),
         // An nsqd that omits the field has scanned all messages.
         isCutShort: json['complete'] === false,
       })
-      return cluster.api.get(node, '/peek', params, read, deadline)
+      return cluster.api.get(node, '/peek', params, read)
     },
     NODES_AT_A_TIME,
   )

@@ -10,9 +10,6 @@ import type { Sampler } from '../../sampler/sampler.ts'
 import { nodeSummaries, overview, topicDetail, topicSummaries } from '../../sampler/views.ts'
 import { channelIn, topicIn } from '../params.ts'
 
-/** How long requests right after the start wait for the first sample. */
-const FIRST_SAMPLE_MS = 6_000
-
 interface SummaryContext {
   readonly sampler: Sampler
   readonly history: History
@@ -26,7 +23,7 @@ export function summaryRoutes({ sampler, history, gatekeeper }: SummaryContext):
     quiet: true,
     guard: (request) => void gatekeeper.mayRead(request),
     handle: async (request) => {
-      await sampler.first(FIRST_SAMPLE_MS)
+      await sampler.first()
       return respond(request)
     },
   })

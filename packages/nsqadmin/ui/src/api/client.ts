@@ -5,7 +5,8 @@ import { parseJson } from '@tsq/daemon/json'
 import type { ApiError } from '../../../src/api.ts'
 import { basePath } from './base-path.ts'
 
-const TIMEOUT_MS = 20_000
+/** Only for a lost connection. nsqadmin limits its own requests, and a page may need several in a row. */
+const TIMEOUT_MS = 600_000
 
 /** A failed request. `status` is 0 if the server was unreachable. `message` is for display. */
 export class ApiFailure extends Error {
