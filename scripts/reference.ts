@@ -57,7 +57,23 @@ function settingsText(): string {
       'With `--replicate-to`, `tsq` and the web UI write the settings, channels and pauses of replicated topics to the **catalog** in NATS. ' +
         'It reaches every node, also one that is down or joins later, and replaces earlier overrides of the same setting. ' +
         'The HTTP routes, and `tsq` with `--nsqd-http-address`, change single nodes unless given `cluster=true` or `--whole-cluster`. ' +
-        'Without replication, nsqadmin warns when nodes disagree.',
+        'nsqadmin and `tsq status` report nodes that disagree.',
+      'Without replication, a change for the whole cluster goes to every running node. A node that lacks the topic creates it **unlisted**: ' +
+        'it has the settings of the topic and its channels, but consumers are not sent there. Its first message lists it, and so do ' +
+        '`tsq topic create` and a declaration. As for any new topic, consumers find it at their next query of nsqlookupd.',
+      'A node that creates or lists a topic also asks up to 8 other nodes, found through any nsqlookupd or gossip, and takes the settings ' +
+        'that have had the most changes. It delivers nothing meanwhile. Ephemeral topics are left out.',
+      [
+        '| case | outcome |',
+        '|---|---|',
+        '| A node that is listed for the topic is down during a change | It keeps its settings. Repeat the command |',
+        '| A node that is listed for the topic does not respond | After `--http-client-request-timeout` the topic delivers. If it has no settings yet, it logs a warning and asks again for 10 minutes |',
+        '| `--http-auth`, or client certificates with `--tls-required` | Nodes do not ask each other, and the command warns. Repeat it after adding a node |',
+        '| Publishes to a node that is still asking | `dedupe_by`, `max_depth` and `max_delay` do not refuse them yet |',
+        '| NSQ, or tsq 0.3.0 | It keeps no settings for later, and the command warns. Newer nodes take settings from 0.3.0 |',
+        "| The topic is deleted by NSQ's nsqadmin, on single nodes, or while a node is down | Nodes that were missed keep the settings, and pass them on if the topic returns. `tsq topic delete` removes them |",
+        "| NSQ's nsqadmin | It does not see unlisted nodes. Use `tsq` to undo what `tsq` did there, such as a pause |",
+      ].join('\n'),
       '## Over HTTP',
       '`GET /topic/settings?topic=orders` returns the effective settings (`settings`), the overrides of the topic (`own`) and of its ' +
         'channels (`channels`), and the source of the other values (`from`). Add `&channel=billing` for one channel. `PUT` takes a JSON object such as ' +

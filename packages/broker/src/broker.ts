@@ -62,6 +62,7 @@ export interface CatalogHooks {
 
 /** Observes topics and channels that are created or deleted after startup. */
 export interface TopicWatcher {
+  /** For an unlisted topic it is called again when that is listed. */
   topicCreated(topic: Topic): void
   /** The channels of the topic are deleted with it and not reported one by one. */
   topicDeleted(topic: Topic): void
@@ -242,12 +243,13 @@ export class Broker implements TopicHost {
   /**
    * Returns the topic, and creates it if there is none.
    *
+   * @param isUnlisted applies to a new topic, unless it is ephemeral or replicated.
    * @throws {PublishFailure} if the topic cannot be created.
    */
-  topic(name: TopicName): Topic {
+  topic(name: TopicName, isUnlisted = false): Topic {
     const known = this.#topics.get(name)
     if (known !== undefined) return known
-    return this.#create(name, this.refusal)
+    return this.#create(name, this.refusal, isUnlisted)
   }
 
   /** Like {@link topic}, for a topic that nsqd needs itself. Also works while draining. */
@@ -261,7 +263,7 @@ export class Broker implements TopicHost {
     return this.internalTopic(name).own
   }
 
-  #create(name: TopicName, hostRefusal: string | undefined): Topic {
+  #create(name: TopicName, hostRefusal: string | undefined, isUnlisted = false): Topic {
     const refusal = hostRefusal ?? this.#whyClosed(name)
     if (refusal !== undefined) throw new PublishFailure(refusal)
     this.logger.info(`TOPIC(${name}): created`)
@@ -269,6 +271,7 @@ export class Broker implements TopicHost {
       const topic = isEphemeralName(name)
         ? this.#add(new Topic(name, this, undefined, this.#folders.ephemeralEpoch(), 0))
         : this.#open(this.#makeFolder(name), 0)
+      topic.settings.isUnlisted = isUnlisted && !topic.isEphemeral && !topic.isReplicated
       this.watcher?.topicCreated(topic)
       if (topic.isEphemeral) return topic
       this.catalog?.topicCreated(topic)
@@ -409,6 +412,10 @@ export class Broker implements TopicHost {
     if (this.catalog !== undefined) return this.catalog.refusalOf(topic)
     const cause = this.replicator ? 'has not reached NATS yet' : 'runs without --replicate-to'
     return `topic ${topic.name} is partitioned, and this nsqd ${cause}: it cannot keep order and deduplication`
+  }
+
+  topicListed(topic: Topic): void {
+    this.watcher?.topicCreated(topic)
   }
 
   channelCreated(topic: Topic, channel: Channel): void {

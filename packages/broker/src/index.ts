@@ -56,6 +56,7 @@ export {
   warningsOf,
 } from './settings/overrides.ts'
 export { isValidSettingsFile, SETTINGS_FILE, TopicSettings } from './settings/topic-settings.ts'
+export { compareCopies, type SettingsCopy, settingsCopyIn } from './settings/copy.ts'
 export type { SettingsView } from './settings/topic-settings.ts'
 
 // The broker's injected dependencies.

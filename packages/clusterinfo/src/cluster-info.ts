@@ -21,6 +21,8 @@ export interface ClusterInfoOptions extends ApiOptions {
   readonly lookupds: readonly string[]
   /** `host:port` of every nsqd, for a cluster without nsqlookupd. Ignored if there are lookupds. */
   readonly nsqds?: readonly string[]
+  /** The nodes that are known to have a topic for which nsqlookupd does not list them yet. */
+  readonly unlistedNodes?: (topic: string) => readonly NodeInfo[]
   /** Unix milliseconds; tests supply their own clock. */
   readonly now?: () => number
 }
@@ -45,6 +47,7 @@ export class ClusterInfo {
   readonly lookupApi: Api
   readonly nsqds: readonly string[]
   readonly #now: () => number
+  readonly #unlistedNodes: ClusterInfoOptions['unlistedNodes']
   #lookupds: readonly string[]
 
   constructor(options: ClusterInfoOptions) {
@@ -53,6 +56,7 @@ export class ClusterInfo {
     this.nsqds = options.nsqds ?? []
     this.#lookupds = options.lookupds
     this.#now = options.now ?? Date.now
+    this.#unlistedNodes = options.unlistedNodes
   }
 
   /** A change takes effect with the next request. */
@@ -156,7 +160,7 @@ export class ClusterInfo {
     const errors = gathered.errors.filter(({ status }) => !(isKnown && status === 404))
     const warnings = warningsOf('nsqlookupd', { ...gathered, errors })
     const byAddress = new Map<string, NodeInfo>()
-    for (const node of valuesOf(gathered).flat()) {
+    for (const node of [...valuesOf(gathered).flat(), ...(this.#unlistedNodes?.(topic) ?? [])]) {
       const address = httpAddressOf(node)
       if (!byAddress.has(address)) byAddress.set(address, node)
     }

@@ -83,6 +83,7 @@ export class Nsqadmin implements AsyncDisposable {
       connectTimeoutMs: options.httpClientConnectTimeoutMs,
       requestTimeoutMs: options.httpClientRequestTimeoutMs,
       skipsSilent: true,
+      unlistedNodes: (topic) => this.sampler.unlistedNodes(topic),
       tls: settings.upstreamTls,
       nsqdSecret: settings.nsqdSecret,
     })

@@ -1,12 +1,12 @@
 import os from 'node:os'
-import type { SecureContextOptions } from 'node:tls'
 
-import type { HttpClient } from '@tsq/daemon'
+import { HttpClient, tlsRequiredBy } from '@tsq/daemon'
 
 import { gossipIdentity } from './gossip/identity.ts'
 import { GossipTopicWatcher } from './gossip/topic-watcher.ts'
 import type { HttpHost } from './http/host.ts'
 import { Lookupds } from './lookup/lookupds.ts'
+import type { Certificates } from './tls/certificates.ts'
 import { NSQ_VERSION } from './version.ts'
 
 type DiscoveredNode = Pick<
@@ -21,20 +21,42 @@ type DiscoveredNode = Pick<
   | 'broadcastHttpPort'
 >
 
+/** nsqlookupd's `/nodes` lists every topic of every node. */
+const MAX_LOOKUP_BYTES = 64 * 1024 * 1024
+
 /** Announces a node and its topics, to nsqlookupd and through gossip. */
 export class Discovery {
   readonly lookupds: Lookupds
   readonly #node: DiscoveredNode
+  readonly #client: HttpClient
+  readonly #peerClient: HttpClient | undefined
+  readonly #watcher: GossipTopicWatcher | undefined
 
-  constructor(node: DiscoveredNode, client: HttpClient, tls: SecureContextOptions | undefined) {
+  constructor(node: DiscoveredNode, tls: Certificates) {
     const { options, logger, broker, gossip, replication } = node
     this.#node = node
+    const timeouts = {
+      connectTimeoutMs: options.httpClientConnectTimeoutMs,
+      requestTimeoutMs: options.httpClientRequestTimeoutMs,
+    }
+    this.#client = new HttpClient({
+      ...timeouts,
+      tls: tls.lookup ?? tls.httpClient,
+      maxResponseBytes: MAX_LOOKUP_BYTES,
+    })
+    // Anyone can register as a node, so one that demands credentials for a change takes no settings from the others.
+    const requiresTls = tlsRequiredBy(options) === 'true'
+    const isGuarded = options.httpAuth || (requiresTls && options.tlsClientAuthPolicy !== '')
+    this.#peerClient = isGuarded
+      ? undefined
+      : new HttpClient({ ...timeouts, tls: tls.httpClient, requiresTls })
     this.lookupds = new Lookupds({
       addresses: options.nsqlookupdTcpAddresses,
       clock: broker.clock,
       logger,
-      client,
-      tls,
+      client: this.#client,
+      peerClient: this.#peerClient,
+      tls: tls.lookup,
       requestTimeoutMs: options.httpClientRequestTimeoutMs,
       gossip,
       topics: () => broker.list(),
@@ -49,7 +71,8 @@ export class Discovery {
         version: NSQ_VERSION,
       }),
     })
-    broker.watcher = gossip ? new GossipTopicWatcher(gossip, this.lookupds) : this.lookupds
+    this.#watcher = gossip && new GossipTopicWatcher(gossip, this.lookupds)
+    broker.watcher = this.#watcher ?? this.lookupds
     if (gossip !== undefined) {
       gossip.tombstones.onAdd = (topic) => replication?.coordinator?.departure.tombstoned(topic)
     }
@@ -70,8 +93,15 @@ export class Discovery {
         topologyRegion: options.topologyRegion,
         identity: gossipIdentity(options.dataPath, logger),
       },
-      () => new Map(broker.list().map(({ name, channels }) => [name, new Set(channels.keys())])),
+      () =>
+        new Map(
+          broker
+            .list()
+            .filter(({ isUnlisted }) => !isUnlisted)
+            .map(({ name, channels }) => [name, new Set(channels.keys())]),
+        ),
     )
+    for (const topic of broker.list()) if (topic.isUnlisted) this.#watcher?.announce(topic)
     this.lookupds.start()
   }
 
@@ -79,5 +109,11 @@ export class Discovery {
     this.lookupds.close()
     await this.#node.gossip?.leave()
     await this.#node.gossip?.close()
+  }
+
+  /** Call once no request can need nsqlookupd any more. */
+  close(): void {
+    this.#client.close()
+    this.#peerClient?.close()
   }
 }

@@ -79,7 +79,6 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   readonly #startMs = performance.now()
   readonly versionText = VERSION_TEXT
   readonly #lock: DataPathLock
-  readonly #lookupClient: HttpClient
   readonly #authClient: HttpClient
   readonly #drain: Drain
   readonly #sessions: Sessions
@@ -180,7 +179,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.broker.turn.run()
     const answered = finishPublishes(this.broker, this.#sessions, graceEndMs)
     await Promise.all([this.#listeners.close(answered), this.#statsd?.close(), left])
-    this.#lookupClient.close()
+    this.#discovery.close()
     this.#authClient.close()
     this.access.close()
     this.#certificates.close()
@@ -254,9 +253,8 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       connectTimeoutMs: options.httpClientConnectTimeoutMs,
       requestTimeoutMs: options.httpClientRequestTimeoutMs,
     }
-    this.#lookupClient = new HttpClient({ ...timeouts, tls: tls.lookup ?? tls.httpClient })
     this.#authClient = new HttpClient({ ...timeouts, tls: tls.httpClient })
-    this.#discovery = new Discovery(this, this.#lookupClient, tls.lookup)
+    this.#discovery = new Discovery(this, tls)
     this.lookupds = this.#discovery.lookupds
     this.access = new Access(options, users, {
       client: this.#authClient,

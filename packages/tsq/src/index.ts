@@ -126,6 +126,7 @@ export type {
   ReplaceOptions,
   SeekOptions,
   SettingsChange,
+  SettingsResult,
   SettleDeadLettersOptions,
   StrandedCopy,
   SettledDeadLetters,

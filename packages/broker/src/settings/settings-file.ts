@@ -1,10 +1,11 @@
-// settings.json => { version, topic: {…}, channels: { name: {…} }, damaged?: true, crc? }
+// settings.json => { version, topic: {…}, channels: { name: {…} }, revision?, unlisted?: true, damaged?: true, crc? }
 //
 // `damaged` is written to replicas and adopted topics while the original file is damaged.
 
 import { isObject } from '@tsq/protocol'
 
 import { decodeChecked } from '../checked-json.ts'
+import { isRevision } from './copy.ts'
 import { parseSettingsJson } from './overrides.ts'
 
 type Fields = Readonly<Record<string, unknown>>
@@ -15,6 +16,8 @@ export interface SettingsFile {
   readonly channels: Readonly<Record<string, Fields>>
   readonly checksum: 'valid' | 'invalid' | 'absent'
   readonly isMarkedDamaged: boolean
+  readonly revision: number
+  readonly isUnlisted: boolean
 }
 
 /** Returns undefined unless the content is JSON of the right shape. */
@@ -27,7 +30,7 @@ export function decodeSettings(content: Buffer): SettingsFile | undefined {
     return undefined
   }
   if (!isObject(file)) return undefined
-  const { version, topic, channels, damaged, crc, ...others } = file
+  const { version, topic, channels, revision, unlisted, damaged, crc, ...others } = file
   if (!isObject(topic) || !isObject(channels) || !Object.values(channels).every(isObject))
     return undefined
   // A setting at the wrong level, or damage to the name of the checksum.
@@ -39,5 +42,7 @@ export function decodeSettings(content: Buffer): SettingsFile | undefined {
     channels: channels as SettingsFile['channels'],
     checksum: crc === undefined ? 'absent' : checksum,
     isMarkedDamaged: damaged === true,
+    revision: isRevision(revision) ? revision : 0,
+    isUnlisted: unlisted === true,
   }
 }

@@ -4,6 +4,7 @@ import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 import { encodeChecked } from '../checked-json.ts'
 import { DEAD } from '../dead/format.ts'
 import { refuseNewer } from '../newer-format.ts'
+import type { SettingsCopy } from './copy.ts'
 import { DECLARED, splitDeclared } from './declared.ts'
 import type { RawValue } from './kinds.ts'
 import type { TopicRules } from './rules.ts'
@@ -61,6 +62,10 @@ export class TopicSettings {
   hasOverrides: boolean
   /** Set while the file on disk is damaged. It must not be overwritten, since the operator may want to fix it. */
   preservesFile = false
+  /** Counts the changes, so that nodes can tell whose are newer. It stays 0 for a replicated topic. */
+  revision = 0
+  /** See `Topic.isUnlisted`. */
+  isUnlisted = false
   /** Why the settings are unknown; undefined if they are known. */
   #damage: string | undefined
   readonly #name: string
@@ -227,6 +232,16 @@ export class TopicSettings {
     return this.takeFrom(other)
   }
 
+  /** Replaces all overrides with another node's. Those that are invalid here are preserved, and listed in {@link ignored}. */
+  takeCopy({ revision, topic, channels }: SettingsCopy): void {
+    const content = encodeChecked({ version: FORMAT, topic, channels })
+    const other = new TopicSettings(this.#name, this.#rules, content)
+    this.takeFrom(other)
+    this.ignored.splice(0, Infinity, ...other.ignored)
+    this.revision = revision
+    this.hasOverrides = true
+  }
+
   /** A preserved invalid value must not return once it becomes valid again. */
   #forgetUnrecognized(change: SettingOverrides, channel: ChannelName | undefined): void {
     const { topic, channels } = this.#unrecognized
@@ -273,7 +288,9 @@ export class TopicSettings {
   /** Removes the overrides of a deleted channel. Returns whether it had any. */
   forget(channel: ChannelName): boolean {
     const hadUnrecognized = this.#unrecognized.channels.delete(channel)
-    return this.#channels.delete(channel) || hadUnrecognized
+    const hadAny = this.#channels.delete(channel) || hadUnrecognized
+    if (hadAny && this.revision > 0 && !isEphemeralName(channel)) this.revision += 1
+    return hadAny
   }
 
   // ---- Persistence ----------------------------------------------------------------------------------------------
@@ -284,16 +301,27 @@ export class TopicSettings {
     for (const text of this.#warnings) logger.warn(`${SETTINGS_FILE}: ${text}`)
   }
 
-  /** What `settings.json` holds. */
-  encode(): Buffer {
+  /** The overrides that survive a restart. */
+  copy(): SettingsCopy {
     const durable = [...this.#channels].filter(([name]) => !isEphemeralName(name))
     const channels = new Map<string, Unrecognized>(this.#unrecognized.channels)
     for (const [name, overrides] of durable)
       channels.set(name, { ...channels.get(name), ...overrides })
-    return encodeChecked({
-      version: FORMAT,
+    return {
+      revision: this.revision,
       topic: { ...this.#unrecognized.topic, ...this.#topic },
       channels: Object.fromEntries(channels),
+    }
+  }
+
+  /** What `settings.json` holds. */
+  encode(): Buffer {
+    const { revision, ...overrides } = this.copy()
+    return encodeChecked({
+      version: FORMAT,
+      ...overrides,
+      ...(revision > 0 ? { revision } : {}),
+      ...(this.isUnlisted ? { unlisted: true } : {}),
       ...(this.isDamaged ? { damaged: true } : {}),
     })
   }
@@ -307,6 +335,8 @@ export class TopicSettings {
     if (file.isMarkedDamaged) this.#damage = 'on the node that this topic was replicated from'
     if (file.checksum === 'invalid') this.#fileDamaged('checksum mismatch; was it edited by hand?')
     else refuseNewer(`${SETTINGS_FILE} of topic ${topic}`, file.version, FORMAT)
+    this.revision = file.revision
+    this.isUnlisted = file.isUnlisted
     const own = this.#validateStored(file.topic, 'topic')
     this.#topic = own.overrides
     this.#unrecognized.topic = own.unrecognized

@@ -36,6 +36,7 @@ export interface PartOwner {
   deleteChannel(name: ChannelName): boolean
   channelCreated(channel: Channel): void
   channelDeleted(channel: Channel): void
+  list(): void
 }
 
 /**
@@ -186,6 +187,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   commit(): void {
     this.intake.isDirty = false
     if (this.isExiting) return
+    if (this.settings.isUnlisted) this.#owner?.list()
     const { log } = this
     const before = log.committedSequence
     const deferred: [number, number][] = []

@@ -7,6 +7,7 @@ import type { TopicLog } from '../log/topic-log.ts'
 import type { Intake } from '../publishing/intake.ts'
 import { addTopicStats, PublishFailure, type TopicStats } from '../publishing/outcomes.ts'
 import type { Publisher, Receipt, TopicRouter } from '../publishing/publisher.ts'
+import type { SettingsCopy } from '../settings/copy.ts'
 import type { TopicSettings } from '../settings/topic-settings.ts'
 import type { TopicFolder } from '../topic-folder.ts'
 import { type PartOwner, TopicPart } from './part.ts'
@@ -15,6 +16,7 @@ import type { PartSet } from './part-state.ts'
 import type { Logger } from '../logger.ts'
 
 export interface TopicHost extends PartHost {
+  topicListed(topic: Topic): void
   channelCreated(topic: Topic, channel: Channel): void
   channelDeleted(topic: Topic, channel: Channel): void
   /** See `CatalogHooks`. */
@@ -63,6 +65,28 @@ export class Topic implements PartSet, PartOwner, Publisher {
     this.channels = own.channels
     this.#host = host
     this.#parts = [own]
+    if (!this.isUnlisted) return
+    // An earlier release or a failed write may have left the mark.
+    const { firstSequence, endSequence } = own.log
+    if (own.isReplicated || own.log.countBetween(firstSequence, endSequence) > 0)
+      this.#clearUnlisted()
+  }
+
+  /** Whether it exists only to keep settings for its first message. Consumers are not sent to this node until then. */
+  get isUnlisted(): boolean {
+    return this.settings.isUnlisted
+  }
+
+  /** Announces an unlisted topic, as if it had just been created. */
+  list(): void {
+    if (!this.isUnlisted) return
+    this.#clearUnlisted()
+    this.#host.topicListed(this)
+  }
+
+  #clearUnlisted(): void {
+    this.settings.isUnlisted = false
+    this.own.saver.saveSettings()
   }
 
   get isPaused(): boolean {
@@ -202,6 +226,14 @@ export class Topic implements PartSet, PartOwner, Publisher {
    */
   changeSettings(given: Readonly<Record<string, unknown>>, channel?: ChannelName): void {
     this.settings.change(given, channel)
+    if (!this.isReplicated && !isEphemeralName(channel ?? '')) this.settings.revision += 1
+    this.settingsChanged()
+  }
+
+  /** Replaces all overrides with those of another node. */
+  takeSettings(copy: SettingsCopy): void {
+    this.settings.takeCopy(copy)
+    this.settings.logFileProblems(this.logger)
     this.settingsChanged()
   }
 

@@ -45,6 +45,7 @@ import type {
   Position,
   SeekOptions,
   SettingsChange,
+  SettingsResult,
   SettledDeadLetters,
   SettleDeadLettersOptions,
   StrandedCopy,
@@ -255,23 +256,23 @@ export class Admin implements Disposable {
     )
   }
 
-  /** If no nsqd has the topic, creates it on all of them. Check `warnings` for values that may be misread. */
+  /** Nodes that lack the topic create it, but get no consumers before its first message. Check `warnings` for values that may be misread. */
   setTopicSettings(
     topic: string,
     settings: SettingsChange,
     options: TopicSettingsOptions = {},
-  ): Promise<AdminResult<EffectiveSettings>> {
+  ): Promise<SettingsResult> {
     return this.#run({ topic, settings, options }, ['maxPauseMs'], (op) =>
       changeSettings(op, settings, topic, undefined, options),
     )
   }
 
-  /** The channel must exist on every nsqd that has the topic. */
+  /** The channel must exist on every nsqd that is listed for the topic. */
   setChannelSettings(
     topic: string,
     channel: string,
     settings: SettingsChange,
-  ): Promise<AdminResult<EffectiveSettings>> {
+  ): Promise<SettingsResult> {
     return this.#run({ topic, channel, settings }, [], (op) =>
       changeSettings(op, settings, topic, channel),
     )

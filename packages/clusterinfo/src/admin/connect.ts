@@ -93,6 +93,7 @@ function httpTransport(api: Api, { lookupds, nsqds }: Servers): Transport {
           return {
             isWanted:
               topic === undefined || topics?.some((one) => one.topic_name === topic) === true,
+            isUnlisted: topics?.some((one) => one.topic_name === topic && one.unlisted) === true,
             replication,
             down: lookupds.length > 0 ? (gossip?.absent ?? []) : [],
           }
@@ -123,7 +124,8 @@ function httpTransport(api: Api, { lookupds, nsqds }: Servers): Transport {
         }
       }
       const addresses = responses.filter(({ value }) => value.isWanted).map(({ source }) => source)
-      return { addresses, failed, warnings, missed }
+      const unlisted = responses.filter(({ value }) => value.isUnlisted).map(({ source }) => source)
+      return { addresses, failed, warnings, missed, unlisted }
     },
     request: (address, request) => api.request(address, request),
     close: () => api.close(),

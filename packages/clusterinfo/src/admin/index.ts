@@ -32,6 +32,7 @@ export type {
   Position,
   SeekOptions,
   SettingsChange,
+  SettingsResult,
   SettledDeadLetters,
   SettleDeadLettersOptions,
   StrandedCopy,

@@ -18,14 +18,16 @@ export class Operation {
   /** Error codes that mean "nothing to do on this node". */
   readonly absentCodes = new Set(['TOPIC_NOT_FOUND', 'CHANNEL_NOT_FOUND'])
 
-  readonly #isWholeCluster: boolean
+  readonly isWholeCluster: boolean
   readonly #id = randomUUID()
+  /** They have had no message, so it is not worth reporting that they lack a channel or a message. */
+  readonly #unlisted = new Set<string>()
   #missed: readonly NodeFailure[] = []
 
   /** @param isWholeCluster whether changes are meant for every node, even those that are not addressed. */
   constructor(transport: Transport, isWholeCluster: boolean) {
     this.transport = transport
-    this.#isWholeCluster = isWholeCluster
+    this.isWholeCluster = isWholeCluster
   }
 
   /**
@@ -34,15 +36,22 @@ export class Operation {
    * @param step distinguishes the changes of one operation.
    */
   scope(step: string): Params {
-    return { cluster: String(this.#isWholeCluster), request_id: `${this.#id}-${step}` }
+    return { cluster: String(this.isWholeCluster), request_id: `${this.#id}-${step}` }
   }
 
   /** The nodes that have the topic, or all nodes. There may be none. */
   async discover(topic?: string): Promise<string[]> {
-    const { addresses, failed, warnings, missed = [] } = await this.transport.discover(topic)
+    const {
+      addresses,
+      failed,
+      warnings,
+      missed = [],
+      unlisted = [],
+    } = await this.transport.discover(topic)
+    for (const node of unlisted) this.#unlisted.add(node)
     this.failed.push(...failed)
     this.warnings.push(...warnings)
-    if (this.#isWholeCluster) this.#missed = missed
+    if (this.isWholeCluster) this.#missed = missed
     const hasFailed = (address: string): boolean =>
       this.failed.some(({ node, kind }) => node === address && kind === 'nsqd')
     return addresses.filter((address) => !hasFailed(address)).toSorted()
@@ -171,7 +180,9 @@ export class Operation {
       ok: this.failed.length === 0,
       nodes,
       failed: distinct(this.failed),
-      absent: distinct(this.absent),
+      absent: distinct(
+        this.absent.filter(({ node, kind }) => kind !== 'nsqd' || !this.#unlisted.has(node)),
+      ),
       warnings: [...new Set([...this.warnings, ...missed])],
     }
   }

@@ -146,6 +146,15 @@ export interface TopicSummary {
 /** New values by setting name, such as `{ retain_for: '7d' }`. `null` removes an override. */
 export type SettingsChange = Readonly<Record<string, string | number | boolean | null>>
 
+/** The outcome of a change of settings. */
+export interface SettingsResult extends AdminResult<EffectiveSettings> {
+  /**
+   * The nsqds that keep the settings for the topic's first message, and get no consumers until then. Absent if the topic is
+   * replicated, or the change is not for the whole cluster.
+   */
+  readonly unlisted?: readonly string[]
+}
+
 /** The settings of a topic or channel on one node. Values are text, and empty where a setting has none. */
 export interface EffectiveSettings {
   readonly settings: Readonly<Record<string, string>>

@@ -5,6 +5,7 @@ export type TopicReport = Pick<
   | 'topic_name'
   | 'settings_fingerprint'
   | 'setting_hashes'
+  | 'unlisted'
   | 'partitions'
   | 'resize'
   | 'restoring'
@@ -61,6 +62,7 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
     topic_name: topic.topic_name,
     ...(fingerprint !== undefined && { settings_fingerprint: fingerprint }),
     ...(hashes && { setting_hashes: hashes }),
+    ...(topic.unlisted === true && { unlisted: true }),
     ...(partitions && { partitions }),
     ...(resize && { resize }),
     ...(restoring === true && { restoring }),

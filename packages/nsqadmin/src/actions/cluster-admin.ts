@@ -30,7 +30,8 @@ export function clusterAdmin(cluster: ClusterInfo, sampler: Sampler): Admin {
       // Without nsqlookupd, a topic that no nsqd has does not exist.
       if (value.length === 0 && !cluster.hasLookupds) throw new HttpError(404, 'TOPIC_NOT_FOUND')
       const missed = await missedIn(cluster, sampler)
-      return { addresses: value.map(httpAddressOf), failed: [], warnings, missed }
+      const unlisted = topic === undefined ? [] : sampler.unlistedNodes(topic).map(httpAddressOf)
+      return { addresses: value.map(httpAddressOf), failed: [], warnings, missed, unlisted }
     },
     request: (address, request) =>
       (request.kind === 'nsqlookupd' ? cluster.lookupApi : cluster.api).request(address, request),

@@ -102,6 +102,14 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     return this.#nodes
   }
 
+  /** The responding nodes that only keep the settings of a topic. */
+  unlistedNodes(topic: string): NodeInfo[] {
+    return this.#nodes
+      .filter(({ address }) => !this.#failing.has(address))
+      .filter(({ topics }) => topics.report?.topics.get(topic)?.unlisted === true)
+      .map(({ info }) => info)
+  }
+
   get registeredTopics(): readonly string[] {
     return this.#registered
   }

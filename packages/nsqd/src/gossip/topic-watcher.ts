@@ -11,8 +11,13 @@ export class GossipTopicWatcher implements TopicWatcher {
     this.#next = next
   }
 
+  announce(topic: Topic): void {
+    for (const channel of ['', ...topic.channels.keys()])
+      this.#gossip.change(kindOf(topic), topic.name, channel)
+  }
+
   topicCreated(topic: Topic): void {
-    this.#gossip.change('had', topic.name)
+    this.announce(topic)
     this.#next.topicCreated(topic)
   }
 
@@ -22,7 +27,7 @@ export class GossipTopicWatcher implements TopicWatcher {
   }
 
   channelCreated(topic: Topic, channel: Channel): void {
-    this.#gossip.change('had', topic.name, channel.name)
+    this.#gossip.change(kindOf(topic), topic.name, channel.name)
     this.#next.channelCreated(topic, channel)
   }
 
@@ -30,4 +35,9 @@ export class GossipTopicWatcher implements TopicWatcher {
     this.#gossip.change('gone', topic.name, channel.name)
     this.#next.channelDeleted(topic, channel)
   }
+}
+
+/** An unlisted topic registers only its names. */
+function kindOf({ isUnlisted }: Topic): 'known' | 'had' {
+  return isUnlisted ? 'known' : 'had'
 }

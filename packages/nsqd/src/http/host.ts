@@ -7,7 +7,10 @@ import type { MetricsHost } from '../stats/metrics/metrics-host.ts'
 export interface HttpHost extends MetricsHost {
   readonly access: { readonly userNames: readonly string[] }
   readonly logger: Logger
-  readonly lookupds: Pick<Lookupds, 'addresses' | 'registrationsOf'>
+  readonly lookupds: Pick<
+    Lookupds,
+    'addresses' | 'registrationsOf' | 'asksForSettings' | 'pendingSettings'
+  >
   readonly versionText: string
   readonly startedAt: Date
   readonly startTime: number

@@ -17,7 +17,8 @@ export function paramsOf<Name extends RouteName>(route: Name): Readers<EndpointA
 }
 
 /** What the admin routes need. The embedded broker has it too. */
-export type AdminHost = Pick<HttpHost, 'broker' | 'slicer'> & Partial<Pick<HttpHost, 'replication'>>
+export type AdminHost = Pick<HttpHost, 'broker' | 'slicer'> &
+  Partial<Pick<HttpHost, 'replication'>> & { readonly lookupds?: Partial<HttpHost['lookupds']> }
 
 /** @throws {HttpError} 404 */
 export function topicOf({ broker }: Pick<HttpHost, 'broker'>, name: string): Topic {
@@ -27,9 +28,13 @@ export function topicOf({ broker }: Pick<HttpHost, 'broker'>, name: string): Top
 }
 
 /** Creates the topic if necessary. @throws {HttpError} 503 */
-export function openTopic({ broker }: Pick<HttpHost, 'broker'>, name: TopicName): Topic {
+export function openTopic(
+  { broker }: Pick<HttpHost, 'broker'>,
+  name: TopicName,
+  isUnlisted = false,
+): Topic {
   try {
-    return broker.topic(name)
+    return broker.topic(name, isUnlisted)
   } catch (error) {
     throw error instanceof PublishFailure ? new HttpError(503, 'EXITING') : error
   }

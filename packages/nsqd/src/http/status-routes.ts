@@ -23,6 +23,7 @@ export const FEATURES = [
   'schedules',
   'find_message',
   'jobs',
+  'settings_copy',
 ]
 
 export function statusRoutes(nsqd: HttpHost): Route[] {

@@ -2,20 +2,24 @@ import type { SecureContextOptions } from 'node:tls'
 
 import type { Channel, Clock, Topic, TopicWatcher } from '@tsq/broker'
 import type { GossipMember } from '@tsq/gossip'
-import type { HttpClient, Logger } from '@tsq/daemon'
-import type { ChannelName, TopicName } from '@tsq/protocol'
+import { hostPort, type HttpClient, type Logger, untilAborted } from '@tsq/daemon'
+import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import {
+  type ListedNode,
   type LookupdApi,
   queryChannels,
   queryFormerTombstones,
+  queryNodes,
   queryRegistrations,
   type Registrant,
   type Registration,
 } from './queries.ts'
 import { type Endpoint, Endpoints, type Resolve, systemResolve } from './endpoints.ts'
 import { LookupdPeer } from './lookupd-peer.ts'
-import { NewTopics, untilOrAborted } from './new-topics.ts'
+import { NewTopics } from './new-topics.ts'
+import { type Peers, PeerSettings } from './peer-settings.ts'
+import { untilOrAborted } from './waiting.ts'
 
 /** Shorter than the request timeout of NSQ's nsqadmin, whose request waits for it. */
 const REGISTRATION_MS = 2_000
@@ -40,6 +44,8 @@ export interface LookupdsOptions {
   readonly clock: Clock
   readonly logger: Logger
   readonly client: HttpClient
+  /** For requests to other nsqds. Without it, new topics do not ask them for settings. */
+  readonly peerClient?: HttpClient | undefined
   /** The longest time a new topic waits for its channels. */
   readonly requestTimeoutMs: number
   /** Undefined to connect without TLS. */
@@ -62,6 +68,9 @@ export class Lookupds implements TopicWatcher {
   readonly #closing = new AbortController()
   readonly #endpoints: Endpoints
   readonly #newTopics: NewTopics
+  readonly #settings: PeerSettings | undefined
+  /** Requests for `/nodes` in progress. Topics that are created together share one. */
+  readonly #nodeQueries = new Map<LookupdPeer, Promise<readonly ListedNode[]>>()
   /** When an nsqlookupd that had been reached was last removed, as when its name resolves to another address. */
   #removedMs = -Infinity
   #isStarted = false
@@ -74,8 +83,17 @@ export class Lookupds implements TopicWatcher {
       resolve: options.resolve ?? systemResolve,
       onChange: (endpoints) => this.#setEndpoints(endpoints),
     })
+    this.#settings =
+      options.peerClient &&
+      new PeerSettings({
+        ...options,
+        client: options.peerClient,
+        signal: this.#closing.signal,
+        peersOf: (topic, signal) => this.#peersOf(topic, signal),
+      })
     this.#newTopics = new NewTopics({
       ...options,
+      settings: this.#settings,
       signal: this.#closing.signal,
       query: (...args) => this.#queryChannels(...args),
     })
@@ -126,9 +144,8 @@ export class Lookupds implements TopicWatcher {
   // ---- Topic and channel events ---------------------------------------------------------------------------------
 
   topicCreated(topic: Topic): void {
-    this.#announce(`REGISTER ${topic.name}`)
-    const hasNoDiscovery = this.addresses.length === 0 && this.#options.gossip === undefined
-    if (hasNoDiscovery || this.#closing.signal.aborted) return
+    for (const command of registrationsFor(topic)) this.#announce(command)
+    if (topic.isUnlisted || !this.#hasDiscovery || this.#closing.signal.aborted) return
     this.#newTopics.createChannels(topic).catch((error: unknown) => {
       topic.logger.error(
         `failed to create the channels known to other nodes - ${(error as Error).message}`,
@@ -143,7 +160,7 @@ export class Lookupds implements TopicWatcher {
   }
 
   channelCreated(topic: Topic, channel: Channel): void {
-    this.#announce(`REGISTER ${topic.name} ${channel.name}`)
+    for (const command of registrationsFor(topic, [channel.name])) this.#announce(command)
   }
 
   channelDeleted(topic: Topic, channel: Channel): void {
@@ -156,11 +173,11 @@ export class Lookupds implements TopicWatcher {
   }
 
   #registrations(): string[] {
-    return this.#options.topics().flatMap((topic) => {
-      const channels = [...topic.channels.keys()]
-      if (channels.length === 0) return [`REGISTER ${topic.name}`]
-      return channels.map((name) => `REGISTER ${topic.name} ${name}`)
-    })
+    return this.#options.topics().flatMap((topic) => registrationsFor(topic))
+  }
+
+  get #hasDiscovery(): boolean {
+    return this.addresses.length > 0 || this.#options.gossip !== undefined
   }
 
   /** How the nsqlookupds list a topic for this node. */
@@ -233,17 +250,76 @@ export class Lookupds implements TopicWatcher {
     return { client, info, wantsTls: tls !== undefined, signal }
   }
 
+  // ---- Settings that other nodes have ---------------------------------------------------------------------------
+
+  get asksForSettings(): boolean {
+    return this.#settings !== undefined && this.#hasDiscovery
+  }
+
+  /** Set while a new topic asks other nodes for its settings. A change waits for it, so that it is made on top of theirs. */
+  pendingSettings(topic: Topic): Promise<void> | undefined {
+    return this.#settings?.pending(topic)
+  }
+
+  async #peersOf({ name }: Topic, signal: AbortSignal): Promise<Peers> {
+    const { gossip } = this.#options
+    const found = new Map<string, boolean>()
+    const self = this.#options.identity() as Registrant
+    const add = (host: string, tcpPort: number, httpPort: number, isListed: boolean): void => {
+      if (!(httpPort > 0) || (host === self.broadcast_address && tcpPort === self.tcp_port)) return
+      const address = hostPort(host, httpPort)
+      found.set(address, isListed || found.get(address) === true)
+    }
+    const isComplete = await this.#askEach(signal, false, async (peer) => {
+      for (const node of await untilAborted(this.#nodesOf(peer), signal))
+        add(node.broadcast_address, node.tcp_port, node.http_port, node.topics.includes(name))
+    })
+    if (gossip !== undefined) await untilOrAborted(gossip.joined, signal)
+    for (const { about, topics } of gossip?.directory.listed() ?? [])
+      add(about.broadcastAddress, about.tcpPort, about.httpPort, topics.has(name))
+    return {
+      peers: Array.from(found, ([address, isListed]) => ({ address, isListed })),
+      isComplete,
+    }
+  }
+
+  #nodesOf(peer: LookupdPeer): Promise<readonly ListedNode[]> {
+    let query = this.#nodeQueries.get(peer)
+    if (query === undefined) {
+      query = queryNodes(this.#apiOf(peer, this.#closing.signal))
+      query = query.finally(() => this.#nodeQueries.delete(peer))
+      this.#nodeQueries.set(peer, query)
+    }
+    return query
+  }
+
   // ---- Channels that other nodes have ---------------------------------------------------------------------------
 
-  /**
-   * Returns whether an nsqlookupd has responded with all channels, or none can be asked at all. Every node registers with each, so
-   * one is enough, unless it may have restarted too recently for that.
-   */
-  async #queryChannels(
+  #queryChannels(
     topic: Topic,
     signal: AbortSignal,
     onNames: (names: readonly ChannelName[]) => void,
     isRepeated: boolean,
+  ): Promise<boolean> {
+    return this.#askEach(signal, isRepeated, async (peer) => {
+      try {
+        onNames(await queryChannels(this.#apiOf(peer, signal), topic.name))
+      } catch (error) {
+        const reason = (error as Error).message
+        topic.logger.warn(`failed to query channels from nsqlookupd ${peer.address} - ${reason}`)
+        throw error
+      }
+    })
+  }
+
+  /**
+   * Returns whether an nsqlookupd has responded that knows all nodes, or none can be asked at all. Every node registers with each, so
+   * one is enough, unless it may have restarted too recently for that.
+   */
+  async #askEach(
+    signal: AbortSignal,
+    isRepeated: boolean,
+    query: (peer: LookupdPeer) => Promise<void>,
   ): Promise<boolean> {
     if (this.addresses.length === 0) return true
     // Right after the start, names may not have been looked up yet, and peers may still be connecting.
@@ -254,16 +330,26 @@ export class Lookupds implements TopicWatcher {
       if (peer.info === undefined || peer.info.broadcastAddress === '') return false
       // A node that merely started before its nsqlookupd does not make every new topic wait.
       const upMs = isRepeated ? peer.sinceRecoveryMs : peer.sinceReconnectMs
-      try {
-        onNames(await queryChannels(this.#apiOf(peer, signal), topic.name))
-        return upMs >= REGISTERED_AGAIN_MS
-      } catch (error) {
-        const reason = (error as Error).message
-        topic.logger.warn(`failed to query channels from nsqlookupd ${peer.address} - ${reason}`)
-        return false
-      }
+      return query(peer).then(
+        () => upMs >= REGISTERED_AGAIN_MS,
+        () => false,
+      )
     }
     if ((await Promise.all(peers.map(ask))).includes(true)) return true
     return peers.length > 0 && peers.every(({ info }) => info?.broadcastAddress === '')
   }
+}
+
+/** An unlisted topic withdraws at once. That leaves its names with nsqlookupd, for nodes that get the topic later. */
+function registrationsFor(
+  { name, isUnlisted, channels: all }: Topic,
+  channels: readonly ChannelName[] = [...all.keys()],
+): string[] {
+  const names = channels
+    .filter((channel) => !isUnlisted || !isEphemeralName(channel))
+    .map((channel) => `${name} ${channel}`)
+  const registered = (names.length === 0 ? [name] : names).map((one) => `REGISTER ${one}`)
+  return isUnlisted
+    ? [...registered, ...[...names, name].map((one) => `UNREGISTER ${one}`)]
+    : registered
 }

@@ -1,14 +1,14 @@
 import type { Clock, Topic } from '@tsq/broker'
-import { untilAborted } from '@tsq/daemon'
 import type { GossipMember } from '@tsq/gossip'
 import { type ChannelName, formatDuration, parseChannelName } from '@tsq/protocol'
+
+import type { PeerSettings } from './peer-settings.ts'
+import { RETRY_MS, sleep, untilOrAborted } from './waiting.ts'
 
 /** The most channels that a new topic gets, however many an nsqlookupd returns. */
 const MAX_CHANNELS = 1_000
 /** How long gossip takes to report a channel that another node has just created. */
 const GOSSIP_DELAY_MS = 50
-/** The pause between queries that no nsqlookupd responds to. It doubles. */
-const RETRY_MS = { first: 500, last: 15_000 }
 /** How long a topic keeps its messages for unknown channels. */
 const MAX_KEPT_MS = 600_000
 /** For all such topics together. The largest stop first. */
@@ -19,6 +19,7 @@ export interface NewTopicsOptions {
   /** The longest time a new topic delivers nothing. */
   readonly requestTimeoutMs: number
   readonly gossip?: Pick<GossipMember, 'directory' | 'joined'> | undefined
+  readonly settings?: Pick<PeerSettings, 'follow'> | undefined
   /** Aborted on shutdown. */
   readonly signal: AbortSignal
   /** Asks the nsqlookupds. Returns false if none has responded that knows all channels. */
@@ -33,7 +34,7 @@ export interface NewTopicsOptions {
 /**
  * Creates the channels that a new topic has on other nodes, so that they get its messages even before a consumer connects here.
  *
- * The topic holds its messages back during the first query. If that gets no response, or only that of an nsqlookupd which has just
+ * The topic holds its messages back during the first query, and during that for its settings. If the former gets no response, or only that of an nsqlookupd which has just
  * restarted, the channels are unknown rather than absent. The topic then delivers to those that it has, and keeps its messages
  * for the others while the query is repeated.
  */
@@ -55,7 +56,7 @@ export class NewTopics {
 
   async createChannels(topic: Topic): Promise<void> {
     // Replicated topics also come here when they are opened again. A channel that begins late must not get their history.
-    const isNew = topic.own.endSequence === topic.own.log.firstSequence
+    const isNew = topic.own.log.committedSequence === topic.own.log.firstSequence
     topic.hold()
     this.#deleted.set(topic, new Set())
     try {
@@ -63,6 +64,7 @@ export class NewTopics {
       const [isKnown] = await Promise.all([
         this.#askLookupds(topic, signal, false),
         this.#askMembers(topic, signal),
+        this.#options.settings?.follow(topic),
       ])
       if (isKnown || !isNew || topic.own.isEphemeral || !this.#isWanted(topic)) return
       topic.own.keepForLateChannels(true)
@@ -91,7 +93,7 @@ export class NewTopics {
     const { gossip } = this.#options
     if (gossip === undefined) return
     await untilOrAborted(gossip.joined, signal)
-    await this.#sleep(GOSSIP_DELAY_MS, signal)
+    await sleep(this.#options.clock, GOSSIP_DELAY_MS, signal)
     this.#createEach(topic, gossip.directory.durableChannels(topic.name).map(parseChannelName))
   }
 
@@ -106,7 +108,7 @@ export class NewTopics {
       `no nsqlookupd can tell the channels of other nodes; keeping all messages for them, for up to ${formatDuration(MAX_KEPT_MS)}`,
     )
     for (let ms = RETRY_MS.first; ; ms = Math.min(2 * ms, RETRY_MS.last)) {
-      await this.#sleep(ms, signal)
+      await sleep(clock, ms, signal)
       if (!this.#isWanted(topic) || (await this.#askLookupds(topic, this.#timeout(), true))) return
       if (clock.now() - startMs >= MAX_KEPT_MS || this.#keepsTooMuch(topic)) break
     }
@@ -122,13 +124,6 @@ export class NewTopics {
     return this.#totalBytes >= MAX_KEPT_BYTES && bytes * this.#keptBytes.size >= this.#totalBytes
   }
 
-  async #sleep(ms: number, signal: AbortSignal): Promise<void> {
-    let cancel: (() => void) | undefined
-    const due = new Promise<void>((resolve) => (cancel = this.#options.clock.after(ms, resolve)))
-    await untilOrAborted(due, signal)
-    cancel?.()
-  }
-
   /** Skips channels that were deleted locally after the query was sent. */
   #createEach(topic: Topic, names: readonly (ChannelName | undefined)[]): void {
     for (const name of names) {
@@ -137,12 +132,4 @@ export class NewTopics {
       if (topic.channels.size < MAX_CHANNELS) topic.channel(name)
     }
   }
-}
-
-/** Resolves when the promise settles or the signal is aborted. */
-export async function untilOrAborted(
-  promise: Promise<unknown>,
-  signal: AbortSignal,
-): Promise<void> {
-  await untilAborted(promise, signal).catch(() => undefined)
 }

@@ -50,9 +50,18 @@ export interface Registrant {
   readonly tcp_port: number
 }
 
-interface ListedNode extends Registrant {
+export interface ListedNode extends Registrant {
+  readonly http_port: number
   readonly topics: readonly string[]
   readonly tombstones: readonly boolean[]
+}
+
+/** @throws {Error} if it cannot be reached or its response is invalid. */
+export async function queryNodes(api: LookupdApi): Promise<readonly ListedNode[]> {
+  const { producers } = (await getJson(api, urlOf(api, '/nodes'))) as {
+    readonly producers: readonly ListedNode[]
+  }
+  return producers.filter((node) => Array.isArray(node.topics))
 }
 
 /**
@@ -65,10 +74,7 @@ export async function queryRegistrations(
   { broadcast_address: host, tcp_port: port }: Registrant,
   topic: string,
 ): Promise<Registration[]> {
-  const { producers } = (await getJson(api, urlOf(api, '/nodes'))) as {
-    readonly producers: readonly ListedNode[]
-  }
-  return producers
+  return (await queryNodes(api))
     .filter((node) => node.broadcast_address === host && node.tcp_port === port)
     .map(({ topics, tombstones }) => {
       if (!topics.includes(topic)) return 'deleted'

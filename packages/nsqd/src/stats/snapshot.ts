@@ -178,6 +178,7 @@ function topicSnapshot(
     ...(fingerprint === undefined
       ? {}
       : { settings_fingerprint: fingerprint, setting_hashes: topic.settings.hashes }),
+    ...(topic.isUnlisted && { unlisted: true }),
     ...(stale && { stale_depth: stale.topic }),
     ...(partitions === undefined ? {} : { partitions }),
     ...(resize && { resize }),

@@ -71,6 +71,7 @@ void suite('nsqd and its nsqlookupds', () => {
       await publish(nsqd, 'orders', 'one')
       const node = { broadcast_address: '127.0.0.1', tcp_port: nsqd.tcpPort, topics: ['orders'] }
       const former: object[] = []
+      lookupd.isNodeListEmpty = false
       async function ask(status: number, ...tombstones: boolean[]) {
         const producers = tombstones.map((is) => ({ ...node, tombstones: [is] }))
         lookupd.onHttp = (_, response) =>

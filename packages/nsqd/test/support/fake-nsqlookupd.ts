@@ -27,6 +27,8 @@ export class FakeNsqlookupd implements AsyncDisposable {
   respond: ((command: string) => Uint8Array | undefined) | undefined
   /** Answers HTTP instead of the list of channels. */
   onHttp: ((request: IncomingMessage, response: ServerResponse) => void) | undefined
+  /** Whether `/nodes` is answered here, and neither recorded nor passed to `onHttp`. */
+  isNodeListEmpty = true
   broadcastAddress = '127.0.0.1'
   readonly sockets = new Set<Socket>()
   readonly #tcp: Server
@@ -114,6 +116,10 @@ export class FakeNsqlookupd implements AsyncDisposable {
   }
 
   #serve(request: IncomingMessage, response: ServerResponse): void {
+    if (request.url === '/nodes' && this.isNodeListEmpty) {
+      response.end('{"producers":[]}')
+      return
+    }
     this.httpRequests.push(request)
     if (this.onHttp !== undefined) {
       this.onHttp(request, response)

@@ -6,6 +6,7 @@ import type {
   EffectiveSettings,
   KeyBacklog,
   PartitionSummary,
+  SettingsResult,
 } from '@tsq/clusterinfo/admin'
 import { defineOptions, duration } from '@tsq/daemon'
 import {
@@ -43,6 +44,7 @@ const setTopicOptions = defineOptions({
 const PARTITIONING_MS = 60_000
 const FIXED =
   'order_by, dedupe_by and dedupe_count are fixed until a partitioned topic is deleted, and changing its partition count pauses publishes'
+const NOT_COVERED = 'not covered: any node that has the topic and is down now'
 
 const partitionColumns: readonly Column<PartitionSummary>[] = [
   { name: 'PARTITION', of: ({ partition }) => String(partition) },
@@ -103,7 +105,7 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
       ? argument('name=value', parseAssignment)
       : argument(words.join(', '), (name) => [name, null] as const)
   const notes = [
-    'The change applies to every nsqd that has the topic; `tsq topic set` creates a topic that none has. With replication it goes into the catalog, and also reaches nodes that are down or join later; otherwise those use only their configuration file. The [settings](../settings.md) are:',
+    'The change applies to every running nsqd; `tsq topic set` creates a topic that none has. With replication it goes into the catalog, and also reaches nodes that are down or join later. Otherwise a node that lacks the topic keeps the settings for its first message, and one that joins later asks the others. The [settings](../settings.md) are:',
     ...rows.map(({ name, doc, allowed }) => `- \`${name}\`: ${doc}; ${allowed}`),
   ]
   return defineVerb({
@@ -131,7 +133,7 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
         if (isInteractive() && !call.options.yes) await confirm(`${FIXED}. Partition ${topic}?`)
         else call.warn(`note: ${FIXED}`)
       }
-      const set = async (admin: Admin): Promise<AdminResult> => {
+      const set = async (admin: Admin): Promise<SettingsResult> => {
         const advice = `create it first: tsq channel create ${topic} ${channel}`
         const request =
           channel === undefined
@@ -153,11 +155,21 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
       return onCluster(
         call,
         set,
-        undefined,
+        coverageLines,
         isPartitioning ? maxPauseMs + PARTITIONING_MS : undefined,
       )
     },
   })
+}
+
+function coverageLines({ nodes, unlisted }: SettingsResult): string[] {
+  const all = new Set([...nodes.map(({ node }) => node), ...(unlisted ?? [])])
+  const lines = [...all]
+    .toSorted()
+    .map((node) =>
+      unlisted?.includes(node) ? `${node}: OK, unlisted until its first message` : `${node}: OK`,
+    )
+  return unlisted === undefined ? lines : [...lines, NOT_COVERED]
 }
 
 async function withPartitions(

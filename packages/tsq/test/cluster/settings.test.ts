@@ -4,7 +4,8 @@ import { test } from 'node:test'
 import { startNsqd, tsq } from '../support/tsq.ts'
 
 test('tsq topic and tsq channel change and show settings on every node', async (t) => {
-  const nodes = [await startNsqd(t), await startNsqd(t)]
+  const start = () => startNsqd(t, undefined, { maxReqTimeoutMs: 3_600_000 })
+  const nodes = [await start(), await start()]
   const addresses = nodes.map(({ httpAddress }) => httpAddress).toSorted()
   const flags = addresses.map((address) => `--nsqd-http-address=${address}`)
   const all = addresses.map((address) => `${address}: OK\n`).join('')

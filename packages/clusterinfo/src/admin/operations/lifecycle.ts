@@ -11,6 +11,7 @@ import type {
   PartitionSummary,
   TotalResult,
 } from '../types.ts'
+import { spreadSettings } from './spread-settings.ts'
 import { topicsIn, unfinished } from './stats.ts'
 
 export async function setPaused(
@@ -76,6 +77,11 @@ export async function discard(
       { ...params, ...operation.scope(verb) },
     )
     nodes = nodes.filter(({ node }) => done.some((one) => one.node === node))
+    // An unlisted node keeps the settings of channels that it lacks.
+    if (verb === 'delete' && channel !== undefined && operation.absent.length > 0) {
+      const changed = done.map(({ node }) => node)
+      await spreadSettings(operation, { topic, having: addresses, changed, creates: false })
+    }
   }
   return { ...operation.result(nodes), messages: sum(nodes, 'messages') }
 }

@@ -8,8 +8,10 @@ import type {
   AdminResult,
   EffectiveSettings,
   SettingsChange,
+  SettingsResult,
   TopicSettingsOptions,
 } from '../types.ts'
+import { COPIES, spreadSettings } from './spread-settings.ts'
 
 const PATH = '/topic/settings'
 const SETTING_NAME = /^[a-z_]{1,64}$/
@@ -33,13 +35,17 @@ export async function changeSettings(
   topic: string,
   channel?: string,
   { maxPauseMs }: TopicSettingsOptions = {},
-): Promise<AdminResult<EffectiveSettings>> {
+): Promise<SettingsResult> {
   checkNumbers(change)
   let addresses = await operation.discover(topic)
   // A producer may publish to any node, so a new topic is created on all of them.
-  if (addresses.length === 0 && channel === undefined) addresses = await operation.allNodes()
+  const isNew = addresses.length === 0 && channel === undefined
+  if (isNew) addresses = await operation.allNodes()
   operation.expectTarget(addresses, topic)
   const able = await operation.supporting(addresses, 'settings', 'settings')
+  const hides = isNew && operation.isWholeCluster && addresses.length > 1
+  const features = await operation.features(hides ? able : [])
+  const hiding = able.filter((node) => features.get(node)?.includes(COPIES))
   const pause = maxPauseMs === undefined ? {} : { max_pause: `${maxPauseMs}ms` }
   const params = { ...targetParams(topic, channel), ...operation.scope('settings'), ...pause }
   const body = JSON.stringify(change)
@@ -47,15 +53,29 @@ export async function changeSettings(
     const json = await operation.transport.request(node, {
       method: 'PUT',
       path: PATH,
-      params,
+      params: hiding.includes(node) ? { ...params, unlisted: 'true' } : params,
       body,
     })
     return settingsIn(json, operation)
   })
   operation.expectTarget(nodes, topic, channel)
-  // A node that gets the channel later would run it without these settings.
-  operation.failed.push(...operation.absent.splice(0))
-  return operation.result(nodes)
+  const changed = nodes.map(({ node }) => node)
+  const unlisted = await spreadSettings(operation, {
+    topic,
+    having: addresses,
+    changed,
+    creates: true,
+  })
+  const listed = hides ? changed.filter((node) => !hiding.includes(node)) : []
+  if (listed.length > 0) {
+    operation.warnings.push(
+      `${listed.join(', ')} will get consumers of ${topic} even without messages: give go-nsq and pynsq a max_in_flight of at least the number of nodes, or upgrade`,
+    )
+  }
+  // A listed node that gets the channel later would run it without these settings.
+  const absent = operation.absent.splice(0)
+  operation.failed.push(...absent.filter(({ node }) => unlisted?.includes(node) !== true))
+  return { ...operation.result(nodes), ...(unlisted && { unlisted }) }
 }
 
 export function checkNumbers(change: SettingsChange): void {

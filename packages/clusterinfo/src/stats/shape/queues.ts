@@ -182,6 +182,7 @@ export const TOPIC = object(
       text(),
       'The same for each setting, as `name=hash` or `channel/name=hash`.',
     ),
+    unlisted: boolean('Set while the node only keeps the settings for its first message.'),
     ...staleDepth,
     partitions: list(ref('PartitionStats', PARTITION)),
     resize: ref('ResizeStats', RESIZE),

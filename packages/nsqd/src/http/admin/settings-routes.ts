@@ -59,7 +59,12 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         if (values['partitions']) checkPartitionable(changing.topic(request))
         // After validation, so that a refused change does not create the topic.
         const name = changing.topic(request)
-        const topic = isForChannel ? topicOf(nsqd, name) : openTopic(nsqd, name)
+        const topic = isForChannel
+          ? topicOf(nsqd, name)
+          : openTopic(nsqd, name, changing.unlisted(request))
+        const pending = nsqd.lookupds?.pendingSettings?.(topic)
+        if (pending !== undefined) await pending
+        if (topic.isExiting) throw new HttpError(404, 'TOPIC_NOT_FOUND')
         if (isForChannel) channelOf(topic, channel)
         await changeTopic(nsqd, request, { kind: 'set', channel, values }, () =>
           change(topic, withCatalogValues(request, values, channel), channel),

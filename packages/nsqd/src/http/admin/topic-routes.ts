@@ -13,7 +13,7 @@ export function topicRoutes(nsqd: AdminHost): Route[] {
   return [
     post('/topic/create', (request) => {
       const name = creating.topic(request)
-      return changeTopic(nsqd, request, { kind: 'create' }, () => void openTopic(nsqd, name))
+      return changeTopic(nsqd, request, { kind: 'create' }, () => openTopic(nsqd, name).list())
     }),
     post('/topic/delete', (request) => {
       if (isApplied(nsqd, request, { kind: 'delete' })) return undefined

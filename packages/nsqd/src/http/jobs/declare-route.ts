@@ -67,6 +67,11 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<object>
   // Before anything is changed.
   for (const [name, given] of Object.entries(fields.schedules ?? {}))
     schedules!.parse(name, { ...given, topic })
+  if (host.replication?.isReplicated(topic) !== true) {
+    // Its consumers must be connected before the first message, wherever that arrives.
+    declaration.topic.list()
+    await host.lookupds?.pendingSettings?.(declaration.topic)
+  }
   await declaration.applySettings({ settings, defaults })
   if (schedules !== undefined) await declaration.applySchedules(schedules, fields.schedules!)
   const effective = declaration.topic.settings

@@ -319,6 +319,9 @@ const TABLE = {
       optional: {
         channel,
         max_pause: maxPause,
+        unlisted: flag(
+          'If this creates the topic, do not send consumers to this node before its first message.',
+        ),
         ...inCluster,
       },
       refuses: 'all',
@@ -329,6 +332,30 @@ const TABLE = {
         ...NO_CHANNEL,
         409: 'SETTINGS_DAMAGED PARTITIONS_UNCHANGED',
         503: 'NOT_REPLICATED EXITING',
+      },
+    },
+    'GET /topic/settings/copy': {
+      summary: 'Read all overrides of a topic and its channels, for another node',
+      permission: 'publish',
+      required: { topic },
+      refuses: 'all',
+      returns: ['SettingsCopyState'],
+      errors: { 404: 'TOPIC_NOT_FOUND' },
+    },
+    'PUT /topic/settings/copy': {
+      summary: "Keep another node's overrides for the topic's first message",
+      notes:
+        'Creates the topic [unlisted](settings.md#in-a-cluster) if necessary. It never replaces newer overrides, or those of a listed topic.',
+      permission: 'declare',
+      required: { topic },
+      refuses: 'all',
+      body: 'SettingsCopy',
+      returns: ['SettingsCopyState'],
+      errors: {
+        400: 'INVALID_SETTING',
+        409: 'SETTINGS_KEPT',
+        500: 'INTERNAL_ERROR',
+        503: 'EXITING',
       },
     },
   },

@@ -69,6 +69,12 @@ const timing = {
   max_missed: { ...integer('The limit of `all`; 100 by default.'), minimum: 1, maximum: 1_000 },
 }
 
+const settingsCopy = {
+  revision: { ...integer('How many changes have led to these values.'), minimum: 0 },
+  topic: map('The overrides on the topic.'),
+  channels: map('The overrides on its channels.'),
+}
+
 export const SCHEMAS = {
   Error: object(
     { message: text('An error code, sometimes followed by a space and the cause.') },
@@ -217,6 +223,20 @@ export const SCHEMAS = {
       warnings: list(text(), 'Values that were accepted but may be mistakes.'),
     },
     { damaged: boolean('The stored settings are unreadable.') },
+  ),
+  SettingsCopy: {
+    ...object(settingsCopy),
+    examples: [{ revision: 1, topic: { max_attempts: 5 }, channels: {} }],
+  },
+  SettingsCopyState: object(
+    {
+      ...settingsCopy,
+      unlisted: boolean('Consumers are not sent to this node before its first message.'),
+      replicated: boolean('The settings are shared through the catalog instead.'),
+      damaged: boolean('The stored settings are unreadable.'),
+      asks_peers: boolean('This node asks others for the settings of a new topic.'),
+    },
+    { warnings: list(text(), 'Values that have no effect on this node.') },
   ),
   SettingsChange: {
     type: 'object',

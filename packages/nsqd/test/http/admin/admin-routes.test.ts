@@ -212,6 +212,8 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'fair_by',
       'schedules',
       'find_message',
+      'jobs',
+      'settings_copy',
     ],
   })
 })

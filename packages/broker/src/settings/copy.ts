@@ -1,0 +1,40 @@
+// A topic's overrides as they pass from one node to another. See ADR 45.
+
+import { isEphemeralName, isObject, isValidName } from '@tsq/protocol'
+
+type Fields = Readonly<Record<string, unknown>>
+
+export interface SettingsCopy {
+  /** How many changes have led to these values. */
+  readonly revision: number
+  readonly topic: Fields
+  readonly channels: Readonly<Record<string, Fields>>
+}
+
+export function isRevision(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
+}
+
+/** Undefined unless it has the right shape. The values are validated when a topic takes them. */
+export function settingsCopyIn({ revision, topic, channels }: Fields): SettingsCopy | undefined {
+  if (!isRevision(revision) || !isObject(topic) || !isObject(channels)) return undefined
+  const entries = Object.entries(channels)
+  if (!entries.every(([name, values]) => isValidName(name) && isObject(values))) return undefined
+  // A node without the catalog would refuse every publish.
+  const { partitions: _, ...others } = topic
+  const durable = entries.filter(([name]) => !isEphemeralName(name))
+  return {
+    revision,
+    topic: others,
+    channels: Object.fromEntries(durable) as SettingsCopy['channels'],
+  }
+}
+
+/** Positive if `a` is newer. Earlier releases count no changes, so at the same revision the one with more values is. */
+export function compareCopies(a: SettingsCopy, b: SettingsCopy): number {
+  return a.revision - b.revision || sizeOf(a) - sizeOf(b)
+}
+
+function sizeOf({ topic, channels }: SettingsCopy): number {
+  return [topic, ...Object.values(channels)].flatMap((values) => Object.keys(values)).length
+}

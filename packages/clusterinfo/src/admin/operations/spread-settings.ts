@@ -1,0 +1,97 @@
+// Without the catalog: copies a topic's settings to the nodes that have had none of its messages. See ADR 45.
+
+import { isEphemeralName } from '@tsq/protocol'
+
+import { flagIn, type Json, listIn, numberIn, textIn } from '../../shapes.ts'
+import { type OnNode, Operation } from '../operation.ts'
+
+export const COPIES = 'settings_copy'
+const PATH = '/topic/settings/copy'
+
+export interface Change {
+  readonly topic: string
+  /** The nodes that have the topic. */
+  readonly having: readonly string[]
+  /** Those of them that made the change. */
+  readonly changed: readonly string[]
+  /** Whether to create the topic on the other nodes. */
+  readonly creates: boolean
+}
+
+/**
+ * Returns the unlisted nodes that have the new settings, or undefined if settings are not copied for this topic. A node that is
+ * missed causes a warning and no failure, since it has no messages to which the old settings would apply.
+ */
+export async function spreadSettings(
+  operation: Operation,
+  { topic, having, changed, creates }: Change,
+): Promise<string[] | undefined> {
+  if (!operation.isWholeCluster || isEphemeralName(topic)) return undefined
+  const step = new Operation(operation.transport, true)
+  const able = async (nodes: readonly string[]): Promise<string[]> =>
+    [...(await step.features(nodes))].flatMap(([node, list]) => (list.includes(COPIES) ? node : []))
+  const copies = await step.read(await able(having), PATH, { topic }, copyIn)
+  const [source] = copies
+    .filter(({ node, isDamaged }) => changed.includes(node) && !isDamaged)
+    .toSorted((a, b) => b.revision - a.revision)
+  if (source === undefined || source.isReplicated) return undefined
+
+  const unlisted = copies.filter(({ isUnlisted }) => isUnlisted)
+  const isCurrent = ({ node, revision }: OnNode<Copy>): boolean =>
+    changed.includes(node) && revision === source.revision
+  const others = creates ? (await step.discover()).filter((node) => !having.includes(node)) : []
+  const ableOthers = await able(others)
+  const targets = [
+    ...unlisted.filter((one) => !isCurrent(one)).map(({ node }) => node),
+    ...ableOthers,
+  ]
+  const written = await step.each(targets, async (node) => {
+    const request = { method: 'PUT', path: PATH, params: { topic }, body: source.body } as const
+    const json = await step.transport.request(node, request)
+    for (const text of listIn(json, 'warnings'))
+      operation.warnings.push(`${node}: ${textIn({ text }, 'text')}`)
+    return copyIn(json)
+  })
+
+  for (const { node, message } of step.failed) {
+    if (operation.failed.some((one) => one.node === node)) continue
+    operation.warnings.push(`${node} may lack the settings of ${topic}: ${message}`)
+  }
+  const old = others.filter(
+    (node) => !ableOthers.includes(node) && !step.failed.some((one) => one.node === node),
+  )
+  if (old.length > 0) {
+    operation.warnings.push(
+      `${old.join(', ')} cannot keep settings for later: repeat the command when ${topic} is there, or upgrade`,
+    )
+  }
+  const hasLookupd = operation.transport.lookupds.length > 0
+  if (creates && hasLookupd && !source.asksPeers) {
+    operation.warnings.push(
+      'a node that joins later will not get these settings, because the nodes require credentials: repeat the command then, or use the configuration file',
+    )
+  }
+  const current = [...unlisted.filter(isCurrent), ...written].map(({ node }) => node).toSorted()
+  return hasLookupd || current.length > 0 ? current : undefined
+}
+
+interface Copy {
+  readonly revision: number
+  readonly body: string
+  readonly isUnlisted: boolean
+  readonly isReplicated: boolean
+  readonly isDamaged: boolean
+  readonly asksPeers: boolean
+}
+
+function copyIn(json: Json): Copy {
+  const revision = numberIn(json, 'revision')
+  return {
+    revision,
+    body: JSON.stringify({ revision, topic: json['topic'], channels: json['channels'] }),
+    isUnlisted: flagIn(json, 'unlisted'),
+    isReplicated: flagIn(json, 'replicated'),
+    isDamaged: flagIn(json, 'damaged'),
+    asksPeers: flagIn(json, 'asks_peers'),
+  }
+}
