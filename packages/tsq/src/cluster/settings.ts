@@ -169,7 +169,7 @@ function coverageLines({ nodes, unlisted }: SettingsResult): string[] {
     .map((node) =>
       unlisted?.includes(node) ? `${node}: OK, unlisted until its first message` : `${node}: OK`,
     )
-  return unlisted === undefined ? lines : [...lines, NOT_COVERED]
+  return unlisted === undefined || all.size === 1 ? lines : [...lines, NOT_COVERED]
 }
 
 async function withPartitions(

@@ -133,6 +133,12 @@ for (const discovery of ['nsqlookupd', 'gossip']) {
   })
 }
 
+void test('a single node is listed at once', async (t) => {
+  const { nodes, run, listed } = await startCluster(t, 'nsqlookupd', 1)
+  assert.equal((await run('topic set orders rate=5')).out, `${nodes[0]!.httpAddress}: OK\n`)
+  await until('it is listed', async () => (await listed()).length === 1)
+})
+
 void test('a deleted channel or topic starts without settings', async (t) => {
   const { nodes, run } = await startCluster(t, 'nsqlookupd', 2)
   await publish(nodes[0]!)
