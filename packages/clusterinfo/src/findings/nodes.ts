@@ -86,7 +86,7 @@ export function nodeFindings({ address, health, node, replication, flow }: NodeR
         'MESSAGES_LOST',
         ageMs < RECENT_LOSS_MS ? 'error' : 'notice',
         cause,
-        'Acknowledged messages may be missing. Restore a backup or publish them again, and check the disks of NATS.',
+        'Acknowledged messages may be missing, unless "tsq stranded deliver" recovers them. Otherwise restore a backup or publish them again. Check the disks of NATS.',
       )
     }
   }
