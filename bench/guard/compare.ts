@@ -1,12 +1,12 @@
 import { median } from '../metrics.ts'
 
-/** A workload is named if it costs more than this many times the baseline's CPU time. */
+/** A workload is named if it costs more than this many times as much as on the baseline. */
 export const LIMIT = 1.1
 
 export type Side = 'baseline' | 'current'
 
 export interface Comparison {
-  /** Medians, in microseconds per message. */
+  /** The median costs. */
   readonly baseline: number
   readonly current: number
   /** Current ÷ baseline, for each pair of runs. */

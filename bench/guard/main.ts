@@ -12,16 +12,18 @@ import { UsageError } from '../command-line.ts'
 import { killRunningNsqds } from '../nsqd.ts'
 import { compare, type Comparison, LIMIT, type Side } from './compare.ts'
 import { HTTP } from './http.ts'
+import { ORDINARY } from './ordinary.ts'
 import { PARTITIONED } from './partitioned.ts'
 import { SINGLE_NODE } from './single-node.ts'
 import type { GuardedWorkload } from './workload.ts'
 
-const WORKLOADS = [...SINGLE_NODE, ...HTTP, PARTITIONED]
+const WORKLOADS = [...SINGLE_NODE, ...HTTP, PARTITIONED, ...ORDINARY]
 const PERCENT = Math.round((LIMIT - 1) * 100)
 const USAGE = `Usage: npm run bench:guard -- <commit | built checkout> [options]
 
 Runs each workload on that commit and on this checkout alternately, and names those whose CPU time
-per message is more than ${PERCENT} % worse here. A commit is cloned and built in a temporary folder.
+per message is more than ${PERCENT} % worse here. The bytes-read workloads compare the bytes read
+per byte delivered instead. A commit is cloned and built in a temporary folder.
 Needs Linux and a quiet machine. The exit code is 1 if a workload is named or fails, or if
 none could be compared.
 
@@ -119,7 +121,7 @@ async function main(): Promise<number> {
   const slower: string[] = []
   const failed: string[] = []
   const uncompared: string[] = []
-  printRow('workload', columns('baseline µs', 'current µs', 'ratio', 'range', 'pairs'))
+  printRow('workload', columns('baseline', 'current', 'ratio', 'range', 'pairs'))
   for (const workload of workloads) {
     const { name, needs } = workload
     if (needs !== undefined && !hasSetting(baseline, needs)) {

@@ -4,7 +4,7 @@ export interface GuardedWorkload {
   /** A setting that it uses. A baseline whose manual lacks it cannot be compared. */
   readonly needs?: string
   /**
-   * Runs it once, and returns the servers' CPU time per message in microseconds.
+   * Runs it once, and returns its cost: the servers' CPU time per message in microseconds, unless its name says otherwise.
    *
    * @param nsqd the script that starts nsqd.
    * @param folder empty, and removed afterwards.
