@@ -28,7 +28,7 @@ import { DiskRetryQueue } from './log/disk/disk-retry-queue.ts'
 import { OpenFiles } from './log/disk/open-files.ts'
 import type { LogContext } from './log/context.ts'
 import type { Logger } from './logger.ts'
-import type { BrokerOptions } from './options.ts'
+import { BROKER_DEFAULTS, type BrokerOptions } from './options.ts'
 import { PublishFailure } from './publishing/outcomes.ts'
 import { TopicRules } from './settings/rules.ts'
 import { TopicSettings } from './settings/topic-settings.ts'
@@ -161,7 +161,11 @@ export class Broker implements TopicHost {
     for (const text of this.topicRules.warnings) this.logger.warn(text)
     this.logContext = {
       pool: context.pool ?? new ChunkPool(options.tailBytes),
-      openFiles: new OpenFiles(files, options.maxOpenFiles, onDefect),
+      openFiles: new OpenFiles(
+        files,
+        options.maxOpenFiles || BROKER_DEFAULTS.maxOpenFiles,
+        onDefect,
+      ),
       clock,
       metrics: new LogMetrics(),
       disk: new DiskHealth(

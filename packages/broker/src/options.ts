@@ -14,6 +14,7 @@ export interface BrokerOptions {
   readonly maxBytesPerFile: number
   /** Publishes are refused if they would leave less free space; 0 for no reserve, and -1 to size it by the disk. */
   readonly diskReserve: number
+  /** 0 for the default. */
   readonly maxOpenFiles: number
   readonly syncEvery: number
   readonly syncTimeoutMs: number

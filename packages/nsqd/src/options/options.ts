@@ -160,10 +160,10 @@ export const nsqdOptions = defineOptions({
   }),
   maxOpenFiles: integer({
     flag: 'max-open-files',
-    default: BROKER_DEFAULTS.maxOpenFiles,
-    min: 16,
+    default: 0,
+    min: 0,
     group: STORAGE,
-    doc: 'maximum number of open segment files; the least recently used are closed',
+    doc: 'maximum number of open segment files; the least recently used are closed (0 for 1/32 of the descriptor limit, from 512 to 16384)',
   }),
   memQueueSize: integer({
     flag: 'mem-queue-size',

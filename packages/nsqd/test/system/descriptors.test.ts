@@ -5,7 +5,7 @@ import { shareDescriptors } from '../../src/system/descriptors.ts'
 
 test('segments, connections and a reserve fit within the descriptor limit', () => {
   for (const limit of [256, 1_024, 4_096, 20_000, 1_048_576]) {
-    for (const maxOpenFiles of [16, 512, 100_000]) {
+    for (const maxOpenFiles of [0, 16, 512, 100_000]) {
       const { segmentFiles, http, tcp } = shareDescriptors(limit, maxOpenFiles)
       assert.ok(segmentFiles + 2 * http + tcp + 64 <= limit, `${limit} ${maxOpenFiles}`)
       assert.ok(http >= 4 && tcp >= 16, `${limit} ${maxOpenFiles}: ${http} and ${tcp}`)
@@ -27,4 +27,12 @@ test('connections are unlimited if descriptors are', () => {
     http: 8_192,
     tcp: Infinity,
   })
+})
+
+test('by default a higher limit keeps more segments open', () => {
+  const limits = [256, 1_024, 16_384, 65_536, 2 ** 20, Infinity]
+  assert.deepEqual(
+    limits.map((limit) => shareDescriptors(limit, 0).segmentFiles),
+    [128, 512, 512, 2_048, 16_384, 512],
+  )
 })
