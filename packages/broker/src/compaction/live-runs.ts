@@ -4,6 +4,7 @@ import { BATCH_HEADER_BYTES, type Batched } from '../log/batch.ts'
 import type { OpenFiles } from '../log/disk/open-files.ts'
 import { BatchScanner } from '../log/reading/scan.ts'
 import type { Segment } from '../log/disk/segment.ts'
+import type { FrameDirectories } from '../log/memory/frame-directory.ts'
 import { framesBytes } from '../log/memory/tail.ts'
 import type { Steps } from '../steps.ts'
 import type { LiveMessages } from './live-messages.ts'
@@ -91,4 +92,27 @@ export function* measureLive(
     },
   })
   return size
+}
+
+/** An upper bound for the size of a segment after compaction, without reading it. A block without a directory counts whole. */
+export function* boundLive(
+  directories: FrameDirectories,
+  segment: Segment,
+  live: LiveMessages,
+): Steps<number> {
+  let bytes = 0
+  for (let block = 0; block < segment.indexEntryCount; block++) {
+    const { firstSequence, endSequence, fromByte, toByte } = segment.blockAt(block)
+    const directory = directories.get(segment, segment.indexOffsetAt(block))
+    let isListed = true
+    for (let at = live.next(firstSequence); at < endSequence; at = live.next(at + 1)) {
+      const index = directory?.find(at) ?? -1
+      if (index === -1) isListed = false
+      else bytes += directory!.bytesOf(index)
+      bytes += BATCH_HEADER_BYTES
+    }
+    if (!isListed) bytes += toByte - fromByte
+    yield
+  }
+  return bytes
 }

@@ -11,7 +11,7 @@ import type { Steps } from '../steps.ts'
 import type { Ballast } from './ballast.ts'
 import type { CompactedPart } from './compacted-part.ts'
 import { LiveMessages } from './live-messages.ts'
-import { type LiveSize, measureLive } from './live-runs.ts'
+import { boundLive, type LiveSize, measureLive } from './live-runs.ts'
 import { Rewrite } from './rewrite.ts'
 import { Shrink } from './shrink.ts'
 import type { Task } from './task.ts'
@@ -19,6 +19,11 @@ import type { Task } from './task.ts'
 /** A segment is rewritten once at most this share of it is live. So no more is copied than is freed. */
 const LIVE_SHARE = 1 / 2
 const LIVE_SHARE_UNDER_PRESSURE = 3 / 4
+/**
+ * The share of its messages for a segment that is being drained out of log order. Each rewrite reads the segment and discards its
+ * frame directories, so one at each halving would read several times what is delivered.
+ */
+const LIVE_SHARE_OUT_OF_ORDER = 1 / 8
 /** Smaller segments are merged with their neighbours, and are not sealed for being idle. */
 const SMALL_BYTES = 1024 * 1024
 /** A smaller segment is not worth a rewrite of its own. */
@@ -192,6 +197,13 @@ export class TopicCompaction {
     if (isAllUnread || unsettled >= messageCount || bytes < this.#tinyBytes) return undefined
     const maxBytes = bytes * (isUrgent ? LIVE_SHARE_UNDER_PRESSURE : LIVE_SHARE)
     const count = unsettled + unread
+    const { directories } = this.#context.pool
+    if (!isUrgent && segment !== this.#segments.active && directories.has(segment)) {
+      if (count > messageCount * LIVE_SHARE_OUT_OF_ORDER) return undefined
+      const bound = yield* boundLive(directories, segment, live)
+      if (segment.isRemoved) return undefined
+      if (bound <= maxBytes) return bound
+    }
     const state = this.#stateOf(segment)
     let { measured } = state
     if (measured !== undefined && measured.count !== count) {

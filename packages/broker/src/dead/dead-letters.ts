@@ -1,4 +1,4 @@
-import type { ChannelName, TopicName } from '@tsq/protocol'
+import { type ChannelName, frameBytesAt, type TopicName } from '@tsq/protocol'
 
 import { RETRY_MS, type Alarms, type AlarmTarget } from '../alarms.ts'
 import { type Failure, FAILURES } from '../channel/responses/failures.ts'
@@ -168,16 +168,18 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   }
 
   #sendSome(topic: DeadLetterTopic): void {
+    const { log } = this.#host
     const waiting = this.#waiting
     let left = Math.min(MAX_AT_ONCE, MAX_UNSAVED - this.#unsaved)
     for (; left > 0 && waiting.length > 0; left--) {
       const sequence = waiting.peek()
-      const chunk = this.#host.log.chunkAt(sequence)
+      const chunk = log.chunkAt(sequence) ?? log.readRandom(sequence)
       if (chunk === undefined) {
         if (this.#loadOrDrop(sequence)) break
         continue
       }
       const start = chunk.offsetOf(sequence)
+      log.noteRandomUse(frameBytesAt(chunk.bytes, start))
       const letter = encodeDeadLetter(chunk.bytes, start, chunk.hasHeaders(sequence), {
         from: `${this.#host.name}/${this.#channel.name}`,
         epoch: this.#channel.epoch,
@@ -203,7 +205,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     const { log } = this.#host
     if (log.exists(sequence)) {
       this.#wakeups.waitForDisk(FOR_DEAD_LETTER)
-      log.request(sequence)
+      log.requestRandom(sequence)
       return true
     }
     for (let i = 0; i < FIELDS; i++) this.#waiting.shift()

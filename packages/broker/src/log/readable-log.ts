@@ -8,6 +8,7 @@ import { LogHoles } from './holes.ts'
 import { LogTimes } from './reading/log-times.ts'
 import { EXACT_TO_MS, publishedMsAt } from './reading/frame-time.ts'
 import { readPublishedMs } from './reading/publish-time.ts'
+import { RandomReads } from './reading/random-reads.ts'
 import { ReadFailures } from './reading/read-failures.ts'
 import { describeNote, recoverSegments } from './disk/recovery.ts'
 import type { BatchScanner } from './reading/scan.ts'
@@ -48,6 +49,7 @@ export abstract class ReadableLog {
   protected readonly isEndLost: boolean = false
   readonly #reader: SegmentReader | undefined
   readonly #times: LogTimes | undefined
+  readonly #random: RandomReads | undefined
   /** Messages that could not be read. */
   lostCount = 0
   readonly #events: LogEvents
@@ -85,6 +87,9 @@ export abstract class ReadableLog {
           context.metrics.lostMessages += to - from
           events.logger.error(describeDamage(segment, fromByte, toByte, from, to))
         },
+      })
+      this.#random = new RandomReads(this.segments, this.blocks, context, () => {
+        if (!this.isClosed) events.onDiskRead()
       })
     }
     this.tail = new Tail(
@@ -176,6 +181,25 @@ export abstract class ReadableLog {
     } else {
       this.blocks.request(sequence)
     }
+  }
+
+  /**
+   * For a message that is needed out of log order and that {@link chunkAt} lacks: reads it at once, if that is the cheaper way. The
+   * chunk is valid until the next call for any log. Otherwise call {@link requestRandom}.
+   */
+  readRandom(sequence: number): Chunk | undefined {
+    return this.isClosed ? undefined : this.#random?.read(sequence)
+  }
+
+  /** Like {@link request}, after {@link readRandom}. */
+  requestRandom(sequence: number): void {
+    if (this.#random === undefined) this.request(sequence)
+    else this.#random.request(sequence)
+  }
+
+  /** Call it for each message that is used out of log order. It lets the log read more. */
+  noteRandomUse(frameBytes: number): void {
+    this.#random?.noteUse(frameBytes)
   }
 
   prefetch(sequence: number): void {

@@ -314,6 +314,7 @@ export class Delivery {
     if (attempts > CLIENT_MAX_ATTEMPTS) this.#counts.hasExceededClientLimit = true
     run.keep(reportedAttempts(attempts, this.#channel.settings))
     this.#ids.record(run.bytes, run.last, sequence, 1)
+    this.#host.log.noteRandomUse(frameBytesAt(run.bytes, run.last))
     if (this.#window.tracksPublishTime)
       this.#recordPublishTimes(run.bytes, run.last, sequence, 1, now)
   }
@@ -352,11 +353,11 @@ export class Delivery {
   /** The chunk of a message to redeliver. Undefined if it is being read from disk, or if it is lost, which settles it. */
   #chunkFor(sequence: number): Chunk | undefined {
     const { log } = this.#host
-    const chunk = log.chunkAt(sequence)
+    const chunk = log.chunkAt(sequence) ?? log.readRandom(sequence)
     if (chunk !== undefined) return chunk
     if (log.exists(sequence)) {
       this.#wakeups.waitForDisk(FOR_REDELIVERY)
-      log.request(sequence)
+      log.requestRandom(sequence)
       return undefined
     }
     this.#redelivery.shift()

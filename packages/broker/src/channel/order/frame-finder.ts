@@ -38,9 +38,13 @@ export class FrameFinder {
     return this.#wakeups.isWaitingForDisk(this.#reader)
   }
 
-  /** The chunk with a message. Undefined if it is being read from disk, or if it is lost. */
-  find(sequence: number): Chunk | undefined {
-    const chunk = this.isInLastChunk(sequence) ? this.#chunk : this.#switchTo(sequence)
+  /**
+   * The chunk with a message. Undefined if it is being read from disk, or if it is lost.
+   *
+   * @param isRandom whether the caller may jump around in the log, as opposed to passing through it once.
+   */
+  find(sequence: number, isRandom: boolean): Chunk | undefined {
+    const chunk = this.isInLastChunk(sequence) ? this.#chunk : this.#switchTo(sequence, isRandom)
     if (chunk === undefined) return undefined
     if (sequence === this.#sequence + 1) this.offset += frameBytesAt(chunk.bytes, this.offset)
     else if (sequence !== this.#sequence) this.offset = chunk.offsetOf(sequence)
@@ -61,17 +65,19 @@ export class FrameFinder {
     this.#log.prefetch(this.#endSequence)
   }
 
-  #switchTo(sequence: number): Chunk | undefined {
+  #switchTo(sequence: number, isRandom: boolean): Chunk | undefined {
     const log = this.#log
-    const chunk = log.chunkAt(sequence)
+    const chunk = log.chunkAt(sequence) ?? (isRandom ? log.readRandom(sequence) : undefined)
     if (chunk === undefined) {
       if (!log.exists(sequence)) return undefined
       this.#wakeups.waitForDisk(this.#reader)
-      log.request(sequence)
+      if (isRandom) log.requestRandom(sequence)
+      else log.request(sequence)
       return undefined
     }
     const next = log.holes.skip(this.#endSequence)
-    this.isSequential = this.#findsToHalf <= 0 && chunk.has(next)
+    // A chunk without an owner holds a message that was read singly.
+    this.isSequential = this.#findsToHalf <= 0 && chunk.has(next) && chunk.owner !== undefined
     this.#mayPrefetch = this.isSequential
     this.#findsToHalf = chunk.count >> 1
     this.#chunk = chunk

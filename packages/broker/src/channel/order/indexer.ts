@@ -249,7 +249,7 @@ export class Indexer {
   #inheritNext(): boolean {
     const sequence = this.#inFlight.peek()
     if (this.#state.window.stateOf(sequence) === IN_FLIGHT) {
-      const chunk = this.#find(sequence)
+      const chunk = this.#find(sequence, true)
       if (chunk === null) return false
       this.#index.inherit(sequence, chunk, this.#frames.offset)
     }
@@ -258,7 +258,7 @@ export class Indexer {
   }
 
   #addFresh(sequence: number): boolean {
-    const chunk = this.#find(sequence)
+    const chunk = this.#find(sequence, false)
     const step = chunk === null ? 'wait' : this.#stepBefore(sequence, chunk)
     if (chunk === null || step !== 'clear') return step === 'joined'
     this.#indexedEnd = sequence + 1
@@ -290,7 +290,7 @@ export class Indexer {
   /** @param position in its lane, if it has no ordering key and is not a delayed publish. */
   #addWithCells(sequence: number, position: Position): 'joined' | 'wait' | 'clear' {
     const { window, messages } = this.#state
-    const chunk = this.#find(sequence)
+    const chunk = this.#find(sequence, true)
     if (chunk === null) return 'wait'
     const dueMs = chunk === undefined || window.wasDelivered(sequence) ? 0 : chunk.dueMsOf(sequence)
     const isKeyed =
@@ -334,8 +334,8 @@ export class Indexer {
   // ---- Helpers --------------------------------------------------------------------------------------------------
 
   /** The chunk with a message: null while it is being read from disk, and undefined if it is lost. */
-  #find(sequence: number): Chunk | null | undefined {
-    const chunk = this.#frames.find(sequence)
+  #find(sequence: number, isRandom: boolean): Chunk | null | undefined {
+    const chunk = this.#frames.find(sequence, isRandom)
     this.#budget -= OVERHEAD
     return chunk === undefined && this.#state.log.exists(sequence) ? null : chunk
   }

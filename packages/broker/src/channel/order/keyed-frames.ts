@@ -61,7 +61,7 @@ export class KeyedFrames {
         this.dueMs = this.#cache.dueMsAt(this.offset + frameBytesAt(this.bytes, this.offset))
       return true
     }
-    const chunk = this.#finder.find(sequence)
+    const chunk = this.#finder.find(sequence, true)
     if (chunk === undefined) {
       this.#missed = sequence
       return false
@@ -89,7 +89,7 @@ export class KeyedFrames {
     const missed = this.#missed
     this.#missed = 0
     if (log.chunkAt(missed) === undefined) return
-    const chunk = this.#finder.find(missed)!
+    const chunk = this.#finder.find(missed, true)!
     const laneCount = Math.min(lanes.readyLanes + messages.inFlightCount, lanes.records.count)
     const keyCount = Math.min(lanes.queuedCount + messages.inFlightCount, keys.records.count)
     if (this.#finder.isSequential || laneCount + keyCount <= FEW_KEYS) return

@@ -118,7 +118,7 @@ export class WaitingBytes implements SizeObserver {
   #measureCells(): void {
     const sequence = this.#unmeasured.peek()
     const sign = Math.sign(this.#sizes.get(keyOf(sequence)))
-    const size = sign === 0 ? 0 : this.#read(sequence)
+    const size = sign === 0 ? 0 : this.#read(sequence, true)
     if (size !== undefined) this.#set(this.#unmeasured.shift(), sign * size)
   }
 
@@ -176,8 +176,8 @@ export class WaitingBytes implements SizeObserver {
   }
 
   /** 0 for a lost message, and undefined while it is being read. */
-  #read(sequence: number): number | undefined {
-    const chunk = this.#frames.find(sequence)
+  #read(sequence: number, isRandom = false): number | undefined {
+    const chunk = this.#frames.find(sequence, isRandom)
     if (chunk !== undefined) return frameBytesAt(chunk.bytes, this.#frames.offset)
     return this.#state.log.exists(sequence) ? undefined : 0
   }

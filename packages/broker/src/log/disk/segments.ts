@@ -5,6 +5,7 @@ import { isFull, isShortage } from './disk-health.ts'
 import type { DiskRetryQueue } from './disk-retry-queue.ts'
 import type { OpenFile, OpenFiles } from './open-files.ts'
 import { isMissing } from '../files.ts'
+import type { FrameDirectories } from '../memory/frame-directory.ts'
 import { paddingOf } from './padding.ts'
 import { publishedMsAt } from '../reading/frame-time.ts'
 import { GONE_SUFFIX, Segment } from './segment.ts'
@@ -22,6 +23,7 @@ export class Segments {
   readonly list: Segment[]
   readonly #folder: string
   readonly #open: OpenFiles
+  readonly #directories: FrameDirectories
   readonly #clock: Clock
   /** A segment that has reached this size is sealed, and a new one begun. */
   #maxBytes: number
@@ -46,6 +48,7 @@ export class Segments {
     this.#folder = folder
     this.list = list
     this.#open = context.openFiles
+    this.#directories = context.pool.directories
     this.#retryQueue = context.retryQueue
     this.#clock = context.clock
     this.#maxBytesPerFile = context.options.maxBytesPerFile
@@ -410,10 +413,15 @@ export class Segments {
     segment.isRemoved = true
     const at = this.list.indexOf(segment)
     if (at !== -1) this.list.splice(at, 1)
+    this.#release(segment)
+  }
+
+  #release(segment: Segment): void {
     this.#open.forget(segment.file)
+    this.#directories.forget(segment)
   }
 
   close(): void {
-    for (const segment of this.list) this.#open.forget(segment.file)
+    for (const segment of this.list) this.#release(segment)
   }
 }

@@ -1,8 +1,13 @@
 import { Chunk, CHUNK_BYTES, type ChunkOwner } from './chunk.ts'
 import { FrameCache } from './frame-cache.ts'
+import { FrameDirectories } from './frame-directory.ts'
 
 /** How many evictions are attempted before the pool exceeds its budget. */
 const MAX_EVICTION_TRIES = 64
+/** A chunk for one large message is rounded up to a multiple of this, so that it fits others of about that size. */
+const LARGE_STEP_BYTES = 32 * 1024
+/** A free chunk is reused for a large message that fills at least this part of it. */
+const MIN_LARGE_FILL = 0.5
 
 /**
  * The pool of all chunks in the process. Chunks are reused, since the first access to fresh memory is the most
@@ -12,8 +17,12 @@ const MAX_EVICTION_TRIES = 64
 export class ChunkPool {
   /** Has a budget of the same size. */
   readonly frameCache: FrameCache
+  /** Likewise. */
+  readonly directories: FrameDirectories
   readonly #budgetBytes: number
   readonly #free: Chunk[] = []
+  /** Free chunks above the standard size, oldest first. */
+  readonly #freeLarge: Chunk[] = []
   /** Chunks in use, oldest first. */
   readonly #live = new Set<Chunk>()
   #allocatedBytes = 0
@@ -22,6 +31,7 @@ export class ChunkPool {
   constructor(budgetBytes: number) {
     this.#budgetBytes = Math.max(budgetBytes, 4 * CHUNK_BYTES)
     this.frameCache = new FrameCache(this.#budgetBytes)
+    this.directories = new FrameDirectories(this.#budgetBytes)
   }
 
   get allocatedBytes(): number {
@@ -30,7 +40,8 @@ export class ChunkPool {
 
   /** Whether a chunk is available without an eviction. */
   hasRoom(): boolean {
-    return this.#free.length > 0 || this.#allocatedBytes + CHUNK_BYTES <= this.#budgetBytes
+    if (this.#free.length > 0 || this.#freeLarge.length > 0) return true
+    return this.#allocatedBytes + CHUNK_BYTES <= this.#budgetBytes
   }
 
   /**
@@ -55,11 +66,9 @@ export class ChunkPool {
   }
 
   #find(bytes: number): Chunk {
-    const size = Math.max(bytes, CHUNK_BYTES)
-    if (size === CHUNK_BYTES) {
-      const free = this.#free.pop()
-      if (free !== undefined) return free
-    }
+    const size = Math.max(Math.ceil(bytes / LARGE_STEP_BYTES) * LARGE_STEP_BYTES, CHUNK_BYTES)
+    let free = this.#takeFree(size)
+    if (free !== undefined) return free
     this.#spendFree(size)
     let tries = 0
     for (const chunk of this.#live) {
@@ -70,25 +79,37 @@ export class ChunkPool {
         this.#live.add(chunk)
         continue
       }
-      if (size === CHUNK_BYTES && this.#free.length > 0) return this.#free.pop()!
+      free = this.#takeFree(size)
+      if (free !== undefined) return free
       this.#spendFree(size)
     }
     this.#allocatedBytes += size
     return new Chunk(Buffer.allocUnsafeSlow(size), (chunk) => this.#recycle(chunk))
   }
 
-  /** Frees unused standard chunks to make room for a larger one, before anything is evicted. */
+  #takeFree(size: number): Chunk | undefined {
+    if (size === CHUNK_BYTES) return this.#free.pop()
+    // The newest first, since it may still be in the CPU cache.
+    for (let i = this.#freeLarge.length - 1; i >= 0; i--) {
+      const { length } = this.#freeLarge[i]!.bytes
+      if (size <= length && size >= length * MIN_LARGE_FILL) return this.#freeLarge.splice(i, 1)[0]
+    }
+    return undefined
+  }
+
+  /** Gives up unused chunks of other sizes to make room, before anything is evicted. */
   #spendFree(size: number): void {
-    while (this.#free.length > 0 && this.#allocatedBytes + size > this.#budgetBytes) {
-      this.#free.pop()
-      this.#allocatedBytes -= CHUNK_BYTES
+    while (this.#allocatedBytes + size > this.#budgetBytes) {
+      const chunk = this.#freeLarge.shift() ?? this.#free.pop()
+      if (chunk === undefined) return
+      this.#allocatedBytes -= chunk.bytes.length
     }
   }
 
   #recycle(chunk: Chunk): void {
     chunk.generation += 1
-    const isStandard = chunk.bytes.length === CHUNK_BYTES
-    if (isStandard && this.#allocatedBytes <= this.#budgetBytes) this.#free.push(chunk)
-    else this.#allocatedBytes -= chunk.bytes.length
+    if (this.#allocatedBytes > this.#budgetBytes) this.#allocatedBytes -= chunk.bytes.length
+    else if (chunk.bytes.length === CHUNK_BYTES) this.#free.push(chunk)
+    else this.#freeLarge.push(chunk)
   }
 }

@@ -14,7 +14,7 @@ import type { Holes } from '../holes.ts'
 import type { LogFiles } from '../files.ts'
 import type { OpenFile, OpenFiles } from '../disk/open-files.ts'
 import type { ReadFailures } from './read-failures.ts'
-import { INDEX_EVERY_BYTES, type Segment } from '../disk/segment.ts'
+import { INDEX_EVERY_BYTES, type IndexBlock, type Segment } from '../disk/segment.ts'
 import type { SegmentReader } from './segment-reader.ts'
 import type { Segments } from '../disk/segments.ts'
 
@@ -28,6 +28,10 @@ const MAX_LOADS = 2
  * message, and checking a thousand of them to deliver one would cost far more than the read.
  */
 const MAX_GAPS_RANDOM_READ = 32
+
+/** Gets the bytes of a whole index block as they are in the file, borrowed for the call. */
+type OnIndexBlock = (block: IndexBlock, bytes: Buffer) => void
+type OnBytes = (bytes: Buffer) => void
 
 export interface BlockEvents {
   /** A requested message is now in memory, or turned out to be lost. */
@@ -92,20 +96,35 @@ export class Blocks implements ChunkOwner {
     return undefined
   }
 
-  /** Starts to read the block with a message, unless it is being read. `onLoaded` is called when it is there. */
-  request(sequence: number): void {
-    if (this.#isClosed || this.#loading.has(sequence) || this.#loading.size >= MAX_LOADS) return
+  /**
+   * Starts to read the block with a message, unless it is being read. `onLoaded` is called when it is there.
+   *
+   * @param onIndexBlock if given, exactly the message's index block is read.
+   * @returns whether this call started a read.
+   */
+  request(sequence: number, onIndexBlock?: OnIndexBlock): boolean {
+    if (this.#isClosed || this.#loading.has(sequence) || this.#loading.size >= MAX_LOADS)
+      return false
     const segment = this.#segments.find(sequence)
     if (segment === undefined) {
       this.#lose(sequence)
-      return
+      return false
     }
-    if (this.#failures.isWaiting(segment)) return
+    if (this.#failures.isWaiting(segment)) return false
+    this.#loading.add(sequence)
+    if (onIndexBlock !== undefined) {
+      const block = segment.blockOf(sequence)
+      const bytes = block.toByte - block.fromByte
+      this.#read(segment, sequence, block.fromByte, bytes, (read) => {
+        if (read.length === bytes) onIndexBlock(block, read)
+      })
+      return true
+    }
     // It may be in another segment, if the segment that was read has been sealed since.
     const isNext = sequence === this.#nextSequence && segment === this.#nextSegment
     const offset = isNext ? this.#nextOffset : segment.offsetBefore(sequence)
-    this.#loading.add(sequence)
     this.#read(segment, sequence, offset, CHUNK_BYTES)
+    return true
   }
 
   /**
@@ -143,14 +162,20 @@ export class Blocks implements ChunkOwner {
     this.#events.onLoaded()
   }
 
-  #read(segment: Segment, sequence: number, offset: number, bytes: number): void {
+  #read(
+    segment: Segment,
+    sequence: number,
+    offset: number,
+    bytes: number,
+    onBytes?: OnBytes,
+  ): void {
     const { blockReads } = this.#open
     blockReads.run(() => {
       let hasStarted = false
       try {
         hasStarted =
           !this.#cancelIfObsolete(segment, sequence) &&
-          this.#start(segment, sequence, offset, bytes)
+          this.#start(segment, sequence, offset, bytes, onBytes)
       } finally {
         if (!hasStarted) blockReads.release()
       }
@@ -168,7 +193,13 @@ export class Blocks implements ChunkOwner {
   }
 
   /** Returns whether a read is in progress. */
-  #start(segment: Segment, sequence: number, offset: number, bytes: number): boolean {
+  #start(
+    segment: Segment,
+    sequence: number,
+    offset: number,
+    bytes: number,
+    onBytes?: OnBytes,
+  ): boolean {
     const wanted = Math.min(bytes, segment.readableEnd(offset) - offset)
     if (wanted < BATCH_HEADER_BYTES) {
       this.#skipDamage(segment, sequence)
@@ -184,9 +215,12 @@ export class Blocks implements ChunkOwner {
     const chunk = this.#pool.acquire(wanted, sequence, this)
     const done = this.#open.pinUntil(file, (error: Error | null, got: number) => {
       try {
-        if (this.#cancelIfObsolete(segment, sequence)) this.#pool.free(chunk)
-        else
-          this.#decode(segment, sequence, offset, chunk, { bytes: got, isCut: got < wanted, error })
+        if (this.#cancelIfObsolete(segment, sequence)) {
+          this.#pool.free(chunk)
+          return
+        }
+        onBytes?.(chunk.bytes.subarray(0, got))
+        this.#decode(segment, sequence, offset, chunk, { bytes: got, isCut: got < wanted, error })
       } catch (defect) {
         // Retried like a read error. Otherwise its readers would wait forever.
         if (this.#loading.has(sequence)) {

@@ -237,3 +237,17 @@ test('free chunks are released before any is evicted for an oversized one', () =
   assert.deepEqual(owner.chunks, kept)
   assert.ok(pool.allocatedBytes <= 64 * CHUNK_BYTES)
 })
+
+test('a large chunk is reused for a message of about its size, and gives way to small ones', () => {
+  const pool = new ChunkPool(8 * CHUNK_BYTES)
+  const owner = new TestOwner(pool)
+  const large = owner.take(1_000_000)
+  owner.free(large)
+  assert.equal(owner.take(1_000_100), large)
+  owner.free(large)
+  const smaller = owner.take(CHUNK_BYTES + 1)
+  assert.notEqual(smaller, large)
+  owner.free(smaller)
+  for (let i = 0; i < 8; i++) owner.take()
+  assert.deepEqual([owner.chunks.length, pool.allocatedBytes], [8, 8 * CHUNK_BYTES])
+})
