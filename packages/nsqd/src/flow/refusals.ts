@@ -1,7 +1,7 @@
-// Refused publishes are recorded where the client is answered, so that every cause is covered.
+// Refused publishes and logins are recorded where the client is answered, so that every cause is covered.
 
 import { type Broker, type PublishFailure, TopicFull } from '@tsq/broker'
-import type { RefusalReason, RefusalSnapshot } from '@tsq/clusterinfo/stats'
+import type { DenialsSnapshot, RefusalReason, RefusalSnapshot } from '@tsq/clusterinfo/stats'
 import type { TopicName } from '@tsq/protocol'
 
 import { Run } from './run.ts'
@@ -22,6 +22,7 @@ const EXPECTED: ReadonlySet<RefusalReason> = new Set([
 export class Refusals {
   readonly #broker: Broker
   readonly #topics = new Map<string, Map<RefusalReason, { readonly run: Run; error: string }>>()
+  readonly #denials = { run: new Run(), error: '', host: '' }
 
   constructor(broker: Broker) {
     this.#broker = broker
@@ -39,6 +40,20 @@ export class Refusals {
   /** The request did not reach its topic. @param topic as the client sent it. */
   rejected(topic: string, reason: 'invalid' | 'unauthorized' | 'other', error: string): void {
     this.#add(this.#broker.find(topic)?.name ?? OTHER, reason, error)
+  }
+
+  /** A client could not log in or subscribe. A producer then never gets as far as a publish. */
+  denied(error: string, host: string): void {
+    this.#denials.run.add(1, this.#broker.clock.now())
+    this.#denials.error = error
+    this.#denials.host = host
+  }
+
+  /** Undefined if there was none within the last hour. */
+  get denials(): DenialsSnapshot | undefined {
+    const { run, error, host } = this.#denials
+    const nowMs = this.#broker.clock.now()
+    return run.isRecent(nowMs) ? { ...run.snapshot(nowMs), error, host } : undefined
   }
 
   #reasonOf(name: TopicName, failure: PublishFailure): RefusalReason {

@@ -186,8 +186,8 @@ export class Session
         return lacksTls ? executeWithoutTls(this, input) : execute(this, input)
       },
       refuse: (error: unknown, input: Input) => {
-        if (refusals !== undefined && input.params > 0)
-          recordRefusal(refusals, input.text(0), input.text(1), error)
+        if (refusals !== undefined)
+          recordRefusal(refusals, input, error, this.#transport.remoteHost)
         this.#refuse(error)
       },
       refuseLine: () => {

@@ -202,9 +202,11 @@ function nodeSnapshot({
   upMs,
   certificates = [],
   isAuthUnavailable,
+  flow,
 }: StatsSource): NodeSnapshot {
   const { ageMs } = disk
   const fullInMs = disk.fullInMs(broker.reserve.bytes)
+  const denials = flow?.refusals.denials
   const { lostMessages } = broker.logContext.metrics
   return {
     memory_bytes: processStats().residentBytes,
@@ -218,6 +220,7 @@ function nodeSnapshot({
     ...(ageMs !== undefined && { disk_age_ms: ageMs }),
     ...(fullInMs !== undefined && { disk_full_in_ms: fullInMs }),
     ...(isAuthUnavailable === true && { auth_unavailable: true }),
+    ...(denials && { denied_clients: denials }),
     ...(certificates.length > 0 && { certificates }),
     time_ms: Math.round(broker.clock.wallMs()),
     up_ms: Math.round(upMs),

@@ -57,6 +57,20 @@ test('refusals over both protocols are in /stats and the metrics, by reason', as
   )
 })
 
+test('a denied login is reported for an hour', () => {
+  const { flow, broker } = monitored()
+  flow.refusals.denied('E_AUTH_FAILED for AUTH', '10.0.0.7')
+  assert.deepEqual(flow.refusals.denials, {
+    count: 1,
+    first_age_ms: 0,
+    last_age_ms: 0,
+    error: 'E_AUTH_FAILED for AUTH',
+    host: '10.0.0.7',
+  })
+  broker.advance(3_600_000)
+  assert.equal(flow.refusals.denials, undefined)
+})
+
 test('a run of refusals is logged once, an error for a minute, and a notice for an hour', () => {
   const { broker, flow, pass, status } = monitored()
   pass(3, () => flow.refusals.failed(broker.t.name, new TopicFull('full')))

@@ -6,7 +6,7 @@ import type { NodeReport } from '../report.ts'
 import { clientFindings } from './clients.ts'
 import { discardFindings } from './discards.ts'
 import { limited } from './observed.ts'
-import { refusalFindings } from './refusals.ts'
+import { denialFindings, refusalFindings } from './refusals.ts'
 import { differenceFindings, pointerFindings } from './settings.ts'
 import { stallFindings } from './stalls.ts'
 
@@ -19,6 +19,7 @@ export function flowFindings(nodes: readonly NodeReport[], queues: readonly Queu
     ...pointerFindings(nodes),
     ...differenceFindings(nodes),
   ])
+  found.push(...denialFindings(nodes))
   const unchecked = nodes.filter(({ flow }) => flow === undefined).map(({ address }) => address)
   if (unchecked.length === 0) return found
   const what = `refusals, stalls, discards and JSON pointers on ${listed(unchecked)}`

@@ -1,7 +1,7 @@
 // Are publishes accepted?
 
 import type { RefusalReason, RefusalSnapshot } from '../../stats/shape/flow.ts'
-import { groupBy, listed, topicLink, waitText } from '../finding.ts'
+import { type Finding, groupBy, listed, topicLink, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import { FREE_SPACE } from '../resources.ts'
 import {
@@ -75,6 +75,28 @@ export function refusalFindings(nodes: readonly NodeReport[]): TopicFinding[] {
     (one) => `${one.reason} ${isError(one)} ${kindOf(one).isShared === true ? '' : one.topic}`,
   )
   return Array.from(groups.values(), findingOf)
+}
+
+/** A notice, since anyone who reaches the port can cause it. */
+export function denialFindings(nodes: readonly NodeReport[]): Finding[] {
+  const all = nodes.flatMap((node) => {
+    const denials = node.node?.denied_clients
+    return denials === undefined ? [] : [{ ...denials, node, topic: '' }]
+  })
+  const lastMs = lastAgeOf(all)
+  const last = all.find((one) => one.last_age_ms === lastMs)
+  if (last === undefined) return []
+  const from = last.host === '' ? '' : ` from ${last.host}`
+  return [
+    {
+      code: 'CLIENTS_DENIED',
+      level: 'notice',
+      cause: `${nodesOf(all)} denied access to ${totalOf(all, 'connection')}, the last ${waitText(lastMs)} ago${from}: ${last.error}`,
+      next: last.error.startsWith('E_AUTH_DISABLED')
+        ? 'That node has no users. Add them, or let the client send no secret.'
+        : "Check that client's secret and permissions. Until then it cannot publish or consume.",
+    },
+  ]
 }
 
 function findingOf(group: readonly Observed<RefusalSnapshot>[]): TopicFinding {

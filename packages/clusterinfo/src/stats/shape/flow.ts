@@ -87,6 +87,20 @@ export const FLOW = object(
   },
 )
 
+export const DENIALS = object(
+  {
+    ...run,
+    error: text('Of the last one, with its command.'),
+    host: text("Of the last one's client. Empty on a Unix socket."),
+  },
+  {},
+  {
+    description:
+      'Present for an hour after AUTH or SUB was denied: the latest run, with the last `error` and its `host`.',
+  },
+)
+
+export type DenialsSnapshot = TypeOf<typeof DENIALS>
 export type FlowSnapshot = TypeOf<typeof FLOW>
 export type RefusalSnapshot = TypeOf<typeof REFUSAL>
 export type StallSnapshot = TypeOf<typeof STALL>

@@ -3,7 +3,7 @@
 
 import type { Json } from '../../shapes.ts'
 import { boolean, integer, list, name, nullable, object, ref, text, type TypeOf } from './fields.ts'
-import { FLOW } from './flow.ts'
+import { DENIALS, FLOW } from './flow.ts'
 import { CHANNEL, CLIENT, LAG, PARTITION, RESIZE, TOPIC } from './queues.ts'
 import {
   ADOPTED_STREAM,
@@ -15,6 +15,7 @@ import {
 } from './replication.ts'
 
 export type {
+  DenialsSnapshot,
   DiscardReason,
   DiscardSnapshot,
   FlowSnapshot,
@@ -74,6 +75,7 @@ const NODE = object(
     auth_unavailable: boolean(
       'Present if no auth server could decide the last query, within the last minute.',
     ),
+    denied_clients: DENIALS,
     certificates: list(
       object({ flag: text(), expires_in_ms: integer() }),
       'The certificates in use, each with its `flag` and `expires_in_ms`, which is negative once it has expired.',

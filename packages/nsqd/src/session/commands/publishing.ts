@@ -8,19 +8,23 @@ const PUBLISH_COMMANDS = ['PUB', 'MPUB', 'DPUB', 'PUB_EXT', 'MPUB_EXT'] as const
 /** The commands that publish. */
 export type PublishCommand = (typeof PUBLISH_COMMANDS)[number]
 
-/** Records the error of a command, if that is a publish. @param topic its first parameter. */
+/** Records the error of a command, if it refuses a publish or denies access. @param host the client's. */
 export function recordRefusal(
   refusals: Refusals,
-  command: string,
-  topic: string,
+  input: { readonly params: number; text(token: number): string },
   error: unknown,
+  host: string,
 ): void {
-  if (!PUBLISH_COMMANDS.includes(command as PublishCommand)) return
+  const command = input.text(0)
+  const isDenied = error instanceof ProtocolError && error.code.includes('AUTH')
+  if (isDenied && (command === 'AUTH' || command === 'SUB'))
+    refusals.denied(`${error.code} for ${command}`, host)
+  if (input.params === 0 || !PUBLISH_COMMANDS.includes(command as PublishCommand)) return
+  const topic = input.text(1)
   if (!(error instanceof ProtocolError)) refusals.rejected(topic, 'other', 'internal error')
   else if (error.cause instanceof PublishFailure) refusals.failed(topic as TopicName, error.cause)
   // The text of these may quote the client's bytes.
-  else
-    refusals.rejected(topic, error.code.includes('AUTH') ? 'unauthorized' : 'invalid', error.code)
+  else refusals.rejected(topic, isDenied ? 'unauthorized' : 'invalid', error.code)
 }
 
 /** Turns a topic's PublishFailure into the command's error. Other errors are returned unchanged. */

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { suite, test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import { clusterStatus } from '@tsq/clusterinfo'
 import { encodeAuth, encodeIdentify, encodeMpub, encodePub, type TopicName } from '@tsq/protocol'
 import { Client, int32, ManualTimers, sized, until } from '@tsq/testing'
 
@@ -227,6 +228,26 @@ void suite('AUTH', () => {
         { httpClientRequestTimeoutMs: timeoutMs },
       ))
   }
+
+  void test('a denied login or subscription is a finding, and other errors are not', async (t) => {
+    const nsqd = await runNsqd(t, { authHttpAddresses: ['127.0.0.1:1'] })
+    const causesAfter = async (command: string | Uint8Array): Promise<string> => {
+      await responsesTo(nsqd, command)
+      const { findings } = await clusterStatus({
+        servers: { lookupds: [], nsqds: [nsqd.httpAddress] },
+        isWholeCluster: false,
+        nsqdSecret: '',
+      })
+      const denied = findings.filter(({ code }) => code === 'CLIENTS_DENIED')
+      return denied.map(({ level, cause }) => `${level}: ${cause}`).join()
+    }
+    assert.equal(await causesAfter('SUB\n'), '')
+    assert.match(
+      await causesAfter(encodeAuth('x')),
+      /^notice: .* to 1 connection, .* from 127\.0\.0\.1: E_AUTH_FAILED for AUTH$/,
+    )
+    assert.match(await causesAfter('SUB t c\n'), / to 2 connections, .*: E_AUTH_FIRST for SUB$/)
+  })
 
   void test('fails if the auth server is unreachable', async (t) => {
     const nsqd = await runNsqd(t, { authHttpAddresses: ['127.0.0.1:1', 'http://127.0.0.1:1/x'] })
