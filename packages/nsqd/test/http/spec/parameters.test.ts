@@ -45,6 +45,7 @@ const VALUES: Record<string, string> = {
   rate: '0',
   copy: 'c',
   skip: '1:1',
+  unlisted: 'false',
 }
 /** `opt` is part of the path, and the other two routes are nsqlookupd's own. */
 const NOT_FROM_THE_TABLE = ['/config/:opt', '/lookup', '/channels']
@@ -65,6 +66,7 @@ test('every declared parameter is read through its parser in the table', async (
         parameters.map(([one]) => [one, VALUES[one]!] as [string, string]),
       )
       if (route.path === '/channel/create') query.set('channel', `new${checked}`)
+      if (name === 'unlisted') query.delete('channel')
       // A position belongs to one node, unless the topic is partitioned.
       if (name === 'cluster' || name === 'request_id') query.delete('from')
       if (name === 'cluster' && route.path === '/channel/seek') continue
