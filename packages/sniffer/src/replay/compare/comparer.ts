@@ -26,7 +26,7 @@ import { ABSENT, type Difference, difference, type Evidence, reported } from './
 import { documentsIn, type Format, formatOf } from './documents.ts'
 import { pageDifferences } from './html-differences.ts'
 import { IgnoredPaths } from './ignored-paths.ts'
-import { findDifferences, typeOf } from './json-differences.ts'
+import { findDifferences, Reorderings, typeOf } from './json-differences.ts'
 import { locationDifferences, matches, type Site, withoutOrigins } from './location.ts'
 
 /** Further differences in one body are reported as one. */
@@ -243,6 +243,7 @@ export class Comparer {
     const found = new Map<string, Difference>()
     const isMasked = response.masked.includes(MASKED_BODY)
     const places = new Map(response.fingerprints)
+    const reorderings = this.#hasBaseline ? new Reorderings() : undefined
     const isEquivalent = (path: readonly Step[], one: unknown, other: unknown): boolean => {
       // Only strings that are not empty have fingerprints.
       if (isMasked && one === MASK)
@@ -272,13 +273,19 @@ export class Comparer {
         }
         const group = pathText(path, false)
         if (!this.#hasBaseline && found.has(group)) return
-        const place = pathText(path, true) + (format === 'json' ? '' : ` of ${format} ${i + 1}`)
+        const suffix = format === 'json' ? '' : ` of ${format} ${i + 1}`
+        const place = pathText(path, true) + suffix
+        const list = reorderings?.around(path, recorded[i], replayed[i])
         const shown = (value: unknown, document: unknown): string =>
           value === undefined ? ABSENT : this.concealer.json(path, value, document)
         found.set(
           this.#hasBaseline ? place : group,
           difference(place, shown(one, recorded[i]), shown(other, replayed[i]), group, {
             tolerance: toleranceOf(path, one, other),
+            reordered: list && {
+              group: pathText(list, false),
+              place: pathText(list, true) + suffix,
+            },
           }),
         )
       })
@@ -307,7 +314,8 @@ export class Comparer {
     const replayed = reply.isWhole ? this.#textOf(reply, sides) : '(longer than --max-body)'
     if (recorded === replayed || this.ignored.covers(route, [])) return []
     const isMasked = response.masked.includes(MASKED_BODY)
-    const isPage = /html/i.test(headerOf(response.headers, 'content-type') ?? '')
+    const type = headerOf(response.headers, 'content-type') ?? ''
+    const isPage = /html/i.test(type)
     const [form, otherForm] = [recorded, replayed].map((text) => NOT_TEXT.exec(text)?.[0])
     if (isPage && form === undefined && otherForm === undefined) {
       try {
@@ -323,7 +331,10 @@ export class Comparer {
       ? '(not shown, because the recorded one has masked fields)'
       : this.concealer.text(replayed)
     const evidence = isOpaque || form !== otherForm ? NEVER_NOISE : { isText: form === undefined }
-    return [difference('body', this.concealer.text(recorded), shown, 'body', evidence)]
+    // One route can serve several types, and a report has only one example for each group.
+    const kind = this.#hasBaseline ? /^[\w.+-]+\/[\w.+-]+/.exec(type)?.[0] : undefined
+    const group = kind === undefined ? 'body' : `body (${kind})`
+    return [difference('body', this.concealer.text(recorded), shown, group, evidence)]
   }
 
   #inPage(

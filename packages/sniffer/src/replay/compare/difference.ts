@@ -25,6 +25,8 @@ export interface Evidence {
   readonly tolerance: 'words' | 'shape' | 'exact' | 'none'
   /** Whether each change in it is reported separately. */
   readonly isText?: boolean
+  /** The list around it that has the recorded elements in another order. */
+  readonly reordered?: Pick<Difference, 'group' | 'place'> | undefined
 }
 
 export interface Difference {

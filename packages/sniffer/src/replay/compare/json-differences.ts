@@ -32,6 +32,43 @@ export function findDifferences(
   } else if (!isSame(recorded, replayed)) onDifference(path, recorded, replayed)
 }
 
+/** Finds the lists of a document that differ from the recorded ones only in their order. */
+export class Reorderings {
+  readonly #known = new Map<unknown[], boolean>()
+
+  /** Returns the path of the outermost such list around a difference. */
+  around(path: readonly Step[], recorded: unknown, replayed: unknown): Step[] | undefined {
+    let [one, other] = [recorded, replayed]
+    for (const [i, step] of path.entries()) {
+      if (Array.isArray(one) && this.#isReordered(one, other as unknown[])) return path.slice(0, i)
+      one = (one as Record<Step, unknown>)[step]
+      other = (other as Record<Step, unknown>)[step]
+    }
+    return undefined
+  }
+
+  #isReordered(one: unknown[], other: unknown[]): boolean {
+    const isReordered =
+      this.#known.get(one) ??
+      (one.length === other.length && unorderedText(one) === unorderedText(other))
+    this.#known.set(one, isReordered)
+    return isReordered
+  }
+}
+
+function unorderedText(list: readonly unknown[]): string {
+  return list.map(canonicalText).toSorted().join()
+}
+
+function canonicalText(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(canonicalText).join()}]`
+  if (!isJsonObject(value)) return isNumber(value) ? String(value) : JSON.stringify(value)
+  const entries = Object.keys(value).map(
+    (key) => `${JSON.stringify(key)}:${canonicalText(value[key])}`,
+  )
+  return `{${entries.toSorted().join()}}`
+}
+
 /** JSON's name for it, or `absent`. An empty string is a type of its own, since it holds no value. */
 export function typeOf(value: unknown): string {
   if (value === undefined) return 'absent'

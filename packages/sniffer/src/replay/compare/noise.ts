@@ -38,17 +38,20 @@ export class Noise {
     this.#counter(route).count += 1
     const noise = baseline.filter(({ evidence }) => evidence!.tolerance !== 'none')
     for (const one of noise) {
-      const { tolerance, recorded, replayed } = one.evidence!
-      if (tolerance !== 'words') continue
+      const { tolerance, recorded, replayed, reordered } = one.evidence!
+      if (tolerance !== 'words' || reordered !== undefined) continue
       const places = changedWords(recorded, replayed).map((change) => placeOf(route, one, change))
       for (const place of new Set(places)) this.#counter(place).count += 1
     }
+    for (const change of new Set(noise.map((one) => changeOf(route, one))))
+      this.#counter(change).count += 1
     if (noise.length === 0) return
     const name = this.#listed.size < MAX_ROUTES || this.#listed.has(route) ? route : 'other routes'
     const { count, places } = this.#listed.get(name) ?? { count: 0, places: new Set<string>() }
     this.#listed.set(name, { count: count + 1, places })
-    for (const { group } of noise) {
-      const place = group.replace(/^.* > | \(\d+\)$/g, '')
+    for (const { group, evidence } of noise) {
+      const list = evidence!.reordered?.group
+      const place = list ? `the order of ${list}` : group.replace(/^.* > | \(\d+\)$/g, '')
       places.add(places.size < MAX_PLACES || places.has(place) ? place : 'and others')
     }
   }
@@ -60,26 +63,41 @@ export class Noise {
     baseline: readonly Difference[],
   ): Difference[] {
     const byKey = new Map(baseline.map(({ evidence }) => [evidence!.key, evidence!]))
+    const unordered = new Set(baseline.map(({ evidence }) => evidence!.reordered?.place))
     return found.flatMap((one) => {
-      const evidence = one.evidence!
-      const { key, tolerance, recorded, replayed } = evidence
+      const { key, reordered } = one.evidence!
       const other = byKey.get(key)
-      if (other === undefined)
-        return tolerance === 'words'
-          ? this.#unlessVarying(route, one, changedWords(recorded, replayed))
-          : reported(one)
-      if (tolerance === 'none' || other.tolerance !== tolerance) {
-        const isShared = other.replayed === replayed && other.tolerance === tolerance
-        return reported(isShared ? { ...one, group: `${one.group} (baseline too)`, isShared } : one)
-      }
-      if (other.replayed === replayed) return []
-      if (tolerance === 'exact') return reported(one)
-      if (tolerance === 'shape')
-        return shapeOf(other.replayed) === shapeOf(replayed) ? [] : reported(one)
-      if (recorded === replayed) return []
-      const changes = unexplained(evidence, other.replayed)
-      return changes.length === 0 ? [] : this.#unlessVarying(route, one, changes)
+      if (reordered !== undefined && unordered.has(reordered.place)) return []
+      // A list whose order varies must keep its elements. Either can agree with the recording by chance.
+      const isExplained = other?.reordered === undefined
+      const left = isExplained ? this.#subtractFrom(route, one, other) : reported(one)
+      if (reordered === undefined && isExplained) return left
+      const [counter, all] = [this.#counter(changeOf(route, one)), this.#counter(route)]
+      return left.map((it) => ({ ...it, holds: holdsUnlessVarying([counter], all, it.holds) }))
     })
+  }
+
+  /** @param other of the baseline's difference in the same place */
+  #subtractFrom(route: string, one: Difference, other: Evidence | undefined): Difference[] {
+    const evidence = one.evidence!
+    const { tolerance, recorded, replayed } = evidence
+    if (other === undefined)
+      return tolerance === 'words'
+        ? this.#unlessVarying(route, one, changedWords(recorded, replayed))
+        : reported(one)
+    if (tolerance === 'none' || other.tolerance !== tolerance) {
+      const isShared = other.replayed === replayed && other.tolerance === tolerance
+      return reported(isShared ? { ...one, group: `${one.group} (baseline too)`, isShared } : one)
+    }
+    if (other.replayed === replayed) return []
+    if (tolerance === 'exact') return reported(one)
+    if (tolerance === 'shape')
+      return shapeOf(other.replayed) === shapeOf(replayed) ? [] : reported(one)
+    if (recorded === replayed) return []
+    if (isCutOff(evidence, other.replayed) || isOutOfScale(evidence, other.replayed))
+      return reported(one)
+    const changes = unexplained(evidence, other.replayed)
+    return changes.length === 0 ? [] : this.#unlessVarying(route, one, changes)
   }
 
   /** A value such as a duration can agree with the recording by chance. */
@@ -108,6 +126,12 @@ export class Noise {
 function placeOf(route: string, { group, evidence }: Difference, { from }: Change): string {
   const before = shapeOf(evidence!.recorded.slice(Math.max(0, from - 200), from))
   return `${route} ${group} ${evidence!.key} ${before.slice(-20)}`
+}
+
+/** Names, in all responses of a route, the order of a list or else the value in a place. */
+function changeOf(route: string, { group, evidence }: Difference): string {
+  const list = evidence!.reordered?.group
+  return list === undefined ? `value ${route} ${group}` : `order ${route} ${list}`
 }
 
 function holdsUnlessVarying(
@@ -146,6 +170,20 @@ function unexplained({ recorded, replayed }: Evidence, baseline: string): Change
       (first === second && spacesIn(value) !== first)
     )
   })
+}
+
+/** Formats such as PNG, JPEG and PDF have a fixed end. Zeros may be padding. */
+function isCutOff({ recorded, replayed }: Evidence, baseline: string): boolean {
+  if (!recorded.startsWith('(hex) ')) return false
+  const end = recorded.slice(-4)
+  return end !== '0000' && baseline.endsWith(end) && !replayed.endsWith(end)
+}
+
+/** Two large numbers that are close, such as times since 1970, rule out 0 and another unit. */
+function isOutOfScale({ recorded, replayed }: Evidence, baseline: string): boolean {
+  const ratioOf = (text: string): number => Number(text) / Number(recorded)
+  if (!(Number(recorded) >= 1e9 && Math.abs(ratioOf(baseline) - 1) < 0.002)) return false
+  return ratioOf(replayed) < 0.01 || ratioOf(replayed) > 100
 }
 
 /** Base64 can begin or end with these. */

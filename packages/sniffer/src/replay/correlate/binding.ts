@@ -26,7 +26,9 @@ export class Binding {
   isUsed = false
   /** Whether a request has ended it, by logging out or exchanging it for a new one. */
   isRevoked = false
-  /** Set if it was given to such a session, which the target has refused. */
+  /** Shared by the values of one write's response, such as an access token and its refresh token. */
+  grant: { isEnded: boolean } | undefined
+  /** Set if it was given to a session from before the recording, which the target has refused. */
   earlier: EarlierSession | undefined
   /** What the same recorded value meant before. It holds if the target does not renew it. */
   previous: Binding | undefined

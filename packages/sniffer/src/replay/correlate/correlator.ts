@@ -81,13 +81,16 @@ export class Correlator {
   readonly #tally: CorrelationTally
   readonly #candidates = new LinkCandidates()
   readonly #isSupplied: (field: Field, route: string) => boolean
+  readonly #hasBaseline: boolean
   #count = 0
 
   /** @param isSupplied whether a flag gives the value of a request's field */
   constructor(
     tally: CorrelationTally,
     isSupplied: (field: Field, route: string) => boolean = () => false,
+    hasBaseline = false,
   ) {
+    this.#hasBaseline = hasBaseline
     this.#isSupplied = isSupplied
     this.#tally = tally
   }
@@ -120,7 +123,7 @@ export class Correlator {
     this.#tally.hasForgotten ||= this.#bindings.hasForgotten
     const issued = step.issues.map(({ binding }) => binding)
     return Object.assign(step, {
-      credentials: new Credentials(plan, secrets, issued),
+      credentials: new Credentials(plan, secrets, issued, this.#hasBaseline),
       suggestions: new Set<string>(),
     })
   }
@@ -308,7 +311,9 @@ export class Correlator {
     let counted: Field | undefined
     for (const issue of issues) {
       const { field, key, binding, isListed } = issue
-      const isLinkToken = isListed && field.kind === 'query' && key.kind !== 'short'
+      // Masked tokens look alike, so they do not show whether they are listed.
+      const isLinkToken =
+        (isListed || field.value === MASK) && field.kind === 'query' && key.kind !== 'short'
       const moved = isLinkToken
         ? (tokens ??= new LinkTokens(replayed.values())).counterpartOf(field, translate)
         : undefined

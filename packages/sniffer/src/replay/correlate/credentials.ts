@@ -33,11 +33,13 @@ export class Credentials {
    *
    * @param secrets the cookies and secrets of the request, without those that the user supplies
    * @param issued the bindings that its response gives
+   * @param hasBaseline whether the unchanged version gets the request too
    */
   constructor(
     { exchange, isWriting }: Plan,
     secrets: readonly Credential[],
     issued: readonly Binding[],
+    hasBaseline: boolean,
   ) {
     const { request, response } = exchange
     const all = secrets.filter(({ field }) => !NO_LOGIN.test(field.name) && !isPassword(field))
@@ -48,19 +50,25 @@ export class Credentials {
       ({ field }) => field.kind !== 'cookie' || SESSION_COOKIE.test(field.name),
     )
     // The target must refuse a revoked one by itself, and the comparison checks that it does.
+    // One that was replaced along with it may only have expired. A read can try it, since a baseline shows which.
+    const isTried = ({ isRevoked, grant }: Binding): boolean =>
+      isRevoked || (hasBaseline && !isWriting && grant?.isEnded === true)
     const refused =
-      response?.status === 401
-        ? judged.filter(({ bindings }) => !bindings.some((one) => one.isRevoked))
-        : []
+      response?.status === 401 ? judged.filter(({ bindings }) => !bindings.some(isTried)) : []
     this.#refused = new Map(refused.map((one) => [one.field.place, one]))
     if (response === undefined || response.status >= 400) return
     const isLogout = all.length > 0 && LOGOUT.test(`${request.method} ${request.target}`)
     for (const { field, bindings } of all) {
       const isExchanged = isWriting && (field.kind === 'json' || field.kind === 'form')
-      for (const binding of bindings)
+      for (const binding of bindings) {
         binding.isRevoked ||=
           isLogout || (isExchanged && issued.some(({ label }) => label === binding.label))
+        if (binding.isRevoked && binding.grant !== undefined) binding.grant.isEnded = true
+      }
     }
+    if (!isWriting) return
+    const grant = { isEnded: false }
+    for (const binding of issued) binding.grant = grant
   }
 
   /** Call it once the responses that the request depends on have arrived. */

@@ -33,6 +33,7 @@ const VALIDATORS: Readonly<Record<string, string>> = {
 const OPERATION =
   /^(?:(create|add|insert|new)|update|edit|save|upsert|delete|remove|get|list|all|my)_(?=.)/
 const TIME = /^(?:\d{10}(?:\d{3}|\.\d+)?$|\d{4}-?\d\d-?\d\d[T ]\d)/
+const TIME_IN_QUERY = /=(?:\d{10}(?:\d{3}|\.\d+)?(?:&|$)|\d{4}-?\d\d-?\d\dT\d)/
 /** A time that clients send back as an optimistic lock. */
 const LOCK = /updated|modified/i
 const MAX_QUERY_CHARS = 1_024
@@ -98,16 +99,20 @@ export class Keys {
     const guessed = this.#guessed(field, fingerprint)
     const { kind, name, value, owner } = field
     const isTime = TIME.test(value)
-    if ((this.#links.length === 0 && !isTime) || value === '' || value === MASK) return guessed
+    const isSignature = kind === 'query' && isDistinctive(value) && TIME_IN_QUERY.test(owner ?? '')
+    const isLinkable = this.#links.length > 0 || isTime || isSignature
+    if (!isLinkable || value === '' || value === MASK) return guessed
     const linked = this.#links.flatMap((link, i) => {
       const [isSource, isUse] = [link.isSource(field, this.#route), link.isUse(field, this.#route)]
       return isSource || isUse ? this.#linked(`link ${i}`, field, 'rule', !isSource) : []
     })
-    if (linked.length > 0 || !isTime) return [...linked, ...guessed]
+    if (linked.length > 0 || !(isTime || isSignature)) return [...linked, ...guessed]
     if (kind === 'query') {
       // As with the expiry of a signed link, the rest of the URL shows that it is the same value.
       const text = `time ${name} ${this.#pathOf(field.action)} ${(owner ?? value).slice(0, MAX_QUERY_CHARS)} ${value}`
-      return [...guessed, { text, kind: 'renewed', link: 'time' }]
+      const key: Key = { text, kind: 'renewed', link: 'time' }
+      // Two responses can have one link in the recording and two on the target. Both parts must come from the same one.
+      return isTime ? [...guessed, key] : [key, ...guessed]
     }
     return kind === 'json' && LOCK.test(name)
       ? [...guessed, ...this.#linked('time', field, 'time', false)]

@@ -17,6 +17,7 @@ import { type ReplayValues, scheduleOptionsOf } from '../options.ts'
 import { isKeySampled, shareOf } from '../sampling.ts'
 import { Schedule } from '../schedule.ts'
 import { targetsFor } from '../target/targets.ts'
+import { isFailedLogin } from './failed-login.ts'
 import { isRefusedWrite, Rewriter, type Rewritten, UNSENDABLE } from './rewriter.ts'
 import { type RequestKey, requestKeyFor } from './sample-key.ts'
 import { SuppliedFields } from './supplied-fields.ts'
@@ -52,6 +53,7 @@ export class PlanCounts {
   withMaskedFields = 0
   withoutTrailers = 0
   withoutSupplied = 0
+  failedLogins = 0
   asNewerVersion = 0
   outOfOrder = 0
 }
@@ -111,9 +113,7 @@ export class Planner {
     const request = correlated ?? exchange.request
     return this.#rewriter.apply(
       exchange,
-      supplied.isEmpty
-        ? request
-        : supplied.apply(request, route, exchange.request, isRefusedWrite(exchange)),
+      supplied.isEmpty ? request : supplied.apply(exchange, route, request),
     )
   }
 
@@ -207,6 +207,7 @@ export class Planner {
       (!this.supplied.isEmpty || this.#values.setHeaders.length > 0)
     )
       counts.withoutSupplied += copies
+    if (!this.supplied.isEmpty && isFailedLogin(plan.exchange)) counts.failedLogins += copies
     if (trailers.length > 0) counts.withoutTrailers += copies
     if (version !== '1.1') counts.asNewerVersion += copies
     if (this.#schedule.isOutOfOrder && !this.#values.isLive) counts.outOfOrder += 1

@@ -122,6 +122,7 @@ export class HttpReplayer {
               new Correlator(
                 this.#isBaseline(address) ? results.baseline!.correlation : correlation,
                 planner.supplies,
+                results.baseline !== undefined,
               ),
             )
         await this.#play(open())

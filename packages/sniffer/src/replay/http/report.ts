@@ -40,6 +40,7 @@ export function changeLines(counts: PlanCounts, rounds = 1): string[] {
       'without the supplied credentials, as writes that were recorded with 401',
       counts.withoutSupplied,
     ],
+    ['without the supplied password, as logins that failed when recorded', counts.failedLogins],
     ['without their trailers', counts.withoutTrailers],
     ['as HTTP/1.1 instead of 1.0', counts.asNewerVersion],
   ]

@@ -6,10 +6,12 @@ import { isJsonObject, isLosslessNumber, parseJson } from '@tsq/daemon/json'
 
 import { editMessage, fieldsOf } from '../../fields/editor.ts'
 import type { Field } from '../../fields/field.ts'
-import { isSecret, isSecretName } from '../../fields/names.ts'
+import { isPassword, isSecret, isSecretName } from '../../fields/names.ts'
 import { covers, nameOf, parseRules, type PathRule } from '../../fields/paths.ts'
 import { MASK, REFUSED } from '../../fields/redaction.ts'
-import type { HttpRequest } from '../../http/exchange.ts'
+import type { Exchange, HttpRequest } from '../../http/exchange.ts'
+import { isFailedLogin } from './failed-login.ts'
+import { isRefusedWrite } from './rewriter.ts'
 
 type Account = ReadonlyMap<string, string>
 
@@ -70,17 +72,19 @@ export class SuppliedFields {
   }
 
   /**
-   * @param recorded the request before any value was replaced, by which an account is chosen
-   * @param wasRefused whether the recorded server refused its credentials, which must then not become valid
+   * A credential that the recorded server refused does not become valid.
+   *
+   * @param request that of the exchange, if values in it have been replaced. The recorded one chooses the account
    */
-  apply(request: HttpRequest, route: string, recorded = request, wasRefused = false): HttpRequest {
+  apply(exchange: Exchange, route: string, request = exchange.request): HttpRequest {
+    const wasRefused = refusedIn(exchange)
     let accounts: readonly Account[] | undefined
     return editMessage(request, (field) => {
       if (!isParameter(field)) return undefined
-      if (wasRefused && isSecret(field) && this.supplies(field, route)) return REFUSED
+      if (wasRefused?.(field) === true && this.supplies(field, route)) return REFUSED
       const setting = this.#settings.findLast((one) => isAt(one, field, route))
       if (field.value === MASK) {
-        accounts ??= this.#accountsOf(recorded)
+        accounts ??= this.#accountsOf(exchange.request)
         const value = accounts
           .map((account) => valueIn(account, field))
           .find((one) => one !== undefined)
@@ -105,6 +109,11 @@ export class SuppliedFields {
     })
     return scored.toSorted((one, other) => other.score - one.score).map(({ account }) => account)
   }
+}
+
+function refusedIn(exchange: Exchange): ((field: Field) => boolean) | undefined {
+  if (isRefusedWrite(exchange)) return isSecret
+  return isFailedLogin(exchange) ? isPassword : undefined
 }
 
 function isParameter({ kind }: Field): boolean {

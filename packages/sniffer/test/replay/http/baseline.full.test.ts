@@ -96,6 +96,41 @@ test('a write that was refused does not get the supplied credentials', async () 
   )
 })
 
+const issuing = (isRevoking: boolean) =>
+  serve(({ url, headers }, response) => {
+    const n = url === '/in' ? 3 : 4
+    const isValid = url !== '/me' || (!isRevoking && headers.authorization === 'Bearer access0003')
+    response
+      .writeHead(isValid ? 200 : 401, { 'Content-Type': 'application/json' })
+      .end(JSON.stringify({ access_token: `access000${n}`, refresh_token: `refresh000${n}` }))
+  })
+const pair = (n: number) => json({ access_token: `access000${n}`, refresh_token: `refresh000${n}` })
+
+test('an access token that the baseline revokes with its refresh token must be revoked', async () => {
+  const stale = {
+    request: { headers: [['Authorization', 'Bearer access0001']] },
+    response: { status: 401 },
+  }
+  const lines = [
+    line('POST /in', 0, { response: pair(1) }),
+    line('GET /me', 10, stale),
+    line('POST /renew', 20, { request: json({ refresh_token: 'refresh0001' }), response: pair(2) }),
+    line('GET /me', 30, stale),
+    line('POST /me', 40, stale),
+  ]
+  for (const isRevoking of [true, false]) {
+    using old = await issuing(isRevoking)
+    using target = await issuing(false)
+    const flags = ['--correlate', `--baseline=http://${old.address}`, '--compare-bodies=none']
+    const { code, all } = await replay(lines, target.to, ...flags)
+    assert.equal(code, Number(isRevoking), all)
+    assert.deepEqual(
+      target.heads.map((head) => String(head).includes('access0003')),
+      [false, false, false, true, false],
+    )
+  }
+})
+
 test('with a baseline, overlapping reads are sent one at a time', async () => {
   using target = await serve()
   using old = await serve(async ({ url }, response) => {

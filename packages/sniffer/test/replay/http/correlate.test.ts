@@ -278,6 +278,18 @@ test('a time that is sent back is that of the same row or link on the target', (
   assert.deepEqual(sent.slice(4), [`/files/7 ${row(2).body}`, `/files/7 ${row(4).body}`, signed(2)])
 })
 
+test('a link that two responses share keeps its expiry and its signature together', () => {
+  for (const start of ['GET /link', 'POST /link']) {
+    const { sent, differences } = play([
+      [start, {}, json({ url: signed(1) }), json({ url: signed(2) })],
+      [`GET ${signed(1)}`],
+      [start, {}, json({ url: signed(1) }), json({ url: signed(3) })],
+      [`GET ${signed(1)}`],
+    ])
+    assert.deepEqual([sent[1], sent[3], differences], [signed(2), signed(3), []])
+  }
+})
+
 test('a credential that was refused is not made valid, unless the target must have revoked it', () => {
   for (const masked of [undefined, { redactsSecrets: true }]) {
     for (const [request, recorded, replayed] of [
@@ -303,6 +315,20 @@ test('a credential that was refused is not made valid, unless the target must ha
 
 const trash = (nonce: string, ...ids: number[]) =>
   page(ids.map((id) => `<a href="/trash?post=${id}&amp;n=${nonce}${id}">Trash</a>`).join(''))
+
+test("a link's nonce is followed into a masked field of another name", () => {
+  const [recorded, replayed] = [trash(OLD, 1, 2), trash(NEW, 2, 1)].map(({ body }) =>
+    page(body!.replaceAll(';n=', ';_wpnonce=')),
+  )
+  const { sent } = play(
+    [
+      ['GET /', {}, recorded!, replayed!],
+      ['POST /ajax', form(`_ajax_nonce=${OLD}1`)],
+    ],
+    { redactsSecrets: true },
+  )
+  assert.equal(sent[1], `/ajax _ajax_nonce=${NEW}1`)
+})
 
 test("a link's token is that of the same row, wherever the target lists it", () => {
   const { sent } = play([

@@ -63,6 +63,9 @@ test('a value that varies on the baseline is noise', () => {
     values('aB3/x+Y9==', 'Qq7zz/1k==', '/9Kd2mPw=='),
     values('Eat more fruit', 'Sleep more', 'Take a walk today'),
     values([1, 2], [2], [2]),
+    values(1_800_000_000, 1_800_000_060, 1_800_000_061),
+    values(1_800_000_000, 3_100_000_000, 4_711),
+    ['ffd801ffd9', 'ffd802ffd9', 'ffd80304ffd9'].map(image),
     ['89504e01', '89504e02', '89504e0304'].map(image),
     ['/orders/1', '/orders/2', '/orders/3'].map(redirect),
     [503, 200, 200].map((status) => ({ status })),
@@ -87,6 +90,8 @@ test('another type, a missing value and a failure are never noise', () => {
     values('a', null, null),
     values([1, 2], [3, 4], [5]),
     ['89504e01', '89504e02', ''].map(image),
+    ['ffd801ffd9', 'ffd802ffd9', 'ffd803'].map(image),
+    ...[0, 1_800_000_061_000].map((time) => values(1_800_000_000, 1_800_000_060, time)),
     ['<p>1</p>', '<p>2</p>', '<p></p>'].map(page),
     ['<img src=a1>', '<img src=a2>', '<img src="">'].map(page),
     ['/home', '/login', '/login'].map(redirect),
@@ -124,6 +129,34 @@ test('noise in one row or response hides no other, unless it is usual for the ro
     values('at 1 on 1 for 5', 'at 2 on 1 for 5', `at 3 on 3 for ${sum}`),
   )
   assert.deepEqual(remaining(random, random, random, ...rest), ['"at 3 on 3 for 6"'])
+})
+
+const rows = (...all: string[]) =>
+  values(...all.map((ids) => ids.split('').map((id) => ({ id, note: id === 'b' ? null : id }))))
+
+test('a list whose order varies on the baseline may have any order, but no other elements', () => {
+  const shuffled = rows('abc', 'bac', 'cba')
+  assert.deepEqual(remaining(shuffled), [])
+  assert.notDeepEqual(remaining(rows('acd', 'cda', 'daa')), [])
+  const steady = rows('abc', 'abc', 'cab')
+  assert.notDeepEqual(remaining(steady, shuffled), [])
+  assert.deepEqual(remaining(steady, shuffled, shuffled, shuffled), [])
+  const lost = rows('ac', 'ca', 'cc')
+  assert.notDeepEqual(remaining(lost, shuffled, shuffled, shuffled), [])
+})
+
+test('a random choice of elements is noise, also where it happens to be a reordering', () => {
+  const random = values([1, 2], [3, 4], [5, 6])
+  const byChance = [values([1, 2], [2, 1], [5, 6]), values([1, 2], [3, 4], [2, 1])]
+  assert.deepEqual(remaining(...byChance, random, random, random), [])
+})
+
+test('with a baseline, bodies of different types are reported apart', () => {
+  const groups = ['image/png', 'text/csv; charset=utf-8'].map((type) => {
+    const headers = [['Content-Type', type]]
+    return compare({ headers, body: 'a' }, { headers }, comparerWith('http://old'))[0]?.group
+  })
+  assert.deepEqual(groups, ['body (image/png)', 'body (text/csv)'])
 })
 
 test('an ignored field that changes its type is mentioned', () => {
