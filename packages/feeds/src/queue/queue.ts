@@ -5,6 +5,7 @@ import { stringifyJson } from '@tsq/daemon/json'
 import type { Stamps } from '../activity/ids.ts'
 import type { Command, CommandBody } from '../commands/command.ts'
 import { FeedError } from '../feed-error.ts'
+import type { FeedId } from '../feed-id.ts'
 import { RECONNECTING } from './reconnecting.ts'
 
 /** Whether the topic name is reserved for the service's own use. */
@@ -27,6 +28,12 @@ export interface QueueOptions {
 
 /** How long a request waits for its commands to be applied. Stream's Go client waits for 6 s. */
 const APPLY_TIMEOUT_MS = 5_000
+/** A request with more commands and target feeds is a batch. */
+const MAX_SMALL_REQUEST = 20
+/** How long a batch waits for the writer to reach the end of the queue, once an earlier batch has timed out. */
+const CATCH_UP_TIMEOUT_MS = 1_000
+/** Changes no feed. When it is applied, the writer has reached the end of the queue. */
+const PROBE: CommandBody = { op: 'visit', feed: 'tsq:probe' as FeedId }
 /** How long a request waits for a connection to nsqd. */
 const NSQD_TIMEOUT_MS = 5_000
 
@@ -36,6 +43,8 @@ export class Queue implements AsyncDisposable {
   readonly #producer: ProducerPool
   /** Called when the command with this stamp is in the store. */
   readonly #onApplied = new Map<string, () => void>()
+  /** Whether a batch that timed out may still be in the queue. */
+  #isBehind = false
 
   constructor(options: QueueOptions) {
     const { nsqd, login, logger } = options
@@ -55,6 +64,7 @@ export class Queue implements AsyncDisposable {
    * @throws {FeedError} `UnavailableException`
    */
   async submit(bodies: readonly CommandBody[]): Promise<void> {
+    if (this.#mustWait(bodies)) await this.#awaitWriter()
     const isApplied = await this.#send(this.#stamp(bodies))
     if (!isApplied && !this.#options.acceptsQueued()) failUnapplied()
   }
@@ -65,6 +75,7 @@ export class Queue implements AsyncDisposable {
    * @throws {FeedError} `UnavailableException`
    */
   async apply(bodies: readonly CommandBody[]): Promise<string[]> {
+    if (this.#mustWait(bodies)) await this.#awaitWriter()
     const commands = this.#stamp(bodies)
     if (!(await this.#send(commands))) failUnapplied()
     return commands.map(({ at }) => at)
@@ -107,13 +118,27 @@ export class Queue implements AsyncDisposable {
     return bodies.map((body): Command => ({ v: 1, at: this.#options.stamps.next(), ...body }))
   }
 
+  /** Clients retry a 503. If each retry were queued, the queue could grow faster than it is applied, and never recover. */
+  #mustWait(bodies: readonly CommandBody[]): boolean {
+    return this.#isBehind && isBatch(bodies) && !this.#options.acceptsQueued()
+  }
+
+  async #awaitWriter(): Promise<void> {
+    if (!(await this.#send(this.#stamp([PROBE]), CATCH_UP_TIMEOUT_MS)))
+      throw new FeedError(
+        'UnavailableException',
+        'the batch was not queued, because earlier ones are still being applied; retry it',
+      )
+    this.#isBehind = false
+  }
+
   /** Returns whether the commands were applied in time. */
-  async #send(commands: readonly Command[]): Promise<boolean> {
+  async #send(commands: readonly Command[], timeoutMs = APPLY_TIMEOUT_MS): Promise<boolean> {
     if (commands.length === 0) return true
     let left = commands.length
     let timer: NodeJS.Timeout | undefined
     const applied = new Promise<boolean>((resolve) => {
-      timer = setTimeout(resolve, APPLY_TIMEOUT_MS, false)
+      timer = setTimeout(resolve, timeoutMs, false)
       for (const { at } of commands) {
         this.#onApplied.set(at, () => {
           if (--left === 0) resolve(true)
@@ -122,12 +147,19 @@ export class Queue implements AsyncDisposable {
     })
     try {
       await this.publish(commandTopic(this.#options.topicPrefix), commands)
-      return await applied
+      const isApplied = await applied
+      this.#isBehind ||= !isApplied && isBatch(commands)
+      return isApplied
     } finally {
       clearTimeout(timer)
       for (const { at } of commands) this.#onApplied.delete(at)
     }
   }
+}
+
+function isBatch(bodies: readonly CommandBody[]): boolean {
+  const targets = bodies.reduce((sum, body) => sum + (body.op === 'add' ? body.to.length : 0), 0)
+  return bodies.length + targets > MAX_SMALL_REQUEST
 }
 
 function failUnapplied(): never {
