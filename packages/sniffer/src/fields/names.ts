@@ -7,8 +7,9 @@ import { nameOf, type Step } from './paths.ts'
 
 const PASSWORD =
   /(?:pass(?:word|wd|phrase|code)|(?:^|_)(?:pass|pwd|pw|pin|otp|totp|cvv|cvc|ssn)|card_?number)(?:_?(?:\d|confirm(?:ation)?|again|repeat|hash|new|old))?$/
+/** A nonce may have any prefix, as in `_wpnonce`, except those that make French words. */
 const TOKEN =
-  /(?:token|secret|(?:api|access|secret|private|auth|session|subscription)_?key|sess(?:ion)?_?id|authorization|nonce|(?:^|_)(?:jwt|[cx]srf|sid|session|auth|credential|signature|code_verifier))$/
+  /(?:token|secret|(?:api|access|secret|private|auth|session|subscription)_?key|sess(?:ion)?_?id|authorization|(?<!an|^e|_e)nonce|(?:^|_)(?:jwt|[cx]srf|sid|session|auth|credential|signature|code_verifier))$/
 /** Every string inside such a field is a secret. */
 const SECRETS =
   /(?:^|_)(?:tokens|secrets?|credentials|passwords|api_?keys|(?:recovery|backup)_codes)$/

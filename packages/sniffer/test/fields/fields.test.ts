@@ -113,3 +113,8 @@ test('a RecentMap keeps what is used, and forgets the rest', () => {
   }
   assert.deepEqual([map.get('900'), map.get('999')], [undefined, 999])
 })
+
+test('a nonce is a secret with any prefix, unless that makes another word', () => {
+  const names = ['_wpnonce', 'screenoptionnonce', 'pageNonce', 'annonce', 'quiz_enonce']
+  assert.deepEqual(names.filter(isSecretName), names.slice(0, 3))
+})
