@@ -109,7 +109,7 @@ export class Site {
     )
     const installed = await this.on('computer', `exec 2>&1\n${INSTALL}`)
     assert.equal(installed.match(/ is installed/g)?.length, 3, installed)
-    const options = `import { readFileSync } from 'node:fs'\n${guide('js')[0]}export { options }`
+    const options = `${guide('js')[0]}export { options }`
     writeFileSync(this.at('options.mjs'), options)
     await this.settles()
   }
