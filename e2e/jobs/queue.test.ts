@@ -62,6 +62,67 @@ test('a job outlasts the message timeout, and a TCP port is named as the mistake
   assert.ok(limits[0]! > 23 * 3_600_000)
 })
 
+test('a job that outlasts close() stays with its worker, unless closeTimeoutMs is set', async (t) => {
+  await using nsqd = await NsqdProcess.start()
+  const connection = nsqd.httpAddress
+  const started: AbortSignal[] = []
+  const warnings: string[] = []
+  let release = ignore
+  const released = new Promise<void>((resolve) => (release = resolve))
+  t.after(release)
+  const impatient = new Queue('mail', { connection, closeTimeoutMs: 0 })
+  impatient.work((job) => (started.push(job.signal), released))
+  await impatient.add(1, { id: 'long' })
+  await until('the job runs', () => started.length === 1)
+  await impatient.close()
+
+  const queue = new Queue('mail', { connection }).on('warning', (text) => warnings.push(text))
+  queue.work(async (job) => {
+    started.push(job.signal)
+    await released
+    await queue.add(2, { id: 'next', delay: '1h' })
+  })
+  await until('it runs again', () => started.length === 2)
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const closing = queue.close()
+  t.mock.timers.tick(30_000)
+  t.mock.timers.reset()
+  await closing
+  assert.match(warnings.join(), /1 of its jobs still running.*closeTimeoutMs/)
+
+  await using successor = new Queue('mail', { connection })
+  successor.work((job) => started.push(job.signal))
+  assert.equal((await successor.find('long'))?.state, 'running')
+  release()
+  await until('it has finished', async () => (await successor.find('long'))?.state === 'finished')
+  assert.equal((await successor.find('next'))?.state, 'delayed')
+  assert.deepEqual(
+    started.map(({ aborted }) => aborted),
+    [true, false],
+  )
+})
+
+test('a handler may await the close of its own queue', async () => {
+  await using nsqd = await NsqdProcess.start()
+  const warnings: string[] = []
+  const queue = new Queue('mail', { connection: nsqd.httpAddress })
+  queue.on('warning', (text) => warnings.push(text))
+  await queue.add(1)
+  await new Promise((resolve) => queue.work(async () => resolve(await queue.close())))
+  await nsqd.drained('mail', 'workers')
+  assert.deepEqual(warnings, [])
+})
+
+test('a bulk of delayed jobs survives the deletion of its topic', async () => {
+  await using nsqd = await NsqdProcess.start()
+  await using queue = new Queue('mail', { connection: nsqd.httpAddress }).on('error', ignore)
+  await queue.add(0)
+  await fetch(`http://${nsqd.httpAddress}/topic/delete?topic=mail`, { method: 'POST' })
+  const jobs = Array.from({ length: 20 }, (_, data) => ({ data, id: `${data}`, delay: '14d' }))
+  await queue.addBulk(jobs)
+  for (const { id } of jobs) assert.equal((await queue.find(id))?.state, 'delayed')
+})
+
 test('with TLS and a secret, it needs no right to delete', async () => {
   using folder = new TempFolder('queue')
   await using nsqd = await NsqdProcess.start({ flags: await securedFlags(folder) })

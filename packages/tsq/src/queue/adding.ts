@@ -25,8 +25,7 @@ export async function addJobs(
   topic: string,
   jobs: readonly NewJob[],
 ): Promise<AddResult[]> {
-  const addOne = async (job: NewJob): Promise<AddResult> => {
-    if (job.action === 'replace') return replaceJob(session, topic, job)
+  const publish = async (job: NewJob): Promise<AddResult> => {
     const { id, key, delayMs, body } = job
     if (job.isUnique) {
       await producer.publish(topic, body, { id, key, delayMs })
@@ -36,6 +35,11 @@ export async function addJobs(
     const headers = { '##once': randomUUID() }
     const stored = await producer.publishForId(topic, body, { id, key, delayMs, headers })
     return { id, status: stored === undefined ? 'duplicate' : 'added' }
+  }
+  const addOne = (job: NewJob): Promise<AddResult> => {
+    if (job.action === 'replace') return replaceJob(session, topic, job)
+    if (job.delayMs === undefined) return publish(job)
+    return session.whileDeclared(() => publish(job), job.delayMs)
   }
   if (jobs.length === 1) return [await addOne(jobs[0]!)]
   const results: AddResult[] = []

@@ -71,7 +71,10 @@ export async function replaceJob(
   { id, body, key, delayMs }: JobWrite,
 ): Promise<AddResult> {
   const options = { key, delayMs, token: randomUUID() }
-  const { result } = await session.request((admin) => admin.replace(topic, id, body!, options))
+  const { result } = await session.request(
+    (admin) => admin.replace(topic, id, body!, options),
+    delayMs,
+  )
   // The token is known only if an earlier attempt of this call has succeeded.
   return { id, status: result === 'duplicate' ? 'replaced' : result }
 }

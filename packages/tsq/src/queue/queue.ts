@@ -9,6 +9,7 @@ import { asError } from '@tsq/protocol'
 
 import { addJobs, type NewJob } from './adding.ts'
 import { cancelJob, dataOf, findJob } from './by-id.ts'
+import { DrainWatcher } from './draining.ts'
 import { checkNames, checkOptions, checkText, delayMsOf, jsonOf, refuse } from './options.ts'
 import { CLOSE_STEP_MS, Session } from './session.ts'
 import type {
@@ -53,6 +54,7 @@ export class Queue<Input = unknown, Output = Input>
   readonly #workers = new Set<Worker<Output>>()
   readonly #calls = new Set<Promise<unknown>>()
   readonly #printed = new Set<string>()
+  readonly #drains: DrainWatcher
   readonly #releaseClock: (() => void) | undefined
   /** Resolves when the last call so far has been sent or has failed. */
   #lastSent: Promise<unknown> = Promise.resolve()
@@ -71,6 +73,7 @@ export class Queue<Input = unknown, Output = Input>
       onError: (error) => this.#report(error.message, 'error', error),
       onWarning: (text) => this.#report(text, 'warning', text),
     })
+    this.#drains = new DrainWatcher()
     this.#releaseClock = this.#session.broker?.clock?.waitFor?.({
       name: `queue ${name}`,
       waitMs: 0,
@@ -127,6 +130,7 @@ export class Queue<Input = unknown, Output = Input>
       handler,
       onFailed: (error, job) =>
         this.#report(`a job failed: ${error.message}`, 'failed', error, job),
+      onWarning: (text) => this.#report(text, 'warning', text),
       onClosed: () => void this.#workers.delete(worker),
     })
     this.#workers.add(worker)
@@ -170,7 +174,10 @@ export class Queue<Input = unknown, Output = Input>
     })
   }
 
-  /** Waits up to `closeTimeoutMs` for running jobs, and up to 10 s for calls in progress. Never rejects. */
+  /**
+   * Waits up to `closeTimeoutMs` for running jobs, and up to 10 s for calls in progress. Never rejects. While a closing worker of any
+   * queue in this process still runs a job, that job can use this queue.
+   */
   close(): Promise<void> {
     return (this.#closing ??= this.#shutDown())
   }
@@ -182,15 +189,26 @@ export class Queue<Input = unknown, Output = Input>
   async #shutDown(): Promise<void> {
     // Running jobs may still add others.
     await Promise.all([...this.#workers].map((worker) => worker.close()))
+    const drained = this.#drains.stop()
+    if (drained === undefined) return this.#disconnect()
+    void drained.then(() => this.#disconnect())
+    await this.#waitForCalls()
+  }
+
+  async #disconnect(): Promise<void> {
     this.#acceptsCalls = false
-    await new Promise((resolve) => {
+    await this.#waitForCalls()
+    this.#releaseClock?.()
+    await this.#session.close()
+  }
+
+  #waitForCalls(): Promise<void> {
+    return new Promise((resolve) => {
       const timer = setTimeout(resolve, CLOSE_STEP_MS)
       void Promise.allSettled([this.#session.attempted, ...this.#calls])
         .then(() => clearTimeout(timer))
         .then(resolve)
     })
-    this.#releaseClock?.()
-    await this.#session.close()
   }
 
   #jobOf(data: Input, { id, delay, key, replace = false }: JobOptions): NewJob {

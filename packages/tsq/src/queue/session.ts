@@ -10,6 +10,7 @@ import {
   Producer,
   ProducerPool,
   QueueTimeoutError,
+  ServerError,
 } from '@tsq/client'
 import {
   Admin,
@@ -35,6 +36,8 @@ const REFUSED_PAUSE_MS = 10_000
 export const CLOSE_STEP_MS = 5_000
 /** nsqd's codes for what a repeat would not change. */
 const REFUSAL = /^(?:INVALID_|MSG_|AUTH_|UNAUTHORIZED|NOT_SUPPORTED|SETTINGS_DAMAGED|TOPIC_FULL)/
+/** How it refuses a call for a topic that lacks the queue's settings. */
+const UNDECLARED = /IDS_NOT_TRACKED|INVALID_ARG_PUBLISH_ID|INVALID_DEFER|##defer \d+ out of range/
 
 export interface Clients {
   readonly admin: Admin
@@ -56,7 +59,7 @@ export class Session {
   readonly channel: string
   readonly maxMessageBytes: number
   readonly broker: EmbeddedBroker | undefined
-  /** Known once the queue is declared. */
+  /** Known while the queue is declared. */
   limits: Declared['limits'] | undefined
   readonly #topic: string
   readonly #options: QueueOptions
@@ -114,17 +117,37 @@ export class Session {
   }
 
   /** Runs a request that is safe to repeat, again while nsqd is unavailable, for up to `timeoutMs`. */
-  async request<T>(send: (admin: Admin) => Promise<T>): Promise<T> {
+  async request<T>(send: (admin: Admin) => Promise<T>, delayMs?: number): Promise<T> {
     const endMs = performance.now() + this.#timeoutMs
     const { admin } = await this.ready()
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
       try {
-        return await send(admin)
+        return await this.whileDeclared(() => send(admin), delayMs)
       } catch (error) {
         const isOver = !isTemporary(error) || performance.now() + pauseMs > endMs
         if (isOver || !(await this.#pause(pauseMs))) throw error
       }
     }
+  }
+
+  /**
+   * If nsqd refuses a call because it has lost the declaration, as when the topic was deleted, declares again and repeats the call.
+   *
+   * @param delayMs that of the call's job.
+   */
+  async whileDeclared<T>(send: () => Promise<T>, delayMs = 0): Promise<T> {
+    try {
+      return await send()
+    } catch (error) {
+      if (!isUndeclared(error) || delayMs > (this.limits?.maxDelayMs ?? Infinity)) throw error
+    }
+    if (this.limits !== undefined) {
+      this.limits = undefined
+      this.#problem = undefined
+      void this.#keepDeclaring()
+    }
+    await this.ready()
+    return send()
   }
 
   /** Declares again when a client reaches a node that may lack the declaration: a new one, or one that may have lost its data. */
@@ -242,6 +265,11 @@ export class Session {
 export function failureOf(result: AdminResult): AdminError {
   const reasons = result.failed.map(({ node, message }) => `${node}: ${message}`)
   return new AdminError('INCOMPLETE', reasons.join('; '), result)
+}
+
+function isUndeclared(error: unknown): boolean {
+  if (!(error instanceof AdminError || error instanceof ServerError)) return false
+  return error.code === 'TOPIC_NOT_FOUND' || UNDECLARED.test(error.message)
 }
 
 function isTemporary(error: unknown): boolean {

@@ -38,7 +38,7 @@ export interface QueueSchedule<Input = unknown> extends Omit<ScheduleDefinition,
 export interface QueueOptions<Input = unknown, Output = Input> {
   /** By default `127.0.0.1:4161`, where `tsq up` listens. */
   readonly connection?: QueueConnection | undefined
-  /** Validates the data of each job when it is added and before it runs. */
+  /** Validates the data of each job when it is added and before it runs. A mismatch in a worker counts as a failed attempt. */
   readonly schema?: Schema<Input, Output> | undefined
   /** `workers` by default. Each channel gets every job that is added after its creation. */
   readonly channel?: string | undefined
@@ -67,7 +67,10 @@ export interface QueueOptions<Input = unknown, Output = Input> {
     | undefined
   /** How long a call waits for an nsqd that is down; 30 s by default. */
   readonly timeoutMs?: number | undefined
-  /** How long `close()` waits for running jobs; 30 s by default. */
+  /**
+   * How long `close()` waits for running jobs before it aborts their signals and gives them to other workers. By default it waits 30 s,
+   * and a longer job then continues until it ends or the process exits.
+   */
   readonly closeTimeoutMs?: number | undefined
   /** Should equal nsqd's `--max-msg-size`; 1 MiB by default. */
   readonly maxMessageBytes?: number | undefined
@@ -81,7 +84,7 @@ export interface JobOptions {
   readonly delay?: Duration | Date | undefined
   /** For `orderBy: 'key'` and `fairBy: 'key'`. */
   readonly key?: string | undefined
-  /** Takes the place of the pending job with this `id`, atomically. Without one, the job is added. */
+  /** Removes the pending job with this `id`, if there is one, and adds this one, atomically. It goes behind the jobs that are waiting. */
   readonly replace?: boolean | undefined
 }
 
@@ -155,6 +158,6 @@ export type QueueEvents<Data = unknown> = {
   failed: [error: Error, job: Job<Data>]
   /** Something failed in the background, such as a connection. It is retried. */
   error: [error: Error]
-  /** A declared setting or schedule is not in effect. */
+  /** A declared setting or schedule is not in effect, or `close()` has stopped waiting for a job. */
   warning: [text: string]
 }

@@ -2,15 +2,19 @@
 
 import { Consumer, type ConsumerOptions, type Message } from '@tsq/client'
 
+import { DrainWatcher } from './draining.ts'
 import { delayMsOf } from './options.ts'
 import type { Session } from './session.ts'
 import type { Duration, Job, QueueWorker } from './types.ts'
+
+const DEFAULT_CLOSE_WAIT_MS = 30_000
 
 export interface WorkerSettings<Data> {
   readonly options: Pick<ConsumerOptions<Data>, 'topic' | 'schema' | 'closeTimeoutMs'>
   readonly concurrency: number
   handler(job: Job<Data>): unknown
   onFailed(error: Error, job: Job<Data>): void
+  onWarning(text: string): void
   onClosed(): void
 }
 
@@ -18,18 +22,25 @@ export class Worker<Data> implements QueueWorker {
   /** Resolves at its first subscription, or when that has failed. */
   started: Promise<void> | undefined
   readonly #settings: WorkerSettings<Data>
+  /**
+   * Whether jobs that outlast close() stay with this worker. A handler cannot be stopped, so a job that is given back would run
+   * twice at once. An embedded broker has no other process to give it to.
+   */
+  readonly #keepsJobs: boolean
   #consumer: Consumer<Data> | undefined
   #closing: Promise<void> | undefined
 
   constructor(session: Session, settings: WorkerSettings<Data>) {
     this.#settings = settings
     const { options, concurrency } = settings
+    this.#keepsJobs = options.closeTimeoutMs === undefined && session.broker === undefined
     // A subscription would create the channel without its settings.
     session.whenDeclared(({ consumerOptions }) => {
       if (this.#closing !== undefined) return
       const consumer = (this.#consumer = new Consumer<Data>({
         ...consumerOptions,
         ...options,
+        closeTimeoutMs: this.#keepsJobs ? session.limits!.maxRunTimeMs : options.closeTimeoutMs,
         channel: session.channel,
         channelLimits: session.limits,
         concurrency,
@@ -44,6 +55,8 @@ export class Worker<Data> implements QueueWorker {
         consumer.on(event, (error: Error, message: Message) =>
           settings.onFailed(error, new MessageJob(message as Message<Data>)),
         )
+      // During a deploy, a worker with a newer schema may accept it. So it is retried like any other failure.
+      consumer.on('invalid', (error, message) => message.sendAutoResponse(error))
       this.started = new Promise((resolve) => {
         for (const event of ['connect', 'error', 'close'] as const)
           consumer.once(event, () => resolve())
@@ -53,8 +66,27 @@ export class Worker<Data> implements QueueWorker {
   }
 
   close(): Promise<void> {
-    this.#closing ??= Promise.resolve(this.#consumer?.close()).then(() => this.#settings.onClosed())
+    this.#closing ??= this.#drain().then(() => this.#settings.onClosed())
     return this.#closing
+  }
+
+  async #drain(): Promise<void> {
+    const consumer = this.#consumer
+    if (consumer === undefined) return
+    DrainWatcher.announce(new Promise((resolve) => consumer.once('close', () => resolve())))
+    if (!this.#keepsJobs) return consumer.close()
+    let timer: NodeJS.Timeout | undefined
+    const overdue = new Promise<'overdue'>((resolve) => {
+      timer = setTimeout(resolve, DEFAULT_CLOSE_WAIT_MS, 'overdue')
+    })
+    // Unlike with `race`, the consumer can see through this that a handler awaits the call. See ADR 33.
+    const outcome = await Promise.any([consumer.close(), overdue])
+    clearTimeout(timer)
+    if (outcome !== 'overdue') return
+    this.#settings.onWarning(
+      `close() has stopped waiting after ${DEFAULT_CLOSE_WAIT_MS / 1000} s, with ${consumer.stats.messagesInFlight} of its jobs still running. ` +
+        'They run again if the process exits first; to wait longer, set closeTimeoutMs',
+    )
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -7,7 +7,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { until } from '@tsq/testing'
 import { z } from 'zod'
 
-import { Admin, openBroker, Producer, Queue, type QueueOptions } from '../../src/index.ts'
+import {
+  Admin,
+  type AdminError,
+  openBroker,
+  Producer,
+  Queue,
+  type QueueOptions,
+} from '../../src/index.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -160,8 +167,24 @@ test('a schema guards both ends, and a slow one does not reorder adds', async (t
   await producer.publish('mail', '"text"', { id: 'foreign' })
   const seen = collect(queue)
   await broker.advance(0)
-  assert.deepEqual([seen, (await queue.find('foreign'))?.state], [[20, 0], 'dead'])
+  assert.deepEqual(seen, [20, 0])
   assert.match(reports.join(), /^foreign: invalid message/)
+  await broker.advance(HOUR_MS)
+  const { state, attempts, error } = (await queue.find('foreign'))!
+  assert.deepEqual([state, attempts], ['dead', 5])
+  assert.match(error!, /invalid message/)
+})
+
+test('a job that an older schema rejects is still there for the next version', async (t) => {
+  const { broker, open } = await setUp(t)
+  const [older, newer] = [open({ schema: z.enum(['a']) }), open({ schema: z.enum(['a', 'b']) })]
+  const before = collect(older)
+  await newer.add('b')
+  await broker.advance(60_000)
+  await older.close()
+  const after = collect(newer)
+  await broker.advance(HOUR_MS)
+  assert.deepEqual([before, after], [[], ['b']])
 })
 
 test('a bulk keeps its order, and each job has an id and a result', async (t) => {
@@ -228,6 +251,64 @@ test('a deleted topic is declared again', async (t) => {
   await admin.deleteTopic('mail')
   const attempts = async () => (await settings().catch(() => undefined))?.['max_attempts']
   await until('the setting is back', async () => (await attempts()) === '3')
+})
+
+test('a queue without a worker declares a deleted topic again when a call is refused', async (t) => {
+  const { admin, open, settings } = await setUp(t)
+  const queue = open({ attempts: 3 })
+  const add = async (options: object) => (await queue.add(1, options)).status
+  const addThree = async () =>
+    (await queue.addBulk([1, 2, 3].map((data) => ({ data, delay: '14d' })))).length
+  await queue.ready()
+  for (const isRecreated of [false, true]) {
+    for (const [call, expected] of [
+      [() => queue.find('x'), undefined],
+      [() => queue.cancel('x'), 'not_found'],
+      [() => add({ id: 'x', replace: true }), 'added'],
+      [() => add({ id: 'x', replace: true, delay: '14d' }), 'added'],
+      [() => add({ id: 'x', delay: '14d' }), 'added'],
+      [addThree, 3],
+    ] as const) {
+      await admin.deleteTopic('mail')
+      if (isRecreated) await queue.add(0)
+      assert.equal(await call(), expected)
+      assert.equal((await settings())['max_attempts'], '3')
+    }
+  }
+})
+
+test("a refusal that an operator's setting causes is reported with its code", async (t) => {
+  const { admin, open } = await setUp(t)
+  const queue = open()
+  await queue.ready()
+  await admin.setTopicSettings('mail', { dedupe_by: 'body' })
+  await assert.rejects(queue.add(1, { id: 'x', replace: true }), { code: 'NOT_SUPPORTED' })
+  await assert.rejects(queue.find('x'), ({ result }: AdminError) => {
+    assert.equal(result?.failed[0]?.code, 'INVALID_ARG_PUBLISH_ID')
+    return true
+  })
+})
+
+test("queues that close together take the calls of each other's running jobs", async (t) => {
+  const { broker, open, reports } = await setUp(t)
+  const [queue, next] = [open(), new Queue('next', { connection: broker })]
+  const { opened, open: release } = gate()
+  let isRunning = false
+  queue.work(async () => {
+    isRunning = true
+    await opened
+    await next.add(2, { id: 'x' })
+  })
+  await queue.add(1)
+  await until('the job runs', () => isRunning)
+  const [first, second] = [next.close(), queue.close()]
+  await first
+  release()
+  await second
+  assert.deepEqual(reports, [])
+  await assert.rejects(next.add(3), { code: 'ERR_CLOSED' })
+  await using later = new Queue('next', { connection: broker })
+  assert.equal((await later.find('x'))?.state, 'waiting')
 })
 
 test('close waits for a running job, which may add another, but not for ever', async (t) => {
