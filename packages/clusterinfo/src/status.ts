@@ -14,6 +14,7 @@ import { Api, type ApiOptions } from './http/api.ts'
 import { gather } from './http/gather.ts'
 import { localCluster } from './local-cluster.ts'
 import { lookupdTraces } from './lookupd-traces.ts'
+import { otherNodes } from './other-nodes.ts'
 import { statsIn } from './stats/shape/index.ts'
 
 const REQUEST_TIMEOUT_MS = 5_000
@@ -25,6 +26,8 @@ export interface StatusOptions extends Pick<ApiOptions, 'tls'> {
   /** Whether to ask the replicated nodes that the given nsqds know, too. Implied with nsqlookupd. */
   readonly isWholeCluster: boolean
   readonly nsqdSecret: string
+  /** After how long a topic without a channel is an error. By default never. */
+  readonly maxUnconsumedMs?: number
 }
 
 export interface ClusterStatus {
@@ -40,7 +43,7 @@ export interface ClusterStatus {
 
 /** A server that does not respond is a finding. @throws {AdminError} `NO_CLUSTER` if none is given and this machine has none. */
 export async function clusterStatus(options: StatusOptions): Promise<ClusterStatus> {
-  const { servers, isWholeCluster, ...login } = options
+  const { servers, isWholeCluster, maxUnconsumedMs = Infinity, ...login } = options
   const api = new Api({
     ...login,
     lookupds: servers?.lookupds,
@@ -54,12 +57,28 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
       lookupdTraces(api, lookupds),
     ])
     const survey = new Survey(api, found.failed)
-    await survey.ask([...new Set([...found.addresses, ...traces.connected, ...nsqds])])
+    const registered = [...new Set([...found.addresses, ...traces.connected])]
+    const { others, unlisted } =
+      lookupds.length > 0
+        ? await otherNodes(api, registered, nsqds)
+        : { others: [...new Set(nsqds)], unlisted: [] }
+    await survey.ask([...registered, ...others])
     if (isWholeCluster || servers === undefined || lookupds.length > 0)
       await survey.ask(survey.unaskedPeers)
-    return survey.result(lookupds, traces.topics)
+    const status = survey.result(lookupds, traces.topics, maxUnconsumedMs)
+    if (found.failed.length > 0 || unlisted.length === 0) return status
+    return { ...status, findings: [...status.findings, unlistedFinding(unlisted)] }
   } finally {
     api.close()
+  }
+}
+
+function unlistedFinding(addresses: readonly string[]): Finding {
+  return {
+    code: 'NOT_REGISTERED',
+    level: 'notice',
+    cause: `nsqlookupd does not list ${listed(addresses)}, so consumers that use it do not find the messages there.`,
+    next: "Check that node's log, and that its --lookupd-tcp-address has nsqlookupd's TCP port.",
   }
 }
 
@@ -127,7 +146,11 @@ class Survey {
   }
 
   /** @param registered the topics that nsqlookupd knows. */
-  result(lookupds: readonly string[], registered: readonly string[]): ClusterStatus {
+  result(
+    lookupds: readonly string[],
+    registered: readonly string[],
+    maxUnconsumedMs: number,
+  ): ClusterStatus {
     const nodes = this.#reports
     const unreachable = this.#failed
     const topics = totalsOf([...this.#nodes.values()].flatMap((node) => node.topics))
@@ -135,6 +158,7 @@ class Survey {
       nodes,
       unreachable.map(({ node, kind, message }) => ({ node, kind, error: message })),
       topics,
+      maxUnconsumedMs,
     )
     if (nodes.length === 0 && unreachable.length === 0) {
       const cause = 'No nsqd is registered with nsqlookupd.'

@@ -32,21 +32,26 @@ test('a notice leaves a cluster healthy, and says what to do', async (t) => {
   assert.match(out, /\nhealthy, \d notices?\n$/)
 })
 
-test('--max-unconsumed fails the command once a backlog has had no consumer for that long', async (t) => {
-  const nsqd = await startNsqd(t)
-  await fetch(`http://${nsqd.httpAddress}/pub?topic=t`, { method: 'POST', body: 'm' })
-  await fetch(`http://${nsqd.httpAddress}/channel/create?topic=t&channel=c`, { method: 'POST' })
-  const levelOf = async (...flags: string[]) =>
-    (await statusOf(at(nsqd.httpAddress), ...flags)).codes.filter((one) =>
-      one.endsWith('NO_CONSUMER'),
-    )
-  assert.deepEqual(await levelOf('--max-unconsumed=5m'), ['notice NO_CONSUMER'])
-  const { clock } = nsqd.broker
-  const now = clock.now.bind(clock)
-  t.mock.method(clock, 'now', () => now() + 300_000)
-  assert.deepEqual(await levelOf('--max-unconsumed=5m'), ['error NO_CONSUMER'])
-  assert.deepEqual(await levelOf(), ['notice NO_CONSUMER'])
-})
+for (const hasChannel of [true, false])
+  test(`--max-unconsumed fails the command once a backlog has had no consumer for that long, ${hasChannel ? 'with' : 'without'} a channel`, async (t) => {
+    const nsqd = await startNsqd(t)
+    await fetch(`http://${nsqd.httpAddress}/pub?topic=t`, { method: 'POST', body: 'm' })
+    if (hasChannel)
+      await fetch(`http://${nsqd.httpAddress}/channel/create?topic=t&channel=c`, { method: 'POST' })
+    const levelOf = async (...flags: string[]) =>
+      (await statusOf(at(nsqd.httpAddress), ...flags)).codes.filter((one) =>
+        one.endsWith('NO_CONSUMER'),
+      )
+    await levelOf()
+    const { clock } = nsqd.broker
+    const now = clock.now.bind(clock)
+    let aheadMs = 20_000
+    t.mock.method(clock, 'now', () => now() + aheadMs)
+    assert.deepEqual(await levelOf('--max-unconsumed=5m'), ['notice NO_CONSUMER'])
+    aheadMs = 300_000
+    assert.deepEqual(await levelOf('--max-unconsumed=5m'), ['error NO_CONSUMER'])
+    assert.deepEqual(await levelOf(), ['notice NO_CONSUMER'])
+  })
 
 test('a node that does not respond is listed, and fails the command', async (t) => {
   const [nsqd, gone] = [await startNsqd(t), `127.0.0.1:${await findFreePort()}`]
@@ -138,6 +143,31 @@ test('nodes that nsqlookupd hides, and those that are named beside it, are asked
     [ok, nodes.at(-1)!.address, nodes.at(-1)!.health],
     [false, `127.0.0.1:${port}`, 'unreachable'],
   )
+})
+
+test('a node that is named beside nsqlookupd counts once, or is reported as not registered', async (t) => {
+  await using lookupd = await Nsqlookupd.start({
+    tcpAddress: '127.0.0.1:0',
+    httpAddress: '127.0.0.1:0',
+  })
+  const flag = `--lookupd-http-address=${lookupd.httpAddress}`
+  const listed = await startNsqd(t, undefined, { nsqlookupdTcpAddresses: [lookupd.tcpAddress] })
+  const alias = at(listed.httpAddress.replace('127.0.0.1', 'localhost'))
+  await until('it has registered', async () => (await statusOf(flag)).nodes.length === 1)
+  const once = await statusOf(flag, alias)
+  assert.deepEqual(
+    once.nodes.map(({ address }) => address),
+    [listed.httpAddress],
+  )
+  assert.ok(!once.codes.includes('notice NOT_REGISTERED'))
+
+  const stray = await startNsqd(t)
+  const gone = `127.0.0.1:${await findFreePort()}`
+  const { nodes, findings } = await statusOf(flag, alias, at(stray.httpAddress), at(gone))
+  assert.equal(nodes.length, 3)
+  const { cause } = findings.find(({ code }) => code === 'NOT_REGISTERED')!
+  assert.ok(cause.startsWith(`nsqlookupd does not list ${stray.httpAddress}, so`), cause)
+  assert.ok(!(await statusOf(at(stray.httpAddress))).codes.includes('notice NOT_REGISTERED'))
 })
 
 test('finding no node is never healthy', async () => {

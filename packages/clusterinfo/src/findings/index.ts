@@ -16,11 +16,13 @@ const LEVELS: readonly Finding['level'][] = ['error', 'warning', 'notice', 'done
  *
  * @param nodes those that responded.
  * @param queues their totals.
+ * @param maxUnconsumedMs after how long a topic without a channel is an error.
  */
 export function clusterFindings(
   nodes: readonly NodeReport[],
   unreachable: readonly Unreachable[],
   queues: readonly Queue[] = [],
+  maxUnconsumedMs = Infinity,
 ): Finding[] {
   return [
     ...unreachable.map(unreachableFinding),
@@ -31,7 +33,7 @@ export function clusterFindings(
     ...resourceFindings(nodes),
     ...clockFindings(nodes),
     ...topicFindings(nodes),
-    ...flowFindings(nodes, queues),
+    ...flowFindings(nodes, queues, maxUnconsumedMs),
     ...scheduleFindings(nodes),
   ].toSorted((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level))
 }

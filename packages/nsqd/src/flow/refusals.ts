@@ -42,10 +42,10 @@ export class Refusals {
     this.#add(this.#broker.find(topic)?.name ?? OTHER, reason, error)
   }
 
-  /** A client could not log in or subscribe. A producer then never gets as far as a publish. */
+  /** A client could not connect, log in or subscribe. A producer then never gets as far as a publish. */
   denied(error: string, host: string): void {
     this.#denials.run.add(1, this.#broker.clock.now())
-    this.#denials.error = error
+    this.#denials.error = error.slice(0, MAX_ERROR_LENGTH)
     this.#denials.host = host
   }
 

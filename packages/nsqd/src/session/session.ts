@@ -175,19 +175,18 @@ export class Session
 
   #makeReader(): CommandReader {
     const { isTlsRequired, turn, clock, refusals } = this.#host
+    const lacksTls = (): boolean => isTlsRequired && this.#transport.tls === undefined
     const executor = {
       onMagic: () => {
         this.#cancelTimer()
         this.#heartbeat.start(this.heartbeatIntervalMs)
       },
       refuseProtocol: () => this.#fail(BAD_PROTOCOL),
-      execute: (input: Input) => {
-        const lacksTls = isTlsRequired && this.#transport.tls === undefined
-        return lacksTls ? executeWithoutTls(this, input) : execute(this, input)
-      },
+      execute: (input: Input) =>
+        lacksTls() ? executeWithoutTls(this, input) : execute(this, input),
       refuse: (error: unknown, input: Input) => {
-        if (refusals !== undefined)
-          recordRefusal(refusals, input, error, this.#transport.remoteHost)
+        const client = { host: this.#transport.remoteHost, lacksTls: lacksTls() }
+        if (refusals !== undefined) recordRefusal(refusals, input, error, client)
         this.#refuse(error)
       },
       refuseLine: () => {
@@ -430,6 +429,7 @@ export class Session
       },
       failed: (why) => {
         const error = new ProtocolError('E_IDENTIFY_FAILED', `IDENTIFY failed ${why}`)
+        this.#host.refusals?.denied(`TLS handshake failed (${why})`, this.#transport.remoteHost)
         this.#log('info', error.message)
         this.#fail(encodeError(error.message))
       },

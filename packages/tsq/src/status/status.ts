@@ -43,7 +43,7 @@ const options = defineOptions({
     flag: 'max-unconsumed',
     default: 0,
     min: 0,
-    doc: 'report an error for a channel whose backlog has had no consumer for this long, and at least 10s; 0 for only a notice',
+    doc: 'report an error for a topic or channel whose backlog has had no consumer for this long, and at least 10s; 0 for only a notice',
   }),
   data: {
     ...upOptions.data,
@@ -80,10 +80,12 @@ async function inspect(call: Invocation<typeof options>): Promise<Report> {
   const isRemote = state === undefined && lookupds.length + given.nsqds.length > 0
   const nsqds = lookupds.length === 0 || isGiven('nsqds') ? given.nsqds : []
   const daemons = await checkDaemons(state?.daemons ?? [])
+  const maxUnconsumedMs = given.maxUnconsumedMs || Infinity
   const ask = (servers: Parameters<typeof clusterStatus>[0]['servers']): Promise<ClusterStatus> =>
     clusterStatus({
       servers,
       isWholeCluster: given.wholeCluster,
+      maxUnconsumedMs,
       nsqdSecret: readNsqdSecret(given.nsqdSecretFile),
       ...nsqdTlsOf(given.nsqdCaFile),
     })
@@ -94,7 +96,7 @@ async function inspect(call: Invocation<typeof options>): Promise<Report> {
       cluster.topics,
       { topicOf: deadTopicName, channel: KEPT },
       cluster.nodes,
-      given.maxUnconsumedMs || Infinity,
+      maxUnconsumedMs,
     )
     // The health of a process is known without the secret that its statistics may need.
     const findings = cluster.findings.map((one) =>

@@ -10,10 +10,14 @@ import { denialFindings, refusalFindings } from './refusals.ts'
 import { differenceFindings, pointerFindings } from './settings.ts'
 import { stallFindings } from './stalls.ts'
 
-export function flowFindings(nodes: readonly NodeReport[], queues: readonly Queue[]): Finding[] {
+export function flowFindings(
+  nodes: readonly NodeReport[],
+  queues: readonly Queue[],
+  maxUnconsumedMs = Infinity,
+): Finding[] {
   const found = limited([
     ...refusalFindings(nodes),
-    ...stallFindings(nodes, queues),
+    ...stallFindings(nodes, queues, maxUnconsumedMs),
     ...discardFindings(nodes),
     ...clientFindings(nodes),
     ...pointerFindings(nodes),

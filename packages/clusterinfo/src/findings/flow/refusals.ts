@@ -18,6 +18,8 @@ const RECENT_MS = 60_000
 /** A failover or an election in NATS refuses publishes for up to this long, and producers retry them. */
 const FAILOVER_MS = 15_000
 
+const USE_TLS = 'That node requires TLS. Turn it on in the client.'
+
 interface Kind {
   /** Whether the operator or the producer caused it. */
   readonly isExpected?: boolean
@@ -52,10 +54,12 @@ const KINDS: Readonly<Record<RefusalReason, Kind>> = {
   },
   unauthorized: {
     isExpected: true,
-    next: (_, error) =>
-      /^(E_)?AUTH_FAILED/.test(error)
+    next: (_, error) => {
+      if (error.startsWith('TLS_REQUIRED')) return USE_TLS
+      return /^(E_)?AUTH_FAILED/.test(error)
         ? "Check the producer's secret, and that the auth server responds, if there is one."
-        : "Check the producer's secret and permissions.",
+        : "Check the producer's secret and permissions."
+    },
   },
 }
 
@@ -92,11 +96,21 @@ export function denialFindings(nodes: readonly NodeReport[]): Finding[] {
       code: 'CLIENTS_DENIED',
       level: 'notice',
       cause: `${nodesOf(all)} denied access to ${totalOf(all, 'connection')}, the last ${waitText(lastMs)} ago${from}: ${last.error}`,
-      next: last.error.startsWith('E_AUTH_DISABLED')
-        ? 'That node has no users. Add them, or let the client send no secret.'
-        : "Check that client's secret and permissions. Until then it cannot publish or consume.",
+      next: denialAdvice(last.error),
     },
   ]
+}
+
+function denialAdvice(error: string): string {
+  const [code = ''] = error.split(' ')
+  if (code === 'TLS_REQUIRED') return USE_TLS
+  if (code === 'TLS')
+    return "Check that the client trusts nsqd's certificate, and sends its own if nsqd requires one."
+  if (code === 'E_AUTH_DISABLED')
+    return 'That node has no users. Add them, or let the client send no secret.'
+  if (code.includes('AUTH'))
+    return "Check that client's secret and permissions. Until then it cannot publish or consume."
+  return "Correct that client's settings, or raise nsqd's limit. nsqd's log has the details."
 }
 
 function findingOf(group: readonly Observed<RefusalSnapshot>[]): TopicFinding {

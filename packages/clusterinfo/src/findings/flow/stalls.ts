@@ -108,10 +108,14 @@ const UNCONSUMED_TOPIC: Kind = {
   next: () => 'Start a consumer, or delete the topic if it is no longer needed.',
 }
 
-/** @param queues tell whether other nodes have consumers. */
+/**
+ * @param queues tell whether other nodes have consumers.
+ * @param maxUnconsumedMs after how long a topic without a channel is an error.
+ */
 export function stallFindings(
   nodes: readonly NodeReport[],
   queues: readonly Queue[],
+  maxUnconsumedMs: number,
 ): TopicFinding[] {
   const consumed = new Map(
     queues.map(({ name, channels }) => [
@@ -131,7 +135,9 @@ export function stallFindings(
   return Array.from(groups.values(), (group): TopicFinding => {
     const first = group[0]!
     const isUnconsumed = first.reason === 'no_channel' && !consumed.get(first.topic)?.length
-    const kind = isUnconsumed ? UNCONSUMED_TOPIC : kindOf(first.reason)
+    const kind = isUnconsumed
+      ? { ...UNCONSUMED_TOPIC, errorAfterMs: maxUnconsumedMs }
+      : kindOf(first.reason)
     const ms = Math.max(...group.map((one) => one.stalled_ms))
     const mayLackRoom =
       DEAD_LETTER_REASONS.has(first.reason) && group.some(({ node }) => isOutOfSpace(node.node))

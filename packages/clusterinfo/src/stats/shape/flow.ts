@@ -96,7 +96,7 @@ export const DENIALS = object(
   {},
   {
     description:
-      'Present for an hour after AUTH or SUB was denied: the latest run, with the last `error` and its `host`.',
+      'Present for an hour after a TLS handshake, IDENTIFY, AUTH, SUB or RDY failed: the latest run, with the last `error` and its `host`.',
   },
 )
 

@@ -8,23 +8,31 @@ const PUBLISH_COMMANDS = ['PUB', 'MPUB', 'DPUB', 'PUB_EXT', 'MPUB_EXT'] as const
 /** The commands that publish. */
 export type PublishCommand = (typeof PUBLISH_COMMANDS)[number]
 
-/** Records the error of a command, if it refuses a publish or denies access. @param host the client's. */
+/** A client that fails at one of these never gets as far as a message. */
+const OPENING_COMMANDS = ['IDENTIFY', 'AUTH', 'SUB', 'RDY']
+
+/** Records the error of a command, if it refuses a publish or turns a client away. */
 export function recordRefusal(
   refusals: Refusals,
   input: { readonly params: number; text(token: number): string },
   error: unknown,
-  host: string,
+  client: { readonly host: string; readonly lacksTls: boolean },
 ): void {
   const command = input.text(0)
-  const isDenied = error instanceof ProtocolError && error.code.includes('AUTH')
-  if (isDenied && (command === 'AUTH' || command === 'SUB'))
-    refusals.denied(`${error.code} for ${command}`, host)
-  if (input.params === 0 || !PUBLISH_COMMANDS.includes(command as PublishCommand)) return
+  const isPublish = input.params > 0 && PUBLISH_COMMANDS.includes(command as PublishCommand)
+  if (!(error instanceof ProtocolError)) {
+    if (isPublish) refusals.rejected(input.text(1), 'other', 'internal error')
+    return
+  }
+  // Except for IDENTIFY, the text of an error may quote the client's bytes.
+  const code = client.lacksTls ? 'TLS_REQUIRED' : error.code
+  if (OPENING_COMMANDS.includes(command))
+    refusals.denied(command === 'IDENTIFY' ? error.message : `${code} for ${command}`, client.host)
+  if (!isPublish) return
   const topic = input.text(1)
-  if (!(error instanceof ProtocolError)) refusals.rejected(topic, 'other', 'internal error')
-  else if (error.cause instanceof PublishFailure) refusals.failed(topic as TopicName, error.cause)
-  // The text of these may quote the client's bytes.
-  else refusals.rejected(topic, isDenied ? 'unauthorized' : 'invalid', error.code)
+  const isDenied = client.lacksTls || code.includes('AUTH')
+  if (error.cause instanceof PublishFailure) refusals.failed(topic as TopicName, error.cause)
+  else refusals.rejected(topic, isDenied ? 'unauthorized' : 'invalid', code)
 }
 
 /** Turns a topic's PublishFailure into the command's error. Other errors are returned unchanged. */

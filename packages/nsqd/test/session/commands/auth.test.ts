@@ -241,7 +241,7 @@ void suite('AUTH', () => {
       const denied = findings.filter(({ code }) => code === 'CLIENTS_DENIED')
       return denied.map(({ level, cause }) => `${level}: ${cause}`).join()
     }
-    assert.equal(await causesAfter('SUB\n'), '')
+    assert.equal(await causesAfter('FIN\n'), '')
     assert.match(
       await causesAfter(encodeAuth('x')),
       /^notice: .* to 1 connection, .* from 127\.0\.0\.1: E_AUTH_FAILED for AUTH$/,

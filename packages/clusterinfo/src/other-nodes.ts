@@ -1,0 +1,34 @@
+// A node has several addresses, and the operator need not give the one that it registers.
+
+import type { Api } from './http/api.ts'
+import { gather } from './http/gather.ts'
+
+/** The fields of `/info` that together tell processes apart, in NSQ too. */
+const IDENTITY = ['hostname', 'broadcast_address', 'tcp_port', 'http_port', 'start_time']
+
+export interface OtherNodes {
+  /** The given addresses, except those that lead to a registered node. */
+  readonly others: readonly string[]
+  /** Those of them that certainly do not. */
+  readonly unlisted: readonly string[]
+}
+
+/** Compares the given nodes with the registered ones. It asks nothing unless some address is new. */
+export async function otherNodes(
+  api: Api,
+  registered: readonly string[],
+  given: readonly string[],
+): Promise<OtherNodes> {
+  const added = [...new Set(given)].filter((address) => !registered.includes(address))
+  if (added.length === 0) return { others: [], unlisted: [] }
+  const { responses } = await gather([...registered, ...added], (address) =>
+    api.get(address, '/info', {}, (json) => JSON.stringify(IDENTITY.map((name) => json[name]))),
+  )
+  const identities = new Map(responses.map(({ source, value }) => [source, value]))
+  const known = new Set(registered.map((address) => identities.get(address)))
+  const others = added.filter((one) => !identities.has(one) || !known.has(identities.get(one)))
+  return {
+    others,
+    unlisted: known.has(undefined) ? [] : others.filter((one) => identities.has(one)),
+  }
+}
