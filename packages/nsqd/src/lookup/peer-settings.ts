@@ -52,11 +52,13 @@ export class PeerSettings {
     this.#options = options
   }
 
-  /** Resolves after the first query, which is repeated in the background if it settles nothing. */
+  /** Resolves when the topic may deliver. A query that settles nothing is repeated in the background. */
   follow(topic: Topic): Promise<void> {
     if (topic.isEphemeral || topic.isReplicated) return Promise.resolve()
     const take = takerFor(topic)
-    const first = this.#query(topic, take)
+    let onNone!: () => void
+    const hasNone = new Promise<void>((resolve) => (onNone = resolve))
+    const first = this.#query(topic, take, onNone)
     void first
       .then((doubt) => (doubt === undefined ? undefined : this.#repeat(topic, take, doubt)))
       .catch(({ message }: Error) => {
@@ -64,7 +66,7 @@ export class PeerSettings {
       })
     const ended = Promise.allSettled([first]).then(() => void this.#firstQueries.delete(topic))
     this.#firstQueries.set(topic, ended)
-    return ended
+    return Promise.race([ended, hasNone])
   }
 
   /** The topic's first query, while it runs. */
@@ -89,21 +91,35 @@ export class PeerSettings {
     )
   }
 
-  /** Returns why the topic may have settings that were not found, if it may. */
-  async #query(topic: Topic, take: Take): Promise<string | undefined> {
+  /**
+   * Returns why the topic may have settings that were not found, if it may.
+   *
+   * @param onNone is called early if several nodes are asked, and all have no settings but one that is not listed and has yet to
+   * respond. Such a node gets its copy together with other nodes, so a slow one need not delay topics that have no settings.
+   */
+  async #query(topic: Topic, take: Take, onNone?: () => void): Promise<string | undefined> {
     const timeout = AbortSignal.timeout(Math.ceil(this.#options.requestTimeoutMs))
     const signal = AbortSignal.any([timeout, this.#options.signal])
     const { peers, isComplete } = await this.#options.peersOf(topic, signal)
     const copies: SettingsCopy[] = []
     let doubt = isComplete ? undefined : 'no nsqlookupd can tell the nodes'
     let hasEnded = false
-    const asked = choose(peers).map(({ address, isListed }) => {
+    const found: Take = (copy) => (hasEnded ? take(copy) : void copies.push(copy))
+    const chosen = choose(peers)
+    const mayHaveSettings = new Set(chosen)
+    const ruleOut = (peer: Peer): void => {
+      mayHaveSettings.delete(peer)
+      const [last, ...more] = mayHaveSettings
+      if (last?.isListed === false && more.length === 0 && !topic.settings.hasOverrides) onNone?.()
+    }
+    const asked = chosen.map((peer) => {
+      const { address, isListed } = peer
       const fail = (reason: string): void => {
         if (isListed) doubt = `${address} did not tell them (${reason})`
       }
       const isSilent = this.#silent.has(address)
       const answered = this.#ask(address, topic)
-        .then((copy) => copy && (hasEnded ? take(copy) : void copies.push(copy)))
+        .then((copy) => (copy === undefined || isUntouched(copy) ? ruleOut(peer) : found(copy)))
         .catch(({ message }: Error) => fail(message))
       return { answered, isSilent, fail }
     })
@@ -166,6 +182,11 @@ function takerFor(topic: Topic): Take {
     revision = copy.revision
     topic.logger.info(`took the settings of another node, at revision ${revision}`)
   }
+}
+
+/** Whether nothing was ever set. A node of 0.3.0 counts no revisions. */
+function isUntouched({ revision, topic, channels }: SettingsCopy): boolean {
+  return revision === 0 && Object.keys({ ...topic, ...channels }).length === 0
 }
 
 /** At random, so that a repeated query reaches others. Listed nodes come first, but leave room for those that only keep a copy. */

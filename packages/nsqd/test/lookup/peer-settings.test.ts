@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 
 import type { HttpResponse } from '@tsq/daemon'
 import type { TopicName } from '@tsq/protocol'
@@ -22,12 +23,15 @@ const refuse = (): never => {
   throw Object.assign(new Error('refused'), { code: 'ECONNREFUSED' })
 }
 
-async function among(t: TestContext, nodes: Record<string, Respond>) {
+async function among(t: TestContext, nodes: Record<string, Respond>, listed = Object.keys(nodes)) {
   const log: string[] = []
   const { broker } = await runNsqd(t, {}, (line) => log.push(line))
   const closing = new AbortController()
   t.after(() => closing.abort())
-  const peers = Object.keys(nodes).map((address) => ({ address, isListed: true }))
+  const peers = Object.keys(nodes).map((address) => ({
+    address,
+    isListed: listed.includes(address),
+  }))
   const settings = new PeerSettings({
     clock: broker.clock,
     signal: closing.signal,
@@ -40,7 +44,7 @@ async function among(t: TestContext, nodes: Record<string, Respond>) {
     await settings.follow(topic)
     return topic
   }
-  return { create, log }
+  return { create, log, settings }
 }
 
 void test('the settings with the most changes win as a whole, unless they are damaged', async (t) => {
@@ -99,3 +103,40 @@ void test('only one topic waits for a silent node, whose late response still cou
   respond(copy(1, { rate: 1 }))
   await until('the settings', () => settings.revision === 1)
 })
+
+const lacksTopic = (): HttpResponse => json(404, { message: 'TOPIC_NOT_FOUND' })
+
+function slowNode(): { respond: Respond; finish: (response: HttpResponse) => void } {
+  let finish!: (response: HttpResponse) => void
+  const response = new Promise<HttpResponse>((resolve) => (finish = resolve))
+  return { respond: () => response, finish }
+}
+
+void test('a topic without settings does not wait for one slow node that is not listed', async (t) => {
+  const slow = slowNode()
+  const nodes = { a: lacksTopic, b: () => copy(0, {}), slow: slow.respond }
+  const { create, settings } = await among(t, nodes, ['b'])
+  const topic = await create()
+  const change = settings.pending(topic)
+  assert.ok(change, 'a change still waits')
+  slow.finish(copy(1, { rate: 1 }))
+  await change
+  assert.deepEqual(topic.settings.copy().topic, { rate: 1 })
+})
+
+const WAITING: Record<string, [others: Record<string, Respond>, listed: string[]]> = {
+  'is listed': [{ a: lacksTopic }, ['slow']],
+  'is the only other node': [{}, []],
+  'may have newer settings than another': [{ a: () => copy(1, { rate: 1 }) }, []],
+  'is not the only one without a response': [{ a: lacksTopic, b: refuse }, []],
+}
+for (const [name, [others, listed]] of Object.entries(WAITING)) {
+  void test(`a topic waits for a slow node that ${name}`, async (t) => {
+    const slow = slowNode()
+    const { create } = await among(t, { ...others, slow: slow.respond }, listed)
+    const revision = create().then(({ settings }) => settings.revision)
+    await setImmediate()
+    slow.finish(copy(2, { rate: 2 }))
+    assert.equal(await revision, 2)
+  })
+}
