@@ -276,6 +276,7 @@ export class Broker implements TopicHost {
         ? this.#add(new Topic(name, this, undefined, this.#folders.ephemeralEpoch(), 0))
         : this.#open(this.#makeFolder(name), 0)
       topic.settings.isUnlisted = isUnlisted && !topic.isEphemeral && !topic.isReplicated
+      if (topic.isUnlisted) topic.own.saver.saveSettings()
       this.watcher?.topicCreated(topic)
       if (topic.isEphemeral) return topic
       this.catalog?.topicCreated(topic)

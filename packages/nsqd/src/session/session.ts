@@ -36,6 +36,7 @@ import { type PublishCommand, recordRefusal } from './commands/publishing.ts'
 import { EchoError } from './echo-error.ts'
 import { FastHeartbeat, Heartbeat } from './heartbeat.ts'
 import { defaultIdentity, type Identity } from './identify/identity.ts'
+import { subscribesEverywhere } from './identify/libraries.ts'
 import type { Input } from './input.ts'
 import { MpubWalk } from './mpub-walk.ts'
 import { OK_FRAME, Outbox } from './outbox.ts'
@@ -74,7 +75,7 @@ export interface SessionHost {
   /** Takes over a connection from another nsqd, or returns false. */
   acceptNode?(transport: Transport): boolean
   /** Creates the topic if necessary. */
-  topic(name: TopicName): Topic
+  topic(name: TopicName, isUnlisted?: boolean): Topic
   maxDelayOf(topic: string): number
 }
 
@@ -306,7 +307,7 @@ export class Session
    * @throws {ChannelFull | TopicFull}
    */
   subscribe(topicName: TopicName, channelName: ChannelName, from?: Position): boolean {
-    const topic = this.#openTopic(topicName)
+    const topic = this.#openTopic(topicName, subscribesEverywhere(this.identity.userAgent))
     const creating = topic.router?.ensureChannel(channelName, from)
     if (creating !== undefined) {
       creating.then(
@@ -337,9 +338,9 @@ export class Session
   }
 
   /** Creates the topic if necessary, which may take long. */
-  #openTopic(name: TopicName): Topic {
+  #openTopic(name: TopicName, isUnlisted = false): Topic {
     this.#reader.checkClockSoon()
-    return this.#host.topic(name)
+    return this.#host.topic(name, isUnlisted)
   }
 
   beginClosing(): void {

@@ -17,7 +17,7 @@ export function sessionsFor(
     clock: broker.clock,
     auth: undefined,
     isTlsRequired: false,
-    topic: (name) => broker.topic(name),
+    topic: (name, isUnlisted) => broker.topic(name, isUnlisted),
     maxDelayOf: (name) => broker.maxDelayOf(name),
     ...host,
     memory: host.memory ?? new ConnectionMemory(host.options.connectionBytes),

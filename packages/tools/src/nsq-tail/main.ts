@@ -55,7 +55,7 @@ export function tsqTail(argv: readonly string[], confirm: Confirm): Promise<void
 
 async function startHere(values: NsqTailOptions, context: ToolContext): Promise<NsqTail> {
   try {
-    return await NsqTail.start(values, context)
+    return await NsqTail.start(values, context, values.lookupdHttpAddresses.length > 0)
   } catch (error) {
     if (!(error instanceof FatalError) || !error.message.endsWith('connection refused')) throw error
     const hint = 'is an nsqd running there? "tsq up" starts one'

@@ -2,8 +2,10 @@
 
 import type { Consumer, Message } from '@tsq/client'
 import { readNsqdSecret } from '@tsq/clusterinfo'
+import { VERSION } from '@tsq/protocol'
 
 import { makeConsumer, startConsumer } from '../common/clients.ts'
+import { userAgent } from '../common/identity.ts'
 import type { ToolContext } from '../common/run-tool.ts'
 import { failWithoutReplay } from '../common/since.ts'
 import { TrafficLine } from '../delivery/traffic-line.ts'
@@ -12,6 +14,8 @@ import type { NsqTailOptions } from './options.ts'
 import { Printer } from './printer.ts'
 
 const PROGRAM = 'nsq_tail'
+/** Tells nsqd to leave a topic unlisted if this subscription creates it. */
+const ON_EVERY_NODE = { userAgent: `${userAgent(PROGRAM)} tsq-tail/${VERSION}` }
 
 export class NsqTail {
   readonly #consumers: readonly Consumer[]
@@ -31,9 +35,10 @@ export class NsqTail {
   static async start(
     values: NsqTailOptions,
     context: Pick<ToolContext, 'end' | 'fail' | 'exit'>,
+    isOnEveryNode = false,
   ): Promise<NsqTail> {
     const secret = readNsqdSecret(values.nsqdSecretFile)
-    const tool = new NsqTail(values, context, secret)
+    const tool = new NsqTail(values, context, secret, isOnEveryNode)
     for (const consumer of tool.#consumers) {
       failWithoutReplay(consumer, context.fail)
       process.stderr.write(`Adding consumer for topic: ${consumer.topic}\n`)
@@ -46,6 +51,7 @@ export class NsqTail {
     values: NsqTailOptions,
     context: Pick<ToolContext, 'end' | 'fail' | 'exit'>,
     secret: string,
+    isOnEveryNode: boolean,
   ) {
     const { topics, count, maxInFlight } = values
     const { stdout, env } = process
@@ -69,7 +75,7 @@ export class NsqTail {
           ...(secret === '' ? {} : { authSecret: secret, lookupdAuthorization: false }),
         },
         // A slow reader, such as a pager, must not make messages time out.
-        { maxInFlight: this.#maxInFlight, autoTouch: true },
+        { maxInFlight: this.#maxInFlight, autoTouch: true, ...(isOnEveryNode && ON_EVERY_NODE) },
       ),
     )
     // On a terminal the messages themselves show the progress.

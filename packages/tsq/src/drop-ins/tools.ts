@@ -18,7 +18,7 @@ export const tail: Service = {
   hasVersion: true,
   examples: ['orders -n 10', 'orders --json'],
   notes: [
-    "It subscribes on every nsqd known to nsqlookupd, by default this machine's, and creates the topic where it is missing.",
+    "It subscribes on every nsqd known to nsqlookupd, by default this machine's, and creates the topic where it is missing. Other consumers are not sent there before its first message.",
     "If the topic has no channel yet, it consumes the topic's backlog, and without `--channel` the rest of it is discarded at exit. It reports such a backlog, and on a terminal asks before it would discard any. With `--nsqd-tcp-address` it cannot check.",
     ...TAIL_NOTES,
   ],

@@ -13,7 +13,7 @@ import { Nsqlookupd } from '@tsq/nsqlookupd'
 import type { ChannelName } from '@tsq/protocol'
 import { TempFolder, until } from '@tsq/testing'
 
-import { startNsqd, tsq } from '../support/tsq.ts'
+import { spawnTsq, startNsqd, tsq } from '../support/tsq.ts'
 
 const BILLING = 'billing' as ChannelName
 const LOCAL = '127.0.0.1:0'
@@ -132,6 +132,31 @@ for (const discovery of ['nsqlookupd', 'gossip']) {
     })
   })
 }
+
+const channelsOn = ({ broker }: Nsqd): string[] => [
+  ...(broker.find('orders')?.channels.keys() ?? []),
+]
+
+void test('tsq tail lists a topic only where it has had a message', async (t) => {
+  const folder = new TempFolder('tsq')
+  const { nodes, lookupd, run, add, stop, listed } = await startCluster(t, 'nsqlookupd', 2)
+  const idle = await add({ dataPath: folder.path })
+  nodes[0]!.broker.topic('orders' as never)
+  await until('it is listed', async () => (await listed()).length === 1)
+  await run('channel create orders billing')
+  const tail = spawnTsq('tail', '-n=1', `--lookupd-http-address=${lookupd.httpAddress}`, 'orders')
+  await until('it has subscribed', () =>
+    nodes.every((node) => channelsOn(node).some((name) => name.startsWith('tail'))),
+  )
+  await publish(nodes[1]!)
+  assert.equal((await tail).out, 'x\n')
+  assert.equal(nodes[1]!.broker.find('orders')!.channels.get(BILLING)!.stats().depth, 1)
+  assert.deepEqual(new Set(await listed()), new Set([nodes[0]!.httpPort, nodes[1]!.httpPort]))
+  await stop(idle)
+  const back = await add({ dataPath: folder.path })
+  t.after(() => folder[Symbol.dispose]())
+  assert.equal(back.broker.find('orders')!.isUnlisted, true)
+})
 
 void test('a single node is listed at once', async (t) => {
   const { nodes, run, listed } = await startCluster(t, 'nsqlookupd', 1)

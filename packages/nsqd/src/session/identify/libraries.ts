@@ -9,3 +9,8 @@ export function mayDiscard(userAgent: string): boolean {
 export function buffersResponses(userAgent: string): boolean {
   return /\bnsq-j\//.test(userAgent)
 }
+
+/** `tsq tail` also subscribes on nodes that lack the topic. That is no reason to send other consumers there. */
+export function subscribesEverywhere(userAgent: string): boolean {
+  return /\btsq-tail\//.test(userAgent)
+}
