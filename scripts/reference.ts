@@ -60,9 +60,11 @@ function settingsText(): string {
         'nsqadmin and `tsq status` report nodes that disagree.',
       'Without replication, a change for the whole cluster goes to every running node. A node that lacks the topic creates it **unlisted**: ' +
         'it has the settings of the topic and its channels, but consumers are not sent there. Its first message lists it, and so do ' +
-        '`tsq topic create` and a declaration. As for any new topic, consumers find it at their next query of nsqlookupd.',
+        '`tsq topic create` and a declaration. As for any new topic, consumers find it at their next query of nsqlookupd. ' +
+        '`tsq channel create` lists a topic on all nodes if none has it, so run `tsq topic set` first.',
       'A node that creates or lists a topic also asks up to 8 other nodes, found through any nsqlookupd or gossip, and takes the settings ' +
-        'that have had the most changes. It delivers nothing meanwhile. Ephemeral topics are left out.',
+        'that have had the most changes. It delivers nothing meanwhile, but does not wait for one slow node that is not listed ' +
+        'if the others have no settings. Ephemeral topics are left out.',
       [
         '| case | outcome |',
         '|---|---|',
