@@ -125,7 +125,7 @@ export class GossipMember {
     }
     const encryption = this.#keys.length > 0 ? 'encrypted' : 'not encrypted (no --gossip-key-file)'
     this.#logger.info(`GOSSIP: listening on ${this.address}, ${encryption}`)
-    this.#joined = this.#join(seeds)
+    this.#joined = this.#join(seeds).then(() => this.#addMembers())
     this.#start()
   }
 
@@ -188,6 +188,16 @@ export class GossipMember {
         )
       }, pauseMs).unref()
     })
+  }
+
+  /** The events of a join come in later turns, but those who wait for {@link joined} read the directory at once. */
+  #addMembers(): void {
+    if (this.#isClosing) return
+    for (const { name, meta, address, port } of this.#list!.members()) {
+      const about = decodeMeta(meta)
+      if (about !== undefined && !this.directory.nodes.has(name))
+        this.#gossip.nodeJoined(name, about, hostPort(address, port))
+    }
   }
 
   #listen(list: Memberlist): void {

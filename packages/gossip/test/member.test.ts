@@ -114,3 +114,16 @@ void test('invalid messages do not flood the log', async (t) => {
   await until('it is warned', () => warnings().length > 0)
   assert.equal(warnings().length, 1)
 })
+
+void test('the directory has the other nodes as soon as a node has joined', async (t) => {
+  const seed = makeMember(t)
+  await seed.start(aboutNode({ tcpPort: 1 }), () => new Map())
+  const member = makeMember(t, [], { gossipJoin: [seed.address] })
+  await member.start(aboutNode({ tcpPort: 2 }), () => new Map())
+  await member.joined
+  const ports = member.directory.listed().map(({ about }) => about.tcpPort)
+  assert.deepEqual(
+    ports.toSorted((a, b) => a - b),
+    [1, 2],
+  )
+})
