@@ -138,6 +138,8 @@ export class Channel
     this.admin = new Administration(this, state, {
       host,
       backlog: this.#backlog,
+      retries: this.#retries,
+      expiry: this.#expiry,
       onEmptied: () => this.#onEmptied(),
     })
     this.usage = new LogUsage(this, state, host, this.#expiry)

@@ -12,7 +12,7 @@ const TRANSITIONS: readonly (readonly [from: number, to: readonly number[]])[] =
   [DEFERRED, [WAITING, SETTLED]],
   [HELD, [IN_FLIGHT, WAITING, DUE, DEAD_LETTERING, SETTLED]],
   [DUE, [WAITING, SETTLED]],
-  [DEAD_LETTERING, [SETTLED]],
+  [DEAD_LETTERING, [WAITING, SETTLED]],
   [SETTLED, []],
 ]
 

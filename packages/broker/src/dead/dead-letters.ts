@@ -90,6 +90,8 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   #retryAt = 0
   /** Since when no dead letter has fitted on the disk; Infinity while they do. */
   #fullSinceMs = Infinity
+  /** Whether the last attempt found no room. */
+  #lacksRoom = false
   /** How much of `#waiting` has released its keys since the last attempt. */
   #releasedLength = 0
 
@@ -130,6 +132,37 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     this.#wakeups.requestTurn()
   }
 
+  /** How many messages wait for room for their dead letters. */
+  get unstoredCount(): number {
+    return this.#lacksRoom ? this.#waiting.length / FIELDS : 0
+  }
+
+  /** Those messages, ascending. */
+  unstored(): Float64Array {
+    const at = (_: unknown, i: number): number => this.#waiting.at(i * FIELDS)
+    return Float64Array.from({ length: this.unstoredCount }, at).toSorted()
+  }
+
+  /** Forgets those of the messages whose dead letters are not written yet, and returns them. The caller must rebuild the index. */
+  withdraw(sequences: ReadonlySet<number>): number[] {
+    const waiting = this.#waiting
+    const withdrawn: number[] = []
+    for (let left = waiting.length / FIELDS; left > 0; left--) {
+      const sequence = waiting.peek()
+      const isWithdrawn = sequences.has(sequence)
+      for (let i = 0; i < FIELDS; i++) {
+        const field = waiting.shift()
+        if (!isWithdrawn) waiting.push(field)
+      }
+      if (!isWithdrawn) continue
+      withdrawn.push(sequence)
+      this.#errors.delete(sequence)
+    }
+    this.#releasedLength = 0
+    if (waiting.length === 0) this.#fullSinceMs = Infinity
+    return withdrawn
+  }
+
   /** Publishes pending dead letters. */
   send(): void {
     if (this.#waiting.length === 0 || this.#wakeups.isWaitingForDisk(FOR_DEAD_LETTER)) return
@@ -147,6 +180,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   #attempt(): void {
     // An index that was rebuilt meanwhile has the keys again.
     this.#releasedLength = 0
+    this.#lacksRoom = false
     try {
       this.#moveTo(this.#host.deadTopic(this.#channel))
       this.#sendSome(this.#topic!)
@@ -255,6 +289,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     const { traits, log } = this.#host
     // A partition's dead letters wait in memory instead, and its order must hold through a failover.
     const lacksRoom = !traits.spillsToMemory && isFull(cause instanceof Error ? cause : log.failure)
+    this.#lacksRoom = lacksRoom
     this.#fullSinceMs = lacksRoom ? Math.min(this.#fullSinceMs, this.#clock.now()) : Infinity
     if (lacksRoom) this.#wakeups.requestTurn()
     this.#retryAt = this.#clock.now() + RETRY_MS

@@ -117,7 +117,7 @@ const KINDS = {
 
 /** A failed message counts in its channel's depth until its dead letter is stored, but no consumer gets it. */
 export function fullDiskAdvice({ topic, channel }: Owner): string {
-  return `If the disk is full, failed messages wait for room for their dead letters: enlarge it, or run "tsq dead return ${topic} ${channel}" with a working consumer, or "tsq dead drop ${topic} ${channel}". If those find none, fix the handler and restart nsqd, which delivers the messages again.`
+  return `If the disk is full, failed messages wait for room for their dead letters: enlarge it, or run "tsq dead return ${topic} ${channel}" with a working consumer, or "tsq dead drop ${topic} ${channel}". Only the return also reaches the messages that still wait.`
 }
 
 function channelLink({ topic, channel }: Owner): string {

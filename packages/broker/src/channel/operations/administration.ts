@@ -1,3 +1,5 @@
+import type { FoundFrame } from '../../peek/log-reader.ts'
+import type { Expiry } from '../delivery/expiry.ts'
 import type { Outcome } from '../messages.ts'
 import type { Backlog } from '../sizes/backlog.ts'
 import type { ChannelState } from '../state.ts'
@@ -17,6 +19,12 @@ interface MovedChannel {
 interface AdministrationContext {
   readonly host: { readonly releasedSequence: number }
   readonly backlog: Backlog
+  readonly expiry: Pick<Expiry, 'isExpired'>
+  readonly retries: {
+    readonly unstoredCount: number
+    unstored(): Iterable<number>
+    returnUnstored(sequences: ReadonlySet<number>): number
+  }
   /** All messages have been forgotten, including those in flight and on their way to the dead-letter topic. */
   onEmptied(): void
 }
@@ -57,6 +65,28 @@ export class Administration {
   isRunning(sequence: number): boolean {
     const state = this.#state.window.stateOf(sequence)
     return state === IN_FLIGHT || state === DEAD_LETTERING
+  }
+
+  /** For a delayed publish it may be true too early. */
+  mayHaveExpired({ bytes, start, hasHeaders }: FoundFrame): boolean {
+    return this.#context.expiry.isExpired(bytes, start, hasHeaders, 0)
+  }
+
+  // ---- Failed messages whose dead letters have no room ----------------------------------------------------------
+
+  get unstoredCount(): number {
+    return this.#context.retries.unstoredCount
+  }
+
+  /** A copy, ascending. */
+  unstored(): Iterable<number> {
+    return this.#context.retries.unstored()
+  }
+
+  /** Returns how many still waited. No checkpoint has to be awaited, since the last one has them as pending too. */
+  returnUnstored(sequences: ReadonlySet<number>): number {
+    this.#channel.checkpoints.markChanged()
+    return this.#context.retries.returnUnstored(sequences)
   }
 
   // ---- Removing messages ----------------------------------------------------------------------------------------

@@ -194,6 +194,26 @@ export class Retries<C extends RetryingChannel> {
     this.#dead?.send()
   }
 
+  get unstoredCount(): number {
+    return this.#dead?.unstoredCount ?? 0
+  }
+
+  unstored(): Iterable<number> {
+    return this.#dead?.unstored() ?? []
+  }
+
+  /** Delivers messages again, with their attempts reset, unless their dead letters are written. Returns how many. */
+  returnUnstored(sequences: ReadonlySet<number>): number {
+    const withdrawn = this.#dead?.withdraw(sequences) ?? []
+    for (const sequence of withdrawn.toSorted((a, b) => a - b)) {
+      this.#window.resetAttempts(sequence)
+      this.deliverSoon(sequence)
+    }
+    // They may have released their keys.
+    if (withdrawn.length > 0) this.#messages.order?.restart()
+    return withdrawn.length
+  }
+
   /** Forgets the pending dead letters. */
   clear(): void {
     this.#dead?.clear()

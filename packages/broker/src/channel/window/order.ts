@@ -7,6 +7,6 @@ export interface Order {
   /** A message has left flight without being settled. */
   returned(sequence: number): void
   settled(sequence: number): void
-  /** All messages have been forgotten. */
+  /** Rebuilds the index from the states of the messages. */
   restart(): void
 }

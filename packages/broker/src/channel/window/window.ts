@@ -235,6 +235,11 @@ export class Window {
     this.#cellsOf(sequence).attempts[this.#slotOf(sequence)]! -= 1
   }
 
+  resetAttempts(sequence: number): void {
+    this.#willChange(sequence)
+    this.#cellsOf(sequence).attempts[this.#slotOf(sequence)] = 0
+  }
+
   /** Marks a message as settled, whatever it was before. */
   settle(sequence: number): void {
     this.#willChange(sequence)

@@ -194,7 +194,7 @@ export async function settleDeadLetters(
   if (limit === Infinity && !dryRun) {
     nodes = await operation.each(addresses, (node) => settle(node, Infinity))
   } else {
-    const plan = await planShares(operation, addresses, params, limit)
+    const plan = await planShares(operation, addresses, verb, params, limit)
     nodes = await operation.each([...plan.keys()], async (node) => {
       const share = plan.get(node)!
       return dryRun || share.count === 0 ? share : settle(node, share.count)
@@ -246,12 +246,13 @@ export function refuseAmbiguous(id: string, found: readonly { readonly node: str
 async function planShares(
   operation: Operation,
   addresses: readonly string[],
+  verb: 'return' | 'drop',
   params: Params,
   limit: number,
 ): Promise<Map<string, SettledDeadLetters>> {
   const query = { ...params, limit: '1', max_bytes: '1' }
   const found = await operation.read(addresses, '/dead/list', query, (json) => ({
-    matching: countIn(json),
+    matching: countIn(json) + (verb === 'return' ? numberIn(json, 'unstored') : 0),
   }))
   const plan = new Map<string, SettledDeadLetters>()
   let remaining = limit
@@ -294,7 +295,14 @@ async function settleOnNode(
     // After a whole batch, other partitions may still have room.
     if (json['full'] === true && taken < Number(batch.limit)) return { count, left, isFull: true }
     goal = Math.min(goal, count + left)
-    if (taken <= 0 || count >= goal || performance.now() >= deadline) return { count, left }
+    if (taken > 0 && count < goal && performance.now() < deadline) continue
+    const unstored = numberIn(json, 'unstored')
+    if (unstored > 0) {
+      operation.warnings.push(
+        `${node}: ${unstored} failed messages still wait for disk space for their dead letters; repeat this once consumers have finished the returned ones`,
+      )
+    }
+    return { count, left }
   }
 }
 

@@ -1,9 +1,12 @@
 import {
   cancelMessage,
+  countUnstored,
   deadTopicName,
   type DeadLetterSelector,
   DeadLetterQueue,
   PublishFailure,
+  returnFailed,
+  type RunSteps,
   type Taken,
   type Topic,
 } from '@tsq/broker'
@@ -24,15 +27,18 @@ type FilterParams = Omit<typeof listing, 'limit' | 'max_bytes'>
 
 /** Routes that list, return and drop dead letters, and cancel messages. */
 export function deadRoutes(nsqd: AdminHost): Route[] {
+  const run: RunSteps = (steps) => nsqd.slicer.run(steps)
   return [
     {
       method: 'GET',
       path: '/dead/list',
       handle: async (request) => {
-        const { queue } = queueOf(request, listing)
+        const { topic, channelName, queue } = queueOf(request, listing)
         const limits = { limit: listing.limit(request), maxBytes: listing.max_bytes(request) }
         const selector = selectorIn(request, listing)
-        return messagesReply((await queue?.list(selector, limits)) ?? { messages: [], left: 0 })
+        const listed = (await queue?.list(selector, limits)) ?? { messages: [], left: 0 }
+        const unstored = countUnstored(topic, channelName, selector)
+        return messagesReply({ ...listed, ...(unstored > 0 && { unstored }) })
       },
     },
     {
@@ -42,8 +48,11 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
         const { topic, channelName } = queueOf(request, returning)
         const { name } = channelOf(topic, channelName)
         try {
-          const { count, ...rest } = await settle(request, returning, (queue, selector, limit) =>
-            queue.return(topic, name, selector, limit),
+          const { count, ...rest } = await settle(
+            request,
+            returning,
+            (queue, choice, limit) => returnFailed(topic, name, queue, { choice, limit, run }),
+            (selector) => countUnstored(topic, name, selector),
           )
           return { returned: count, ...rest }
         } catch (error) {
@@ -60,8 +69,11 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       method: 'POST',
       path: '/dead/drop',
       handle: async (request) => {
-        const { count, ...rest } = await settle(request, dropping, (queue, selector, limit) =>
-          queue.drop(selector, limit),
+        const { count, ...rest } = await settle(
+          request,
+          dropping,
+          async (queue, selector, limit) =>
+            (await queue?.drop(selector, limit)) ?? { count: 0, left: 0 },
         )
         return { dropped: count, ...rest }
       },
@@ -84,19 +96,25 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
     },
   ]
 
+  /** @param countOthers how many `take` would reach outside the queue. */
   async function settle(
     request: HttpRequest,
     params: typeof returning,
-    take: (queue: DeadLetterQueue, selector: DeadLetterSelector, limit: number) => Promise<Taken>,
+    take: (
+      queue: DeadLetterQueue | undefined,
+      selector: DeadLetterSelector,
+      limit: number,
+    ) => Promise<Taken>,
+    countOthers: (selector: DeadLetterSelector) => number = () => 0,
   ): Promise<Taken> {
     const { queue } = queueOf(request, params)
     const selector = selectorIn(request, params)
     const limit = params.limit(request)
     const after = params.after(request)
     const isDryRun = params.dry_run(request)
-    if (queue === undefined) return { count: 0, left: 0 }
     if (!isDryRun) return withSaveTimeout(nsqd, take(queue, { ...selector, after }, limit))
-    const { left: matching } = await queue.list(selector, { limit: 0, maxBytes: 0 })
+    const listed = await queue?.list(selector, { limit: 0, maxBytes: 0 })
+    const matching = (listed?.left ?? 0) + countOthers(selector)
     const count = Math.min(matching, limit)
     return { count, left: matching - count }
   }
@@ -115,7 +133,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
     return {
       topic,
       channelName,
-      queue: dead && new DeadLetterQueue(dead, (steps) => nsqd.slicer.run(steps)),
+      queue: dead && new DeadLetterQueue(dead, run),
     }
   }
 }

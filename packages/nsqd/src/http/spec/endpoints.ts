@@ -427,7 +427,7 @@ const TABLE = {
       ...settling,
       permission: 'subscribe',
       notes:
-        'A channel that drops messages at `max_depth` takes only those that fit. A dry run counts all that match.',
+        'A channel that drops messages at `max_depth` takes only those that fit. A dry run counts all that match. Without a filter it also returns failed messages whose dead letters have no room on the disk.',
       returns: ['Returned'],
     },
     'POST /dead/drop': { summary: 'Discard dead letters', ...settling, returns: ['Dropped'] },

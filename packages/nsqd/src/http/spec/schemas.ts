@@ -50,6 +50,9 @@ function object(required: Fields, optional: Fields = {}): Schema {
 }
 
 const left = integer('Matching dead letters that remain.')
+const unstored = integer(
+  'Failed messages that wait for disk space for their dead letters. Absent if there are none, and with a filter.',
+)
 const last = text('If a filter has more matches: the value of `after` for the next request.')
 const node = {
   broadcast_address: text(),
@@ -129,13 +132,20 @@ export const SCHEMAS = {
     messages: list(ref('Message')),
     complete: boolean('False if the search stopped at its own limits.'),
   }),
-  DeadLetters: object({
-    messages: list(ref('Message')),
-    left: integer('Matching dead letters that are not listed.'),
-  }),
+  DeadLetters: object(
+    {
+      messages: list(ref('Message')),
+      left: integer('Matching dead letters that are not listed.'),
+    },
+    { unstored },
+  ),
   Returned: object(
     { returned: integer(), left },
-    { last, full: boolean('Set if some were kept because the channel is at its `max_depth`.') },
+    {
+      last,
+      unstored,
+      full: boolean('Set if some were kept because the channel is at its `max_depth`.'),
+    },
   ),
   Dropped: object({ dropped: integer(), left }, { last }),
   Discarded: object({

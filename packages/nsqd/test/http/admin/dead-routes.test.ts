@@ -5,6 +5,7 @@ import { PublishFailure } from '@tsq/broker'
 import { Client, until } from '@tsq/testing'
 
 import type { Nsqd } from '../../../src/index.ts'
+import { NodeFiles } from '../../../src/system/node-files.ts'
 import { call, getJson, post } from '../../support/http.ts'
 import { runNsqd } from '../../support/nsqd.ts'
 
@@ -202,4 +203,30 @@ void test('a selector or a dry run is honoured or refused, never ignored', async
   for (const target of [`/peek?${mail}`, `/dead/list?${BILLING}`]) {
     assert.equal(((await getJson(nsqd, target)) as Listed).messages.length, 3, target)
   }
+})
+
+void test('a failed message whose dead letter has no room is counted and returned', async (t) => {
+  const space = { freeBytes: 500_000, totalBytes: 1_000_000 }
+  t.mock.method(NodeFiles.prototype, 'space', () => space)
+  const nsqd = await runNsqd(t, { diskReserve: 8_000 })
+  using client = await Client.open(nsqd.tcpAddress)
+  await client.subscribe('orders', 'billing', 1)
+  const topic = nsqd.broker.find('orders')!
+  topic.changeSettings({ max_attempts: 1 })
+  await post(nsqd, '/pub?topic=orders', 'fails')
+  space.freeBytes = 0
+  nsqd.broker.reserve.check()
+  const { id } = await client.next()
+  client.command(`REQ ${id} 0`)
+  const [channel] = topic.channels.values()
+  await until('its dead letter is refused', () => channel!.admin.unstoredCount === 1)
+
+  const listed = { messages: [], left: 0, unstored: 1 }
+  assert.deepEqual(await getJson(nsqd, `/dead/list?${BILLING}`), listed)
+  assert.deepEqual(await postJson(nsqd, `/dead/drop?${BILLING}`), { dropped: 0, left: 0 })
+  for (const query of [`${BILLING}&dry_run=true`, BILLING]) {
+    assert.deepEqual(await postJson(nsqd, `/dead/return?${query}`), { returned: 1, left: 0 })
+  }
+  const again = await client.next()
+  assert.deepEqual([again.id, again.attempts], [id, 1])
 })
