@@ -296,9 +296,10 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     this.#alarms.set(this, this.#retryAt)
   }
 
-  wake(): number {
+  wake(now: number): number {
     this.#wakeups.requestTurn()
-    return Infinity
+    // An attempt that failed while this alarm was pending could not set a later one.
+    return now < this.#retryAt ? this.#retryAt : Infinity
   }
 
   /** Forgets all messages, including those whose dead letters are unacknowledged. */

@@ -137,3 +137,15 @@ for (const limit of [100, '100KB']) {
     assert.equal(channel.pendingCount, 210)
   })
 }
+
+test('dead letters are stored once there is room, even if a retry came before its late timer', (t) => {
+  const { disk, broker, channel } = failedBacklog({})
+  const later = broker.clock.now() + 1_000
+  const now = t.mock.method(broker.clock, 'now', () => later)
+  channel.dispatch()
+  now.mock.restore()
+  broker.pass(3_000)
+  disk.foreignBytes = 0
+  broker.advance(5_000)
+  assert.equal(channel.pendingCount, 0)
+})
