@@ -14,6 +14,8 @@ const SECTOR_BYTES = 512
 const CHANGED_BYTES = 16
 /** Fewer bytes than a rewrite buffers. Each run takes a sync. */
 const MAX_IN_PLACE = { bytes: 128 * 1024, runs: 32 }
+/** Each run takes two syncs. With a fifth of the messages live, that frees enough for XFS to create files again. */
+const MAX_VIA_END = { ...MAX_IN_PLACE, runs: 256 }
 
 /** A place at which a segment can be truncated, once the live messages after it are in another file. */
 export interface Cut {
@@ -49,8 +51,8 @@ export function findCut(
     const { offset, liveBytes, batchOffset } = cut
     if (liveBytes > roomBytes || offset === 0) break
     if (batchOffset === undefined) betweenBatches = cut
-    else if (!mayShorten || (batchOffset % SECTOR_BYTES) + CHANGED_BYTES > SECTOR_BYTES) continue
-    const gain = blocksOf(segment.bytes) - blocksOf(offset) - blocksOf(liveBytes)
+    else if (!mayShorten || !canShorten(batchOffset)) continue
+    const gain = gainOf(segment, cut)
     // As for a rewrite, at most three times as much is copied as is freed.
     if (gain <= bestGain || 3 * gain < blocksOf(liveBytes)) continue
     best = betweenBatches ?? cut
@@ -82,6 +84,42 @@ export function findCutInPlace(
     else if (cut.offset + cut.liveBytes <= nextLive.offset) best = cut
   }
   return best
+}
+
+/**
+ * Finds the cut that frees the most if its live messages, at most `roomBytes`, are first copied to the end of the same file. It may be
+ * within any batch.
+ *
+ * @throws as {@link findCut}.
+ */
+export function findCutViaEnd(
+  open: OpenFiles,
+  segment: Segment,
+  live: LiveMessages,
+  roomBytes: number,
+): Cut | undefined {
+  let best: Cut | undefined
+  for (const cut of cutsFromEnd(open, segment, live)) {
+    const { offset, liveBytes, runs, batchOffset } = cut
+    if (
+      liveBytes > Math.min(roomBytes, MAX_VIA_END.bytes) ||
+      runs > MAX_VIA_END.runs ||
+      offset === 0
+    )
+      break
+    if (liveBytes === 0 || (batchOffset !== undefined && !canShorten(batchOffset))) continue
+    if (gainOf(segment, cut) > (best === undefined ? 0 : gainOf(segment, best))) best = cut
+  }
+  return best
+}
+
+/** In blocks. */
+function gainOf(segment: Segment, { offset, liveBytes }: Cut): number {
+  return blocksOf(segment.bytes) - blocksOf(offset) - blocksOf(liveBytes)
+}
+
+function canShorten(batchOffset: number): boolean {
+  return (batchOffset % SECTOR_BYTES) + CHANGED_BYTES <= SECTOR_BYTES
 }
 
 export function blocksOf(bytes: number): number {

@@ -181,8 +181,12 @@ export class DiskReserve {
     const text = 'ENOSPC: no space left on device outside --disk-reserve'
     this.failure = Object.assign(new Error(text), { code: 'ENOSPC' })
     const [free, reserve] = [this.#freeBytes, this.bytes].map(inMegabytes)
+    const advice =
+      this.#freeBytes < this.bytes * FOR_DEAD_LETTERS
+        ? `. If they free none, remove ${Math.ceil(this.bytes / MIB)} MiB of other files from the volume or enlarge it; no restart is needed`
+        : ''
     this.#logger.error(
-      `DISK: full, refusing publishes until consumers free space (${free} free, --disk-reserve is ${reserve})`,
+      `DISK: full, refusing publishes until consumers free space (${free} free, --disk-reserve is ${reserve})${advice}`,
     )
     this.#pollLater()
     return this.failure

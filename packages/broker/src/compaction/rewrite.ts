@@ -30,6 +30,7 @@ import type { LiveMessages } from './live-messages.ts'
 import { type RunVisitor, visitLiveRuns } from './live-runs.ts'
 import type { SpareIndexes } from './spare-indexes.ts'
 import type { Task } from './task.ts'
+import { appendCopies, invalidateOriginals } from './via-end.ts'
 
 /** How much is buffered per write. */
 const WRITE_BYTES = 256 * 1024
@@ -161,8 +162,11 @@ export class Rewrite {
   /**
    * Like {@link split}, for a cut from `findCutInPlace`. The live messages stay where they were until their copies are synced,
    * so a crash damages only finished ones.
+   *
+   * @param isViaEnd for a cut from `findCutViaEnd` instead (via-end.ts).
    */
-  *moveInPlace({ sequence, offset, liveBytes }: Cut, spare: SpareIndexes): Task<Segment> {
+  *moveInPlace(cut: Cut, spare: SpareIndexes, isViaEnd = false): Task<Segment> {
+    const { sequence, offset, liveBytes } = cut
     const files = this.#files
     const source = this.#sources[0]!
     const descriptor = files.open(source.file, 'update')
@@ -175,7 +179,8 @@ export class Rewrite {
       assert(this.#result.bytes === offset + liveBytes, 'the live messages fit as planned')
       spare.remove(source.indexFile)
       files.syncFolder(this.#folder)
-      this.#overwrite(source, descriptor, offset)
+      if (isViaEnd) appendCopies(files, descriptor, source, Buffer.concat(this.#pending))
+      this.#overwrite(source, descriptor, cut, isViaEnd)
       this.#switchOver()
       files.truncate(descriptor, this.#result.bytes)
       files.sync(descriptor)
@@ -185,10 +190,12 @@ export class Rewrite {
     }
   }
 
-  #overwrite(source: Segment, descriptor: number, offset: number): void {
+  #overwrite(source: Segment, descriptor: number, cut: Cut, isViaEnd: boolean): void {
     const files = this.#files
-    let position = offset
+    let position = cut.offset
     try {
+      if (isViaEnd)
+        invalidateOriginals(this.#context.openFiles, descriptor, source, this.#live, cut)
       // One at a time: recovery ignores every original that a copy with a higher sequence number precedes.
       for (const batch of this.#pending) {
         writeFully(files, descriptor, [batch], batch.length, position)
@@ -196,7 +203,7 @@ export class Rewrite {
         position += batch.length
       }
     } catch (error) {
-      if (position === offset) throw error
+      if (position === cut.offset && !isViaEnd) throw error
       // So does a reader, which an old index entry may send past the first copies.
       const rescanned = new Segment(this.#folder, source.firstSequence)
       rescanned.isDoubtful = source.isDoubtful

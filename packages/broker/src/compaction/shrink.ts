@@ -6,7 +6,7 @@ import type { Segment } from '../log/disk/segment.ts'
 import { writableBytesOf } from '../log/files.ts'
 import type { Ballast } from './ballast.ts'
 import type { CompactedPart } from './compacted-part.ts'
-import { findCut, findCutInPlace } from './cut.ts'
+import { findCut, findCutInPlace, findCutViaEnd } from './cut.ts'
 import type { LiveMessages } from './live-messages.ts'
 import { Rewrite } from './rewrite.ts'
 import { ENOUGH_BYTES, SpareIndexes } from './spare-indexes.ts'
@@ -32,6 +32,8 @@ export class Shrink {
   #triedBytes = 0
   /** Lowered when a copy does not fit, since the reported space is not exact and ignores quotas. */
   #maxBytes = Infinity
+  /** Whether the last step failed because the disk creates no file. */
+  #lacksFile = false
 
   /** @throws file system errors. */
   constructor(
@@ -71,7 +73,12 @@ export class Shrink {
           if (!(yield* this.#step())) return
         } catch (error) {
           if (!isFull(error as Error) || this.#triedBytes === 0) throw error
-          this.#maxBytes = Math.floor(this.#triedBytes * RETRY_SHARE)
+          const isCreation = (error as NodeJS.ErrnoException).syscall === 'open'
+          if (isCreation && this.#mayOverwrite && !this.#spare.hasDraftFile && !this.#lacksFile) {
+            this.#lacksFile = true
+          } else {
+            this.#maxBytes = Math.floor(this.#triedBytes * RETRY_SHARE)
+          }
         }
       }
     } finally {
@@ -85,7 +92,7 @@ export class Shrink {
     const { openFiles } = this.#context
     const [head, live, spare] = [this.#head, this.#live, this.#spare]
     const roomBytes = Math.min(this.#roomBytes, this.#maxBytes)
-    if (this.#liveBytes <= roomBytes) {
+    if (this.#liveBytes <= roomBytes && !this.#lacksFile) {
       this.#triedBytes = this.#liveBytes
       spare.release()
       yield* this.#rewrite().run()
@@ -94,10 +101,18 @@ export class Shrink {
     this.#triedBytes = 0
     // Channels count the deferred messages ahead of them, which a cut does not read.
     if (head.endSequence > live.cursor && head.deferredBatches > 0) return false
-    const mayOverwrite = this.#mayMove && openFiles.files.writevAt !== undefined
-    const cut = findCut(openFiles, head, live, this.#mayMove ? roomBytes : 0, mayOverwrite)
-    if (cut === undefined) {
-      const isLastResort = mayOverwrite && roomBytes < NO_ROOM_BYTES
+    const mayOverwrite = this.#mayOverwrite
+    const mayCopy = this.#mayMove && !this.#lacksFile
+    const cut = findCut(openFiles, head, live, mayCopy ? roomBytes : 0, mayOverwrite)
+    const viaEnd =
+      cut === undefined && this.#lacksFile
+        ? findCutViaEnd(openFiles, head, live, roomBytes)
+        : undefined
+    if (viaEnd !== undefined) {
+      this.#triedBytes = viaEnd.liveBytes
+      this.#head = yield* this.#rewrite().moveInPlace(viaEnd, spare, true)
+    } else if (cut === undefined) {
+      const isLastResort = mayOverwrite && (roomBytes < NO_ROOM_BYTES || this.#lacksFile)
       const inPlace = isLastResort ? findCutInPlace(openFiles, head, live) : undefined
       if (inPlace === undefined) return false
       this.#head = yield* this.#rewrite().moveInPlace(inPlace, spare)
@@ -107,7 +122,12 @@ export class Shrink {
       this.#liveBytes = Math.max(this.#liveBytes - cut.liveBytes, 0)
     }
     this.#maxBytes = Infinity
+    this.#lacksFile = false
     return true
+  }
+
+  get #mayOverwrite(): boolean {
+    return this.#mayMove && this.#context.openFiles.files.writevAt !== undefined
   }
 
   #rewrite(from?: number): Rewrite {

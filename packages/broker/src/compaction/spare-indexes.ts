@@ -40,6 +40,11 @@ export class SpareIndexes {
     return this.bytes > 0 || this.#emptied.size > 0
   }
 
+  /** Whether {@link take} would return a file. */
+  get hasDraftFile(): boolean {
+    return this.#whole.size + this.#emptied.size > 0
+  }
+
   /** Empties the files. @throws file system errors. */
   release(): void {
     this.#ballast?.release()

@@ -1,5 +1,5 @@
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
-import type { DiskSpace } from '../../src/log/files.ts'
+import type { DiskSpace, OpenMode } from '../../src/log/files.ts'
 import { noSpace } from '../support/faulty-files.ts'
 import { DATA_PATH } from '../support/manual-broker.ts'
 import { RecordingFiles } from '../support/recording-files.ts'
@@ -16,6 +16,10 @@ export class FiniteDisk extends RecordingFiles {
   refusals = 0
   /** With less free space no file can be renamed, as on XFS. */
   bytesToRename = 0
+  /** With less free space no file can be created, as on XFS. */
+  bytesToCreate = 0
+  /** What a write that needs a new block must leave free, as on XFS. */
+  unusableBytes = 0
   readonly #root: StoredFolder
 
   constructor(totalBytes: number) {
@@ -37,6 +41,17 @@ export class FiniteDisk extends RecordingFiles {
     this.foreignBytes += this.space().freeBytes
   }
 
+  override open(file: string, mode: OpenMode): number {
+    if (this.bytesToCreate > 0 && mode === 'append' && this.readWhole(file) === undefined)
+      this.#create()
+    return super.open(file, mode)
+  }
+
+  #create(): void {
+    if (this.bytesToCreate > 0 && this.space().freeBytes < this.bytesToCreate)
+      throw Object.assign(noSpace(), { syscall: 'open' })
+  }
+
   override rename(from: string, to: string): void {
     if (this.space().freeBytes < this.bytesToRename) throw noSpace()
     super.rename(from, to)
@@ -54,7 +69,8 @@ export class FiniteDisk extends RecordingFiles {
 
   #allocate(descriptor: number, buffers: readonly Uint8Array[], position: number): void {
     const end = buffers.reduce((sum, { length }) => sum + length, position)
-    if (roundUp(end) - roundUp(this.size(descriptor)) <= this.space().freeBytes) return
+    const needed = roundUp(end) - roundUp(this.size(descriptor))
+    if (needed <= this.space().freeBytes - (needed > 0 ? this.unusableBytes : 0)) return
     this.refusals += 1
     throw noSpace()
   }

@@ -23,5 +23,8 @@ export function isOverwritten({
   if (scanner.isUnbroken) return scanner.validEnd < paddingStart
   // Old damage in a segment that is being appended to must not prevent a backup.
   const hasGrown = findPadding(files, descriptor, files.size(descriptor)) > paddingStart
-  return !hasGrown || isCompactedAt(files, descriptor, lastOffset)
+  if (!hasGrown || isCompactedAt(files, descriptor, lastOffset)) return true
+  // Compaction also appends, before it invalidates the originals.
+  const added = new BatchScanner(files, descriptor, { checkFrames: true, fromByte: paddingStart })
+  return !added.next() || isCompactedAt(files, descriptor, added.offset)
 }

@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import { test, type TestContext } from 'node:test'
 
+import { crc32c } from '@tsq/protocol'
 import { Client, TempFolder, until } from '@tsq/testing'
 
 import { Snapshot } from '../../../src/offline/backup/snapshot.ts'
@@ -228,6 +229,24 @@ void test('a backup fails if a batch is shortened meanwhile, but not for appends
   await post(nsqd, '/mpub?topic=orders', 'one\ntwo')
   await assert.rejects(backUpAfter(shorten), /during the backup.*try again/)
   await assert.doesNotReject(backUpAfter(() => post(nsqd, '/pub?topic=orders', 'three')))
+})
+
+void test('a backup fails if compaction has appended copies and invalidated their originals meanwhile', async (t) => {
+  const nsqd = await runNsqd(t)
+  const { dataPath } = nsqd.options
+  const file = `${dataPath}/topics/orders/0000000000000001.log`
+  await post(nsqd, '/pub?topic=orders', 'one')
+  const copy = fs.readFileSync(file)
+  // The flag of a compacted batch, and the checksum that covers it.
+  copy[35]! |= 8
+  copy.writeUInt32BE(crc32c(copy, 8, copy.length), 4)
+  fs.utimesSync(file, 0, 0)
+  const backup = backUp(dataPath, async (chunks) => {
+    fs.appendFileSync(file, copy)
+    fs.writeFileSync(file, '-', { flag: 'r+' })
+    await collect(chunks)
+  })
+  await assert.rejects(backup, /during the backup.*try again/)
 })
 
 void test('a snapshot starts again if a segment is cut after the checkpoints were read', (t) => {
