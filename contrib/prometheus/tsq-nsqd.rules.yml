@@ -351,7 +351,7 @@ groups:
 
       - alert: NsqdDeadConsumer
         expr: >-
-          count by (job, topic, channel) (nsqd_channel_stalled_seconds{reason=~"unanswered|failing"} >= 60
+          count by (job, topic, channel) (nsqd_channel_stalled_seconds{reason=~"unanswered|failing|disconnecting"} >= 60
           or (increase(nsqd_channel_timeouts_total[10m]) > 0 and increase(nsqd_channel_finished_total[10m]) == 0
           and nsqd_channel_clients > 0))
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull|NsqdPartitionWithoutLeader|NsqdPartitionStalled"}

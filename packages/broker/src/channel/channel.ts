@@ -192,6 +192,7 @@ export class Channel
   }
 
   #requeueFrom(subscriber: Subscriber, wasAlone: boolean, isInterrupted: boolean): void {
+    if (!isInterrupted) this.#counts.abandoned += subscriber.inFlight
     for (const sequence of this.#window.inFlightOf(subscriber.id, subscriber.inFlight)) {
       if (isInterrupted) this.#retries.interrupted(sequence)
       else this.#retries.connectionLost(sequence, subscriber, wasAlone)

@@ -35,6 +35,7 @@ export class ModelChannel {
   finishCount = 0
   requeueCount = 0
   timeoutCount = 0
+  abandonedCount = 0
   droppedCount = 0
 
   constructor(name: string) {
@@ -99,6 +100,7 @@ export class ModelChannel {
     for (const message of this.heldBy(owner)) {
       message.state = message.attempts === 1 ? 'waiting' : 'deferred'
       message.due = message.deadline + (message.attempts === 4 ? timeout : 0)
+      this.abandonedCount += 1
     }
   }
 
@@ -116,6 +118,7 @@ export class ModelChannel {
     this.finishCount = 0
     this.requeueCount = 0
     this.timeoutCount = 0
+    this.abandonedCount = 0
     this.droppedCount = 0
   }
 
@@ -135,6 +138,7 @@ export class ModelChannel {
         finishCount: this.finishCount,
         requeueCount: this.requeueCount,
         timeoutCount: this.timeoutCount,
+        abandonedCount: this.abandonedCount,
         droppedCount: this.droppedCount,
         deadCount: 0,
         expiredCount: 0,

@@ -12,11 +12,13 @@ import type { StallReason } from '@tsq/clusterinfo/stats'
 export const MIN_STALL_MS = 10_000
 /** NSQ's clients back off with RDY 0 for up to 128 s after a failure. */
 const BACKOFF_MS = 150_000
-/** Requeues that span this long, with nothing finished, are more than a deploy or a brief fault. */
+/** Requeues or disconnections that span this long, with nothing finished, are more than a deploy or a brief fault. */
 const FAILING_MS = 60_000
 /** A backlog that has grown in each step for `STEADY_MS` is more than a burst. */
 const GROWTH_STEP_MS = 60_000
 const STEADY_MS = 300_000
+
+const NOT_ABANDONED = { firstMs: Infinity, lastMs: -Infinity }
 
 export interface Stall {
   readonly reason: StallReason
@@ -37,6 +39,8 @@ export class BacklogWatch {
   #requeuedMs = -Infinity
   /** When the latest run of requeues began. */
   #firstRequeuedMs = Infinity
+  /** The latest run of disconnections with messages in flight, since a message was last finished. */
+  #abandoned = NOT_ABANDONED
   #suspension: StallReason | undefined
   /** The oldest message that waits for its key. */
   #held = { sequence: Infinity, sinceMs: 0 }
@@ -56,7 +60,7 @@ export class BacklogWatch {
   sample(own: Channel, nowMs: number): Stall | undefined {
     const consumers = this.#consumers(own)
     this.#update(consumers, nowMs)
-    const { depth, inFlightCount, heldCount } = this.#last
+    const { depth, inFlightCount, deferredCount, heldCount } = this.#last
     const hasLasted = (sinceMs: number): boolean => nowMs - sinceMs >= MIN_STALL_MS
     const { hasRoom } = consumers
     const isRateLimited = hasRoom && own.settings.rate !== 0 && depth > heldCount
@@ -69,7 +73,7 @@ export class BacklogWatch {
     }
     if (hasLasted(this.#progressMs)) {
       const reason = this.#suspension ?? this.#whyNoProgress(own, consumers, isRateLimited, nowMs)
-      return { reason, count: depth || inFlightCount, sinceMs: this.#progressMs }
+      return { reason, count: depth || inFlightCount || deferredCount, sinceMs: this.#progressMs }
     }
     if (!isServed) return undefined
     if (isRateLimited && hasLasted(this.#emptyMs))
@@ -114,7 +118,12 @@ export class BacklogWatch {
       if (nowMs - this.#requeuedMs >= BACKOFF_MS) this.#firstRequeuedMs = nowMs
       this.#requeuedMs = nowMs
     }
-    const isWaiting = stats.depth > 0 || (this.#hasTimedOut && stats.inFlightCount > 0)
+    if (hasSettled || isRestarted || nowMs - this.#abandoned.lastMs >= BACKOFF_MS)
+      this.#abandoned = NOT_ABANDONED
+    if (!hasSettled && stats.abandonedCount > last.abandonedCount)
+      this.#abandoned = { firstMs: Math.min(this.#abandoned.firstMs, nowMs), lastMs: nowMs }
+    const isWaiting =
+      stats.depth > 0 || this.#keepsDisconnecting || (this.#hasTimedOut && stats.inFlightCount > 0)
     if (hasSettled || isRestarted || !isWaiting) this.#progressMs = nowMs
     if (stats.depth === 0) this.#emptyMs = nowMs
 
@@ -129,6 +138,10 @@ export class BacklogWatch {
       atMs: nowMs,
       sinceMs: stats.depth > growth.depth ? growth.sinceMs : nowMs,
     }
+  }
+
+  get #keepsDisconnecting(): boolean {
+    return this.#abandoned.lastMs - this.#abandoned.firstMs >= FAILING_MS
   }
 
   /** Whether the oldest held message waits for one that has failed more than once. One failure may be a deploy. */
@@ -147,6 +160,8 @@ export class BacklogWatch {
     isRateLimited: boolean,
     nowMs: number,
   ): StallReason {
+    // Between two crashes it may be absent or look busy.
+    if (this.#keepsDisconnecting && !this.#hasTimedOut) return 'disconnecting'
     // A client whose handlers hang stops answering heartbeats, and is disconnected.
     if (count === 0) return this.#hasTimedOut ? 'unanswered' : 'no_consumer'
     if (this.#hasTimedOut && (isWorking || hasRoom)) return 'unanswered'

@@ -57,6 +57,48 @@ test('messages that keep timing out are an error even if all are in flight', () 
   assert.match(status(), /^error DELIVERY_STALLED .*time out.*$/)
 })
 
+for (const readyCount of [1, 100]) {
+  test(`a consumer that keeps crashing is an error until one finishes, with RDY ${readyCount}`, () => {
+    const { broker, pass, status } = monitored({ count_requeues: 'no' })
+    for (let i = 0; i < 20; i++) {
+      const consumer = broker.consume('c', { readyCount })
+      pass(4, () => broker.pub('m'))
+      const whileConnected = status()
+      consumer.leave()
+      pass(4)
+      if (i < 7) assert.doesNotMatch(whileConnected + status(), /error/)
+      if (i < 17) continue
+      for (const text of [whileConnected, status()])
+        assert.match(text, /^error DELIVERY_STALLED .*keep disconnecting.*$/m)
+    }
+    const fixed = broker.consume()
+    pass(6, () => {
+      broker.pub('m')
+      fixed.finishAll()
+    })
+    assert.doesNotMatch(status(), /error/)
+  })
+}
+
+test('a deploy during a long job, and restarts between finished messages, are no error', () => {
+  const { broker, pass, status } = monitored()
+  const settings = { readyCount: 1, msgTimeoutMs: 900_000 }
+  broker.mpub(Array.from({ length: 50 }, () => 'm'))
+  for (const seconds of [20, 200, 100]) {
+    const consumer = broker.consume('c', settings)
+    broker.run()
+    pass(seconds, () => assert.doesNotMatch(status(), /error/))
+    consumer.leave()
+  }
+  for (let i = 0; i < 10; i++) {
+    const consumer = broker.consume('c', settings)
+    pass(1)
+    consumer.finish(consumer.newest)
+    pass(10, () => assert.doesNotMatch(status(), /error/))
+    consumer.leave()
+  }
+})
+
 test('a consumer that backs off is a notice, unless it never resumes', () => {
   const { broker, pass, status } = monitored()
   const consumer = broker.consume('c', { readyCount: 1 })

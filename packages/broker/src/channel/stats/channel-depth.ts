@@ -69,6 +69,7 @@ export class ChannelDepth {
       finishCount: counts.finished,
       requeueCount: counts.requeued,
       timeoutCount: counts.timedOut,
+      abandonedCount: counts.abandoned,
       droppedCount: counts.dropped,
       deadCount: counts.dead,
       missingKeyCount: counts.missingKey,

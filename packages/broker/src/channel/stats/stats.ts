@@ -6,6 +6,7 @@ export class ChannelCounts {
   finished = 0
   requeued = 0
   timedOut = 0
+  abandoned = 0
   dropped = 0
   /** Messages that used up their attempts. */
   dead = 0
@@ -23,6 +24,7 @@ export class ChannelCounts {
     this.finished += other.finished
     this.requeued += other.requeued
     this.timedOut += other.timedOut
+    this.abandoned += other.abandoned
     this.dropped += other.dropped
     this.dead += other.dead
     this.expired += other.expired
@@ -48,6 +50,8 @@ export interface ChannelStats {
   readonly finishCount: number
   readonly requeueCount: number
   readonly timeoutCount: number
+  /** In flight when their consumer disconnected. */
+  readonly abandonedCount: number
   /** Dropped by `/channel/empty`, by sampling or by an ephemeral channel's limit. */
   readonly droppedCount: number
   /** Dead-lettered. An ephemeral channel discards these messages instead. */

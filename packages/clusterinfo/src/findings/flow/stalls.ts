@@ -64,6 +64,11 @@ const KINDS: Readonly<Record<Exclude<StallReason, 'paused'>, Kind>> = {
     next: (stall) =>
       `Check why their handlers fail. If they requeue to postpone work: ${commandOf('set', stall)} count_requeues=no`,
   },
+  disconnecting: {
+    why: 'its consumers keep disconnecting with messages in flight, and finish none',
+    errorAfterMs: STALLED_MS,
+    next: () => 'Check their logs for crashes and restarts.',
+  },
   blocked_key: {
     why: 'a key is blocked by a message that keeps failing',
     errorAfterMs: STALLED_MS,

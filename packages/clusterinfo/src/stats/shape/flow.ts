@@ -18,6 +18,7 @@ export const STALL_REASONS = [
   'not_ready',
   'unanswered',
   'failing',
+  'disconnecting',
   'blocked_key',
   'unknown',
   'paused',
