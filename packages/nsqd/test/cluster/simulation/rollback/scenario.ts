@@ -16,6 +16,7 @@ import { adminOf, formerCopies, keptCopies, removePositions, snapshotOf } from '
 const KEYS = 4
 const CHANNELS = ['first', 'second']
 const RECOVERY_MS = 90_000
+const RESTART_MS = 500
 /** A standby drops the copy of a forgotten term after 30 s at the latest. */
 const JUDGED_MS = 35_000
 const FAULTS = [
@@ -103,6 +104,8 @@ class Run {
     const others = othersRestart ? cluster.listening.filter((node) => node !== leader) : []
     if (fate !== 'keeps running') leader.kill()
     for (const node of others) node.kill()
+    // Servers lose data only in a restart, which also loses the requests on their way.
+    if (fault !== 'intact') cluster.nats.noQuorumUntilMs = cluster.timeline.now + RESTART_MS
     if (fault === 'rolled back') rollBack()
     if (fault === 'deleted') byName.clear()
     if (fault === 'emptied') {
