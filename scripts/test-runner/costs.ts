@@ -3,7 +3,7 @@ import type { Time } from './times.ts'
 
 /** These tests start real clusters, whose elections and leases run on real time. Nothing runs beside them. */
 const CLUSTERS =
-  /^(interop\/(partitions\/|replication\/|deploy\/(kubernetes|containers)\/)|e2e\/cluster\/(kill|network))/
+  /^(interop\/(partitions\/|replication\/|deploy\/(kubernetes|containers)\/)|e2e\/(cluster\/(kill|network)|jobs\/cluster))/
 /** A file that mostly waits still needs a core at once when its timers fire. */
 const LEAST_CORES = 0.5
 const UNRECORDED: Time = { seconds: 1, cpuSeconds: 1 }
