@@ -10,7 +10,7 @@ const MAX_HTTP_CONNECTIONS = 8_192
 /** Each HTTP server gets this fraction of the descriptors left for connections, so that health checks and statistics always get through. */
 const HTTP_PART = 8
 /** By default segments get this fraction, within the bounds below. A topic whose segment is not open costs three more system calls per write. */
-const SEGMENT_PART = 32
+const SEGMENT_PART = 16
 const MIN_SEGMENT_FILES = BROKER_DEFAULTS.maxOpenFiles
 const MAX_SEGMENT_FILES = 16_384
 

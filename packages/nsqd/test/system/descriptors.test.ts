@@ -33,6 +33,6 @@ test('by default a higher limit keeps more segments open', () => {
   const limits = [256, 1_024, 16_384, 65_536, 2 ** 20, Infinity]
   assert.deepEqual(
     limits.map((limit) => shareDescriptors(limit, 0).segmentFiles),
-    [128, 512, 512, 2_048, 16_384, 512],
+    [128, 512, 1_024, 4_096, 16_384, 512],
   )
 })
