@@ -126,10 +126,12 @@ export function isFromNsqadmin({ headers }: HttpRequest): boolean {
   return isGo && headers.accept === 'application/vnd.nsq; version=1.0'
 }
 
-/** The request's id with a fingerprint of what it asks for, which is the same on every node and at any time. @throws {HttpError} 400 */
+/** The request's id with a fingerprint of what it asks for, which is the same on every node and at any time. */
 function changeIdOf(request: HttpRequest, change: Change): string | undefined {
-  const id = params.request_id(request)
-  if (id === undefined) return undefined
+  const given = params.request_id(request)
+  if (given === undefined) return undefined
+  // The catalog stores the id, and gives ":" and "/" a meaning.
+  const id = /^[\w-]{1,64}$/.test(given) ? given : hashOf(given)
   const what = [
     change.kind,
     change.kind === 'pause' && change.paused,
@@ -138,5 +140,9 @@ function changeIdOf(request: HttpRequest, change: Change): string | undefined {
     // As written, because a position may be relative to the current time.
     ...['channel', 'to', 'max_pause'].map((name) => request.query.get(name)),
   ]
-  return `${id}:${createHash('sha256').update(JSON.stringify(what)).digest('base64url').slice(0, 8)}`
+  return `${id}:${hashOf(JSON.stringify(what)).slice(0, 8)}`
+}
+
+function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('base64url')
 }

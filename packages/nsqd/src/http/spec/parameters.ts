@@ -35,6 +35,7 @@ import {
   flag,
   invalidArg,
   matching,
+  textIfAny,
   type Parameter,
   type Range,
   yesOrNo,
@@ -127,11 +128,7 @@ export const publishId = checked(
 
 export const dryRun = { dry_run: flag('Report the effect and change nothing.') }
 export const requestId = {
-  request_id: matching(
-    'Makes a change count once, if it is repeated or sent to several nodes.',
-    /^[a-zA-Z0-9_-]{1,64}$/,
-    '1 to 64 letters, digits, "-" or "_"',
-  ),
+  request_id: textIfAny('Makes a change count once, if it is repeated or sent to several nodes.'),
 }
 export const inCluster = {
   cluster: yesOrNo(

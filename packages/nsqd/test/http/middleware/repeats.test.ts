@@ -30,6 +30,17 @@ test('a request with an id takes effect once, and gets the same response again',
   )
 })
 
+test('any text is an id, and an empty one is none', async () => {
+  let count = 0
+  const send = emptying(async () => ({ count: ++count }))
+  for (const id of ['1.5', 'a%3Ab%2Fc', 'x'.repeat(100)])
+    assert.deepEqual(await send(`request_id=${id}`), await send(`request_id=${id}`))
+  assert.deepEqual(
+    [await send('request_id='), await send('request_id=')],
+    [{ count: 4 }, { count: 5 }],
+  )
+})
+
 test('a request that has failed is tried again', async () => {
   let count = 0
   const send = emptying(async () => (++count === 1 ? Promise.reject(new Error('no')) : { count }))
