@@ -16,6 +16,7 @@ export type ErrorCode =
   | 'E_AUTH_ERROR'
   | 'E_AUTH_FIRST'
   | 'E_UNAUTHORIZED'
+  | 'E_UNDECLARED'
   | 'E_FIN_FAILED'
   | 'E_REQ_FAILED'
   | 'E_TOUCH_FAILED'

@@ -123,6 +123,11 @@ export class TopicSettings {
     return Boolean(this.#topic['partitions'])
   }
 
+  /** Whether a declaration or an operator has set `track_ids` on the topic itself, to any value. A damaged file may have had it. */
+  get isDeclared(): boolean {
+    return this.#topic['track_ids'] !== undefined || this.isDamaged
+  }
+
   #layersOf(channel: string | undefined): readonly Layer[] {
     // Configuration files may differ between the nodes that serve a partitioned topic.
     const rules = this.isPartitioned ? [] : this.#layers

@@ -54,6 +54,8 @@ export class Pipeline implements ConnectionHandler, Load {
   /** Created at the first response for a partitioned topic. */
   #rounds: Rounds | undefined
   #isRefused = false
+  /** A refusal that has failed no publish. All are sent again, in their order, until their queue timeout. */
+  #undeclared: ServerError | undefined
   #isSilent = false
   #closeCause: Error | undefined
   /** The oldest command at the last tick, and how long it has been the oldest. */
@@ -169,6 +171,11 @@ export class Pipeline implements ConnectionHandler, Load {
     // It follows the response to the last command that nsqd has read.
     if (error.serverCode === 'E_STALLED') {
       this.#isRefused = true
+      return
+    }
+    if (error.serverCode === 'E_UNDECLARED') {
+      this.#undeclared = error
+      this.#events.onError(error)
       return
     }
     const command = this.#commands.shift()
@@ -287,14 +294,15 @@ export class Pipeline implements ConnectionHandler, Load {
     const commands = this.#commands
     for (let next = commands.shift(); next !== undefined; next = commands.shift()) {
       // nsqd stops reading at a command that it refuses.
-      const isUnread = this.#isRefused || commands.length < this.#unflushed
+      const isUnread =
+        this.#isRefused || this.#undeclared !== undefined || commands.length < this.#unflushed
       if (isUnread) this.#handBackUnread(next, this.#isRefused)
       else this.#handBack(next, new OutcomeUnknownError(details))
     }
     this.#handBackUnread(this.#batcher?.take() ?? [])
     let reason: CloseReason = isPause ? 'pause' : 'other'
     if (this.#isSilent) reason = 'silence'
-    this.#events.onClose(error, this.#isRefused ? 'refusal' : reason)
+    this.#events.onClose(this.#undeclared ?? error, this.#isRefused ? 'refusal' : reason)
   }
 }
 

@@ -47,6 +47,11 @@ export const producerOptions = {
   tracing: tracingOption,
   /** Omit the headers if nsqd does not support them, instead of failing with `ERR_NOT_SUPPORTED`. */
   optionalHeaders: flag({ default: false }),
+  /**
+   * For `Queue`. A publish to a topic on which `track_ids` is not set causes an `error` event with `E_UNDECLARED`. It then waits, with
+   * those after it, as it does for a connection.
+   */
+  declaredOnly: flag({ default: false }),
   /** How long a publish waits for others to batch with; 0 for the rest of this turn of the event loop. */
   batchLingerMs: integer({ default: 0, min: 0, max: 60_000 }),
 }

@@ -77,6 +77,7 @@ export interface SessionHost {
   /** Creates the topic if necessary. */
   topic(name: TopicName, isUnlisted?: boolean): Topic
   maxDelayOf(topic: string): number
+  isDeclared(topic: string): boolean
 }
 
 /**
@@ -147,7 +148,10 @@ export class Session
     this.#host = host
     this.#onClosed = onClosed
     this.options = host.options
-    this.publishTargets = new PublishTargets((name) => this.#openTopic(name).openPublisher())
+    this.publishTargets = new PublishTargets((name) => {
+      this.#checkDeclared(name)
+      return this.#openTopic(name).openPublisher()
+    })
     const { remoteHost, remotePort } = transport
     this.remoteAddress = remoteHost === '' ? '@' : hostPort(remoteHost, remotePort ?? 0)
     this.identity = defaultIdentity(remoteHost, host.options)
@@ -202,7 +206,14 @@ export class Session
   }
 
   maxDelayOf(topic: string): number {
+    // The limit is part of the declaration.
+    this.#checkDeclared(topic)
     return this.#host.maxDelayOf(topic)
+  }
+
+  #checkDeclared(topic: string): void {
+    if (this.identity.isDeclaredOnly && !this.#host.isDeclared(topic))
+      throw new ProtocolError('E_UNDECLARED', `topic ${topic} is not declared on this nsqd`)
   }
 
   /** The time now, in Unix ms. */

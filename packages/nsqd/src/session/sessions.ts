@@ -19,6 +19,7 @@ export function sessionsFor(
     isTlsRequired: false,
     topic: (name, isUnlisted) => broker.topic(name, isUnlisted),
     maxDelayOf: (name) => broker.maxDelayOf(name),
+    isDeclared: (name) => broker.find(name)?.settings.isDeclared === true,
     ...host,
     memory: host.memory ?? new ConnectionMemory(host.options.connectionBytes),
   })

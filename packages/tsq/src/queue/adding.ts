@@ -36,11 +36,8 @@ export async function addJobs(
     const stored = await producer.publishForId(topic, body, { id, key, delayMs, headers })
     return { id, status: stored === undefined ? 'duplicate' : 'added' }
   }
-  const addOne = (job: NewJob): Promise<AddResult> => {
-    if (job.action === 'replace') return replaceJob(session, topic, job)
-    if (job.delayMs === undefined) return publish(job)
-    return session.whileDeclared(() => publish(job), job.delayMs)
-  }
+  const addOne = (job: NewJob): Promise<AddResult> =>
+    job.action === 'replace' ? replaceJob(session, topic, job) : publish(job)
   if (jobs.length === 1) return [await addOne(jobs[0]!)]
   const results: AddResult[] = []
   for (const round of roundsOf(jobs)) {

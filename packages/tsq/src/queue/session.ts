@@ -37,7 +37,7 @@ export const CLOSE_STEP_MS = 5_000
 /** nsqd's codes for what a repeat would not change. */
 const REFUSAL = /^(?:INVALID_|MSG_|AUTH_|UNAUTHORIZED|NOT_SUPPORTED|SETTINGS_DAMAGED|TOPIC_FULL)/
 /** How it refuses a call for a topic that lacks the queue's settings. */
-const UNDECLARED = /IDS_NOT_TRACKED|INVALID_ARG_PUBLISH_ID|INVALID_DEFER|##defer \d+ out of range/
+const UNDECLARED = /IDS_NOT_TRACKED|INVALID_ARG_PUBLISH_ID|INVALID_DEFER/
 
 export interface Clients {
   readonly admin: Admin
@@ -122,7 +122,7 @@ export class Session {
     const { admin } = await this.ready()
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
       try {
-        return await this.whileDeclared(() => send(admin), delayMs)
+        return await this.#whileDeclared(() => send(admin), delayMs)
       } catch (error) {
         const isOver = !isTemporary(error) || performance.now() + pauseMs > endMs
         if (isOver || !(await this.#pause(pauseMs))) throw error
@@ -135,7 +135,7 @@ export class Session {
    *
    * @param delayMs that of the call's job.
    */
-  async whileDeclared<T>(send: () => Promise<T>, delayMs = 0): Promise<T> {
+  async #whileDeclared<T>(send: () => Promise<T>, delayMs = 0): Promise<T> {
     try {
       return await send()
     } catch (error) {
@@ -150,10 +150,14 @@ export class Session {
     return send()
   }
 
-  /** Declares again when a client reaches a node that may lack the declaration: a new one, or one that may have lost its data. */
+  /** Declares again when a node says that it lacks the declaration, or may lack it: a new one, or one that may have lost its data. */
   watch(client: Producer | ProducerPool | Consumer): void {
     const seen = new Set<string>()
-    ;(client as Producer).on('error', (error) => this.#events.onError(error))
+    ;(client as Producer).on('error', (error) => {
+      const isLost = error instanceof ServerError && error.serverCode === 'E_UNDECLARED'
+      if (isLost) void this.#keepDeclaring()
+      else this.#events.onError(error)
+    })
     ;(client as Producer).on('connect', (address) => {
       const isFirst = !seen.has(address)
       seen.add(address)
@@ -240,6 +244,7 @@ export class Session {
     const own = {
       tracing,
       maxMessageBytes,
+      declaredOnly: true,
       queueTimeoutMs: this.#timeoutMs,
       closeTimeoutMs: CLOSE_STEP_MS,
     }
@@ -268,7 +273,7 @@ export function failureOf(result: AdminResult): AdminError {
 }
 
 function isUndeclared(error: unknown): boolean {
-  if (!(error instanceof AdminError || error instanceof ServerError)) return false
+  if (!(error instanceof AdminError)) return false
   return error.code === 'TOPIC_NOT_FOUND' || UNDECLARED.test(error.message)
 }
 

@@ -270,11 +270,39 @@ test('a queue without a worker declares a deleted topic again when a call is ref
       [addThree, 3],
     ] as const) {
       await admin.deleteTopic('mail')
-      if (isRecreated) await queue.add(0)
+      if (isRecreated) await admin.createTopic('mail')
       assert.equal(await call(), expected)
       assert.equal((await settings())['max_attempts'], '3')
     }
   }
+})
+
+test('after its topic is deleted, a queue without a worker adds each id once and in order', async (t) => {
+  const { broker, admin, open, reports } = await setUp(t)
+  const queue = open()
+  await queue.add('deleted')
+  await admin.deleteTopic('mail')
+  const results = await Promise.all(['a', 'b', 'a', 'c'].map((id) => queue.add(id, { id })))
+  assert.deepEqual(
+    results.map(({ status }) => status),
+    ['added', 'added', 'duplicate', 'added'],
+  )
+  const seen = collect(queue)
+  await broker.advance(0)
+  assert.deepEqual([seen, reports], [['a', 'b', 'c'], []])
+})
+
+test('a publish that waits for a declaration times out with that cause, and creates no topic', async (t) => {
+  const { broker, admin } = await setUp(t)
+  await using producer = new Producer({ nsqd: broker, declaredOnly: true, queueTimeoutMs: 50 })
+  producer.on('error', () => {})
+  await producer.connect()
+  await assert.rejects(producer.publish('mail', 'x'), (error: Error) => {
+    assert.equal(error.name, 'QueueTimeoutError')
+    assert.match(String(error.cause), /E_UNDECLARED topic mail/)
+    return true
+  })
+  await assert.rejects(admin.topicSettings('mail'), { code: 'TOPIC_NOT_FOUND' })
 })
 
 test("a refusal that an operator's setting causes is reported with its code", async (t) => {

@@ -28,7 +28,8 @@ export function recordRefusal(
   const code = client.lacksTls ? 'TLS_REQUIRED' : error.code
   if (OPENING_COMMANDS.includes(command))
     refusals.denied(command === 'IDENTIFY' ? error.message : `${code} for ${command}`, client.host)
-  if (!isPublish) return
+  // The client declares the topic, and sends that publish again.
+  if (!isPublish || code === 'E_UNDECLARED') return
   const topic = input.text(1)
   const isDenied = client.lacksTls || code.includes('AUTH')
   if (error.cause instanceof PublishFailure) refusals.failed(topic as TopicName, error.cause)

@@ -30,6 +30,7 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['limits', () => true],
   ['partition_tags', () => true],
   ['fast_heartbeats', () => true],
+  ['declared_only', () => true],
 ])
 
 /** The fields of a body. Those that are null or absent have Go's zero value. */

@@ -44,6 +44,8 @@ export interface Identity {
   /** Whether responses to its publishes may carry a partition tag. */
   readonly takesPartitionTags: boolean
   readonly takesFastHeartbeats: boolean
+  /** Whether its publishes are refused for a topic that no queue has declared. */
+  readonly isDeclaredOnly: boolean
 }
 
 /** The identity of a client that has not sent IDENTIFY. */
@@ -62,6 +64,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     takesHeaders: false,
     takesPartitionTags: false,
     takesFastHeartbeats: false,
+    isDeclaredOnly: false,
   }
 }
 
@@ -120,6 +123,7 @@ export function negotiate(
     takesPartitionTags: isNegotiating && fields.boolean('partition_tags'),
     takesFastHeartbeats:
       isNegotiating && options.replicateTo !== '' && fields.boolean('fast_heartbeats'),
+    isDeclaredOnly: isNegotiating && fields.boolean('declared_only'),
   }
   const wanted = {
     tls: fields.boolean('tls_v1'),
@@ -138,6 +142,7 @@ export function negotiate(
     ...(fields.boolean('limits') ? { limits: limitsOf(options) } : {}),
     ...(identity.takesPartitionTags ? { partition_tags: true } : {}),
     ...(identity.takesFastHeartbeats ? { fast_heartbeats: true } : {}),
+    ...(identity.isDeclaredOnly ? { declared_only: true } : {}),
   }
   return { identity, response, upgrades }
 }

@@ -137,6 +137,7 @@ export class SimulatedNode {
       auth: undefined,
       isTlsRequired: false,
       maxDelayOf: (topic) => broker.maxDelayOf(topic),
+      isDeclared: (topic) => broker.find(topic)?.settings.isDeclared === true,
       topic: (topic) => broker.topic(topic),
     })
     this.replication.start(broker).then(
