@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { test } from 'node:test'
 
-import { commandFor, NsqdProcess } from '@tsq/testing'
+import { commandFor, NsqdProcess, until } from '@tsq/testing'
 
 /** An nsqd without free descriptors would not answer at all. */
 const LIMIT = { timeout: 60_000 }
@@ -36,3 +36,24 @@ test('idle connections leave descriptors for the log and for HTTP', LIMIT, async
     rmSync(dataPath, { recursive: true })
   }
 })
+
+test(
+  'segments give back the descriptors that they have borrowed from connections',
+  LIMIT,
+  async (t) => {
+    if (!existsSync('/proc/self/fd')) return t.skip('needs /proc')
+    const command = [...LIMITED, ...commandFor('nsqd')]
+    await using nsqd = await NsqdProcess.start({ command })
+    const openCount = () => readdirSync(`/proc/${nsqd.pid}/fd`).length
+    const own = openCount()
+    for (let i = 0; i < 150; i++) await nsqd.publish(`topic-${i}`, 'taken')
+    assert.ok(openCount() >= own + 150)
+    for (let i = 0; i < 48; i++) {
+      const socket = connect(nsqd.tcpPort, '127.0.0.1').on('error', () => undefined)
+      t.after(() => socket.destroy())
+      socket.write('  V2PUB topic-149\n\0\0\0\x01x')
+      assert.match(String(await once(socket, 'data')), /OK$/)
+    }
+    await until('segments have their own 128 at most', () => openCount() <= own + 48 + 128 + 2)
+  },
+)

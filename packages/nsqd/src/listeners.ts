@@ -14,7 +14,7 @@ import {
 
 import type { Access } from './auth/access.ts'
 import { HttpAuth } from './auth/http-auth.ts'
-import type { DescriptorShares } from './system/descriptors.ts'
+import { type DescriptorShares, segmentLimit } from './system/descriptors.ts'
 import { withLookupDeletes, lookupRoutes } from './gossip/routes.ts'
 import { awaitReplication } from './http/middleware/await-replication.ts'
 import { isForPublishers } from './http/jobs/message-ids.ts'
@@ -32,6 +32,7 @@ export interface ListenersContext {
   readonly clock: Clock
   readonly tls: TlsSettings | undefined
   readonly descriptors: DescriptorShares
+  readonly openFiles: { setLimit(limit: number): void }
   readonly memory: ConnectionMemory
   readonly sessions: Sessions
 }
@@ -55,11 +56,12 @@ export class Listeners {
   }
 
   async #openTcp(): Promise<void> {
-    const { options, logger, clock, tls, descriptors, sessions } = this.#context
+    const { options, logger, clock, tls, descriptors, openFiles, sessions } = this.#context
     const onSecret = openKeyLog(options.tlsKeyLog, tls !== undefined, logger)
     this.tcp = await TcpServer.start(sessions, {
       address: options.tcpAddress,
       maxConnections: descriptors.tcp,
+      onAccepted: (count) => openFiles.setLimit(segmentLimit(descriptors, count)),
       tls: tls && new TlsAcceptor(tls, clock, onSecret),
       sharesReadBuffer: options.sharedReadBuffer,
       logger,

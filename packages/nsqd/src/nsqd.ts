@@ -22,7 +22,7 @@ import { Discovery } from './discovery.ts'
 import { Listeners, routesOf } from './listeners.ts'
 import { pushStatistics } from './stats/push.ts'
 import { stayAlive, SystemClock } from './system/system-clock.ts'
-import { shareDescriptors } from './system/descriptors.ts'
+import { segmentLimit, shareDescriptors } from './system/descriptors.ts'
 import { Drain } from './drain.ts'
 import { warnOfLostOptions } from './embedded/saved-options.ts'
 import { FlowMonitor } from './flow/monitor.ts'
@@ -222,7 +222,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.broker = new Broker(
       {
         ...options,
-        maxOpenFiles: descriptors.segmentFiles,
+        maxOpenFiles: segmentLimit(descriptors, 0),
         prefersNear: prefersNear(options),
       },
       {
@@ -278,6 +278,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       clock: this.broker.clock,
       tls: tls.server,
       descriptors,
+      openFiles: this.broker.logContext.openFiles,
       memory,
       sessions: this.#sessions,
     })

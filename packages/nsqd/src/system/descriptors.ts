@@ -9,14 +9,13 @@ const HTTP_SERVERS = 2
 const MAX_HTTP_CONNECTIONS = 8_192
 /** Each HTTP server gets this fraction of the descriptors left for connections, so that health checks and statistics always get through. */
 const HTTP_PART = 8
-/** By default segments get this fraction, within the bounds below. A topic whose segment is not open costs three more system calls per write. */
-const SEGMENT_PART = 16
-const MIN_SEGMENT_FILES = BROKER_DEFAULTS.maxOpenFiles
 const MAX_SEGMENT_FILES = 16_384
 
 /** How the descriptors of the process are divided. Otherwise idle connections could keep the log from opening its files. */
 export interface DescriptorShares {
   readonly segmentFiles: number
+  /** With those that segments borrow from TCP. */
+  readonly maxSegmentFiles: number
   /** Connections to each HTTP server. */
   readonly http: number
   readonly tcp: number
@@ -31,12 +30,20 @@ export function shareDescriptors(
   maxOpenFiles: number,
   gossips = false,
 ): DescriptorShares {
+  const segmentFiles = Math.min(maxOpenFiles || BROKER_DEFAULTS.maxOpenFiles, Math.floor(limit / 2))
   // An unknown limit may be low.
-  const part = limit === Infinity ? 0 : Math.floor(limit / SEGMENT_PART)
-  const byDefault = Math.min(Math.max(part, MIN_SEGMENT_FILES), MAX_SEGMENT_FILES)
-  const segmentFiles = Math.min(maxOpenFiles || byDefault, Math.floor(limit / 2))
+  const maxSegmentFiles = maxOpenFiles > 0 || limit === Infinity ? segmentFiles : MAX_SEGMENT_FILES
   const reserve = RESERVE + (gossips ? GOSSIP_RESERVE : 0)
   const left = Math.max(limit - segmentFiles - reserve, 2 * HTTP_PART)
   const http = Math.min(MAX_HTTP_CONNECTIONS, Math.floor(left / HTTP_PART))
-  return { segmentFiles, http, tcp: left - HTTP_SERVERS * http }
+  return { segmentFiles, maxSegmentFiles, http, tcp: left - HTTP_SERVERS * http }
+}
+
+/**
+ * A topic whose segment is not open costs three more system calls per write, so segments borrow what TCP does not use. They take
+ * only half of it, because a file that is being synced or read cannot be given back at once.
+ */
+export function segmentLimit(shares: DescriptorShares, tcpConnections: number): number {
+  const unused = Math.max(shares.tcp - tcpConnections, 0)
+  return Math.min(shares.segmentFiles + Math.floor(unused / 2), shares.maxSegmentFiles)
 }

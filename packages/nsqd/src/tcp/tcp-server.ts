@@ -16,6 +16,8 @@ export interface TcpServerOptions extends StreamTransportOptions {
   /** Connections beyond this are closed at once; may be Infinity. */
   readonly maxConnections: number
   readonly logger: Logger
+  /** Called with the number of open connections, before the next one is accepted. */
+  onAccepted(count: number): void
 }
 
 /** Listens for clients and opens a session for each. */
@@ -37,6 +39,9 @@ export class TcpServer {
   static async start(sessions: Sessions, options: TcpServerOptions): Promise<TcpServer> {
     const server = new TcpServer(sessions, options)
     server.#limitConnections(options.maxConnections, options.logger)
+    server.#server.on('connection', () =>
+      server.#server.getConnections((_, count) => options.onAccepted(count)),
+    )
     server.#bound = await listen(server.#server, options.address)
     return server
   }

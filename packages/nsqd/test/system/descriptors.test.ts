@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { shareDescriptors } from '../../src/system/descriptors.ts'
+import { segmentLimit, shareDescriptors } from '../../src/system/descriptors.ts'
 
 test('segments, connections and a reserve fit within the descriptor limit', () => {
   for (const limit of [256, 1_024, 4_096, 20_000, 1_048_576]) {
@@ -24,15 +24,24 @@ test('descriptors are reserved for incoming gossip connections', () => {
 test('connections are unlimited if descriptors are', () => {
   assert.deepEqual(shareDescriptors(Infinity, 512), {
     segmentFiles: 512,
+    maxSegmentFiles: 512,
     http: 8_192,
     tcp: Infinity,
   })
 })
 
-test('by default a higher limit keeps more segments open', () => {
-  const limits = [256, 1_024, 16_384, 65_536, 2 ** 20, Infinity]
+test('by default segments borrow what connections leave, and cost them nothing', () => {
+  const shares = shareDescriptors(20_000, 0)
+  const fixed = shareDescriptors(20_000, 512)
+  assert.deepEqual([shares.tcp, shares.http], [fixed.tcp, fixed.http])
   assert.deepEqual(
-    limits.map((limit) => shareDescriptors(limit, 0).segmentFiles),
-    [128, 512, 1_024, 4_096, 16_384, 512],
+    [0, 10_000, shares.tcp].map((count) => segmentLimit(shares, count)),
+    [7_796, 2_796, 512],
+  )
+  assert.deepEqual(
+    [fixed, shareDescriptors(2 ** 20, 0), shareDescriptors(Infinity, 0)].map((one) =>
+      segmentLimit(one, 0),
+    ),
+    [512, 16_384, 512],
   )
 })

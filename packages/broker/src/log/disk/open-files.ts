@@ -25,25 +25,31 @@ export class OpenFiles {
   blockReads = new Limiter(MAX_BLOCK_READS)
   /** One at a time, so that they leave threads for the syncs that publishers wait for. */
   backgroundSyncs = new Limiter(1)
-  readonly #limit: number
   readonly #onDefect: OnDefect
   /** By mode and name. */
   readonly #open = new Map<string, OpenFile>()
   /** The open files of all views, and where each is listed. */
   #all = new Map<OpenFile, { readonly view: OpenFiles; readonly key: string }>()
-  #uses = { count: 0 }
+  /** Also shared by all views. */
+  #shared = { limit: 0, uses: 0 }
 
   constructor(files: LogFiles, limit: number, onDefect: OnDefect = rethrow) {
     this.files = files
     this.#onDefect = onDefect
-    this.#limit = Math.max(limit, 8)
+    this.setLimit(limit)
+  }
+
+  /** Closes the files above it, except pinned ones. */
+  setLimit(limit: number): void {
+    this.#shared.limit = Math.max(limit, 8)
+    if (this.#all.size > this.#shared.limit) this.#closeOldest()
   }
 
   /** A view that opens files through `files`. It shares the limit, but no open file. */
   through(files: LogFiles): OpenFiles {
-    const view = new OpenFiles(files, this.#limit, this.#onDefect)
+    const view = new OpenFiles(files, this.#shared.limit, this.#onDefect)
     view.#all = this.#all
-    view.#uses = this.#uses
+    view.#shared = this.#shared
     view.blockReads = this.blockReads
     view.backgroundSyncs = this.backgroundSyncs
     return view
@@ -61,20 +67,20 @@ export class OpenFiles {
    */
   use(file: string, mode: OpenMode, previous?: OpenFile): OpenFile {
     if (previous?.isOpen === true && previous.file === file) {
-      previous.lastUse = ++this.#uses.count
+      previous.lastUse = ++this.#shared.uses
       return previous
     }
     const key = `${mode} ${file}`
     let open = this.#open.get(key)
     if (mode === 'read') open ??= this.#open.get(`append ${file}`)
     if (open === undefined) {
-      if (this.#all.size >= this.#limit) this.#closeOldest()
+      if (this.#all.size >= this.#shared.limit) this.#closeOldest()
       const descriptor = this.files.open(file, mode)
       open = { file, descriptor, files: this.files, isOpen: true, pins: 0, lastUse: 0 }
       this.#open.set(key, open)
       this.#all.set(open, { view: this, key })
     }
-    open.lastUse = ++this.#uses.count
+    open.lastUse = ++this.#shared.uses
     return open
   }
 
@@ -121,6 +127,7 @@ export class OpenFiles {
   #closeOldest(): void {
     const idle = [...this.#all].filter(([open]) => open.pins === 0)
     idle.sort(([a], [b]) => a.lastUse - b.lastUse)
-    for (const [, { view, key }] of idle.slice(0, Math.ceil(this.#limit / 8))) view.#forget(key)
+    const excess = this.#all.size - Math.floor((this.#shared.limit * 7) / 8)
+    for (const [, { view, key }] of idle.slice(0, excess)) view.#forget(key)
   }
 }
