@@ -1,5 +1,5 @@
 // topics/
-//   .epoch                    how many topics were ever created here
+//   .epoch                    no topic that was ever created here has a higher epoch
 //   .running                  exists while nsqd runs, and after a crash. Holds the number of consecutive unclean
 //                             shutdowns, optionally followed by a space and a label
 //   .schedules/<name>.json    a schedule and its progress, on a node without replication
@@ -38,6 +38,7 @@ export const DELETING_PREFIX = '+deleted-'
 
 /** How many epochs to skip if `.epoch` is damaged, to cover topics that were created and deleted after the remaining ones. */
 const LOST_EPOCHS = 256
+const MAX_RESERVED_EPOCHS = 64
 
 /** The folder of one topic. Its files are replaced atomically or appended to, so a crash leaves the old content intact. */
 export class TopicFolder {
@@ -232,6 +233,9 @@ export class TopicFolders {
   readonly #sync: boolean
   readonly #epochAfter: (name: TopicName, last: number) => number
   #epoch: number
+  /** What this process has last written to `.epoch`. */
+  #storedEpoch = 0
+  #ephemeralCount = 0
   readonly #isEpochLost: boolean
   /** The folders whose removal has got as far as renaming them. */
   readonly #renamed = new WeakSet<TopicFolder>()
@@ -425,9 +429,14 @@ export class TopicFolders {
     return new TopicFolder(this.#files, folder, name, epoch, state, this.#sync)
   }
 
-  /** An epoch for a topic without a folder. */
+  /**
+   * An epoch for a topic without a folder. Some programs create one for every reply, so each write reserves further epochs. A restart
+   * skips the unused ones, which are never more than those that were used.
+   */
   ephemeralEpoch(): number {
-    return this.#useEpoch(this.#epoch + 1)
+    const reserved = Math.min(this.#ephemeralCount++, MAX_RESERVED_EPOCHS)
+    if (this.#epoch < this.#storedEpoch) return ++this.#epoch
+    return this.#useEpoch(this.#epoch + 1, reserved)
   }
 
   /** The highest epoch given to a topic so far. */
@@ -435,9 +444,12 @@ export class TopicFolders {
     return this.#epoch
   }
 
-  #useEpoch(epoch: number): number {
+  #useEpoch(epoch: number, reserved = 0): number {
     this.#epoch = epoch
-    this.#files.replace(this.#epochFile, encodeChecked({ epoch }), this.#sync)
+    // A write that fails may still have lowered the stored epoch.
+    this.#storedEpoch = 0
+    this.#files.replace(this.#epochFile, encodeChecked({ epoch: epoch + reserved }), this.#sync)
+    this.#storedEpoch = epoch + reserved
     return epoch
   }
 }

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { parseTopicName } from '@tsq/protocol'
+
+import { TopicFolders } from '../../src/topic-folder.ts'
 import {
   ManualBroker,
   CHANNEL,
@@ -41,6 +44,22 @@ test('ids are not reused after runs that keep what they wrote', () => {
   const ids = new Set<string>()
   for (let run = 0; run < RUNS; run++) ids.add(publishOne(new ManualBroker(files), `run ${run}`))
   assert.equal(ids.size, RUNS)
+})
+
+test('ephemeral topics share writes of the epoch, which no restart repeats', (t) => {
+  const files = freshFiles()
+  const replace = t.mock.method(files, 'replace')
+  const epochs: number[] = []
+  for (const count of [1, 1, 2, 5, 500, 1]) {
+    const folders = new TopicFolders(files, '/data', false)
+    for (let i = 0; i < count; i++)
+      epochs.push(
+        i === 490 ? folders.draft(parseTopicName(TOPIC)!).epoch : folders.ephemeralEpoch(),
+      )
+  }
+  assert.equal(new Set(epochs).size, epochs.length)
+  assert.deepEqual(epochs.slice(0, 3), [1, 2, 3])
+  assert.ok(replace.mock.callCount() < 30 && epochs.at(-1)! < 600)
 })
 
 test('many crashes use up few sequence numbers', () => {
