@@ -89,7 +89,7 @@ export { strftime, unknownTimeCode } from './strftime.ts'
 
 export { ConnectionMemory, connectionBytesOption } from './net/connection-memory.ts'
 export type { MemoryHolder } from './net/connection-memory.ts'
-export { descriptorOf, writeDirectly } from './net/direct-write.ts'
+export { descriptorOf, writeGathered } from './net/direct-write.ts'
 export { claimPort, openPortAlias, SHARED_PORT } from './net/port-alias.ts'
 export { ReadBuffer } from './net/read-buffer.ts'
 export { StatusLine } from './process/status-line.ts'

@@ -7,7 +7,7 @@ import { TLSSocket } from 'node:tls'
 
 import { Random, SEED } from '@tsq/testing'
 
-import { descriptorOf, writeDirectly } from '../../src/net/direct-write.ts'
+import { descriptorOf, writeDirectly, writeGathered } from '../../src/net/direct-write.ts'
 
 async function socketPair(t: TestContext) {
   const server = createServer().listen(0, '127.0.0.1')
@@ -50,6 +50,25 @@ test('bytes keep their order when the socket fills up, and every write is report
   socket.end()
   assert.ok((await readAll(peer)).equals(Buffer.concat(pieces)))
   assert.equal(reported, pieces.length)
+})
+
+test('gathered pieces bypass the stream until the socket fills up, and keep their order', async (t) => {
+  const { socket, peer, descriptor } = await socketPair(t)
+  const random = new Random(SEED)
+  const writes: Buffer[][] = []
+  let reported = 0
+  const count = () => (reported += 1)
+  for (let queued = 0; queued < 20; queued += Number(socket.writableLength > 0)) {
+    const pieces = [0, 1, 2, 3].map((i) =>
+      Buffer.alloc(random.between(1, 4_000), `${writes.length}.${i} `),
+    )
+    writes.push(pieces)
+    writeGathered(socket, descriptor, pieces, count)
+    if (writes.length === 1) assert.deepEqual([reported, socket.bytesWritten], [1, 0])
+  }
+  socket.end()
+  assert.ok((await readAll(peer)).equals(Buffer.concat(writes.flat())))
+  assert.equal(reported, writes.length)
 })
 
 test('a destroyed socket does not write to its reused descriptor', async (t) => {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 
-import { descriptorOf, plainHost, type TlsAcceptor, writeDirectly } from '@tsq/daemon'
+import { descriptorOf, plainHost, type TlsAcceptor, writeGathered } from '@tsq/daemon'
 
 import type {
   Compression,
@@ -148,8 +148,7 @@ export class StreamTransport implements Transport {
 
   #writeNow(pieces: readonly Uint8Array[], written: () => void): void {
     if (this.#layer !== undefined) this.#layer.write(pieces, written)
-    else if (pieces.length > 1) writeGathered(this.#stream, pieces, written)
-    else writeDirectly(this.#stream, this.#descriptor, pieces[0]!, written)
+    else writeGathered(this.#stream, this.#descriptor, pieces, written)
   }
 
   pause(): void {
@@ -234,8 +233,10 @@ export class StreamTransport implements Transport {
 
   /** Compresses both directions from now on. */
   #compress(compression: Compression): void {
+    // Snappy is synchronous, so with direct writes the steps of a large message would nest.
+    const descriptor = compression.name === 'snappy' ? -1 : this.#descriptor
     const below: Below = {
-      write: (pieces, written) => writeGathered(this.#stream, pieces, written),
+      write: (pieces, written) => writeGathered(this.#stream, descriptor, pieces, written),
       end: () => this.#stream.end(),
       setFull: (isFull) => {
         this.#isFull = isFull
@@ -248,16 +249,4 @@ export class StreamTransport implements Transport {
         ? new SnappyLayer(below, this.#events)
         : new DeflateLayer(below, this.#events, compression.level)
   }
-}
-
-function writeGathered(stream: Duplex, pieces: readonly Uint8Array[], written: () => void): void {
-  const last = pieces.length - 1
-  if (last === 0) {
-    stream.write(pieces[0]!, written)
-    return
-  }
-  stream.cork()
-  for (let i = 0; i < last; i++) stream.write(pieces[i]!)
-  stream.write(pieces[last]!, written)
-  stream.uncork()
 }

@@ -35,6 +35,10 @@ export class DeflateLayer implements Layer {
   #isFull = false
   #isEnding = false
   #isClosed = false
+  readonly #onCompressed = (): void => {
+    this.#compressed += 1
+    this.#reportWritten()
+  }
   readonly #onPieceSent = (): void => {
     this.#unsentPieces -= 1
     this.#reportWritten()
@@ -43,8 +47,9 @@ export class DeflateLayer implements Layer {
   constructor(below: Below, above: Above, level: number) {
     this.#below = below
     this.#above = above
-    const { Z_NO_FLUSH, Z_SYNC_FLUSH } = constants
-    this.#deflate = createDeflateRaw({ level, flush: Z_NO_FLUSH, chunkSize: STEP_BYTES })
+    const { Z_SYNC_FLUSH } = constants
+    // Every write flushes, because a separate flush would be a second trip to the thread pool.
+    this.#deflate = createDeflateRaw({ level, flush: Z_SYNC_FLUSH, chunkSize: STEP_BYTES })
     this.#deflate.on('data', (bytes: Buffer) => this.#send(bytes))
     this.#deflate.on('error', (error) => this.#fail(error.message))
     this.#inflate = createInflateRaw({
@@ -76,11 +81,10 @@ export class DeflateLayer implements Layer {
       return
     }
     this.#unwritten.push(written)
-    for (const piece of joinSmall(pieces, JOIN_BYTES)) this.#deflate.write(piece)
-    this.#deflate.flush(constants.Z_SYNC_FLUSH, () => {
-      this.#compressed += 1
-      this.#reportWritten()
-    })
+    const joined = joinSmall(pieces, JOIN_BYTES)
+    const last = joined.pop()
+    for (const piece of joined) this.#deflate.write(piece)
+    this.#deflate.write(last, this.#onCompressed)
   }
 
   #send(bytes: Buffer): void {
