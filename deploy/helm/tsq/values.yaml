@@ -36,7 +36,7 @@ nsqd:
 
 # Logins. With users or usersSecret, clients need a password. A change of the users needs no restart.
 auth:
-  # Topics and channels are patterns. "publishTo" allows no discarding; only "manage" does. For example:
+  # Topics and channels are patterns. "subscribeTo" can also empty and delete its channels, and "manage" its topics. For example:
   #   - name: shop
   #     passwordHash: scrypt$16384$8$1$...   # from "tsq hash-password"
   #     publishTo: [orders]
