@@ -4,8 +4,6 @@ import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { build } from 'vite'
-
 interface Page {
   /** The folder with its `vite.config.ts`. */
   readonly folder: string
@@ -50,6 +48,7 @@ for (const page of PAGES) {
   const isBuilt = existsSync(path.join(root, page.built, 'index.html')) && existsSync(stamp)
   const now = fingerprint(page)
   if (isBuilt && readFileSync(stamp, 'utf8') === now) continue
+  const { build } = await import('vite')
   await build({ configFile: path.join(root, page.folder, 'vite.config.ts'), logLevel: 'warn' })
   writeFileSync(stamp, now)
 }

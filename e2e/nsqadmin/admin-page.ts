@@ -1,6 +1,4 @@
 import assert from 'node:assert/strict'
-import { mkdtemp } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import path from 'node:path'
 
 import type { Locator, Page } from 'playwright-core'
@@ -9,27 +7,21 @@ import { axeViolations } from './browser.ts'
 
 const DEVICES = { phone: { width: 390, height: 844 }, desk: { width: 1280, height: 800 } }
 
-/** Uses a page of nsqadmin as a person does, and takes screenshots. */
+/** Uses a page of nsqadmin as a person does. */
 export class AdminPage {
   readonly #page: Page
   readonly #address: string
-  readonly #screenshots: string
 
   /** @param address of nsqadmin, `host:port`. */
-  static async of(page: Page, address: string): Promise<AdminPage> {
-    const screenshots = await mkdtemp(path.join(tmpdir(), 'tsq-screenshots-'))
-    process.stdout.write(`screenshots are in ${screenshots}\n`)
-    return new AdminPage(page, address, screenshots)
-  }
-
-  private constructor(page: Page, address: string, screenshots: string) {
+  constructor(page: Page, address: string) {
     this.#page = page
     this.#address = address
-    this.#screenshots = screenshots
   }
 
+  /** No test compares screenshots, so they are taken only if TSQ_SCREENSHOTS names a folder. */
   async shoot(name: string): Promise<void> {
-    await this.#page.screenshot({ path: path.join(this.#screenshots, `${name}.png`) })
+    const folder = process.env['TSQ_SCREENSHOTS']
+    if (folder) await this.#page.screenshot({ path: path.join(folder, `${name}.png`) })
   }
 
   /** Checks the current page at phone and desktop sizes, in dark and light mode. */

@@ -50,7 +50,7 @@ describe('dead letters in a browser', () => {
     page = await browser.newPage({ reducedMotion: 'reduce' })
     page.setDefaultTimeout(20_000)
     errors = watchErrors(page)
-    view = await AdminPage.of(page, cluster.admin.httpAddress)
+    view = new AdminPage(page, cluster.admin.httpAddress)
   })
 
   after(async () => {

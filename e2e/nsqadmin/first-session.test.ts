@@ -36,7 +36,7 @@ describe('a first session in nsqadmin', () => {
     page = await browser.newPage({ viewport: { width: 1360, height: 900 } })
     page.setDefaultTimeout(LIMIT_MS)
     errors = watchErrors(page)
-    view = await AdminPage.of(page, await cluster.http('nsqadmin'))
+    view = new AdminPage(page, await cluster.http('nsqadmin'))
   })
 
   after(async () => {

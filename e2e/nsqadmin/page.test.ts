@@ -45,7 +45,7 @@ describe('nsqadmin in a browser', () => {
     page = await browser.newPage({ viewport: DESKTOP, reducedMotion: 'reduce' })
     page.setDefaultTimeout(LIMIT_MS)
     errors = watchErrors(page)
-    view = await AdminPage.of(page, cluster.admin.httpAddress)
+    view = new AdminPage(page, cluster.admin.httpAddress)
   })
 
   after(async () => {

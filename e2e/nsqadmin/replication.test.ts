@@ -65,7 +65,7 @@ describe('replicated topics in nsqadmin', () => {
     page = await browser.newPage({ viewport: DESKTOP, reducedMotion: 'reduce' })
     page.setDefaultTimeout(LIMIT_MS)
     errors = watchErrors(page)
-    view = await AdminPage.of(page, admin.httpAddress)
+    view = new AdminPage(page, admin.httpAddress)
   })
 
   after(async () => {

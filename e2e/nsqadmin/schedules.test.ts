@@ -19,7 +19,7 @@ describe('schedules in a browser', () => {
     const page = await browser.newPage({ reducedMotion: 'reduce', timezoneId: 'UTC' })
     page.setDefaultTimeout(20_000)
     const errors = watchErrors(page)
-    const view = await AdminPage.of(page, cluster.admin.httpAddress)
+    const view = new AdminPage(page, cluster.admin.httpAddress)
     const row = page.getByRole('row').filter({ hasText: 'leap' })
     const confirm = async (verb: string): Promise<void> => {
       await view.button(`${verb} leap`).click()

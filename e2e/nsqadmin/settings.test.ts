@@ -51,7 +51,7 @@ describe('settings and replay in a browser', () => {
     page = await browser.newPage({ reducedMotion: 'reduce' })
     page.setDefaultTimeout(20_000)
     errors = watchErrors(page)
-    view = await AdminPage.of(page, cluster.admin.httpAddress)
+    view = new AdminPage(page, cluster.admin.httpAddress)
   })
 
   after(async () => {

@@ -71,7 +71,7 @@ test('the page shows the failover of a dead node until it completes', async (t) 
     const page = await browser.newPage({ viewport: DESKTOP, reducedMotion: 'reduce' })
     page.setDefaultTimeout(LIMIT_MS)
     const errors = watchErrors(page)
-    const view = await AdminPage.of(page, admin.httpAddress)
+    const view = new AdminPage(page, admin.httpAddress)
     const reads = async (name: string, text: RegExp): Promise<void> => {
       await page.getByText(text).waitFor()
       await view.shoot(name)

@@ -4,6 +4,8 @@ import type { Time } from './times.ts'
 /** These tests start real clusters, whose elections and leases run on real time. Nothing runs beside them. */
 const CLUSTERS =
   /^(interop\/(partitions\/|replication\/|deploy\/(kubernetes|containers)\/)|e2e\/(cluster\/(kill|network)|jobs\/cluster))/
+/** Chromium does not wait for its rendering processes, so their CPU time is missing from the record of these. */
+const BROWSERS = /^e2e\/(nsqadmin\/|feeds\/demo|guides\/feeds-app)/
 /** A file that mostly waits still needs a core at once when its timers fire. */
 const LEAST_CORES = 0.5
 const UNRECORDED: Time = { seconds: 1, cpuSeconds: 1 }
@@ -12,5 +14,6 @@ const LEAST_SECONDS = 0.1
 
 export function costOf(source: string, { seconds, cpuSeconds }: Time = UNRECORDED): Cost {
   if (CLUSTERS.test(source)) return { seconds, cores: Infinity }
-  return { seconds, cores: Math.max(LEAST_CORES, cpuSeconds / Math.max(seconds, LEAST_SECONDS)) }
+  const least = BROWSERS.test(source) ? 1 : LEAST_CORES
+  return { seconds, cores: Math.max(least, cpuSeconds / Math.max(seconds, LEAST_SECONDS)) }
 }
