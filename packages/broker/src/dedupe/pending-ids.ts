@@ -118,7 +118,7 @@ export class PendingIds {
       return () => deadLetterHolds.delete(one)
     }
     for (const channel of released.length > 0 ? channels.values() : []) {
-      if (channel.admin.take(released, false).length > 0) channel.checkpoints.onceDurable(hold())
+      if (channel.admin.cancel(released)) channel.checkpoints.onceDurable(hold())
     }
     if (released.length === all.length) return
     for (const one of all.slice(released.length)) log.holes.add(one, one + 1)

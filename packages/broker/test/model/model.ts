@@ -37,6 +37,7 @@ export class ModelChannel {
   timeoutCount = 0
   abandonedCount = 0
   droppedCount = 0
+  cancelledCount = 0
 
   constructor(name: string) {
     this.name = name
@@ -120,6 +121,7 @@ export class ModelChannel {
     this.timeoutCount = 0
     this.abandonedCount = 0
     this.droppedCount = 0
+    this.cancelledCount = 0
   }
 
   assertStats(stats: ChannelStats): void {
@@ -140,6 +142,7 @@ export class ModelChannel {
         timeoutCount: this.timeoutCount,
         abandonedCount: this.abandonedCount,
         droppedCount: this.droppedCount,
+        cancelledCount: this.cancelledCount,
         deadCount: 0,
         expiredCount: 0,
         heldCount: 0,
@@ -197,6 +200,7 @@ export class Model {
       if (message === undefined || message.state === 'in flight') continue
       channel.messages.delete(number)
       channel.droppedCount += 1
+      channel.cancelledCount += 1
     }
   }
 

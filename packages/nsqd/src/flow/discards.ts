@@ -36,9 +36,10 @@ export class Discards {
     }
     const found = this.#recent(topic, '', nowMs)
     for (const channel of topic.channels.values()) {
-      const { droppedCount, expiredCount, deadCount } = channel.stats()
+      const { droppedCount, cancelledCount, expiredCount, deadCount } = channel.stats()
       // An ephemeral channel keeps no dead letters.
-      note(channel, channel, 'dropped', droppedCount + (channel.isEphemeral ? deadCount : 0))
+      const failed = channel.isEphemeral ? deadCount : 0
+      note(channel, channel, 'dropped', droppedCount - cancelledCount + failed)
       note(channel, channel, 'expired', expiredCount)
       found.push(...this.#recent(channel, channel.name, nowMs))
     }

@@ -40,6 +40,15 @@ for (const hasChannel of [true, false]) {
   })
 }
 
+test('a cancelled message is not a discard', () => {
+  const { broker, pass, status } = monitored({})
+  const channel = broker.channel('t', 'c')
+  broker.pub('m')
+  assert.ok(channel.admin.cancel([1]))
+  pass(20)
+  assert.deepEqual([channel.stats().droppedCount, status()], [1, ''])
+})
+
 // Only the last segment is read at startup.
 for (const segment of [0, -1]) {
   test(`damage in the ${segment === 0 ? 'first' : 'last'} segment names its topic, and is a notice after an hour`, async () => {

@@ -115,6 +115,13 @@ export class Administration {
     return taken
   }
 
+  /** As {@link take}, for messages that are cancelled or replaced. Returns whether any was removed. */
+  cancel(sequences: readonly number[]): boolean {
+    const { length } = this.take(sequences, false)
+    this.#state.counts.cancelled += length
+    return length > 0
+  }
+
   /** Settles messages whose dead letters were stored before a crash. Returns whether there were any. */
   settleDeadLettered(sequences: readonly number[]): boolean {
     return this.#drop(sequences, 'recovered').length > 0

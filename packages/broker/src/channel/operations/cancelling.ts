@@ -53,7 +53,7 @@ async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Pr
   const cancelled = channels.filter((channel) =>
     isDryRun
       ? isWaiting(channel.view().window, sequence, due !== 0)
-      : channel.admin.take([sequence], false).length > 0,
+      : channel.admin.cancel([sequence]),
   )
   const late = channels.filter((channel) => !cancelled.includes(channel))
   const changed = isDryRun ? [] : cancelled

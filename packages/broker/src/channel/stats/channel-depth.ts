@@ -71,6 +71,7 @@ export class ChannelDepth {
       timeoutCount: counts.timedOut,
       abandonedCount: counts.abandoned,
       droppedCount: counts.dropped,
+      cancelledCount: counts.cancelled,
       deadCount: counts.dead,
       missingKeyCount: counts.missingKey,
       givenUpCount: counts.givenUp,

@@ -8,6 +8,7 @@ export class ChannelCounts {
   timedOut = 0
   abandoned = 0
   dropped = 0
+  cancelled = 0
   /** Messages that used up their attempts. */
   dead = 0
   expired = 0
@@ -26,6 +27,7 @@ export class ChannelCounts {
     this.timedOut += other.timedOut
     this.abandoned += other.abandoned
     this.dropped += other.dropped
+    this.cancelled += other.cancelled
     this.dead += other.dead
     this.expired += other.expired
     this.missingKey += other.missingKey
@@ -54,6 +56,8 @@ export interface ChannelStats {
   readonly abandonedCount: number
   /** Dropped by `/channel/empty`, by sampling or by an ephemeral channel's limit. */
   readonly droppedCount: number
+  /** Cancelled or replaced by their id. Part of `droppedCount`. */
+  readonly cancelledCount: number
   /** Dead-lettered. An ephemeral channel discards these messages instead. */
   readonly deadCount: number
   /** Expired by the `ttl` setting or a per-message TTL. */
