@@ -76,7 +76,7 @@ node -e 'net.createServer().listen(0, process.argv[1], process.exit)' "$host" 2>
   fail "this folder is for $host, which is not an address of this machine"
 if [ -e /etc/nsqd/nsqd.cfg ]; then
   grep -qsxF "host=$host" /etc/nsqd/machine.env && cmp -s ca.pem /etc/nsqd/ca.pem ||
-    fail "/etc/nsqd belongs to another machine or cluster; nothing was changed"
+    fail "/etc/nsqd belongs to another machine or cluster, or was set up by hand; nothing was changed"
 fi
 if ! grep -qsxF "disk_kib=$disk_kib" /etc/nsqd/machine.env; then
   room=$({ df -k --output=avail /var/lib | tail -1; du -sk /var/lib/nsqd /var/lib/tsq-nats /var/backups/tsq 2>/dev/null; } |

@@ -47,6 +47,6 @@ export function daemonFindings(daemons: readonly CheckedDaemon[]): Finding[] {
       code: 'PROCESS_UNHEALTHY',
       level: 'error',
       cause: `${name} is not healthy: ${health}`,
-      next: 'See the output of "tsq up", which restarts a process that exits.',
+      next: 'See the output of "tsq up". It restarts a process that crashes; after one was stopped or drained, run "tsq down" and "tsq up".',
     }))
 }

@@ -31,7 +31,7 @@ export const up = defineVerb({
   options: upOptions,
   examples: ['', '--nsqd=3 --replicated', '--config=nsqd.cfg'],
   notes: [
-    'It starts nsqlookupd, nsqd and nsqadmin, restarts them if they exit, and merges their logs, omitting routine polling. Ctrl-C or `tsq down` shuts down gracefully; a second Ctrl-C kills the processes.',
+    'It starts nsqlookupd, nsqd and nsqadmin, restarts them if they crash, and merges their logs, omitting routine polling. Ctrl-C or `tsq down` shuts down gracefully; a second Ctrl-C kills the processes.',
     'With `--replicated` all replicas are on this machine, so it only demonstrates failover; see `tsq drill`. Each NATS server may grow by a fifth of the free disk space. The first listens on port 4183, and also on 4180 until `tsq feeds` needs that.',
   ],
   async run({ options, ignore, warn }) {
