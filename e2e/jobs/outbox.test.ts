@@ -5,7 +5,7 @@ import { after, type TestContext, test } from 'node:test'
 
 import { until } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
-import { openBroker, Queue, startOutboxRelay } from 'tsq'
+import { Admin, openBroker, Queue, startOutboxRelay } from 'tsq'
 
 import { connect, emptied, outboxCommand } from '../outbox/setup.ts'
 
@@ -72,6 +72,67 @@ test('a transaction cancels or replaces a job in nsqd only if it commits', { ski
   await relay()
   await broker.advance(2 * DAY_MS)
   assert.deepEqual(seen, ['c2', 'a1'])
+})
+
+test(
+  'a job is cancelled by a row of a later batch, and by an overlapping call',
+  { skip },
+  async (t) => {
+    const { broker, queue, seen, transaction, within, relay } = await setUp(t, 'tsq.backlog')
+    await within('COMMIT', async () => {
+      await queue.addBulk(
+        ['a', 'b'].map((id) => ({ id, data: `${id}1` })),
+        { transaction },
+      )
+      await queue.addBulk(
+        Array.from({ length: 1_100 }, () => ({ data: 'later', delay: '1d' })),
+        { transaction },
+      )
+      await queue.cancel('a', { transaction })
+      await queue.add('b2', { id: 'b', replace: true, transaction })
+      await Promise.all([
+        queue.add('c', { id: 'c', transaction }),
+        queue.cancel('c', { transaction }),
+      ])
+    })
+    await relay()
+    await broker.advance(0)
+    assert.deepEqual(seen, ['b2'])
+  },
+)
+
+test("a cancellation has its job's body, which may hold the order key", { skip }, async (t) => {
+  const { db, queue, transaction, within } = await setUp(t, 'tsq.routed')
+  await within('COMMIT', () =>
+    queue.add('ann', { id: 'a', replace: true, delay: '1d', transaction }),
+  )
+  await queue.cancel('a')
+  const { rows } = await db.query('SELECT body FROM tsq.routed')
+  assert.deepEqual(
+    rows.map(({ body }) => body),
+    Array(3).fill('"ann"'),
+  )
+})
+
+test('rows wait until their queue is declared, and delay no other topic', { skip }, async (t) => {
+  const table = 'tsq.early'
+  const { broker, db, queue, seen, transaction, within, relay } = await setUp(t, table)
+  const options = { connection: broker, outbox: { db, table } }
+  const early = new Queue<string>('early', options)
+  await within('COMMIT', async () => {
+    for (const id of ['a', 'a', 'b']) await early.add(id, { id, transaction })
+    await early.cancel('b', { transaction })
+    await queue.add('other', { transaction })
+  })
+  await early.close()
+  await new Admin({ nsqd: broker }).deleteTopic('early')
+  await relay(() => until('the other topic has its job', () => seen.length === 1))
+  assert.equal((await db.query(`SELECT FROM ${table}`)).rowCount, 4)
+  await using declared = new Queue<string>('early', options)
+  declared.work(({ data }) => seen.push(data))
+  await relay()
+  await broker.advance(0)
+  assert.deepEqual(seen, ['other', 'a'])
 })
 
 test("rows that wait for nsqd's delay limit keep their effect", { skip }, async (t) => {

@@ -7,14 +7,16 @@ import { z } from 'zod'
 const { DATABASE_URL, TSQ_ADDRESS: connection } = process.env
 if (!DATABASE_URL) throw new Error('set DATABASE_URL, such as postgres://localhost/shop')
 
-export const db = new Pool({ connectionString: DATABASE_URL })
 // Without a listener, a restart of PostgreSQL would end the process.
-db.on('error', (error) => console.warn(error.message))
+const warn = (error) => console.warn(error.message)
+export const db = new Pool({ connectionString: DATABASE_URL }).on('error', warn)
+// Transactions that call the queue could hold every connection of the other pool.
+const outboxDb = new Pool({ connectionString: DATABASE_URL, max: 2 }).on('error', warn)
 
 export const mail = new Queue('mail', {
   connection,
   schema: z.object({ subject: z.string(), to: z.string() }),
-  outbox: { db, table: 'tsq.outbox' },
+  outbox: { db: outboxDb, table: 'tsq.outbox' },
   // One customer's backlog does not delay the mail of others.
   fairBy: 'json:/to',
 })
@@ -25,7 +27,7 @@ export const reports = new Queue('reports', {
 
 export async function close() {
   await Promise.all([mail.close(), reports.close()])
-  await db.end()
+  await Promise.all([db.end(), outboxDb.end()])
 }
 
 export async function inTransaction(work) {

@@ -3,25 +3,24 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import {
-  commandMissing,
-  findFreePort,
-  NatsCluster,
-  NsqdProcess,
-  TempFolder,
-  TEST_CERT,
-  until,
-} from '@tsq/testing'
-import { Admin, Queue } from 'tsq'
+import { findFreePort, NatsCluster, NsqdProcess, TempFolder, TEST_CERT, until } from '@tsq/testing'
+import { Admin, Producer, Queue } from 'tsq'
 
-import { SECRET, securedFlags, writeConnectionFile } from './secured.ts'
+import type * as Secured from '../../e2e/jobs/secured.ts'
+import { buildNatsServer } from '../build.ts'
+import { prepareOrSkip } from '../skip.ts'
 
-const skip = commandMissing('nats-server', 'see https://nats.io/download')
+// By path, since e2e is not a package.
+const { SECRET, securedFlags, writeConnectionFile } = (await import(
+  new URL('../../../e2e/dist/jobs/secured.js', import.meta.url).href
+)) as typeof Secured
 const PATIENT = { timeoutMs: 90_000, everyMs: 100 }
 
-test('ids and order hold across the cluster, through the loss of a node', { skip }, async () => {
+test('ids and order hold across the cluster, through the loss of a node', async (t) => {
+  const program = await prepareOrSkip(t, buildNatsServer)
+  if (program === undefined) return
   using folder = new TempFolder('queue')
-  await using nats = await NatsCluster.start('nats-server')
+  await using nats = await NatsCluster.start(program)
   const seed = `127.0.0.1:${await findFreePort()}`
   const secured = await securedFlags(folder)
   const start = (id: number): Promise<NsqdProcess> =>
@@ -76,6 +75,21 @@ test('ids and order hold across the cluster, through the loss of a node', { skip
     tls: { ca: TEST_CERT },
   })
   assert.equal((await admin.topicSettings('mail')).nodes[0]!.settings['partitions'], '6')
+
+  await using reordered = open('mail', { orderBy: 'key' })
+  await assert.rejects(reordered.ready(), /was partitioned with order_by=off/)
+  await using producer = new Producer({
+    nsqd: third.tcpAddress,
+    authSecret: SECRET,
+    tls: { ca: TEST_CERT },
+  })
+  await producer.publish('earlier', '1', { id: 'x', delayMs: 3_000_000 })
+  await using existing = open('earlier')
+  assert.equal(await existing.cancel('x'), 'cancelled')
+  await using restarted = open('earlier')
+  await restarted.ready()
+  assert.equal((await admin.topicSettings('earlier')).nodes[0]!.settings['partitions'], '0')
+  assert.match(warnings.join(), /the topic is not partitioned/)
 
   await first.lose()
   await using late = open('mail', options)

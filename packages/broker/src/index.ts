@@ -152,3 +152,4 @@ export {
 } from './settings/time-limits.ts'
 export { readBody, resolvePublishId } from './peek/publish-id.ts'
 export { type Replacement, type ReplaceResult, whenStored } from './publishing/outcomes.ts'
+export { directiveIn } from './dedupe/directives.ts'

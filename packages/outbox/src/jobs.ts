@@ -15,6 +15,7 @@ const ROWS_PER_STATEMENT = 1_000
 export interface JobWrite extends Omit<OutboxMessageOptions, 'headers'> {
   readonly id: string
   readonly action: 'add' | 'replace' | 'cancel'
+  /** That of a cancellation is not delivered, but may have the order key, which chooses the partition. */
   readonly body?: string | undefined
 }
 
@@ -104,6 +105,6 @@ export class OutboxJobs {
 
 /** A row that is due beyond nsqd's limit waits in the outbox. The job that it replaces must not run meanwhile. */
 function withCancellation(job: JobWrite): JobWrite[] {
-  const { action, id, key, delayMs = 0 } = job
-  return action === 'replace' && delayMs > 0 ? [{ action: 'cancel', id, key }, job] : [job]
+  const { action, id, key, body, delayMs = 0 } = job
+  return action === 'replace' && delayMs > 0 ? [{ action: 'cancel', id, key, body }, job] : [job]
 }

@@ -257,7 +257,7 @@ export const channelTable = {
     max: 65_535,
     zero: 'unlimited',
     default: 0,
-    doc: 'highest attempt count that consumers are shown; 5 keeps go-nsq and pynsq from discarding a message',
+    doc: 'highest attempt count that consumers are shown, except those on tsq, nsqjs and nsq-j; 5 keeps go-nsq and pynsq from discarding a message',
   }),
 }
 

@@ -120,7 +120,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
     ...(options.limits ? { limits: true } : {}),
     ...(options.partitionTags ? { partition_tags: true } : {}),
     ...(options.fastHeartbeats ? { fast_heartbeats: true } : {}),
-    ...(options.declaredOnly ? { declared_only: true } : {}),
+    ...(options.declaredOnly ? { declared_only: options.declaredOnly } : {}),
   }
 }
 
@@ -132,5 +132,5 @@ export interface Extensions {
   readonly limits?: boolean
   readonly partitionTags?: boolean
   readonly fastHeartbeats?: boolean
-  readonly declaredOnly?: boolean
+  readonly declaredOnly?: 'all' | 'jobs' | undefined
 }

@@ -2,6 +2,8 @@
 export interface Clock {
   /** Monotonic milliseconds. */
   now(): number
+  /** Unix milliseconds. */
+  wallMs?(): number
   /** Calls back once, unless cancelled. */
   after(delayMs: number, callback: () => void): Alarm
   /** Keeps a test from advancing this clock while work is pending, for up to `waitMs`. Returns a function that ends this. */

@@ -105,9 +105,11 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     this.address = connection.address.key
     this.maxRdyCount = server?.maxRdyCount ?? 1
     this.msgTimeoutMs = server?.msgTimeoutMs ?? 60_000
-    this.maxMsgTimeoutMs = events.channelLimits?.maxRunTimeMs ?? server?.maxMsgTimeoutMs ?? 900_000
+    const serverLimitMs = server?.maxMsgTimeoutMs ?? 900_000
+    this.maxMsgTimeoutMs = events.channelLimits?.maxRunTimeMs ?? serverLimitMs
+    // That jobs may run for a day is no reason to keep one waiting behind a handler that hangs.
     this.maxWaitMs =
-      Math.max(this.maxMsgTimeoutMs, this.msgTimeoutMs) *
+      Math.max(Math.min(this.maxMsgTimeoutMs, serverLimitMs), this.msgTimeoutMs) *
       (this.#hasRequeueFlags ? MAX_WAIT : MAX_WAIT_ON_NSQ)
     this.hasHeaders = server?.headers ?? false
   }

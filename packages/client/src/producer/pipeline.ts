@@ -173,7 +173,7 @@ export class Pipeline implements ConnectionHandler, Load {
       this.#isRefused = true
       return
     }
-    if (error.serverCode === 'E_UNDECLARED') {
+    if (error.serverCode === 'E_UNDECLARED' && this.#options.declaredOnly === 'all') {
       this.#undeclared = error
       this.#events.onError(error)
       return

@@ -48,10 +48,14 @@ export const producerOptions = {
   /** Omit the headers if nsqd does not support them, instead of failing with `ERR_NOT_SUPPORTED`. */
   optionalHeaders: flag({ default: false }),
   /**
-   * For `Queue`. A publish to a topic on which `track_ids` is not set causes an `error` event with `E_UNDECLARED`. It then waits, with
-   * those after it, as it does for a connection.
+   * What nsqd refuses with `E_UNDECLARED` on a topic without `track_ids`. With `all`, for `Queue`, that is an `error` event, and publishes
+   * wait as they do for a connection. With `jobs`, for the outbox, a publish with `##once`, `##replace` or `##cancel` fails.
    */
-  declaredOnly: flag({ default: false }),
+  declaredOnly: custom<'all' | 'jobs' | undefined>({
+    default: undefined,
+    is: (given) => given === undefined || given === 'all' || given === 'jobs',
+    kind: '"all" or "jobs"',
+  }),
   /** How long a publish waits for others to batch with; 0 for the rest of this turn of the event loop. */
   batchLingerMs: integer({ default: 0, min: 0, max: 60_000 }),
 }

@@ -173,7 +173,7 @@ export class Admin implements Disposable {
   ): Promise<TotalResult<Declared>> {
     return this.#run(
       { topic, channel, options: declaration },
-      ['settings', 'defaults', 'schedules'],
+      ['settings', 'defaults', 'schedules', 'appliedOn'],
       (op) => declare(op, topic, channel, declaration),
     )
   }

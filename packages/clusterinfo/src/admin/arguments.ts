@@ -49,6 +49,7 @@ const RULES = {
   settings: OBJECT,
   defaults: OBJECT,
   schedules: OBJECT,
+  appliedOn: ['an array of addresses', (value) => Array.isArray(value) && value.every(isText)],
   tls: OBJECT,
   dryRun: BOOLEAN,
   keepUnread: BOOLEAN,

@@ -8,6 +8,8 @@ export interface Declaration {
   readonly defaults?: SettingsChange | undefined
   /** By name, with the fields of `PUT /schedule`. If given, those that were declared earlier and are missing are deleted. */
   readonly schedules?: Readonly<Record<string, Readonly<Record<string, unknown>>>> | undefined
+  /** For a repeat: the nodes that took this declaration earlier. They, and their catalog, keep whichever they have now. */
+  readonly appliedOn?: readonly string[] | undefined
 }
 
 export interface Declared {

@@ -6,7 +6,13 @@ import {
   encodeDeclared,
   type Topic,
 } from '@tsq/broker'
-import { ChangeOutdated, channelIn, FIXED_SETTINGS, type Replication } from '@tsq/cluster'
+import {
+  ChangeOutdated,
+  ChangeRefused,
+  channelIn,
+  FIXED_SETTINGS,
+  type Replication,
+} from '@tsq/cluster'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import type { Schedules } from '../schedules/schedules.ts'
@@ -42,11 +48,28 @@ export class Declaration {
     return this.#host.broker.topic(this.#name)
   }
 
+  /** Whether an earlier declaration of the channel is in effect. */
+  get isPresent(): boolean {
+    const { settings, channels } = this.topic
+    return (
+      settings.isDeclared &&
+      channels.has(this.#channel) &&
+      settings.view(this.#channel).own[DECLARED] !== undefined
+    )
+  }
+
   /** Also creates the channel. */
   async applySettings(given: Wanted): Promise<void> {
     if (!this.#isReplicated && given.settings['partitions'])
       this.warnings.push('partitions is not applied: the topic is not replicated')
-    const wanted = select(given, (name) => name !== 'partitions' || this.#isReplicated)
+    // A default must not partition a queue that is in use.
+    const { isDeclared, isPartitioned } = this.topic.settings
+    const mayPartition =
+      this.#isReplicated && (!isDeclared || isPartitioned || 'partitions' in given.settings)
+    const wanted = select(given, (name) => name !== 'partitions' || mayPartition)
+    // Jobs are accepted once the topic has its settings, and would otherwise reach only its other channels.
+    if (!isDeclared && (this.#isReplicated || this.topic.channels.size > 0))
+      await this.#write(this.#channel, () => ({ change: {}, warnings: [] }))
     const wantsPartitions = Boolean(wanted.settings['partitions'] ?? wanted.defaults['partitions'])
     // Partitions are chosen by the topic's key.
     const isForChannel = (name: string): boolean =>
@@ -55,6 +78,8 @@ export class Declaration {
         : CHANNEL_SETTINGS.some((row) => row.name === name)
     await this.#write(undefined, ({ settings }) => {
       const view = settings.view()
+      if (settings.isPartitioned)
+        this.#checkOrder(wanted.settings['order_by'], view.settings['order_by'])
       return merge(
         select(wanted, (name) => !isForChannel(name)),
         {
@@ -75,6 +100,24 @@ export class Declaration {
         fixed: () => undefined,
       })
     })
+    const { settings } = this.topic
+    if (
+      this.#isReplicated &&
+      settings.isDeclared &&
+      !settings.isPartitioned &&
+      !('partitions' in given.settings)
+    )
+      this.warnings.push(
+        `the topic is not partitioned, so ids and order hold on each node only; while no job is pending, run "tsq topic set ${this.#name} partitions=6", with its order_by if it has one`,
+      )
+  }
+
+  /** An application that needs an order must not run without it. @throws {ChangeRefused} */
+  #checkOrder(wanted: Values[string] | undefined, fixed: Values[string] | undefined): void {
+    if (!wanted || wanted === 'off' || wanted === fixed) return
+    throw new ChangeRefused(
+      `order_by: ${this.#name} was partitioned with order_by=${fixed}, which cannot change to ${wanted}; give every instance the same order, and delete the topic or use a new name`,
+    )
   }
 
   async applySchedules(schedules: Schedules, wanted: WantedSchedules): Promise<void> {

@@ -162,6 +162,7 @@ export class InMemoryBroker extends EmbeddedBroker {
   /** The clock that consumers use for backoff. */
   readonly clock: {
     now(): number
+    wallMs(): number
     after(ms: number, run: () => void): { cancel(): void }
     waitFor(work: WorkSource): () => void
   }
@@ -180,6 +181,7 @@ export class InMemoryBroker extends EmbeddedBroker {
     this.#clock = clock
     this.clock = {
       now: () => clock.now(),
+      wallMs: () => clock.wallMs(),
       after: (ms, run) => ({ cancel: clock.after(ms, run) }),
       waitFor: (work) => clock.work.add(work),
     }

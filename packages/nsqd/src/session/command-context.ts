@@ -27,6 +27,7 @@ export interface CommandContext {
   readonly wallMs: number
   /** The `max_delay` of a topic, which need not exist. */
   maxDelayOf(topic: string): number
+  checkDeclared(topic: string): void
   /** Ends the session and passes its connection on as that of another nsqd. Returns false if it remains a client's. */
   handOverToCluster(): boolean
   identify(identity: Identity, bytes: number): void

@@ -2,7 +2,7 @@
 //
 // message => length(uint16) headers(JSON) body
 
-import type { Publisher } from '@tsq/broker'
+import { directiveIn, type Publisher } from '@tsq/broker'
 import { checkHeaders, HeaderError, HeaderFinder, HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
 /** The length of `{}`, which counts as no headers. */
@@ -61,6 +61,11 @@ export function publishExtMessage(
     return topic.intake.publish(source, body, end, delayMs, isContinued)
   const dueMs = delayMs || delayOf(source, json, body)
   return topic.intake.publishWithHeaders(source, start, end, dueMs, isContinued)
+}
+
+/** Whether it has a header that needs `track_ids`. */
+export function isJob(source: Buffer, start: number): boolean {
+  return directiveIn(source, start + HEADERS_LENGTH_BYTES, bodyStartOf(source, start)) !== undefined
 }
 
 /** The `##trace_id` header, with which a publisher requests a receipt. */

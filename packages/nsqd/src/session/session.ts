@@ -77,7 +77,8 @@ export interface SessionHost {
   /** Creates the topic if necessary. */
   topic(name: TopicName, isUnlisted?: boolean): Topic
   maxDelayOf(topic: string): number
-  isDeclared(topic: string): boolean
+  /** @param orConfigured whether `track_ids` in the configuration file is enough. */
+  isDeclared(topic: string, orConfigured: boolean): boolean
 }
 
 /**
@@ -149,7 +150,7 @@ export class Session
     this.#onClosed = onClosed
     this.options = host.options
     this.publishTargets = new PublishTargets((name) => {
-      this.#checkDeclared(name)
+      if (this.identity.declaredOnly === 'all') this.checkDeclared(name)
       return this.#openTopic(name).openPublisher()
     })
     const { remoteHost, remotePort } = transport
@@ -207,13 +208,17 @@ export class Session
 
   maxDelayOf(topic: string): number {
     // The limit is part of the declaration.
-    this.#checkDeclared(topic)
+    if (this.identity.declaredOnly === 'all') this.checkDeclared(topic)
     return this.#host.maxDelayOf(topic)
   }
 
-  #checkDeclared(topic: string): void {
-    if (this.identity.isDeclaredOnly && !this.#host.isDeclared(topic))
-      throw new ProtocolError('E_UNDECLARED', `topic ${topic} is not declared on this nsqd`)
+  /** @throws {ProtocolError} */
+  checkDeclared(topic: string): void {
+    if (!this.#host.isDeclared(topic, this.identity.declaredOnly === 'jobs'))
+      throw new ProtocolError(
+        'E_UNDECLARED',
+        `topic ${topic} lacks track_ids on this nsqd, until a Queue declares it`,
+      )
   }
 
   /** The time now, in Unix ms. */

@@ -19,7 +19,10 @@ export function sessionsFor(
     isTlsRequired: false,
     topic: (name, isUnlisted) => broker.topic(name, isUnlisted),
     maxDelayOf: (name) => broker.maxDelayOf(name),
-    isDeclared: (name) => broker.find(name)?.settings.isDeclared === true,
+    isDeclared: (name, orConfigured) =>
+      broker.find(name)?.settings.isDeclared === true ||
+      (orConfigured &&
+        broker.topicRules.of(name).some(({ overrides }) => 'track_ids' in overrides)),
     ...host,
     memory: host.memory ?? new ConnectionMemory(host.options.connectionBytes),
   })

@@ -45,7 +45,9 @@ export async function startInProcess(given: OutboxRelayOptions): Promise<OutboxR
     const servers = direct === undefined ? lookupd && { lookupd } : { nsqd: direct }
     if (!servers) logger.warn('cannot check that topics deduplicate without the option nsqdHttp')
     topicCheck = new TopicCheck(
-      servers ? { ...servers, authSecret: given.producer?.authSecret } : undefined,
+      servers
+        ? { ...servers, authSecret: given.producer?.authSecret, tls: given.producer?.lookupdTls }
+        : undefined,
       () => nodes().length,
       (topic, text) => logger.warn(`${topic}: ${text}`),
     )

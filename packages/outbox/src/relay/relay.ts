@@ -11,7 +11,7 @@ import { ineffective, OutboxDatabaseError } from '../sql/database-error.ts'
 import { OutboxSession } from '../sql/session.ts'
 import { type Backlog, BATCH_ROWS, type Filter, OutboxTable, type Row } from '../sql/table.ts'
 import { Limits } from './limits.ts'
-import { supersedes } from './superseding.ts'
+import { mayHaveLaterSuccessor, supersedes } from './superseding.ts'
 import type { TopicCheck } from './topic-check.ts'
 
 /** How often a standby tries the lock, the lag is measured, and a failed step or topic is retried. */
@@ -32,8 +32,13 @@ const CLOSE_STEP_MS = 5_000
 
 const UNKNOWN: Backlog = { lagSeconds: NaN, failed: NaN }
 
-/** How long a batch waits for a connection before a standby gets its turn, and the longest pause between attempts. */
-export const PRODUCER_DEFAULTS = { queueTimeoutMs: 5_000, reconnectMaxMs: 2_000 } as const
+export const PRODUCER_DEFAULTS = {
+  // How long a batch waits for a connection before a standby gets its turn, and the longest pause between attempts.
+  queueTimeoutMs: 5_000,
+  reconnectMaxMs: 2_000,
+  // Before its queue is declared, a topic would deliver a cancellation as a job.
+  declaredOnly: 'jobs',
+} as const
 /**
  * A pool without nodes polls nsqlookupd faster only while a publish waits, but a relay without an nsqd publishes nothing. So this
  * interval limits how long it stands by after a node has registered.
@@ -70,6 +75,8 @@ export class Relay {
   #nsqdSeenAt = -Infinity
   #limits = new Limits()
   #topicTriedAt = -Infinity
+  /** The last row at the time when superseded jobs were last deleted. */
+  #prunedThrough = -1n
   #session!: OutboxSession
   #table!: OutboxTable
   /** Undefined until it has been checked. */
@@ -226,6 +233,11 @@ export class Relay {
     const { maxMessageBytes } = options
     const rows = await this.#oldest(this.#filter(waiting))
     if (rows === undefined || !this.isActive) return 0
+    // This reads the whole table, so it runs once for each backlog and not for each batch.
+    if (mayHaveLaterSuccessor(rows) && BigInt(rows.at(-1)!.seq) > this.#prunedThrough) {
+      this.#prunedThrough = await this.#table.removeSuperseded()
+      return 0
+    }
     const result = await publishBatch(producer, rows, {
       maxMessageBytes,
       limits: this.#limits,
@@ -340,6 +352,7 @@ export class Relay {
     this.isActive = isActive
     this.refusedAt.clear()
     this.#limits = new Limits()
+    this.#prunedThrough = -1n
     const how = this.#session.isPooled ? ' through a pooler' : ''
     this.#context.logger.info(isActive ? `relaying ${this.#table.name}${how}` : 'standing by')
   }

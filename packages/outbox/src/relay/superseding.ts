@@ -1,9 +1,16 @@
 // Rows with the header `##replace` or `##cancel` act on the earlier message with their id, so an id's rows must arrive in order.
 
-import type { Row } from '../sql/table.ts'
+import { BATCH_BYTES, BATCH_ROWS, type Row } from '../sql/table.ts'
 
 export function supersedes({ headers }: Row): boolean {
   return headers !== null && ('##replace' in headers || '##cancel' in headers)
+}
+
+/** Whether a batch has jobs, and is so full that the rows that cancel or replace them may be missing from it. */
+export function mayHaveLaterSuccessor(rows: readonly Row[]): boolean {
+  const isFull =
+    rows.length === BATCH_ROWS || rows.reduce((sum, { size }) => sum + size, 0) >= BATCH_BYTES
+  return isFull && rows.some((row) => supersedes(row) || row.headers?.['##once'] !== undefined)
 }
 
 /**

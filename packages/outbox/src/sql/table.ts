@@ -142,6 +142,21 @@ export class OutboxTable {
     await this.#session.write({ text, values: listOf(rows) })
   }
 
+  /**
+   * Deletes the jobs that a later row cancels or replaces, and returns the highest `seq`. Cancellations stay, since they also act on
+   * what nsqd has.
+   */
+  async removeSuperseded(): Promise<bigint> {
+    const text = `WITH later AS (SELECT topic, id, max(seq) AS seq FROM ${this.#outbox}
+        WHERE ${hasHeader('##cancel')} OR ${hasHeader('##replace')} GROUP BY topic, id),
+      gone AS (DELETE FROM ${this.#outbox} AS earlier USING later
+        WHERE earlier.topic = later.topic AND earlier.id = later.id AND earlier.seq < later.seq
+          AND NOT ${hasHeader('##cancel')})
+      SELECT coalesce(max(seq), 0)::text AS seq FROM ${this.#outbox}`
+    const [last] = await this.#session.write<{ seq: string }>({ text })
+    return BigInt(last!.seq)
+  }
+
   async setAside(failures: readonly Failure[]): Promise<void> {
     if (failures.length === 0) return
     const rows = failures.map(({ row }) => row)
@@ -212,6 +227,11 @@ export class OutboxTable {
   #read<T extends object>(text: string, values?: unknown[]): Promise<T[]> {
     return this.#session.read((database) => database.query<T>({ text, values }))
   }
+}
+
+/** Parses only the headers that mention the name, because parsing is slow and fails for some valid JSON. */
+function hasHeader(name: string): string {
+  return `(CASE WHEN strpos(headers::text, '"${name}"') > 0 THEN headers -> '${name}' IS NOT NULL ELSE false END)`
 }
 
 function textArray(texts: readonly string[]): string {

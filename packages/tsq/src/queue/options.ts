@@ -12,8 +12,9 @@ const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** They apply only where neither an instance nor an operator has set a value. */
 const DEFAULTS = {
-  // go-nsq and pynsq discard a message after five attempts.
   max_attempts: 5,
+  // go-nsq and pynsq would discard a job at its sixth attempt.
+  max_reported_attempts: 5,
   retry: '10s..1h',
   retry_jitter: 0.25,
   max_delay: '3650d',
@@ -121,11 +122,12 @@ export function refuse(text: string): never {
 }
 
 /** A time in the past is no delay. @throws {ArgumentError} */
-export function delayMsOf(delay: Duration | Date): number {
+export function delayMsOf(delay: Duration | Date, nowMs: number): number {
   let ms = typeof delay === 'string' ? parseDuration(delay) : delay
-  if (ms instanceof Date) ms = Math.max(ms.getTime() - Date.now(), 0)
-  if (typeof ms === 'number' && ms >= 0 && Number.isSafeInteger(Math.ceil(ms))) return Math.ceil(ms)
-  const expected = 'milliseconds from 0, a duration such as "14d", or a Date'
+  if (ms instanceof Date) ms = ms.getTime() - nowMs
+  if (typeof ms === 'number' && Number.isSafeInteger(Math.ceil(ms)))
+    return Math.max(Math.ceil(ms), 0)
+  const expected = 'milliseconds, a duration such as "14d", or a Date'
   throw new ArgumentError('ERR_DELAY', `invalid delay ${String(delay)}: expected ${expected}`)
 }
 

@@ -4,11 +4,12 @@ import { randomUUID } from 'node:crypto'
 import { EventEmitter } from 'node:events'
 
 import { ArgumentError, encodeJson, QueueFullError } from '@tsq/client'
-import { type JobWrite, OutboxJobs, type OutboxTransaction } from '@tsq/outbox'
+import { type JobWrite, type OutboxClient, OutboxJobs, type OutboxTransaction } from '@tsq/outbox'
 import { asError } from '@tsq/protocol'
 
 import { addJobs, type NewJob } from './adding.ts'
 import { cancelJob, dataOf, findJob } from './by-id.ts'
+import { type CallKind, CallOrder } from './call-order.ts'
 import { DrainWatcher } from './draining.ts'
 import { checkNames, checkOptions, checkText, delayMsOf, jsonOf, refuse } from './options.ts'
 import { CLOSE_STEP_MS, Session } from './session.ts'
@@ -32,6 +33,8 @@ const ADD_OPTIONS = [...JOB_OPTIONS, 'transaction']
 const BULK_FIELDS = [...JOB_OPTIONS, 'data']
 const MAX_CALLS = 100_000
 const MAX_PRINTED = 100
+const POOL_IS_BUSY =
+  'outbox.db has not responded; if transactions hold all its connections, give the queue a pool of its own'
 
 /**
  * A job queue: a topic of this name with one channel. It declares both, with their settings and schedules, and stays connected
@@ -53,11 +56,17 @@ export class Queue<Input = unknown, Output = Input>
   readonly #outbox: OutboxJobs | undefined
   readonly #workers = new Set<Worker<Output>>()
   readonly #calls = new Set<Promise<unknown>>()
+  readonly #order = new CallOrder((wait) =>
+    this.#session.limited(
+      wait,
+      'an earlier call with the same id, key or transaction has not ended',
+    ),
+  )
   readonly #printed = new Set<string>()
   readonly #drains: DrainWatcher
   readonly #releaseClock: (() => void) | undefined
-  /** Resolves when the last call so far has been sent or has failed. */
-  #lastSent: Promise<unknown> = Promise.resolve()
+  /** Resolves when the last publish so far has been sent or has failed. */
+  #lastSent: Promise<void> = Promise.resolve()
   #closing: Promise<void> | undefined
   #acceptsCalls = true
 
@@ -68,7 +77,9 @@ export class Queue<Input = unknown, Output = Input>
     const { outbox, tracing } = options
     this.name = name
     this.#options = options
-    this.#outbox = outbox && new OutboxJobs(name, outbox.db, outbox.table, tracing)
+    const query: OutboxClient['query'] = (text, values) =>
+      this.#session.limited(outbox!.db.query(text, values), POOL_IS_BUSY)
+    this.#outbox = outbox && new OutboxJobs(name, { query }, outbox.table, tracing)
     this.#session = new Session(name, options, {
       onError: (error) => this.#report(error.message, 'error', error),
       onWarning: (text) => this.#report(text, 'warning', text),
@@ -140,7 +151,7 @@ export class Queue<Input = unknown, Output = Input>
   /** Undefined if the job was never added, was cancelled, or is finished and forgotten. Rejects if nsqd cannot tell. */
   async find(id: string): Promise<FoundJob<Input> | undefined> {
     checkText('id', id)
-    return this.#afterAdds(async () => {
+    return this.#inOrder('read', [`id ${id}`], async () => {
       const row = (await this.#outbox?.read([id]))?.get(id)
       if (row === undefined)
         return (await findJob(this.#session, this.name, id)) as FoundJob<Input> | undefined
@@ -156,20 +167,22 @@ export class Queue<Input = unknown, Output = Input>
     checkNames(options, ['transaction', 'key'])
     const { transaction, key } = options
     if (transaction !== undefined) {
-      const { orderBy } = this.#options
-      // The relay could not tell which partition has the job.
-      if (orderBy && (orderBy !== 'key' || key === undefined))
-        refuse(
-          `with orderBy, a cancellation in a transaction needs orderBy: 'key' and the job's key`,
-        )
-      await this.#track(() => this.#write(transaction, [{ action: 'cancel', id, key }]))
-      return 'outbox'
+      return this.#inOrder('request', [transaction], async () => {
+        const orderBy = await this.#session.orderBy()
+        // The relay could not tell which partition has the job.
+        if (orderBy && (orderBy !== 'key' || key === undefined))
+          refuse(
+            `with orderBy, a cancellation in a transaction needs orderBy: 'key' and the job's key`,
+          )
+        await this.#write(transaction, [{ action: 'cancel', id, key }])
+        return 'outbox' as const
+      })
     }
-    return this.#afterAdds(async () => {
+    return this.#inOrder('request', [`id ${id}`], async () => {
       const row = (await this.#outbox?.read([id]))?.get(id)
       if (row === undefined) return cancelJob(this.#session, this.name, id)
       if (row.isCancelled) return 'not_found'
-      await this.#write(undefined, [{ action: 'cancel', id, key: row.key }])
+      await this.#write(undefined, [{ action: 'cancel', id, key: row.key, body: row.body }])
       return 'outbox'
     })
   }
@@ -228,32 +241,56 @@ export class Queue<Input = unknown, Output = Input>
       isUnique: id === undefined,
       body,
       key,
-      delayMs: delay === undefined ? undefined : delayMsOf(delay) || undefined,
+      delayMs: delay === undefined ? undefined : delayMsOf(delay, this.#session.nowMs) || undefined,
     }
   }
 
   #add(jobs: readonly NewJob[], transaction: OutboxTransaction | undefined): Promise<AddResult[]> {
     if (transaction !== undefined) {
-      return this.#track(async () => {
+      return this.#inOrder('request', [transaction], async () => {
         await this.#validate(jobs)
         await this.#write(transaction, jobs)
         return jobs.map(({ id }) => ({ id, status: 'outbox' }))
       })
     }
-    return this.#inTurn(async () => {
-      await this.#validate(jobs)
-      const diverted = await this.#divert(jobs)
-      const direct = diverted.size > 0 ? jobs.filter((job) => !diverted.has(job)) : jobs
-      const clients = direct.length > 0 && (await this.#session.ready())
-      return async () => {
-        const sent = clients ? await addJobs(this.#session, clients, this.name, direct) : []
-        let next = 0
-        return diverted.size > 0 ? jobs.map((job) => diverted.get(job) ?? sent[next++]!) : sent
-      }
-    })
+    const names = jobs.filter(({ isUnique }) => !isUnique).map(({ id }) => `id ${id}`)
+    if (this.#options.orderBy) for (const { key } of jobs) if (key) names.push(`key ${key}`)
+    if (jobs.every(({ action }) => action === 'replace'))
+      return this.#inOrder('request', names, () => this.#send(jobs))
+    // Publishes leave in the order of their calls, however long each takes to prepare.
+    const before = this.#lastSent
+    let onSent!: () => void
+    const sent = new Promise<void>((resolve) => (onSent = resolve))
+    // A bulk is sent in rounds, between which a later call could pass.
+    const kind = jobs.length === 1 ? 'publish' : 'request'
+    const call = this.#inOrder(kind, names, () => this.#send(jobs, before, onSent))
+    this.#lastSent = sent
+    call.catch(() => before.then(onSent))
+    return call
+  }
+
+  async #send(
+    jobs: readonly NewJob[],
+    turn?: Promise<void>,
+    onSent?: () => void,
+  ): Promise<AddResult[]> {
+    await this.#validate(jobs)
+    const diverted = await this.#divert(jobs)
+    const direct = diverted.size > 0 ? jobs.filter((job) => !diverted.has(job)) : jobs
+    const clients = direct.length > 0 && (await this.#session.ready())
+    await turn
+    // The next call continues only after this one has yielded.
+    onSent?.()
+    const sent = clients ? await addJobs(this.#session, clients, this.name, direct) : []
+    let next = 0
+    return diverted.size > 0 ? jobs.map((job) => diverted.get(job) ?? sent[next++]!) : sent
   }
 
   async #validate(jobs: readonly NewJob[]): Promise<void> {
+    const lacksKey = jobs.some(({ action, key }) => action === 'replace' && key === undefined)
+    // It would go to another partition than the job that it replaces.
+    if (lacksKey && (await this.#session.orderBy()) === 'key')
+      refuse(`with orderBy: 'key', a replacement needs the job's key`)
     const { schema } = this.#options
     if (schema === undefined) return
     for (const { body } of jobs) await encodeJson({ topic: this.name, schema }, JSON.parse(body))
@@ -294,21 +331,8 @@ export class Queue<Input = unknown, Output = Input>
     if (rows.length > 0) await this.#outbox.write(transaction, rows)
   }
 
-  #afterAdds<R>(start: () => Promise<R>): Promise<R> {
-    return this.#inTurn(() => Promise.resolve(start))
-  }
-
-  /** Calls the functions that `prepare` returns in the order of these calls, however long each takes to prepare. */
-  #inTurn<R>(prepare: () => Promise<() => Promise<R>>): Promise<R> {
-    return this.#track(() => {
-      const before = this.#lastSent
-      const sent = Promise.all([prepare(), before]).then(([send]) => ({ result: send() }))
-      this.#lastSent = sent.then(
-        () => undefined,
-        () => before,
-      )
-      return sent.then(({ result }) => result)
-    })
+  #inOrder<R>(kind: CallKind, names: readonly unknown[], start: () => Promise<R>): Promise<R> {
+    return this.#track(() => this.#order.run(kind, names, start))
   }
 
   #track<R>(start: () => Promise<R>): Promise<R> {

@@ -37,7 +37,12 @@ export async function serversOf(connection: Remote): Promise<Servers> {
     return {
       admin: { ...login, ...located },
       client: { ...login, ...located, ...PROMPT, lookupdTls: tls },
-      warnings: tcpAddress === undefined ? [] : ['tcpAddress is not used: it is for a single nsqd'],
+      warnings:
+        tcpAddress === undefined
+          ? []
+          : [
+              'tcpAddress is not used: it is for a single nsqd. In a cluster, a queue must reach every node',
+            ],
     }
   }
   const { nsqdHttp, nsqdTcp, hasPeers } = located

@@ -68,6 +68,8 @@ export class Session {
   readonly #closing = new AbortController()
   readonly #onDeclared = new Set<(clients: Clients) => void>()
   readonly #waiters = new Set<Waiter>()
+  /** The nodes that have taken the whole declaration. A repeat must not undo that of a newer instance there. */
+  readonly #appliedOn = new Set<string>()
   #clients: Clients | undefined
   /** Why the last attempt has failed. */
   #problem: Error | undefined
@@ -75,6 +77,7 @@ export class Session {
   #isDeclaring = false
   #isOutdated = false
   #declaredNodes = 0
+  #orderBy: string | undefined
 
   constructor(topic: string, options: QueueOptions, events: SessionEvents) {
     const { connection } = options
@@ -108,6 +111,30 @@ export class Session {
       clearTimeout(timer)
       this.#waiters.delete(waiter)
     })
+  }
+
+  /** Rejects if `work` takes longer than `timeoutMs`. */
+  limited<T>(work: Promise<T>, cause: string): Promise<T> {
+    const limitMs = this.#timeoutMs
+    let timer: NodeJS.Timeout
+    const timeout = new Promise<never>((_, reject) => {
+      timer = setTimeout(() => {
+        reject(new QueueTimeoutError(limitMs, { cause: new Error(cause) }))
+      }, limitMs)
+    })
+    return Promise.race([work, timeout]).finally(() => clearTimeout(timer))
+  }
+
+  /** The queue's order, which another instance may have declared. It does not wait for an nsqd that is down. */
+  async orderBy(): Promise<string | undefined> {
+    if (this.#options.orderBy) return this.#options.orderBy
+    if (this.#orderBy === undefined) await this.attempted
+    return this.#orderBy === 'off' ? undefined : this.#orderBy
+  }
+
+  /** Unix ms, by the broker's clock if a test advances that. */
+  get nowMs(): number {
+    return this.broker?.clock?.wallMs?.() ?? Date.now()
   }
 
   /** As {@link ready}, without a time limit. */
@@ -144,6 +171,7 @@ export class Session {
     if (this.limits !== undefined) {
       this.limits = undefined
       this.#problem = undefined
+      this.#appliedOn.clear()
       void this.#keepDeclaring()
     }
     await this.ready()
@@ -208,7 +236,13 @@ export class Session {
     const declaration = await declarationOf(this.#topic, this.#options)
     const clients = (this.#clients ??= await this.#connect())
     try {
-      await this.#apply(clients, declaration)
+      const appliedOn = this.#appliedOn
+      const nodes = await this.#apply(clients, { ...declaration, appliedOn: [...appliedOn] })
+      if (nodes.some(({ node, changed }) => changed && appliedOn.has(node))) {
+        // It was lost. The node with the schedules may have seen the settings return, and skipped its part.
+        appliedOn.clear()
+        this.#isOutdated = true
+      } else for (const { node } of nodes) appliedOn.add(node)
     } catch (error) {
       // A schedule may be on a node that is down. Jobs need not wait for that.
       const { schedules, ...settings } = declaration
@@ -218,11 +252,15 @@ export class Session {
     }
   }
 
-  async #apply(clients: Clients, declaration: Declaration): Promise<void> {
+  async #apply(
+    clients: Clients,
+    declaration: Declaration,
+  ): Promise<AdminResult<Declared>['nodes']> {
     const result = await clients.admin.declare(this.#topic, this.channel, declaration)
     if (result.nodes.length > 0 && !this.#closing.signal.aborted) {
       for (const text of result.warnings) this.#events.onWarning(text)
       this.limits = result.limits
+      this.#orderBy = result.settings['order_by']
       this.#declaredNodes = result.nodes.length
       for (const waiter of this.#waiters) waiter.resolve(clients)
       for (const start of this.#onDeclared) start(clients)
@@ -232,6 +270,7 @@ export class Session {
     const isDone =
       result.nodes.length > 0 && result.failed.every(({ code }) => code === 'UNREACHABLE')
     if (!isDone) throw failureOf(result)
+    return result.nodes
   }
 
   async #connect(): Promise<Clients> {
@@ -244,7 +283,7 @@ export class Session {
     const own = {
       tracing,
       maxMessageBytes,
-      declaredOnly: true,
+      declaredOnly: 'all' as const,
       queueTimeoutMs: this.#timeoutMs,
       closeTimeoutMs: CLOSE_STEP_MS,
     }

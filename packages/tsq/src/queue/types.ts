@@ -59,7 +59,7 @@ export interface QueueOptions<Input = unknown, Output = Input> {
   /** For adding jobs in PostgreSQL transactions. A relay must run. */
   readonly outbox?:
     | {
-        /** A pool, with which the queue looks for jobs that are still in the outbox. `query` resolves with the rows or `{ rows }`. */
+        /** A pool that no transaction uses, with which the queue looks for jobs in the outbox. `query` resolves with the rows or `{ rows }`. */
         readonly db: OutboxClient
         /** `tsq_outbox` by default. */
         readonly table?: string | undefined

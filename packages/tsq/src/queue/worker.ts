@@ -8,6 +8,7 @@ import type { Session } from './session.ts'
 import type { Duration, Job, QueueWorker } from './types.ts'
 
 const DEFAULT_CLOSE_WAIT_MS = 30_000
+const USUAL_MSG_TIMEOUT_MS = 60_000
 
 export interface WorkerSettings<Data> {
   readonly options: Pick<ConsumerOptions<Data>, 'topic' | 'schema' | 'closeTimeoutMs'>
@@ -37,12 +38,16 @@ export class Worker<Data> implements QueueWorker {
     // A subscription would create the channel without its settings.
     session.whenDeclared(({ consumerOptions }) => {
       if (this.#closing !== undefined) return
+      const { maxRunTimeMs } = session.limits!
       const consumer = (this.#consumer = new Consumer<Data>({
         ...consumerOptions,
         ...options,
-        closeTimeoutMs: this.#keepsJobs ? session.limits!.maxRunTimeMs : options.closeTimeoutMs,
+        closeTimeoutMs: this.#keepsJobs ? maxRunTimeMs : options.closeTimeoutMs,
         channel: session.channel,
         channelLimits: session.limits,
+        // max_run_time limits only how far TOUCH extends this.
+        msgTimeoutMs:
+          maxRunTimeMs >= 1_000 && maxRunTimeMs < USUAL_MSG_TIMEOUT_MS ? maxRunTimeMs : undefined,
         concurrency,
         // A job that is fetched ahead could not be cancelled, nor taken by an idle worker.
         maxInFlight: concurrency,
@@ -53,7 +58,7 @@ export class Worker<Data> implements QueueWorker {
       session.watch(consumer)
       for (const event of ['handlerError', 'invalid'] as const)
         consumer.on(event, (error: Error, message: Message) =>
-          settings.onFailed(error, new MessageJob(message as Message<Data>)),
+          settings.onFailed(error, new MessageJob(message as Message<Data>, session)),
         )
       // During a deploy, a worker with a newer schema may accept it. So it is retried like any other failure.
       consumer.on('invalid', (error, message) => message.sendAutoResponse(error))
@@ -61,7 +66,7 @@ export class Worker<Data> implements QueueWorker {
         for (const event of ['connect', 'error', 'close'] as const)
           consumer.once(event, () => resolve())
       })
-      consumer.run((message) => settings.handler(new MessageJob(message)))
+      consumer.run((message) => settings.handler(new MessageJob(message, session)))
     })
   }
 
@@ -97,8 +102,10 @@ export class Worker<Data> implements QueueWorker {
 /** Its methods are bound, so that a handler may destructure it. */
 class MessageJob<Data> implements Job<Data> {
   readonly message: Message<Data>
+  readonly #session: Session
 
-  constructor(message: Message<Data>) {
+  constructor(message: Message<Data>, session: Session) {
+    this.#session = session
     this.message = message
   }
 
@@ -128,6 +135,6 @@ class MessageJob<Data> implements Job<Data> {
   }
 
   get postpone(): (delay: Duration | Date) => void {
-    return (delay) => this.message.requeue(delayMsOf(delay), { counts: false })
+    return (delay) => this.message.requeue(delayMsOf(delay, this.#session.nowMs), { counts: false })
   }
 }

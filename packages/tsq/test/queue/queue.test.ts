@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { until } from '@tsq/testing'
+import { Random, SEED, until } from '@tsq/testing'
 import { z } from 'zod'
 
 import {
@@ -82,6 +82,90 @@ test('a job is replaced or cancelled by its id, which is then free', async (t) =
   assert.equal(await queue.cancel('y'), 'finished')
   await broker.advance(2 * DAY_MS)
   assert.deepEqual(seen, ['d', 'b'])
+})
+
+test('overlapping calls for an id have the results of awaited ones', async (t) => {
+  const random = new Random(SEED)
+  const schema = z.number().refine(() => sleep(random.between(0, 2), true))
+  const queue = (await setUp(t)).open({ schema })
+  const pending = new Map<string, number>()
+  const calls = Array.from({ length: 80 }, (_, data): [Promise<unknown>, unknown] => {
+    const id = `${random.between(0, 3)}`
+    const isPending = pending.has(id)
+    const action = random.pick(['add', 'replace', 'cancel'])
+    if (action === 'cancel')
+      return [queue.cancel(id), pending.delete(id) ? 'cancelled' : 'not_found']
+    const replace = action === 'replace'
+    if (replace || !isPending) pending.set(id, data)
+    const call = queue.add(data, { id, replace, delay: '1d' }).then(({ status }) => status)
+    return [call, isPending ? (replace ? 'replaced' : 'duplicate') : 'added']
+  })
+  for (const [id, data] of pending) calls.push([queue.find(id).then((job) => job?.data), data])
+  assert.deepEqual(
+    await Promise.all(calls.map(([call]) => call)),
+    calls.map(([, result]) => result),
+  )
+})
+
+test('a pool without a free connection fails the call with its cause, and blocks no later one', async (t) => {
+  const db = { query: () => new Promise(() => {}) }
+  const { broker, open } = await setUp(t)
+  const queue = open({ outbox: { db }, timeoutMs: 30_000 })
+  await queue.add(0)
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const failed = assert.rejects(
+    queue.add(1, { id: 'x' }),
+    /outbox.db has not responded.*pool of its own/,
+  )
+  const later = queue.add(2)
+  await new Promise(setImmediate)
+  t.mock.timers.tick(30_000)
+  t.mock.timers.reset()
+  await Promise.all([failed, later])
+  const seen = collect(queue)
+  await broker.advance(0)
+  assert.deepEqual(seen, [0, 2])
+})
+
+test("a date is on the broker's clock, and a time in the past is now", async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open()
+  const seen = collect(queue)
+  const due = new Date(Date.now() + 3 * HOUR_MS)
+  await broker.advance(2 * HOUR_MS)
+  await queue.addBulk([
+    { data: 'date', delay: due },
+    { data: 'overdue', delay: -5 },
+  ])
+  await broker.advance(0.9 * HOUR_MS)
+  assert.deepEqual(seen, ['overdue'])
+  await broker.advance(0.2 * HOUR_MS)
+  assert.deepEqual(seen, ['overdue', 'date'])
+})
+
+test('a max_run_time below the message timeout ends a job', async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open({ attempts: 1, closeTimeoutMs: 0, settings: { max_run_time: '20s' } })
+  let isRunning = false
+  queue.work(() => new Promise(() => (isRunning = true)))
+  await queue.add(1, { id: 'x' })
+  await until('the job runs', () => isRunning)
+  await broker.advance(25_000, { waitMs: 0 })
+  assert.equal((await queue.find('x'))?.state, 'dead')
+})
+
+test("an older instance that reconnects keeps a newer one's declaration", async (t) => {
+  const { broker, admin, open, settings } = await setUp(t, { maxDeferTimeoutMs: HOUR_MS })
+  const daily = { every: '24h', data: 1 }
+  const older = open({ attempts: 2, schedules: { old: daily } })
+  await older.add(1)
+  await open({ attempts: 3, schedules: { new: daily } }).ready()
+  // nsqd closes the connection after a refusal.
+  await assert.rejects(older.add(1, { delay: '2h' }))
+  await older.add(1)
+  await broker.advance(0)
+  const names = (await admin.listSchedules()).schedules.map(({ name }) => name)
+  assert.deepEqual([(await settings())['max_attempts'], names], ['3', ['mail.new']])
 })
 
 test('a running job is neither replaced nor cancelled, and concurrency needs no other option', async (t) => {
@@ -208,6 +292,22 @@ test('a bulk keeps its order, and each job has an id and a result', async (t) =>
   assert.deepEqual(await queue.addBulk([]), [])
 })
 
+test('on a queue that any instance has ordered by key, a replacement needs the key', async (t) => {
+  const { open } = await setUp(t)
+  await open({ orderBy: 'key' }).ready()
+  await assert.rejects(open().add(1, { id: 'x', replace: true }), /needs the job's key/)
+})
+
+test('attempts beyond the fifth are hidden only from clients that would discard the job', async (t) => {
+  const { broker, open, settings } = await setUp(t)
+  const queue = open({ attempts: 7, retry: '1s..1s' })
+  const seen: number[] = []
+  queue.work(({ attempts }) => Promise.reject(new Error(`${seen.push(attempts)}`)))
+  await queue.add(1)
+  await broker.advance(10_000)
+  assert.deepEqual([seen.join(''), (await settings())['max_reported_attempts']], ['1234567', '5'])
+})
+
 test('order and rate are declared with the queue', async (t) => {
   const { broker, open } = await setUp(t)
   const queue = open({ orderBy: 'key', rate: '3/h' })
@@ -294,7 +394,7 @@ test('after its topic is deleted, a queue without a worker adds each id once and
 
 test('a publish that waits for a declaration times out with that cause, and creates no topic', async (t) => {
   const { broker, admin } = await setUp(t)
-  await using producer = new Producer({ nsqd: broker, declaredOnly: true, queueTimeoutMs: 50 })
+  await using producer = new Producer({ nsqd: broker, declaredOnly: 'all', queueTimeoutMs: 50 })
   producer.on('error', () => {})
   await producer.connect()
   await assert.rejects(producer.publish('mail', 'x'), (error: Error) => {
@@ -390,7 +490,7 @@ test('bad input is refused with its cause', async (t) => {
     [{ jobId: 'a' }, /unknown option "jobId"/],
     [{ id: 7 }, /id must be a string/],
     [{ delay: '5' }, /invalid delay 5/],
-    [{ delay: -1 }, /invalid delay/],
+    [{ delay: -Infinity }, /invalid delay/],
     [{ delay: new Date(NaN) }, /invalid delay/],
     [{ replace: true }, /needs an id/],
     [{ transaction: { query: () => 0 } }, /needs the queue option outbox/],

@@ -312,7 +312,11 @@ export class Delivery {
     const run = this.#run
     const attempts = this.#markRedelivered(sequence, subscriber, now)
     if (attempts > CLIENT_MAX_ATTEMPTS) this.#counts.hasExceededClientLimit = true
-    run.keep(reportedAttempts(attempts, this.#channel.settings))
+    run.keep(
+      subscriber.mayDiscard === false
+        ? attempts
+        : reportedAttempts(attempts, this.#channel.settings),
+    )
     this.#ids.record(run.bytes, run.last, sequence, 1)
     this.#host.log.noteRandomUse(frameBytesAt(run.bytes, run.last))
     if (this.#window.tracksPublishTime)

@@ -1,6 +1,8 @@
 import { flagIn, type Json, listIn, numberIn, objectIn, textIn } from '../../shapes.ts'
+import { statsIn } from '../../stats/shape/index.ts'
 import type { Declaration, Declared } from '../job-types.ts'
 import type { Operation } from '../operation.ts'
+import { statsParams } from '../transport.ts'
 import type { TotalResult } from '../types.ts'
 import { nodesForSchedules } from './schedules.ts'
 import { checkNumbers } from './settings.ts'
@@ -9,7 +11,7 @@ export async function declare(
   operation: Operation,
   topic: string,
   channel: string,
-  { schedules, ...values }: Declaration,
+  { schedules, appliedOn = [], ...values }: Declaration,
 ): Promise<TotalResult<Declared>> {
   checkNumbers({ ...values.settings })
   checkNumbers({ ...values.defaults })
@@ -17,14 +19,21 @@ export async function declare(
   const scheduling =
     schedules && (await nodesForSchedules(operation, topic, Object.keys(schedules)))
   const able = await operation.supporting(await operation.allNodes(), 'jobs', 'declarations')
+  // Earlier messages stay outside the partitions, where they would lose their order and their ids.
+  const { partitions, ...unpartitioned } = values.defaults ?? {}
+  const defaults =
+    partitions && (await hasUnpartitionedBacklog(operation, able, topic))
+      ? unpartitioned
+      : values.defaults
   const nodes = await operation.each(able, async (node) => {
     const names = scheduling?.get(node)
     const own = names && Object.fromEntries(names.map((name) => [name, schedules![name]]))
+    const repeat = appliedOn.includes(node) ? 'node' : 'cluster'
     const json = await operation.transport.request(node, {
       method: 'PUT',
       path: '/channel/declare',
-      params: { topic, channel },
-      body: JSON.stringify({ ...values, schedules: own }),
+      params: { topic, channel, ...(appliedOn.length > 0 && { repeat }) },
+      body: JSON.stringify({ ...values, defaults, schedules: own }),
     })
     operation.warnings.push(...listIn(json, 'warnings').map((text) => textIn({ text }, 'text')))
     return declaredIn(json)
@@ -41,6 +50,23 @@ export async function declare(
       maxRunTimeMs: lowest('maxRunTimeMs'),
     },
   }
+}
+
+async function hasUnpartitionedBacklog(
+  operation: Operation,
+  nodes: readonly string[],
+  topic: string,
+): Promise<boolean> {
+  const all = await operation.read(nodes, '/stats', statsParams(topic), (json) => ({
+    stats: statsIn(json),
+  }))
+  return all
+    .flatMap(({ stats }) => stats.topics ?? [])
+    .filter(({ partitions }) => partitions === undefined)
+    .some(
+      ({ depth, channels }) =>
+        depth || channels?.some((one) => one.depth || one.in_flight_count || one.deferred_count),
+    )
 }
 
 function declaredIn(json: Json): Declared {

@@ -58,6 +58,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<object>
   const flags = host.broker.topicRules.limits
   const topic = params.topic(request)
   const channel = params.channel(request)
+  const repeat = params.repeat(request)
   const fields = fieldsOf(request)
   const declaration = new Declaration(host, topic, channel)
   const { warnings } = declaration
@@ -67,13 +68,17 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<object>
   // Before anything is changed.
   for (const [name, given] of Object.entries(fields.schedules ?? {}))
     schedules!.parse(name, { ...given, topic })
-  if (host.replication?.isReplicated(topic) !== true) {
+  const isReplicated = host.replication?.isReplicated(topic) === true
+  if (!isReplicated) {
     // Its consumers must be connected before the first message, wherever that arrives.
     declaration.topic.list()
     await host.lookupds?.pendingSettings?.(declaration.topic)
   }
-  await declaration.applySettings({ settings, defaults })
-  if (schedules !== undefined) await declaration.applySchedules(schedules, fields.schedules!)
+  const isRepeat = repeat === 'node' || (repeat === 'cluster' && isReplicated)
+  if (!isRepeat || !declaration.isPresent) {
+    await declaration.applySettings({ settings, defaults })
+    if (schedules !== undefined) await declaration.applySchedules(schedules, fields.schedules!)
+  }
   const effective = declaration.topic.settings
   const { maxDelayMs } = effective.forTopic()
   return {

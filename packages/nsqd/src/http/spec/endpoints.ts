@@ -380,6 +380,13 @@ const TABLE = {
         'For applications, at every start. Creates the topic and the channel, and writes only what differs; with replication, to the catalog. A value that an operator has set, also in the configuration file, is kept and named in `warnings` until it is unset. So is a schedule that an operator has edited. Pauses stay, and so does the partition count of a partitioned topic. Of two declarations the later wins.',
       permission: 'declare',
       required: topicAndChannel,
+      optional: {
+        repeat: matching(
+          'Change nothing if the channel has a declaration: with `node` in any case, with `cluster` if it is replicated.',
+          /^(?:node|cluster)$/,
+          'node or cluster',
+        ),
+      },
       refuses: 'all',
       body: 'Declaration',
       returns: ['Declared'],

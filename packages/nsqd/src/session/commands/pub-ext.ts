@@ -7,7 +7,7 @@ import {
 } from '@tsq/protocol'
 
 import type { CommandContext } from '../command-context.ts'
-import { checkDelay, checkExtMessage, publishExtMessage, traceIdOf } from '../ext-message.ts'
+import { checkDelay, checkExtMessage, isJob, publishExtMessage, traceIdOf } from '../ext-message.ts'
 import { type Input, NEED_MORE, WAIT } from '../input.ts'
 import { OK_FRAME } from '../outbox.ts'
 import { delayLimitOf } from './delay-limit.ts'
@@ -25,6 +25,8 @@ export function pubExt(session: CommandContext, input: Input): number {
   const { bytes, bodyStart } = input
   try {
     const delayMs = checkExtMessage(bytes, bodyStart, end)
+    if (session.identity.declaredOnly === 'jobs' && isJob(bytes, bodyStart))
+      session.checkDeclared(session.publishTargets.nameAt(input, 1))
     if (delayMs > 0) checkDelay(delayMs, delayLimitOf(session, input))
   } catch (error) {
     throw headerError(error, 'PUB_EXT')

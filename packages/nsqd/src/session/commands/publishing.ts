@@ -28,7 +28,7 @@ export function recordRefusal(
   const code = client.lacksTls ? 'TLS_REQUIRED' : error.code
   if (OPENING_COMMANDS.includes(command))
     refusals.denied(command === 'IDENTIFY' ? error.message : `${code} for ${command}`, client.host)
-  // The client declares the topic, and sends that publish again.
+  // The client keeps that publish until the topic is declared.
   if (!isPublish || code === 'E_UNDECLARED') return
   const topic = input.text(1)
   const isDenied = client.lacksTls || code.includes('AUTH')

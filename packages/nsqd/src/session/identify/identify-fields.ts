@@ -74,6 +74,11 @@ export class IdentifyFields {
     return Buffer.from(value).toString()
   }
 
+  /** Undefined for any other value, of whatever type. */
+  oneOf<Word extends string>(name: string, ...words: Word[]): Word | undefined {
+    return words.find((word) => this.#values.get(name) === `"${word}"`)
+  }
+
   boolean(name: string): boolean {
     return this.#values.get(name) === 'true'
   }

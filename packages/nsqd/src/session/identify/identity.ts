@@ -44,8 +44,8 @@ export interface Identity {
   /** Whether responses to its publishes may carry a partition tag. */
   readonly takesPartitionTags: boolean
   readonly takesFastHeartbeats: boolean
-  /** Whether its publishes are refused for a topic that no queue has declared. */
-  readonly isDeclaredOnly: boolean
+  /** Which of its publishes are refused for a topic that no queue has declared. */
+  readonly declaredOnly: 'all' | 'jobs' | undefined
 }
 
 /** The identity of a client that has not sent IDENTIFY. */
@@ -64,7 +64,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     takesHeaders: false,
     takesPartitionTags: false,
     takesFastHeartbeats: false,
-    isDeclaredOnly: false,
+    declaredOnly: undefined,
   }
 }
 
@@ -123,7 +123,7 @@ export function negotiate(
     takesPartitionTags: isNegotiating && fields.boolean('partition_tags'),
     takesFastHeartbeats:
       isNegotiating && options.replicateTo !== '' && fields.boolean('fast_heartbeats'),
-    isDeclaredOnly: isNegotiating && fields.boolean('declared_only'),
+    declaredOnly: isNegotiating ? fields.oneOf('declared_only', 'all', 'jobs') : undefined,
   }
   const wanted = {
     tls: fields.boolean('tls_v1'),
@@ -142,7 +142,7 @@ export function negotiate(
     ...(fields.boolean('limits') ? { limits: limitsOf(options) } : {}),
     ...(identity.takesPartitionTags ? { partition_tags: true } : {}),
     ...(identity.takesFastHeartbeats ? { fast_heartbeats: true } : {}),
-    ...(identity.isDeclaredOnly ? { declared_only: true } : {}),
+    ...(identity.declaredOnly ? { declared_only: identity.declaredOnly } : {}),
   }
   return { identity, response, upgrades }
 }

@@ -46,6 +46,7 @@ const VALUES: Record<string, string> = {
   copy: 'c',
   skip: '1:1',
   unlisted: 'false',
+  repeat: 'node',
 }
 /** `opt` is part of the path, and the other two routes are nsqlookupd's own. */
 const NOT_FROM_THE_TABLE = ['/config/:opt', '/lookup', '/channels']
