@@ -39,7 +39,11 @@ const DEFERRED = '{"id":"deferred"}'
 const keyOf = (id: number): string => KEYS[id % KEYS.length]!
 const bodyOf = (id: number): string => JSON.stringify({ id })
 
-function startNode(checkout: string, folder: string, nats: NatsCluster): Promise<DaemonProcess> {
+export function startNode(
+  checkout: string,
+  folder: string,
+  nats: NatsCluster,
+): Promise<DaemonProcess> {
   const dataPath = path.join(folder, 'node')
   mkdirSync(dataPath, { recursive: true })
   return startNsqd(checkout, dataPath, [

@@ -54,12 +54,14 @@ export const RECORDED = [
 export const range = (from: number, to: number): number[] =>
   Array.from({ length: to - from }, (_, i) => from + i)
 
+/** Checks run the bundle from `npm run build`, which starts in less than half the CPU time of the separate modules. */
 export const commandOf = (checkout: string): string =>
-  path.join(checkout, 'packages/tsq/bin/tsq.js')
+  path.resolve(checkout, checkout === THIS_CHECKOUT ? 'dist' : 'packages', 'tsq/bin/tsq.js')
 
-export function tsq(checkout: string, args: readonly string[], input = ''): string {
+export function tsq(checkout: string, args: readonly string[], input = '', cwd = '.'): string {
   return execFileSync(process.execPath, [commandOf(checkout), ...args], {
     input,
+    cwd,
     encoding: 'utf8',
     stdio: 'pipe',
   })

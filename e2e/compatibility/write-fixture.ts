@@ -1,4 +1,4 @@
-// Lets a release write the data that stored-data.test.ts opens. Run it once per release, and never change the result:
+// Lets a release write the data that stored-data.ts opens. Run it once per release, and never change the result:
 //
 //   node e2e/dist/compatibility/write-fixture.js <built checkout of the release> <name of the fixture> [part...]
 //
@@ -29,12 +29,17 @@ import { writeConfiguration } from './parts/configuration.ts'
 import { writeDelivery } from './parts/delivery.ts'
 import { writeFingerprints } from './parts/fingerprints.ts'
 import { writeHttpRecordings } from './parts/http-recordings.ts'
+import { writeJobs } from './parts/jobs.ts'
 import { writeLargeChannels } from './parts/large-channels.ts'
+import { writeMachines } from './parts/machines.ts'
+import { writeOutboxJobs } from './parts/outbox-jobs.ts'
 import { writeOutbox } from './parts/outbox.ts'
 import { writePadding } from './parts/padding.ts'
 import { writeReplayState } from './parts/replay-state.ts'
 import { writeScheduleRuns } from './parts/schedule-runs.ts'
 import { writeSchedules } from './parts/schedules.ts'
+import { writeSplitSegments } from './parts/split-segments.ts'
+import { writeStranded } from './parts/stranded.ts'
 import { writeTenants } from './parts/tenants.ts'
 import {
   createChannel,
@@ -229,6 +234,11 @@ const WRITERS: Record<string, [boolean, (into: string) => Promise<void> | void]>
   tenants: [hasClusterBackups, (into) => writeTenants(release, into)],
   padding: [hasClusterBackups, (into) => writePadding(release, into)],
   fingerprints: [hasClusterBackups, (into) => writeFingerprints(release, into)],
+  jobs: [hasClusterPackage, (into) => writeJobs(release, into)],
+  'outbox-jobs': [hasClusterPackage, (into) => writeOutboxJobs(release, into)],
+  'split-segments': [hasClusterPackage, (into) => writeSplitSegments(release, into)],
+  machines: [hasClusterPackage, (into) => writeMachines(release, into)],
+  stranded: [hasClusterPackage, async (into) => writeStranded(release, into, await natsProgram())],
 }
 
 const possible = Object.keys(WRITERS).filter((part) => WRITERS[part]![0])

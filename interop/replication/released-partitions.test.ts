@@ -6,6 +6,7 @@ import { test } from 'node:test'
 import { TempFolder } from '@tsq/testing'
 import type * as Cluster from '../../e2e/compatibility/cluster.ts'
 import type * as Partitions from '../../e2e/compatibility/partitions.ts'
+import type * as Stranded from '../../e2e/compatibility/parts/stranded.ts'
 import { buildNatsServer } from '../build.ts'
 import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
@@ -41,5 +42,20 @@ for (const release of readdirSync(FIXTURES)) {
     using copy = new TempFolder('compatibility')
     cpSync(fixture, copy.path, { recursive: true })
     await checkCluster(copy.path, natsServer)
+  })
+}
+
+for (const release of readdirSync(FIXTURES)) {
+  const fixture = join(FIXTURES, release, 'stranded')
+  if (!existsSync(fixture)) continue
+  test(`the stranded copies of ${release} are delivered`, async (t) => {
+    const natsServer = await prepareOrSkip(t, buildNatsServer)
+    if (natsServer === undefined) return
+    const { checkStranded } = (await import(
+      join(MODULES, 'parts', 'stranded.js')
+    )) as typeof Stranded
+    using copy = new TempFolder('compatibility')
+    cpSync(fixture, copy.path, { recursive: true })
+    await checkStranded(copy.path, natsServer)
   })
 }

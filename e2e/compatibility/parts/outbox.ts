@@ -20,7 +20,7 @@ import {
 
 const TOO_BIG = 'x'.repeat(300)
 
-function sql(postgres: TestPostgres, ...args: string[]): string {
+export function sql(postgres: TestPostgres, ...args: string[]): string {
   const flags = ['--quiet', '--tuples-only', '--set=ON_ERROR_STOP=1']
   return execFileSync('psql', [...flags, ...args, postgres.url], { encoding: 'utf8' }).trim()
 }

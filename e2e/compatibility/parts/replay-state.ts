@@ -89,7 +89,8 @@ function replaceIn(file: string, pairs: readonly (readonly string[])[]): void {
 export async function writeReplayState(release: string, folder: string): Promise<void> {
   const [recording = '', pcap = ''] = INPUTS.map((input) => path.join(folder, input))
   writeFileSync(pcap, capture())
-  tsq(release, ['recording', 'cut', `--output=${recording}`, pcap])
+  // The recording names its source, which must not be a path of this machine.
+  tsq(release, ['recording', 'cut', `--output=${recording}`, path.basename(pcap)], '', folder)
   using scratch = new TempFolder('fixture')
   await using nsqd = await startNsqd(release, scratch.path)
   for (const input of INPUTS) {

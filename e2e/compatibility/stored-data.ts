@@ -1,0 +1,213 @@
+// Data that a release stored opens whole. write-fixture.ts shows how it was written; replication's formats have their
+// fixture in packages/cluster/test/replication, and interop/replication opens the parts that need NATS.
+
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { cpSync, readdirSync } from 'node:fs'
+import path from 'node:path'
+import { test } from 'node:test'
+
+import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
+import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
+
+import { checkCheckpoints } from './parts/checkpoints.ts'
+import { checkConfiguration } from './parts/configuration.ts'
+import { checkDelivery } from './parts/delivery.ts'
+import { checkFingerprints } from './parts/fingerprints.ts'
+import { checkHttpRecordings } from './parts/http-recordings.ts'
+import { checkJobs } from './parts/jobs.ts'
+import { checkLargeChannels } from './parts/large-channels.ts'
+import { checkMachines } from './parts/machines.ts'
+import { checkOutboxJobs } from './parts/outbox-jobs.ts'
+import { checkOutbox } from './parts/outbox.ts'
+import { checkPadding } from './parts/padding.ts'
+import { checkReplayState } from './parts/replay-state.ts'
+import { checkScheduleRuns } from './parts/schedule-runs.ts'
+import { checkSchedules } from './parts/schedules.ts'
+import { checkSplitSegments } from './parts/split-segments.ts'
+import { checkTenants } from './parts/tenants.ts'
+import {
+  channelStats,
+  DEAD_ORDERS,
+  DEFERRED_IDS,
+  deferredBodies,
+  drain,
+  FIXTURES,
+  ORDERS,
+  post,
+  readFeed,
+  RECORDED,
+  SETTINGS,
+  startFeeds,
+  startNsqd,
+  THIS_CHECKOUT,
+  tsq,
+} from './scenario.ts'
+
+const FEEDS_FORMAT_1 = '9684ef57'
+const NEED_NATS = ['partitions', 'cluster', 'stranded']
+const NEED_POSTGRES = ['feeds-postgres', 'outbox', 'outbox-jobs']
+/** The releases that are named after their commits, oldest first. They precede those with a version. */
+const UNNUMBERED = ['314bde86', '9684ef57', '5452364f']
+
+async function checkFeeds(dataPath: string, store: string, release: string) {
+  await using nsqd = await startNsqd(THIS_CHECKOUT, dataPath)
+  await using feeds = await startFeeds(THIS_CHECKOUT, nsqd, store)
+  await until(
+    'the queue is processed',
+    async () => (await readFeed(feeds, 'timeline/bob/')).length === 3,
+  )
+  for (const feed of ['user/ann/', 'timeline/bob/']) {
+    assert.deepEqual(
+      (await readFeed(feeds, feed)).map(({ object, likes }) => [object, likes]),
+      [
+        ['queued command', undefined],
+        ['queued job', undefined],
+        ['stored', 3],
+      ],
+    )
+  }
+  const groups = await readFeed(feeds, 'notification/bob/')
+  assert.deepEqual(
+    groups.map((group) => [group['activity_count'], group['is_seen'], group['is_read']]),
+    [[1, true, false]],
+  )
+  // These two read indexes, which a store of format 1 gets when it is upgraded.
+  const followers = await readFeed(feeds, 'user/ann/followers/')
+  assert.deepEqual(
+    followers.map((follow) => follow['feed_id']),
+    ['timeline:bob'],
+  )
+  const exported = JSON.parse(await feeds.get('/api/v1.0/data_privacy/export_ids/ann'))
+  assert.equal(exported.export.activity_ids.length, 3)
+  if (release !== FEEDS_FORMAT_1) await checkRecords(feeds)
+}
+
+/** What format 2 added. */
+async function checkRecords(feeds: DaemonProcess) {
+  const get = async (url: string) => JSON.parse(await feeds.get(`/api/v1.0/${url}`))
+  assert.deepEqual((await get('user/ann/')).data, { name: 'Ann' })
+  assert.deepEqual((await get('collections/photos/1/')).data, { title: 'Sea' })
+  const activity = (await get('enrich/feed/user/ann/?withReactionCounts=true')).results.at(-1)
+  assert.deepEqual(activity.reaction_counts, { comment: 1 })
+  const [comment, ...others] = (await get(`reaction/activity_id/${activity.id}/`)).results
+  assert.deepEqual(
+    [comment.user_id, comment.data, comment.children_counts, others],
+    ['bob', { text: 'nice' }, { like: 1 }, []],
+  )
+  assert.equal((await get('reaction/user_id/ann/like/')).results[0].parent, comment.id)
+}
+
+async function checkLog(folder: string) {
+  tsq(THIS_CHECKOUT, ['check', folder])
+  await using nsqd = await startNsqd(THIS_CHECKOUT, folder)
+  assert.deepEqual(await drain(nsqd, 'Orders', 'billing'), ORDERS.slice(20))
+  assert.deepEqual(await deferredBodies(nsqd, 'Orders', 'billing'), [ORDERS[3], 'deferred'])
+  assert.equal((await channelStats(nsqd, 'Orders', 'paused'))?.paused, true)
+  await post(nsqd, '/channel/unpause?topic=Orders&channel=paused')
+  assert.deepEqual(await drain(nsqd, 'Orders', 'paused'), ORDERS)
+  assert.deepEqual(await drain(nsqd, 'unread', 'first'), ['without a channel'])
+}
+
+async function checkSettings(folder: string) {
+  await using nsqd = await startNsqd(THIS_CHECKOUT, folder)
+  const channel = 'topic=invoices&channel=billing'
+  assert.deepEqual(JSON.parse(await nsqd.get('/topic/settings?topic=invoices')).own, SETTINGS)
+  assert.deepEqual(JSON.parse(await nsqd.get(`/topic/settings?${channel}`)).own, { rate: 5000 })
+  await post(nsqd, `/channel/create?topic=invoices&channel=replay&from=beginning`)
+  assert.deepEqual(
+    await drain(nsqd, 'invoices', 'replay'),
+    ORDERS.map((body) => `ann${body}`),
+  )
+  await post(nsqd, `/dead/return?${channel}`)
+  assert.deepEqual(await drain(nsqd, 'invoices', 'billing'), [`ann${ORDERS[7]}`])
+}
+
+const CHECKS: Record<string, (folder: string, release: string) => Promise<void> | void> = {
+  log: checkLog,
+  settings: checkSettings,
+  checkpoints: checkCheckpoints,
+  configuration: checkConfiguration,
+  delivery: checkDelivery,
+  fingerprints: checkFingerprints,
+  'http-recordings': checkHttpRecordings,
+  jobs: checkJobs,
+  'large-channels': checkLargeChannels,
+  machines: checkMachines,
+  outbox: checkOutbox,
+  'outbox-jobs': checkOutboxJobs,
+  padding: checkPadding,
+  'replay-state': checkReplayState,
+  'schedule-runs': checkScheduleRuns,
+  schedules: checkSchedules,
+  'split-segments': checkSplitSegments,
+  tenants: checkTenants,
+
+  async compacted(folder) {
+    tsq(THIS_CHECKOUT, ['check', folder])
+    await using nsqd = await startNsqd(THIS_CHECKOUT, folder)
+    assert.deepEqual(
+      await deferredBodies(nsqd, 'orders', 'billing'),
+      DEFERRED_IDS.map((id) => ORDERS[id]),
+    )
+    assert.deepEqual(await drain(nsqd, 'orders', 'billing'), ['waiting'])
+    await post(nsqd, '/dead/return?topic=orders&channel=billing')
+    assert.deepEqual(await drain(nsqd, 'orders', 'billing'), DEAD_ORDERS)
+  },
+
+  async backup(folder, release) {
+    for (const part of readdirSync(folder).map((file) => path.basename(file, '.tsqbackup'))) {
+      const restored = path.join(folder, part)
+      tsq(THIS_CHECKOUT, ['restore', `${restored}.tsqbackup`, restored])
+      await CHECKS[part]!(restored, release)
+    }
+  },
+
+  recording(folder) {
+    const lines = tsq(THIS_CHECKOUT, ['recording', 'cat', path.join(folder, 'traffic.tsqrec')])
+      .trim()
+      .split('\n')
+    assert.equal(lines.length, RECORDED.length)
+    for (const [i, line] of lines.entries())
+      assert.deepEqual(JSON.parse(line), { ...JSON.parse(line), ...RECORDED[i] })
+  },
+
+  'feeds-level': (folder, release) => checkFeeds(folder, `--data-path=${folder}`, release),
+
+  async 'feeds-postgres'(folder, release) {
+    await using postgres = await TestPostgres.start()
+    execFileSync('psql', ['--quiet', `--file=${path.join(folder, 'dump.sql')}`, postgres.url])
+    await checkFeeds(folder, `--postgres-url=${postgres.url}`, release)
+  },
+}
+
+/** By part, the fixtures that have it, oldest first. */
+function releasesByPart(): Map<string, string[]> {
+  const numbered = readdirSync(FIXTURES, { withFileTypes: true })
+    .filter((entry) => entry.isDirectory() && !UNNUMBERED.includes(entry.name))
+    .map(({ name }) => name)
+    .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))
+  const byPart = new Map<string, string[]>()
+  for (const release of [...UNNUMBERED, ...numbered]) {
+    for (const part of readdirSync(path.join(FIXTURES, release)))
+      byPart.set(part, [...(byPart.get(part) ?? []), release])
+  }
+  return byPart
+}
+
+/** Declares a test for the chosen fixtures of each part. */
+export function testFixtures(chosen: 'oldest and newest' | 'in between'): void {
+  for (const [part, releases] of releasesByPart()) {
+    if (NEED_NATS.includes(part)) continue
+    for (const [i, release] of releases.entries()) {
+      const isBetween = i > 0 && i < releases.length - 1
+      if (isBetween !== (chosen === 'in between')) continue
+      const skip = NEED_POSTGRES.includes(part) && postgresMissing()
+      test(`${part} of ${release} opens whole`, { skip }, async () => {
+        using copy = new TempFolder('compatibility')
+        cpSync(path.join(FIXTURES, release, part), copy.path, { recursive: true })
+        await CHECKS[part]!(copy.path, release)
+      })
+    }
+  }
+}
