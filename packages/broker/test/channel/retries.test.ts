@@ -62,7 +62,7 @@ test('force_retry replaces the delay of a failure, but not that of a postponemen
 test('max_reported_attempts changes what consumers see, and not when a message is dead-lettered', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ max_attempts: 7, max_reported_attempts: 5 })
-  const consumer = broker.consume()
+  const consumer = broker.consume('c', { mayDiscard: true })
   broker.pub('m')
   const seen = Array.from({ length: 8 }, () => fail(broker, consumer))
   assert.deepEqual(seen, [1, 2, 3, 4, 5, 5, 5, undefined])
