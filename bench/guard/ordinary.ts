@@ -33,6 +33,8 @@ export const ORDINARY: readonly GuardedWorkload[] = [
   steady('steady-rdy-1'),
   steady('steady-rdy-200'),
   steady('steady-tls'),
+  steady('steady-deflate'),
+  steady('steady-ephemeral'),
   steady('steady-1000-topics'),
   steady('steady-1-mb'),
   bytesRead('retries', BACKLOGS['ordered-retries']),

@@ -1,5 +1,6 @@
 // Compares nsqd's CPU time at moderate rates with another nsqd's, and measures how much it reads for a backlog.
 
+import { readdirSync } from 'node:fs'
 import path from 'node:path'
 
 import { peakResidentBytes, TempFolder } from '@tsq/testing'
@@ -31,7 +32,8 @@ async function compare(load: Load, peer: string): Promise<string> {
   const range = [Math.min(...ratios), Math.max(...ratios)].map((one) => one.toFixed(2)).join('–')
   const [a, b] = [0, 1].map((side) => median(pairs.map((pair) => pair[side]!))!.toFixed(0))
   const [ourMb, theirMb] = [ours, theirs].map(({ nsqd }) => megabytes(peakResidentBytes(nsqd.pid)!))
-  return `${median(ratios)!.toFixed(2)} (${range}): ${a} against ${b} µs, ${ourMb} against ${theirMb} MB`
+  const descriptors = readdirSync(`/proc/${ours.nsqd.pid}/fd`).length
+  return `${median(ratios)!.toFixed(2)} (${range}): ${a} against ${b} µs, ${ourMb} against ${theirMb} MB, ${descriptors} descriptors`
 }
 
 async function reread(backlog: Backlog): Promise<string> {

@@ -41,6 +41,7 @@ export const LOADS = {
   'steady-tls': { ...PLAIN, layer: 'tls_v1' },
   'steady-deflate': { ...PLAIN, layer: 'deflate' },
   'steady-1000-topics': { ...PLAIN, topics: 1_000 },
+  'steady-10000-topics': { ...PLAIN, topics: 10_000 },
   'steady-1-mb': { ...PLAIN, rate: 50, bodyBytes: 1_000_000 },
   'steady-ephemeral': { ...PLAIN, rate: 200, topics: 0, isEphemeral: true },
 } satisfies Record<string, Load>
