@@ -13,6 +13,17 @@ step() {
   end_step
 }
 
+# Runs functions at the same time, for steps that download or use one core. Fails if any does, once all have ended.
+together() {
+  local one pids=() status=0
+  for one; do
+    "$one" &
+    pids+=("$!")
+  done
+  for one in "${pids[@]}"; do wait "$one" || status=$?; done
+  return "$status"
+}
+
 end_step() {
   step_times+=("$(printf '%6d s  %s' $((SECONDS - step_start)) "$step_name${1:-}")")
   step_name=

@@ -6,7 +6,8 @@ import { DaemonProcess, type Listener } from './daemon-process.ts'
 import { findFreePort } from './free-port.ts'
 import type { SendHttp } from './send-http.ts'
 
-const BINARIES = path.resolve(import.meta.dirname, '../../../../tsq/bin')
+const BINARIES =
+  process.env['TSQ_E2E_BIN'] ?? path.resolve(import.meta.dirname, '../../../../tsq/bin')
 /** The path of NSQ's nsqd, if the tests are to run against it. */
 export const NSQ_NSQD = process.env['TSQ_E2E_NSQD']
 
