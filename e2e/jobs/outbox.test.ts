@@ -114,6 +114,19 @@ test("a cancellation has its job's body, which may hold the order key", { skip }
   )
 })
 
+test(
+  'a cancellation outside a transaction reaches nsqd while no relay runs',
+  { skip },
+  async (t) => {
+    const { broker, queue, seen, transaction, within } = await setUp(t, 'tsq.unrelayed')
+    await queue.add('a1', { id: 'a', delay: '1h' })
+    await within('COMMIT', () => queue.add('a2', { id: 'a', replace: true, transaction }))
+    await queue.cancel('a')
+    await broker.advance(DAY_MS)
+    assert.deepEqual(seen, [])
+  },
+)
+
 test('rows wait until their queue is declared, and delay no other topic', { skip }, async (t) => {
   const table = 'tsq.early'
   const { broker, db, queue, seen, transaction, within, relay } = await setUp(t, table)

@@ -49,7 +49,7 @@ const RULES = {
   settings: OBJECT,
   defaults: OBJECT,
   schedules: OBJECT,
-  appliedOn: ['an array of addresses', (value) => Array.isArray(value) && value.every(isText)],
+  appliedOn: OBJECT,
   tls: OBJECT,
   dryRun: BOOLEAN,
   keepUnread: BOOLEAN,

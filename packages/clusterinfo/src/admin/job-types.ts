@@ -8,12 +8,14 @@ export interface Declaration {
   readonly defaults?: SettingsChange | undefined
   /** By name, with the fields of `PUT /schedule`. If given, those that were declared earlier and are missing are deleted. */
   readonly schedules?: Readonly<Record<string, Readonly<Record<string, unknown>>>> | undefined
-  /** For a repeat: the nodes that took this declaration earlier. They, and their catalog, keep whichever they have now. */
-  readonly appliedOn?: readonly string[] | undefined
+  /** For a repeat: by node, the `incarnation` that took this declaration earlier. That keeps whichever it has now. */
+  readonly appliedOn?: Readonly<Record<string, string>> | undefined
 }
 
 export interface Declared {
   readonly changed: boolean
+  /** For each node. It changes when the topic is deleted. */
+  readonly incarnation?: string
   /** The effective settings of the topic and the channel, as text. */
   readonly settings: Readonly<Record<string, string>>
   /** What the settings and nsqd's flags allow. The total has the lowest of all nodes. */

@@ -48,6 +48,13 @@ export class Declaration {
     return this.#host.broker.topic(this.#name)
   }
 
+  /** Tells the topic from a deleted one of its name. The catalog's is the same on all nodes. */
+  get incarnation(): string {
+    if (!this.#isReplicated) return `node.${this.topic.own.epoch}`
+    const entry = this.#host.replication!.coordinator?.catalog.get(this.#name)
+    return `catalog.${channelIn(entry, this.#channel)?.created ?? 0}`
+  }
+
   /** Whether an earlier declaration of the channel is in effect. */
   get isPresent(): boolean {
     const { settings, channels } = this.topic
@@ -108,7 +115,8 @@ export class Declaration {
       !('partitions' in given.settings)
     )
       this.warnings.push(
-        `the topic is not partitioned, so ids and order hold on each node only; while no job is pending, run "tsq topic set ${this.#name} partitions=6", with its order_by if it has one`,
+        `the topic is not partitioned, so ids and order hold on each node only, and workers must connect to every node. ` +
+          `While no job is pending, run "tsq topic set ${this.#name} partitions=6 order_by=${settings.view(this.#channel).settings['order_by']}"; that frees the ids of finished jobs`,
       )
   }
 

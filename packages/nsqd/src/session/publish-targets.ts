@@ -17,12 +17,12 @@ interface PublishTarget {
  * creating a string.
  */
 export class PublishTargets {
-  readonly #open: (name: TopicName) => Publisher
+  readonly #open: (name: TopicName, isAgain?: boolean) => Publisher
   readonly #all = new Map<string, PublishTarget>()
   #last: PublishTarget | undefined
 
   /** @param open finds a topic, or creates it. */
-  constructor(open: (name: TopicName) => Publisher) {
+  constructor(open: (name: TopicName, isAgain?: boolean) => Publisher) {
     this.#open = open
   }
 
@@ -55,7 +55,7 @@ export class PublishTargets {
       if (known === undefined) this.#all.set(name, this.#last)
     }
     const target = this.#last!
-    if (target.topic.isStale) target.topic = this.#open(target.topic.name)
+    if (target.topic.isStale) target.topic = this.#open(target.topic.name, true)
     target.count += count
     return target.topic
   }

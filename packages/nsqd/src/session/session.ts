@@ -149,8 +149,12 @@ export class Session
     this.#host = host
     this.#onClosed = onClosed
     this.options = host.options
-    this.publishTargets = new PublishTargets((name) => {
-      if (this.identity.declaredOnly === 'all') this.checkDeclared(name)
+    this.publishTargets = new PublishTargets((name, isAgain) => {
+      if (this.identity.declaredOnly === 'all') {
+        this.checkDeclared(name)
+        // Another instance may have declared it since, without the options of this one.
+        if (isAgain) throw new ProtocolError('E_UNDECLARED', `topic ${name} was opened again`)
+      }
       return this.#openTopic(name).openPublisher()
     })
     const { remoteHost, remotePort } = transport

@@ -13,7 +13,7 @@ interface Ends {
 }
 
 export class CallOrder {
-  readonly #ends = new Map<unknown, Ends>()
+  readonly #ends = new Map<string, Ends>()
   readonly #limit: (wait: Promise<unknown>) => Promise<unknown>
 
   /** @param limit rejects if the wait for earlier calls takes too long. The call is then not started. */
@@ -22,7 +22,7 @@ export class CallOrder {
   }
 
   /** Starts a call once it cannot overtake any earlier call with one of its names. */
-  run<R>(kind: CallKind, names: readonly unknown[], start: () => Promise<R>): Promise<R> {
+  run<R>(kind: CallKind, names: readonly string[], start: () => Promise<R>): Promise<R> {
     const earlier = new Set(
       names.map((name) => this.#ends.get(name)).filter((one) => one !== undefined),
     )

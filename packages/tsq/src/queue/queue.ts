@@ -57,10 +57,7 @@ export class Queue<Input = unknown, Output = Input>
   readonly #workers = new Set<Worker<Output>>()
   readonly #calls = new Set<Promise<unknown>>()
   readonly #order = new CallOrder((wait) =>
-    this.#session.limited(
-      wait,
-      'an earlier call with the same id, key or transaction has not ended',
-    ),
+    this.#session.limited(wait, 'an earlier call with the same id or key has not ended'),
   )
   readonly #printed = new Set<string>()
   readonly #drains: DrainWatcher
@@ -167,23 +164,23 @@ export class Queue<Input = unknown, Output = Input>
     checkNames(options, ['transaction', 'key'])
     const { transaction, key } = options
     if (transaction !== undefined) {
-      return this.#inOrder('request', [transaction], async () => {
-        const orderBy = await this.#session.orderBy()
-        // The relay could not tell which partition has the job.
-        if (orderBy && (orderBy !== 'key' || key === undefined))
-          refuse(
-            `with orderBy, a cancellation in a transaction needs orderBy: 'key' and the job's key`,
-          )
-        await this.#write(transaction, [{ action: 'cancel', id, key }])
-        return 'outbox' as const
-      })
+      const { orderBy } = this.#session
+      // The relay could not tell which partition has the job.
+      if (orderBy && (orderBy !== 'key' || key === undefined))
+        refuse(
+          `with orderBy, a cancellation in a transaction needs orderBy: 'key' and the job's key`,
+        )
+      await this.#track(() => this.#write(transaction, [{ action: 'cancel', id, key }]))
+      return 'outbox'
     }
     return this.#inOrder('request', [`id ${id}`], async () => {
       const row = (await this.#outbox?.read([id]))?.get(id)
-      if (row === undefined) return cancelJob(this.#session, this.name, id)
-      if (row.isCancelled) return 'not_found'
-      await this.#write(undefined, [{ action: 'cancel', id, key: row.key, body: row.body }])
-      return 'outbox'
+      const isInOutbox = row?.isCancelled === false
+      if (isInOutbox)
+        await this.#write(undefined, [{ action: 'cancel', id, key: row.key, body: row.body }])
+      // nsqd may have an earlier job with the id, which must not wait for the relay.
+      const result = await cancelJob(this.#session, this.name, id)
+      return isInOutbox && result !== 'running' ? 'outbox' : result
     })
   }
 
@@ -247,8 +244,10 @@ export class Queue<Input = unknown, Output = Input>
 
   #add(jobs: readonly NewJob[], transaction: OutboxTransaction | undefined): Promise<AddResult[]> {
     if (transaction !== undefined) {
-      return this.#inOrder('request', [transaction], async () => {
-        await this.#validate(jobs)
+      // The statement reaches the driver within the call. Any later, a sibling's failure could roll back first, and it would commit.
+      return this.#track(async () => {
+        const validating = this.#validate(jobs)
+        if (validating !== undefined) await validating
         await this.#write(transaction, jobs)
         return jobs.map(({ id }) => ({ id, status: 'outbox' }))
       })
@@ -256,7 +255,11 @@ export class Queue<Input = unknown, Output = Input>
     const names = jobs.filter(({ isUnique }) => !isUnique).map(({ id }) => `id ${id}`)
     if (this.#options.orderBy) for (const { key } of jobs) if (key) names.push(`key ${key}`)
     if (jobs.every(({ action }) => action === 'replace'))
-      return this.#inOrder('request', names, () => this.#send(jobs))
+      return this.#inOrder('request', names, async () => {
+        // The order may be that of another instance.
+        if (this.#session.limits === undefined) await this.#session.attempted
+        return this.#send(jobs)
+      })
     // Publishes leave in the order of their calls, however long each takes to prepare.
     const before = this.#lastSent
     let onSent!: () => void
@@ -286,14 +289,23 @@ export class Queue<Input = unknown, Output = Input>
     return diverted.size > 0 ? jobs.map((job) => diverted.get(job) ?? sent[next++]!) : sent
   }
 
-  async #validate(jobs: readonly NewJob[]): Promise<void> {
+  /** Returns undefined if the jobs are known at once to be valid. */
+  #validate(jobs: readonly NewJob[]): Promise<unknown> | undefined {
     const lacksKey = jobs.some(({ action, key }) => action === 'replace' && key === undefined)
     // It would go to another partition than the job that it replaces.
-    if (lacksKey && (await this.#session.orderBy()) === 'key')
+    if (lacksKey && this.#session.orderBy === 'key')
       refuse(`with orderBy: 'key', a replacement needs the job's key`)
     const { schema } = this.#options
-    if (schema === undefined) return
-    for (const { body } of jobs) await encodeJson({ topic: this.name, schema }, JSON.parse(body))
+    if (schema === undefined) return undefined
+    const results = jobs.map(({ body }) => schema['~standard'].validate(JSON.parse(body)))
+    if (results.every((result) => !('then' in result) && !result.issues)) return undefined
+    return Promise.all(
+      results.map(async (result, i) => {
+        // It throws the client's error for these issues.
+        if ((await result).issues)
+          await encodeJson({ topic: this.name, schema }, JSON.parse(jobs[i]!.body))
+      }),
+    )
   }
 
   /** Handles the jobs whose id has rows in the outbox. Sent directly, they would overtake those. */
@@ -331,7 +343,7 @@ export class Queue<Input = unknown, Output = Input>
     if (rows.length > 0) await this.#outbox.write(transaction, rows)
   }
 
-  #inOrder<R>(kind: CallKind, names: readonly unknown[], start: () => Promise<R>): Promise<R> {
+  #inOrder<R>(kind: CallKind, names: readonly string[], start: () => Promise<R>): Promise<R> {
     return this.#track(() => this.#order.run(kind, names, start))
   }
 

@@ -68,8 +68,8 @@ export class Session {
   readonly #closing = new AbortController()
   readonly #onDeclared = new Set<(clients: Clients) => void>()
   readonly #waiters = new Set<Waiter>()
-  /** The nodes that have taken the whole declaration. A repeat must not undo that of a newer instance there. */
-  readonly #appliedOn = new Set<string>()
+  /** By node, the incarnation that has taken the whole declaration. A repeat must not undo that of a newer instance there. */
+  readonly #appliedOn = new Map<string, string>()
   #clients: Clients | undefined
   /** Why the last attempt has failed. */
   #problem: Error | undefined
@@ -125,10 +125,9 @@ export class Session {
     return Promise.race([work, timeout]).finally(() => clearTimeout(timer))
   }
 
-  /** The queue's order, which another instance may have declared. It does not wait for an nsqd that is down. */
-  async orderBy(): Promise<string | undefined> {
+  /** The queue's order, as far as it is known. Another instance may have declared it. */
+  get orderBy(): string | undefined {
     if (this.#options.orderBy) return this.#options.orderBy
-    if (this.#orderBy === undefined) await this.attempted
     return this.#orderBy === 'off' ? undefined : this.#orderBy
   }
 
@@ -236,13 +235,9 @@ export class Session {
     const declaration = await declarationOf(this.#topic, this.#options)
     const clients = (this.#clients ??= await this.#connect())
     try {
-      const appliedOn = this.#appliedOn
-      const nodes = await this.#apply(clients, { ...declaration, appliedOn: [...appliedOn] })
-      if (nodes.some(({ node, changed }) => changed && appliedOn.has(node))) {
-        // It was lost. The node with the schedules may have seen the settings return, and skipped its part.
-        appliedOn.clear()
-        this.#isOutdated = true
-      } else for (const { node } of nodes) appliedOn.add(node)
+      const appliedOn = Object.fromEntries(this.#appliedOn)
+      const nodes = await this.#apply(clients, { ...declaration, appliedOn })
+      for (const { node, incarnation } of nodes) this.#appliedOn.set(node, incarnation!)
     } catch (error) {
       // A schedule may be on a node that is down. Jobs need not wait for that.
       const { schedules, ...settings } = declaration

@@ -107,6 +107,22 @@ test('overlapping calls for an id have the results of awaited ones', async (t) =
   )
 })
 
+test('calls in a transaction reach the driver at once, so that no rollback overtakes them', async (t) => {
+  const ids: unknown[] = []
+  const transaction = {
+    query: async (_: string, values: unknown[]) =>
+      ids.push(values.find((one) => /^job/.test(String(one)))),
+  }
+  const queue = (await setUp(t)).open({ schema: z.number(), outbox: { db: transaction } })
+  const calls = [
+    queue.add(1, { id: 'job1', transaction }),
+    queue.cancel('job2', { transaction }),
+    queue.add(3, { id: 'job3', replace: true, transaction }),
+  ]
+  assert.deepEqual(ids, ['job1', 'job2', 'job3'])
+  await Promise.all(calls)
+})
+
 test('a pool without a free connection fails the call with its cause, and blocks no later one', async (t) => {
   const db = { query: () => new Promise(() => {}) }
   const { broker, open } = await setUp(t)
@@ -390,6 +406,17 @@ test('after its topic is deleted, a queue without a worker adds each id once and
   const seen = collect(queue)
   await broker.advance(0)
   assert.deepEqual([seen, reports], [['a', 'b', 'c'], []])
+})
+
+test('a deleted topic gets the options of each instance, whichever declares it first', async (t) => {
+  const { admin, open, settings } = await setUp(t)
+  const queue = open({ attempts: 9 })
+  await queue.add(1)
+  await admin.deleteTopic('mail')
+  await open({ fairBy: 'key' }).ready()
+  await queue.add(2)
+  await until('the setting is back', async () => (await settings())['max_attempts'] === '9')
+  assert.equal((await settings())['fair_by'], 'key')
 })
 
 test('a publish that waits for a declaration times out with that cause, and creates no topic', async (t) => {

@@ -11,7 +11,7 @@ export async function declare(
   operation: Operation,
   topic: string,
   channel: string,
-  { schedules, appliedOn = [], ...values }: Declaration,
+  { schedules, appliedOn = {}, ...values }: Declaration,
 ): Promise<TotalResult<Declared>> {
   checkNumbers({ ...values.settings })
   checkNumbers({ ...values.defaults })
@@ -28,11 +28,12 @@ export async function declare(
   const nodes = await operation.each(able, async (node) => {
     const names = scheduling?.get(node)
     const own = names && Object.fromEntries(names.map((name) => [name, schedules![name]]))
-    const repeat = appliedOn.includes(node) ? 'node' : 'cluster'
+    const repeat =
+      appliedOn[node] ?? Object.values(appliedOn).find((one) => one.startsWith('catalog.'))
     const json = await operation.transport.request(node, {
       method: 'PUT',
       path: '/channel/declare',
-      params: { topic, channel, ...(appliedOn.length > 0 && { repeat }) },
+      params: { topic, channel, ...(repeat !== undefined && { repeat }) },
       body: JSON.stringify({ ...values, defaults, schedules: own }),
     })
     operation.warnings.push(...listIn(json, 'warnings').map((text) => textIn({ text }, 'text')))
@@ -74,6 +75,7 @@ function declaredIn(json: Json): Declared {
   const settings = objectIn(json['settings'], 'settings') as Record<string, string | number | null>
   return {
     changed: flagIn(json, 'changed'),
+    incarnation: textIn(json, 'incarnation'),
     settings: Object.fromEntries(
       Object.entries(settings).map(([name, value]) => [name, String(value ?? '')]),
     ),

@@ -68,14 +68,12 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<object>
   // Before anything is changed.
   for (const [name, given] of Object.entries(fields.schedules ?? {}))
     schedules!.parse(name, { ...given, topic })
-  const isReplicated = host.replication?.isReplicated(topic) === true
-  if (!isReplicated) {
+  if (host.replication?.isReplicated(topic) !== true) {
     // Its consumers must be connected before the first message, wherever that arrives.
     declaration.topic.list()
     await host.lookupds?.pendingSettings?.(declaration.topic)
   }
-  const isRepeat = repeat === 'node' || (repeat === 'cluster' && isReplicated)
-  if (!isRepeat || !declaration.isPresent) {
+  if (repeat !== declaration.incarnation || !declaration.isPresent) {
     await declaration.applySettings({ settings, defaults })
     if (schedules !== undefined) await declaration.applySchedules(schedules, fields.schedules!)
   }
@@ -83,6 +81,7 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<object>
   const { maxDelayMs } = effective.forTopic()
   return {
     changed: declaration.isChanged,
+    incarnation: declaration.incarnation,
     settings: { ...effective.view().settings, ...effective.view(channel).settings },
     limits: {
       max_delay: Math.floor(maxDeferMs(flags, maxDelayMs)),

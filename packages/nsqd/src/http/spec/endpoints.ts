@@ -381,10 +381,8 @@ const TABLE = {
       permission: 'declare',
       required: topicAndChannel,
       optional: {
-        repeat: matching(
-          'Change nothing if the channel has a declaration: with `node` in any case, with `cluster` if it is replicated.',
-          /^(?:node|cluster)$/,
-          'node or cluster',
+        repeat: textIfAny(
+          'An earlier `incarnation`. While it is current, an existing declaration is not changed.',
         ),
       },
       refuses: 'all',

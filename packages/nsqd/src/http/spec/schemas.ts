@@ -272,6 +272,7 @@ export const SCHEMAS = {
   },
   Declared: object({
     changed: boolean(),
+    incarnation: text('For `repeat`. It changes when the topic is deleted.'),
     settings: map('Every effective value of the topic and the channel.'),
     limits: {
       ...object({ max_delay: integer(), max_requeue_delay: integer(), max_run_time: integer() }),
