@@ -161,10 +161,16 @@ for (const kind of ['delayed', 'requeued']) {
     for (const delivery of consumer.take()) consumer.requeue(delivery, 5_000)
     broker.advance(5_100)
     const { mock } = t.mock.method(broker.files, 'readLater')
+    // Single reads also keep the number of block reads low.
+    const lookups = t.mock.method(FrameCache.prototype, 'offsetOf').mock
     consumer.setReady(50)
     do broker.run()
     while (consumer.finishAll().length > 0)
     assert.equal(broker.c.stats().finishCount, count)
     assert.ok(mock.callCount() < count / 10, `${mock.callCount()} reads`)
+    assert.ok(
+      lookups.calls.some(({ result }) => result !== -1),
+      'the frame cache is used',
+    )
   })
 }
