@@ -111,7 +111,7 @@ test('calls in a transaction reach the driver at once, so that no rollback overt
   const ids: unknown[] = []
   const transaction = {
     query: async (_: string, values: unknown[]) =>
-      ids.push(values.find((one) => /^job/.test(String(one)))),
+      ids.push(values.find((one) => String(one).startsWith('job'))),
   }
   const queue = (await setUp(t)).open({ schema: z.number(), outbox: { db: transaction } })
   const calls = [
