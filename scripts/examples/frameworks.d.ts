@@ -42,6 +42,11 @@ declare module 'rxjs' {
 }
 
 declare module 'pg' {
+  export class Pool {
+    constructor(options: { connectionString?: string | undefined; max?: number })
+    on(event: 'error', listener: (error: Error) => void): this
+    query(text: string, values?: unknown[]): Promise<unknown>
+  }
   export interface PoolClient {
     query(text: string, values?: unknown[]): Promise<unknown>
   }

@@ -48,9 +48,17 @@ export class UpgradingClient extends Client {
     return { client, response }
   }
 
-  async identify(fields: object): Promise<Record<string, unknown>> {
+  /** @param publish sent directly before. Its `OK`, the response and compressed bytes may then all arrive in one read. */
+  async identify(fields: object, publish?: Buffer): Promise<Record<string, unknown>> {
     this.#isIdentifying = true
+    this.socket.cork()
+    if (publish !== undefined) this.send(publish)
     this.command('IDENTIFY', JSON.stringify({ feature_negotiation: true, ...fields }))
+    this.socket.uncork()
+    if (publish !== undefined) {
+      await this.expectOk()
+      this.readFrames(Buffer.alloc(0), 1)
+    }
     const { text } = await this.next()
     this.#isIdentifying = false
     if (!text.startsWith('{')) throw new Error(text)

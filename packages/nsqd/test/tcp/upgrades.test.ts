@@ -9,7 +9,6 @@ import { crc32c } from '@node-rs/crc32'
 import {
   type ChannelName,
   encodeFin,
-  encodeIdentify,
   encodePub,
   encodeRdy,
   encodeSub,
@@ -258,11 +257,8 @@ void suite('IDENTIFY', () => {
     const nsqd = await runNsqd(t, { ackAfter: 'fsync' })
     const client = await UpgradingClient.open(nsqd.tcpAddress)
     t.after(() => client.close())
-    const identify = encodeIdentify({ feature_negotiation: true, deflate: true })
     const publish = encodePub('t' as TopicName, Buffer.from('x'))
-    client.send(publish, identify)
-    await client.expectOk()
-    assert.match(await client.response(), /"deflate":true/)
+    assert.equal((await client.identify({ deflate: true }, publish))['deflate'], true)
     client.startDeflate(6)
     await client.expectOk()
     client.send(publish)
