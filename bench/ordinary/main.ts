@@ -14,8 +14,8 @@ const NAMES = [...Object.keys(LOADS), ...Object.keys(BACKLOGS)]
 const USAGE = `Usage: node bench/dist/ordinary/main.js <other nsqd> [workload]...
 
 Needs Linux and a quiet machine. The workloads are: ${NAMES.join(' ')}`
-/** After 10 s, V8's compiler still takes a tenth of the CPU time. */
-const WARM_UP_SECONDS = 30
+/** V8 compiles most of their path in this time. Its compiler still takes up to an eighth of the first turn. */
+const WARM_UP_SECONDS = 10
 const TURN_SECONDS = 3
 const TURNS = 3
 
