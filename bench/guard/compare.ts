@@ -1,7 +1,11 @@
 import { median } from '../metrics.ts'
+import type { Runs } from './workload.ts'
 
 /** A workload is named if it costs more than this many times as much as on the baseline. */
 export const LIMIT = 1.1
+/** V8 compiles each process a little differently, so a close result must not rest on one pair of servers. */
+const PAIRS_PER_START = 8
+const MAX_PAIRS_FACTOR = 8
 
 export type Side = 'baseline' | 'current'
 
@@ -16,24 +20,30 @@ export interface Comparison {
 }
 
 /**
- * Measures both sides in pairs of consecutive runs, so that a slow period of the machine affects both. The side that
- * starts alternates. If any pair is above the limit, three times as many are run, and all count. Single pairs often differ
- * by more than the limit, so among many workloads a few unlucky pairs in a row are to be expected.
+ * Measures both sides in pairs of consecutive runs. The side that starts alternates.
+ *
+ * A shared machine changes its speed by more than the limit every few seconds. So both sides' servers stay up, which keeps the
+ * runs of a pair close in time, and the number of pairs follows a sequential sign test: it ends once the pairs on one side of the
+ * limit outnumber the others by `lead`, or after eight times as many pairs. All of them count.
  */
-export async function compare(
-  measure: (side: Side) => Promise<number>,
-  pairs: number,
-): Promise<Comparison> {
+export async function compare(start: (side: Side) => Runs, lead: number): Promise<Comparison> {
   const runs: Record<Side, number[]> = { baseline: [], current: [] }
   const ratios: number[] = []
-  while (ratios.length < (ratios.some((ratio) => ratio > LIMIT) ? 3 * pairs : pairs)) {
-    const sides: Side[] = ['baseline', 'current']
-    for (const side of ratios.length % 2 === 0 ? sides : sides.toReversed()) {
-      const cost = await measure(side)
-      if (!(cost > 0 && cost < Infinity)) throw new Error(`with a cost of ${cost} (${side})`)
-      runs[side].push(cost)
+  while (!isDecided(ratios, lead)) {
+    const started = { baseline: start('baseline'), current: start('current') }
+    try {
+      for (let i = 0; i < PAIRS_PER_START && !isDecided(ratios, lead); i++) {
+        const sides: Side[] = ['baseline', 'current']
+        for (const side of i % 2 === 0 ? sides : sides.toReversed()) {
+          const cost = Number((await started[side].next()).value)
+          if (!(cost > 0 && cost < Infinity)) throw new Error(`with a cost of ${cost} (${side})`)
+          runs[side].push(cost)
+        }
+        ratios.push(runs.current.at(-1)! / runs.baseline.at(-1)!)
+      }
+    } finally {
+      await Promise.all([started.baseline.return(), started.current.return()])
     }
-    ratios.push(runs.current.at(-1)! / runs.baseline.at(-1)!)
   }
   return {
     baseline: median(runs.baseline)!,
@@ -41,4 +51,10 @@ export async function compare(
     ratios,
     ratio: median(ratios)!,
   }
+}
+
+function isDecided(ratios: readonly number[], lead: number): boolean {
+  const above = ratios.filter((ratio) => ratio > LIMIT).length
+  const within = ratios.length - above
+  return Math.abs(above - within) >= lead || ratios.length >= MAX_PAIRS_FACTOR * lead
 }

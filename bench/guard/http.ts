@@ -8,7 +8,7 @@ import { cpuMicrosBetween, readCpu } from '@tsq/testing'
 import { startNsqd } from '../nsqd.ts'
 import { startable } from '../targets.ts'
 import { checkHeld } from '../workloads/check.ts'
-import type { GuardedWorkload } from './workload.ts'
+import type { GuardedWorkload, Runs } from './workload.ts'
 
 const TOPIC = 'http'
 const BODY = 'x'.repeat(200)
@@ -60,24 +60,26 @@ function guarded(name: string, { route, batch, warmUp, measured }: Load): Guarde
   const request = Buffer.from(`${head}\r\n\r\n${body}`)
   return {
     name,
-    async measure(script: string, folder: string): Promise<number> {
+    async *runs(script: string, folder: string): Runs {
       await using nsqd = await startNsqd({ name, isPeer: false, ...startable(script, []) }, folder)
       await send(nsqd.httpPort, request, warmUp)
-      const before = readCpu(nsqd.pid)
-      const generatorBefore = process.cpuUsage()
-      await send(nsqd.httpPort, request, measured)
-      const { user, system } = process.cpuUsage(generatorBefore)
-      const micros = cpuMicrosBetween(before, readCpu(nsqd.pid))
-      if (micros === undefined) throw new Error('cannot read CPU time from /proc')
-      if (user + system > micros) throw new Error('the generator used more CPU time than nsqd')
-      const problems = await checkHeld(nsqd, TOPIC, (warmUp + measured) * batch)
-      if (problems.length > 0) throw new Error(problems.join('; '))
-      return micros / (measured * batch)
+      for (let sent = warmUp + measured; ; sent += measured) {
+        const before = readCpu(nsqd.pid)
+        const generatorBefore = process.cpuUsage()
+        await send(nsqd.httpPort, request, measured)
+        const { user, system } = process.cpuUsage(generatorBefore)
+        const micros = cpuMicrosBetween(before, readCpu(nsqd.pid))
+        if (micros === undefined) throw new Error('cannot read CPU time from /proc')
+        if (user + system > micros) throw new Error('the generator used more CPU time than nsqd')
+        const problems = await checkHeld(nsqd, TOPIC, sent * batch)
+        if (problems.length > 0) throw new Error(problems.join('; '))
+        yield micros / (measured * batch)
+      }
     },
   }
 }
 
 export const HTTP: readonly GuardedWorkload[] = [
-  guarded('http-pub', { route: '/pub', batch: 1, warmUp: 30_000, measured: 60_000 }),
-  guarded('http-mpub', { route: '/mpub', batch: 200, warmUp: 2_000, measured: 5_000 }),
+  guarded('http-pub', { route: '/pub', batch: 1, warmUp: 30_000, measured: 20_000 }),
+  guarded('http-mpub', { route: '/mpub', batch: 200, warmUp: 2_000, measured: 2_000 }),
 ]

@@ -15,9 +15,10 @@ import { HTTP } from './http.ts'
 import { ORDINARY } from './ordinary.ts'
 import { PARTITIONED } from './partitioned.ts'
 import { SINGLE_NODE } from './single-node.ts'
-import type { GuardedWorkload } from './workload.ts'
+import type { GuardedWorkload, Runs } from './workload.ts'
 
 const WORKLOADS = [...SINGLE_NODE, ...HTTP, PARTITIONED, ...ORDINARY]
+const DEFAULT_PAIRS = 6
 const PERCENT = Math.round((LIMIT - 1) * 100)
 const USAGE = `Usage: npm run bench:guard -- <commit | built checkout> [options]
 
@@ -28,7 +29,8 @@ Needs Linux and a quiet machine. The exit code is 1 if a workload is named or fa
 none could be compared.
 
   --only=<words>  only the workloads whose names contain one of these comma-separated words
-  --pairs=<n>     pairs of runs (default 3); three times as many if one is worse
+  --pairs=<n>     run until the pairs on one side of the limit lead by this many (default ${DEFAULT_PAIRS}),
+                  and at most eight times as many pairs
 
 Workloads:
 ${WORKLOADS.map(({ name }) => `  ${name}\n`).join('')}`
@@ -43,7 +45,7 @@ function parseCommandLine() {
       options: {
         help: { type: 'boolean', short: 'h', default: false },
         only: { type: 'string', default: '' },
-        pairs: { type: 'string', default: '3' },
+        pairs: { type: 'string' },
       },
     })
   } catch (error) {
@@ -87,10 +89,10 @@ function describe({ baseline, current, ratio, ratios }: Comparison): string {
   return columns(...figures, range, String(ratios.length)) + (ratio > LIMIT ? '  slower' : '')
 }
 
-async function measure(workload: GuardedWorkload, checkout: string): Promise<number> {
+async function* runsIn(checkout: string, workload: GuardedWorkload): Runs {
   using folder = new TempFolder('guard')
   try {
-    return await workload.measure(path.join(checkout, NSQD), folder.path)
+    yield* workload.runs(path.join(checkout, NSQD), folder.path)
   } catch (cause) {
     throw new Error(`in ${checkout}: ${(cause as Error).message}`, { cause })
   }
@@ -104,7 +106,8 @@ async function main(): Promise<number> {
     return 0
   }
   if (positionals.length !== 1) throw new UsageError('name one commit or built checkout')
-  if (!/^[1-9]\d*$/.test(values.pairs)) throw new UsageError('--pairs must be a positive integer')
+  if (values.pairs !== undefined && !/^[1-9]\d*$/.test(values.pairs))
+    throw new UsageError('--pairs must be a positive integer')
   const workloads = select(values.only)
   process.stdout.write(`Load average: ${loadavg()[0]!.toFixed(1)}\n`)
   using clone = new TempFolder('guard-baseline')
@@ -131,8 +134,8 @@ async function main(): Promise<number> {
     }
     try {
       const result = await compare(
-        (side) => measure(workload, checkouts[side]),
-        Number(values.pairs),
+        (side) => runsIn(checkouts[side], workload),
+        Number(values.pairs ?? workload.pairs ?? DEFAULT_PAIRS),
       )
       printRow(name, describe(result))
       if (result.ratio > LIMIT) slower.push(name)

@@ -1,19 +1,22 @@
 // The guard's workloads at moderate rates, and those that compare bytes read instead of CPU time.
 
+import { mkdtemp } from 'node:fs/promises'
+import { join } from 'node:path'
+
 import { type Backlog, BACKLOGS, drain } from '../ordinary/rereads.ts'
 import { LOADS, SteadyRun } from '../ordinary/steady.ts'
-import type { GuardedWorkload } from './workload.ts'
+import type { GuardedWorkload, Runs } from './workload.ts'
 
 const WARM_UP_SECONDS = 3
-const SECONDS = 3
+const SECONDS = 2
 
 function steady(name: keyof typeof LOADS): GuardedWorkload {
   return {
     name,
-    async measure(nsqd: string, folder: string): Promise<number> {
+    async *runs(nsqd: string, folder: string): Runs {
       await using run = await SteadyRun.start(nsqd, LOADS[name], folder)
       await run.turn(WARM_UP_SECONDS)
-      return await run.turn(SECONDS)
+      for (;;) yield await run.turn(SECONDS)
     },
   }
 }
@@ -22,9 +25,16 @@ function bytesRead(name: string, backlog: Backlog): GuardedWorkload {
   return {
     name: `bytes-read-${name}`,
     needs: backlog.setting,
-    async measure(nsqd: string, folder: string): Promise<number> {
-      const { readBytes, deliveredBytes } = await drain(nsqd, backlog, folder)
-      return readBytes / deliveredBytes
+    pairs: 2,
+    async *runs(nsqd: string, folder: string): Runs {
+      for (;;) {
+        const { readBytes, deliveredBytes } = await drain(
+          nsqd,
+          backlog,
+          await mkdtemp(join(folder, 'run-')),
+        )
+        yield readBytes / deliveredBytes
+      }
     },
   }
 }

@@ -9,7 +9,7 @@ import { ReplicatedCluster } from '@tsq/testing/cluster'
 
 import { startMeter } from '../partitions/costs.ts'
 import { Invoices } from '../partitions/invoices.ts'
-import type { GuardedWorkload } from './workload.ts'
+import type { GuardedWorkload, Runs } from './workload.ts'
 
 const TOPIC = 'invoices'
 const CHANNEL = 'billing'
@@ -17,7 +17,7 @@ const SETTINGS = { partitions: 3, order_by: 'json:/customer', dedupe_by: 'json:/
 const PRODUCERS = 64
 const BODY_BYTES = 200
 const WARM_UP_MESSAGES = 15_000
-const MESSAGES = 30_000
+const MESSAGES = 4_000
 
 async function buildNatsServer(): Promise<string> {
   const build = path.resolve(import.meta.dirname, '../../../interop/dist/build.js')
@@ -25,8 +25,8 @@ async function buildNatsServer(): Promise<string> {
   return stdout.trim()
 }
 
-/** Returns the CPU time per message of the nsqds and the NATS servers together. */
-async function measureOn(cluster: ReplicatedCluster): Promise<number> {
+/** Yields the CPU time per message of the nsqds and the NATS servers together. */
+async function* runsOn(cluster: ReplicatedCluster): Runs {
   const { addresses } = cluster
   const invoices = new Invoices(BODY_BYTES)
   const received = new Set<string>()
@@ -54,11 +54,13 @@ async function measureOn(cluster: ReplicatedCluster): Promise<number> {
       received.add(message.json<{ id: string }>().id)
     })
     await passUpTo(WARM_UP_MESSAGES)
-    const costsOf = await startMeter(cluster)
-    await passUpTo(WARM_UP_MESSAGES + MESSAGES)
-    const { nsqdCpu, natsCpu } = await costsOf(MESSAGES)
-    if (Number.isNaN(nsqdCpu + natsCpu)) throw new Error('cannot read CPU time from /proc')
-    return nsqdCpu + natsCpu
+    for (;;) {
+      const costsOf = await startMeter(cluster)
+      await passUpTo(invoices.count + MESSAGES)
+      const { nsqdCpu, natsCpu } = await costsOf(MESSAGES)
+      if (Number.isNaN(nsqdCpu + natsCpu)) throw new Error('cannot read CPU time from /proc')
+      yield nsqdCpu + natsCpu
+    }
   } finally {
     await Promise.all([consumer, ...producers].map((client) => client.close()))
   }
@@ -67,7 +69,7 @@ async function measureOn(cluster: ReplicatedCluster): Promise<number> {
 export const PARTITIONED: GuardedWorkload = {
   name: 'partitioned',
   needs: 'partitions',
-  async measure(nsqd: string, dataFolder: string): Promise<number> {
+  async *runs(nsqd: string, dataFolder: string): Runs {
     await using cluster = await ReplicatedCluster.start({
       natsServer: await buildNatsServer(),
       command: [process.execPath, nsqd],
@@ -78,6 +80,6 @@ export const PARTITIONED: GuardedWorkload = {
     await cluster.until('each node leads one partition', async () => {
       return new Set(await cluster.leaders(TOPIC)).size === SETTINGS.partitions
     })
-    return await measureOn(cluster)
+    yield* runsOn(cluster)
   },
 }

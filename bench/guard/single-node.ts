@@ -1,6 +1,6 @@
 // The guard's workloads on one nsqd. They are those of the main benchmark, with a fixed number of messages.
 
-import { writeFile } from 'node:fs/promises'
+import { mkdtemp, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
 import { parseOptions } from '../command-line.ts'
@@ -13,10 +13,11 @@ import { fanout } from '../workloads/fanout.ts'
 import { mpub } from '../workloads/mpub.ts'
 import { pub } from '../workloads/pub.ts'
 import { pubsub } from '../workloads/pubsub.ts'
+import { startWarm } from '../workloads/setup.ts'
 import { subDisk } from '../workloads/sub-disk.ts'
 import { sub } from '../workloads/sub.ts'
-import type { Workload } from '../workloads/workload.ts'
-import type { GuardedWorkload } from './workload.ts'
+import type { Measurement, RepeatableWorkload, Run, Workload } from '../workloads/workload.ts'
+import type { GuardedWorkload, Runs } from './workload.ts'
 
 interface Variant {
   readonly messages?: number
@@ -28,13 +29,40 @@ interface Variant {
   readonly flags?: readonly string[]
 }
 
-function guarded(name: string, workload: Workload, variant: Variant = {}): GuardedWorkload {
-  const { messages = 1_000_000, seconds = 30, setting, form, flags = [] } = variant
+function costOf({ values, problems }: Measurement): number {
+  if (problems.length > 0) throw new Error(problems.join('; '))
+  if (values.serverMicros === undefined) throw new Error('cannot read CPU time from /proc')
+  return values.serverMicros
+}
+
+async function* onOneNsqd(workload: RepeatableWorkload, run: Run): Runs {
+  await using nsqd = await startWarm(run)
+  for (;;) {
+    const cost = costOf(await workload.measureOn(nsqd, run.options))
+    for (const topic of await nsqd.topics())
+      await nsqd.postOk(`/topic/delete?topic=${topic.topic_name}`)
+    yield cost
+  }
+}
+
+async function* onNewNsqds(workload: Workload, run: Run): Runs {
+  for (;;) {
+    const folder = await mkdtemp(join(run.folder, 'run-'))
+    yield costOf(await workload.measure({ ...run, folder }))
+  }
+}
+
+function guarded(
+  name: string,
+  workload: Workload | RepeatableWorkload,
+  variant: Variant = {},
+): GuardedWorkload {
+  const { messages = 500_000, seconds = 30, setting, form, flags = [] } = variant
   const options = { ...parseOptions([])!, messages, seconds, form: { ...PLAIN, ...form } }
   return {
     name,
     ...(setting && { needs: setting[0] }),
-    async measure(nsqd: string, folder: string): Promise<number> {
+    async *runs(nsqd: string, folder: string): Runs {
       const args = [...flags]
       if (setting) {
         const config = join(folder, 'nsqd.toml')
@@ -43,10 +71,8 @@ function guarded(name: string, workload: Workload, variant: Variant = {}): Guard
         args.push(`--config=${config}`)
       }
       const target = { name, isPeer: false, ...startable(nsqd, args) }
-      const { values, problems } = await workload.measure({ target, options, folder })
-      if (problems.length > 0) throw new Error(problems.join('; '))
-      if (values.serverMicros === undefined) throw new Error('cannot read CPU time from /proc')
-      return values.serverMicros
+      const run = { target, options, folder }
+      yield* 'measureOn' in workload ? onOneNsqd(workload, run) : onNewNsqds(workload, run)
     },
   }
 }
@@ -58,18 +84,18 @@ function keyed(setting: string, keyCount?: number): Variant {
 
 export const SINGLE_NODE: readonly GuardedWorkload[] = [
   guarded('publish-batches', mpub),
-  guarded('publish-awaited-2', pub(2), { messages: 60_000 }),
-  guarded('publish-awaited-64', pub(64), { messages: 150_000 }),
-  guarded('publish-synced', pub(2), { messages: 8_000, flags: ['--ack-after=fsync'] }),
+  guarded('publish-awaited-2', pub(2), { messages: 20_000 }),
+  guarded('publish-awaited-64', pub(64), { messages: 50_000 }),
+  guarded('publish-synced', pub(2), { messages: 4_000, flags: ['--ack-after=fsync'] }),
   guarded('publish-deduplicated', mpub, keyed('dedupe_by')),
   guarded('consume', sub),
   guarded('consume-from-disk', subDisk),
   guarded('consume-with-headers', sub, { form: { isJson: true, hasHeaders: true } }),
   guarded('publish-and-consume', pubsub),
-  guarded('fan-out', fanout(8), { messages: 2_000_000 }),
+  guarded('fan-out', fanout(8), { messages: 1_000_000 }),
   guarded('keyed-drain', sub, keyed('order_by')),
   guarded('keyed-drain-10000-keys', sub, keyed('order_by', 10_000)),
   guarded('fair-drain-1000-keys', sub, keyed('fair_by', 1_000)),
-  guarded('deferred', deferred, { messages: 50_000, seconds: 3 }),
-  guarded('dead-letters', deadLetter, { messages: 200_000, setting: ['max_attempts', 1] }),
+  guarded('deferred', deferred, { messages: 25_000, seconds: 1 }),
+  guarded('dead-letters', deadLetter, { messages: 100_000, setting: ['max_attempts', 1] }),
 ]

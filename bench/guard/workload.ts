@@ -1,14 +1,21 @@
+/**
+ * Starts the servers, and then runs the workload once for each value that is taken. A value is that run's cost: the servers' CPU
+ * time per message in microseconds, unless the workload's name says otherwise. `return()` stops the servers.
+ *
+ * It throws if a message was lost or repeated.
+ */
+export type Runs = AsyncGenerator<number, void>
+
 /** A workload of the speed guard. */
 export interface GuardedWorkload {
   readonly name: string
   /** A setting that it uses. A baseline whose manual lacks it cannot be compared. */
   readonly needs?: string
+  /** Replaces the default of `--pairs`, for a cost that does not follow the machine's speed. */
+  readonly pairs?: number
   /**
-   * Runs it once, and returns its cost: the servers' CPU time per message in microseconds, unless its name says otherwise.
-   *
    * @param nsqd the script that starts nsqd.
    * @param folder empty, and removed afterwards.
-   * @throws if a message was lost or repeated.
    */
-  measure(nsqd: string, folder: string): Promise<number>
+  runs(nsqd: string, folder: string): Runs
 }

@@ -2,12 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { NsqdProcess } from '@tsq/testing'
 
 import { drive } from '../drive.ts'
+import type { Options } from '../options.ts'
 import { monotonicNs } from '../generators/wire.ts'
 import { checkDrained, checkReceived } from './check.ts'
 import { throughput } from './metrics.ts'
 import { CHANNEL, consumers } from './jobs.ts'
-import { capacityOf, prepareBacklog, startWarm } from './setup.ts'
-import type { Measurement, Run, Workload } from './workload.ts'
+import { capacityOf, prepareBacklog, onWarmNsqd } from './setup.ts'
+import type { Measurement, RepeatableWorkload } from './workload.ts'
 
 const TOPIC = 'failing'
 const DEAD_LETTER_TOPIC = `${TOPIC}.${CHANNEL}.dead`
@@ -15,15 +16,13 @@ const LIMIT_MS = 300_000
 const POLL_MS = 20
 
 /** Only for an nsqd whose topics have `max_attempts = 1`. */
-export const deadLetter: Workload = {
+export const deadLetter: RepeatableWorkload = onWarmNsqd({
   name: 'dead-letter',
   about: 'requeue a backlog just published, 2 connections, until all are dead letters',
   table: 'throughput',
   isPublishing: false,
 
-  async measure(run: Run): Promise<Measurement> {
-    const { options } = run
-    await using nsqd = await startWarm(run)
+  async measureOn(nsqd: NsqdProcess, options: Options): Promise<Measurement> {
     const backlog = await prepareBacklog(nsqd, options, TOPIC)
     const capacity = capacityOf(options)
     const jobs = consumers(nsqd, options, { topic: TOPIC, capacity, isFailing: true })
@@ -38,7 +37,7 @@ export const deadLetter: Workload = {
     const values = throughput(nsqd, options, whole, driven.perChannel)
     return { values, problems: [...problems, ...(await checkDrained(nsqd, TOPIC))] }
   },
-}
+})
 
 async function untilDeadLettered(nsqd: NsqdProcess, messages: number): Promise<void> {
   const deadline = performance.now() + LIMIT_MS

@@ -1,26 +1,27 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import type { NsqdProcess } from '@tsq/testing'
+
 import { drive } from '../drive.ts'
+import type { Options } from '../options.ts'
 import { checkDrained, checkReceived } from './check.ts'
 import { CHANNEL, consumers, publishers } from './jobs.ts'
 import { throughput } from './metrics.ts'
-import { startWarm } from './setup.ts'
-import type { Measurement, Run, Workload } from './workload.ts'
+import { onWarmNsqd } from './setup.ts'
+import type { Measurement, RepeatableWorkload } from './workload.ts'
 
 const TOPIC = 'deferred'
 /** Covers the start of the generators, so that the last message is still published with a delay. */
 const MARGIN_MS = 1_500
 
-export const deferred: Workload = {
+export const deferred: RepeatableWorkload = onWarmNsqd({
   name: 'deferred',
   about: 'DPUB over 64 connections, then consume when all are due; a message counts once',
   table: 'throughput',
   isPublishing: true,
 
-  async measure(run: Run): Promise<Measurement> {
-    const { options } = run
+  async measureOn(nsqd: NsqdProcess, options: Options): Promise<Measurement> {
     const { messages, seconds } = options
-    await using nsqd = await startWarm(run)
     await nsqd.createTopic(TOPIC, CHANNEL)
     const dueAtMs = Date.now() + seconds * 1_000 + MARGIN_MS
     const plan = { topic: TOPIC, connections: 64, batch: 1, dueAtMs, messages, seconds }
@@ -42,4 +43,4 @@ export const deferred: Workload = {
     const values = throughput(nsqd, options, both, count)
     return { values, problems: [...problems, ...(await checkDrained(nsqd, TOPIC))] }
   },
-}
+})

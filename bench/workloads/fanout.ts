@@ -1,24 +1,25 @@
+import type { NsqdProcess } from '@tsq/testing'
+
 import { drive } from '../drive.ts'
+import type { Options } from '../options.ts'
 import { checkDrained, checkReceived } from './check.ts'
 import { throughput } from './metrics.ts'
 import { consumers, publishers } from './jobs.ts'
-import { capacityOf, startWarm } from './setup.ts'
-import type { Measurement, Run, Workload } from './workload.ts'
+import { capacityOf, onWarmNsqd } from './setup.ts'
+import type { Measurement, RepeatableWorkload } from './workload.ts'
 
 const TOPIC = 'fanout'
 
 /** The number of channels, with one consumer each. */
-export function fanout(count: number): Workload {
+export function fanout(count: number): RepeatableWorkload {
   const channels = Array.from({ length: count }, (_, i) => `channel-${i}`)
-  return {
+  return onWarmNsqd({
     name: `fanout-${count}`,
     about: `the same with ${count} channels of one connection; a delivery counts once`,
     table: 'throughput',
     isPublishing: true,
 
-    async measure(run: Run): Promise<Measurement> {
-      const { options } = run
-      await using nsqd = await startWarm(run)
+    async measureOn(nsqd: NsqdProcess, options: Options): Promise<Measurement> {
       // As many deliveries as the other workloads have, so fewer messages.
       const messages = Math.max(options.batch, Math.ceil(options.messages / count))
       const plan = { topic: TOPIC, connections: 1, channels }
@@ -32,5 +33,5 @@ export function fanout(count: number): Workload {
       const values = throughput(nsqd, options, driven, driven.perChannel * count)
       return { values, problems: [...problems, ...(await checkDrained(nsqd, TOPIC))] }
     },
-  }
+  })
 }

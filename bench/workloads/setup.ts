@@ -7,7 +7,7 @@ import type { PublisherResult } from '../generators/job.ts'
 import { startNsqd } from '../nsqd.ts'
 import type { Options } from '../options.ts'
 import { CHANNEL, consumers, publishers } from './jobs.ts'
-import type { Run } from './workload.ts'
+import type { Measurement, RepeatableWorkload, Run } from './workload.ts'
 
 const WARM_UP_TOPIC = 'warm-up'
 const WARM_UP_MESSAGES = 100_000
@@ -26,6 +26,17 @@ export async function startWarm(run: Run): Promise<NsqdProcess> {
   } catch (error) {
     await nsqd[Symbol.asyncDispose]()
     throw error
+  }
+}
+
+/** Adds a `measure` that starts an nsqd for each run. */
+export function onWarmNsqd(workload: Omit<RepeatableWorkload, 'measure'>): RepeatableWorkload {
+  return {
+    ...workload,
+    async measure(run: Run): Promise<Measurement> {
+      await using nsqd = await startWarm(run)
+      return await workload.measureOn(nsqd, run.options)
+    },
   }
 }
 

@@ -1,21 +1,22 @@
+import type { NsqdProcess } from '@tsq/testing'
+
 import { drive } from '../drive.ts'
+import type { Options } from '../options.ts'
 import { checkDrained, checkReceived } from './check.ts'
 import { throughput } from './metrics.ts'
 import { consumers } from './jobs.ts'
-import { capacityOf, prepareBacklog, startWarm } from './setup.ts'
-import type { Measurement, Run, Workload } from './workload.ts'
+import { capacityOf, prepareBacklog, onWarmNsqd } from './setup.ts'
+import type { Measurement, RepeatableWorkload } from './workload.ts'
 
 const TOPIC = 'sub'
 
-export const sub: Workload = {
+export const sub: RepeatableWorkload = onWarmNsqd({
   name: 'sub',
   about: 'subscribe and FIN a backlog just published, 2 connections, RDY 2500',
   table: 'throughput',
   isPublishing: false,
 
-  async measure(run: Run): Promise<Measurement> {
-    const { options } = run
-    await using nsqd = await startWarm(run)
+  async measureOn(nsqd: NsqdProcess, options: Options): Promise<Measurement> {
     const backlog = await prepareBacklog(nsqd, options, TOPIC)
     const jobs = consumers(nsqd, options, { topic: TOPIC, capacity: capacityOf(options) })
     const driven = await drive(nsqd, jobs, capacityOf(options))
@@ -23,4 +24,4 @@ export const sub: Workload = {
     const values = throughput(nsqd, options, driven, driven.perChannel)
     return { values, problems: [...problems, ...(await checkDrained(nsqd, TOPIC))] }
   },
-}
+})

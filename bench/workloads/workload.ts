@@ -1,3 +1,5 @@
+import type { NsqdProcess } from '@tsq/testing'
+
 import type { Values } from '../metrics.ts'
 import type { Options } from '../options.ts'
 import type { Target } from '../targets.ts'
@@ -14,6 +16,11 @@ export interface Workload {
   /** Overrides `--repeats`, for a slow workload that barely varies. */
   readonly repeats?: number
   measure(run: Run): Promise<Measurement>
+}
+
+/** A workload that can run again on the same nsqd, once its topics are deleted. */
+export interface RepeatableWorkload extends Workload {
+  measureOn(nsqd: NsqdProcess, options: Options): Promise<Measurement>
 }
 
 /** One run of one workload on one target. */
