@@ -8,15 +8,16 @@ import { parseArgs } from 'node:util'
 import { formatFile, formatSummary, hasFailed } from './test-runner/format.ts'
 import { forwardSignals } from './test-runner/process-groups.ts'
 import { Progress } from './test-runner/progress.ts'
-import { type FileResult, runFile } from './test-runner/run-file.ts'
+import { type FileResult, runFiles } from './test-runner/run-file.ts'
 import { schedule } from './test-runner/schedule.ts'
+import { alone, groupFiles } from './test-runner/sharing.ts'
 import { findTests, isSuite, type TestFile } from './test-runner/suites.ts'
 import { recordTimes, type Time } from './test-runner/times.ts'
 
 const USAGE = `Usage: node scripts/dist/test.js [options] [quick | full | interop | release | <folder> | <file>]...
 
 Runs the quick suite unless something else is named. A folder stands for its files of every suite
-but "release".
+but "release". When only suites are named, without --record, short files share processes.
 
   --explore        use a new random seed instead of TSQ_SEED (default 1)
   --fail-skipped   fail if a test is skipped
@@ -116,10 +117,12 @@ async function runAll(): Promise<void> {
   const startMs = performance.now()
   const results: FileResult[] = []
   process.stdout.write(`TAP version 13\n1..${files.length}\n# TSQ_SEED=${seed}\n`)
-  await schedule(files, jobs, async (file) => {
-    const result = await runFile(file, { cwd: ROOT, seed, timeoutMs })
-    process.stdout.write(formatFile(result, results.push(result)))
-    if (!hasFailed(result) && result.skips.length === 0) progress.pass(file.source)
+  const groups = names.every(isSuite) && !values.record ? groupFiles(ROOT, files) : files.map(alone)
+  await schedule(groups, jobs, async (group) => {
+    for (const result of await runFiles(group.files, { cwd: ROOT, seed, timeoutMs })) {
+      process.stdout.write(formatFile(result, results.push(result)))
+      if (!hasFailed(result) && result.skips.length === 0) progress.pass(result.source)
+    }
   })
   if (values.record) record(results)
   printNotes()

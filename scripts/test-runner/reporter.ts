@@ -1,9 +1,12 @@
-// A node:test reporter that writes the outcome of one file as JSON.
+// A node:test reporter that writes the outcome of each file as a line of JSON.
 
 import type { TestEvent } from 'node:test/reporters'
 import { inspect } from 'node:util'
 
 import { readUsage, type Usage } from './usage.ts'
+
+/** The name of an empty test that separates the files of one process. */
+export const NEXT_FILE = '(next file)'
 
 export interface Failure {
   readonly name: string
@@ -11,6 +14,8 @@ export interface Failure {
 }
 
 export interface Report extends Usage {
+  /** Since the start of the process, as is the usage. */
+  readonly seconds: number
   passed: number
   /** The reason of each skipped test. */
   readonly skips: string[]
@@ -18,7 +23,7 @@ export interface Report extends Usage {
 }
 
 export function emptyReport(): Report {
-  return { passed: 0, skips: [], failures: [], cpuSeconds: 0, starvedSeconds: 0 }
+  return { passed: 0, skips: [], failures: [], seconds: 0, cpuSeconds: 0, starvedSeconds: 0 }
 }
 
 function record(report: Report, event: TestEvent): void {
@@ -39,7 +44,14 @@ function record(report: Report, event: TestEvent): void {
 }
 
 export default async function* reporter(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
-  const report = emptyReport()
-  for await (const event of events) record(report, event)
-  yield JSON.stringify({ ...report, ...readUsage() })
+  let report = emptyReport()
+  const line = (): string =>
+    `${JSON.stringify({ ...report, ...readUsage(), seconds: process.uptime() })}\n`
+  for await (const event of events) {
+    if (event.type === 'test:pass' && event.data.name === NEXT_FILE) {
+      yield line()
+      report = emptyReport()
+    } else record(report, event)
+  }
+  yield line()
 }

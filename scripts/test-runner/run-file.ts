@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import path from 'node:path'
 
 import { TempFolder } from '@tsq/testing'
 
@@ -7,10 +8,13 @@ import { spawnGroup } from './process-groups.ts'
 import { emptyReport, type Report } from './reporter.ts'
 import type { TestFile } from './suites.ts'
 
+const SHARED_PROCESS = path.join(import.meta.dirname, 'shared-process.js')
+
+type Paths = Pick<TestFile, 'source' | 'compiled'>
+
 export interface FileResult extends Report {
   readonly source: string
-  readonly seconds: number
-  /** The file's stdout and stderr, including Node's own test report. */
+  /** The process's stdout and stderr, including Node's own test report. */
   readonly output: string
 }
 
@@ -20,11 +24,16 @@ interface RunOptions {
   readonly timeoutMs?: number | undefined
 }
 
-/** Runs one file in its own process. It passes only if it reports tests, none fails, and it exits with 0. */
-export async function runFile(
-  { source, compiled }: Pick<TestFile, 'source' | 'compiled'>,
+/** Runs one file in its own process. */
+export async function runFile(file: Paths, options: RunOptions): Promise<FileResult> {
+  return (await runFiles([file], options))[0]!
+}
+
+/** Runs files in one process. All pass only if each reports tests, none fails, and the process exits with 0. */
+export async function runFiles(
+  files: readonly Paths[],
   { cwd, seed, timeoutMs }: RunOptions,
-): Promise<FileResult> {
+): Promise<FileResult[]> {
   using folder = new TempFolder('test-runner')
   writeFileSync(folder.at('report'), '')
   const args = [
@@ -32,12 +41,13 @@ export async function runFile(
     '--test-reporter-destination=stdout',
     `--test-reporter=${new URL('reporter.js', import.meta.url).href}`,
     `--test-reporter-destination=${folder.at('report')}`,
-    compiled,
+    ...(files.length > 1 ? [SHARED_PROCESS] : []),
+    ...files.map(({ compiled }) => compiled),
   ]
   // Set under `node --test`, it would override the reporters.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env
   // Only interop tests download anything, and extra certificates slow the start of every Node process.
-  if (!source.startsWith('interop/')) delete env['NODE_EXTRA_CA_CERTS']
+  if (!files[0]!.source.startsWith('interop/')) delete env['NODE_EXTRA_CA_CERTS']
   // A pipe would stay open for as long as any daemon that the test leaks.
   const log = openSync(folder.at('output'), 'a')
   const startMs = performance.now()
@@ -53,15 +63,27 @@ export async function runFile(
   const seconds = (performance.now() - startMs) / 1_000
 
   const output = readFileSync(folder.at('output'), 'utf8')
-  const json = readFileSync(folder.at('report'), 'utf8')
-  const report = json === '' ? emptyReport() : (JSON.parse(json) as Report)
-  const fail = (name: string): void => {
-    report.failures.push({ name, error: output.trimEnd().split('\n').slice(-20).join('\n') })
-  }
-  if (report.failures.length === 0) {
-    if (child.killed) fail(`timed out after ${timeoutMs} ms`)
-    else if (child.exitCode !== 0) fail(`exited with ${child.exitCode ?? child.signalCode}`)
-    else if (report.passed + report.skips.length === 0) fail('reported no tests')
-  }
-  return { ...report, source, seconds, output }
+  const lines = readFileSync(folder.at('report'), 'utf8').split('\n').slice(0, -1)
+  const reports = lines.map((line) => JSON.parse(line) as Report)
+  const isExitExplained = reports.some(({ failures }) => failures.length > 0)
+  const error = output.trimEnd().split('\n').slice(-20).join('\n')
+  return files.map(({ source }, i) => {
+    const before = reports[i - 1] ?? emptyReport()
+    const report = reports[i] ?? { ...emptyReport(), seconds }
+    const fail = (name: string): void => void report.failures.push({ name, error })
+    const wasRunningAtExit = i === files.length - 1 || i >= reports.length
+    if (report.failures.length === 0) {
+      if (wasRunningAtExit && child.killed) fail(`timed out after ${timeoutMs} ms`)
+      else if (wasRunningAtExit && child.exitCode !== 0 && !isExitExplained)
+        fail(`exited with ${child.exitCode ?? child.signalCode}`)
+      else if (report.passed + report.skips.length === 0) fail('reported no tests')
+    }
+    return {
+      ...report,
+      source,
+      output,
+      seconds: report.seconds - before.seconds,
+      cpuSeconds: Math.max(0, report.cpuSeconds - before.cpuSeconds),
+    }
+  })
 }

@@ -14,13 +14,19 @@ export function seededRandom(): () => number {
   return () => random.next()
 }
 
-const bytes = new Random(SEED)
+let bytes = new Random(SEED)
 
 /** A seeded replacement for `crypto.randomBytes`. Each call returns different bytes. */
 export function seededBytes(count: number): Buffer {
   return bytes.bytes(count)
 }
 
-// The code under test also draws random numbers, for jitter and sampling.
-// oxlint-disable-next-line no-restricted-properties
-if (process.argv[1]?.endsWith('.test.js')) Math.random = seededRandom()
+/** Starts the shared sequences again, for a new test file. */
+export function reseed(): void {
+  bytes = new Random(SEED)
+  // The code under test also draws random numbers, for jitter and sampling.
+  // oxlint-disable-next-line no-restricted-properties
+  Math.random = seededRandom()
+}
+
+if (process.argv[1]?.endsWith('.test.js')) reseed()

@@ -45,10 +45,15 @@ export interface StartOptions extends DaemonOptions {
   readonly keepsPorts?: boolean
 }
 
+/** The script that starts one of this checkout's commands. `TSQ_E2E_BIN` names another folder, such as the bundle's. */
+export function scriptOf(command: string): string {
+  return path.join(BINARIES, `${command}.js`)
+}
+
 /** This checkout's program, unless {@link NSQ_NSQD} replaces it. */
 export function commandFor(program: Program): readonly string[] {
   const other = program === 'nsqd' ? NSQ_NSQD : undefined
-  return other === undefined ? [process.execPath, path.join(BINARIES, `${program}.js`)] : [other]
+  return other === undefined ? [process.execPath, scriptOf(program)] : [other]
 }
 
 /** Starts nsqlookupd or nsqadmin and waits until it listens. nsqd has `NsqdProcess`. */
