@@ -30,7 +30,15 @@ x-nsqd-environment: &nsqd-environment
 
 x-nats: &nats
   image: nats:2.15.3-alpine
-  command: [nats-server, --config, /etc/nats/nats.conf]
+  # Three servers and the leader's and standby's logs share the host's disk, so each server may grow by a fifth of its free space.
+  command:
+    - sh
+    - -ec
+    - |
+      stored=$$(du -sk /data | cut -f1)
+      free=$$(df -Pk /data | awk 'END { print $$4 }')
+      export MAX_FILE_STORE=$$(( ($${stored:?} + $${free:?} / 5) * 1024 ))
+      exec nats-server --config /etc/nats/nats.conf
   restart: unless-stopped
   stop_grace_period: 30s
   healthcheck:

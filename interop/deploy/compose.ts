@@ -8,6 +8,7 @@ import { missingTool } from '@tsq/testing'
 import { repositoryFolder } from '../folders.ts'
 
 interface Service {
+  readonly command?: readonly string[]
   readonly volumes?: readonly { type: string; source: string; target: string }[]
   readonly environment?: Readonly<Record<string, string>>
   readonly stop_grace_period?: string

@@ -1,6 +1,7 @@
 // Every way to start a replicated cluster gives NATS syncing and a disk limit, and nsqd standbys and NATS's monitoring port.
 
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -56,11 +57,26 @@ test('tsq up --replicated', async () => {
   checkRules(readFileSync(file!, 'utf8'), nsqdWith([...flags, ...servers]))
 })
 
+const GIB = 1024 ** 3
+
+/** Runs a NATS container's script on a disk with that much stored and free. */
+function storeLimitOf(command: readonly string[], storedBytes: number, freeBytes: number): number {
+  const disk = `du() { printf '${storedBytes / 1024}\\t/data\\n'; }; df() { echo disk 1 1 ${freeBytes / 1024}; }`
+  const script = command
+    .at(-1)!
+    .replaceAll('$$', '$')
+    .replace(/exec .*/, 'printenv MAX_FILE_STORE')
+  return Number(execFileSync('sh', ['-ec', `${disk}\n${script}`]))
+}
+
 test('Compose', { skip: composeMissing() }, () => {
   const services = composeServices('replicated.yaml')
   for (const i of [1, 2, 3]) {
     const { source } = services[`nats-${i}`]!.volumes!.find(({ type }) => type === 'bind')!
-    checkRules(readFileSync(source, 'utf8'), nsqdWith([], services[`nsqd-${i}`]!.environment))
+    const limit = storeLimitOf(services[`nats-${i}`]!.command!, 30 * GIB, 50 * GIB)
+    assert.equal(limit, 40 * GIB, 'what is stored already must fit')
+    const config = readFileSync(source, 'utf8').replace('$MAX_FILE_STORE', String(limit))
+    checkRules(config, nsqdWith([], services[`nsqd-${i}`]!.environment))
   }
 })
 
