@@ -4,14 +4,13 @@ import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createWriteStream, mkdirSync, rmSync } from 'node:fs'
-import path from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { promisify } from 'node:util'
 
 import { Consumer, Producer } from '@tsq/client'
-import { DaemonProcess, TempFolder, until } from '@tsq/testing'
+import { DaemonProcess, scriptOf, TempFolder, until } from '@tsq/testing'
 
-export const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+export const TSQ = scriptOf('tsq')
 const TOPICS = ['busy', 'idle'] as const
 const PADDING = 'x'.repeat(200)
 const BATCH = 20

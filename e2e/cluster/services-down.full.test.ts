@@ -7,12 +7,12 @@ import path from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { DaemonProcess, findFreePort, TempFolder, until } from '@tsq/testing'
+import { DaemonProcess, findFreePort, scriptOf, TempFolder, until } from '@tsq/testing'
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 
 import { Link } from '../feeds/failover/link.ts'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const ANY = '127.0.0.1:0'
 const SILENT_NAME = 'silent.test'
 

@@ -1,11 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
-import path from 'node:path'
 
-import { TempFolder, until } from '@tsq/testing'
+import { scriptOf, TempFolder, until } from '@tsq/testing'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const LIMIT_MS = 60_000
 
 /** A daemon's entry in the state file of `tsq up`. */

@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
-import path from 'node:path'
 import { test } from 'node:test'
 
-import { TempFolder } from '@tsq/testing'
+import { scriptOf, TempFolder } from '@tsq/testing'
 import { openBroker } from 'tsq'
 
 import { UpCluster } from './up-cluster.ts'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 
 async function get(cluster: UpCluster, node: string, target: string): Promise<string> {
   return (await fetch(`http://${await cluster.http(node)}${target}`)).text()

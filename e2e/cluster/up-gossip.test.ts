@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
-import path from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 
-import { until } from '@tsq/testing'
+import { scriptOf, until } from '@tsq/testing'
 
 import { UpCluster } from './up-cluster.ts'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const run = promisify(execFile)
 
 void test('tsq up --gossip runs no nsqlookupd; its web UI and printed commands work with any nsqd', async (t) => {

@@ -10,11 +10,11 @@ import { promisify } from 'node:util'
 import { after, before as beforeAll, describe, it } from 'node:test'
 
 import { Consumer, Producer } from '@tsq/client'
-import { ipv6Missing, until, whyNoCapture } from '@tsq/testing'
+import { ipv6Missing, scriptOf, until, whyNoCapture } from '@tsq/testing'
 
 import { type DaemonState, UpCluster } from './up-cluster.ts'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const LIMIT_MS = 60_000
 const run = promisify(execFile)
 

@@ -1,12 +1,12 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { DaemonProcess, TempFolder } from '@tsq/testing'
+import { DaemonProcess, scriptOf, TempFolder } from '@tsq/testing'
 
 export const ROOT = path.resolve(import.meta.dirname, '../../..')
 export const GUIDES = path.join(ROOT, 'docs/guides/companions')
 export const [KEY, SECRET] = ['app', '0123456789abcdef0123456789abcdef']
-const TSQ = [process.execPath, path.join(ROOT, 'packages/tsq/bin/tsq.js')]
+const TSQ = [process.execPath, scriptOf('tsq')]
 
 /** The code blocks of one language in a feeds guide. */
 export function blocksOf(page: string, language: string): string[] {

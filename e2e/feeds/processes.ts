@@ -1,9 +1,6 @@
 import assert from 'node:assert/strict'
-import path from 'node:path'
 
-import { DaemonProcess, type Random } from '@tsq/testing'
-
-const COMMANDS = path.resolve(import.meta.dirname, '../../../packages/tsq/bin')
+import { DaemonProcess, type Random, scriptOf } from '@tsq/testing'
 
 const FOLLOWS_PER_REQUEST = 2_500
 
@@ -51,7 +48,7 @@ export class Processes {
 
   async startNsqd(): Promise<void> {
     this.#nsqd = this.#start([
-      'nsqd.js',
+      'nsqd',
       `--tcp-address=127.0.0.1:${this.#nsqdPort}`,
       '--http-address=127.0.0.1:0',
       `--ack-after=${this.#ackAfter}`,
@@ -61,7 +58,7 @@ export class Processes {
 
   async startFeeds(): Promise<void> {
     this.#feeds = this.#start([
-      'tsq.js',
+      'tsq',
       'feeds',
       `--http-address=127.0.0.1:${this.#feedsPort}`,
       `--nsqd-tcp-address=127.0.0.1:${this.#nsqdPort}`,
@@ -70,8 +67,8 @@ export class Processes {
     await this.#feeds.listening()
   }
 
-  #start([file = '', ...args]: readonly string[]): DaemonProcess {
-    const command = [process.execPath, path.join(COMMANDS, file), ...args]
+  #start([name = '', ...args]: readonly string[]): DaemonProcess {
+    const command = [process.execPath, scriptOf(name), ...args]
     return new DaemonProcess([...command, `--data-path=${this.#folder}`], ['HTTP'])
   }
 

@@ -2,16 +2,15 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import path from 'node:path'
 import { describe } from 'node:test'
 
-import { type DaemonProcess, skipEach, startDaemon } from '@tsq/testing'
+import { type DaemonProcess, scriptOf, skipEach, startDaemon } from '@tsq/testing'
 import type { Browser, Page } from 'playwright-core'
 
 import { axeViolations, browserMissing, launchBrowser, watchErrors } from './browser.ts'
 import { type Cluster, startCluster } from './cluster.ts'
 
-const NSQADMIN = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/nsqadmin.js')
+const NSQADMIN = scriptOf('nsqadmin')
 const PASSWORD = 'correct horse'
 const BASE_PATH = '/ops/nsq'
 

@@ -1,13 +1,12 @@
 // A database with an outbox, relays, and a reader of what arrived.
 
 import { execFile } from 'node:child_process'
-import path from 'node:path'
 
-import { DaemonProcess, type NsqdProcess, until } from '@tsq/testing'
+import { DaemonProcess, type NsqdProcess, scriptOf, until } from '@tsq/testing'
 import { Client } from 'pg'
 import { Admin, Consumer, type Message, openBroker, type OutboxRelay, startOutboxRelay } from 'tsq'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 
 export function outboxCommand(
   ...args: readonly string[]

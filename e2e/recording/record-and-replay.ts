@@ -2,16 +2,15 @@
 
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import path from 'node:path'
 import type { Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { type DaemonProcess, NsqdProcess, TempFolder } from '@tsq/testing'
+import { type DaemonProcess, NsqdProcess, scriptOf, TempFolder } from '@tsq/testing'
 
 import { type Bodies, takeAll } from './bodies.ts'
 import { publishAll, TOPIC } from './publisher.ts'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const AWAY_MS = 500
 
 export interface RunOptions {

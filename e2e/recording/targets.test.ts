@@ -6,12 +6,11 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import path from 'node:path'
 import { test } from 'node:test'
 
-import { DaemonProcess, makeCertificates, TempFolder } from '@tsq/testing'
+import { DaemonProcess, makeCertificates, scriptOf, TempFolder } from '@tsq/testing'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const USERS = 100
 
 async function startNsqd(folder: TempFolder, ...flags: readonly string[]): Promise<DaemonProcess> {

@@ -4,16 +4,15 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import path from 'node:path'
 import { after, before, suite, test } from 'node:test'
 
 import { Consumer } from '@tsq/client'
-import { NsqdProcess, TempFolder, until } from '@tsq/testing'
+import { NsqdProcess, scriptOf, TempFolder, until } from '@tsq/testing'
 
 import { Endpoint } from './endpoint.ts'
 import { runTool, ToolProcess } from './tool-process.ts'
 
-const NSQ_TAIL = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/nsq_tail.js')
+const NSQ_TAIL = scriptOf('nsq_tail')
 const BODIES = ['a', 'b', 'c', 'd', 'e']
 const skip = process.env['TSQ_E2E_NSQD'] !== undefined && "NSQ's nsqd counts every delivery"
 

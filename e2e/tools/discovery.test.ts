@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync } from 'node:fs'
-import path from 'node:path'
 import { test } from 'node:test'
 
-import { DaemonProcess, NsqdProcess, TempFolder, until } from '@tsq/testing'
+import { DaemonProcess, NsqdProcess, scriptOf, TempFolder, until } from '@tsq/testing'
 
 import { ToolProcess } from './tool-process.ts'
 
-const NSQLOOKUPD = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/nsqlookupd.js')
+const NSQLOOKUPD = scriptOf('nsqlookupd')
 
 test('nsq_to_file discovers topics at startup and later, although one nsqlookupd is down', async () => {
   using folder = new TempFolder('discovery')

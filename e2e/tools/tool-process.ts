@@ -1,10 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import path from 'node:path'
 
-import type { Ended } from '@tsq/testing'
+import { type Ended, scriptOf } from '@tsq/testing'
 
-const BIN = path.resolve(import.meta.dirname, '../../../packages/tsq/bin')
 const TIMEOUT_MS = 30_000
 const KEPT_BYTES = 1_000_000
 
@@ -19,7 +17,7 @@ export class ToolProcess implements AsyncDisposable {
   /** @param name such as `nsq_to_file` */
   constructor(name: string, args: readonly string[], env: NodeJS.ProcessEnv = {}) {
     this.#name = name
-    this.#child = spawn(process.execPath, [path.join(BIN, `${name}.js`), ...args], {
+    this.#child = spawn(process.execPath, [scriptOf(name), ...args], {
       stdio: 'pipe',
       env: { ...process.env, ...env },
     })

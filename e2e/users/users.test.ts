@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
-import path from 'node:path'
 import { test } from 'node:test'
 
-import { Client, NsqdProcess, startDaemon, TempFolder, until } from '@tsq/testing'
+import { Client, NsqdProcess, scriptOf, startDaemon, TempFolder, until } from '@tsq/testing'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const PASSWORD = 'correct hörse:1'
 
 function tsq(args: readonly string[], input = ''): Promise<string> {

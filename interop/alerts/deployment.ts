@@ -1,12 +1,9 @@
 import { execFile } from 'node:child_process'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Consumer } from '@tsq/client'
 import type { Finding } from '@tsq/clusterinfo'
-import { findFreePort, NatsCluster, NsqdProcess, until } from '@tsq/testing'
-
-import { repositoryFolder } from '../folders.ts'
+import { findFreePort, NatsCluster, NsqdProcess, scriptOf, until } from '@tsq/testing'
 
 export const WAIT = { timeoutMs: 150_000, everyMs: 2_000 }
 const PUBLISH_MS = 500
@@ -112,7 +109,7 @@ export class Deployment implements AsyncDisposable {
 
   tsq(...args: readonly string[]): Promise<{ isOk: boolean; output: string }> {
     const addresses = this.nodes.map(({ httpAddress }) => `--nsqd-http-address=${httpAddress}`)
-    const command = [join(repositoryFolder, 'packages/tsq/bin/tsq.js'), ...args, ...addresses]
+    const command = [scriptOf('tsq'), ...args, ...addresses]
     return new Promise((resolve) => {
       execFile(process.execPath, command, (error, stdout, stderr) =>
         resolve({ isOk: error === null, output: stdout || stderr }),

@@ -4,17 +4,16 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createReadStream, createWriteStream, readFileSync, statSync } from 'node:fs'
-import path from 'node:path'
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { test } from 'node:test'
 import { Consumer, Producer } from '@tsq/client'
-import { TempFolder } from '@tsq/testing'
+import { scriptOf, TempFolder } from '@tsq/testing'
 import { ReplicatedCluster } from '@tsq/testing/cluster'
 import { buildNatsServer } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const REPORT_MEMORY =
   "data:text/javascript,process.on('exit', () => console.error('peak', process.resourceUsage().maxRSS))"
 const KEYS = 50

@@ -3,15 +3,15 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { cpSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import path from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { ReplicatedCluster } from '@tsq/testing/cluster'
+import { scriptOf } from '@tsq/testing'
 import { buildNatsServer } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
 
-const TSQ = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const PARTITIONS = 2
 const COUNT = 3_000
 

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { after, suite, test } from 'node:test'
 
 import { nkeys } from '@nats-io/transport-node'
@@ -11,15 +10,14 @@ import { type OptionsOf, type OptionTable, resolveOptions } from '@tsq/daemon'
 import { Nsqadmin, nsqadminOptions } from '@tsq/nsqadmin'
 import { Nsqd, nsqdOptions } from '@tsq/nsqd'
 import { nsqlookupdOptions } from '@tsq/nsqlookupd'
-import { Client, DaemonProcess, makeCertificates, TempFolder, until } from '@tsq/testing'
+import { Client, DaemonProcess, makeCertificates, scriptOf, TempFolder, until } from '@tsq/testing'
 
 import { buildNatsServer } from '../build.ts'
-import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 import { makeOperation } from './credentials.ts'
 import { startSingleServer } from './single-server.ts'
 
-const TSQ = join(repositoryFolder, 'packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const MARKER = 'MARKERs3cret'
 const NOBODY = '127.0.0.1:1'
 const folder = new TempFolder('secrets')

@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict'
-import path from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { DaemonProcess, NatsCluster, TempFolder, until } from '@tsq/testing'
+import { DaemonProcess, NatsCluster, scriptOf, TempFolder, until } from '@tsq/testing'
 
 import { buildNatsServer } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
 
-const NSQD = path.resolve(import.meta.dirname, '../../../packages/tsq/bin/nsqd.js')
+const NSQD = scriptOf('nsqd')
 const WAIT = { timeoutMs: 120_000, everyMs: 200 }
 
 for (const [outage, count, fail] of [

@@ -1,14 +1,12 @@
 // NATS runs out of storage, by a server's limit or by the account's.
 
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { suite, test } from 'node:test'
 
 import { Consumer, Producer } from '@tsq/client'
-import { DaemonProcess, NatsCluster, TempFolder, until } from '@tsq/testing'
+import { DaemonProcess, NatsCluster, scriptOf, TempFolder, until } from '@tsq/testing'
 
 import { buildNatsServer } from '../build.ts'
-import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 const WAIT = { timeoutMs: 120_000, everyMs: 200 }
@@ -50,7 +48,7 @@ suite('a full NATS refuses publishes, says why, and recovers once they are consu
       using folder = new TempFolder('nats-full')
       await using nsqd = new DaemonProcess([
         process.execPath,
-        join(repositoryFolder, 'packages/tsq/bin/nsqd.js'),
+        scriptOf('nsqd'),
         `--data-path=${folder.path}`,
         '--tcp-address=127.0.0.1:0',
         '--http-address=127.0.0.1:0',

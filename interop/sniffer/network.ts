@@ -12,11 +12,9 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 
-import { commandMissing, LINUX_ONLY, until, whyNoCapture } from '@tsq/testing'
+import { commandMissing, LINUX_ONLY, scriptOf, until, whyNoCapture } from '@tsq/testing'
 
-import { repositoryFolder } from '../folders.ts'
-
-export const TSQ = [process.execPath, join(repositoryFolder, 'packages/tsq/bin/tsq.js')]
+export const TSQ = [process.execPath, scriptOf('tsq')]
 const WAIT = { timeoutMs: 120_000, everyMs: 20 }
 
 /** The `skip` reason for a test that needs namespaces. */

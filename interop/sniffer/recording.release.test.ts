@@ -3,18 +3,16 @@
 import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 
-import { Client, type NsqdProcess, TempFolder, whyNoCapture } from '@tsq/testing'
+import { Client, type NsqdProcess, scriptOf, TempFolder, whyNoCapture } from '@tsq/testing'
 
 import { goNsq, nsqjs, pynsq } from '../clients/clients.ts'
 import { startNsqd } from '../daemons/nsqd.ts'
-import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
-const TSQ = join(repositoryFolder, 'packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const MESSAGES = 1_000
 const TIMEOUT_MS = 60_000
 

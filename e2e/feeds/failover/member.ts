@@ -1,13 +1,10 @@
 import path from 'node:path'
 
-import { DaemonProcess } from '@tsq/testing'
+import { DaemonProcess, scriptOf } from '@tsq/testing'
 
 import { Link } from './link.ts'
 
-export const TSQ = [
-  process.execPath,
-  path.resolve(import.meta.dirname, '../../../../packages/tsq/bin/tsq.js'),
-]
+export const TSQ = [process.execPath, scriptOf('tsq')]
 const REQUEST_TIMEOUT_MS = 7_000
 
 export interface Reply {

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { pathToFileURL } from 'node:url'
 
-import { findFreePort, TempFolder, until } from '@tsq/testing'
+import { findFreePort, scriptOf, TempFolder, until } from '@tsq/testing'
 
 import type * as Browser from '../../../e2e/nsqadmin/browser.ts'
 import { repositoryFolder } from '../../folders.ts'
@@ -20,7 +20,7 @@ const { browserMissing, launchBrowser } = (await import(
   pathToFileURL(join(repositoryFolder, 'e2e/dist/nsqadmin/browser.js')).href
 )) as typeof Browser
 
-const TSQ = join(repositoryFolder, 'packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 const USERS = ['anna', 'ben', 'cleo']
 const WITHOUT_ASSETS = '--filter=!(path contains "/static/")'
 const options = { skip: browserMissing(), timeout: 600_000 }

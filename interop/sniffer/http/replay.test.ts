@@ -4,18 +4,16 @@ import assert from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 
-import { commandMissing, TempFolder, until, whyNoCapture } from '@tsq/testing'
+import { commandMissing, scriptOf, TempFolder, until, whyNoCapture } from '@tsq/testing'
 
-import { repositoryFolder } from '../../folders.ts'
 import { CHROMIUM, useShop } from './clients.ts'
 import { Shop } from './shop.ts'
 
 const run = promisify(execFile)
-const TSQ = join(repositoryFolder, 'packages/tsq/bin/tsq.js')
+const TSQ = scriptOf('tsq')
 /** The path of a goreplay binary adds the tests that exchange files with it. */
 const GOREPLAY = process.env['TSQ_GOREPLAY']
 const COMPARE = ['--speed=max', '--compare', '--compare-header=Cache-Control', '--ignore=meta.time']

@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict'
-import path from 'node:path'
 
 import type { Logger } from '@tsq/daemon'
-import { DaemonProcess, TempFolder } from '@tsq/testing'
+import { DaemonProcess, scriptOf, TempFolder } from '@tsq/testing'
 
 import { Feeds } from '../../src/feeds.ts'
 import type { FeedsOptions } from '../../src/options.ts'
 
-const NSQD = path.resolve(import.meta.dirname, '../../../../tsq/bin/nsqd.js')
+const NSQD = scriptOf('nsqd')
 
 /** The feeds service with its own nsqd: tsq's, or the binary in `TSQ_NSQD`. */
 export class TestService implements AsyncDisposable {

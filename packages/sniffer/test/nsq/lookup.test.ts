@@ -3,16 +3,15 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import path from 'node:path'
 import { after, test } from 'node:test'
 
-import { DaemonProcess, until } from '@tsq/testing'
+import { DaemonProcess, scriptOf, until } from '@tsq/testing'
 
 import { eventsOf, type EventCopy, type Step } from './support/conversation.ts'
 import { TestNsqd } from './support/nsqd.ts'
 import { Relay } from './support/relay.ts'
 
-const NSQLOOKUPD = path.resolve(import.meta.dirname, '../../../../tsq/bin/nsqlookupd.js')
+const NSQLOOKUPD = scriptOf('nsqlookupd')
 
 const lookupd = new DaemonProcess([
   process.execPath,

@@ -2,11 +2,10 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer } from 'node:net'
-import path from 'node:path'
 import { pipeline } from 'node:stream'
 import { after, afterEach, test, type TestContext } from 'node:test'
 
-import { Client, DaemonProcess, TempFolder, until, whyNoCapture } from '@tsq/testing'
+import { Client, DaemonProcess, scriptOf, TempFolder, until, whyNoCapture } from '@tsq/testing'
 
 import { TestNsqd } from '../nsq/support/nsqd.ts'
 import { Command } from '../support/command.ts'
@@ -14,7 +13,7 @@ import { runVerb } from '../support/verbs.ts'
 import { writeRecording } from '../support/write-recording.ts'
 import { publish } from './support/recorded.ts'
 
-const LOOKUPD = path.resolve(import.meta.dirname, '../../../../tsq/bin/nsqlookupd.js')
+const LOOKUPD = scriptOf('nsqlookupd')
 
 const nsqd = await TestNsqd.start()
 after(() => nsqd[Symbol.asyncDispose]())

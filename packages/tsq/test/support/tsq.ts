@@ -1,14 +1,13 @@
 import { execFile } from 'node:child_process'
-import path from 'node:path'
 import type { TestContext } from 'node:test'
 
 import { runCommand } from '@tsq/daemon/command'
 import { Nsqd } from '@tsq/nsqd'
-import { CapturedIo, type IoOptions, type Outcome, TempFolder } from '@tsq/testing'
+import { CapturedIo, type IoOptions, type Outcome, scriptOf, TempFolder } from '@tsq/testing'
 
 import { commands } from '../../src/commands.ts'
 
-export const TSQ = path.resolve(import.meta.dirname, '../../../bin/tsq.js')
+export const TSQ = scriptOf('tsq')
 
 /** Runs a verb of `tsq` to its end, inside this process. */
 export function tsq(...args: readonly string[]): Promise<Outcome> {

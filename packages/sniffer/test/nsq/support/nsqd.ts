@@ -1,8 +1,6 @@
-import path from 'node:path'
+import { DaemonProcess, scriptOf, TempFolder } from '@tsq/testing'
 
-import { DaemonProcess, TempFolder } from '@tsq/testing'
-
-const OURS = path.resolve(import.meta.dirname, '../../../../../tsq/bin/nsqd.js')
+const OURS = scriptOf('nsqd')
 
 /** A temporary nsqd: tsq's, or the program that `TSQ_NSQD` names. */
 export class TestNsqd implements AsyncDisposable {
