@@ -426,7 +426,9 @@ export class TopicFolders {
     old.revoke()
     const { path: folder, name, state } = old
     const epoch = this.#useEpoch(this.#epochAfter(name, this.#epoch))
-    return new TopicFolder(this.#files, folder, name, epoch, state, this.#sync)
+    const renewed = new TopicFolder(this.#files, folder, name, epoch, state, this.#sync)
+    renewed.isStateLost = old.isStateLost
+    return renewed
   }
 
   /**

@@ -299,3 +299,37 @@ test('after a restore, a FIN for an adopted message does not finish a new one of
   restored.broker.channel('t', 'c').unsubscribe(reader)
   assert.deepEqual(await delivered([restored]), ['new'])
 })
+
+test('messages that a power cut took survive damage to topic.json', async () => {
+  const { replicaStreams, first } = await twoNodes()
+  await pass([first], 20_000)
+  first.broker.publish('t', 'last')
+  await pass([first], 250)
+  first.link.isCut = true
+  const files = first.files.afterPowerCut({ ...HARSHEST_CUT, isEntryKept: () => true })
+  files.put('/data/topics/t/topic.json', Buffer.from('{'))
+  const back = new TestNode(1, replicaStreams, files)
+  await pass([back], 2_000)
+  const reader = back.broker.subscribe('t', 'c')
+  await pass([back], 2_000)
+  assert.deepEqual(new Set(bodies(reader)), new Set(['last', ...FIRST]))
+  finishAll(back, reader)
+  const count = reader.deliveries.length
+  await pass([back], 70_000)
+  assert.equal(reader.deliveries.length, count, 'both copies can be finished')
+})
+
+test('a replicated run syncs the segments of a run without replication', async () => {
+  const { replicaStreams, first } = await twoNodes()
+  const files = await runUnreplicated(await end(first), (broker) => {
+    broker.advance(3_000)
+    broker.publish('t', 'plain')
+  })
+  const back = new TestNode(1, replicaStreams, files)
+  await pass([back], 20_000)
+  const left = back.files.afterPowerCut(HARSHEST_CUT)
+  const contents = left
+    .list('/data/topics/t')
+    .map((name) => left.readWhole(`/data/topics/t/${name}`)!)
+  assert.ok(contents.some((content) => content.includes('plain')))
+})

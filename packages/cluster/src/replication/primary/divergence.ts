@@ -53,7 +53,9 @@ export class DivergenceCheck {
     const known = this.#saved.streamIndex.topics
     const found = new Set<number>()
     for (const topic of local) {
-      const { name, epoch } = topic.folder
+      const { name, epoch, isStateLost } = topic.folder
+      // It has a new epoch, so the stream's topic would count as deleted, with any messages that only the stream has.
+      if (isStateLost) throw new Diverged(`topic ${name} has a damaged topic.json`)
       found.add(epoch)
       const problem =
         this.#metadataProblem(topic, tail.topics.get(epoch), known.get(epoch)) ??
