@@ -169,3 +169,18 @@ test('the error for a line of invalid JSON does not quote it', async () => {
   const first = exchangeLine(postsOf([Buffer.from('a')])[0]!).trimEnd()
   await assert.rejects(readExchanges(`${first}\n{"password": SECRET}\n`), /line 2: invalid JSON$/)
 })
+
+test('a condition is dropped only if the response may have come from the cache', async () => {
+  const since = { headers: named({ 'if-modified-since': 'then' }) }
+  const entries = [
+    entry('http://shop/without-validator', since),
+    entry('http://shop/changed', since, { headers: named({ 'last-modified': 'now' }) }),
+    entry('http://shop/unchanged', since, { status: 304 }),
+    entry('http://shop/created', { method: 'PUT', headers: named({ 'if-none-match': '*' }) }),
+  ]
+  const { exchanges } = await readExchanges(JSON.stringify({ log: { entries } }))
+  assert.deepEqual(
+    exchanges.map(({ request }) => request.headers.some(([name]) => name.startsWith('if-'))),
+    [false, true, true, true],
+  )
+})

@@ -75,7 +75,7 @@ function exchangeOf(entry: Fields, connections: Connections): Exchange | undefin
   if (host === undefined || isCached) return undefined
   const [beganAt, sentAt, firstByteAt, endedAt] = timesOf(entry)
   const sent = headersOf(asked['headers'])
-  const headers = withoutRevalidation(sent, answered)
+  const headers = method === 'GET' || method === 'HEAD' ? withoutRevalidation(sent, answered) : sent
   if (headerOf(headers, 'host') === undefined) headers.unshift(['Host', asBytes(host)])
   const posted = objectOf(asked['postData'])
   const type = textOf(posted['mimeType'])
@@ -119,7 +119,9 @@ function withoutRevalidation(headers: Header[], response: Fields): Header[] {
   const given = headersOf(response['headers'])
   const tag = headerOf(headers, 'if-none-match')
   const condition = tag ?? headerOf(headers, 'if-modified-since')
-  const isMet = condition === headerOf(given, tag === undefined ? 'last-modified' : 'etag')
+  const validator = headerOf(given, tag === undefined ? 'last-modified' : 'etag')
+  // The exported headers may be those of the 304, which need not repeat the validator.
+  const isMet = validator === undefined || validator === condition
   if (response['status'] !== 200 || condition === undefined || !isMet) return headers
   return headers.filter(([name]) => !/^if-(?:none-match|modified-since)$/i.test(name))
 }
