@@ -9,7 +9,7 @@ const OWN_OPTIONS = new Set(['/config/auth_http_addresses'])
 
 /** @param ports of the script's connections, each with the connection's number. */
 export function maskBody(target: string, body: string, ports: ReadonlyMap<number, number>): string {
-  if (body.includes('"TLS_REQUIRED"'))
+  if (body.startsWith('{"message": "TLS_REQUIRED"'))
     return body.replace(/"https_port": [1-9]\d*/, '"https_port": N')
   if (OWN_OPTIONS.has(target)) return body.replace(/\/auth\/\w+/g, '/auth/NSQD')
   const isStats = target.startsWith('/stats')

@@ -4,7 +4,7 @@
 // in a copy of the release replaces them all.
 
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
+import { appendFileSync, existsSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { parseArgs } from 'node:util'
@@ -96,6 +96,8 @@ function main(): number {
     for (const [file, target] of Object.entries(links)) {
       replaceWithLink(path.join(copy, file), path.join(ROOT, target))
     }
+    // The container tests read every file that git lists, which a link to a folder is not.
+    appendFileSync(path.join(copy, '.gitignore'), `\n/${COMMANDS}\n`)
     const jobs = values.jobs === undefined ? [] : [`--jobs=${values.jobs}`]
     const args = [RUNNER, ...jobs, ...(tests.length > 0 ? tests : defaultTests(copy))]
     // The programs that the interop tests build are shared with this checkout.

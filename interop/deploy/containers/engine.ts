@@ -44,6 +44,8 @@ export class Engine implements AsyncDisposable {
   }
   // Detached, so that it can clean up after a runner has killed the test's process group.
   readonly #service = spawn(join(interopFolder, 'deploy/containers/isolate.sh'), [this.folder], {
+    // conmon may leave a file named `oom` in its working directory.
+    cwd: this.folder,
     env: this.#env,
     detached: true,
   })
@@ -74,7 +76,10 @@ export class Engine implements AsyncDisposable {
   /** Starts a command where a user of the engine would: it sees the published ports. */
   spawn(...command: readonly string[]): ChildProcessWithoutNullStreams {
     const limit = ['timeout', '--kill-after=5', String(WAIT.timeoutMs / 1_000)]
-    return spawn(join(this.folder, 'enter'), [...limit, ...command], { env: this.#env })
+    return spawn(join(this.folder, 'enter'), [...limit, ...command], {
+      cwd: this.folder,
+      env: this.#env,
+    })
   }
 
   async attempt(...command: readonly string[]): Promise<Outcome> {
