@@ -18,6 +18,8 @@ Needs Linux and a quiet machine. The workloads are: ${NAMES.join(' ')}`
 const WARM_UP_SECONDS = 10
 const TURN_SECONDS = 3
 const TURNS = 3
+/** Each topic has a connection. With more, those to two servers can exceed this process's limit on open files. */
+const MAX_COMPARED_TOPICS = 1_000
 
 async function compare(load: Load, peer: string): Promise<string> {
   using ourFolder = new TempFolder('ordinary')
@@ -32,8 +34,20 @@ async function compare(load: Load, peer: string): Promise<string> {
   const range = [Math.min(...ratios), Math.max(...ratios)].map((one) => one.toFixed(2)).join('–')
   const [a, b] = [0, 1].map((side) => median(pairs.map((pair) => pair[side]!))!.toFixed(0))
   const [ourMb, theirMb] = [ours, theirs].map(({ nsqd }) => megabytes(peakResidentBytes(nsqd.pid)!))
-  const descriptors = readdirSync(`/proc/${ours.nsqd.pid}/fd`).length
-  return `${median(ratios)!.toFixed(2)} (${range}): ${a} against ${b} µs, ${ourMb} against ${theirMb} MB, ${descriptors} descriptors`
+  return `${median(ratios)!.toFixed(2)} (${range}): ${a} against ${b} µs, ${ourMb} against ${theirMb} MB, ${descriptorsOf(ours)} descriptors`
+}
+
+async function measureAlone(load: Load): Promise<string> {
+  using folder = new TempFolder('ordinary')
+  await using run = await SteadyRun.start(NSQD, load, folder.path)
+  await run.turn(WARM_UP_SECONDS)
+  const micros = await run.turn(TURNS * TURN_SECONDS)
+  const memory = megabytes(peakResidentBytes(run.nsqd.pid)!)
+  return `tsq alone: ${micros.toFixed(0)} µs, ${memory} MB, ${descriptorsOf(run)} descriptors`
+}
+
+function descriptorsOf({ nsqd }: SteadyRun): number {
+  return readdirSync(`/proc/${nsqd.pid}/fd`).length
 }
 
 async function reread(backlog: Backlog): Promise<string> {
@@ -54,7 +68,9 @@ if (peer === undefined || peer.startsWith('-') || chosen.some((name) => !NAMES.i
 }
 const isChosen = ([name]: [string, unknown]): boolean =>
   chosen.length === 0 || chosen.includes(name)
-for (const [name, load] of Object.entries(LOADS).filter(isChosen))
-  console.log(name.padEnd(20), await compare(load, peer))
+for (const [name, load] of Object.entries(LOADS).filter(isChosen)) {
+  const result = load.topics > MAX_COMPARED_TOPICS ? measureAlone(load) : compare(load, peer)
+  console.log(name.padEnd(20), await result)
+}
 for (const [name, backlog] of Object.entries(BACKLOGS).filter(isChosen))
   console.log(name.padEnd(20), await reread(backlog))
