@@ -14,6 +14,14 @@ import { cacheFolder, interopFolder } from './folders.ts'
 const run = promisify(execFile)
 const BUILD_TIMEOUT_MS = 10 * 60_000
 const PROBE_TIMEOUT_MS = 10_000
+/** Debug information only slows the build. All builds use the same flags, so that they share Go's cache. */
+export const GO_BUILD = [
+  'build',
+  '-trimpath',
+  '-buildvcs=false',
+  '-gcflags=all=-dwarf=false',
+  '-ldflags=-w',
+]
 
 /** A required tool (Go, Python, Java, npm) is not installed. Its tests are skipped outside CI. */
 export class ToolMissingError extends Error {
@@ -62,7 +70,7 @@ export function buildGoWorker(): Promise<string> {
 export async function buildGoFile(file: string): Promise<string> {
   await probe('go', ['version'], 'Go')
   const output = file.replace(/\.go$/, '')
-  const args = ['build', '-mod=readonly', '-trimpath', '-buildvcs=false', '-o', output, file]
+  const args = [...GO_BUILD, '-mod=readonly', '-o', output, file]
   const env = { ...process.env, CGO_ENABLED: '0' }
   await run('go', args, { cwd: join(interopFolder, 'go'), env, timeout: BUILD_TIMEOUT_MS })
   return output
@@ -93,7 +101,7 @@ async function buildGo(
   const version = await probe('go', ['env', 'GOVERSION', 'GOOS', 'GOARCH'], 'Go')
   const key = await hashFiles(folder, version)
   return makeOnce(join(cacheFolder, `go-${key}`, name), async (output) => {
-    const args = ['build', ...flags, '-trimpath', '-buildvcs=false', '-o', output, importPath]
+    const args = [...GO_BUILD, ...flags, '-o', output, importPath]
     await run('go', args, { cwd: folder, env, timeout: BUILD_TIMEOUT_MS })
   })
 }

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { buildNatsServer, buildPython, installNsqjs, makeOnce } from '../../build.ts'
+import { buildNatsServer, buildPython, GO_BUILD, installNsqjs, makeOnce } from '../../build.ts'
 import type { CommandLine } from '../../clients/clients.ts'
 import { cacheFolder, interopFolder } from '../../folders.ts'
 
@@ -40,7 +40,7 @@ async function buildGoClient(): Promise<string> {
   for (const name of GO_FILES) hash.update(await readFile(join(cwd, name)))
   const path = join(cacheFolder, `go-${hash.digest('hex').slice(0, 12)}`, 'partitions-client')
   return makeOnce(path, async (output) => {
-    const args = ['build', '-trimpath', '-buildvcs=false', '-o', output, '.']
+    const args = [...GO_BUILD, '-o', output, '.']
     const env = { ...process.env, GOFLAGS: '-mod=readonly', CGO_ENABLED: '0' }
     await promisify(execFile)('go', args, { cwd, env, timeout: BUILD_TIMEOUT_MS })
   })
