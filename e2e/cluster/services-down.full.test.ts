@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import path from 'node:path'
-import { test, type TestContext } from 'node:test'
+import { describe, test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { DaemonProcess, findFreePort, scriptOf, TempFolder, until } from '@tsq/testing'
@@ -80,21 +80,24 @@ async function stopsCleanly(daemon: DaemonProcess): Promise<void> {
   assert.doesNotMatch(daemon.output, /FATAL|internal error|\n\s+at /)
 }
 
-for (const [outage, addressOf] of Object.entries(OUTAGES)) {
-  for (const [name, argsOf] of Object.entries(DAEMONS)) {
-    test(`${name} starts and stops while other services ${outage}`, async (t) => {
-      using folder = new TempFolder('services-down')
-      await using daemon = start(argsOf(await addressOf(t), folder.path))
-      await daemon.listening()
-      if (name === 'nsqd') {
-        // Leaves a request to the auth server and a push to statsd in progress.
-        const client = connect(daemon.tcpPort, '127.0.0.1').on('error', () => undefined)
-        client.resume().write('  V2AUTH\n\0\0\0\x01x')
-        await sleep(1_200)
-      }
-      await stopsCleanly(daemon)
-    })
-  }
+for (const [name, argsOf] of Object.entries(DAEMONS)) {
+  // These mostly wait for timeouts.
+  describe(name, { concurrency: true }, () => {
+    for (const [outage, addressOf] of Object.entries(OUTAGES)) {
+      test(`starts and stops while other services ${outage}`, async (t) => {
+        using folder = new TempFolder('services-down')
+        await using daemon = start(argsOf(await addressOf(t), folder.path))
+        await daemon.listening()
+        if (name === 'nsqd') {
+          // Leaves a request to the auth server and a push to statsd in progress.
+          const client = connect(daemon.tcpPort, '127.0.0.1').on('error', () => undefined)
+          client.resume().write('  V2AUTH\n\0\0\0\x01x')
+          await sleep(1_200)
+        }
+        await stopsCleanly(daemon)
+      })
+    }
+  })
 }
 
 test('SIGTERM ends the wait for NATS at startup', async (t) => {
