@@ -14,7 +14,7 @@ export interface Reading {
   readonly cpuMicroseconds: number
 }
 
-/** A table for docs/benchmarks.md: medians, with half the range as the spread. */
+/** A Markdown table: medians, with half the range as the spread. */
 export function reportOf(conditions: string, readings: readonly Reading[]): string {
   const lines = [
     `- ${conditions}`,

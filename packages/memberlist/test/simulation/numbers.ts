@@ -1,4 +1,4 @@
-// Measures simulated clusters for docs/benchmarks.md: node packages/memberlist/dist/test/simulation/numbers.js [seed]
+// Measures simulated clusters: node packages/memberlist/dist/test/simulation/numbers.js [seed]
 
 import { parseNumber } from '@tsq/testing'
 
