@@ -60,10 +60,15 @@ export class SteadyRun implements AsyncDisposable {
     const flags = load.layer === 'tls_v1' ? tlsFlags(folder) : []
     const target = { name: program, isPeer: !program.endsWith('.js'), ...startable(program, flags) }
     const run = new SteadyRun(await startNsqd(target, folder), load)
-    for (let i = 0; i < PRODUCERS; i++) run.#producers.push(await run.#connect())
-    const consumers = load.topics === 0 ? 0 : Math.max(load.topics, MIN_CONSUMERS)
-    for (let i = 0; i < consumers; i++) await run.#subscribe(`t${i % load.topics} c`)
-    return run
+    try {
+      for (let i = 0; i < PRODUCERS; i++) run.#producers.push(await run.#connect())
+      const consumers = load.topics === 0 ? 0 : Math.max(load.topics, MIN_CONSUMERS)
+      for (let i = 0; i < consumers; i++) await run.#subscribe(`t${i % load.topics} c`)
+      return run
+    } catch (error) {
+      await run[Symbol.asyncDispose]()
+      throw error
+    }
   }
 
   private constructor(nsqd: NsqdProcess, load: Load) {
