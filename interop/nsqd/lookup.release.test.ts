@@ -33,7 +33,8 @@ async function lookUp(
   topic: string,
 ): Promise<{ channels: string[]; nodes: Node[] } | undefined> {
   const response = (await lookupd.get(`/lookup?topic=${topic}`)) as
-    { channels: string[]; producers: Node[] } | undefined
+    | { channels: string[]; producers: Node[] }
+    | undefined
   if (response === undefined) return undefined
   return { channels: response.channels.toSorted(), nodes: response.producers }
 }

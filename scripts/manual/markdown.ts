@@ -1,4 +1,4 @@
-// Reads the repository's Markdown pages for the tests of the manual. Prettier keeps their syntax uniform.
+// Reads the repository's Markdown pages for the tests of the manual. The formatter keeps their syntax uniform.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'

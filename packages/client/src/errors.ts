@@ -124,7 +124,10 @@ export class OutcomeUnknownError extends NsqError {
 
 /** @category Errors */
 export type HandshakeErrorCode =
-  'ERR_IDENTIFY' | 'ERR_FEATURE_REFUSED' | 'ERR_AUTH_REQUIRED' | 'ERR_AUTH'
+  | 'ERR_IDENTIFY'
+  | 'ERR_FEATURE_REFUSED'
+  | 'ERR_AUTH_REQUIRED'
+  | 'ERR_AUTH'
 
 /**
  * nsqd responded, but refuses to serve this client with these options.

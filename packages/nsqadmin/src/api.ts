@@ -253,7 +253,8 @@ export interface PublishRequest {
 
 /** `POST /api/cancel` */
 export type CancelRequest = { readonly topic: string } & (
-  { readonly id: string } | { readonly publish_id: string }
+  | { readonly id: string }
+  | { readonly publish_id: string }
 )
 
 /** `POST /api/replace` */

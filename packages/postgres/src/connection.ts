@@ -38,7 +38,8 @@ export interface ConnectionContext {
 
 /** How a connection reaches its session. In session mode, a pooler has been seen to keep `backend` for the client. */
 export type Route =
-  { readonly mode: 'direct' | 'shared' } | { readonly mode: 'session'; readonly backend: number }
+  | { readonly mode: 'direct' | 'shared' }
+  | { readonly mode: 'session'; readonly backend: number }
 
 interface SettingsRow extends ServerRow {
   readonly backend: number

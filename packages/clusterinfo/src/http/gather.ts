@@ -38,7 +38,8 @@ export async function gather<S, T>(
 }
 
 type Outcome<S, T> =
-  { readonly source: S; readonly value: T } | { readonly source: S; readonly error: SourceError }
+  | { readonly source: S; readonly value: T }
+  | { readonly source: S; readonly error: SourceError }
 
 async function outcomeOf<S, T>(
   source: S,

@@ -40,7 +40,14 @@ const SLOW_MS = 2_000
 
 /** How a node behaves. A dead one is also missing from nsqlookupd. */
 export type NodeBehavior =
-  'healthy' | 'dead' | 'silent' | 'slow' | 'malformed' | 'huge' | 'refusing' | 'phishing'
+  | 'healthy'
+  | 'dead'
+  | 'silent'
+  | 'slow'
+  | 'malformed'
+  | 'huge'
+  | 'refusing'
+  | 'phishing'
 
 interface FakeNode {
   readonly index: number

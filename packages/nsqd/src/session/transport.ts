@@ -62,7 +62,8 @@ export interface TransportEvents {
 }
 
 export type Compression =
-  { readonly name: 'snappy' } | { readonly name: 'deflate'; readonly level: number }
+  | { readonly name: 'snappy' }
+  | { readonly name: 'deflate'; readonly level: number }
 
 export interface Upgrades {
   readonly tls: boolean

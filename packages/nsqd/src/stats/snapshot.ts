@@ -59,7 +59,8 @@ export interface StatsSource {
   readonly certificates?: NodeSnapshot['certificates']
   /** Undefined without `--replicate-to`. */
   readonly replication:
-    (ReplicationView & { readonly coordinator?: Coordinator | undefined }) | undefined
+    | (ReplicationView & { readonly coordinator?: Coordinator | undefined })
+    | undefined
   /** Undefined without `--gossip-address`. */
   readonly gossip: { readonly view: GossipView } | undefined
 }

@@ -108,10 +108,8 @@ export class Masking {
   /** What was masked, and what was not although the user may think so. One line each. */
   get report(): string[] {
     const counts = {
-      'exchanges with masked Authorization or cookies (--keep-credentials keeps them)': this
-        .#isStored
-        ? this.credentialCount
-        : 0,
+      'exchanges with masked Authorization or cookies (--keep-credentials keeps them)':
+        this.#isStored ? this.credentialCount : 0,
       'bodies masked entirely because their fields cannot be located': this.#wholeBodies,
       'bodies not searched for secrets because they cannot be decompressed (--redact-secrets masks them)':
         this.#unsearchedBodies,

@@ -153,10 +153,8 @@ export const clientKeys: Readonly<Record<string, Key>> = {
     (deflateLevel) => connection({ deflateLevel }),
   ),
   snappy: boolean('request snappy compression (false)', (snappy) => connection({ snappy })),
-  output_buffer_size: integer(
-    'size of the output buffer in nsqd; -1 to disable (16384)',
-    {},
-    (n) => (n === 0 ? {} : connection({ outputBufferSize: n < 0 ? -1 : Math.max(64, n) })),
+  output_buffer_size: integer('size of the output buffer in nsqd; -1 to disable (16384)', {}, (n) =>
+    n === 0 ? {} : connection({ outputBufferSize: n < 0 ? -1 : Math.max(64, n) }),
   ),
   output_buffer_timeout: duration(
     'maximum time nsqd buffers output; negative for no limit (250ms)',

@@ -1,7 +1,8 @@
 // Global keyboard shortcuts: `/`, `?`, `r`, and `g` followed by a letter.
 
 export type Shortcut =
-  { readonly kind: 'go'; readonly path: string } | { readonly kind: 'search' | 'help' | 'refresh' }
+  | { readonly kind: 'go'; readonly path: string }
+  | { readonly kind: 'search' | 'help' | 'refresh' }
 
 export const GO_KEYS: Readonly<Record<string, { readonly path: string; readonly label: string }>> =
   {
