@@ -8,6 +8,8 @@ const CLUSTERS =
 const BROWSERS = /^e2e\/(nsqadmin\/|feeds\/demo|guides\/feeds-app)/
 /** A file that mostly waits still needs a core at once when its timers fire. */
 const LEAST_CORES = 0.5
+/** A package's tests run on one thread, which also waits at times. Three of them keep two cores busy. */
+const MOST_PACKAGE_CORES = 0.8
 const UNRECORDED: Time = { seconds: 1, cpuSeconds: 1 }
 /** Times are recorded to this precision. */
 const LEAST_SECONDS = 0.1
@@ -15,5 +17,7 @@ const LEAST_SECONDS = 0.1
 export function costOf(source: string, { seconds, cpuSeconds }: Time = UNRECORDED): Cost {
   if (CLUSTERS.test(source)) return { seconds, cores: Infinity }
   const least = BROWSERS.test(source) ? 1 : LEAST_CORES
-  return { seconds, cores: Math.max(least, cpuSeconds / Math.max(seconds, LEAST_SECONDS)) }
+  const most = source.startsWith('packages/') ? MOST_PACKAGE_CORES : Infinity
+  const measured = cpuSeconds / Math.max(seconds, LEAST_SECONDS)
+  return { seconds, cores: Math.min(most, Math.max(least, measured)) }
 }

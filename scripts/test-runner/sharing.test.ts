@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
@@ -46,6 +46,33 @@ for (const [name, code] of [
     for (const results of [await run(code, PASSES), await run(PASSES, code)]) {
       assert.ok(results.some(({ failures }) => failures.length > 0))
     }
+  })
+}
+
+for (const [code, processes] of [
+  [`Number(process.env['TSQ_RUNS'] ?? 5)`, 1],
+  ['nsqd.process.tcpAddress', 1],
+  ['mock.fn()', 1],
+  ['t.mock.timers.enable()', 1],
+  [`process.env['TSQ_RUNS'] = '5'`, 2],
+  ['process.memoryUsage()', 2],
+  ['mock.timers.enable()', 2],
+  ['after(close)', 2],
+] as const) {
+  test(`two files with ${code} run in ${processes} processes`, () => {
+    using root = new TempFolder('runner')
+    const source = 'packages/a/a.test.ts'
+    mkdirSync(root.at('packages/a'), { recursive: true })
+    writeFileSync(root.at(source), code)
+    const file = {
+      source,
+      compiled: '',
+      suite: 'quick',
+      isRecorded: true,
+      seconds: 1,
+      cores: 1,
+    } as const
+    assert.equal(groupFiles(root.path, [file, file]).length, processes)
   })
 }
 

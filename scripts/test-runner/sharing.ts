@@ -1,4 +1,4 @@
-// Loading a package's modules takes longer than most of its tests do, so short files share a process.
+// Loading and optimizing a package's modules takes longer than most of its tests do, so short files share a process.
 
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -12,11 +12,16 @@ export interface Group extends Cost {
 }
 
 /** By the times that its files take alone. */
-const MAX_GROUP_SECONDS = 20
-const MAX_FILE_SECONDS = 3
-/** Hooks outside a suite would apply to the other files too. The rest change or measure the whole process. */
-const NEEDS_OWN_PROCESS =
-  /^(before|after)(Each)?\(|\bprocess\.(?!platform|execPath|pid)|(?<!\.)\bmock\.|'node:v8'/m
+const MAX_GROUP_SECONDS = 45
+const MAX_FILE_SECONDS = 15
+const NEEDS_OWN_PROCESS: readonly RegExp[] = [
+  // Hooks outside a suite would apply to the other files too.
+  /^(before|after)(Each)?\(/m,
+  // These change or measure the whole process. `TSQ_` variables only scale a test.
+  /(?<!\.)\bprocess\.(?!platform|execPath|pid|env\['TSQ_\w+'\] (\?\?|===))/,
+  /(?<!\.)\bmock\.(?!fn\b)/,
+  /'node:v8'/,
+]
 
 export function alone(file: TestFile): Group {
   return { files: [file], seconds: file.seconds, cores: file.cores }
@@ -25,7 +30,13 @@ export function alone(file: TestFile): Group {
 function canShare(root: string, { source, suite, seconds }: TestFile): boolean {
   if (!source.startsWith('packages/') || suite === 'release' || seconds > MAX_FILE_SECONDS)
     return false
-  return !NEEDS_OWN_PROCESS.test(readFileSync(path.join(root, source), 'utf8'))
+  const code = readFileSync(path.join(root, source), 'utf8')
+  return !NEEDS_OWN_PROCESS.some((pattern) => pattern.test(code))
+}
+
+function together(files: readonly TestFile[]): Group {
+  const seconds = files.reduce((sum, file) => sum + file.seconds, 0)
+  return { files, seconds, cores: Math.max(...files.map(({ cores }) => cores)) }
 }
 
 /** Puts each file into exactly one group, with files of its own package. */
@@ -38,8 +49,7 @@ export function groupFiles(root: string, files: readonly TestFile[]): Group[] {
       continue
     }
     const name = file.source.split('/')[1]!
-    const { files: others = [], seconds = 0 } = filling.get(name) ?? {}
-    const group = { files: [...others, file], seconds: seconds + file.seconds, cores: 1 }
+    const group = together([...(filling.get(name)?.files ?? []), file])
     filling.delete(name)
     if (group.seconds < MAX_GROUP_SECONDS) filling.set(name, group)
     else groups.push(group)

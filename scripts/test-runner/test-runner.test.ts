@@ -143,6 +143,10 @@ test('a file reserves the share of a core that it was measured to use', () => {
   assert.equal(costOf('e2e/a.test.ts', undefined).cores, 1)
 })
 
+test("V8's background threads do not make a package's test run alone", () => {
+  assert.ok(costOf('packages/a/test/a.test.ts', { seconds: 10, cpuSeconds: 16 }).cores <= 1)
+})
+
 test('a file that starts a NATS cluster runs alone', () => {
   const clustered = files.filter(({ source }) =>
     /\b(Nats|Replicated)Cluster\.start\(/.test(readFileSync(path.join(ROOT, source), 'utf8')),
