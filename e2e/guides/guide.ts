@@ -4,11 +4,11 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import type { TestContext } from 'node:test'
 
-import { findFreePort, TempFolder } from '@tsq/testing'
+import { findFreePort, scriptOf, TempFolder } from '@tsq/testing'
 
 const GUIDES = path.resolve(import.meta.dirname, '../../../docs/guides')
 const MODULES = path.resolve(import.meta.dirname, '../../../node_modules')
@@ -125,7 +125,7 @@ export async function runBlocks(
   const script = blocks.map(({ commands }) => `${commands}echo ${END_OF_BLOCK}\n`).join('')
   const shell = spawn('bash', ['-euo', 'pipefail', '-c', `exec 2>&1\n${rewrite(script)}`], {
     cwd,
-    env: { ...process.env, PATH: `${cwd}/node_modules/.bin:${process.env['PATH']}` },
+    env: { ...process.env, PATH: `${cwd}/.bin:${cwd}/node_modules/.bin:${process.env['PATH']}` },
     stdio: ['ignore', 'pipe', 'inherit'],
     detached: true,
     timeout: MAX_MS,
@@ -153,7 +153,15 @@ export function project(t: TestContext, { modules = MODULES }: Options = {}): Te
   const folder = new TempFolder('guide')
   t.after(() => folder[Symbol.dispose]())
   symlinkSync(modules, folder.at('node_modules'))
+  if (modules === MODULES) writeLauncher(folder.at('.bin'))
   return folder
+}
+
+/** Makes `tsq` the same build that the other tests start. */
+function writeLauncher(folder: string): void {
+  const script = `#!/bin/sh\nexec '${process.execPath}' '${scriptOf('tsq')}' "$@"\n`
+  mkdirSync(folder)
+  writeFileSync(path.join(folder, 'tsq'), script, { mode: 0o755 })
 }
 
 function adapted(script: string, adaptations: readonly Adaptation[]): string {

@@ -8,9 +8,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { batch, Client, DaemonProcess } from '@tsq/testing'
+import { batch, Client, DaemonProcess, scriptOf } from '@tsq/testing'
 import { buildReference } from '../build.ts'
-import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 const BATCH = 50
@@ -18,7 +17,6 @@ const BATCHES = 160
 const HOUR_MS = 3_600_000
 const QUIET_MS = 300
 const TIMEOUT_MS = 60_000
-const PROGRAMS = join(repositoryFolder, 'packages', 'tsq', 'bin')
 /** Small, so that messages are in memory and in many files. */
 const LIMITS = ['--mem-queue-size=300', '--max-bytes-per-file=100000', '--sync-every=100']
 
@@ -200,7 +198,7 @@ function temporaryFolder(t: TestContext): string {
 
 async function runTsq(...args: string[]): Promise<{ code: number; output: string }> {
   return await new Promise((resolve) => {
-    execFile(process.execPath, [join(PROGRAMS, 'tsq.js'), ...args], (error, stdout, stderr) => {
+    execFile(process.execPath, [scriptOf('tsq'), ...args], (error, stdout, stderr) => {
       resolve({ code: Number(error?.code ?? 0), output: stdout + stderr })
     })
   })
@@ -225,7 +223,7 @@ async function comeOver(t: TestContext, reference: string, signal: 'SIGTERM' | '
   const wanted = await drainAll(checking)
   await checking.end('SIGTERM')
 
-  const ours = await start(t, [process.execPath, join(PROGRAMS, 'nsqd.js')], dataPath)
+  const ours = await start(t, [process.execPath, scriptOf('nsqd')], dataPath)
   const log = ours.output
   const shape = shapeOf(await statsOf(ours))
   const got = await drainAll(ours)

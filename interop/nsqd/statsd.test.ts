@@ -2,14 +2,12 @@
 import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { DaemonProcess, TempFolder, until } from '@tsq/testing'
+import { DaemonProcess, scriptOf, TempFolder, until } from '@tsq/testing'
 import { buildReference } from '../build.ts'
-import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
-const OURS = join(repositoryFolder, 'packages', 'tsq', 'bin', 'nsqd.js')
+const OURS = scriptOf('nsqd')
 const COUNTED = '.topic.b.topic.message_count:1|c'
 const FLAGS = [
   '--tcp-address=127.0.0.1:0',

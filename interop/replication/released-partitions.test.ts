@@ -14,8 +14,8 @@ import { prepareOrSkip } from '../skip.ts'
 const FIXTURES = join(repositoryFolder, 'e2e', 'compatibility', 'fixtures')
 const MODULES = join(repositoryFolder, 'e2e', 'dist', 'compatibility')
 
-// Each test has its own NATS server, and spends half of its time waiting for leases.
-describe('fixtures in NATS', { concurrency: 2 }, () => {
+// Each test has its own NATS server, and spends most of its time waiting for leases.
+describe('fixtures in NATS', { concurrency: 4 }, () => {
   for (const release of readdirSync(FIXTURES)) {
     const fixture = join(FIXTURES, release, 'partitions')
     if (!existsSync(fixture)) continue

@@ -2,13 +2,11 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, type IncomingHttpHeaders } from 'node:http'
-import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { suite, test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { NsqdProcess } from '@tsq/testing'
+import { type NsqdProcess, scriptOf } from '@tsq/testing'
 import { buildReference } from '../build.ts'
-import { repositoryFolder } from '../folders.ts'
 import { nsqdBinaries, startNsqd } from '../daemons/nsqd.ts'
 import { prepareOrSkip } from '../skip.ts'
 import { startTool, type Tool } from './tool.ts'
@@ -236,6 +234,5 @@ export async function startOne(
   flags: readonly string[],
 ): Promise<Tool> {
   if (maker === 'reference') return startTool(t, await buildReference(name), flags)
-  const program = join(repositoryFolder, 'packages', 'tsq', 'bin', `${name}.js`)
-  return startTool(t, process.execPath, [program, ...flags])
+  return startTool(t, process.execPath, [scriptOf(name), ...flags])
 }

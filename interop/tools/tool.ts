@@ -17,7 +17,9 @@ export interface Tool {
 }
 
 export function startTool(t: TestContext, command: string, args: readonly string[]): Tool {
-  const child = spawn(command, args, { stdio: 'pipe' })
+  // Extra certificates slow the start of Node.
+  const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined }
+  const child = spawn(command, args, { env, stdio: 'pipe' })
   const exited = once(child, 'exit')
   t.after(() => {
     if (child.exitCode === null && child.signalCode === null) child.kill('SIGKILL')

@@ -199,9 +199,11 @@ export class DaemonProcess implements AsyncDisposable {
   #spawn(): void {
     const [program = '', ...args] = this.#command
     const log = this.#logFile === undefined ? 'pipe' : openSync(this.#logFile, 'w')
+    // Daemons download nothing, and Node takes longer to read extra certificates than to start.
+    const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined }
     // Nothing is sent over the IPC channel. When this process is killed it closes, and our daemons then stop.
     const startedAt = performance.now()
-    const child = spawn(program, args, { stdio: ['ignore', 'ignore', log, 'ipc'] })
+    const child = spawn(program, args, { env, stdio: ['ignore', 'ignore', log, 'ipc'] })
     if (log === 'pipe') createInterface(child.stderr!).on('line', (line) => this.#read(line))
     else closeSync(log)
     child.on('error', (error) => this.#read(error.message))
