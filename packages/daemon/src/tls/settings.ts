@@ -104,6 +104,8 @@ export function loadClientTls({ rootCa, cert, key }: ClientTlsFiles): SecureCont
       ...(isGiven(cert) ? { cert: readCertificates(cert.flag, cert.file) } : {}),
       ...(isGiven(key) ? { key: readPrivateKey(key.flag, key.file) } : {}),
     }
+    // A context loads Node's root certificates, which would slow the start of a daemon without TLS.
+    if (Object.keys(client).length === 0) return client
     checkKey(client, `--${key?.flag}=${key?.file}`, `--${cert?.flag}=${cert?.file}`)
     return client
   })
