@@ -268,10 +268,7 @@ function buildProgram(name: string): Promise<string> {
   throw new Error(`no such program: ${name}; there are ${known}`)
 }
 
-/** `node dist/build.js [name…]` builds the named programs, or everything, and says where. */
-async function main(names: string[]): Promise<void> {
-  for (const name of names) console.log(await buildProgram(name))
-  if (names.length > 0) return
+async function buildGoPeers(): Promise<void> {
   for (const name of Object.keys(referencePackages)) console.log(await buildProgram(name))
   console.log(await buildGoScenario())
   console.log(await buildGoExchange())
@@ -279,9 +276,19 @@ async function main(names: string[]): Promise<void> {
   console.log(await buildNatsServer())
   console.log(await buildGoMember('0.6.0'))
   console.log(await buildGoMember('0.1.5'))
+}
+
+async function installOtherPeers(): Promise<void> {
   console.log(await buildPython())
   console.log(await buildPythonForFeeds())
   await installNsqjs()
+}
+
+/** `node dist/build.js [name…]` builds the named programs, or everything, and says where. */
+async function main(names: string[]): Promise<void> {
+  for (const name of names) console.log(await buildProgram(name))
+  if (names.length > 0) return
+  await Promise.all([buildGoPeers(), installOtherPeers()])
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -10,6 +10,8 @@ import { promisify } from 'node:util'
 
 import { commandMissing, findFreePort, NsqdProcess, TempFolder, until } from '@tsq/testing'
 
+import { buildGoFile } from '../build.ts'
+
 import { buildPythonForFeeds } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
 
@@ -77,9 +79,9 @@ const CLIENTS: [name: string, skip: string | false, send: Send][] = [
   [
     "Go's net/http",
     commandMissing('go', 'https://go.dev/dl/'),
-    (urls, folder) => {
+    async (urls, folder) => {
       writeFileSync(folder.at('main.go'), GO)
-      return run('go', ['run', 'main.go', ...urls], { cwd: folder.path })
+      return run(await buildGoFile(folder.at('main.go')), urls)
     },
   ],
   [

@@ -7,6 +7,8 @@ import { promisify } from 'node:util'
 
 import { seededBytes, type TempFolder } from '@tsq/testing'
 
+import { buildGoFile } from '../../build.ts'
+
 const run = promisify(execFile)
 
 export const CHROMIUM = process.env['CHROMIUM_PATH'] ?? 'chromium'
@@ -74,6 +76,6 @@ export async function useShop(
   ])
   assert.match(stdout, /ordered 2/)
   writeFileSync(folder.at('main.go'), GO)
-  await run('go', ['run', 'main.go', url, line], { cwd: folder.path })
+  await run(await buildGoFile(folder.at('main.go')), [url, line])
   await run('python3', ['-c', PYTHON, url])
 }
