@@ -10,9 +10,7 @@ import { promisify } from 'node:util'
 
 import { commandMissing, findFreePort, NsqdProcess, TempFolder, until } from '@tsq/testing'
 
-import { buildGoFile } from '../build.ts'
-
-import { buildPythonForFeeds } from '../build.ts'
+import { buildGoFile, buildPythonForFeeds } from '../build.ts'
 import { prepareOrSkip } from '../skip.ts'
 
 const run = promisify(execFile)
