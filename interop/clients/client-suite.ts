@@ -5,6 +5,7 @@ import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { suite, test, type TestContext } from 'node:test'
+import { envWithoutExtraCertificates } from '@tsq/testing'
 import { buildPythonForSuites, buildReference, fetchPythonSource } from '../build.ts'
 import { interopFolder, repositoryFolder } from '../folders.ts'
 import { nsqdBinaries } from '../daemons/nsqd.ts'
@@ -73,8 +74,7 @@ function runPytest(prepared: {
 }): Promise<string> {
   const { python, source: cwd, programs } = prepared
   const path = [programs, dirname(process.execPath), process.env['PATH']].join(delimiter)
-  // Extra certificates would slow each of several hundred daemon starts.
-  const env = { ...process.env, PATH: path, NODE_EXTRA_CA_CERTS: undefined }
+  const env = { ...envWithoutExtraCertificates(), PATH: path }
   // Interrupted, pytest still stops what its tests started.
   const options = { cwd, env, timeout: TIMEOUT_MS, killSignal: 'SIGINT' } as const
   const args = ['-m', 'pytest', '-v', '-W', 'ignore', '-p', 'no:cacheprovider', 'tests']

@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { suite, test } from 'node:test'
+import { envWithoutExtraCertificates } from '@tsq/testing'
 import { buildReference } from '../build.ts'
 import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
@@ -20,9 +21,9 @@ void suite("our utilities with NSQ's nsqd", { concurrency: 3 }, () => {
       if (nsqd === undefined) return
       const file = join(repositoryFolder, 'e2e/dist/tools', `${name}.test.js`)
       // A runner inside a runner would report to the outer one, in its own format.
-      const { NODE_TEST_CONTEXT: _outer, ...environment } = process.env
+      const { NODE_TEST_CONTEXT: _outer, ...environment } = envWithoutExtraCertificates()
       const child = spawn(process.execPath, ['--test', file], {
-        env: { ...environment, TSQ_E2E_NSQD: nsqd, NODE_EXTRA_CA_CERTS: undefined },
+        env: { ...environment, TSQ_E2E_NSQD: nsqd },
         stdio: ['ignore', 'pipe', 'inherit'],
         signal: t.signal,
       })

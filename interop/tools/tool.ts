@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { basename } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
+import { envWithoutExtraCertificates } from '@tsq/testing'
 
 const TIMEOUT_MS = 60_000
 
@@ -17,9 +18,7 @@ export interface Tool {
 }
 
 export function startTool(t: TestContext, command: string, args: readonly string[]): Tool {
-  // Extra certificates slow the start of Node.
-  const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined }
-  const child = spawn(command, args, { env, stdio: 'pipe' })
+  const child = spawn(command, args, { env: envWithoutExtraCertificates(), stdio: 'pipe' })
   const exited = once(child, 'exit')
   t.after(() => {
     if (child.exitCode === null && child.signalCode === null) child.kill('SIGKILL')

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { TempFolder } from '@tsq/testing'
+import { envWithoutExtraCertificates, TempFolder } from '@tsq/testing'
 
 import { spawnGroup } from './process-groups.ts'
 import { emptyReport, type Report } from './reporter.ts'
@@ -50,10 +50,9 @@ export async function runFiles(
     ...(files.length > 1 ? [SHARED_PROCESS] : []),
     ...files.map(({ compiled }) => compiled),
   ]
+  const mayDownload = files[0]!.source.startsWith('interop/')
   // Set under `node --test`, it would override the reporters.
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env
-  // Only interop tests download anything, and extra certificates slow the start of every Node process.
-  if (!files[0]!.source.startsWith('interop/')) delete env['NODE_EXTRA_CA_CERTS']
+  const { NODE_TEST_CONTEXT: _, ...env } = mayDownload ? process.env : envWithoutExtraCertificates()
   // A pipe would stay open for as long as any daemon that the test leaks.
   const log = openSync(folder.at('output'), 'a')
   const startMs = performance.now()

@@ -19,6 +19,7 @@ export {
 export type { CpuReading } from './daemons/proc.ts'
 export { DaemonProcess } from './daemons/daemon-process.ts'
 export type { Ended } from './daemons/daemon-process.ts'
+export { envWithoutExtraCertificates } from './daemons/environment.ts'
 export { findFreePort } from './daemons/free-port.ts'
 export { NsqdProcess } from './daemons/nsqd-process.ts'
 export { commandFor, scriptOf, startDaemon } from './daemons/start.ts'

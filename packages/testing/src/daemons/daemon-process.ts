@@ -4,6 +4,7 @@ import path from 'node:path'
 import { createInterface } from 'node:readline'
 
 import { until } from '../until.ts'
+import { envWithoutExtraCertificates } from './environment.ts'
 import { type HttpResponse, type SendHttp, sendHttp } from './send-http.ts'
 
 const KEPT_LINES = 200
@@ -199,8 +200,7 @@ export class DaemonProcess implements AsyncDisposable {
   #spawn(): void {
     const [program = '', ...args] = this.#command
     const log = this.#logFile === undefined ? 'pipe' : openSync(this.#logFile, 'w')
-    // Daemons download nothing, and Node takes longer to read extra certificates than to start.
-    const env = { ...process.env, NODE_EXTRA_CA_CERTS: undefined }
+    const env = envWithoutExtraCertificates()
     // Nothing is sent over the IPC channel. When this process is killed it closes, and our daemons then stop.
     const startedAt = performance.now()
     const child = spawn(program, args, { env, stdio: ['ignore', 'ignore', log, 'ipc'] })
