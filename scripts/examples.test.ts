@@ -11,6 +11,7 @@ import { TempFolder } from '@tsq/testing'
 import { runExamples, typeCheck } from './manual/examples.ts'
 import { pagesIn, repository } from './manual/markdown.ts'
 import { packAll } from './release/packages.ts'
+import { PACKAGE_GROUPS } from './workspaces.ts'
 
 /** Installs the tarballs into a project. Packages of others are linked from this repository. */
 async function install(project: string, folder: TempFolder): Promise<void> {
@@ -35,11 +36,13 @@ test('the examples of the packages compile in strict mode and do what they say',
   using folder = new TempFolder('examples')
   await install(folder.at('app'), folder)
   const examples = folder.at('app/examples')
-  const readmes = pagesIn('packages').filter((page) => /^packages\/\w+\/README\.md$/.test(page))
+  const readmes = PACKAGE_GROUPS.flatMap((group) => pagesIn(group)).filter((page) =>
+    /^\w+\/\w+\/README\.md$/.test(page),
+  )
   typeCheck(examples, [...readmes, ...pagesIn('docs/reference/client')])
   await runExamples(examples, folder.at('app/node_modules/tsq/bin/tsq.js'), [
     { page: 'packages/client/README.md', number: 1, prints: /^billed 1\n/ },
-    { page: 'packages/clusterinfo/README.md', number: 1, prints: /^\d+\n/ },
+    { page: 'packages/admin/README.md', number: 1, prints: /^\d+\n/ },
     { page: 'packages/memberlist/README.md', number: 1, prints: /^1 there\n$/ },
   ])
 })

@@ -6,7 +6,12 @@ import { isBuiltin } from 'node:module'
 import path from 'node:path'
 import { test } from 'node:test'
 
-const packagesFolder = path.resolve(import.meta.dirname, '../../packages')
+import { PACKAGE_FOLDERS, packagePath } from './workspaces.ts'
+
+const root = path.resolve(import.meta.dirname, '../..')
+
+/** @param file begins with the name of its package. */
+const at = (file: string): string => path.join(root, packagePath(file))
 
 /** Which other packages each package may import. Every package must be in the table. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
@@ -14,26 +19,27 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   daemon: ['protocol'],
   broker: ['protocol'],
   client: ['protocol'],
-  clusterinfo: ['daemon', 'protocol'],
-  cluster: ['broker', 'clusterinfo', 'daemon', 'protocol'],
-  gossip: ['clusterinfo', 'daemon', 'memberlist', 'protocol'],
+  admin: ['daemon', 'protocol'],
+  cluster: ['admin', 'broker', 'daemon', 'protocol'],
+  gossip: ['admin', 'daemon', 'memberlist', 'protocol'],
   postgres: ['daemon', 'protocol'],
-  outbox: ['client', 'clusterinfo', 'postgres', 'protocol'],
+  outbox: ['admin', 'client', 'postgres', 'protocol'],
+  queue: ['admin', 'client', 'daemon', 'outbox', 'protocol'],
   memberlist: [],
   expression: [],
   feeds: ['client', 'daemon', 'expression', 'postgres', 'protocol', 'ui'],
-  nsqd: ['broker', 'cluster', 'clusterinfo', 'daemon', 'gossip', 'protocol'],
+  nsqd: ['admin', 'broker', 'cluster', 'daemon', 'gossip', 'protocol'],
   nsqlookupd: ['daemon', 'gossip', 'protocol'],
-  nsqadmin: ['broker', 'client', 'clusterinfo', 'daemon', 'protocol', 'ui'],
-  sniffer: ['client', 'clusterinfo', 'daemon', 'expression', 'protocol'],
-  tools: ['client', 'clusterinfo', 'daemon', 'protocol'],
+  nsqadmin: ['admin', 'broker', 'client', 'daemon', 'protocol', 'ui'],
+  traffic: ['admin', 'client', 'daemon', 'expression', 'protocol'],
+  tools: ['admin', 'client', 'daemon', 'protocol'],
   ui: ['protocol'],
   testing: ['protocol'],
   tsq: [
     'broker',
     'client',
     'cluster',
-    'clusterinfo',
+    'admin',
     'daemon',
     'feeds',
     'memberlist',
@@ -43,9 +49,10 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'outbox',
     'postgres',
     'protocol',
-    'sniffer',
+    'queue',
     'testing',
     'tools',
+    'traffic',
   ],
 }
 /** Packages that must not depend on anything but our own. */
@@ -70,13 +77,10 @@ interface Manifest {
   readonly optionalDependencies?: Readonly<Record<string, string>>
 }
 
-const packages = readdirSync(packagesFolder, { withFileTypes: true })
-  .filter((entry) => entry.isDirectory())
-  .map(({ name }) => name)
-  .filter((name) => existsSync(path.join(packagesFolder, name, 'package.json')))
+const packages = [...PACKAGE_FOLDERS.keys()]
 
 function manifestOf(name: string): Manifest {
-  const file = path.join(packagesFolder, name, 'package.json')
+  const file = at(`${name}/package.json`)
   return JSON.parse(readFileSync(file, 'utf8')) as Manifest
 }
 
@@ -121,7 +125,7 @@ function oursOf(name: string): string | undefined {
 }
 
 function describe({ file, from }: Import): string {
-  return `${path.relative(packagesFolder, file)} imports ${from}`
+  return `${path.relative(root, file)} imports ${from}`
 }
 
 test('every package is in the dependency table', () => {
@@ -132,7 +136,7 @@ test('every package is in the dependency table', () => {
 })
 
 test('the architecture diagram matches the dependency table', () => {
-  const page = readFileSync(path.resolve(packagesFolder, '../docs/dev/architecture.md'), 'utf8')
+  const page = readFileSync(path.join(root, 'docs/dev/architecture.md'), 'utf8')
   const rows = [...page.matchAll(/^\| `(\w+)` +\|[^|]*\|([^|]*)\|$/gm)]
   const shown = Object.fromEntries(
     rows.map(([, name = '', arrows = '']) => [
@@ -158,7 +162,7 @@ test('the package dependencies have no cycle', () => {
 })
 
 for (const name of packages) {
-  const folder = path.join(packagesFolder, name)
+  const folder = at(name)
   const manifest = manifestOf(name)
   const imports = [...importsIn(path.join(folder, 'src')), ...importsIn(path.join(folder, 'bin'))]
   // A web UI is bundled at build time, so its imports are not runtime dependencies.
@@ -220,25 +224,23 @@ for (const name of packages) {
 
 test('the broker uses no socket, process, timer or disk', () => {
   const allowed = ['@tsq/protocol', '@node-rs/crc32', 'node:path']
-  const folder = path.join(packagesFolder, 'broker/src')
+  const folder = at('broker/src')
   const imports = importsIn(folder)
   assert.ok(imports.length > 100)
   const wrong = imports.filter(({ from }) => !from.startsWith('.') && !allowed.includes(from))
   assert.deepEqual(wrong.map(describe), [])
   const reached = sourcesIn(folder).flatMap((file) =>
     [...withoutComments(readFileSync(file, 'utf8')).matchAll(GLOBALS_OF_THE_PROCESS)].map(
-      ([name]) => `${path.relative(packagesFolder, file)} uses ${name}`,
+      ([name]) => `${path.relative(root, file)} uses ${name}`,
     ),
   )
   assert.deepEqual(reached, [])
 })
 
 test('source files import each other without cycles, types included', () => {
-  const folders = [...packages.map((name) => `${name}/src`), '../bench']
+  const folders = [...packages.map((name) => at(`${name}/src`)), path.join(root, 'bench')]
   const imported = new Map<string, string[]>()
-  for (const { file, from } of folders.flatMap((one) =>
-    importsIn(path.join(packagesFolder, one)),
-  )) {
+  for (const { file, from } of folders.flatMap(importsIn)) {
     if (!from.startsWith('.')) continue
     imported.set(file, [...(imported.get(file) ?? []), path.resolve(path.dirname(file), from)])
   }
@@ -254,7 +256,7 @@ test('source files import each other without cycles, types included', () => {
 })
 
 test('replication does not import partitions, and neither imports backups', () => {
-  const folder = path.join(packagesFolder, 'cluster/src')
+  const folder = at('cluster/src')
   const order = [
     'json-codec.ts',
     'replication',
@@ -317,12 +319,12 @@ const NSQD_LEAVES =
   /^(?!options\/)(\w+\/options|auth\/(?:auth-url|grant|user-table)|session\/transport)\.ts$/
 
 test('the folders of nsqd import each other in one direction, types included', () => {
-  const folder = path.join(packagesFolder, 'nsqd/src')
+  const folder = at('nsqd/src')
   assertImportOrder(folder, NSQD_ORDER, NSQD_LEAVES)
 })
 
 test('the core of memberlist uses no socket, process or timer', () => {
-  const folder = path.join(packagesFolder, 'memberlist/src')
+  const folder = at('memberlist/src')
   const files = ['core', 'wire'].flatMap((name) => sourcesIn(path.join(folder, name)))
   assert.ok(files.length > 30)
   const pure = ['node:crypto', 'node:zlib']
@@ -332,14 +334,14 @@ test('the core of memberlist uses no socket, process or timer', () => {
   assert.deepEqual(wrong.map(describe), [])
   const reached = files.flatMap((file) =>
     [...withoutComments(readFileSync(file, 'utf8')).matchAll(GLOBALS_OF_THE_PROCESS)].map(
-      ([name]) => `${path.relative(packagesFolder, file)} uses ${name}`,
+      ([name]) => `${path.relative(root, file)} uses ${name}`,
     ),
   )
   assert.deepEqual(reached, [])
 })
 
-test('the core of the sniffer uses no socket, process, timer or disk', () => {
-  const folder = path.join(packagesFolder, 'sniffer/src')
+test('the core of traffic uses no socket, process, timer or disk', () => {
+  const folder = at('traffic/src')
   const rooms = ['tcp', 'nsq', 'measure'].map((name) => path.join(folder, name))
   const files = rooms.flatMap(sourcesIn)
   assert.ok(files.length > 5)
@@ -349,14 +351,14 @@ test('the core of the sniffer uses no socket, process, timer or disk', () => {
   assert.deepEqual(wrong.map(describe), [])
   const reached = files.flatMap((file) =>
     [...withoutComments(readFileSync(file, 'utf8')).matchAll(GLOBALS_OF_THE_PROCESS)].map(
-      ([name]) => `${path.relative(packagesFolder, file)} uses ${name}`,
+      ([name]) => `${path.relative(root, file)} uses ${name}`,
     ),
   )
   assert.deepEqual(reached, [])
 })
 
 test('a session uses no socket, process, timer or disk', () => {
-  const folder = path.join(packagesFolder, 'nsqd/src/session')
+  const folder = at('nsqd/src/session')
   const imports = importsIn(folder)
   assert.ok(imports.length > 50)
   const outside = path.join(folder, '../tcp') + path.sep

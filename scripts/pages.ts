@@ -20,9 +20,9 @@ const PAGES: readonly Page[] = [
     uses: [...SHARED, 'packages/daemon/src/json'],
   },
   {
-    folder: 'packages/feeds/ui',
-    built: 'packages/feeds/dist/static-feeds',
-    uses: [...SHARED, 'packages/feeds/src', 'packages/expression/src'],
+    folder: 'companions/feeds/ui',
+    built: 'companions/feeds/dist/static-feeds',
+    uses: [...SHARED, 'companions/feeds/src', 'companions/expression/src'],
   },
 ]
 const root = path.resolve(import.meta.dirname, '../..')

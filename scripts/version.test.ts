@@ -1,11 +1,13 @@
 // All packages have the same version.
 
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
 import { VERSION } from '@tsq/protocol'
+
+import { PACKAGE_FOLDERS } from './workspaces.ts'
 
 const root = path.resolve(import.meta.dirname, '../..')
 
@@ -22,8 +24,8 @@ function manifestOf(folder: string): Manifest {
 test('all packages and their workspace dependencies have the same version', () => {
   const { version } = manifestOf('.')
   assert.equal(VERSION, version)
-  for (const name of readdirSync(path.join(root, 'packages'))) {
-    const manifest = manifestOf(`packages/${name}`)
+  for (const [name, folder] of PACKAGE_FOLDERS) {
+    const manifest = manifestOf(folder)
     assert.equal(manifest.version, version, name)
     for (const [other, wanted] of Object.entries(manifest.dependencies ?? {})) {
       if (other.startsWith('@tsq/')) assert.equal(wanted, version, `${name} wants ${other}`)
@@ -38,7 +40,7 @@ test('the root, which a git URL installs, has the commands and dependency versio
     ...manifestOf('packages/nsqd').dependencies,
     ...manifestOf('packages/cluster').dependencies,
     ...manifestOf('packages/daemon').dependencies,
-    ...manifestOf('packages/feeds').dependencies,
+    ...manifestOf('companions/feeds').dependencies,
   }
   for (const [name, version] of Object.entries(dependencies)) {
     assert.equal(version, used[name], name)

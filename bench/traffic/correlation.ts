@@ -1,6 +1,6 @@
 // The peak memory of `tsq replay --correlate --compare`, for a recording and for one that is ten times as long. Each user
 // logs in, creates an order and reads it, so the number of correlated values grows with the recording.
-// node bench/dist/sniffer/correlation.js [--users=15000]
+// node bench/dist/traffic/correlation.js [--users=15000]
 
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'

@@ -1,6 +1,6 @@
 // How fast `tsq replay --speed=max` sends requests to nginx, compared with wrk and with goreplay on the same file.
 // Needs nginx and wrk:
-// node bench/dist/sniffer/http-replay.js [--requests=40000] [--runs=3] [--goreplay=PATH]
+// node bench/dist/traffic/http-replay.js [--requests=40000] [--runs=3] [--goreplay=PATH]
 // With --against=CHECKOUT, it compares only plain replay with that of another build.
 
 import { execFileSync, spawn } from 'node:child_process'

@@ -1,6 +1,6 @@
 // The speed and memory of the commands with --protocol=http, on a capture of wrk and on one that is ten times as long.
 // Needs wrk, tshark and the same privileges as tcpdump:
-// node bench/dist/sniffer/http.js [--requests=100000]
+// node bench/dist/traffic/http.js [--requests=100000]
 
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'

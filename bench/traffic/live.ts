@@ -1,5 +1,5 @@
 // The cost to a fully loaded nsqd of `tsq sniff summary`, how much it misses, and the time to the first event:
-// node bench/dist/sniffer/live.js [--seconds=10] [--repeats=3]. Needs the same privileges as tcpdump.
+// node bench/dist/traffic/live.js [--seconds=10] [--repeats=3]. Needs the same privileges as tcpdump.
 
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'

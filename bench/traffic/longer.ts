@@ -1,4 +1,4 @@
-// Extends a capture from `traffic.js` by repeating it: node bench/dist/sniffer/longer.js <capture> <longer one>
+// Extends a capture from `traffic.js` by repeating it: node bench/dist/traffic/longer.js <capture> <longer one>
 // --megabytes=10000
 
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs'
@@ -20,7 +20,7 @@ const { values, positionals } = parseArgs({
 const [from, to] = positionals
 if (from === undefined || to === undefined) {
   console.error(
-    'usage: node bench/dist/sniffer/longer.js <capture> <longer one> [--megabytes=10000]',
+    'usage: node bench/dist/traffic/longer.js <capture> <longer one> [--megabytes=10000]',
   )
   process.exit(2)
 }

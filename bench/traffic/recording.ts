@@ -1,6 +1,6 @@
 // The cost of `tsq record` on a capture, and of `tsq replay --speed=max` compared with the same producer publishing
 // from memory, in alternating runs. Other programs barely affect the CPU time, but they do affect the throughput:
-// node bench/dist/sniffer/recording.js <capture> [--repeats=3]
+// node bench/dist/traffic/recording.js <capture> [--repeats=3]
 
 import { spawn } from 'node:child_process'
 import { rmSync, statSync } from 'node:fs'
@@ -24,7 +24,7 @@ const HELD = 100_000
 
 const [capture, ...words] = process.argv.slice(2)
 if (capture === undefined) {
-  console.error('usage: node bench/dist/sniffer/recording.js <capture> [--repeats=3]')
+  console.error('usage: node bench/dist/traffic/recording.js <capture> [--repeats=3]')
   process.exit(2)
 }
 const repeats = Number(/--repeats=(\d+)/.exec(words.join(' '))?.[1] ?? 3)

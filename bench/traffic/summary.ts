@@ -1,5 +1,5 @@
 // How fast `tsq sniff summary` reads a capture, compared with programs that decode less of it:
-// node bench/dist/sniffer/summary.js <capture> [--repeats=5]
+// node bench/dist/traffic/summary.js <capture> [--repeats=5]
 
 import { statSync } from 'node:fs'
 import path from 'node:path'
@@ -11,7 +11,7 @@ const MB = 1e6
 
 const [capture, ...words] = process.argv.slice(2)
 if (capture === undefined) {
-  console.error('usage: node bench/dist/sniffer/summary.js <capture> [--repeats=5]')
+  console.error('usage: node bench/dist/traffic/summary.js <capture> [--repeats=5]')
   process.exit(2)
 }
 const repeats = Number(/--repeats=(\d+)/.exec(words.join(' '))?.[1] ?? 5)

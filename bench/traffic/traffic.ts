@@ -1,5 +1,5 @@
 // Creates the captures for the other sniffer benchmarks. Needs the same privileges as tcpdump:
-// node bench/dist/sniffer/traffic.js <capture> [--messages=400000] [--batch=1] [--consumers=0] [--ready=2500]
+// node bench/dist/traffic/traffic.js <capture> [--messages=400000] [--batch=1] [--consumers=0] [--ready=2500]
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -32,7 +32,7 @@ const { values, positionals } = parseArgs({
 const [capture] = positionals
 if (capture === undefined) {
   console.error(
-    'usage: node bench/dist/sniffer/traffic.js <capture> [--messages=400000] [--batch=1]',
+    'usage: node bench/dist/traffic/traffic.js <capture> [--messages=400000] [--batch=1]',
   )
   process.exit(2)
 }

@@ -22,7 +22,7 @@ const JSON_ROUTES = {
   feeds: [],
 }
 /** These serve metrics only with NATS or a live capture, so the names are read from the source. */
-const METRIC_SOURCES = ['nsqd/src/stats/metrics', 'sniffer/src/measure']
+const METRIC_SOURCES = ['packages/nsqd/src/stats/metrics', 'companions/traffic/src/measure']
 
 /** A verb's flags also count for its group: those of `tsq dead list` for `tsq dead`. */
 export async function listCommands(): Promise<string[]> {
@@ -125,7 +125,7 @@ function fieldsOf(value: unknown, at: string): string[] {
 
 function metricsInSources(): string[] {
   const sources = METRIC_SOURCES.map((folder) =>
-    path.resolve(import.meta.dirname, '../../../packages', folder),
+    path.resolve(import.meta.dirname, '../../..', folder),
   ).flatMap((folder) =>
     readdirSync(folder).map((file) => readFileSync(path.join(folder, file), 'utf8')),
   )

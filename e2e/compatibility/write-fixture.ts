@@ -63,7 +63,9 @@ assert.ok(name !== '', 'usage: write-fixture.js <checkout> <name> [part...]')
 assert.ok(!existsSync(path.join(FIXTURES, name)), `the fixture ${name} exists, and never changes`)
 using work = new TempFolder('fixture')
 /** The first release had only the log. */
-const hasFeeds = existsSync(path.join(release, 'packages/feeds'))
+const hasFeeds = ['companions/feeds', 'packages/feeds'].some((one) =>
+  existsSync(path.join(release, one)),
+)
 /** Whether it is later than 0.3.0. */
 const hasClusterPackage = existsSync(path.join(release, 'packages/cluster'))
 /** Compaction, backups and format 2 of feeds came in the same release as partitions. */

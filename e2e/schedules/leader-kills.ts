@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Consumer } from '@tsq/client'
-import { Admin } from '@tsq/clusterinfo/admin'
+import { Admin } from '@tsq/admin/api'
 import { type Random, until } from '@tsq/testing'
 import type { ReplicatedCluster } from '@tsq/testing/cluster'
 

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Consumer } from '@tsq/client'
-import type { Finding } from '@tsq/clusterinfo'
+import type { Finding } from '@tsq/admin'
 import { findFreePort, NatsCluster, NsqdProcess, scriptOf, until } from '@tsq/testing'
 
 export const WAIT = { timeoutMs: 150_000, everyMs: 2_000 }

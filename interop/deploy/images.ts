@@ -30,9 +30,11 @@ const IMAGE_SOURCES = [
   '.dockerignore',
   'package*.json',
   'tsconfig*.json',
+  'companions',
   'contrib',
   'packages',
   'scripts',
+  ':!:companions/*/test/*',
   ':!:packages/*/test/*',
   ':!:*.test.ts',
 ]

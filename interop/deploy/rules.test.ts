@@ -10,8 +10,8 @@ import { type OptionsOf, resolveOptions, withDefaults } from '@tsq/daemon'
 import { nsqdOptions } from '@tsq/nsqd'
 import { TempFolder } from '@tsq/testing'
 
-import type * as Configs from '../../packages/tsq/src/machines/configs.ts'
-import type * as Plans from '../../packages/tsq/src/machines/plan.ts'
+import type * as Configs from '../../packages/tsq/src/cluster/configs.ts'
+import type * as Plans from '../../packages/tsq/src/cluster/plan.ts'
 import type * as UpNats from '../../packages/tsq/src/up/nats.ts'
 import type * as UpNsqd from '../../packages/tsq/src/up/nsqd-config.ts'
 import type * as UpOptions from '../../packages/tsq/src/up/options.ts'
@@ -37,8 +37,8 @@ function checkRules(natsConfig: string, nsqd: OptionsOf<typeof nsqdOptions>): vo
 }
 
 test('tsq cluster init', async () => {
-  const { natsConfig, nsqdConfig } = await load<typeof Configs>('machines/configs')
-  const plan = (await load<typeof Plans>('machines/plan')).newPlan(['a', 'b', 'c'], 1e11)
+  const { natsConfig, nsqdConfig } = await load<typeof Configs>('cluster/configs')
+  const plan = (await load<typeof Plans>('cluster/plan')).newPlan(['a', 'b', 'c'], 1e11)
   for (const one of plan.machines)
     checkRules(natsConfig(plan, one, []), nsqdWith(['--config=x'], {}, nsqdConfig(plan, one, '')))
 })

@@ -99,8 +99,7 @@ async function runTests(node: string): Promise<void> {
   const runner = join(repositoryFolder, 'scripts', 'dist', 'test.js')
   const options = { cwd: repositoryFolder, timeout: TESTS_TIMEOUT_MS, maxBuffer: MAX_REPORT_BYTES }
   try {
-    const packages = await readdir(join(repositoryFolder, 'packages'))
-    await run(node, [runner, ...packages.map((name) => `packages/${name}`)], options)
+    await run(node, [runner, 'packages', 'companions'], options)
   } catch (cause) {
     const { stdout } = cause as { readonly stdout?: string }
     throw new Error(`tests fail under ${node}:\n${stdout}`, { cause })

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { test, type TestContext } from 'node:test'
-import { Admin } from '@tsq/clusterinfo/admin'
+import { Admin } from '@tsq/admin/api'
 import { Nsqd, type NsqdOptions } from '@tsq/nsqd'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
 import { NatsCluster, TempFolder, until } from '@tsq/testing'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { test } from 'node:test'
-import { Admin } from '@tsq/clusterinfo/admin'
+import { Admin } from '@tsq/admin/api'
 import { Nsqd } from '@tsq/nsqd'
 import { NatsCluster, TempFolder, until } from '@tsq/testing'
 import { buildNatsServer } from '../build.ts'

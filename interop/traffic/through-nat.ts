@@ -100,7 +100,7 @@ using pynsq = clients.start(
 )
 using http = clients.start(
   python,
-  join(interopFolder, 'sniffer/http_publish.py'),
+  join(interopFolder, 'traffic/http_publish.py'),
   `${PUBLISHED}:${httpPort}`,
   'http',
 )

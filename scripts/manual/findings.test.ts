@@ -4,7 +4,7 @@ import path from 'node:path'
 import { test } from 'node:test'
 
 const root = path.join(import.meta.dirname, '../../..')
-const FOLDERS = ['clusterinfo/src', 'tsq/src/status', 'nsqadmin/src/sampler']
+const FOLDERS = ['admin/src', 'tsq/src/status', 'nsqadmin/src/sampler']
 /** Codes are built in many ways, so every upper-case string in the files that make findings counts. */
 const CODE = /(?<=')[A-Z][A-Z_]{4,}(?=')/g
 

@@ -7,6 +7,7 @@ export const repository = path.resolve(import.meta.dirname, '../../..')
 
 const FOLDERS = [
   'bench',
+  'companions',
   'contrib',
   'deploy',
   'docs',

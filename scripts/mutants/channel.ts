@@ -103,10 +103,10 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'channel: a copy loses its settings',
-    file: 'clusterinfo/dist/src/admin/operations/copy-settings.js',
+    file: 'admin/dist/src/api/operations/copy-settings.js',
     text: 'changes.length === 0',
     replacement: 'true',
-    caughtBy: 'packages/tsq/test/cluster/position.test.ts',
+    caughtBy: 'packages/tsq/test/channel/position.test.ts',
   },
   {
     name: 'channel: keeps a delayed publish ahead of what a pause withheld',
@@ -145,9 +145,9 @@ export const CHANNEL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'channel: a copy gets a limit that stops publishes',
-    file: 'clusterinfo/dist/src/admin/operations/copy-settings.js',
+    file: 'admin/dist/src/api/operations/copy-settings.js',
     text: "ofChannel(destination)['when_full'] ??",
     replacement: '',
-    caughtBy: 'packages/tsq/test/cluster/position.test.ts',
+    caughtBy: 'packages/tsq/test/channel/position.test.ts',
   },
 ]

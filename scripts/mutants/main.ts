@@ -13,6 +13,7 @@ import { TempFolder } from '@tsq/testing'
 import { forwardSignals, spawnGroup } from '../test-runner/process-groups.ts'
 import { Progress } from '../test-runner/progress.ts'
 import { compiledPathOf } from '../test-runner/suites.ts'
+import { PACKAGE_FOLDERS, PACKAGE_GROUPS, packagePath } from '../workspaces.ts'
 import type { Mutant } from './mutant.ts'
 import { MUTANTS, mutate } from './mutants.ts'
 
@@ -23,7 +24,6 @@ Runs the mutants whose names contain one of the words, or all of them.
   --resume=<file>  skip what is listed there, and add each check that passes
 `
 const ROOT = path.resolve(import.meta.dirname, '../../..')
-const PACKAGES = path.join(ROOT, 'packages')
 const TEST_TIMEOUT_MS = 300_000
 
 /** Only a test that reports a failure has caught a mutant. A crash or a timeout may have any cause. */
@@ -35,7 +35,7 @@ interface Outcome {
 
 /** The copy has packages of its own, and shares all other modules. */
 function copyTo(folder: string): void {
-  for (const name of ['package.json', 'packages', 'docs']) {
+  for (const name of ['package.json', ...PACKAGE_GROUPS, 'docs']) {
     cpSync(path.join(ROOT, name), path.join(folder, name), { recursive: true })
   }
   const modules = path.join(folder, 'node_modules')
@@ -46,8 +46,8 @@ function copyTo(folder: string): void {
     const target = isOurs ? path.join(folder, 'packages') : path.join(ROOT, 'node_modules')
     symlinkSync(path.join(target, name), path.join(modules, name))
   }
-  for (const name of readdirSync(PACKAGES)) {
-    symlinkSync(path.join(folder, 'packages', name), path.join(modules, '@tsq', name))
+  for (const [name, one] of PACKAGE_FOLDERS) {
+    symlinkSync(path.join(folder, one), path.join(modules, '@tsq', name))
   }
 }
 
@@ -72,10 +72,10 @@ async function runTest(folder: string, source: string): Promise<Outcome> {
 }
 
 async function runMutant(folder: string, mutant: Mutant): Promise<Outcome> {
-  const file = path.join(folder, 'packages', mutant.file)
-  writeFileSync(file, mutate(PACKAGES, mutant))
+  const file = path.join(folder, packagePath(mutant.file))
+  writeFileSync(file, mutate(ROOT, mutant))
   const outcome = await runTest(folder, mutant.caughtBy)
-  copyFileSync(path.join(PACKAGES, mutant.file), file)
+  copyFileSync(path.join(ROOT, packagePath(mutant.file)), file)
   return outcome
 }
 

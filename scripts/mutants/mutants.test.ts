@@ -5,20 +5,21 @@ import { test } from 'node:test'
 import { parseAst } from 'vite'
 
 import { findTests } from '../test-runner/suites.ts'
+import { isInPackage } from '../workspaces.ts'
 import { MUTANTS, mutate } from './mutants.ts'
 
 const ROOT = path.resolve(import.meta.dirname, '../../..')
 
 test('every mutant still matches the compiled code, and leaves valid syntax', () => {
   for (const mutant of MUTANTS) {
-    const code = mutate(path.join(ROOT, 'packages'), mutant)
+    const code = mutate(ROOT, mutant)
     assert.doesNotThrow(() => parseAst(code), mutant.name)
   }
 })
 
 test("every mutant names a package's test that .ci/run runs", () => {
   const tests = findTests(ROOT)
-    .filter(({ suite, source }) => suite !== 'release' && source.startsWith('packages/'))
+    .filter(({ suite, source }) => suite !== 'release' && isInPackage(source))
     .map(({ source }) => source)
   const others = MUTANTS.filter(({ caughtBy }) => !tests.includes(caughtBy))
   assert.deepEqual(others, [])

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
+import { packagePath } from '../workspaces.ts'
 import { BACKUP_MUTANTS } from './backups.ts'
 import { CHANNEL_MUTANTS } from './channel.ts'
 import { CHECKPOINT_MUTANTS } from './checkpoints.ts'
@@ -21,8 +22,8 @@ import { STORAGE_MUTANTS } from './storage.ts'
 
 const SIMULATION = 'packages/nsqd/test/simulation/simulation.test.ts'
 const OPERATOR_ACTIONS = 'packages/cluster/test/replication/operator-actions.test.ts'
-const SCORES_OVER_TIME = 'packages/feeds/test/rank/time.test.ts'
-const RANKED_PAGES = 'packages/feeds/test/rank/pages.test.ts'
+const SCORES_OVER_TIME = 'companions/feeds/test/rank/time.test.ts'
+const RANKED_PAGES = 'companions/feeds/test/rank/pages.test.ts'
 
 export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_MUTANTS,
@@ -263,8 +264,8 @@ export const MUTANTS: readonly Mutant[] = [
 ]
 
 /** Returns the mutated file. @throws unless the search text occurs exactly once. */
-export function mutate(packages: string, { name, file, text, replacement }: Mutant): string {
-  const parts = readFileSync(path.join(packages, file), 'utf8').split(text)
+export function mutate(root: string, { name, file, text, replacement }: Mutant): string {
+  const parts = readFileSync(path.join(root, packagePath(file)), 'utf8').split(text)
   if (parts.length === 2) return parts.join(replacement)
   throw new Error(`mutant "${name}": ${file} has ${parts.length - 1} matches, not 1, for ${text}`)
 }

@@ -16,7 +16,7 @@ const skewed = mutantsCaughtBy('packages/nsqd/test/cluster/clock-differences.tes
 const paused = mutantsCaughtBy('packages/nsqd/test/cluster/resize-pause.test.ts')
 const seen = mutantsCaughtBy('packages/nsqd/test/cluster/findings.test.ts')
 const reported = mutantsCaughtBy('packages/nsqd/test/cluster/loss-reports.test.ts')
-const missed = mutantsCaughtBy('packages/clusterinfo/test/missed-nodes.test.ts')
+const missed = mutantsCaughtBy('packages/admin/test/missed-nodes.test.ts')
 
 /** One for each rule that keeps a partitioned topic safe from routine operation. */
 export const OPERATION_MUTANTS: readonly Mutant[] = [
@@ -154,7 +154,7 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
   ),
   missed(
     'reports success for an empty that missed a node',
-    'clusterinfo/dist/src/admin/operations/lifecycle.js',
+    'admin/dist/src/api/operations/lifecycle.js',
     'operation.requireAllNodes();',
     ';',
   ),

@@ -11,10 +11,10 @@ function mutant(
 ): Mutant {
   return {
     name: `replay: ${name}`,
-    file: `sniffer/dist/src/${file}.js`,
+    file: `traffic/dist/src/${file}.js`,
     text,
     replacement,
-    caughtBy: `packages/sniffer/test/${test}.test.ts`,
+    caughtBy: `companions/traffic/test/${test}.test.ts`,
   }
 }
 

@@ -7,18 +7,17 @@ import { fileURLToPath } from 'node:url'
 
 import { ENTRY_POINTS, PEERS, root } from './manifests.ts'
 
-const packages = path.join(root, 'packages')
 /** The specifier of an import or export statement, or of an `import()` type. Examples in comments do not match. */
 const SPECIFIER = /(?<=(?:^(?:import|export) .*from |^[^*\n]*\bimport\()['"])[^'"]+/gm
 
 /** Copies the declarations into a build's folder, with relative paths in place of workspace names. */
 export function copyDeclarations(into: string): void {
   const targetOf = (file: string): string => {
-    const [name = '', _dist, _src, ...rest] = path.relative(packages, file).split(path.sep)
+    const [_group, name = '', _dist, _src, ...rest] = path.relative(root, file).split(path.sep)
     return path.join(into, name === 'tsq' ? 'src' : `types/${name}`, ...rest)
   }
   const files = new Set(
-    ENTRY_POINTS.map((name) => path.join(packages, `tsq/dist/src/${name}.d.ts`)),
+    ENTRY_POINTS.map((name) => path.join(root, `packages/tsq/dist/src/${name}.d.ts`)),
   )
   for (const file of files) {
     const folder = path.dirname(targetOf(file))

@@ -2,9 +2,10 @@
 // launcher for each command. A script in the checkout's root imports it too, so every build keeps it current.
 
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
+import { PACKAGE_FOLDERS } from '../workspaces.ts'
 import { manifestOf, root } from './manifests.ts'
 import { CONTRIB_FILES, layOutCommands } from './packages.ts'
 
@@ -29,8 +30,7 @@ await import(existsSync(checkout) ? checkout.href : '../tsq/bin/${command}.js')
 
 /** A hash of the inputs. The compiler's and the web UIs' own build records stand for their sources. */
 function fingerprint(): string {
-  const packages = readdirSync(path.join(root, 'packages')).map((name) => `packages/${name}`)
-  const files = ['.', 'scripts', ...packages]
+  const files = ['.', 'scripts', ...PACKAGE_FOLDERS.values()]
     .flatMap((folder) => INPUTS.map((name) => path.join(root, folder, name)))
     .filter((file) => existsSync(file))
   const hash = createHash('sha256')

@@ -5,6 +5,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } fr
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 
+import { packagePath } from '../workspaces.ts'
 import { bundle, takeLicenses, writeNotice } from './bundle.ts'
 import { copyDeclarations } from './declarations.ts'
 import { type Bundled, type Manifest, manifestOf, root } from './manifests.ts'
@@ -64,7 +65,7 @@ export async function layOutCommands(into: string): Promise<Bundled[]> {
   const bundled = new Map(code.map((one) => [`${one.name} ${one.version}`, one]))
   for (const [owner, name] of PAGES) {
     const page = path.join(into, name)
-    cpSync(path.join(root, 'packages', owner, 'dist', name), page, { recursive: true })
+    cpSync(path.join(root, packagePath(owner), 'dist', name), page, { recursive: true })
     for (const one of takeLicenses(page)) bundled.set(`${one.name} ${one.version}`, one)
   }
   for (const file of CONTRIB_FILES) cpSync(path.join(root, file), path.join(into, file))

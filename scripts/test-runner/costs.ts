@@ -1,3 +1,4 @@
+import { isInPackage } from '../workspaces.ts'
 import type { Cost } from './schedule.ts'
 import type { Time } from './times.ts'
 
@@ -17,7 +18,7 @@ const LEAST_SECONDS = 0.1
 export function costOf(source: string, { seconds, cpuSeconds }: Time = UNRECORDED): Cost {
   if (CLUSTERS.test(source)) return { seconds, cores: Infinity }
   const least = BROWSERS.test(source) ? 1 : LEAST_CORES
-  const most = source.startsWith('packages/') ? MOST_PACKAGE_CORES : Infinity
+  const most = isInPackage(source) ? MOST_PACKAGE_CORES : Infinity
   const measured = cpuSeconds / Math.max(seconds, LEAST_SECONDS)
   return { seconds, cores: Math.min(most, Math.max(least, measured)) }
 }

@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
+import { isInPackage } from '../workspaces.ts'
 import type { Cost } from './schedule.ts'
 import type { TestFile } from './suites.ts'
 
@@ -28,8 +29,7 @@ export function alone(file: TestFile): Group {
 }
 
 function canShare(root: string, { source, suite, seconds }: TestFile): boolean {
-  if (!source.startsWith('packages/') || suite === 'release' || seconds > MAX_FILE_SECONDS)
-    return false
+  if (!isInPackage(source) || suite === 'release' || seconds > MAX_FILE_SECONDS) return false
   const code = readFileSync(path.join(root, source), 'utf8')
   return !NEEDS_OWN_PROCESS.some((pattern) => pattern.test(code))
 }

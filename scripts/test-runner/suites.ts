@@ -3,6 +3,7 @@
 import { readdirSync } from 'node:fs'
 import path from 'node:path'
 
+import { isInPackage, PACKAGE_GROUPS } from '../workspaces.ts'
 import { costOf } from './costs.ts'
 import type { Cost } from './schedule.ts'
 import { readTimes } from './times.ts'
@@ -38,7 +39,8 @@ function suiteOf(source: string, { seconds }: Cost): Suite {
 }
 
 export function compiledPathOf(source: string): string {
-  return source.replace(/^(packages\/[^/]+|[^/]+)\/(.*)\.ts$/, '$1/dist/$2.js')
+  const names = source.replace(/\.ts$/, '.js').split('/')
+  return names.toSpliced(isInPackage(source) ? 2 : 1, 0, 'dist').join('/')
 }
 
 export function isSuite(name: string): name is Suite {
@@ -57,7 +59,7 @@ function sourcesIn(root: string, folder: string): string[] {
 /** Lists sources instead of `dist/`, where the output of a renamed or deleted test stays behind. */
 export function findTests(root: string): TestFile[] {
   const times = readTimes(root)
-  return ['packages', 'scripts', 'bench', 'e2e', 'interop']
+  return [...PACKAGE_GROUPS, 'scripts', 'bench', 'e2e', 'interop']
     .flatMap((folder) => sourcesIn(root, folder))
     .map((source) => {
       const cost = costOf(source, times.get(source))

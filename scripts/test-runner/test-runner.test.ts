@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import path from 'node:path'
 import { test } from 'node:test'
@@ -8,6 +8,7 @@ import { setImmediate } from 'node:timers/promises'
 
 import { TempFolder } from '@tsq/testing'
 
+import { PACKAGE_FOLDERS } from '../workspaces.ts'
 import { costOf } from './costs.ts'
 import { formatSummary } from './format.ts'
 import { Progress } from './progress.ts'
@@ -114,9 +115,7 @@ test('jobs start longest first and stay within the budget', async () => {
 })
 
 test('the quick suite covers every package, the simulator and a killed process', () => {
-  const packages = readdirSync(path.join(ROOT, 'packages'))
-    .map((name) => `packages/${name}/`)
-    .filter((folder) => existsSync(path.join(ROOT, folder, 'package.json')))
+  const packages = [...PACKAGE_FOLDERS.values()].map((folder) => `${folder}/`)
   for (const prefix of [...packages, 'packages/nsqd/test/simulation/', 'e2e/order/sigkill']) {
     assert.ok(
       quick.some((source) => source.startsWith(prefix)),

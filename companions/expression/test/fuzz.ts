@@ -1,5 +1,5 @@
 // Fuzzes the compiler: every text must quickly compile or fail with a valid position.
-// `node packages/expression/dist/test/fuzz.js 1000000 [seed]` tries a million.
+// `node companions/expression/dist/test/fuzz.js 1000000 [seed]` tries a million.
 
 import assert from 'node:assert/strict'
 import { pathToFileURL } from 'node:url'

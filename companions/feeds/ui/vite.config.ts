@@ -8,7 +8,7 @@ const THEME_SCRIPT = '<script src="/static/theme.js"></script>'
 
 export default defineConfig(({ command }) => ({
   root: import.meta.dirname,
-  publicDir: path.resolve(import.meta.dirname, '../../ui/public'),
+  publicDir: path.resolve(import.meta.dirname, '../../../packages/ui/public'),
   base: command === 'build' ? '/static/' : '/',
   plugins: [
     react(),

@@ -12,7 +12,7 @@ import { buildPythonWith, makeOnce } from '../../build.ts'
 import { cacheFolder, interopFolder } from '../../folders.ts'
 
 const run = promisify(execFile)
-const HERE = join(interopFolder, 'sniffer/applications')
+const HERE = join(interopFolder, 'traffic/applications')
 
 export interface Application {
   /** The program, and the folder to run it in. It prints its port. */

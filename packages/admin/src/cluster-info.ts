@@ -1,5 +1,5 @@
 import { type ApiOptions, Api } from './http/api.ts'
-import type { Params } from './admin/transport.ts'
+import type { Params } from './api/transport.ts'
 import { type PartialResult, gather, type Gathered, warningsOf } from './http/gather.ts'
 import {
   compareText,

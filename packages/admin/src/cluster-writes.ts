@@ -3,7 +3,7 @@
 import type { ClusterInfo } from './cluster-info.ts'
 import { type PartialResult, gather } from './http/gather.ts'
 import { compareText, httpAddressOf, type NodeInfo } from './node-info.ts'
-import type { Params } from './admin/transport.ts'
+import type { Params } from './api/transport.ts'
 import { linesOf, SourceError, type UpstreamKind } from './http/upstream-error.ts'
 
 /** The result of a write at one server. */

@@ -1,8 +1,8 @@
 // Queries nsqlookupd and nsqd over HTTP and merges the responses. Internal: for nsqadmin and the tools.
 
-export { TRANSPORT } from './admin/transport.ts'
-export type { Transport } from './admin/transport.ts'
-export type { Params } from './admin/transport.ts'
+export { TRANSPORT } from './api/transport.ts'
+export type { Transport } from './api/transport.ts'
+export type { Params } from './api/transport.ts'
 export { ClusterInfo } from './cluster-info.ts'
 export type { ClusterInfoOptions } from './cluster-info.ts'
 export { create, tombstone } from './cluster-writes.ts'
@@ -20,8 +20,8 @@ export { replicationFindings } from './findings/replication.ts'
 export { reportOf } from './findings/report.ts'
 export type { NodeReport, RequestTimes } from './findings/report.ts'
 export { partitionsOf } from './findings/topics.ts'
-export { missedNodes } from './admin/missed-nodes.ts'
-export { summaryOf, totalsOf } from './admin/operations/stats.ts'
+export { missedNodes } from './api/missed-nodes.ts'
+export { summaryOf, totalsOf } from './api/operations/stats.ts'
 export { clusterStatus } from './status.ts'
 export type { ClusterStatus } from './status.ts'
 export { statsIn } from './stats/shape/index.ts'
@@ -43,7 +43,7 @@ export type { NodeInfo } from './node-info.ts'
 export { findLocalLookupd } from './local-cluster.ts'
 export { locate, type Located } from './locate.ts'
 export { nsqdSecretOption, readNsqdSecret } from '@tsq/daemon'
-export type { PartitionSummary } from './admin/types.ts'
+export type { PartitionSummary } from './api/types.ts'
 export {
   listIn,
   nameIn,

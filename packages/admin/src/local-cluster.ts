@@ -1,7 +1,7 @@
 // Finds the cluster of this machine when no address is given.
 
-import type { Servers } from './admin/arguments.ts'
-import { AdminError } from './admin/error.ts'
+import type { Servers } from './api/arguments.ts'
+import { AdminError } from './api/error.ts'
 import { Api } from './http/api.ts'
 import { SourceError } from './http/upstream-error.ts'
 

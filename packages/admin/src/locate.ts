@@ -2,8 +2,8 @@
 
 import { hostPort } from '@tsq/daemon'
 
-import { type Servers, serversOf } from './admin/arguments.ts'
-import { AdminError } from './admin/error.ts'
+import { type Servers, serversOf } from './api/arguments.ts'
+import { AdminError } from './api/error.ts'
 import { Api, type ApiOptions } from './http/api.ts'
 import { SourceError } from './http/upstream-error.ts'
 import { listIn, numberIn } from './shapes.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { suite, test, type TestContext } from 'node:test'
 
-import { Admin } from '../src/admin/index.ts'
+import { Admin } from '../src/api/index.ts'
 import { Api } from '../src/http/api.ts'
 import { ClusterInfo, create, tombstone } from '../src/index.ts'
 import { localCluster } from '../src/local-cluster.ts'

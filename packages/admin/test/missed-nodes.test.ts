@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import type { ServerResponse } from 'node:http'
 import { test, type TestContext } from 'node:test'
 
-import { Admin } from '../src/admin/index.ts'
+import { Admin } from '../src/api/index.ts'
 import { producer, upstream } from './support/upstream.ts'
 
 const notFound = (_: unknown, response: ServerResponse) => {

@@ -1,4 +1,4 @@
-import type { AbsentNode } from '@tsq/clusterinfo/stats'
+import type { AbsentNode } from '@tsq/admin/stats'
 import { hostPort } from '@tsq/daemon'
 import type { Member } from '@tsq/memberlist'
 

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 
-import type { GossipView } from '@tsq/clusterinfo/stats'
+import type { GossipView } from '@tsq/admin/stats'
 import { hostPort, type Logger, StartupError } from '@tsq/daemon'
 import { type Member, Memberlist, type MemberlistStats } from '@tsq/memberlist'
 

@@ -3,7 +3,7 @@
 // Types only, so the web UI can import this file without any server code. Names in JSON are snake_case, as everywhere
 // in NSQ; times are milliseconds since 1970, rates are per second.
 
-import type { NodeFeatures, Replication } from '@tsq/clusterinfo'
+import type { NodeFeatures, Replication } from '@tsq/admin'
 
 /** Each role includes the permissions of those before it. */
 export type Role = 'viewer' | 'operator' | 'admin'

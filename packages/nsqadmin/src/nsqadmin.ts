@@ -1,4 +1,4 @@
-import { ClusterInfo } from '@tsq/clusterinfo'
+import { ClusterInfo } from '@tsq/admin'
 import {
   ConnectionMemory,
   HttpServer,

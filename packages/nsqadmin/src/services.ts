@@ -1,4 +1,4 @@
-import type { ClusterInfo } from '@tsq/clusterinfo'
+import type { ClusterInfo } from '@tsq/admin'
 import type { Logger } from '@tsq/daemon'
 
 import type { Actions } from './actions/actions.ts'

@@ -6,7 +6,7 @@ import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createSecureContext, type ConnectionOptions, type SecureContextOptions } from 'node:tls'
 
-import { readNsqdSecret } from '@tsq/clusterinfo'
+import { readNsqdSecret } from '@tsq/admin'
 import {
   type ListenAddress,
   type Logger,

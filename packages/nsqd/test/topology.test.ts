@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
 import { ANYWHERE } from '@tsq/broker'
-import type { ChannelSnapshot, StatsSnapshot } from '@tsq/clusterinfo/stats'
+import type { ChannelSnapshot, StatsSnapshot } from '@tsq/admin/stats'
 import { Client, until } from '@tsq/testing'
 
 import type { Nsqd, NsqdOptions } from '../src/index.ts'

@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto'
 
-import { type Admin, AdminError } from '@tsq/clusterinfo/admin'
+import { type Admin, AdminError } from '@tsq/admin/api'
 import type { JobWrite } from '@tsq/outbox'
 
 import { failureOf, type Session } from './session.ts'

@@ -1,7 +1,7 @@
 // Checks the arguments of Queue, and turns its options into a declaration.
 
 import { ArgumentError, encodeJson, OptionError } from '@tsq/client'
-import type { Declaration } from '@tsq/clusterinfo/admin'
+import type { Declaration } from '@tsq/admin/api'
 import { isObject, parseChannelName, parseDuration, parseTopicName } from '@tsq/protocol'
 
 import type { Duration, QueueOptions } from './types.ts'

@@ -1,11 +1,11 @@
 // Turns a queue's `connection` into the options of Admin, producers and consumers. Loaded on first use.
 
 import type { ProducerPoolOptions } from '@tsq/client'
-import { locate } from '@tsq/clusterinfo'
-import type { AdminOptions } from '@tsq/clusterinfo/admin'
+import { locate } from '@tsq/admin'
+import type { AdminOptions } from '@tsq/admin/api'
 import { nsqdTlsOf, readConnectionFile, readNsqdSecret } from '@tsq/daemon'
 
-import type { EmbeddedBroker } from '../open-broker.ts'
+import type { EmbeddedBroker } from './embedded-broker.ts'
 import type { QueueConnection } from './types.ts'
 
 /** So that a node that joins or returns is used within seconds. */

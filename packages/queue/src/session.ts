@@ -18,10 +18,10 @@ import {
   type AdminResult,
   type Declaration,
   type Declared,
-} from '@tsq/clusterinfo/admin'
+} from '@tsq/admin/api'
 import { asError } from '@tsq/protocol'
 
-import type { EmbeddedBroker } from '../open-broker.ts'
+import type { EmbeddedBroker } from './embedded-broker.ts'
 import { declarationOf, DEFAULT_CHANNEL } from './options.ts'
 import type { QueueOptions } from './types.ts'
 

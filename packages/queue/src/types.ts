@@ -3,10 +3,10 @@
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
 import type { Message, Schema, Tracing } from '@tsq/client'
-import type { ScheduleDefinition, SettingsChange } from '@tsq/clusterinfo/admin'
+import type { ScheduleDefinition, SettingsChange } from '@tsq/admin/api'
 import type { OutboxClient, OutboxTransaction } from '@tsq/outbox'
 
-import type { EmbeddedBroker } from '../open-broker.ts'
+import type { EmbeddedBroker } from './embedded-broker.ts'
 
 /** Milliseconds, or text such as `90s` or `14d`. */
 export type Duration = number | string

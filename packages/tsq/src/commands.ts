@@ -5,29 +5,29 @@ import type { Command, CommandEntry } from '@tsq/daemon/command'
 import * as daemons from './drop-ins/daemons.ts'
 
 const local = from(() => import('./up/commands.ts'))
-const machines = from(() => import('./machines/verbs.ts'))
+const cluster = from(() => import('./cluster/verbs.ts'))
 const status = from(() => import('./status/status.ts'))
 const drill = from(() => import('./drill/drill.ts'))
-const pub = from(() => import('./pub.ts'))
-const topic = from(() => import('./cluster/topic.ts'))
-const channel = from(() => import('./cluster/channel.ts'))
-const settings = from(() => import('./cluster/settings.ts'))
-const position = from(() => import('./cluster/position.ts'))
-const dead = from(() => import('./cluster/dead.ts'))
-const schedule = from(() => import('./cluster/schedule.ts'))
-const find = from(() => import('./cluster/find.ts'))
-const cancel = from(() => import('./cluster/cancel.ts'))
-const stranded = from(() => import('./cluster/stranded.ts'))
-const replace = from(() => import('./cluster/replace.ts'))
+const pub = from(() => import('./pub/pub.ts'))
+const topic = from(() => import('./topic/verbs.ts'))
+const channel = from(() => import('./channel/verbs.ts'))
+const settings = from(() => import('./topic/settings.ts'))
+const position = from(() => import('./channel/position.ts'))
+const dead = from(() => import('./dead/verbs.ts'))
+const schedule = from(() => import('./schedule/verbs.ts'))
+const find = from(() => import('./find/find.ts'))
+const cancel = from(() => import('./cancel/cancel.ts'))
+const stranded = from(() => import('./stranded/verbs.ts'))
+const replace = from(() => import('./replace/replace.ts'))
 const outbox = from(() => import('./outbox/verbs.ts'))
 const outboxService = from(() => import('./outbox/service.ts'))
-const dataPath = from(() => import('./data-path.ts'))
+const dataPath = from(() => import('./check/verbs.ts'))
 const backup = from(() => import('./backup/verbs.ts'))
-const nsqImport = from(() => import('./import.ts'))
+const nsqImport = from(() => import('./import/import.ts'))
 const tools = from(() => import('./drop-ins/tools.ts'))
-const sniffer = from(() => import('@tsq/sniffer'))
+const traffic = from(() => import('@tsq/traffic'))
 const replay = async (): Promise<Command> =>
-  (await import('@tsq/sniffer')).defineReplay(await import('@tsq/tools'))
+  (await import('@tsq/traffic')).defineReplay(await import('@tsq/tools'))
 const feeds = from(() => import('@tsq/feeds'))
 const nsqadmin = from(() => import('@tsq/nsqadmin'))
 
@@ -118,19 +118,19 @@ export const commands: readonly CommandEntry[] = [
     row('tsq import', 'import the data path of NSQ 1.x', nsqImport('importNsq')),
   ]),
   ...under('Capture and replay traffic', [
-    row('tsq sniff', 'decode NSQ or HTTP traffic, live or from a capture', sniffer('sniff')),
-    row('tsq sniff summary', 'total messages, latencies and errors', sniffer('sniffSummary')),
-    row('tsq sniff top', 'show live rates and latencies every second', sniffer('sniffTop')),
-    row('tsq sniff conn', 'show one connection', sniffer('sniffConn')),
-    row('tsq sniff trace', 'show the publish and deliveries of a message', sniffer('sniffTrace')),
-    row('tsq record', 'record publishes or HTTP requests from traffic', sniffer('record')),
+    row('tsq sniff', 'decode NSQ or HTTP traffic, live or from a capture', traffic('sniff')),
+    row('tsq sniff summary', 'total messages, latencies and errors', traffic('sniffSummary')),
+    row('tsq sniff top', 'show live rates and latencies every second', traffic('sniffTop')),
+    row('tsq sniff conn', 'show one connection', traffic('sniffConn')),
+    row('tsq sniff trace', 'show the publish and deliveries of a message', traffic('sniffTrace')),
+    row('tsq record', 'record publishes or HTTP requests from traffic', traffic('record')),
     row('tsq recording', 'inspect and edit recordings'),
-    row('tsq recording info', 'count by topic or by route', sniffer('recordingInfo')),
-    row('tsq recording cat', 'print each record as a line of JSON', sniffer('recordingCat')),
-    row('tsq recording verify', 'check for damage; exit code 1 if any', sniffer('recordingVerify')),
-    row('tsq recording cut', 'copy part of a recording', sniffer('recordingCut')),
-    row('tsq recording merge', 'merge recordings by time', sniffer('recordingMerge')),
-    row('tsq recording convert', 'write HTTP traffic as .gor or HAR', sniffer('recordingConvert')),
+    row('tsq recording info', 'count by topic or by route', traffic('recordingInfo')),
+    row('tsq recording cat', 'print each record as a line of JSON', traffic('recordingCat')),
+    row('tsq recording verify', 'check for damage; exit code 1 if any', traffic('recordingVerify')),
+    row('tsq recording cut', 'copy part of a recording', traffic('recordingCut')),
+    row('tsq recording merge', 'merge recordings by time', traffic('recordingMerge')),
+    row('tsq recording convert', 'write HTTP traffic as .gor or HAR', traffic('recordingConvert')),
     row('tsq replay', 'publish recorded messages again', replay),
   ]),
   ...under('Archive and relay messages', [
@@ -142,18 +142,18 @@ export const commands: readonly CommandEntry[] = [
   ]),
   ...under('Set up', [
     row('tsq cluster', 'write the files for a cluster of machines with systemd'),
-    row('tsq cluster init', 'write keys, configuration and install scripts', machines('init')),
-    row('tsq cluster add', 'add a machine', machines('add')),
-    row('tsq cluster remove', 'remove an added machine', machines('remove')),
-    row('tsq cluster replace', 'replace a lost machine', machines('replace')),
-    row('tsq cluster renew', 'renew the certificates', machines('renew')),
+    row('tsq cluster init', 'write keys, configuration and install scripts', cluster('init')),
+    row('tsq cluster add', 'add a machine', cluster('add')),
+    row('tsq cluster remove', 'remove an added machine', cluster('remove')),
+    row('tsq cluster replace', 'replace a lost machine', cluster('replace')),
+    row('tsq cluster renew', 'renew the certificates', cluster('renew')),
     row(
       'tsq hash-password',
       'hash a password for nsqd or nsqadmin',
       nsqadmin('hashPasswordCommand'),
     ),
     row('tsq completion', 'print a completion script for bash, zsh or fish', async () =>
-      (await import('./manual/completion.ts')).completion(commands),
+      (await import('./completion/completion.ts')).completion(commands),
     ),
   ]),
 ]

@@ -62,18 +62,18 @@ export type {
 export { openBroker } from './open-broker.ts'
 export type {
   DurableOptions,
-  EmbeddedBroker,
   InMemoryBroker,
   InMemoryOptions,
   ScheduleTable,
   TopicSettings,
 } from './open-broker.ts'
-export { Queue } from './queue/queue.ts'
+export { Queue } from '@tsq/queue'
 export type {
   AddOptions,
   AddResult,
   CancelOptions,
   CancelResult,
+  EmbeddedBroker,
   FoundJob,
   Job,
   JobOptions,
@@ -83,13 +83,13 @@ export type {
   QueueSchedule,
   QueueWorker,
   WorkOptions,
-} from './queue/types.ts'
+} from '@tsq/queue'
 export { Outbox } from '@tsq/outbox'
 export type { OutboxMessageOptions, OutboxOptions } from '@tsq/outbox'
 export { startOutboxRelay } from '@tsq/outbox'
 export type { OutboxRelay, OutboxRelayOptions } from '@tsq/outbox'
 export type { OutboxClient, OutboxTransaction } from '@tsq/outbox'
-export { Admin, AdminError } from '@tsq/clusterinfo/admin'
+export { Admin, AdminError } from '@tsq/admin/api'
 export type {
   AdminErrorCode,
   AdminBroker,
@@ -133,4 +133,4 @@ export type {
   TopicSettingsOptions,
   TopicSummary,
   TotalResult,
-} from '@tsq/clusterinfo/admin'
+} from '@tsq/admin/api'

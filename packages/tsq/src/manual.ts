@@ -1,5 +1,5 @@
 // The command table and the relay's metrics, for the generator of the reference pages.
 
-export { commands } from '../commands.ts'
-export { relayMetrics } from '../outbox/metrics.ts'
-export { CLIENT_OPTION_FLAGS, loadCommands, type LoadedEntry } from './words.ts'
+export { commands } from './commands.ts'
+export { relayMetrics } from './outbox/metrics.ts'
+export { CLIENT_OPTION_FLAGS, loadCommands, type LoadedEntry } from './completion/words.ts'

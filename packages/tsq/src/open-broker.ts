@@ -1,5 +1,4 @@
-import type { EmbeddedNsqd } from '@tsq/client'
-import type { AdminBroker } from '@tsq/clusterinfo/admin'
+import type { EmbeddedBroker } from '@tsq/queue'
 
 type NumericOption =
   | 'shutdownGraceMs'
@@ -89,12 +88,6 @@ export interface DurableOptions extends BrokerLimits {
 export interface InMemoryOptions extends BrokerLimits {
   /** Stores nothing on disk. Its clock is advanced with {@link InMemoryBroker.advance}. */
   readonly inMemory: true
-}
-
-/** An nsqd inside this process, without ports. Pass it to producers, consumers and `Admin` in place of an address. */
-export interface EmbeddedBroker extends EmbeddedNsqd, AdminBroker, AsyncDisposable {
-  /** Saves everything and unlocks the folder. Close producers and consumers first. */
-  close(): Promise<void>
 }
 
 /** A broker for tests, with a manual clock. */

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { commands, loadCommands } from '../src/manual/pages.ts'
+import { commands, loadCommands } from '../src/manual.ts'
 import { spawnTsq, startNsqd, tsq, tsqIntoClosedPipe, wordsOf } from './support/tsq.ts'
 
 for (const { name, command } of await loadCommands(commands)) {

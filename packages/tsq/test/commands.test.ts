@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { runCommand } from '@tsq/daemon/command'
 
-import { commands, loadCommands } from '../src/manual/pages.ts'
+import { commands, loadCommands } from '../src/manual.ts'
 import { wordsOf } from './support/tsq.ts'
 
 /** Runs a command line in this process. The verb is replaced by one that records what it receives. */

@@ -1,4 +1,4 @@
-// node packages/feeds/dist/test/crowd/main.js [followers]
+// node companions/feeds/dist/test/crowd/main.js [followers]
 //
 // A feed with 100,000 followers floods the queue, which should barely delay the active followers of another feed. Then
 // it switches to pulling and back while it keeps posting.

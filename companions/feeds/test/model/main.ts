@@ -1,4 +1,4 @@
-// The long run: node packages/feeds/dist/test/model/main.js
+// The long run: node companions/feeds/dist/test/model/main.js
 
 import { runInParts } from '@tsq/testing'
 import * as fc from '@tsq/testing/fast-check'

@@ -1,4 +1,4 @@
-// Measures the memory per ranked activity: node --expose-gc packages/feeds/dist/test/rank/bytes.js
+// Measures the memory per ranked activity: node --expose-gc companions/feeds/dist/test/rank/bytes.js
 
 import assert from 'node:assert/strict'
 

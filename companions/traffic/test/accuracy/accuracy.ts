@@ -1,5 +1,5 @@
 // Compares the sniffer's events with the counts of real clients and of nsqd. For a long run:
-// node packages/sniffer/dist/test/accuracy/accuracy.js --messages=1000000
+// node companions/traffic/dist/test/accuracy/accuracy.js --messages=1000000
 
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'

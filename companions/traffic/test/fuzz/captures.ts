@@ -1,5 +1,5 @@
 // Fuzzes capture files: each must be read to its end or refused with a reason. For a long run:
-// node packages/sniffer/dist/test/fuzz/captures.js
+// node companions/traffic/dist/test/fuzz/captures.js
 
 import assert from 'node:assert/strict'
 

@@ -1,5 +1,5 @@
 // Fuzzes the decoder, the recorder and the recording reader. For a long run:
-// node packages/sniffer/dist/test/fuzz/fuzz.js
+// node companions/traffic/dist/test/fuzz/fuzz.js
 
 import assert from 'node:assert/strict'
 

@@ -1,5 +1,5 @@
 // After a mid-stream start or a hole, no false event may be reported, and decoding must recover. For a long run:
-// node packages/sniffer/dist/test/nsq/resync.js
+// node companions/traffic/dist/test/nsq/resync.js
 
 import assert from 'node:assert/strict'
 

@@ -1,4 +1,4 @@
-// HTTP publishes become the commands with the same effect. `interop/sniffer` checks that against real nsqds.
+// HTTP publishes become the commands with the same effect. `interop/traffic` checks that against real nsqds.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

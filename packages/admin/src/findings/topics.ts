@@ -1,6 +1,6 @@
 // Compares the nodes' reports of topics and schedules.
 
-import type { PartitionSummary } from '../admin/types.ts'
+import type { PartitionSummary } from '../api/types.ts'
 import { mergePartitions, partitionSummaries } from '../stats/partitions.ts'
 import { type Finding, groupBy, listed, topicLink, waitText } from './finding.ts'
 import type { NodeReport, TopicReport } from './report.ts'

@@ -5,7 +5,7 @@ import type { ConnectionOptions } from 'node:tls'
 
 import { formatGoDuration, HttpClient } from '@tsq/daemon'
 
-import type { AdminRequest, Params } from '../admin/transport.ts'
+import type { AdminRequest, Params } from '../api/transport.ts'
 import { codeIn, needsExplanation, reasonIn } from './codes.ts'
 import { type Json, objectIn, ShapeError } from '../shapes.ts'
 import { CircuitBreaker } from './circuit-breaker.ts'

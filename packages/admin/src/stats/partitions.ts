@@ -1,6 +1,6 @@
 // The partitions of a topic, put together from what each nsqd reports in `/stats`.
 
-import type { PartitionSummary } from '../admin/types.ts'
+import type { PartitionSummary } from '../api/types.ts'
 import type { TopicSnapshot } from './shape/index.ts'
 
 /** Empty unless the topic is partitioned. */

@@ -1,7 +1,7 @@
 // The replication state behind `/stats` and `/metrics`.
 
 import type { Topic } from '@tsq/broker'
-import type { NatsSnapshot, ReplicationSnapshot } from '@tsq/clusterinfo/stats'
+import type { NatsSnapshot, ReplicationSnapshot } from '@tsq/admin/stats'
 
 import type { KnownOwner } from './adoption/known-owners.ts'
 import type { ReplicationMetrics, ReplicationTotals } from './metrics.ts'

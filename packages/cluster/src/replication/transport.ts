@@ -1,7 +1,7 @@
 // What replication and partitioned topics need of NATS. Tests substitute a simulated cluster.
 
 import type { Clock } from '@tsq/broker'
-import type { NatsSnapshot } from '@tsq/clusterinfo/stats'
+import type { NatsSnapshot } from '@tsq/admin/stats'
 
 import type { Volume } from './nats/space/server-space.ts'
 import type { ReplicaStreams } from './stream/replica-streams.ts'

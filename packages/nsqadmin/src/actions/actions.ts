@@ -3,13 +3,8 @@
 
 import os from 'node:os'
 
-import {
-  type PartialResult,
-  type NodeResult,
-  UpstreamError,
-  warningMessage,
-} from '@tsq/clusterinfo'
-import { AdminError } from '@tsq/clusterinfo/admin'
+import { type PartialResult, type NodeResult, UpstreamError, warningMessage } from '@tsq/admin'
+import { AdminError } from '@tsq/admin/api'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 
 import type { ActionResult } from '../api.ts'

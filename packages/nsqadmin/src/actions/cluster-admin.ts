@@ -9,8 +9,8 @@ import {
   TRANSPORT,
   type Transport,
   warningMessage,
-} from '@tsq/clusterinfo'
-import { Admin, AdminError, type AdminResult, type NodeFailure } from '@tsq/clusterinfo/admin'
+} from '@tsq/admin'
+import { Admin, AdminError, type AdminResult, type NodeFailure } from '@tsq/admin/api'
 import { HttpError } from '@tsq/daemon'
 
 import type { Sampler } from '../sampler/sampler.ts'

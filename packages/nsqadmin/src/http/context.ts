@@ -1,5 +1,5 @@
-import type { ClusterInfo } from '@tsq/clusterinfo'
-import type { Admin } from '@tsq/clusterinfo/admin'
+import type { ClusterInfo } from '@tsq/admin'
+import type { Admin } from '@tsq/admin/api'
 
 import type { Actions } from '../actions/actions.ts'
 import type { Gatekeeper } from '../auth/gatekeeper.ts'

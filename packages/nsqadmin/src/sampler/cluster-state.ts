@@ -1,6 +1,6 @@
 // Totals over all nodes, updated by each sample.
 
-import type { LatencySnapshot } from '@tsq/clusterinfo'
+import type { LatencySnapshot } from '@tsq/admin'
 import { DepthTrend } from '@tsq/daemon'
 
 import { QueueStats, LatencySum, NO_LATENCY } from './queue-stats.ts'

@@ -11,7 +11,7 @@ import {
   ShapeError,
   statsIn,
   type TopicSnapshot,
-} from '@tsq/clusterinfo'
+} from '@tsq/admin'
 
 import { type ChannelCounts, channelGrowth, growth } from './counters.ts'
 import { QueueStats } from './queue-stats.ts'

@@ -9,7 +9,7 @@ import {
   type NodeInfo,
   SourceError,
   UpstreamError,
-} from '@tsq/clusterinfo'
+} from '@tsq/admin'
 import type { Logger } from '@tsq/daemon'
 
 import type { NodeProblem } from '../api.ts'

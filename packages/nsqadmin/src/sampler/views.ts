@@ -1,6 +1,6 @@
 // Converts the last sample to API responses.
 
-import { gossipFindings, partitionsOf, replicationFindings, suspicionsOf } from '@tsq/clusterinfo'
+import { gossipFindings, partitionsOf, replicationFindings, suspicionsOf } from '@tsq/admin'
 import { type DepthTrend, drainMs } from '@tsq/daemon'
 
 import type {

@@ -1,7 +1,7 @@
 // The findings of the last sample, as the web UI shows them. `tsq status` prints the same ones.
 
 import { deadTopicName, KEPT } from '@tsq/broker'
-import { clusterFindings, type Finding, type NodeReport, queueFindings } from '@tsq/clusterinfo'
+import { clusterFindings, type Finding, type NodeReport, queueFindings } from '@tsq/admin'
 
 import type { Warning } from '../api.ts'
 import type { Sampler } from './sampler.ts'

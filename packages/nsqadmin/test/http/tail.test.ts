@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer as createTcpServer } from 'node:net'
 import { suite, test } from 'node:test'
 
-import type { NodeInfo, TopicStats } from '@tsq/clusterinfo'
+import type { NodeInfo, TopicStats } from '@tsq/admin'
 import { silentLogger, hashPassword } from '@tsq/daemon'
 import { until } from '@tsq/testing'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 
-import type { Replication } from '@tsq/clusterinfo'
+import type { Replication } from '@tsq/admin'
 
 import { startWithCluster } from '../support/admin.ts'
 import { topicName } from '../support/fake-cluster.ts'

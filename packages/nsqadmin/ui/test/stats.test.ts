@@ -1,4 +1,4 @@
-import type { ChannelStats, ClientStats, Latency } from '@tsq/clusterinfo'
+import type { ChannelStats, ClientStats, Latency } from '@tsq/admin'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 

@@ -6,7 +6,7 @@ import {
   summarize,
   type TopicPart,
 } from '@tsq/broker'
-import type { StallReason } from '@tsq/clusterinfo/stats'
+import type { StallReason } from '@tsq/admin/stats'
 
 /** Shorter waits are not reported. */
 export const MIN_STALL_MS = 10_000

@@ -1,5 +1,5 @@
 import type { Channel, Topic } from '@tsq/broker'
-import type { RiskReason, RiskSnapshot } from '@tsq/clusterinfo/stats'
+import type { RiskReason, RiskSnapshot } from '@tsq/admin/stats'
 
 import { Run } from './run.ts'
 

@@ -1,5 +1,5 @@
 import type { Channel, Topic, TopicPart } from '@tsq/broker'
-import type { DiscardReason, DiscardSnapshot } from '@tsq/clusterinfo/stats'
+import type { DiscardReason, DiscardSnapshot } from '@tsq/admin/stats'
 
 import { Run } from './run.ts'
 

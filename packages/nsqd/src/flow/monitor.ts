@@ -2,7 +2,7 @@
 // See docs/dev/adr/0040-status-from-symptoms.md.
 
 import { type Broker, type Steps, TimeSlicer, type Topic } from '@tsq/broker'
-import type { FlowSnapshot } from '@tsq/clusterinfo/stats'
+import type { FlowSnapshot } from '@tsq/admin/stats'
 
 import { ClientRisks } from './client-risks.ts'
 import { Discards } from './discards.ts'

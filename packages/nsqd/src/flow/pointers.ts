@@ -1,5 +1,5 @@
 import { samplePointer, type Topic, type TopicPart } from '@tsq/broker'
-import type { UnmatchedPointer } from '@tsq/clusterinfo/stats'
+import type { UnmatchedPointer } from '@tsq/admin/stats'
 
 import { nearMatch } from './near-match.ts'
 import { HISTORY_MS } from './run.ts'

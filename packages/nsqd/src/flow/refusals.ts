@@ -1,7 +1,7 @@
 // Refused publishes and logins are recorded where the client is answered, so that every cause is covered.
 
 import { type Broker, type PublishFailure, TopicFull } from '@tsq/broker'
-import type { DenialsSnapshot, RefusalReason, RefusalSnapshot } from '@tsq/clusterinfo/stats'
+import type { DenialsSnapshot, RefusalReason, RefusalSnapshot } from '@tsq/admin/stats'
 import type { TopicName } from '@tsq/protocol'
 
 import { Run } from './run.ts'

@@ -1,5 +1,5 @@
 import type { Channel, Topic } from '@tsq/broker'
-import type { StallSnapshot } from '@tsq/clusterinfo/stats'
+import type { StallSnapshot } from '@tsq/admin/stats'
 
 import { BacklogWatch, MIN_STALL_MS, type Stall } from './backlog-watch.ts'
 

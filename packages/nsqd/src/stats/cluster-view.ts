@@ -2,7 +2,7 @@
 
 import type { Topic, TopicPart } from '@tsq/broker'
 import { allPartitions, type Coordinator, type KnownBacklog, type StandbyState } from '@tsq/cluster'
-import type { PartitionSnapshot, TopicSnapshot } from '@tsq/clusterinfo/stats'
+import type { PartitionSnapshot, TopicSnapshot } from '@tsq/admin/stats'
 
 import type { Lags } from './lag.ts'
 

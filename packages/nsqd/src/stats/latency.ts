@@ -1,5 +1,5 @@
 import { type Channel, Histogram } from '@tsq/broker'
-import type { LatencySnapshot } from '@tsq/clusterinfo/stats'
+import type { LatencySnapshot } from '@tsq/admin/stats'
 
 const NO_LATENCY: LatencySnapshot = { count: 0, percentiles: null }
 

@@ -1,7 +1,7 @@
 import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 
-import type { MemorySnapshot } from '@tsq/clusterinfo/stats'
+import type { MemorySnapshot } from '@tsq/admin/stats'
 
 /** How many pauses the percentiles are computed from. */
 const KEPT_PAUSES = 256

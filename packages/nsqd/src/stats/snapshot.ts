@@ -14,7 +14,7 @@ import type {
   NodeSnapshot,
   StatsSnapshot,
   TopicSnapshot,
-} from '@tsq/clusterinfo/stats'
+} from '@tsq/admin/stats'
 import { processStats } from '@tsq/daemon'
 
 import { isRestoring, partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'

@@ -1,7 +1,7 @@
 // The statsd lines of nsqd: <prefix><metric>:<value>|c or |g, in nsqd's order.
 
 import type { Steps } from '@tsq/broker'
-import type { ChannelSnapshot, LatencySnapshot, TopicSnapshot } from '@tsq/clusterinfo/stats'
+import type { ChannelSnapshot, LatencySnapshot, TopicSnapshot } from '@tsq/admin/stats'
 import { isEphemeralName } from '@tsq/protocol'
 
 import type { memoryStats } from './memory.ts'

@@ -1,6 +1,6 @@
 import type { Steps } from '@tsq/broker'
 import { replicationLines } from '@tsq/cluster'
-import type { ChannelSnapshot, ClientSnapshot, TopicSnapshot } from '@tsq/clusterinfo/stats'
+import type { ChannelSnapshot, ClientSnapshot, TopicSnapshot } from '@tsq/admin/stats'
 import type { GossipView } from '@tsq/gossip'
 import { formatGoDuration } from '@tsq/daemon'
 

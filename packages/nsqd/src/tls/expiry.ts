@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 
-import type { NodeSnapshot } from '@tsq/clusterinfo/stats'
+import type { NodeSnapshot } from '@tsq/admin/stats'
 import { certificatesIn } from '@tsq/protocol/tls'
 
 import type { Certificates } from './certificates.ts'

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import { doAll } from '@tsq/broker'
 import { BackupTool, MemoryCatalog } from '@tsq/cluster/testing'
-import { clusterFindings, missedNodes, reportOf, statsIn } from '@tsq/clusterinfo'
+import { clusterFindings, missedNodes, reportOf, statsIn } from '@tsq/admin'
 import type { TopicName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { clusterStatus } from '@tsq/clusterinfo'
+import { clusterStatus } from '@tsq/admin'
 import { makeCertificates } from '@tsq/testing'
 
 import type { Nsqd } from '../../src/index.ts'

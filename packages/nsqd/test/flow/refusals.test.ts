@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import { test } from 'node:test'
 
 import { PublishFailure, TopicFull } from '@tsq/broker'
-import type { StatsSnapshot } from '@tsq/clusterinfo'
+import type { StatsSnapshot } from '@tsq/admin'
 import type { TopicName } from '@tsq/protocol'
 
 import type { Nsqd } from '../../src/index.ts'

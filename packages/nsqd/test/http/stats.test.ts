@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import type { StatsSnapshot } from '@tsq/clusterinfo/stats'
+import type { StatsSnapshot } from '@tsq/admin/stats'
 import { Client } from '@tsq/testing'
 
 import type { Nsqd } from '../../src/nsqd.ts'

@@ -1,6 +1,6 @@
 import type { TestContext } from 'node:test'
 
-import { Admin } from '@tsq/clusterinfo/admin'
+import { Admin } from '@tsq/admin/api'
 
 import type { Nsqd, NsqdOptions } from '../../src/index.ts'
 import { runNsqd } from '../support/nsqd.ts'

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { ADOPTED_MS, bodies, pass, TestNode, twoNodes } from '@tsq/cluster/testing'
-import { Admin } from '@tsq/clusterinfo/admin'
-import { TRANSPORT, type Transport } from '@tsq/clusterinfo'
+import { Admin } from '@tsq/admin/api'
+import { TRANSPORT, type Transport } from '@tsq/admin'
 import { TimeSlicer } from '@tsq/broker'
 
 import { adminRoutes } from '../../src/http/admin/admin-routes.ts'

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 
 import { messagesLeft, SettledStreams } from '@tsq/cluster/testing'
-import type { StatsSnapshot } from '@tsq/clusterinfo/stats'
+import type { StatsSnapshot } from '@tsq/admin/stats'
 
 import type { Nsqd } from '../../src/nsqd.ts'
 import { get, post } from '../support/http.ts'

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import type { StatsSnapshot } from '@tsq/clusterinfo/stats'
+import type { StatsSnapshot } from '@tsq/admin/stats'
 import { resolveOptions } from '@tsq/daemon'
 import { Client, until } from '@tsq/testing'
 

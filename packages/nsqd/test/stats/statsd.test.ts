@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
 
 import { doAll } from '@tsq/broker'
-import type { StatsSnapshot } from '@tsq/clusterinfo/stats'
+import type { StatsSnapshot } from '@tsq/admin/stats'
 import { Client, until } from '@tsq/testing'
 
 import { expandPrefix, packLines, StatsdLines } from '../../src/stats/statsd-lines.ts'

@@ -10,7 +10,7 @@ import {
   statsIn,
   summaryOf,
   totalsOf,
-} from '@tsq/clusterinfo'
+} from '@tsq/admin'
 
 import type { FlowMonitor } from '../../src/flow/monitor.ts'
 import type { OpenSchedules } from '../../src/schedules/open.ts'

@@ -1,6 +1,6 @@
 // Warns about topics on which the relay cannot keep its guarantees.
 
-import { Admin, type AdminOptions } from '@tsq/clusterinfo/admin'
+import { Admin, type AdminOptions } from '@tsq/admin/api'
 
 /** Settings can change, and a warning must not scroll away for good. */
 const RECHECK_MS = 600_000

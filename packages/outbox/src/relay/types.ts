@@ -1,5 +1,5 @@
 import type { EmbeddedNsqd, Logger, ProducerPoolOptions } from '@tsq/client'
-import type { AdminBroker } from '@tsq/clusterinfo/admin'
+import type { AdminBroker } from '@tsq/admin/api'
 
 /** What `openBroker` returns. */
 interface EmbeddedBroker extends EmbeddedNsqd, AdminBroker, AsyncDisposable {

@@ -1,4 +1,4 @@
-import type { ChannelStats } from '@tsq/clusterinfo'
+import type { ChannelStats } from '@tsq/admin'
 
 /** The state of a channel, and its rates since the previous poll. */
 export interface Metrics {

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { type ChannelStats, ClusterInfo, mergeChannels, readNsqdSecret } from '@tsq/clusterinfo'
+import { type ChannelStats, ClusterInfo, mergeChannels, readNsqdSecret } from '@tsq/admin'
 import { MAX_TIMER_MS, nsqdTlsOf } from '@tsq/daemon'
 
 import { FatalError } from '../common/fatal-error.ts'

@@ -1,7 +1,7 @@
 // A topic hands its backlog to its first channel. If that channel is ephemeral, the backlog is deleted with it.
 
-import { readNsqdSecret } from '@tsq/clusterinfo'
-import { Admin, AdminError, type AdminOptions } from '@tsq/clusterinfo/admin'
+import { readNsqdSecret } from '@tsq/admin'
+import { Admin, AdminError, type AdminOptions } from '@tsq/admin/api'
 
 import { logLine } from '../common/go-log.ts'
 import type { NsqTailOptions } from './options.ts'

@@ -1,4 +1,4 @@
-import { findLocalLookupd } from '@tsq/clusterinfo'
+import { findLocalLookupd } from '@tsq/admin'
 
 import { FatalError } from '../common/fatal-error.ts'
 import { logLine } from '../common/go-log.ts'

@@ -1,7 +1,7 @@
 // Consumes topics and prints their messages. A message is finished once its line is written.
 
 import type { Consumer, Message } from '@tsq/client'
-import { readNsqdSecret } from '@tsq/clusterinfo'
+import { readNsqdSecret } from '@tsq/admin'
 import { VERSION } from '@tsq/protocol'
 
 import { makeConsumer, startConsumer } from '../common/clients.ts'

@@ -1,4 +1,4 @@
-import { nsqdSecretOption } from '@tsq/clusterinfo'
+import { nsqdSecretOption } from '@tsq/admin'
 import { boolean, defineOptions, integer, type OptionsOf, text, textList } from '@tsq/daemon'
 
 import { addressProblem, sourceOptions } from '../common/sources.ts'

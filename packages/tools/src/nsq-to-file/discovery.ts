@@ -2,7 +2,7 @@
 
 import type { ConnectionOptions } from 'node:tls'
 
-import { ClusterInfo, UpstreamError } from '@tsq/clusterinfo'
+import { ClusterInfo, UpstreamError } from '@tsq/admin'
 import { type Logger, MAX_TIMER_MS } from '@tsq/daemon'
 
 import { FatalError } from '../common/fatal-error.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
-import type { ChannelStats } from '@tsq/clusterinfo'
+import type { ChannelStats } from '@tsq/admin'
 
 import { metricsOf, metricsOfNodes, type Metrics } from '../../src/nsq-stat/metrics.ts'
 import { JsonOutput, LiveOutput, PlainOutput } from '../../src/nsq-stat/outputs.ts'

@@ -14,7 +14,7 @@ import {
 } from '@tsq/cluster/backup'
 import { formatSize } from '@tsq/protocol'
 
-import { counted, printable } from '../output.ts'
+import { counted, printable } from '../common/output.ts'
 import { coverageNotes, type CoverageOptions } from './coverage.ts'
 import { openSeekable, readRange, showingProgress, STANDARD_STREAM, writerOf } from './files.ts'
 import { counting, withFileSize } from './file-size.ts'

@@ -1,10 +1,10 @@
 // Names the topics whose messages a cluster's backup lacks.
 
 import type { ClusterBackupReport } from '@tsq/cluster/backup'
-import { Admin, AdminError } from '@tsq/clusterinfo/admin'
+import { Admin, AdminError } from '@tsq/admin/api'
 import { nsqdTlsOf, type OptionsOf, readNsqdSecret } from '@tsq/daemon'
 
-import { clusterOptions } from '../cluster/nodes.ts'
+import { clusterOptions } from '../common/nodes.ts'
 
 export const coverageOptions = {
   lookupds: {

@@ -10,7 +10,7 @@ import { UsageError } from '@tsq/daemon/command'
 import type { Progress } from '@tsq/nsqd'
 import { formatSize } from '@tsq/protocol'
 
-import { withProgress } from '../output.ts'
+import { withProgress } from '../common/output.ts'
 
 export const STANDARD_STREAM = '-'
 const PROGRESS_EVERY_MS = 5_000

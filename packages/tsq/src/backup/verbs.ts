@@ -21,8 +21,8 @@ import {
 import { connectionProblems, maxBytesOption, natsConnectionOptions } from '@tsq/cluster/backup'
 import { formatSize } from '@tsq/protocol'
 
-import { HTTP_USE } from '../cluster/nodes.ts'
-import { counted, printable } from '../output.ts'
+import { HTTP_USE } from '../common/nodes.ts'
+import { counted, printable } from '../common/output.ts'
 import { backUpFromNats, restoreToNats, verify } from './cluster.ts'
 import { coverageOptions } from './coverage.ts'
 import { refuseDirectory, showingProgress, sourceOf, STANDARD_STREAM, writerOf } from './files.ts'

@@ -1,8 +1,8 @@
-import type { Cancellation } from '@tsq/clusterinfo/admin'
+import type { Cancellation } from '@tsq/admin/api'
 import { defineVerb } from '@tsq/daemon/command'
 
-import { idArgs, idOf, idOptions } from './message-id.ts'
-import { destroyOnCluster, destructiveOptions, topicArgs } from './nodes.ts'
+import { idArgs, idOf, idOptions } from '../common/message-id.ts'
+import { destroyOnCluster, destructiveOptions, topicArgs } from '../common/nodes.ts'
 
 export const cancel = defineVerb({
   options: { ...idOptions, ...destructiveOptions },

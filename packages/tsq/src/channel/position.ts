@@ -1,19 +1,19 @@
 // `tsq channel create|seek|copy`
 
-import type { ChannelStart, Position } from '@tsq/clusterinfo/admin'
+import type { ChannelStart, Position } from '@tsq/admin/api'
 import { boolean } from '@tsq/daemon'
 import { argument, defineVerb, optional } from '@tsq/daemon/command'
 import { parsePosition, POSITION_SYNTAX } from '@tsq/nsqd'
 import { formatTime } from '@tsq/protocol'
 
-import { counted } from '../output.ts'
+import { counted } from '../common/output.ts'
 import {
   channelArgs,
   type ClusterCall,
   destroyOnCluster,
   destructiveOptions,
   hint,
-} from './nodes.ts'
+} from '../common/nodes.ts'
 
 /** A time is resolved once, here, so that all nodes and the dry run agree on it. */
 const positionArgument = argument<Position>(POSITION_SYNTAX, (word) => {

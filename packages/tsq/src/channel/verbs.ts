@@ -1,6 +1,6 @@
 // `tsq channel list|delete|empty|pause|unpause`
 
-import type { ChannelSummary } from '@tsq/clusterinfo/admin'
+import type { ChannelSummary } from '@tsq/admin/api'
 import {
   argument,
   type Column,
@@ -11,7 +11,7 @@ import {
   type Verb,
 } from '@tsq/daemon/command'
 
-import { counted } from '../output.ts'
+import { counted } from '../common/output.ts'
 import {
   channelArgs,
   clusterOptions,
@@ -19,7 +19,7 @@ import {
   destructiveOptions,
   nodeNames,
   onCluster,
-} from './nodes.ts'
+} from '../common/nodes.ts'
 
 const columns: readonly Column<ChannelSummary & { readonly topic: string }>[] = [
   { name: 'TOPIC', of: ({ topic }) => topic, isText: true },

@@ -4,7 +4,7 @@ import { argument, defineVerb, print, printJson } from '@tsq/daemon/command'
 import { checkDataPath, type DataPathReport, describeDataPath } from '@tsq/nsqd'
 import { formatSize } from '@tsq/protocol'
 
-import { counted, json, withProgress } from './output.ts'
+import { counted, json, withProgress } from '../common/output.ts'
 
 const shared = {
   options: { json },

@@ -1,4 +1,4 @@
-import type { PublishId } from '@tsq/clusterinfo/admin'
+import type { PublishId } from '@tsq/admin/api'
 import { boolean } from '@tsq/daemon'
 import { argument } from '@tsq/daemon/command'
 

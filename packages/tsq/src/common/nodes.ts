@@ -1,7 +1,7 @@
 // Shared by the verbs that act on a cluster: connection flags, confirmation and the report of each node.
 
-import { nsqdSecretOption, readNsqdSecret } from '@tsq/clusterinfo'
-import { Admin, AdminError, type AdminResult } from '@tsq/clusterinfo/admin'
+import { nsqdSecretOption, readNsqdSecret } from '@tsq/admin'
+import { Admin, AdminError, type AdminResult } from '@tsq/admin/api'
 import {
   addressList,
   boolean,
@@ -14,8 +14,8 @@ import {
 import { argument, CONNECTION, type Invocation, print, UsageError } from '@tsq/daemon/command'
 import { stringifyJson } from '@tsq/daemon/json'
 
-import { json, printable } from '../output.ts'
-import { confirm, isInteractive, safetyOptions } from '../safety.ts'
+import { json, printable } from './output.ts'
+import { confirm, isInteractive, safetyOptions } from './safety.ts'
 
 export const HTTP_USE: ConnectionUse = {
   addresses: ['lookupd-http-address', 'nsqd-http-address'],

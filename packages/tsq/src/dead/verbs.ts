@@ -2,20 +2,20 @@
 
 import { isUtf8 } from 'node:buffer'
 
-import type { DeadLetter, DeadLetterList } from '@tsq/clusterinfo/admin'
+import type { DeadLetter, DeadLetterList } from '@tsq/admin/api'
 import { integer, text } from '@tsq/daemon'
 import { argument, defineVerb, optional, type Verb } from '@tsq/daemon/command'
 import { expectedWhere, parseFailure, parseWhere, WHERE } from '@tsq/nsqd'
 
-import { counted } from '../output.ts'
-import { withoutDefault } from '../selector.ts'
+import { counted } from '../common/output.ts'
+import { withoutDefault } from '../common/selector.ts'
 import {
   channelArgs,
   clusterOptions,
   destroyOnCluster,
   destructiveOptions,
   onCluster,
-} from './nodes.ts'
+} from '../common/nodes.ts'
 
 const group = 'Selection'
 const WHY = '"requeued", "rejected", "timed out", "connection lost" or "expired"'

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { Consumer, type Message } from '@tsq/client'
-import { Admin } from '@tsq/clusterinfo/admin'
+import { Admin } from '@tsq/admin/api'
 
 import { Anomalies } from './anomalies.ts'
 import type { ClusterNode } from './node.ts'

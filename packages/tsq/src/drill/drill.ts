@@ -6,7 +6,7 @@ import path from 'node:path'
 import { hostPort, integer } from '@tsq/daemon'
 import { defineVerb } from '@tsq/daemon/command'
 
-import { confirm, isInteractive, safetyOptions } from '../safety.ts'
+import { confirm, isInteractive, safetyOptions } from '../common/safety.ts'
 import type { ClusterState } from '../up/cluster.ts'
 import { upOptions } from '../up/options.ts'
 import { readState } from '../up/state.ts'

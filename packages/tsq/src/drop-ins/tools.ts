@@ -1,7 +1,7 @@
 import { argument, repeated, type Service } from '@tsq/daemon/command'
 import * as tools from '@tsq/tools'
 
-import { confirm, isInteractive } from '../safety.ts'
+import { confirm, isInteractive } from '../common/safety.ts'
 
 const SOURCE = '--topic=orders --lookupd-http-address=lookup1:4161'
 const RELAYING = 'See [relaying messages](../../guides/companions/relaying.md).'

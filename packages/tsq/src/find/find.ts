@@ -1,11 +1,11 @@
-import type { MessageInChannel, MessageStatus } from '@tsq/clusterinfo/admin'
+import type { MessageInChannel, MessageStatus } from '@tsq/admin/api'
 import { text } from '@tsq/daemon'
 import { defineVerb } from '@tsq/daemon/command'
 
-import { counted } from '../output.ts'
-import { withoutDefault } from '../selector.ts'
-import { idArgs, idOf, idOptions } from './message-id.ts'
-import { clusterOptions, onCluster, topicArgs } from './nodes.ts'
+import { counted } from '../common/output.ts'
+import { withoutDefault } from '../common/selector.ts'
+import { idArgs, idOf, idOptions } from '../common/message-id.ts'
+import { clusterOptions, onCluster, topicArgs } from '../common/nodes.ts'
 
 export const find = defineVerb({
   options: {

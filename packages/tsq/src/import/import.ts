@@ -3,7 +3,7 @@
 import { argument, defineVerb, print } from '@tsq/daemon/command'
 import { importDataPath, type ImportReport, importState, nsqdOptions } from '@tsq/nsqd'
 
-import { counted, withProgress } from './output.ts'
+import { counted, withProgress } from '../common/output.ts'
 
 /** Why there was nothing to import, by what the data path held before. */
 const WHY_NOTHING = {

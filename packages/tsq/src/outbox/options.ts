@@ -1,4 +1,4 @@
-import { nsqdSecretOption } from '@tsq/clusterinfo'
+import { nsqdSecretOption } from '@tsq/admin'
 import {
   addressList,
   connectionOption,

@@ -1,7 +1,7 @@
 // `tsq outbox relay`: the process around a relay.
 
 import { ProducerPool } from '@tsq/client'
-import { readNsqdSecret } from '@tsq/clusterinfo'
+import { readNsqdSecret } from '@tsq/admin'
 import {
   HttpServer,
   type Logger,

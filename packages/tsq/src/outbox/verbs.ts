@@ -22,9 +22,9 @@ import {
   schemaSql,
 } from '@tsq/outbox/relay'
 
-import { counted, json, printable } from '../output.ts'
-import { withoutDefault } from '../selector.ts'
-import { confirm, isInteractive, safetyOptions } from '../safety.ts'
+import { counted, json, printable } from '../common/output.ts'
+import { withoutDefault } from '../common/selector.ts'
+import { confirm, isInteractive, safetyOptions } from '../common/safety.ts'
 import { tableOptions } from './table-options.ts'
 
 const URL = '--postgres-url=postgres://app@db/shop'

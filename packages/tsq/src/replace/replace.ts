@@ -1,7 +1,7 @@
 import { duration, text } from '@tsq/daemon'
 import { argument, defineVerb } from '@tsq/daemon/command'
 
-import { clusterOptions, onCluster, topicArgs } from './nodes.ts'
+import { clusterOptions, onCluster, topicArgs } from '../common/nodes.ts'
 
 const RESULTS = {
   added: 'added; no message with this id was pending',

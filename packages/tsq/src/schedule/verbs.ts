@@ -1,6 +1,6 @@
 // `tsq schedule set|list|show|pause|unpause|run|delete`
 
-import type { Schedule, ScheduleDefinition } from '@tsq/clusterinfo/admin'
+import type { Schedule, ScheduleDefinition } from '@tsq/admin/api'
 import { integer, text } from '@tsq/daemon'
 import {
   argument,
@@ -12,10 +12,10 @@ import {
   type Verb,
 } from '@tsq/daemon/command'
 
-import { printable } from '../output.ts'
-import { confirm, isInteractive, safetyOptions } from '../safety.ts'
-import { withoutDefault } from '../selector.ts'
-import { clusterOptions, onCluster, topicArgs } from './nodes.ts'
+import { printable } from '../common/output.ts'
+import { confirm, isInteractive, safetyOptions } from '../common/safety.ts'
+import { withoutDefault } from '../common/selector.ts'
+import { clusterOptions, onCluster, topicArgs } from '../common/nodes.ts'
 
 const group = 'Schedule'
 const GUIDE = 'See [the schedules guide](../../guides/build/delays-and-schedules.md#schedules).'

@@ -1,6 +1,6 @@
 // The processes of a cluster of `tsq up`.
 
-import type { Finding } from '@tsq/clusterinfo'
+import type { Finding } from '@tsq/admin'
 import { hostPort } from '@tsq/daemon'
 
 import type { ClusterState } from '../up/cluster.ts'

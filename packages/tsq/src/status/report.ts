@@ -1,6 +1,6 @@
 // What `tsq status --json` prints.
 
-import { type ClusterStatus, type Finding, natsServersOf, type NodeReport } from '@tsq/clusterinfo'
+import { type ClusterStatus, type Finding, natsServersOf, type NodeReport } from '@tsq/admin'
 
 import type { CheckedDaemon } from './daemons.ts'
 

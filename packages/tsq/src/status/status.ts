@@ -9,13 +9,13 @@ import {
   type Finding,
   queueFindings,
   readNsqdSecret,
-} from '@tsq/clusterinfo'
-import { AdminError } from '@tsq/clusterinfo/admin'
+} from '@tsq/admin'
+import { AdminError } from '@tsq/admin/api'
 import { boolean, defineOptions, duration, nsqdTlsOf } from '@tsq/daemon'
 import { CONNECTION, defineVerb, type Invocation, print, printJson } from '@tsq/daemon/command'
 
-import { clusterOptions } from '../cluster/nodes.ts'
-import { printable } from '../output.ts'
+import { clusterOptions } from '../common/nodes.ts'
+import { printable } from '../common/output.ts'
 import { upOptions } from '../up/options.ts'
 import { readState } from '../up/state.ts'
 import { checkDaemons, daemonFindings, serversOf } from './daemons.ts'

@@ -3,7 +3,7 @@
 import { alignColumns } from '@tsq/daemon/command'
 import { formatDuration, formatSize } from '@tsq/protocol'
 
-import { counted } from '../output.ts'
+import { counted } from '../common/output.ts'
 import { addressesOf } from '../up/addresses.ts'
 import type { CheckedDaemon } from './daemons.ts'
 import type { NatsStatus, NodeStatus, PartitionStatus, Report } from './report.ts'

@@ -1,8 +1,8 @@
-import type { AdminResult } from '@tsq/clusterinfo/admin'
+import type { AdminResult } from '@tsq/admin/api'
 import { argument, defineVerb, optional, print } from '@tsq/daemon/command'
 
-import { counted } from '../output.ts'
-import { clusterOptions, destroyOnCluster, destructiveOptions, onCluster } from './nodes.ts'
+import { counted } from '../common/output.ts'
+import { clusterOptions, destroyOnCluster, destructiveOptions, onCluster } from '../common/nodes.ts'
 
 const GUIDE = 'See [the guide](../../guides/run/troubleshooting.md#nats-has-lost-data).'
 

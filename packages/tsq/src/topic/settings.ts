@@ -7,7 +7,7 @@ import type {
   KeyBacklog,
   PartitionSummary,
   SettingsResult,
-} from '@tsq/clusterinfo/admin'
+} from '@tsq/admin/api'
 import { defineOptions, duration } from '@tsq/daemon'
 import {
   alignColumns,
@@ -24,8 +24,8 @@ import {
 import { CHANNEL_SETTINGS, problemsOfSettings, SETTINGS, warningsOfSettings } from '@tsq/nsqd'
 import { formatDuration } from '@tsq/protocol'
 
-import { confirm, isInteractive, safetyOptions } from '../safety.ts'
-import { channelArgs, clusterOptions, hint, onCluster, topicArgs } from './nodes.ts'
+import { confirm, isInteractive, safetyOptions } from '../common/safety.ts'
+import { channelArgs, clusterOptions, hint, onCluster, topicArgs } from '../common/nodes.ts'
 
 type Subject = 'topic' | 'channel'
 type Setting = readonly [name: string, value: string | null]

@@ -1,9 +1,9 @@
 // `tsq topic list|create|delete|empty|pause|unpause`
 
-import type { TopicSummary } from '@tsq/clusterinfo/admin'
+import type { TopicSummary } from '@tsq/admin/api'
 import { type Column, defineVerb, plain, tableLines, type Verb } from '@tsq/daemon/command'
 
-import { counted } from '../output.ts'
+import { counted } from '../common/output.ts'
 import {
   clusterOptions,
   destroyOnCluster,
@@ -11,7 +11,7 @@ import {
   nodeNames,
   onCluster,
   topicArgs,
-} from './nodes.ts'
+} from '../common/nodes.ts'
 
 const columns: readonly Column<TopicSummary>[] = [
   { name: 'TOPIC', of: ({ name }) => name, isText: true },

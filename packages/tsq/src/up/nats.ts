@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 
 import { hostPort, makeFolder, StartupError } from '@tsq/daemon'
 
-import { diskBudget } from '../machines/plan.ts'
+import { diskBudget } from '../cluster/plan.ts'
 import type { Ports } from './options.ts'
 
 export const NATS_SERVERS = 3

@@ -3,10 +3,10 @@ import { execFileSync } from 'node:child_process'
 import { suite, test } from 'node:test'
 
 import { commands } from '../../src/commands.ts'
-import { bashScript } from '../../src/manual/bash.ts'
-import { fishScript } from '../../src/manual/fish.ts'
-import { commandWords } from '../../src/manual/words.ts'
-import { zshScript } from '../../src/manual/zsh.ts'
+import { bashScript } from '../../src/completion/bash.ts'
+import { fishScript } from '../../src/completion/fish.ts'
+import { commandWords } from '../../src/completion/words.ts'
+import { zshScript } from '../../src/completion/zsh.ts'
 
 const all = await commandWords(commands)
 

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { Nsqd } from '@tsq/nsqd'
 import { TempFolder } from '@tsq/testing'
 
-import { startNsqd, tsq, tsqWith } from './support/tsq.ts'
+import { startNsqd, tsq, tsqWith } from '../support/tsq.ts'
 
 test('tsq pub reports an invalid name without a hint about nsqd', async () => {
   const { code, err } = await tsq('pub', '--nsqd-tcp-address=127.0.0.1:1', 'bad topic', 'x')

@@ -7,10 +7,10 @@ import { lockDataPath } from '@tsq/daemon'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
 import { Client, findFreePort, TempFolder, until } from '@tsq/testing'
 
-import type { Report } from '../src/status/report.ts'
-import { stateFile } from '../src/up/cluster.ts'
-import { upOptions } from '../src/up/options.ts'
-import { startNsqd, tsq, tsqWith } from './support/tsq.ts'
+import type { Report } from '../../src/status/report.ts'
+import { stateFile } from '../../src/up/cluster.ts'
+import { upOptions } from '../../src/up/options.ts'
+import { startNsqd, tsq, tsqWith } from '../support/tsq.ts'
 
 const at = (address: string) => `--nsqd-http-address=${address}`
 

@@ -6,7 +6,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { suite, test, type TestContext } from 'node:test'
 
-import { Admin } from '@tsq/clusterinfo/admin'
+import { Admin } from '@tsq/admin/api'
 import { Nsqadmin } from '@tsq/nsqadmin'
 import type { Nsqd, NsqdOptions } from '@tsq/nsqd'
 import { Nsqlookupd } from '@tsq/nsqlookupd'

@@ -1,7 +1,7 @@
 // Discovers the targets, and fails early if one is unreachable.
 
 import { Producer, type ProducerOptions, ServerError } from '@tsq/client'
-import { ClusterInfo, httpAddressOf, tcpAddressOf } from '@tsq/clusterinfo'
+import { ClusterInfo, httpAddressOf, tcpAddressOf } from '@tsq/admin'
 
 /** The options of every connection to a target. */
 export type ClientOptions = Omit<ProducerOptions, 'nsqd'>

@@ -12,7 +12,7 @@ import {
   type Option,
   type Route,
 } from '@tsq/daemon'
-import type { ClusterInfo } from '@tsq/clusterinfo'
+import type { ClusterInfo } from '@tsq/admin'
 
 import type { Audit } from '../../actions/audit.ts'
 import type { Gatekeeper } from '../../auth/gatekeeper.ts'

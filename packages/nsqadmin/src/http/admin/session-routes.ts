@@ -7,7 +7,7 @@ import {
   type Route,
   NSQ_VERSION,
 } from '@tsq/daemon'
-import type { ClusterInfo } from '@tsq/clusterinfo'
+import type { ClusterInfo } from '@tsq/admin'
 
 import { schemeOf } from '../../actions/actions.ts'
 import type { Audit } from '../../actions/audit.ts'

@@ -1,8 +1,8 @@
 // Seeks channels, and creates channels at a position.
 
 import { parsePosition } from '@tsq/broker'
-import type { NodeResult } from '@tsq/clusterinfo'
-import type { Admin, ChannelStart } from '@tsq/clusterinfo/admin'
+import type { NodeResult } from '@tsq/admin'
+import type { Admin, ChannelStart } from '@tsq/admin/api'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { parseTime } from '@tsq/protocol'
 

@@ -1,5 +1,5 @@
-import { warningMessage } from '@tsq/clusterinfo'
-import { AdminError, type Schedule, type ScheduleDefinition } from '@tsq/clusterinfo/admin'
+import { warningMessage } from '@tsq/admin'
+import { AdminError, type Schedule, type ScheduleDefinition } from '@tsq/admin/api'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'

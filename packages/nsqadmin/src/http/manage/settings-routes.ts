@@ -5,8 +5,8 @@ import {
   SETTINGS,
   SettingsError,
 } from '@tsq/broker'
-import { featuresOf, warningMessage } from '@tsq/clusterinfo'
-import type { SettingsChange } from '@tsq/clusterinfo/admin'
+import { featuresOf, warningMessage } from '@tsq/admin'
+import type { SettingsChange } from '@tsq/admin/api'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'

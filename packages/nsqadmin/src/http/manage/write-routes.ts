@@ -1,7 +1,7 @@
 // The changes that nsqadmin 1.3.0 offers.
 
-import { create, httpAddressOf, tombstone } from '@tsq/clusterinfo'
-import type { Admin, AdminResult } from '@tsq/clusterinfo/admin'
+import { create, httpAddressOf, tombstone } from '@tsq/admin'
+import type { Admin, AdminResult } from '@tsq/admin/api'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Action, Actor } from '../../actions/actions.ts'

@@ -1,4 +1,4 @@
-import { AdminError, type PublishId } from '@tsq/clusterinfo/admin'
+import { AdminError, type PublishId } from '@tsq/admin/api'
 import { HttpError, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'

@@ -1,8 +1,8 @@
 // Lists, returns and drops the dead letters of a channel.
 
 import { deadTopicName, expectedWhere, parseFailure, parseWhere } from '@tsq/broker'
-import { type PartialResult, httpAddressOf, type NodeResult } from '@tsq/clusterinfo'
-import type { Admin, DeadLetter, DeadLetterFilter } from '@tsq/clusterinfo/admin'
+import { type PartialResult, httpAddressOf, type NodeResult } from '@tsq/admin'
+import type { Admin, DeadLetter, DeadLetterFilter } from '@tsq/admin/api'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Actor } from '../../actions/actions.ts'

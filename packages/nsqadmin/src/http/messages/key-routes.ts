@@ -1,4 +1,4 @@
-import type { KeyBacklog } from '@tsq/clusterinfo/admin'
+import type { KeyBacklog } from '@tsq/admin/api'
 import type { Route } from '@tsq/daemon'
 
 import { messageOf, orAbsent } from '../../actions/cluster-admin.ts'

@@ -11,7 +11,7 @@ import {
   textIn,
   textLike,
   warningMessage,
-} from '@tsq/clusterinfo'
+} from '@tsq/admin'
 import { HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
 import { stringifyJson } from '@tsq/daemon/json'
 

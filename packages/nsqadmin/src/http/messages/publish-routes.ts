@@ -5,7 +5,7 @@ import {
   type NodeInfo,
   type NodeResult,
   SourceError,
-} from '@tsq/clusterinfo'
+} from '@tsq/admin'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import { type MessageHeaders, messageHeadersIn } from './message-headers.ts'

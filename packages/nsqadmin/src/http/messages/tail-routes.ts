@@ -8,7 +8,7 @@ import {
   type NodeInfo,
   tcpAddressOf,
   type TopicStats,
-} from '@tsq/clusterinfo'
+} from '@tsq/admin'
 import {
   HttpError,
   type HttpRequest,

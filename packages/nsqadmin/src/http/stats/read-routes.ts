@@ -17,7 +17,7 @@ import {
   type TopicStats,
   UpstreamError,
   warningMessage,
-} from '@tsq/clusterinfo'
+} from '@tsq/admin'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 
 import type { Gatekeeper } from '../../auth/gatekeeper.ts'

@@ -1,6 +1,6 @@
 // Response types of the API inherited from NSQ's nsqadmin. An empty list may be null.
 
-import type { ChannelStats, NodeInfo, TopicStats } from '@tsq/clusterinfo'
+import type { ChannelStats, NodeInfo, TopicStats } from '@tsq/admin'
 
 interface WithMessage {
   /** Empty, or a warning that some nodes did not respond. */

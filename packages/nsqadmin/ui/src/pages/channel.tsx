@@ -1,4 +1,4 @@
-import type { ChannelStats } from '@tsq/clusterinfo'
+import type { ChannelStats } from '@tsq/admin'
 import { useQuery } from '@tanstack/react-query'
 import { Notice } from '@tsq/ui'
 import { formatCount } from '@tsq/ui/format'

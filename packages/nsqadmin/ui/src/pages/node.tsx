@@ -1,4 +1,4 @@
-import type { ChannelStats, TopicStats } from '@tsq/clusterinfo'
+import type { ChannelStats, TopicStats } from '@tsq/admin'
 import { useQuery } from '@tanstack/react-query'
 import { useMemo, useState } from 'react'
 import { Button, Notice, Row, Tile, Tiles } from '@tsq/ui'

@@ -1,4 +1,4 @@
-import type { NodeInfo } from '@tsq/clusterinfo'
+import type { NodeInfo } from '@tsq/admin'
 import { useQuery } from '@tanstack/react-query'
 import { useMemo } from 'react'
 import { Badge, Notice, Row, type Tone } from '@tsq/ui'

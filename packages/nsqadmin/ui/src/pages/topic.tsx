@@ -1,4 +1,4 @@
-import type { ChannelStats, TopicStats } from '@tsq/clusterinfo'
+import type { ChannelStats, TopicStats } from '@tsq/admin'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Button, Notice } from '@tsq/ui'

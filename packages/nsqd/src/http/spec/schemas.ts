@@ -1,7 +1,7 @@
 // JSON Schemas of nsqd's request and response bodies.
 
 import { PEEK_STATES, SETTINGS } from '@tsq/broker'
-import { STATS_SCHEMAS } from '@tsq/clusterinfo/stats'
+import { STATS_SCHEMAS } from '@tsq/admin/stats'
 
 export interface Schema {
   readonly type?: string | readonly string[]

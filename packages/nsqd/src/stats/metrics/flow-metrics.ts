@@ -1,5 +1,5 @@
 import type { Steps } from '@tsq/broker'
-import type { FlowSnapshot } from '@tsq/clusterinfo/stats'
+import type { FlowSnapshot } from '@tsq/admin/stats'
 import type { Metrics, MetricSample } from '@tsq/daemon'
 
 import type { MetricsHost } from './metrics-host.ts'

@@ -1,5 +1,5 @@
 import type { ReplicationView } from '@tsq/cluster'
-import type { NatsServerSnapshot } from '@tsq/clusterinfo/stats'
+import type { NatsServerSnapshot } from '@tsq/admin/stats'
 import type { Metrics, MetricSample } from '@tsq/daemon'
 
 /** What could not be checked has no series. */

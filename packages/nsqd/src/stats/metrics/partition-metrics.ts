@@ -1,6 +1,6 @@
 import type { Topic } from '@tsq/broker'
 import { missingPartitions } from '@tsq/cluster'
-import type { PartitionSnapshot } from '@tsq/clusterinfo/stats'
+import type { PartitionSnapshot } from '@tsq/admin/stats'
 import type { Metrics, MetricSample } from '@tsq/daemon'
 
 import { countedBacklog, isRestoring, partitionSnapshots, resizeSnapshot } from '../cluster-view.ts'

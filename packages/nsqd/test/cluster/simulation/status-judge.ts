@@ -1,7 +1,7 @@
 // Checks the findings of `tsq status` against what the clients saw. It asks only when it expects a finding, so the nodes must have
 // kept the history by themselves.
 
-import type { Finding } from '@tsq/clusterinfo'
+import type { Finding } from '@tsq/admin'
 
 import { findingsOf, namesTopic } from '../../support/status.ts'
 import { FIRST_CHANNEL, TOPIC } from './clients.ts'

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { suite, test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { clusterStatus } from '@tsq/clusterinfo'
+import { clusterStatus } from '@tsq/admin'
 import { encodeAuth, encodeIdentify, encodeMpub, encodePub, type TopicName } from '@tsq/protocol'
 import { Client, int32, ManualTimers, sized, until } from '@tsq/testing'
 

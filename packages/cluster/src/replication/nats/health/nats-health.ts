@@ -1,6 +1,6 @@
 import type { ClusterInfo } from '@nats-io/jetstream'
 import type { Clock } from '@tsq/broker'
-import type { NatsSnapshot } from '@tsq/clusterinfo/stats'
+import type { NatsSnapshot } from '@tsq/admin/stats'
 
 import type { NatsRequests } from '../api.ts'
 import type { Names } from '../names.ts'

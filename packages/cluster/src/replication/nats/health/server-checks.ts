@@ -1,5 +1,5 @@
 import type { Logger } from '@tsq/broker'
-import type { NatsServerSnapshot } from '@tsq/clusterinfo/stats'
+import type { NatsServerSnapshot } from '@tsq/admin/stats'
 import { StartupError } from '@tsq/daemon'
 
 import { reasonOf } from '../api.ts'

@@ -1,6 +1,6 @@
 // Features that only some nodes support.
 
-import type { Feature } from '@tsq/clusterinfo'
+import type { Feature } from '@tsq/admin'
 import { useQuery } from '@tanstack/react-query'
 import { Notice } from '@tsq/ui'
 

@@ -1,6 +1,6 @@
 // Gossip membership in the list of nodes.
 
-import type { NodeInfo } from '@tsq/clusterinfo'
+import type { NodeInfo } from '@tsq/admin'
 import { Badge } from '@tsq/ui'
 import { plural } from '@tsq/ui/format'
 

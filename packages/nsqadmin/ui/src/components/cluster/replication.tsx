@@ -1,6 +1,6 @@
 // The icon of replicated topics, and the replication section of a node's page.
 
-import type { AdoptedStream, Replication } from '@tsq/clusterinfo'
+import type { AdoptedStream, Replication } from '@tsq/admin'
 import { Badge, Notice, Tile, Tiles, VisuallyHidden } from '@tsq/ui'
 import { formatBytes, formatCount } from '@tsq/ui/format'
 

@@ -1,6 +1,6 @@
 // Columns that several tables share.
 
-import type { ChannelStats, ClientStats, Latency, TopicStats } from '@tsq/clusterinfo'
+import type { ChannelStats, ClientStats, Latency, TopicStats } from '@tsq/admin'
 import { Badge, type Tone } from '@tsq/ui'
 import { formatCount, formatDuration, formatRate, percentile } from '@tsq/ui/format'
 

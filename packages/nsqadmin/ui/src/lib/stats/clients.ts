@@ -1,6 +1,6 @@
 // Formats a consumer's connection for display.
 
-import type { ClientStats } from '@tsq/clusterinfo'
+import type { ClientStats } from '@tsq/admin'
 
 /** `host:port`, and the client id if it differs from the host name. */
 export function clientName(client: ClientStats): string {

@@ -1,4 +1,4 @@
-import type { ChannelStats } from '@tsq/clusterinfo'
+import type { ChannelStats } from '@tsq/admin'
 
 export interface DeliveryShare {
   readonly kind: 'zone' | 'region' | 'global'

@@ -1,4 +1,4 @@
-import type { Latency, Percentile } from '@tsq/clusterinfo'
+import type { Latency, Percentile } from '@tsq/admin'
 
 /** All quantiles in these latencies, highest first. Each gets a column, so that rows stay aligned. */
 export function quantilesOf(latencies: readonly (Latency | null | undefined)[]): number[] {

@@ -1,6 +1,6 @@
 // Labels for replication states.
 
-import type { AdoptedStream, Replication } from '@tsq/clusterinfo'
+import type { AdoptedStream, Replication } from '@tsq/admin'
 
 import { formatWait } from './lag.ts'
 

@@ -1,5 +1,5 @@
-import { TRANSPORT } from '@tsq/clusterinfo'
-import { Admin, type AdminOptions } from '@tsq/clusterinfo/admin'
+import { TRANSPORT } from '@tsq/admin'
+import { Admin, type AdminOptions } from '@tsq/admin/api'
 
 import { strandedRoutes } from '../../../../src/http/stranded-routes.ts'
 import type { SimulatedCluster } from '../cluster.ts'
