@@ -13,9 +13,9 @@ const caughtBy =
     caughtBy: `packages/${test}.test.ts`,
   })
 const backup = caughtBy('nsqd/test/cluster-backup/backup')
-const restore = caughtBy('nsqd/test/cluster-backup/restore')
-const otherTopics = caughtBy('nsqd/test/cluster-backup/other-topics')
-const snapshots = caughtBy('nsqd/test/cluster-backup/snapshots')
+const restore = caughtBy('nsqd/test/cluster-backup/restore.full')
+const otherTopics = caughtBy('nsqd/test/cluster-backup/other-topics.full')
+const snapshots = caughtBy('nsqd/test/cluster-backup/snapshots.full')
 const node = caughtBy('nsqd/test/cluster/restored-node')
 const space = caughtBy('cluster/test/replication/compaction/distributions')
 

@@ -7,7 +7,7 @@ export const CHECKPOINT_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/checkpoint/snapshot.js',
     text: 'changed: changed.ranges(),',
     replacement: 'changed: [],',
-    caughtBy: 'packages/broker/test/crash-states/crash-states.test.ts',
+    caughtBy: 'packages/broker/test/crash-states/crash-states.full.test.ts',
   },
   {
     name: 'change frames: are not synced for a pause',

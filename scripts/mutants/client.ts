@@ -7,7 +7,7 @@ function simulated(name: string, module: string, text: string, replacement: stri
     file,
     text,
     replacement,
-    caughtBy: 'packages/tsq/test/simulation/simulation.test.ts',
+    caughtBy: 'packages/tsq/test/simulation/simulation.full.test.ts',
   }
 }
 

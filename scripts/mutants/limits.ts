@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const MODEL = 'packages/broker/test/limits-model/limits-model.test.ts'
+const MODEL = 'packages/broker/test/limits-model/limits-model.full.test.ts'
 
 /** Bugs in TTLs, `max_depth` and `max_attempts`. */
 export const LIMIT_MUTANTS: readonly Mutant[] = [

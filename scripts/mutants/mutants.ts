@@ -23,7 +23,7 @@ import { STORAGE_MUTANTS } from './storage.ts'
 const SIMULATION = 'packages/nsqd/test/simulation/simulation.test.ts'
 const OPERATOR_ACTIONS = 'packages/cluster/test/replication/operator-actions.test.ts'
 const SCORES_OVER_TIME = 'companions/feeds/test/rank/time.test.ts'
-const RANKED_PAGES = 'companions/feeds/test/rank/pages.test.ts'
+const RANKED_PAGES = 'companions/feeds/test/rank/pages.full.test.ts'
 
 export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_MUTANTS,
@@ -47,7 +47,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/log/batch.js',
     text: 'if (crc32c(source.subarray(offset + CHECKED_OFFSET, framesEnd)) !== header.crc)',
     replacement: 'if (false)',
-    caughtBy: 'packages/broker/test/damaged-files/damaged-files.test.ts',
+    caughtBy: 'packages/broker/test/damaged-files/damaged-files.full.test.ts',
   },
   {
     name: 'sends OK before the write',
@@ -139,14 +139,14 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/channel/order/index/lanes.js',
     text: 'inFlight >= this.#policy.maxInFlight',
     replacement: 'inFlight > this.#policy.maxInFlight',
-    caughtBy: 'packages/broker/test/settings-model/settings-model.test.ts',
+    caughtBy: 'packages/broker/test/settings-model/settings-model.full.test.ts',
   },
   {
     name: 'ignores in-flight counts when it schedules keys',
     file: 'broker/dist/src/channel/order/index/lanes.js',
     text: 'this.#ready.list(id, inFlight)',
     replacement: 'this.#ready.list(id, 0)',
-    caughtBy: 'packages/broker/test/settings-model/settings-model.test.ts',
+    caughtBy: 'packages/broker/test/settings-model/settings-model.full.test.ts',
   },
   {
     name: 'ignores the messages that are in flight when ordering begins',
@@ -174,7 +174,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'cluster/dist/src/replication/stream/fenced-appender.js',
     text: 'if (found.number !== expected || !isSameRecord(found.record, record))',
     replacement: 'if (false)',
-    caughtBy: 'packages/cluster/test/replication/stream/fenced-appender.test.ts',
+    caughtBy: 'packages/cluster/test/replication/stream/fenced-appender.full.test.ts',
   },
   {
     name: 'drops unreplicated messages on takeover',

@@ -8,13 +8,13 @@ function mutantsCaughtBy(caughtBy: string) {
   }
 }
 
-const resized = mutantsCaughtBy('packages/nsqd/test/cluster/resizer.test.ts')
+const resized = mutantsCaughtBy('packages/nsqd/test/cluster/resizer.full.test.ts')
 const missing = mutantsCaughtBy('packages/nsqd/test/cluster/missing-partitions.test.ts')
-const tombstoned = mutantsCaughtBy('packages/nsqd/test/cluster/departure.test.ts')
-const ambiguous = mutantsCaughtBy('packages/nsqd/test/cluster/ambiguous-deletion.test.ts')
-const skewed = mutantsCaughtBy('packages/nsqd/test/cluster/clock-differences.test.ts')
+const tombstoned = mutantsCaughtBy('packages/nsqd/test/cluster/departure.full.test.ts')
+const ambiguous = mutantsCaughtBy('packages/nsqd/test/cluster/ambiguous-deletion.full.test.ts')
+const skewed = mutantsCaughtBy('packages/nsqd/test/cluster/clock-differences.full.test.ts')
 const paused = mutantsCaughtBy('packages/nsqd/test/cluster/resize-pause.test.ts')
-const seen = mutantsCaughtBy('packages/nsqd/test/cluster/findings.test.ts')
+const seen = mutantsCaughtBy('packages/nsqd/test/cluster/findings.full.test.ts')
 const reported = mutantsCaughtBy('packages/nsqd/test/cluster/loss-reports.test.ts')
 const missed = mutantsCaughtBy('packages/admin/test/missed-nodes.test.ts')
 

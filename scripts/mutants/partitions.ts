@@ -13,8 +13,8 @@ const caughtBy =
     caughtBy: `packages/${test}.test.ts`,
   })
 const leadership = caughtBy('nsqd/test/cluster/shards/leadership')
-const handover = caughtBy('nsqd/test/cluster/shards/handover')
-const fullDisk = caughtBy('nsqd/test/cluster/full-disk')
+const handover = caughtBy('nsqd/test/cluster/shards/handover.full')
+const fullDisk = caughtBy('nsqd/test/cluster/full-disk.full')
 const forwarder = caughtBy('nsqd/test/cluster/forwarding/forwarder')
 const retransmission = caughtBy('cluster/test/partitions/peers/retransmission')
 const fallback = caughtBy('nsqd/test/cluster/direct/fallback.full')
@@ -39,7 +39,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: `${CLUSTER}/forwarding/append.js`,
     text: 'if (from < (awaited.get(part) ?? Infinity))',
     replacement: 'if (from >= next && from < (awaited.get(part) ?? Infinity))',
-    caughtBy: 'packages/nsqd/test/cluster/partitions.test.ts',
+    caughtBy: 'packages/nsqd/test/cluster/partitions.full.test.ts',
   },
   damaged(
     'treats a record as lost when one replica lacks it',
@@ -106,14 +106,14 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: `${CLUSTER}/shards/shards.js`,
     text: 'return this.#mayClaim && !this.#table',
     replacement: 'return this.isAvailable && !this.#table',
-    caughtBy: 'packages/nsqd/test/cluster/full-disk.test.ts',
+    caughtBy: 'packages/nsqd/test/cluster/full-disk.full.test.ts',
   },
   {
     name: 'partitions: drops the dedupe window on a full disk',
     file: 'broker/dist/src/compaction/disk-pressure.js',
     text: 'topic.cleaner.isNeededForDedupe',
     replacement: 'false',
-    caughtBy: 'packages/nsqd/test/cluster/full-disk.test.ts',
+    caughtBy: 'packages/nsqd/test/cluster/full-disk.full.test.ts',
   },
   leadership(
     'times the lease from the response instead of the request',
@@ -191,7 +191,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     file: 'broker/dist/src/history/log-cleaner.js',
     text: 'return retention.isOn &&',
     replacement: 'return false &&',
-    caughtBy: 'packages/nsqd/test/cluster/partitions.test.ts',
+    caughtBy: 'packages/nsqd/test/cluster/partitions.full.test.ts',
   },
   {
     name: 'partitions: leaves a gap in a checkpoint',

@@ -12,10 +12,10 @@ const caughtBy =
     replacement,
     caughtBy: `packages/nsqd/test/cluster/${test}.test.ts`,
   })
-const delivery = caughtBy('remote/delivery')
-const faults = caughtBy('remote/faults')
+const delivery = caughtBy('remote/delivery.full')
+const faults = caughtBy('remote/faults.full')
 const uneven = caughtBy('remote/uneven-consumers')
-const simulation = caughtBy('simulation/simulation')
+const simulation = caughtBy('simulation/simulation.full')
 
 /** At least one for each rule of ADR 44, and one for each of the simulation's checks: order, RDY and progress. */
 export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [

@@ -10,7 +10,7 @@ const caughtBy =
     caughtBy: `packages/${test}.test.ts`,
   })
 const lifecycle = caughtBy('broker/test/crash-states/lifecycle.full')
-const crashStates = caughtBy('broker/test/crash-states/crash-states')
+const crashStates = caughtBy('broker/test/crash-states/crash-states.full')
 const simulation = caughtBy('nsqd/test/simulation/simulation')
 
 /** Bugs in the log's files and syncs. Random models must catch them all. */

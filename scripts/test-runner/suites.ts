@@ -20,22 +20,12 @@ export interface TestFile extends Cost {
   readonly isRecorded: boolean
 }
 
-/** A file that takes longer than this is in the full suite, also without `.full` in its name. */
-const QUICK_SECONDS = 1.5
-
-/** In the quick suite although they are slow or end-to-end: the simulator, a killed process and the released API. */
-const ALWAYS_QUICK = [
-  'packages/nsqd/test/simulation/simulation.test.ts',
-  'e2e/order/sigkill.test.ts',
-  'e2e/compatibility/surface.test.ts',
-]
-
-function suiteOf(source: string, { seconds }: Cost): Suite {
+/** A suffix such as `.full.test.ts` names the suite. Without one, the top folder decides. */
+export function suiteOf(source: string): Suite {
   if (source.endsWith('.release.test.ts')) return 'release'
   if (source.startsWith('interop/')) return 'interop'
-  if (ALWAYS_QUICK.includes(source)) return 'quick'
-  const isSlow = seconds > QUICK_SECONDS || source.endsWith('.full.test.ts')
-  return isSlow || source.startsWith('e2e/') ? 'full' : 'quick'
+  if (source.endsWith('.quick.test.ts')) return 'quick'
+  return source.endsWith('.full.test.ts') || source.startsWith('e2e/') ? 'full' : 'quick'
 }
 
 export function compiledPathOf(source: string): string {
@@ -67,7 +57,7 @@ export function findTests(root: string): TestFile[] {
       return {
         source,
         compiled,
-        suite: suiteOf(source, cost),
+        suite: suiteOf(source),
         isRecorded: times.has(source),
         ...cost,
       }

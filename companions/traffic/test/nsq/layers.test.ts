@@ -1,4 +1,4 @@
-// Compression on synthetic conversations. Real ones are in decoder.test.ts and tls.test.ts.
+// Compression on synthetic conversations. Real ones are in decoder.full.test.ts and tls.full.test.ts.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
