@@ -24,7 +24,7 @@ export { missedNodes } from './api/missed-nodes.ts'
 export { summaryOf, totalsOf } from './api/operations/stats.ts'
 export { clusterStatus } from './status.ts'
 export type { ClusterStatus } from './status.ts'
-export { statsIn } from './stats/shape/index.ts'
+export { statsIn } from './responses/stats/index.ts'
 export type {
   AbsentNode,
   AdoptedStream,
@@ -35,7 +35,7 @@ export type {
   SilentStream,
   StatsSnapshot,
   TopicSnapshot,
-} from './stats/shape/index.ts'
+} from './responses/stats/index.ts'
 export type { Latency, Percentile } from './stats/latency.ts'
 export { mergeChannel, mergeChannels, mergeTopic } from './stats/merge-stats.ts'
 export { compareText, httpAddressOf, tcpAddressOf } from './node-info.ts'

@@ -15,7 +15,7 @@ import { gather } from './http/gather.ts'
 import { localCluster } from './local-cluster.ts'
 import { lookupdTraces } from './lookupd-traces.ts'
 import { otherNodes } from './other-nodes.ts'
-import { statsIn } from './stats/shape/index.ts'
+import { statsIn } from './responses/stats/index.ts'
 
 const REQUEST_TIMEOUT_MS = 5_000
 const STATS_PARAMS = { format: 'json', include_clients: 'false' }

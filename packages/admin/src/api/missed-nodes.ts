@@ -1,4 +1,4 @@
-import type { ReplicationSnapshot } from '../stats/shape/index.ts'
+import type { ReplicationSnapshot } from '../responses/stats/index.ts'
 import type { NodeFailure } from './types.ts'
 
 /**

@@ -1,6 +1,6 @@
 // Combines the nodes' views of gossip membership.
 
-import type { AbsentNode } from '../stats/shape/index.ts'
+import type { AbsentNode } from '../responses/stats/index.ts'
 import type { Finding } from './finding.ts'
 import type { NodeReport } from './report.ts'
 

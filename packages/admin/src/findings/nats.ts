@@ -2,7 +2,7 @@
 
 import { formatSize } from '@tsq/protocol'
 
-import type { NatsServerSnapshot } from '../stats/shape/index.ts'
+import type { NatsServerSnapshot } from '../responses/stats/index.ts'
 import { type Finding, groupBy, listed, notChecked } from './finding.ts'
 import type { NodeReport } from './report.ts'
 import { certificateFindings, isAlmostFull } from './resources.ts'

@@ -2,7 +2,7 @@
 
 import { formatSize } from '@tsq/protocol'
 
-import type { AdoptedStream, NatsSnapshot, ReplicationSnapshot } from '../stats/shape/index.ts'
+import type { AdoptedStream, NatsSnapshot, ReplicationSnapshot } from '../responses/stats/index.ts'
 import {
   countText,
   type Finding,

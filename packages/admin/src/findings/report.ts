@@ -1,4 +1,4 @@
-import type { StatsSnapshot, TopicSnapshot } from '../stats/shape/index.ts'
+import type { StatsSnapshot, TopicSnapshot } from '../responses/stats/index.ts'
 
 export type TopicReport = Pick<
   TopicSnapshot,

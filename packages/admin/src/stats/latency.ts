@@ -1,6 +1,6 @@
 // End-to-end latency, which nsqd measures when it is configured to.
 
-import type { LatencySnapshot } from './shape/index.ts'
+import type { LatencySnapshot } from '../responses/stats/index.ts'
 
 /** One quantile; every time in nanoseconds. */
 export interface Percentile {

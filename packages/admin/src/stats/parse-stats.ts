@@ -8,7 +8,7 @@ import {
   type ClientSnapshot,
   statsIn,
   type TopicSnapshot,
-} from './shape/index.ts'
+} from '../responses/stats/index.ts'
 import type { ChannelStats, ClientStats, DeliveryCounts, TopicStats } from './stats.ts'
 
 const NANOS_PER_SECOND = 1e9

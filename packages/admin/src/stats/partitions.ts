@@ -1,7 +1,7 @@
 // The partitions of a topic, put together from what each nsqd reports in `/stats`.
 
 import type { PartitionSummary } from '../api/types.ts'
-import type { TopicSnapshot } from './shape/index.ts'
+import type { TopicSnapshot } from '../responses/stats/index.ts'
 
 /** Empty unless the topic is partitioned. */
 export function partitionSummaries({

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 
 import { replicationFindings } from '../../src/findings/replication.ts'
 import type { NodeReport } from '../../src/findings/report.ts'
-import type { AdoptedStream } from '../../src/stats/shape/index.ts'
+import type { AdoptedStream } from '../../src/responses/stats/index.ts'
 import { report } from './support.ts'
 
 const MIB = 1024 * 1024

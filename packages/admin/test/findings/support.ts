@@ -1,5 +1,5 @@
 import { reportOf } from '../../src/findings/report.ts'
-import { statsIn } from '../../src/stats/shape/index.ts'
+import { statsIn } from '../../src/responses/stats/index.ts'
 
 /** Of a node that has run for a minute. It was asked at the Unix time 60 s, and took `tookMs` to respond. */
 export function report(address: string, stats: object = {}, tookMs = 0) {

@@ -1,5 +1,5 @@
 import { flagIn, type Json, listIn, numberIn, objectIn, textIn } from '../../shapes.ts'
-import { statsIn } from '../../stats/shape/index.ts'
+import { statsIn } from '../../responses/stats/index.ts'
 import type { Declaration, Declared } from '../job-types.ts'
 import type { Operation } from '../operation.ts'
 import { statsParams } from '../transport.ts'

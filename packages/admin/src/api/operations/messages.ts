@@ -2,7 +2,7 @@
 
 import { type Params, statsParams } from '../transport.ts'
 import { mergePartitions, partitionSummaries } from '../../stats/partitions.ts'
-import { statsIn } from '../../stats/shape/index.ts'
+import { statsIn } from '../../responses/stats/index.ts'
 import {
   flagIn,
   type Json,

@@ -2,7 +2,7 @@
 
 import { type Params, statsParams } from '../transport.ts'
 import { countWarnings, partitionSummaries } from '../../stats/partitions.ts'
-import { statsIn } from '../../stats/shape/index.ts'
+import { statsIn } from '../../responses/stats/index.ts'
 import { type Json, listIn, textLike } from '../../shapes.ts'
 import type { OnNode, Operation } from '../operation.ts'
 import type { ChannelStart, PartitionSummary } from '../types.ts'

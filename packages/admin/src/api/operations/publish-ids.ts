@@ -4,7 +4,7 @@ import { hostPort } from '@tsq/daemon'
 import { homeOf } from '@tsq/protocol'
 
 import { listIn, namesIn, numberIn, textIn } from '../../shapes.ts'
-import { statsIn } from '../../stats/shape/index.ts'
+import { statsIn } from '../../responses/stats/index.ts'
 import { invalid } from '../arguments.ts'
 import { AdminError } from '../error.ts'
 import type { Replaced, ReplaceOptions } from '../job-types.ts'

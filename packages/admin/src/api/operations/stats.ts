@@ -1,7 +1,7 @@
 import { sentenceOf } from '../../findings/finding.ts'
 import { partitionFindings, resizeFindings } from '../../findings/topics.ts'
 import { mergePartitions, partitionSummaries } from '../../stats/partitions.ts'
-import { type ChannelSnapshot, statsIn, type TopicSnapshot } from '../../stats/shape/index.ts'
+import { type ChannelSnapshot, statsIn, type TopicSnapshot } from '../../responses/stats/index.ts'
 import type { Json } from '../../shapes.ts'
 import { type Operation, sum } from '../operation.ts'
 import { statsParams } from '../transport.ts'

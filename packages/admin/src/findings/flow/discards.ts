@@ -1,6 +1,6 @@
 // Was anything discarded?
 
-import type { DiscardSnapshot } from '../../stats/shape/flow.ts'
+import type { DiscardSnapshot } from '../../responses/stats/flow.ts'
 import { groupBy, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {

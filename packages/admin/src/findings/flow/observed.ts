@@ -1,4 +1,4 @@
-import type { FlowSnapshot } from '../../stats/shape/flow.ts'
+import type { FlowSnapshot } from '../../responses/stats/flow.ts'
 import { countText, type Finding, groupBy, listed, topicLink } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 

@@ -1,6 +1,6 @@
 // Are publishes accepted?
 
-import type { RefusalReason, RefusalSnapshot } from '../../stats/shape/flow.ts'
+import type { RefusalReason, RefusalSnapshot } from '../../responses/stats/flow.ts'
 import { type Finding, groupBy, listed, topicLink, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import { FREE_SPACE } from '../resources.ts'

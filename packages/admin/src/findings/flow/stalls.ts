@@ -1,6 +1,6 @@
 // Do messages move?
 
-import type { StallReason, StallSnapshot } from '../../stats/shape/flow.ts'
+import type { StallReason, StallSnapshot } from '../../responses/stats/flow.ts'
 import { groupBy, waitText } from '../finding.ts'
 import { fullDiskAdvice, type Queue } from '../queues.ts'
 import type { NodeReport } from '../report.ts'

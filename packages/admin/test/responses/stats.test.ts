@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { Random, SEED } from '@tsq/testing'
 
 import { ShapeError } from '../../src/shapes.ts'
-import { statsIn } from '../../src/stats/shape/index.ts'
+import { statsIn } from '../../src/responses/stats/index.ts'
 
 const sample = () => ({
   health: 'OK',

@@ -2,7 +2,17 @@
 // these schemas.
 
 import type { Json } from '../../shapes.ts'
-import { boolean, integer, list, name, nullable, object, ref, text, type TypeOf } from './fields.ts'
+import {
+  boolean,
+  integer,
+  list,
+  name,
+  nullable,
+  object,
+  ref,
+  text,
+  type TypeOf,
+} from '../fields.ts'
 import { DENIALS, FLOW } from './flow.ts'
 import { CHANNEL, CLIENT, LAG, PARTITION, RESIZE, TOPIC } from './queues.ts'
 import {

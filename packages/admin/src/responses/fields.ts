@@ -5,7 +5,7 @@
 
 import { isValidName } from '@tsq/protocol'
 
-import { displayText, type Json, ShapeError } from '../../shapes.ts'
+import { displayText, type Json, ShapeError } from '../shapes.ts'
 
 export interface Shape<T> {
   readonly schema: Json

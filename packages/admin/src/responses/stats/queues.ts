@@ -12,7 +12,7 @@ import {
   ref,
   text,
   type TypeOf,
-} from './fields.ts'
+} from '../fields.ts'
 
 const IN_PLACE = { isReadInPlace: true }
 

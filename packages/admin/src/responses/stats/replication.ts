@@ -11,7 +11,7 @@ import {
   ref,
   text,
   type TypeOf,
-} from './fields.ts'
+} from '../fields.ts'
 
 /** Further items are not shown. */
 const MAX_ITEMS = 100

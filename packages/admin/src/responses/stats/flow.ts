@@ -1,6 +1,6 @@
 // What keeps a topic's messages from flowing on one node, in nsqd's `/stats`. Readers must accept reasons that they do not know.
 
-import { integer, list, object, text, type TypeOf } from './fields.ts'
+import { integer, list, object, text, type TypeOf } from '../fields.ts'
 
 export const REFUSAL_REASONS = [
   'max_depth',
