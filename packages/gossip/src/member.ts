@@ -10,7 +10,7 @@ import { advertisedAddress } from './advertised-address.ts'
 import type { Change, Directory, Topics } from './directory.ts'
 import { Gossip } from './gossip.ts'
 import { followKeyFile } from './key-file.ts'
-import { SendQueue } from './send-queue.ts'
+import { SendQueue } from './unicast-queue.ts'
 import { bindOf, type GossipOptions, readKeys, targetsIn } from './options.ts'
 import { Tombstones } from './tombstones.ts'
 

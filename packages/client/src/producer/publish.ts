@@ -1,7 +1,7 @@
 // Hot: one object per publish, from the call to its response.
 
 import { ArgumentError, NotSupportedError } from '../errors.ts'
-import type { Outbox } from '../transport/outbox.ts'
+import type { Outbox } from '../transport/command-buffer.ts'
 
 /** A link to a node, as a publish refers to it. */
 export interface Destination {

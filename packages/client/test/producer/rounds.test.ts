@@ -6,7 +6,7 @@ import { Pending } from '../../src/producer/pending.ts'
 import { Pipeline } from '../../src/producer/pipeline.ts'
 import { resolvePoolOptions } from '../../src/producer/pool-options.ts'
 import { Publish } from '../../src/producer/publish.ts'
-import { Outbox } from '../../src/transport/outbox.ts'
+import { Outbox } from '../../src/transport/command-buffer.ts'
 import type { Transport } from '../../src/transport/transport.ts'
 
 const HEAD = Buffer.from('PUB t\n')

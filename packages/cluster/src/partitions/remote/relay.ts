@@ -4,7 +4,7 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 import { allPartitions } from '../catalog/entry.ts'
 import type { RemoteContext } from './context.ts'
 import { RemotePartition } from './remote-partition.ts'
-import type { QueueOf } from './send-queue.ts'
+import type { QueueOf } from './record-queue.ts'
 
 /** Keeps a watch on every remote partition of each channel that has consumers on this node. */
 export class Relay {

@@ -5,7 +5,7 @@ import type { RemoteContext } from './context.ts'
 import type { Offers } from './offers.ts'
 import { decodeBatch, type RelayRecord } from './records.ts'
 import { Relay } from './relay.ts'
-import { SendQueue } from './send-queue.ts'
+import { SendQueue } from './record-queue.ts'
 import { ServedRelay } from './served-relay.ts'
 import type { WatchContext } from './served-watch.ts'
 

@@ -13,7 +13,7 @@ import {
 } from '@tsq/broker'
 
 import { type Messages, type Offer, REFRESH_MS } from './records.ts'
-import type { QueueOf, SendQueue } from './send-queue.ts'
+import type { QueueOf, SendQueue } from './record-queue.ts'
 import { Subscription, type SubscriptionHost } from './subscription.ts'
 
 export interface Watched {

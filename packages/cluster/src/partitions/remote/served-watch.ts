@@ -22,7 +22,7 @@ import {
   type Watch,
 } from './records.ts'
 import { RemoteSubscriber } from './remote-subscriber.ts'
-import type { QueueOf } from './send-queue.ts'
+import type { QueueOf } from './record-queue.ts'
 
 /** A watch ends unless it is repeated within this time. */
 const EXPIRY_MS = 3 * REFRESH_MS

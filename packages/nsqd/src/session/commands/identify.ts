@@ -4,7 +4,7 @@ import { encodeResponse, ProtocolError } from '@tsq/protocol'
 import type { CommandContext } from '../command-context.ts'
 import { maxHandshakeBytes, negotiate } from '../identify/identity.ts'
 import { type Input, NEED_MORE, UPGRADE } from '../input.ts'
-import { OK_FRAME } from '../outbox.ts'
+import { OK_FRAME } from '../send-buffer.ts'
 
 /** IDENTIFY LF size(int32) json: who the client is and how it wants to be served. */
 export function identify(session: CommandContext, input: Input): number {

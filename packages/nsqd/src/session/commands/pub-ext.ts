@@ -9,7 +9,7 @@ import {
 import type { CommandContext } from '../command-context.ts'
 import { checkDelay, checkExtMessage, isJob, publishExtMessage, traceIdOf } from '../ext-message.ts'
 import { type Input, NEED_MORE, WAIT } from '../input.ts'
-import { OK_FRAME } from '../outbox.ts'
+import { OK_FRAME } from '../send-buffer.ts'
 import { delayLimitOf } from './delay-limit.ts'
 import { headerError, publishError } from './publishing.ts'
 

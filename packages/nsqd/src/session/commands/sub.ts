@@ -9,7 +9,7 @@ import { parseChannelName, parseTopicName, ProtocolError, quoteBytes } from '@ts
 
 import type { CommandContext } from '../command-context.ts'
 import { type Input, WAIT } from '../input.ts'
-import { OK_FRAME } from '../outbox.ts'
+import { OK_FRAME } from '../send-buffer.ts'
 
 /**
  * SUB topic channel [from=position] LF: subscribes the connection to a channel. A channel that does not exist is created at

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { setImmediate } from 'node:timers/promises'
 import { test } from 'node:test'
 
-import { SendQueue } from '../src/send-queue.ts'
+import { SendQueue } from '../src/unicast-queue.ts'
 
 void test('concurrency is limited, and one message of each kind is queued per node', async () => {
   const sent: string[] = []

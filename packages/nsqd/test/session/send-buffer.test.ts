@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { OK_FRAME, Outbox } from '../../src/session/outbox.ts'
+import { OK_FRAME, Outbox } from '../../src/session/send-buffer.ts'
 import type { Transport } from '../../src/session/transport.ts'
 
 test('messages queued behind an unfinished write are released once, after they are written', () => {
