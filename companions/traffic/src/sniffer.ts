@@ -5,7 +5,7 @@ import { CaptureReader } from './capture/capture-reader.ts'
 import { type ExchangeListener, HttpDecoder } from './http/decoder.ts'
 import { NsqDecoder } from './nsq/decoder.ts'
 import { type NsqEvent, UNKNOWN } from './nsq/event.ts'
-import { Session } from './nsq/session.ts'
+import { NsqSession } from './nsq/session.ts'
 import { KeyLog } from './nsq/tls/key-log.ts'
 import type { Ports } from './tcp/classifier.ts'
 import { Reassembly } from './tcp/reassembly.ts'
@@ -63,7 +63,7 @@ export class Sniffer {
         : new HttpDecoder(listener, decoding, account)
     const onConnection: OnConnection = (connection) => {
       const session = this.#decoder.onConnection(connection)
-      if (connection.isMidStream && session instanceof Session) {
+      if (connection.isMidStream && session instanceof NsqSession) {
         session.readyCount = Number.NaN
         this.#applyKnownClient(session)
       }
@@ -122,7 +122,7 @@ export class Sniffer {
     }
   }
 
-  #applyKnownClient(session: Session): void {
+  #applyKnownClient(session: NsqSession): void {
     const known = this.#findClient?.(session.connection)
     if (known === undefined) return
     if (Number.isNaN(session.readyCount)) session.readyCount = known.readyCount

@@ -10,7 +10,7 @@ import { advertisedAddress } from './advertised-address.ts'
 import type { Change, Directory, Topics } from './directory.ts'
 import { Gossip } from './gossip.ts'
 import { followKeyFile } from './key-file.ts'
-import { SendQueue } from './unicast-queue.ts'
+import { UnicastQueue } from './unicast-queue.ts'
 import { bindOf, type GossipOptions, readKeys, targetsIn } from './options.ts'
 import { Tombstones } from './tombstones.ts'
 
@@ -46,14 +46,14 @@ export class GossipMember {
     this.#logger = logger
     this.#keys = readKeys(options.gossipKeyFile)
     this.#started = new Promise((resolve) => (this.#start = resolve))
-    const sendQueue = new SendQueue((node, bytes) => this.#send(node, bytes))
+    const unicastQueue = new UnicastQueue((node, bytes) => this.#send(node, bytes))
     this.#gossip = new Gossip({
       now: Date.now,
       // If possible, before a consumer learns that it is subscribed, because it may publish elsewhere at once.
       soon: (run) => queueMicrotask(run),
       packetBytes: () => this.#list!.maxBroadcastBytes,
       broadcast: (bytes) => this.#broadcast(bytes),
-      send: (node, kind, write) => sendQueue.add(node, kind, write),
+      send: (node, kind, write) => unicastQueue.add(node, kind, write),
     })
     this.tombstones = new Tombstones(this.directory, logger, () => this.#list?.self.name)
   }

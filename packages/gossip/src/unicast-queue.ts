@@ -6,7 +6,7 @@ interface QueuedMessage {
 }
 
 /** Queues large unicast messages. Only a few are encoded and in flight at a time, however many are requested. */
-export class SendQueue {
+export class UnicastQueue {
   readonly #send: (node: string, bytes: Uint8Array) => Promise<void>
   readonly #waiting = new Map<string, QueuedMessage>()
   #inFlight = 0

@@ -9,7 +9,7 @@ import type { NodeFeatures, Replication } from '@tsq/admin'
 export type Role = 'viewer' | 'operator' | 'admin'
 
 /** `GET /api/session`: the user, and what this nsqadmin can do. */
-export interface Session {
+export interface SessionResponse {
   /** Empty for a user without a name. */
   readonly user: string
   /** Undefined until the user logs in, if a login is needed. */

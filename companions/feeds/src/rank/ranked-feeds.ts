@@ -56,7 +56,7 @@ export interface RankedPage {
   readonly end: number
 }
 
-interface Session {
+interface RankedSession {
   readonly feed: FeedId
   readonly window: Window
   readonly endMs: number
@@ -70,7 +70,7 @@ export class RankedFeeds implements Observer {
   readonly #timelines: Timelines
   readonly #scorers = new Map<string, Scorer>()
   /** The orders that are being paged through. */
-  readonly #sessions: LRUCache<string, Session>
+  readonly #sessions: LRUCache<string, RankedSession>
   readonly #sessionOf = new WeakMap<Window, string>()
 
   constructor(options: RankedFeedsOptions) {

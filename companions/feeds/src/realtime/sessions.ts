@@ -19,7 +19,7 @@ const TRANSPORTS = ['websocket', 'long-polling', 'cross-origin-long-polling', 'c
 const MAX_QUEUED = 1_000
 const MAX_MESSAGES_PER_REQUEST = 200
 
-interface Session {
+interface RealtimeSession {
   readonly channels: Set<string>
   /** Undefined while the client is connected. */
   queued: number | undefined
@@ -30,7 +30,7 @@ export class Sessions {
   readonly #subscriptions: Subscriptions
   readonly #secrets: Secrets
   readonly #maxClients: number
-  readonly #sessions = new Map<string, Session>()
+  readonly #sessions = new Map<string, RealtimeSession>()
 
   constructor(
     adapter: Adapter,

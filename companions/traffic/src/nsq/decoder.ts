@@ -3,7 +3,7 @@ import type { Connection } from '../tcp/stream.ts'
 import { NsqEvent } from './event.ts'
 import { Names } from './names.ts'
 import { DEFAULT_SESSION_OPTIONS, type SessionOptions } from './session-options.ts'
-import { Session, type SessionContext } from './session.ts'
+import { NsqSession, type SessionContext } from './session.ts'
 
 /** The interval between checks for timed-out messages, in microseconds of capture time. */
 const TIMEOUT_CHECK_US = 250_000
@@ -17,7 +17,7 @@ const TIMEOUT_CHECK_US = 250_000
  * ```
  */
 export class NsqDecoder {
-  readonly #sessions = new Set<Session>()
+  readonly #sessions = new Set<NsqSession>()
   readonly #context: SessionContext
   #nextCheckAt = 0
 
@@ -33,7 +33,7 @@ export class NsqDecoder {
       names: new Names(),
       event: new NsqEvent(),
       listener: (event) => {
-        if (event.kind === 'close') this.#sessions.delete(event.session as Session)
+        if (event.kind === 'close') this.#sessions.delete(event.session as NsqSession)
         listener(event)
       },
       onTime: (at) => {
@@ -43,13 +43,13 @@ export class NsqDecoder {
     }
   }
 
-  readonly onConnection = (connection: Connection): Session => {
-    const session = new Session(connection, this.#context)
+  readonly onConnection = (connection: Connection): NsqSession => {
+    const session = new NsqSession(connection, this.#context)
     this.#sessions.add(session)
     return session
   }
 
-  get sessions(): ReadonlySet<Session> {
+  get sessions(): ReadonlySet<NsqSession> {
     return this.#sessions
   }
 

@@ -43,7 +43,7 @@ export interface SessionContext {
  * frame. The session holds their shared state, and handles holes, timeouts, protocol switches and the end.
  * While a side's position is only guessed, its events are held: see `resync/`.
  */
-export class Session implements ConnectionListener, ProtocolHandler, SessionParts, SessionState {
+export class NsqSession implements ConnectionListener, ProtocolHandler, SessionParts, SessionState {
   readonly connection: Connection
   readonly names: Names
   identity: Identity | undefined

@@ -37,7 +37,7 @@ import { retryAfterPause, startTimeout } from '../timers.ts'
 import { dial } from '../transport/dial.ts'
 import { deflateLayer, snappyLayer, type Layer } from '../transport/compression.ts'
 import { FrameReader } from '../transport/frame-reader.ts'
-import { Outbox } from '../transport/command-buffer.ts'
+import { CommandBuffer } from '../transport/command-buffer.ts'
 import { loadCodec } from '../transport/snappy-codec.ts'
 import { SocketTransport, upgradeToTls } from '../transport/socket.ts'
 import type { Transport, TransportSink } from '../transport/transport.ts'
@@ -61,7 +61,7 @@ export interface ConnectionHandler {
    * @param isStale whether it was idle for so long that nsqd or a proxy may have dropped it.
    */
   onPause?(isStale: boolean): void
-  /** Called before buffered commands are written. If it returns false, they stay in the outbox until the next flush. */
+  /** Called before buffered commands are written. If it returns false, they stay in the command buffer until the next flush. */
   mayFlush?(): boolean
   /** @param error why it closed; undefined when this side closed it. */
   onClose(error: NsqError | undefined): void
@@ -78,7 +78,7 @@ const K = 0x4b
 
 export class Connection implements TransportSink {
   readonly address: Address
-  readonly outbox: Outbox
+  readonly commandBuffer: CommandBuffer
   server: ServerInfo | undefined
   auth: AuthInfo | undefined
   /** The shortest response time so far, which approximates one round trip. Longer ones include processing time. */
@@ -106,7 +106,7 @@ export class Connection implements TransportSink {
     this.#dialled = socket
     this.#socket = socket
     this.#transport = new SocketTransport(socket)
-    this.outbox = new Outbox(this.#transport)
+    this.commandBuffer = new CommandBuffer(this.#transport)
     this.#reader = new FrameReader(options.maxFrameBytes, (type, buffer, start, end) => {
       this.#onFrame(type, buffer, start, end)
     })
@@ -203,11 +203,11 @@ export class Connection implements TransportSink {
         handler.onPause?.(isStale)
         // Probe with a NOP: a peer that dropped the connection sends a reset. Deferred, because a command may be half
         // written.
-        if (isStale) queueMicrotask(() => this.outbox.bytes(NOP))
+        if (isStale) queueMicrotask(() => this.commandBuffer.bytes(NOP))
       },
     })
     this.#watchdog = watchdog
-    this.outbox.mayFlush = () => {
+    this.commandBuffer.mayFlush = () => {
       watchdog.checkForPause()
       if (!this.#socket.writable || handler.mayFlush?.() === false) return false
       watchdog.onWrite()
@@ -218,13 +218,13 @@ export class Connection implements TransportSink {
 
   /** Sends what is buffered, then closes. */
   end(): void {
-    this.outbox.flush()
+    this.commandBuffer.flush()
     if (this.#transport.pendingBytes() === 0 || this.#isClosed) {
       this.destroy()
       return
     }
     // The watchdog closes a socket that never drains.
-    this.outbox.close()
+    this.commandBuffer.close()
     if (this.#layer === undefined) {
       this.#socket.end(() => this.destroy())
       return
@@ -248,7 +248,7 @@ export class Connection implements TransportSink {
     this.#isClosed = true
     this.#failure = error
     this.#watchdog?.stop()
-    this.outbox.close()
+    this.commandBuffer.close()
     this.#layer?.close()
     this.#socket.destroy()
     this.#waiter?.reject(error ?? this.#lost())
@@ -275,17 +275,17 @@ export class Connection implements TransportSink {
 
   async #handshake(): Promise<void> {
     const options = this.#options
-    this.outbox.bytes(Buffer.from(MAGIC_V2))
-    this.outbox.bytes(encodeIdentify(identifyBody(options)))
-    this.outbox.flush()
+    this.commandBuffer.bytes(Buffer.from(MAGIC_V2))
+    this.commandBuffer.bytes(encodeIdentify(identifyBody(options)))
+    this.commandBuffer.flush()
     const startedAt = performance.now()
     const reply = await this.#response('ERR_IDENTIFY', 'failed to IDENTIFY - ')
     this.recordRoundTrip(startedAt)
     const server = readServerInfo(reply)
     if (server === undefined) throw this.#unexpected('IDENTIFY', reply)
     this.server = server
-    this.outbox.supportsHeaders = server.headers
-    this.outbox.limits = server.limits
+    this.commandBuffer.supportsHeaders = server.headers
+    this.commandBuffer.limits = server.limits
     this.#checkGranted(server)
     if (server.tls && options.tls !== false) await this.#startTls()
     if (server.snappy && options.snappy) await this.#startSnappy()
@@ -318,7 +318,7 @@ export class Connection implements TransportSink {
     this.#socket.removeAllListeners('close')
     this.#socket = secure
     this.#transport = new SocketTransport(secure)
-    this.outbox.use(this.#transport)
+    this.commandBuffer.use(this.#transport)
     this.#listen(secure)
     await this.#expectOk('TLS')
   }
@@ -339,7 +339,7 @@ export class Connection implements TransportSink {
     const layer = make(this.#transport)
     this.#layer = layer
     this.#transport = layer
-    this.outbox.use(layer)
+    this.commandBuffer.use(layer)
     const rest = this.#reader.rest()
     this.#reader.stop()
     if (rest.length > 0) layer.receive(rest)
@@ -363,7 +363,7 @@ export class Connection implements TransportSink {
         },
       )
     }
-    this.outbox.bytes(encodeAuth(authSecret))
+    this.commandBuffer.bytes(encodeAuth(authSecret))
     const reply = await this.#response('ERR_AUTH', 'error authenticating: ')
     this.auth = readAuthInfo(reply)
     if (this.auth === undefined) throw this.#unexpected('AUTH', reply)
@@ -447,7 +447,7 @@ export class Connection implements TransportSink {
   #onHandshakeFrame(type: number, buffer: Buffer, start: number, end: number): void {
     const text = buffer.toString('utf8', start, end)
     if (text === RESPONSE_HEARTBEAT) {
-      this.outbox.bytes(NOP)
+      this.commandBuffer.bytes(NOP)
       return
     }
     // There is always a waiter: the reader is stopped between two steps of the handshake.
@@ -465,7 +465,7 @@ export class Connection implements TransportSink {
     if (receipt !== undefined) {
       handler.onReceipt(receipt.id)
     } else if (text === RESPONSE_HEARTBEAT) {
-      this.outbox.bytes(NOP)
+      this.commandBuffer.bytes(NOP)
       handler.onHeartbeat()
     } else if (text === RESPONSE_CLOSE_WAIT) {
       handler.onCloseWait()

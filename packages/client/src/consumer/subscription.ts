@@ -141,7 +141,7 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
           else reject(error)
         }
         connection.attach(this)
-        connection.outbox.bytes(encodeSub(topic, channel, from))
+        connection.commandBuffer.bytes(encodeSub(topic, channel, from))
       })
       connection.recordRoundTrip(sentAt)
     } catch (error) {
@@ -165,14 +165,14 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
 
   sendReady(count: number): void {
     if (count > this.#highestReady) this.#highestReady = count
-    this.#connection.outbox.bytes(encodeRdy(count))
+    this.#connection.commandBuffer.bytes(encodeRdy(count))
   }
 
   /** Sends CLS. Closes once nsqd has confirmed it and all messages in flight are settled. */
   drain(): void {
     if (this.#isClosing || this.isClosed) return
     this.#isClosing = true
-    this.#connection.outbox.bytes(encodeCls())
+    this.#connection.commandBuffer.bytes(encodeCls())
   }
 
   /** Closes immediately. Messages in flight time out at nsqd. */
@@ -187,7 +187,7 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
   }
 
   flush(): void {
-    this.#connection.outbox.flush()
+    this.#connection.commandBuffer.flush()
   }
 
   onHeadersMissed(): void {
@@ -201,7 +201,7 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
 
   finish(message: Message, buffer: Buffer, idStart: number): void {
     this.#events.onRespond('success')
-    if (!this.isClosed) this.#connection.outbox.withMessageId(FIN, buffer, idStart)
+    if (!this.isClosed) this.#connection.commandBuffer.withMessageId(FIN, buffer, idStart)
     this.#settle(message)
   }
 
@@ -269,7 +269,7 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
   }
 
   touch(buffer: Buffer, idStart: number): void {
-    if (!this.isClosed) this.#connection.outbox.withMessageId(TOUCH, buffer, idStart)
+    if (!this.isClosed) this.#connection.commandBuffer.withMessageId(TOUCH, buffer, idStart)
   }
 
   drop(message: Message): void {
@@ -288,7 +288,9 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     const hasText = this.#hasDeadLetters && reason !== undefined
     const text = hasText ? describeFailure(reason) : ''
     const stack = hasText && this.#events.sendsStacks ? stackOf(reason) : ''
-    this.#connection.outbox.bytes(encodeReq(id, Math.round(delayMs), counts, granted, text, stack))
+    this.#connection.commandBuffer.bytes(
+      encodeReq(id, Math.round(delayMs), counts, granted, text, stack),
+    )
   }
 
   #settle(message: Message): void {

@@ -49,7 +49,7 @@ export class Pipeline implements ConnectionHandler, Load {
   readonly #events: PipelineEvents
   readonly #batcher: Batcher | undefined
   readonly #commands = new Fifo<Command>()
-  /** How many of the last commands have not left the outbox. */
+  /** How many of the last commands have not left the command buffer. */
   #unflushed = 0
   /** Created at the first response for a partitioned topic. */
   #rounds: Rounds | undefined
@@ -84,7 +84,7 @@ export class Pipeline implements ConnectionHandler, Load {
   }
 
   ping(): void {
-    this.connection.outbox.bytes(NOP)
+    this.connection.commandBuffer.bytes(NOP)
   }
 
   /** Writes the batches that are still being collected, and the publishes that are held for the next round. */
@@ -107,13 +107,13 @@ export class Pipeline implements ConnectionHandler, Load {
       this.#handBackUnread(publish)
       return false
     }
-    const problem = publish.problemAt(this.connection.outbox, this.#address)
+    const problem = publish.problemAt(this.connection.commandBuffer, this.#address)
     if (problem !== undefined) this.#handBack(publish, problem)
     return problem === undefined
   }
 
   #write(publish: Publish): void {
-    publish.write(this.connection.outbox)
+    publish.write(this.connection.commandBuffer)
     this.#rounds?.onWrite(publish.topic, this.#unflushed === 0, hasSignal(publish))
     this.#commands.push(publish)
     this.#unflushed++
@@ -127,7 +127,7 @@ export class Pipeline implements ConnectionHandler, Load {
       this.#write(first)
       return
     }
-    this.connection.outbox.withBodies(
+    this.connection.commandBuffer.withBodies(
       Buffer.from(`MPUB ${first.topic}\n`, 'latin1'),
       members.map(({ bodies }) => bodies as Uint8Array),
       members.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0),
@@ -154,7 +154,7 @@ export class Pipeline implements ConnectionHandler, Load {
     }
     if (this.connection.partitionTag === undefined) this.#rounds?.onResponse(undefined)
     else {
-      this.#rounds ??= new Rounds(() => this.connection.outbox.flush())
+      this.#rounds ??= new Rounds(() => this.connection.commandBuffer.flush())
       this.#rounds.onResponse((Array.isArray(command) ? command[0]! : command).topic)
     }
     this.#handBack(command, undefined)
@@ -277,7 +277,7 @@ export class Pipeline implements ConnectionHandler, Load {
     }
     this.#clearHold()
     this.#isEndingHold = true
-    this.connection.outbox.flush()
+    this.connection.commandBuffer.flush()
     this.#isEndingHold = false
   }
 

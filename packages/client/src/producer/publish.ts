@@ -1,7 +1,7 @@
 // Hot: one object per publish, from the call to its response.
 
 import { ArgumentError, NotSupportedError } from '../errors.ts'
-import type { Outbox } from '../transport/command-buffer.ts'
+import type { CommandBuffer } from '../transport/command-buffer.ts'
 
 /** A link to a node, as a publish refers to it. */
 export interface Destination {
@@ -74,26 +74,26 @@ export class Publish {
   }
 
   /** Returns an error if it cannot be written to this connection. */
-  problemAt(outbox: Outbox, address: string): Error | undefined {
-    if (this.needsHeaders && !outbox.supportsHeaders) return new NotSupportedError(address)
-    const { bodies, bodyBytes } = this.#formFor(outbox)
+  problemAt(commandBuffer: CommandBuffer, address: string): Error | undefined {
+    if (this.needsHeaders && !commandBuffer.supportsHeaders) return new NotSupportedError(address)
+    const { bodies, bodyBytes } = this.#formFor(commandBuffer)
     if (lengthOf(bodies) === bodyBytes) return undefined
     // Writing it would corrupt the commands after it.
     return new ArgumentError('ERR_BODY_TYPE', 'body was resized or transferred before it was sent')
   }
 
-  write(outbox: Outbox): void {
-    const { head, bodies, bodyBytes } = this.#formFor(outbox)
-    if (bodies instanceof Uint8Array) outbox.withBody(head, bodies)
-    else outbox.withBodies(head, bodies, bodyBytes)
+  write(commandBuffer: CommandBuffer): void {
+    const { head, bodies, bodyBytes } = this.#formFor(commandBuffer)
+    if (bodies instanceof Uint8Array) commandBuffer.withBody(head, bodies)
+    else commandBuffer.withBodies(head, bodies, bodyBytes)
   }
 
-  #formFor(outbox: Outbox): Publish {
-    if (!outbox.supportsHeaders) return this.fallback ?? this
-    return this.untraced === undefined || this.#fits(outbox) ? this : this.untraced
+  #formFor(commandBuffer: CommandBuffer): Publish {
+    if (!commandBuffer.supportsHeaders) return this.fallback ?? this
+    return this.untraced === undefined || this.#fits(commandBuffer) ? this : this.untraced
   }
 
-  #fits({ limits }: Outbox): boolean {
+  #fits({ limits }: CommandBuffer): boolean {
     if (limits === undefined) return true
     const { bodies } = this
     const fits = (body: Uint8Array): boolean => body.length <= limits.maxMessageBytes

@@ -10,7 +10,7 @@ const BORROW_BYTES = 16_384
 const EARLY_FLUSH_BYTES = 262_144
 const LF = 0x0a
 
-export class Outbox {
+export class CommandBuffer {
   /** Whether the peer supports message headers. */
   supportsHeaders = false
   /** The largest message and batch that the peer accepts, if it has said so. */

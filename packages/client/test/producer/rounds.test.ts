@@ -6,7 +6,7 @@ import { Pending } from '../../src/producer/pending.ts'
 import { Pipeline } from '../../src/producer/pipeline.ts'
 import { resolvePoolOptions } from '../../src/producer/pool-options.ts'
 import { Publish } from '../../src/producer/publish.ts'
-import { Outbox } from '../../src/transport/command-buffer.ts'
+import { CommandBuffer } from '../../src/transport/command-buffer.ts'
 import type { Transport } from '../../src/transport/transport.ts'
 
 const HEAD = Buffer.from('PUB t\n')
@@ -18,8 +18,12 @@ async function twoGroups(t: TestContext, count = 8, nextTopic = 't', signal?: Ab
   const writes: number[] = []
   const write = (parts: Buffer[]): boolean =>
     writes.push(Buffer.concat(parts).length / COMMAND_BYTES) > 0
-  const outbox = new Outbox({ write } as unknown as Transport)
-  const connection = { outbox, address: { key: 'a:1' }, partitionTag: 1 as number | undefined }
+  const commandBuffer = new CommandBuffer({ write } as unknown as Transport)
+  const connection = {
+    commandBuffer,
+    address: { key: 'a:1' },
+    partitionTag: 1 as number | undefined,
+  }
   const unread: Publish[] = []
   const pipeline = new Pipeline(connection as unknown as Connection, resolvePoolOptions({}), {
     onResult: (publish, error) => error ?? publish.resolve(),
@@ -28,7 +32,7 @@ async function twoGroups(t: TestContext, count = 8, nextTopic = 't', signal?: Ab
     isLost: () => false,
     onClose() {},
   })
-  outbox.mayFlush = () => pipeline.mayFlush()
+  commandBuffer.mayFlush = () => pipeline.mayFlush()
   const publish = (topic = 't'): Promise<void> => {
     const one = new Publish(topic, HEAD, Buffer.alloc(1))
     new Pending().add(one, signal)

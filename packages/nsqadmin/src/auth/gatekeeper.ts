@@ -2,7 +2,7 @@
 
 import { HttpError, type HttpRequest, isPassword } from '@tsq/daemon'
 
-import type { Role, Session as SessionResponse } from '../api.ts'
+import type { Role, SessionResponse } from '../api.ts'
 import type { NsqadminOptions } from '../options.ts'
 import { LoginLimit } from './login-limit.ts'
 import { isAtLeast } from './roles.ts'

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test'
 
 import { lastValue } from '@tsq/ui/series'
 
-import type { Session } from '../../src/api.ts'
+import type { SessionResponse } from '../../src/api.ts'
 import { firstShown, sparkPoints, timesOf } from '../src/lib/stats/chart-data.ts'
 import { clientAttributes, clientName, locality } from '../src/lib/stats/clients.ts'
 import { deliveryShares } from '../src/lib/stats/delivery.ts'
@@ -162,7 +162,7 @@ describe('a short history', () => {
 })
 
 describe('roles', () => {
-  const session: Session = {
+  const session: SessionResponse = {
     user: 'bob',
     role: 'operator',
     mode: 'login',

@@ -31,7 +31,7 @@ interface Reply {
   command: PublishCommand
 }
 
-export interface OutboxEvents {
+export interface SendBufferEvents {
   /** A publish failed. The frame must be sent as the last one, and the connection closed. */
   onPublishFailed(frame: Buffer, topic: Publisher, failure: PublishFailure): void
   /** One write has been handed to the operating system. Others may still wait. */
@@ -42,10 +42,10 @@ export interface OutboxEvents {
  * A connection's outgoing data. Responses keep the order of their commands. Everything from one turn is sent in one
  * gathered write, responses before messages, since many clients expect the next frame to be their response.
  */
-export class Outbox {
+export class SendBuffer {
   sendsPartitionTags = false
   readonly #transport: Transport
-  readonly #events: OutboxEvents
+  readonly #events: SendBufferEvents
   /** Responses that are ready to send. */
   #responses: Uint8Array[] = []
   /** Messages and heartbeats. */
@@ -67,7 +67,7 @@ export class Outbox {
   #lentEnd = 0
   readonly #written = (): void => this.#onWritten()
 
-  constructor(transport: Transport, events: OutboxEvents) {
+  constructor(transport: Transport, events: SendBufferEvents) {
     this.#transport = transport
     this.#events = events
   }

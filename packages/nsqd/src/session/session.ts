@@ -39,7 +39,7 @@ import { defaultIdentity, type Identity } from './identify/identity.ts'
 import { subscribesEverywhere } from './identify/libraries.ts'
 import type { Input } from './input.ts'
 import { MpubWalk } from './mpub-walk.ts'
-import { OK_FRAME, Outbox } from './send-buffer.ts'
+import { OK_FRAME, SendBuffer } from './send-buffer.ts'
 import { PublishTargets } from './publish-targets.ts'
 import { type SubscriberConnection, SessionSubscriber } from './session-subscriber.ts'
 import type { Transport, Upgrades } from './transport.ts'
@@ -127,7 +127,7 @@ export class Session
   readonly #transport: Transport
   readonly #host: SessionHost
   readonly #onClosed: () => void
-  readonly #outbox: Outbox
+  readonly #sendBuffer: SendBuffer
   readonly #reader: CommandReader
   readonly #heartbeat: Heartbeat
   #fastHeartbeat: FastHeartbeat | undefined
@@ -162,7 +162,7 @@ export class Session
     this.identity = defaultIdentity(remoteHost, host.options)
     this.subscriber = new SessionSubscriber(id, this, host.clock)
     this.auth = host.auth && new SessionAuth(host.auth, transport, () => this.#reader.retry())
-    this.#outbox = new Outbox(transport, {
+    this.#sendBuffer = new SendBuffer(transport, {
       onPublishFailed: (frame, { name }, failure) => {
         host.refusals?.failed(name, failure)
         this.#fail(frame)
@@ -279,7 +279,7 @@ export class Session
     if (this.#identityBytes === 0) this.subscriber.locality = localityOf(identity, this.options)
     this.#identityBytes = bytes
     this.identity = identity
-    this.#outbox.sendsPartitionTags = identity.takesPartitionTags
+    this.#sendBuffer.sendsPartitionTags = identity.takesPartitionTags
     this.#heartbeat.start(this.heartbeatIntervalMs)
     if (!identity.takesFastHeartbeats) return
     const send = (): void => this.sendHeartbeat()
@@ -287,7 +287,7 @@ export class Session
   }
 
   handOverToCluster(): boolean {
-    if (this.#outbox.hasReplies || this.#reader.isPaused) return false
+    if (this.#sendBuffer.hasReplies || this.#reader.isPaused) return false
     if (this.#host.acceptNode?.(this.#transport) !== true) return false
     this.#closed()
     return true
@@ -308,12 +308,12 @@ export class Session
    */
   replyWhenAcked(command: PublishCommand, from?: number, receipt?: () => Buffer): void {
     const topic = this.publishTargets.lastTopic
-    this.#outbox.replyWhenAcked(topic, command, from ?? topic.endSequence - 1, receipt)
+    this.#sendBuffer.replyWhenAcked(topic, command, from ?? topic.endSequence - 1, receipt)
     this.#changed()
   }
 
   reply(frame: Buffer): void {
-    this.#outbox.reply(frame)
+    this.#sendBuffer.reply(frame)
     this.#changed()
   }
 
@@ -372,15 +372,17 @@ export class Session
 
   get takesMessages(): boolean {
     const isOpen = this.#phase === 'open'
-    return isOpen && this.#outbox.frameBytes < MAX_TURN_BYTES && !this.#outbox.isPushedBack()
+    return (
+      isOpen && this.#sendBuffer.frameBytes < MAX_TURN_BYTES && !this.#sendBuffer.isPushedBack()
+    )
   }
 
   get hasPendingReplies(): boolean {
-    return this.#outbox.hasReplies
+    return this.#sendBuffer.hasReplies
   }
 
   send(frames: Uint8Array, lender: Lender | undefined): void {
-    this.#outbox.push(frames, lender)
+    this.#sendBuffer.push(frames, lender)
     this.#changed()
   }
 
@@ -398,11 +400,11 @@ export class Session
   flush(): void {
     this.#isDirty = false
     if (this.#phase === 'closed') return
-    const blocking = this.#outbox.flush()
+    const blocking = this.#sendBuffer.flush()
     blocking?.intake.awaitAck(this)
-    const isPushedBack = this.#outbox.isPushedBack()
+    const isPushedBack = this.#sendBuffer.isPushedBack()
     if (isPushedBack) this.#holdBack()
-    if (this.#phase !== 'open' && !this.#outbox.hasReplies) this.#onAllResponsesSent()
+    if (this.#phase !== 'open' && !this.#sendBuffer.hasReplies) this.#onAllResponsesSent()
     if (isPushedBack || this.heldBytes > this.#identityBytes) this.#countMemory()
   }
 
@@ -436,12 +438,13 @@ export class Session
   /** Waits until all earlier output is written. Otherwise the peer would read it as TLS or compressed data. */
   #beginUpgrade(): void {
     const granted = this.#granted
-    if (granted === undefined || this.#outbox.hasReplies || this.#outbox.isPushedBack()) return
+    if (granted === undefined || this.#sendBuffer.hasReplies || this.#sendBuffer.isPushedBack())
+      return
     this.#granted = undefined
     this.#transport.upgrade(granted, {
       confirm: () => {
-        this.#outbox.reply(OK_FRAME)
-        this.#outbox.flush()
+        this.#sendBuffer.reply(OK_FRAME)
+        this.#sendBuffer.flush()
       },
       succeeded: () => {
         if (this.#phase === 'upgrading') this.#phase = 'open'
@@ -465,7 +468,7 @@ export class Session
   }
 
   #drained(): void {
-    this.stuckSinceMs = this.#outbox.isPushedBack() ? this.#host.clock.now() : undefined
+    this.stuckSinceMs = this.#sendBuffer.isPushedBack() ? this.#host.clock.now() : undefined
     if (this.#transport.unreadBytes < MAX_UNREAD_BYTES) this.#reader.setPeerStuck(false)
     this.#countMemory()
   }
@@ -498,7 +501,7 @@ export class Session
     const isOpen = this.#phase === 'open' || this.#phase === 'subscribing'
     // The last responses may wait for a failover, and silence would make the client send those publishes again.
     const isClosing = this.#phase === 'failed' || this.#phase === 'ending'
-    const isAwaited = isClosing && this.#fastHeartbeat !== undefined && this.#outbox.hasReplies
+    const isAwaited = isClosing && this.#fastHeartbeat !== undefined && this.#sendBuffer.hasReplies
     if (isOpen || isAwaited) this.send(HEARTBEAT, undefined)
   }
 
@@ -510,7 +513,7 @@ export class Session
     this.#phase = 'failed'
     this.#reader.stop()
     this.#transport.discardInput()
-    if (frame !== undefined) this.#outbox.reply(frame)
+    if (frame !== undefined) this.#sendBuffer.reply(frame)
     this.#leave()
     this.#heartbeat.stop()
     this.#destroyAfter(MAX_REPLY_WAIT_MS)
@@ -544,7 +547,7 @@ export class Session
     if (this.#phase !== 'failed') this.#phase = 'ending'
     this.subscriber.readyCount = 0
     // A further publish would be stored without a response. A consumer's last responses still count.
-    if (this.state === 'init' || this.#outbox.hasReplies) {
+    if (this.state === 'init' || this.#sendBuffer.hasReplies) {
       this.#reader.stop()
       this.#transport.discardInput()
     }
@@ -558,7 +561,7 @@ export class Session
     this.#heartbeat.stop()
     this.#fastHeartbeat?.stop()
     this.#reader.stop()
-    this.#outbox.close()
+    this.#sendBuffer.close()
     this.#countMemory()
     this.auth?.abandon()
     this.#leave()

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { OK_FRAME, Outbox } from '../../src/session/send-buffer.ts'
+import { OK_FRAME, SendBuffer } from '../../src/session/send-buffer.ts'
 import type { Transport } from '../../src/session/transport.ts'
 
 test('messages queued behind an unfinished write are released once, after they are written', () => {
@@ -10,15 +10,15 @@ test('messages queued behind an unfinished write are released once, after they a
     pendingBytes: 0,
     write: (_: unknown, done: () => void) => written.push(done),
   } as unknown as Transport
-  const outbox = new Outbox(transport, {
+  const sendBuffer = new SendBuffer(transport, {
     onFlushed: () => undefined,
     onPublishFailed: () => undefined,
   })
-  outbox.reply(OK_FRAME)
-  outbox.flush()
+  sendBuffer.reply(OK_FRAME)
+  sendBuffer.flush()
   let released = 0
-  outbox.push(Buffer.from('message'), { release: () => (released += 1) })
-  outbox.flush()
+  sendBuffer.push(Buffer.from('message'), { release: () => (released += 1) })
+  sendBuffer.flush()
   written.shift()!()
   assert.equal(released, 0)
   written.shift()!()

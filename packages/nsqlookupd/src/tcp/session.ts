@@ -30,11 +30,11 @@ export interface SessionHost {
   readonly timers: Timers
   readonly memory: ConnectionMemory
   readonly self: Self
-  sessionClosed(session: Session): void
+  sessionClosed(session: PeerSession): void
 }
 
 /** One connection from an nsqd: parses its commands, runs them and sends the replies in order. */
-export class Session implements CommandContext, MemoryHolder {
+export class PeerSession implements CommandContext, MemoryHolder {
   /** `ip:port`; `@` over a Unix socket. */
   readonly peer: string
   /** Undefined until IDENTIFY, and again once the connection is lost. */

@@ -4,7 +4,7 @@ import { formatListenAddress, listen, type ListenAddress, type TlsAcceptor } fro
 
 import { ProtocolDetector } from './protocol-detector.ts'
 import { encodeReply } from './reply.ts'
-import { Session, type SessionHost } from './session.ts'
+import { PeerSession, type SessionHost } from './session.ts'
 
 const KEEP_ALIVE_MS = 15_000
 
@@ -18,7 +18,7 @@ interface TcpServerOptions extends Omit<SessionHost, 'sessionClosed'> {
 
 /** Listens for nsqds and keeps their sessions. */
 export class TcpServer {
-  readonly #sessions = new Set<Session>()
+  readonly #sessions = new Set<PeerSession>()
   readonly #detector: ProtocolDetector | undefined
   readonly #server: Server
   readonly #options: TcpServerOptions
@@ -80,7 +80,7 @@ export class TcpServer {
   }
 
   #begin(socket: Socket, problem?: string): void {
-    this.#sessions.add(new Session(socket, this.#sessionHost, problem))
+    this.#sessions.add(new PeerSession(socket, this.#sessionHost, problem))
   }
 
   #accept(socket: Socket): void {

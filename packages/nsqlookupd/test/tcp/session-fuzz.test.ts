@@ -10,7 +10,7 @@ import { damage, ManualTimers, oddLookupCommands, Random, SEED } from '@tsq/test
 import { Registry } from '../../src/registry/registry.ts'
 import { Counters } from '../../src/stats/counters.ts'
 import { DEFAULT_LIMITS } from '../../src/tcp/limits.ts'
-import { Session } from '../../src/tcp/session.ts'
+import { PeerSession } from '../../src/tcp/session.ts'
 import { FakeClock } from '../support/fake-clock.ts'
 
 /** `TSQ_FUZZ_CONNECTIONS=500000 node --test …` goes on for longer. */
@@ -69,7 +69,7 @@ test('malformed, fragmented commands close the connection and leave no state', (
     const random = new Random(seed)
     const socket = new QuietSocket()
     // It has all that a session uses of one.
-    const session = new Session(socket as unknown as Socket, host)
+    const session = new PeerSession(socket as unknown as Socket, host)
     const magic = random.chance(0.98) ? Buffer.from(MAGIC_V1) : random.bytes(4)
     let left = Buffer.concat([magic, damage(random, Buffer.concat(oddLookupCommands(random)))])
     while (left.length > 0 && !socket.isClosed) {

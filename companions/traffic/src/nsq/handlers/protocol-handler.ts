@@ -5,7 +5,7 @@ import type { CommandHandler } from './command-handler.ts'
 import type { FrameHandler } from './frame-handler.ts'
 import type { SessionParts } from './session-parts.ts'
 
-/** What the two readers of a connection call. `Session` implements and documents it. */
+/** What the two readers of a connection call. `NsqSession` implements and documents it. */
 export interface ProtocolHandler extends Pick<
   SessionParts,
   'fromClient' | 'isResyncing' | 'resync' | 'suspect'

@@ -9,7 +9,7 @@ import type { Reader } from '../reader.ts'
 import type { Resync } from '../resync/resync.ts'
 import type { EventWriter } from './event-writer.ts'
 
-/** What the handlers of one connection share. `Session` implements and documents it. */
+/** What the handlers of one connection share. `NsqSession` implements and documents it. */
 export interface SessionParts {
   identity: Identity | undefined
   topic: string

@@ -13,10 +13,10 @@ const BUSY_BYTES = 512 * 1024
 /** With this much queued, further records are dropped. */
 const MAX_BYTES = 32 * 1024 * 1024
 
-export type QueueOf = (node: string) => SendQueue
+export type QueueOf = (node: string) => RecordQueue
 
 /** Sends records to one other process, in order and at most once. If one is lost, its messages time out. */
-export class SendQueue {
+export class RecordQueue {
   readonly #context: RemoteContext
   readonly #node: string
   readonly #onRoom: () => void

@@ -5,7 +5,7 @@ import type { RemoteContext } from './context.ts'
 import type { Offers } from './offers.ts'
 import { decodeBatch, type RelayRecord } from './records.ts'
 import { Relay } from './relay.ts'
-import { SendQueue } from './record-queue.ts'
+import { RecordQueue } from './record-queue.ts'
 import { ServedRelay } from './served-relay.ts'
 import type { WatchContext } from './served-watch.ts'
 
@@ -18,7 +18,7 @@ export class RemoteDelivery {
   readonly relay: Relay
   readonly #context: WatchContext
   /** Both by node id. */
-  readonly #queues = new Map<string, SendQueue>()
+  readonly #queues = new Map<string, RecordQueue>()
   readonly #served = new Map<string, ServedRelay>()
   /** By shard, the last term that was announced as serving. */
   readonly #terms = new Map<number, number>()
@@ -34,10 +34,10 @@ export class RemoteDelivery {
     context.requests.handle('relay', async (_, batch) => this.#receive(batch))
   }
 
-  #queueOf(node: string): SendQueue {
+  #queueOf(node: string): RecordQueue {
     let queue = this.#queues.get(node)
     if (queue === undefined) {
-      queue = new SendQueue(this.#context, node, () => this.#served.get(node)?.serveFetches())
+      queue = new RecordQueue(this.#context, node, () => this.#served.get(node)?.serveFetches())
       this.#queues.set(node, queue)
     }
     return queue

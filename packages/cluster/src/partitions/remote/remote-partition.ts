@@ -13,7 +13,7 @@ import {
 } from '@tsq/broker'
 
 import { type Messages, type Offer, REFRESH_MS } from './records.ts'
-import type { QueueOf, SendQueue } from './record-queue.ts'
+import type { QueueOf, RecordQueue } from './record-queue.ts'
 import { Subscription, type SubscriptionHost } from './subscription.ts'
 
 export interface Watched {
@@ -51,7 +51,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
     joinRemote(watched.channel, this)
   }
 
-  get queue(): SendQueue {
+  get queue(): RecordQueue {
     return this.#queueOf(this.watched.node)
   }
 

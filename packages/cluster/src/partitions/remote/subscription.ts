@@ -11,7 +11,7 @@ import { frameBytesAt, MESSAGE_ID_BYTES, MESSAGE_ID_OFFSET } from '@tsq/protocol
 
 import { InFlightIds } from './in-flight-ids.ts'
 import { FETCH_MS, type Messages } from './records.ts'
-import type { SendQueue } from './record-queue.ts'
+import type { RecordQueue } from './record-queue.ts'
 
 /** The ids of one `finish` record. */
 const FINISHED_BYTES = 128 * MESSAGE_ID_BYTES
@@ -19,7 +19,7 @@ const FINISHED_BYTES = 128 * MESSAGE_ID_BYTES
 export interface SubscriptionHost {
   readonly broker: Broker
   readonly watch: number
-  readonly queue: SendQueue
+  readonly queue: RecordQueue
   mayDeliverTo(subscriber: Subscriber, isSuspect: boolean): boolean
   deliveredSuspect(subscriber: Subscriber): void
   requestTurn(): void

@@ -11,7 +11,7 @@ import type { ClusterInfo } from '@tsq/admin'
 
 import { schemeOf } from '../../actions/actions.ts'
 import type { Audit } from '../../actions/audit.ts'
-import type { Session } from '../../api.ts'
+import type { SessionResponse } from '../../api.ts'
 import { type Gatekeeper, type Identity, SESSION_COOKIE } from '../../auth/gatekeeper.ts'
 import type { NsqadminOptions } from '../../options.ts'
 import { jsonBody } from '../params.ts'
@@ -52,7 +52,7 @@ export function sessionRoutes(context: SessionContext): Route[] {
 function sessionOf(
   { cluster, gatekeeper, options }: SessionContext,
   { user, role, csrfToken }: Identity,
-): Session {
+): SessionResponse {
   return {
     user,
     ...(role === undefined ? {} : { role }),

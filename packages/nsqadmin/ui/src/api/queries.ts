@@ -14,7 +14,7 @@ import type {
   Overview,
   PeekResult,
   Schedules,
-  Session,
+  SessionResponse,
   Settings,
   Start,
   TopicDetail,
@@ -47,7 +47,7 @@ export function liveQueries(...kinds: readonly unknown[]): QueryFilters {
 export const sessionQuery = queryOptions({
   queryKey: ['session'],
   queryFn: async () => {
-    const session = await get<Session>('/session')
+    const session = await get<SessionResponse>('/session')
     setCsrfToken(session.csrf_token)
     return session
   },

@@ -1,11 +1,11 @@
 import { createContext, useContext } from 'react'
 
-import type { Role, Session } from '../../../src/api.ts'
+import type { Role, SessionResponse } from '../../../src/api.ts'
 import { may } from '../lib/roles.ts'
 
-export const SessionContext = createContext<Session | undefined>(undefined)
+export const SessionContext = createContext<SessionResponse | undefined>(undefined)
 
-export function useSession(): Session {
+export function useSession(): SessionResponse {
   const session = useContext(SessionContext)
   if (session === undefined) throw new Error('useSession is used outside SessionContext')
   return session
