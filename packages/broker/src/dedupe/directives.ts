@@ -9,8 +9,11 @@ export const REPLACE = new HeaderFinder('##replace')
 export const CANCEL = new HeaderFinder('##cancel')
 const CANCELLED = new HeaderFinder('##cancelled')
 
-/** A cancellation is stored as a message for a channel that cannot exist. Every release skips those. */
-export const TOMBSTONE_MARKER = singleChannelMarkerOf('#tombstone/1')
+/**
+ * A cancellation is stored as a message for a channel that cannot exist, which every release skips.
+ * The channel's name is part of the format on disk.
+ */
+export const CANCELLATION_MARKER = singleChannelMarkerOf('#tombstone/1')
 
 /** The header that a message has. It holds the position of its token until the next call. */
 export function directiveIn(
@@ -25,11 +28,11 @@ export function directiveIn(
 }
 
 /** For a cancellation by message id, which does not know the publisher's id. */
-export function encodeTombstone(sequence: number): Buffer {
+export function encodeCancellation(sequence: number): Buffer {
   return withHeaders(Buffer.from(`{"##cancelled":"${sequence}"}`), Buffer.from('-'))
 }
 
-/** The sequence number in a tombstone; 0 if it is a publisher's, which names an id instead. */
+/** The sequence number that a cancellation names, or 0 if it names a publisher's id instead. */
 export function cancelledBy(source: Buffer, headers: number, body: number): number {
   if (headers === body || CANCEL.find(source, headers, body)) return 0
   if (!CANCELLED.find(source, headers, body)) return 0

@@ -218,9 +218,9 @@ export class Duplicates {
     headers: number,
     body: number,
     end: number,
-    isTombstone = false,
+    isCancellation = false,
   ): void {
-    const cancelled = isTombstone ? cancelledBy(source, headers, body) : 0
+    const cancelled = isCancellation ? cancelledBy(source, headers, body) : 0
     if (cancelled > 0) {
       this.release(cancelled)
       return
@@ -228,13 +228,13 @@ export class Duplicates {
     const atMs = this.#clock.now() - Math.max(0, this.#clock.wallMs() - publishedMs)
     // Also if it is known. It was stored again, so a new window began, although the first may not seem to have ended.
     const first = this.#firstOf(source, headers, body, end, atMs)
-    if (isTombstone) this.release(first)
+    if (isCancellation) this.release(first)
     else this.#add(sequence, atMs)
     const directive =
       this.#hasId && this.#settings.trackIds === true
         ? directiveIn(source, headers, body)
         : undefined
-    if (directive === undefined || (directive === CANCEL && !isTombstone)) return
+    if (directive === undefined || (directive === CANCEL && !isCancellation)) return
     this.findToken(source, directive, atMs)
     this.storedToken(sequence, atMs)
   }

@@ -11,7 +11,7 @@ import type { TopicReplica } from '../replicator.ts'
 import type { Steps } from '../steps.ts'
 import type { PartState } from '../topic/part-state.ts'
 import { ValueFinder } from '../value-finder.ts'
-import { cancelledBy, directiveIn, REPLACE, TOMBSTONE_MARKER } from './directives.ts'
+import { cancelledBy, directiveIn, REPLACE, CANCELLATION_MARKER } from './directives.ts'
 import { IdTable } from './id-table.ts'
 
 /** How much of the log one step of {@link PendingIds.restore} reads. */
@@ -213,13 +213,13 @@ export class PendingIds {
     const begin = at + MESSAGE_BODY_OFFSET
     const headers = hasHeaders ? begin + HEADERS_AT : begin
     const body = hasHeaders ? begin + extensionBytesAt(frames, begin) : begin
-    const isTombstone = dueMs === TOMBSTONE_MARKER
-    const cancelled = isTombstone ? cancelledBy(frames, headers, body) : 0
+    const isCancellation = dueMs === CANCELLATION_MARKER
+    const cancelled = isCancellation ? cancelledBy(frames, headers, body) : 0
     if (cancelled > 0 || !this.#id.find(frames, headers, body, at + frameBytesAt(frames, at)))
       return cancelled
     const { value } = this.#id
     const earlier = this.table.find(value.bytes, value.start, value.end)
-    if (isTombstone) return earlier
+    if (isCancellation) return earlier
     // A returned dead letter keeps its headers, but supersedes nothing.
     const isTaken = dueMs < 0 && this.#isPending(earlier)
     if (!isTaken && this.#isPending(sequence)) this.table.set(sequence)

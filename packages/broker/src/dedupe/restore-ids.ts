@@ -12,7 +12,7 @@ import { publishedMsAt } from '../log/reading/frame-time.ts'
 import type { BatchScanner } from '../log/reading/scan.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Steps } from '../steps.ts'
-import { TOMBSTONE_MARKER } from './directives.ts'
+import { CANCELLATION_MARKER } from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
 
 /** The messages whose ids are wanted. */
@@ -54,9 +54,9 @@ export function restoreBatch(
   { sinceMs, from, prefix }: WantedIds,
 ): void {
   const { firstSequence, count, hasHeaders, dueMs } = scanner.header
-  const isTombstone = dueMs === TOMBSTONE_MARKER
+  const isCancellation = dueMs === CANCELLATION_MARKER
   // Single-channel messages are exempt from deduplication.
-  if ((dueMs < 0 && !isTombstone) || firstSequence + count <= from) return
+  if ((dueMs < 0 && !isCancellation) || firstSequence + count <= from) return
   const frames = scanner.frames()
   let at = 0
   for (let sequence = firstSequence; sequence < firstSequence + count; sequence++) {
@@ -67,7 +67,7 @@ export function restoreBatch(
     const publishedMs = publishedMsAt(frames, at)
     const isOurs = prefix === undefined || readIdPrefix(frames, at + MESSAGE_ID_OFFSET) === prefix
     if (isOurs && publishedMs >= sinceMs && sequence >= from) {
-      duplicates.restore(sequence, publishedMs, frames, headers, body, end, isTombstone)
+      duplicates.restore(sequence, publishedMs, frames, headers, body, end, isCancellation)
     }
     at = end
   }

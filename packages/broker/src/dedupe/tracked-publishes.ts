@@ -4,7 +4,7 @@ import { HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
 import { TopicFull } from '../publishing/max-depth.ts'
 import type { ReplaceResult } from '../publishing/outcomes.ts'
-import { CANCEL, directiveIn, REPLACE, TOMBSTONE_MARKER } from './directives.ts'
+import { CANCEL, directiveIn, REPLACE } from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
 import type { PendingIds } from './pending-ids.ts'
 
@@ -25,6 +25,7 @@ interface Appender {
   refusedCount: number
   readonly adopted: readonly { readonly tracked: TrackedPublishes | undefined }[]
   store(source: Buffer, start: number, end: number, delayMs: number, flags: number): number
+  storeCancellation(source: Buffer, start: number, end: number, flags: number): number
   repeated(first: number): number
 }
 
@@ -99,13 +100,9 @@ export class TrackedPublishes {
     const cancels = directive === CANCEL
     if (earlier === 0 && !cancels) this.#checkRoom()
 
-    const sequence = this.#intake.store(
-      source,
-      start,
-      end,
-      cancels ? TOMBSTONE_MARKER : delayMs,
-      flags,
-    )
+    const sequence = cancels
+      ? this.#intake.storeCancellation(source, start, end, flags)
+      : this.#intake.store(source, start, end, delayMs, flags)
     if (cancels) duplicates.release(recent)
     else duplicates.stored(sequence)
     if (directive !== undefined) duplicates.storedToken(sequence)

@@ -17,7 +17,7 @@ import {
   FOR_RETURN,
 } from '../compaction/disk-reserve.ts'
 import { KEPT } from '../dead/format.ts'
-import { encodeTombstone, TOMBSTONE_MARKER } from '../dedupe/directives.ts'
+import { encodeCancellation, CANCELLATION_MARKER } from '../dedupe/directives.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
 import { PendingIds, type TrackedPart } from '../dedupe/pending-ids.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
@@ -54,16 +54,16 @@ interface IntakePart extends LimitedPart, TrackedPart {
 
 /** Appends publishes to a topic's log, and reports their outcomes to the publishers. */
 export class Intake {
-  /** Whether something was published in this turn. */
+  /** Whether a message was appended in this turn and is not yet committed. */
   isDirty = false
-  /** Messages and body bytes published since the start. */
+  /** The messages, and the bytes of their bodies, published since nsqd started. */
   messageCount = 0
   messageBytes = 0
-  /** Messages refused because a channel was full. */
+  /** The messages refused because a backlog or a memory limit was reached. */
   refusedCount = 0
-  /** Undefined without `track_ids`. */
+  /** Replaces and cancels messages by id. Undefined while `track_ids` is off. */
   tracked: TrackedPublishes | undefined
-  /** Of the topic's adopted logs, whose ids count for this one too. */
+  /** The intakes of the topic's adopted logs. An id that is pending there is taken here too. */
   adopted: readonly Intake[] = []
   readonly #topic: IntakePart
   readonly #host: PartHost
@@ -71,13 +71,13 @@ export class Intake {
   readonly #idPrefix: number
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
   readonly #waiters = new Set<AckWaiter>()
-  /** Undefined while `dedupe_by` is off. */
+  /** The ids published within `dedupe_for`. Undefined while `dedupe_by` is off. */
   #duplicates: Duplicates | undefined
-  /** Set while `max_depth` has not been checked in this turn, because all publishes so far were exempt. */
+  /** Whether `max_depth` is unchecked in this turn, because every publish so far was exempt. */
   #isUnchecked = false
   /** Whether `--max-deferred` has been checked since the last commit. */
   #admitsDeferred = false
-  /** A commit of the messages below threw. */
+  /** The log's end when a commit last threw. Unacknowledged messages before it have failed. */
   #brokenSequence = 0
 
   /** @param idPrefix the id prefix of new messages. */
@@ -116,7 +116,7 @@ export class Intake {
     }
     if (!values.trackIds || this.#duplicates === undefined) return
     if (this.tracked === undefined) {
-      // The other kinds are restored from their stream.
+      // Adopted logs and partitions need no sync: after a crash they are restored from NATS.
       const mustSync = kind === 'own' && logContext.options.ackAfter === 'fsync'
       const pending = new PendingIds(
         this.#topic,
@@ -129,7 +129,11 @@ export class Intake {
     this.tracked.maxIds = values.maxTrackedIds
   }
 
-  /** Rebuilds the deduplication window from the log. @param prepared the ids of the start of this log. */
+  /**
+   * Rebuilds the deduplication window from the log.
+   *
+   * @param prepared ids that were already read from the first part of this log.
+   */
   *restoreIds(values: TopicValues, prepared?: PreparedIds): Steps<void> {
     if (this.#duplicates === undefined) return
     let from = 0
@@ -140,8 +144,10 @@ export class Intake {
       this.apply(values)
     }
     const { log, replica } = this.#topic
-    // Messages of an earlier epoch may never have reached the replica, and are delivered by another node.
-    // A partition has earlier prefixes only after a restore, and its stream has those messages.
+    // A replicated log restores only the ids of messages with the current id prefix. A message of
+    // an earlier epoch may never have reached NATS, so its publisher's retry must not be discarded.
+    // A partition restores all ids: it has earlier prefixes only after a restore from a backup, and
+    // its stream then has those messages.
     const isWhole = replica === undefined || this.#host.kind === 'partition'
     const prefix = isWhole ? undefined : this.#idPrefix
     const sinceMs = this.#host.clock.wallMs() - values.dedupeForMs
@@ -152,12 +158,12 @@ export class Intake {
   }
 
   /**
-   * Publishes the message that is in `source` from `start` to `end`. Its body is copied.
+   * Publishes a copy of the message in `source` from `start` to `end`, unless it is a duplicate.
    *
-   * @param delayMs 0 to deliver it at once.
-   * @param isContinued whether earlier messages of the same batch were published, in which case `max_depth` and the
-   * disk reserve are not checked.
-   * @returns the first sequence number whose acknowledgement this publish depends on. A duplicate is not stored.
+   * @param delayMs 0 to deliver the message at once.
+   * @param isContinued whether earlier messages of the same batch were published. A batch is not
+   * refused halfway, so `max_depth` and the disk reserve are then not checked.
+   * @returns the first sequence number that must be acknowledged before this publish is.
    * @throws {PublishFailure}
    */
   publish(
@@ -167,22 +173,43 @@ export class Intake {
     delayMs: number,
     isContinued = false,
   ): number {
-    if (this.tracked !== undefined)
-      return this.tracked.publish(source, start, end, delayMs, isContinued ? IS_CONTINUED : 0)
-    const first = this.#duplicates?.firstOf(source, start, end) ?? 0
+    return this.#publish(source, start, end, delayMs, isContinued ? IS_CONTINUED : 0)
+  }
+
+  /**
+   * Like {@link publish}, for a message whose headers the caller has validated:
+   * length(uint16) JSON body.
+   *
+   * @throws {PublishFailure}
+   */
+  publishWithHeaders(
+    source: Buffer,
+    start: number,
+    end: number,
+    delayMs: number,
+    isContinued = false,
+  ): number {
+    const flags = HAS_HEADERS | (isContinued ? IS_CONTINUED : 0)
+    return this.#publish(source, start, end, delayMs, flags)
+  }
+
+  #publish(source: Buffer, start: number, end: number, delayMs: number, flags: number): number {
+    if (this.tracked !== undefined) return this.tracked.publish(source, start, end, delayMs, flags)
+    const duplicates = this.#duplicates
+    if (duplicates === undefined) return this.store(source, start, end, delayMs, flags)
+    const first = firstWithId(duplicates, source, start, end, flags)
     if (first > 0 && !this.#topic.isExiting) return this.repeated(first)
-    if (delayMs > 0 && !isContinued) this.#admitDeferred()
-    this.#open(isContinued ? 0 : 1, this.#host.refusal)
-    this.#takeSpace(1, end - start, isContinued)
-    const sequence = this.#append(source, start, end, this.#dueAfter(delayMs))
-    this.#duplicates?.stored(sequence)
+    const sequence = this.store(source, start, end, delayMs, flags)
+    duplicates.stored(sequence)
     return sequence
   }
 
   /**
-   * Looks a message up like a publish, but stores it only if it supersedes one in this log.
+   * Looks up the id of a message that belongs to another partition. The message is stored only if
+   * it replaces or cancels one in this log.
    *
-   * @returns as {@link publish} if it is a duplicate, and otherwise undefined.
+   * @returns undefined if this log does not have the id, and otherwise what {@link publish}
+   * returns.
    */
   findDuplicate(
     source: Buffer,
@@ -191,26 +218,21 @@ export class Intake {
     hasHeaders: boolean,
     delayMs = 0,
   ): number | undefined {
+    const flags = IS_PROBE | (hasHeaders ? HAS_HEADERS : 0)
     if (this.tracked !== undefined) {
-      const from = this.tracked.publish(
-        source,
-        start,
-        end,
-        delayMs,
-        IS_PROBE | (hasHeaders ? HAS_HEADERS : 0),
-      )
+      const from = this.tracked.publish(source, start, end, delayMs, flags)
       return from === NOT_HERE ? undefined : from
     }
-    const first = hasHeaders
-      ? this.#duplicates?.firstOfWithHeaders(source, start, end)
-      : this.#duplicates?.firstOf(source, start, end)
-    return first ? this.repeated(first) : undefined
+    if (this.#duplicates === undefined) return undefined
+    const first = firstWithId(this.#duplicates, source, start, end, flags)
+    return first > 0 ? this.repeated(first) : undefined
   }
 
   /**
-   * Publishes a message with `##id` and `##replace`, unless the earlier one with its id is running.
+   * Publishes a message with `##id` and `##replace`, unless the earlier message with that id is in
+   * flight.
    *
-   * @param isProbe leaves it out also if the result is `added`.
+   * @param isProbe whether to store nothing if this log has no earlier message with the id.
    * @throws {PublishFailure}
    */
   replace(message: Buffer, delayMs: number, isProbe = false): Replacement {
@@ -221,51 +243,75 @@ export class Intake {
     return { from, result: () => result }
   }
 
-  /** Appends a message that {@link tracked} has checked. @param delayMs or `TOMBSTONE_MARKER`, which a full topic accepts. */
+  /**
+   * Checks the topic's limits and appends a message that is known not to be a duplicate.
+   *
+   * @returns the message's sequence number.
+   * @throws {PublishFailure}
+   */
   store(source: Buffer, start: number, end: number, delayMs: number, flags: number): number {
     const isContinued = (flags & IS_CONTINUED) !== 0
     if (delayMs > 0 && !isContinued) this.#admitDeferred()
-    this.#open(isContinued || delayMs < 0 ? 0 : 1, this.#host.refusal)
+    this.#open(isContinued ? 0 : 1, this.#host.refusal)
     this.#takeSpace(1, end - start, isContinued)
-    if (delayMs < 0) return this.#appendTombstone(source, start, end)
-    const dueMs = this.#dueAfter(delayMs)
+    const dueMs = delayMs > 0 ? this.#host.clock.wallMs() + delayMs : 0
     return (flags & HAS_HEADERS) === 0
       ? this.#append(source, start, end, dueMs)
       : this.#appendWithHeaders(source, start, end, dueMs)
   }
 
-  /** The latest message within `dedupe_for` with an id in canonical form, or 0. */
+  /**
+   * Appends a publisher's `##cancel` message. No channel delivers it, so `max_depth` does not
+   * apply.
+   *
+   * @returns the cancellation's sequence number.
+   * @throws {PublishFailure}
+   */
+  storeCancellation(source: Buffer, start: number, end: number, flags: number): number {
+    this.#open(0, this.#host.refusal)
+    this.#takeSpace(1, end - start, (flags & IS_CONTINUED) !== 0)
+    return this.#appendCancellation(source, start, end)
+  }
+
+  /**
+   * The sequence number of the latest message with this id within `dedupe_for`, or 0.
+   *
+   * @param id in canonical form.
+   */
   findRecent(id: Buffer): number {
     return this.#duplicates?.find(id) ?? 0
   }
 
-  /** Frees the id of a cancelled message. Returns the tombstone that records it, if one is needed. @throws {PublishFailure} */
+  /**
+   * Frees the id of a cancelled message, and appends a cancellation so that the id is still free
+   * after a restart.
+   *
+   * @returns the cancellation's sequence number, or undefined if none is needed.
+   * @throws {PublishFailure}
+   */
   releaseId(sequence: number): number | undefined {
     const isKnown = this.#duplicates?.release(sequence) === true || this.tracked !== undefined
     if (!isKnown || this.#topic.isEphemeral || !this.#topic.traits.appliesTopicSettings)
       return undefined
-    const tombstone = encodeTombstone(sequence)
+    const cancellation = encodeCancellation(sequence)
     this.#open(0, this.#host.ownRefusal)
-    this.#takeSpace(1, tombstone.length, false, FOR_RETURN)
-    return this.#appendTombstone(tombstone, 0, tombstone.length)
+    this.#takeSpace(1, cancellation.length, false, FOR_RETURN)
+    return this.#appendCancellation(cancellation, 0, cancellation.length)
   }
 
-  #appendTombstone(source: Buffer, start: number, end: number): number {
+  #appendCancellation(source: Buffer, start: number, end: number): number {
     const { log, saver } = this.#topic
     saver.raiseVersion(HEADERS_FORMAT)
     log.forceWrite()
-    log.appendWithHeaders(source, start, end, this.#stamp, this.#idPrefix, TOMBSTONE_MARKER)
+    log.appendWithHeaders(source, start, end, this.#stamp, this.#idPrefix, CANCELLATION_MARKER)
     return log.endSequence - 1
   }
 
+  /** With `track_ids`, records the id of a message that was exempt from deduplication. */
   #remember(sequence: number, message: Buffer, hasHeaders: boolean): void {
     const headers = hasHeaders ? HEADERS_LENGTH_BYTES : 0
     const body = hasHeaders ? headers + message.readUInt16BE(0) : 0
     this.tracked?.pending.remember(sequence, message, headers, body, message.length)
-  }
-
-  #dueAfter(delayMs: number): number {
-    return delayMs > 0 ? this.#host.clock.wallMs() + delayMs : 0
   }
 
   #append(source: Buffer, start: number, end: number, dueMs: number): number {
@@ -273,37 +319,6 @@ export class Intake {
     this.#topic.log.append(source, start, end, this.#stamp, this.#idPrefix, dueMs)
     this.messageCount += 1
     this.messageBytes += end - start
-    return sequence
-  }
-
-  /**
-   * Publishes a message with headers. They have been checked and precede its body: length(uint16) JSON body.
-   *
-   * @returns as {@link publish}.
-   * @throws {PublishFailure}
-   */
-  publishWithHeaders(
-    source: Buffer,
-    start: number,
-    end: number,
-    delayMs: number,
-    isContinued = false,
-  ): number {
-    if (this.tracked !== undefined)
-      return this.tracked.publish(
-        source,
-        start,
-        end,
-        delayMs,
-        HAS_HEADERS | (isContinued ? IS_CONTINUED : 0),
-      )
-    const first = this.#duplicates?.firstOfWithHeaders(source, start, end) ?? 0
-    if (first > 0 && !this.#topic.isExiting) return this.repeated(first)
-    if (delayMs > 0 && !isContinued) this.#admitDeferred()
-    this.#open(isContinued ? 0 : 1, this.#host.refusal)
-    this.#takeSpace(1, end - start, isContinued)
-    const sequence = this.#appendWithHeaders(source, start, end, this.#dueAfter(delayMs))
-    this.#duplicates?.stored(sequence)
     return sequence
   }
 
@@ -317,8 +332,8 @@ export class Intake {
   }
 
   /**
-   * Publishes a dead letter, with headers as in {@link publishWithHeaders}. Creates the `kept` channel, which retains
-   * it regardless of other channels.
+   * Publishes a dead letter, with headers as in {@link publishWithHeaders}. Creates the `kept`
+   * channel, which retains the dead letter whatever other channels do with it.
    *
    * @throws {PublishFailure}
    */
@@ -331,12 +346,13 @@ export class Intake {
   }
 
   /**
-   * Publishes a message to one channel only. It is exempt from deduplication.
+   * Publishes a message to one channel only. The message is exempt from deduplication.
    *
-   * @param message its body; or, if `hasHeaders`, as in {@link publishWithHeaders}.
-   * @param isOwn whether nsqd itself is the publisher. The message is then accepted while draining and by a full
-   * channel.
-   * @returns its sequence number.
+   * @param message the body; or, if `hasHeaders`, headers and body as in {@link
+   * publishWithHeaders}.
+   * @param isOwn whether nsqd itself is the publisher. The message is then accepted while the node
+   * drains, and by a full channel.
+   * @returns the message's sequence number.
    * @throws {PublishFailure}
    */
   publishFor(channel: ChannelName, message: Buffer, hasHeaders: boolean, isOwn = false): number {
@@ -352,10 +368,11 @@ export class Intake {
   }
 
   /**
-   * Publishes a message with a mark, by which its publisher recognizes it after a crash. It is exempt from deduplication.
+   * Publishes a message with a mark, which tells its publisher after a crash that the message was
+   * stored. The message is exempt from deduplication.
    *
    * @param message as in {@link publishFor}.
-   * @returns its sequence number.
+   * @returns the message's sequence number.
    * @throws {PublishFailure}
    */
   publishMarked(publisher: string, id: string, message: Buffer, hasHeaders = false): number {
@@ -366,7 +383,8 @@ export class Intake {
     marks.add({ publisher, id, sequence })
     try {
       saver.saveStateNow()
-      // Otherwise a consumer could get a message that a kill then loses, and get it again under another id.
+      // Write the message before it is delivered. Otherwise a kill could lose it after a consumer
+      // has received it, and the publisher would publish it again under another id.
       log.forceWrite()
       if (hasHeaders) this.#appendWithHeaders(message, 0, message.length, 0)
       else this.#append(message, 0, message.length, 0)
@@ -384,10 +402,11 @@ export class Intake {
   }
 
   /**
-   * Publishes the `count` messages of a checked MPUB body: from `start` on, each has its size(int32) and its body.
+   * Publishes the `count` messages of a validated MPUB body. They follow each other from `start`
+   * on, each as size(int32) body.
    *
-   * @param bodyBytes of all messages together, for the statistics.
-   * @returns as {@link publish}.
+   * @param bodyBytes the total size of the messages' bodies.
+   * @returns the first sequence number that must be acknowledged before this batch is.
    * @throws {PublishFailure}
    */
   publishMany(
@@ -416,7 +435,7 @@ export class Intake {
     }
     const first = this.#duplicates.publishNew(source, start, count, next, (from, some, bytes) => {
       this.#open(isContinued ? 0 : some, this.#host.refusal)
-      // For the whole batch, so that it is not refused halfway.
+      // Take disk space for the whole batch at once, so that it is not refused halfway.
       if (this.#topic.log.endSequence === next) this.#takeSpace(count, bodyBytes, isContinued)
       this.#appendMany(source, from, some, bytes)
     })
@@ -429,7 +448,11 @@ export class Intake {
     this.messageBytes += bodyBytes
   }
 
-  /** Counts a duplicate. Returns the first sequence number whose acknowledgement it depends on. */
+  /**
+   * Counts a duplicate of the message `first`.
+   *
+   * @returns the first sequence number that must be acknowledged before the duplicate is.
+   */
   repeated(first: number): number {
     this.#duplicates!.count += 1
     return this.#pendingFrom(first)
@@ -440,7 +463,11 @@ export class Intake {
     return first < this.#topic.log.ackedSequence ? this.#topic.log.endSequence : first
   }
 
-  /** Checks that publishes are accepted, and schedules the commit. @param count of messages subject to `max_depth`. */
+  /**
+   * Checks that the topic accepts publishes, takes their timestamp, and schedules the commit.
+   *
+   * @param count how many of the messages are subject to `max_depth`, which is checked once a turn.
+   */
   #open(count: number, hostRefusal: string | undefined, isDeadLetter = false): void {
     if (this.#topic.isExiting) throw new PublishFailure('exiting')
     const { replica } = this.#topic
@@ -456,7 +483,12 @@ export class Intake {
     this.#host.turn.addTopic(this.#topic)
   }
 
-  /** @throws {PublishFailure} if the messages would leave less than `share` of the disk reserve. */
+  /**
+   * Counts the messages against the free disk space.
+   *
+   * @throws {PublishFailure} if they begin a batch and would leave less than `share` of the
+   * reserve.
+   */
   #takeSpace(count: number, bodyBytes: number, isContinued: boolean, share = FOR_PUBLISH): void {
     const bytes = count * MESSAGE_FRAME_HEADER_BYTES + bodyBytes
     if (isContinued) this.#reserve?.charge(bytes)
@@ -485,7 +517,7 @@ export class Intake {
     }
   }
 
-  /** The id of the message with this number, which must have been published here: 16 hex digits. */
+  /** The message id, as 16 hex digits, of a sequence number that this intake has appended. */
   idOf(sequence: number): string {
     const id = Buffer.allocUnsafe(MESSAGE_ID_BYTES)
     writeMessageId(id, 0, this.#idPrefix, sequence)
@@ -500,7 +532,7 @@ export class Intake {
     return from < this.#brokenSequence ? new PublishFailure('internal error') : 'pending'
   }
 
-  /** Calls `waiter.acked()` once, when more publishes are no longer pending. */
+  /** Calls `waiter.acked()` once, the next time that publishes may have succeeded or failed. */
   awaitAck(waiter: AckWaiter): void {
     this.#waiters.add(waiter)
   }
@@ -510,7 +542,7 @@ export class Intake {
     return this.#waiters.size > 0
   }
 
-  /** Notifies the waiters that some publishes are no longer pending. */
+  /** Tells every waiter to check the outcome of its publishes again. */
   wakeWaiters(): void {
     const waiters = [...this.#waiters]
     this.#waiters.clear()
@@ -539,9 +571,22 @@ export class Intake {
     if (warning !== undefined) this.#topic.logger.warn(warning)
   }
 
-  /** The messages `from`…`to` (exclusive) could not be stored. */
+  /** Lets publishers retry the ids of the messages `from`…`to` (exclusive), which have failed. */
   failed(from: number, to: number): void {
     this.#duplicates?.forget(from, to)
     this.tracked?.pending.doubtful.add(from, to)
   }
+}
+
+/** The sequence number of an earlier message with this message's id within `dedupe_for`, or 0. */
+function firstWithId(
+  duplicates: Duplicates,
+  source: Buffer,
+  start: number,
+  end: number,
+  flags: number,
+): number {
+  return (flags & HAS_HEADERS) === 0
+    ? duplicates.firstOf(source, start, end)
+    : duplicates.firstOfWithHeaders(source, start, end)
 }

@@ -1,4 +1,4 @@
-/** Says that the message at `sequence` is the publish `id` of a publisher. */
+/** Records that the message at `sequence` is the publish that `publisher` calls `id`. */
 export interface Mark {
   readonly publisher: string
   readonly id: string
@@ -6,8 +6,9 @@ export interface Mark {
 }
 
 /**
- * Lets a publisher find out, after a crash or on a shard's next leader, whether its last message was stored. A mark is saved with the
- * topic's state before its message is appended, and is valid if the log has reached it. Each publisher has at most one.
+ * Lets a publisher find out, after a crash or on a shard's next leader, whether its last message
+ * was stored. A mark is saved with the topic's state before its message is appended, and is valid
+ * only if the log contains the mark's sequence number. Each publisher has at most one mark.
  */
 export class Marks {
   readonly #byPublisher = new Map<string, Mark>()
@@ -24,12 +25,16 @@ export class Marks {
     this.#byPublisher.set(mark.publisher, mark)
   }
 
-  /** Call once the publisher has recorded the outcome elsewhere. */
+  /** Removes a mark. Call it once the publisher has recorded the publish's outcome elsewhere. */
   forget(publisher: string, id: string): void {
     if (this.has(publisher, id)) this.#byPublisher.delete(publisher)
   }
 
-  /** The messages `from`…`to` (exclusive) were not stored. Returns whether one had a mark, so that the state must be saved. */
+  /**
+   * Removes the marks of the messages `from`…`to` (exclusive), which were not stored.
+   *
+   * @returns whether a mark was removed, in which case the topic's state must be saved.
+   */
   revoke(from: number, to: number): boolean {
     const revoked = this.all.filter(({ sequence }) => sequence >= from && sequence < to)
     for (const { publisher } of revoked) this.#byPublisher.delete(publisher)

@@ -14,12 +14,12 @@ import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
 import type { PartSet, PartState } from '../topic/part-state.ts'
 import { PublishFailure } from './outcomes.ts'
 
-/** The topic refuses publishes because a backlog has reached `max_depth`, or a limit on memory. */
+/** A publish was refused because a backlog has reached `max_depth` or a limit on memory. */
 export class TopicFull extends PublishFailure {}
 
 /**
- * Checks that a channel would not be full at a position. If it were, it would drop the replayed messages or block all
- * publishes.
+ * Checks that a channel would not be full if it began at `start`. A full channel would drop the
+ * replayed messages, or make the topic refuse all publishes.
  *
  * @throws {TopicFull}
  */
@@ -52,9 +52,10 @@ export interface LimitedPart extends PartState {
 }
 
 /**
- * Checks that returning a dead letter makes the channel drop nothing. A channel that refuses publishes takes any number.
+ * Checks that the channel can take back a dead letter without dropping a message. A channel with
+ * `when_full=refuse` never drops one, so it takes back any number.
  *
- * @param messageBytes the size of its headers and body.
+ * @param messageBytes the size of the returned message's headers and body.
  * @throws {TopicFull}
  */
 export function checkRoomToReturn(
@@ -77,7 +78,7 @@ export function checkRoomToReturn(
   throw new TopicFull(`${topic.name}/${name} has no room for dead letters, max_depth is ${max}`)
 }
 
-/** The most that the messages from `from` on which are only in memory will take on disk. */
+/** An upper bound of the disk space that the unwritten messages from `from` on will take. */
 function unwrittenBytes(log: TopicLog, from: number): number {
   let at = log.holes.skip(Math.max(from, log.segments?.endSequence ?? 0))
   let bytes = log.countBetween(at, log.endSequence) * BATCH_HEADER_BYTES
@@ -87,10 +88,16 @@ function unwrittenBytes(log: TopicLog, from: number): number {
   return bytes
 }
 
-/** For a durable topic. Ephemeral channels are exempt, because they drop messages instead. @throws {TopicFull} */
+/**
+ * Refuses a publish to a durable topic if one of its channels is full and cannot drop messages.
+ * Ephemeral channels always drop messages, so they are not checked.
+ *
+ * @throws {TopicFull}
+ */
 export function refuseWhenFull(topic: LimitedPart): void {
   const { log, channels, releasedSequence, settings } = topic
-  // Unreleased messages count towards every channel's depth. Adopted messages do not.
+  // Messages that the topic has not yet released to its channels count towards every channel's
+  // depth. Messages in adopted logs do not.
   const held = log.countBetween(releasedSequence, log.committedSequence)
   if (channels.size === 0) refuse(topic.name, settings.forChannel(), held)
   for (const channel of channels.values()) {
@@ -105,7 +112,7 @@ export function refuseWhenFull(topic: LimitedPart): void {
     let bytes = 0
     if (maxDepth.bytes < Infinity) {
       const { unreleasedBytes } = topic.fanout
-      // Counting exactly may take a disk read, so it is done only if the limit is in reach.
+      // Counting the bytes exactly may take a disk read, so it is done only near the limit.
       const needed = maxDepth.bytes - unreleasedBytes.upperBound(releasedSequence)
       bytes = channel?.waitingBytes(needed) ?? 0
       if (bytes >= needed) bytes += unreleasedBytes.count(releasedSequence, log.endSequence)

@@ -4,16 +4,17 @@ import type { BrokerOptions } from '../options.ts'
 import type { PartState } from '../topic/part-state.ts'
 import { TopicFull } from './max-depth.ts'
 
-/** Without `--max-deferred`, a channel with this many deferred messages is logged. */
+/** Without `--max-deferred`, nsqd warns of a channel with this many deferred messages. */
 const MANY_DEFERRED = 20_000_000
-/** Without `--max-ephemeral-bytes`, ephemeral topics that take this share of the memory are logged. */
+/** Without `--max-ephemeral-bytes`, nsqd warns when ephemeral topics take this share of memory. */
 const LARGE_SHARE = 0.75
 
 type Maximums = Pick<BrokerOptions, 'maxDeferred' | 'maxEphemeralBytes'>
 
 /**
- * The limits on what publishes can make a node keep in memory. Each is checked once per turn. They are off by default, because
- * a large machine may hold more than any default, and one warning then names the flag.
+ * The limits on what publishes can make a node keep in memory. Each is checked once per turn. The
+ * limits are off by default, because a large machine can hold more than any default would allow.
+ * While a limit is off, high usage logs one warning that names the limit's flag.
  */
 export class MemoryLimits {
   readonly #options: Maximums
@@ -22,14 +23,14 @@ export class MemoryLimits {
   readonly #loggedChannels = new WeakSet<object>()
   #hasLoggedEphemeral = false
 
-  /** @param memoryBytes of the machine or container. */
+  /** @param memoryBytes the total memory of the machine or container. */
   constructor(options: Maximums, memoryBytes: number, logger: Logger) {
     this.#options = options
     this.#memoryBytes = memoryBytes
     this.#logger = logger
   }
 
-  /** @throws {TopicFull} */
+  /** @throws {TopicFull} if a channel of the topic has reached `--max-deferred`. */
   checkDeferred({ name, channels }: PartState): void {
     const max = this.#options.maxDeferred
     for (const channel of channels.values()) {
@@ -47,7 +48,7 @@ export class MemoryLimits {
     }
   }
 
-  /** @throws {TopicFull} */
+  /** @throws {TopicFull} if all ephemeral topics together have reached `--max-ephemeral-bytes`. */
   checkEphemeral({ ephemeralBytes }: EphemeralUsage): void {
     const max = this.#options.maxEphemeralBytes
     if (ephemeralBytes < (max || this.#memoryBytes * LARGE_SHARE)) return

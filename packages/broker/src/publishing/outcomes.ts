@@ -4,17 +4,20 @@
 export type PublishOutcome = 'pending' | 'acknowledged' | PublishFailure
 
 export interface AckWaiter {
-  /** Some publishes are no longer pending. */
+  /** Called when publishes may have succeeded or failed. The waiter must check its own. */
   acked(): void
 }
 
-/** `duplicate`: the same replacement was made before. `running`: the earlier message is in flight, and nothing was stored. */
+/**
+ * What a replacement did. Nothing is stored for `duplicate`, which means that the same replacement
+ * was made before, or for `running`, which means that the earlier message is in flight.
+ */
 export type ReplaceResult = 'added' | 'replaced' | 'duplicate' | 'running'
 
 export interface Replacement {
-  /** The first sequence number whose acknowledgement it depends on. */
+  /** The first sequence number that must be acknowledged before the replacement is. */
   readonly from: number
-  /** Valid once that is acknowledged. */
+  /** What the replacement did. Valid only once the replacement is acknowledged. */
   result(): ReplaceResult
 }
 
@@ -23,7 +26,11 @@ interface Outcomes {
   awaitAck(waiter: AckWaiter): void
 }
 
-/** Resolves once the messages `from`…`to` (exclusive) are acknowledged. @throws {PublishFailure} */
+/**
+ * Resolves once the messages `from`…`to` (exclusive) are acknowledged.
+ *
+ * @throws {PublishFailure}
+ */
 export function whenStored(intake: Outcomes, from: number, to: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const waiter: AckWaiter = {
@@ -38,7 +45,10 @@ export function whenStored(intake: Outcomes, from: number, to: number): Promise<
   })
 }
 
-/** A publish was refused or has failed. `message` is for the client: `exiting`, or what the disk reported. */
+/**
+ * A publish was refused or has failed. `message` is for the client: `exiting`, or what the disk
+ * reported.
+ */
 export class PublishFailure extends Error {
   override readonly name = 'PublishFailure'
   readonly code = 'E_PUB_FAILED'
@@ -49,10 +59,10 @@ export interface TopicStats {
   /** Messages not yet released to a channel, because the topic has none or is paused. */
   readonly depth: number
   readonly backendDepth: number
-  /** Messages and body bytes published since the start. */
+  /** The messages, and the bytes of their bodies, published since nsqd started. */
   readonly messageCount: number
   readonly messageBytes: number
-  /** Messages refused because a channel was full. */
+  /** The messages refused because a backlog or a memory limit was reached. */
   readonly refusedCount: number
   /** Publishes that `dedupe_by` discarded as duplicates. */
   readonly duplicateCount: number

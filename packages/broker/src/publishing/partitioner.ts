@@ -4,8 +4,9 @@ import { murmurHash } from '../dedupe/murmur-hash.ts'
 import { ValueFinder } from '../value-finder.ts'
 
 /**
- * Chooses a message's partition: MurmurHash3 (x86, 128 bits, seed 0) of its order key, or else of its deduplication id. The first
- * 32 bits of the hash, modulo the number of partitions, are the partition. Stored data depends on this, so it must never change.
+ * Chooses a message's partition from the MurmurHash3 (x86, 128 bits, seed 0) of its order key, or
+ * else of its deduplication id. The partition is the first 32 bits of the hash, modulo the number
+ * of partitions. Stored data depends on this rule, so it must never change.
  */
 export class Partitioner {
   readonly #count: number
@@ -18,7 +19,10 @@ export class Partitioner {
     if (dedupeBy !== 'off') this.#finders.push(new ValueFinder(dedupeBy, '##id'))
   }
 
-  /** Takes a message like `ValueFinder.find`. Returns -1 if it has neither a key nor an id. */
+  /**
+   * The partition of the message whose headers begin at `headers`, and whose body runs from `body`
+   * to `end`. Returns -1 if the message has neither a key nor an id.
+   */
   partitionOf(bytes: Uint8Array, headers: number, body: number, end: number): number {
     for (const finder of this.#finders) {
       if (!finder.find(bytes, headers, body, end)) continue

@@ -6,9 +6,9 @@ import type { Intake } from './intake.ts'
 /** Where a connection's publishes go: a topic's own log, or the leaders of its partitions. */
 export interface Publisher {
   readonly name: TopicName
-  /** Whether it must be replaced before the next publish. */
+  /** Whether the connection must open a new publisher before its next publish. */
   readonly isStale: boolean
-  /** The next message's number. Its values before and after a publish delimit the messages published. */
+  /** The next message's number. Read before and after a publish, it delimits that publish. */
   readonly endSequence: number
   readonly intake: Pick<
     Intake,
@@ -20,31 +20,42 @@ export interface Publisher {
     | 'outcomeOf'
     | 'awaitAck'
   >
-  /** Equal on all nodes that would have stored each of its messages in the same partition. Absent unless that is so. */
+  /**
+   * Identifies how this publisher's messages were assigned to partitions. Nodes that report the
+   * same tag would have stored each of them in the same partition. Absent if that is not certain.
+   */
   readonly partitionTag?: number | undefined
-  /** Where the message with this number is stored, once it is acknowledged. Undefined for a duplicate. */
+  /** Where an acknowledged message is stored. Undefined if the message was a duplicate. */
   receiptOf(sequence: number): Receipt | undefined
 }
 
 export interface Receipt {
-  /** 16 hex digits. */
+  /** The message id, as 16 hex digits. */
   readonly id: string
   readonly sequence: number
 }
 
 /** The cluster's side of a partitioned topic. */
 export interface TopicRouter {
-  /** Whether it refuses publishes because an operator resizes or restores the topic. */
+  /** Whether publishes are refused because an operator is resizing or restoring the topic. */
   readonly isPaused?: boolean
-  /** For one connection or HTTP request. Its messages keep their order, and none is forwarded after one has failed. */
+  /**
+   * Opens a publisher for one connection or HTTP request. The publisher keeps its messages in
+   * order, and forwards no more of them after one has failed.
+   */
   openPublisher(): Publisher
   /**
    * Creates a durable channel in every partition.
    *
-   * @param from where it begins if it is new.
-   * @returns undefined if they all have it already, or it is ephemeral. Otherwise a promise, which may reject with a `PublishFailure`.
+   * @param from where the channel begins if it is new.
+   * @returns undefined if every partition has the channel already, or the channel is ephemeral.
+   * Otherwise a promise, which may reject with a `PublishFailure`.
    */
   ensureChannel(name: ChannelName, from: Position | undefined): Promise<void> | undefined
-  /** A consumer has subscribed. @param from where the channel begins, if that has created it. */
+  /**
+   * Tells the router that a consumer has subscribed to a channel.
+   *
+   * @param from where the channel begins, if the subscription has created it.
+   */
   subscribed(name: ChannelName, from: Position | undefined): void
 }

@@ -76,12 +76,12 @@ function saved(owner: TopicPart, channels: readonly Channel[]): Promise<unknown>
 /** Otherwise the next publish with its id would be discarded as a duplicate. A full disk must not prevent a cancellation. */
 async function releaseId(owner: TopicPart, sequence: number): Promise<void> {
   try {
-    const tombstone = owner.intake.releaseId(sequence)
-    if (tombstone === undefined) return
-    await whenStored(owner.intake, tombstone, tombstone + 1)
+    const cancellation = owner.intake.releaseId(sequence)
+    if (cancellation === undefined) return
+    await whenStored(owner.intake, cancellation, cancellation + 1)
     // It would count in the depth of a topic that is paused or has no channel. The window is restored from dropped messages too.
-    if (tombstone >= owner.releasedSequence && owner.kind === 'own' && !owner.isExiting)
-      owner.dropUnreleased(tombstone, () => {})
+    if (cancellation >= owner.releasedSequence && owner.kind === 'own' && !owner.isExiting)
+      owner.dropUnreleased(cancellation, () => {})
   } catch (error) {
     if (!(error instanceof PublishFailure)) throw error
     owner.logger.warn(
