@@ -30,6 +30,7 @@ import {
   portsOf,
   type UpOptions,
 } from './options.ts'
+import { checkPorts, isListening } from './port-conflicts.ts'
 import { type ProcessEvents, SupervisedProcess } from './supervised.ts'
 
 const STATE_FILE = 'tsq-up.json'
@@ -162,6 +163,8 @@ export class Cluster {
   async #startAll(stop: AbortSignal): Promise<void> {
     const { nsqd, basePort, replicated, gossip } = this.#options
     const nsqlookupd = gossip ? 0 : this.#options.nsqlookupd
+    await checkPorts(this.#options)
+    stop.throwIfAborted()
     if (replicated) await this.#makeNatsServers()
     if (gossip) this.#gossip = await this.#gossipAddresses()
     for (let i = 0; i < nsqlookupd; i++) {
@@ -243,6 +246,7 @@ export class Cluster {
       const { tcp: port, alias } = natsPorts(i, this.#options.basePort)
       if (alias === undefined) continue
       try {
+        if (await isListening(this.host, alias)) throw new Error(`port ${alias} is already in use`)
         this.#alias = await openPortAlias(hostPort(this.host, alias), { host: this.host, port })
       } catch (error) {
         this.#events.onLine(server, `reachable on port ${port} only: ${asText(error)}`)
