@@ -21,13 +21,16 @@ require_version() {
 # Prints the response of the URL $2, as soon as it succeeds and lacks the text $3. Gives up after $1 seconds.
 await() {
   node --input-type=module -e '
+    import { once } from "node:events"
+    import { get } from "node:http"
+    import { text as textOf } from "node:stream/consumers"
     const [seconds, url, stale] = process.argv.slice(1)
     let text
     while (process.uptime() < seconds) {
       try {
-        const response = await fetch(url, { signal: AbortSignal.timeout(5000) })
-        text = await response.text()
-        if (response.ok && !(stale && text.includes(stale))) {
+        const [response] = await once(get(url, { signal: AbortSignal.timeout(5000) }).on("error", () => {}), "response")
+        text = await textOf(response)
+        if (response.statusCode === 200 && !(stale && text.includes(stale))) {
           console.log(text)
           process.exit(0)
         }

@@ -40,6 +40,7 @@ export { HttpServer } from './http/server/server.ts'
 export { assetReply, StaticFiles } from './http/routes/static-files.ts'
 export type { FastPathCounts, HttpServerOptions } from './http/server/server.ts'
 export { HttpClient, NSQD_CHALLENGE } from './http/client/client.ts'
+export { getOnce } from './http/client/get-once.ts'
 export type { HttpResponse } from './http/client/client.ts'
 export {
   addressesIn,
@@ -96,6 +97,7 @@ export { StatusLine } from './process/status-line.ts'
 export {
   backgroundTimers,
   MAX_TIMER_MS,
+  timeoutSignal,
   retry,
   systemTimers,
   untilAborted,

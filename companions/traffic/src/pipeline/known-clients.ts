@@ -1,5 +1,7 @@
 // The names of clients that connected before the capture began, from nsqd's `/stats`.
 
+import { getOnce } from '@tsq/daemon'
+
 import type { KnownClient } from '../sniffer.ts'
 import { addressOf } from '../tcp/address.ts'
 import type { Connection } from '../tcp/stream.ts'
@@ -49,16 +51,16 @@ export class KnownClients implements Disposable {
 
   async #request(address: string, { isGuessed, warn }: LookupOptions): Promise<void> {
     try {
-      const timeout = AbortSignal.timeout(isGuessed ? GUESSED_TIMEOUT_MS : NAMED_TIMEOUT_MS)
-      const signal = AbortSignal.any([timeout, this.#stop.signal])
-      const response = await fetch(`http://${address}/stats?format=json`, { signal })
-      if (!response.ok) throw new Error(`HTTP status ${response.status}`)
-      this.#read((await response.json()) as Fields)
+      const timeoutMs = isGuessed ? GUESSED_TIMEOUT_MS : NAMED_TIMEOUT_MS
+      const url = `http://${address}/stats?format=json`
+      const { status, text } = await getOnce(url, timeoutMs, this.#stop.signal)
+      if (status !== 200) throw new Error(`HTTP status ${status}`)
+      this.#read(JSON.parse(text) as Fields)
       this.#failing.delete(address)
     } catch (error) {
       if (isGuessed || this.#stop.signal.aborted || this.#failing.has(address)) return
       this.#failing.add(address)
-      const { message } = ((error as Error).cause ?? error) as Error
+      const { message } = error as Error
       warn(`cannot look up client names at ${address}: ${message}`)
     }
   }

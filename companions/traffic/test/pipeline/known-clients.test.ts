@@ -1,4 +1,7 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 
 import { Traffic } from '../../src/measure/traffic.ts'
@@ -12,11 +15,13 @@ import { IDS, message } from '../support/sample-capture.ts'
 
 test('names are looked up again, and apply to connections that are already being decoded', async (t) => {
   const channels = [{ channel_name: 'billing', clients: [{ remote_address: '10.0.0.7:40001' }] }]
-  const responses = [
-    new Response('', { status: 503 }),
-    Response.json({ topics: [{ topic_name: 'orders', channels }] }),
-  ]
-  t.mock.method(globalThis, 'fetch', async () => responses.shift())
+  const statuses = [503, 200]
+  await using nsqd = createServer((_, response) => {
+    response.statusCode = statuses.shift()!
+    response.end(JSON.stringify({ topics: [{ topic_name: 'orders', channels }] }))
+  })
+  await once(nsqd.listen(0, '127.0.0.1'), 'listening')
+  const address = `127.0.0.1:${(nsqd.address() as AddressInfo).port}`
   t.mock.timers.enable({ apis: ['setTimeout'] })
   using known = new KnownClients()
   const traffic = new Traffic()
@@ -32,7 +37,7 @@ test('names are looked up again, and apply to connections that are already being
   let onUpdate: (() => void) | undefined
 
   await known.start({
-    addresses: ['nsqd.invalid:1'],
+    addresses: [address],
     isGuessed: false,
     onUpdate: () => onUpdate?.(),
     warn: (text) => void warnings.push(text),
@@ -45,7 +50,7 @@ test('names are looked up again, and apply to connections that are already being
   sniffer.refreshNames()
   sniffer.newReader().write(pcap(packets.slice(2)))
 
-  assert.deepEqual(warnings, ['cannot look up client names at nsqd.invalid:1: HTTP status 503'])
+  assert.deepEqual(warnings, [`cannot look up client names at ${address}: HTTP status 503`])
   assert.deepEqual(
     [...traffic.channels].map(([name, { finished, consumers }]) => [name, finished, consumers]),
     [

@@ -1,6 +1,9 @@
 // Waits until every NATS server is healthy. Arguments: the headless service, then each server's monitoring address.
 
 const { lookup } = require('node:dns/promises')
+const { once } = require('node:events')
+const { get } = require('node:http')
+const { text: textOf } = require('node:stream/consumers')
 const { setTimeout: sleep } = require('node:timers/promises')
 
 const POLL_MS = 2_000
@@ -10,9 +13,12 @@ const [service, ...servers] = process.argv.slice(1)
 async function problemOf(server) {
   try {
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS)
-    const response = await fetch(`http://${server}/healthz`, { signal })
-    const text = await response.text()
-    return response.ok ? [] : [`${server}: ${text.trim()}`]
+    const [response] = await once(
+      get(`http://${server}/healthz`, { signal }).on('error', () => {}),
+      'response',
+    )
+    const text = await textOf(response)
+    return response.statusCode === 200 ? [] : [`${server}: ${text.trim()}`]
   } catch (error) {
     return [`${server}: ${(error.cause ?? error).message}`]
   }

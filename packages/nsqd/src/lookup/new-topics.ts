@@ -1,4 +1,5 @@
 import type { Clock, Topic } from '@tsq/broker'
+import { timeoutSignal } from '@tsq/daemon'
 import type { GossipMember } from '@tsq/gossip'
 import { type ChannelName, formatDuration, parseChannelName } from '@tsq/protocol'
 
@@ -81,7 +82,7 @@ export class NewTopics {
 
   #timeout(): AbortSignal {
     const { requestTimeoutMs, signal } = this.#options
-    return AbortSignal.any([AbortSignal.timeout(Math.ceil(requestTimeoutMs)), signal])
+    return timeoutSignal(requestTimeoutMs, signal)
   }
 
   /** A partitioned topic gets its channels from the catalog alone. */

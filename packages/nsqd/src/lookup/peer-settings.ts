@@ -5,7 +5,7 @@ import {
   settingsCopyIn,
   type Topic,
 } from '@tsq/broker'
-import type { HttpClient } from '@tsq/daemon'
+import { type HttpClient, timeoutSignal } from '@tsq/daemon'
 import { formatDuration, isObject } from '@tsq/protocol'
 
 import { RETRY_MS, sleep } from './waiting.ts'
@@ -98,8 +98,7 @@ export class PeerSettings {
    * respond. Such a node gets its copy together with other nodes, so a slow one need not delay topics that have no settings.
    */
   async #query(topic: Topic, take: Take, onNone?: () => void): Promise<string | undefined> {
-    const timeout = AbortSignal.timeout(Math.ceil(this.#options.requestTimeoutMs))
-    const signal = AbortSignal.any([timeout, this.#options.signal])
+    const signal = timeoutSignal(this.#options.requestTimeoutMs, this.#options.signal)
     const { peers, isComplete } = await this.#options.peersOf(topic, signal)
     const copies: SettingsCopy[] = []
     let doubt = isComplete ? undefined : 'no nsqlookupd can tell the nodes'

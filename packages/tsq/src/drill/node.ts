@@ -1,11 +1,12 @@
 import { lstatSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import path from 'node:path'
 
-import { hostPort } from '@tsq/daemon'
+import { getOnce, hostPort } from '@tsq/daemon'
 
 import type { ClusterState } from '../up/cluster.ts'
 
 export const START_CLUSTER = 'tsq up --nsqd=3 --replicated'
+const STATS_TIMEOUT_MS = 10_000
 
 type DaemonState = ClusterState['daemons'][number]
 
@@ -51,9 +52,7 @@ export class ClusterNode {
 
   /** The HTTP address of each partition's leader, as this node sees it; null where there is none. */
   async leadersOf(topic: string): Promise<(string | null)[]> {
-    const query = `format=json&include_clients=false&topic=${topic}`
-    const response = await fetch(`http://${this.http}/stats?${query}`)
-    const { topics } = (await response.json()) as {
+    const { topics } = (await this.#stats(`&topic=${topic}`)) as {
       readonly topics: readonly {
         readonly partitions?: readonly { readonly leader: string | null }[]
       }[]
@@ -64,8 +63,7 @@ export class ClusterNode {
   /** Why it cannot take part in a drill; undefined if its topics are replicated. */
   async whyNotReplicated(): Promise<string | undefined> {
     if (this.#state !== 'up') return `${this.name} is ${this.#state}; try again in a moment`
-    const response = await fetch(`http://${this.http}/stats?format=json&include_clients=false`)
-    const { replication } = (await response.json()) as {
+    const { replication } = (await this.#stats()) as {
       readonly replication?: { readonly state: string }
     }
     if (replication === undefined) {
@@ -73,5 +71,18 @@ export class ClusterNode {
     }
     if (replication.state === 'open') return undefined
     return `the replica of ${this.name} is not complete: ${replication.state}; try again in a moment`
+  }
+
+  async #stats(filter = ''): Promise<unknown> {
+    const url = `http://${this.http}/stats?format=json&include_clients=false${filter}`
+    try {
+      const { status, text } = await getOnce(url, STATS_TIMEOUT_MS)
+      if (status !== 200) throw new Error(`HTTP status ${status}`)
+      return JSON.parse(text)
+    } catch (error) {
+      throw new Error(`cannot read the statistics of ${this.name}: ${(error as Error).message}`, {
+        cause: error,
+      })
+    }
   }
 }

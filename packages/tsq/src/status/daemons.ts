@@ -1,7 +1,7 @@
 // The processes of a cluster of `tsq up`.
 
 import type { Finding } from '@tsq/admin'
-import { hostPort } from '@tsq/daemon'
+import { getOnce, hostPort } from '@tsq/daemon'
 
 import type { ClusterState } from '../up/cluster.ts'
 
@@ -22,12 +22,12 @@ async function healthOf({ name, state, host, http }: Daemon): Promise<string> {
   if (state !== 'up') return state
   if (http === undefined) return 'OK'
   const address = hostPort(host, http)
-  const signal = AbortSignal.timeout(PING_LIMIT_MS)
   const isNats = name.startsWith('nats-')
   try {
-    const response = await fetch(`http://${address}/${isNats ? 'healthz' : 'ping'}`, { signal })
-    if (!isNats) return await response.text()
-    return response.ok ? 'OK' : 'unhealthy'
+    const url = `http://${address}/${isNats ? 'healthz' : 'ping'}`
+    const { status, text } = await getOnce(url, PING_LIMIT_MS)
+    if (!isNats) return text
+    return status === 200 ? 'OK' : 'unhealthy'
   } catch {
     return 'no response'
   }

@@ -3,7 +3,7 @@
 
 import { lookup } from 'node:dns/promises'
 
-import { hostPort } from '@tsq/daemon'
+import { getOnce, hostPort } from '@tsq/daemon'
 
 import type { RecordedConnection } from '../../record/format/recorded.ts'
 import { externalAddresses, isOwnHost } from '../../record/this-machine.ts'
@@ -110,12 +110,8 @@ function realNetwork(): Network {
     resolve: resolveHost,
     info: async ({ host, port }) => {
       try {
-        const signal = AbortSignal.timeout(INFO_TIMEOUT_MS)
-        const response = await fetch(`http://${hostPort(host, port)}/info`, {
-          signal,
-          redirect: 'error',
-        })
-        return (await response.json()) as NsqdInfo
+        const { text } = await getOnce(`http://${hostPort(host, port)}/info`, INFO_TIMEOUT_MS)
+        return JSON.parse(text) as NsqdInfo
       } catch {
         return undefined
       }

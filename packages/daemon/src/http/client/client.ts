@@ -4,7 +4,7 @@ import { Agent as HttpAgent, type IncomingMessage } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
 import type { ConnectionOptions } from 'node:tls'
 
-import { MAX_TIMER_MS } from '../../timers.ts'
+import { timeoutSignal } from '../../timers.ts'
 import { exchange } from './exchange.ts'
 
 /** Large enough for any response from an nsqlookupd or an auth server. */
@@ -87,10 +87,7 @@ export class HttpClient {
 
   /** Sends a request and returns the response body as bytes. */
   async requestBytes(url: URL, query: HttpQuery): Promise<HttpBytes> {
-    const late = AbortSignal.timeout(
-      Math.min(Math.ceil(this.#options.requestTimeoutMs), MAX_TIMER_MS),
-    )
-    const signal = query.signal === undefined ? late : AbortSignal.any([late, query.signal])
+    const signal = timeoutSignal(this.#options.requestTimeoutMs, query.signal)
     const isProbe = this.#options.requiresTls === true && url.protocol === 'http:'
     const response = await (isProbe
       ? this.#send(new URL('/info', url), { method: 'GET', signal })
