@@ -4,7 +4,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { parseNumber, SEED, TempFolder } from '@tsq/testing'
+import { longRunSeed, parseNumber, TempFolder } from '@tsq/testing'
 
 import { ours } from '../client/programs.ts'
 import { abuses } from './abuses/index.ts'
@@ -22,7 +22,7 @@ const { values, positionals } = parseArgs({
     peer: { type: 'string' },
     bin: { type: 'string' },
     count: { type: 'string', default: '1000000' },
-    seed: { type: 'string', default: String(SEED) },
+    seed: { type: 'string', default: String(longRunSeed()) },
   },
 })
 const [what] = positionals

@@ -2,7 +2,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { parseNumber, SEED } from '@tsq/testing'
+import { longRunSeed, parseNumber } from '@tsq/testing'
 
 import { describeFaults, FaultRuns } from './faults.ts'
 import { describeKills, killUnderProducer } from './kills.ts'
@@ -12,7 +12,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     count: { type: 'string' },
-    seed: { type: 'string', default: String(SEED) },
+    seed: { type: 'string', default: String(longRunSeed()) },
   },
 })
 const seed = parseNumber(values.seed)

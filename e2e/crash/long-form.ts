@@ -2,7 +2,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { parseNumber, SEED } from '@tsq/testing'
+import { longRunSeed, parseNumber } from '@tsq/testing'
 
 /** New data paths keep the log short, which is read whole at the end. */
 const ROUNDS_A_PATH = 50
@@ -26,7 +26,7 @@ export async function runLongForm(
   const { values } = parseArgs({
     options: {
       rounds: { type: 'string', default: '1000' },
-      seed: { type: 'string', default: String(SEED) },
+      seed: { type: 'string', default: String(longRunSeed()) },
       'ack-after': { type: 'string', default: 'write' },
     },
   })

@@ -2,7 +2,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { parseNumber, SEED } from '@tsq/testing'
+import { longRunSeed, parseNumber } from '@tsq/testing'
 
 import type { AckAfter } from './lane.ts'
 import { describeReport, runRounds } from './rounds.ts'
@@ -10,7 +10,7 @@ import { describeReport, runRounds } from './rounds.ts'
 const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '1000' },
-    seed: { type: 'string', default: String(SEED) },
+    seed: { type: 'string', default: String(longRunSeed()) },
     'ack-after': { type: 'string', default: 'write' },
   },
 })

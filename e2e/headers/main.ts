@@ -1,9 +1,9 @@
 // The long form: node e2e/dist/headers/main.js [messages] [seed]
 
-import { parseNumber, SEED } from '@tsq/testing'
+import { longRunSeed, parseNumber } from '@tsq/testing'
 import { readSideBySide } from './side-by-side.ts'
 
-const [messages = 1_000_000, seed = SEED] = process.argv.slice(2).map(parseNumber)
+const [messages = 1_000_000, seed = longRunSeed()] = process.argv.slice(2).map(parseNumber)
 process.stdout.write(`seed ${seed}\n`)
 const start = performance.now()
 await readSideBySide(messages, seed)

@@ -3,7 +3,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { parseNumber, SEED } from '@tsq/testing'
+import { longRunSeed, parseNumber } from '@tsq/testing'
 
 import { recordAndReplay } from './record-and-replay.ts'
 
@@ -12,7 +12,7 @@ const { values } = parseArgs({
     publishes: { type: 'string', default: '100000' },
     seconds: { type: 'string', default: '60' },
     speeds: { type: 'string', default: '1,10,max' },
-    seed: { type: 'string', default: String(SEED) },
+    seed: { type: 'string', default: String(longRunSeed()) },
   },
 })
 const note = (text: string): void => void process.stdout.write(`${text}\n`)

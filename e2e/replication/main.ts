@@ -4,7 +4,7 @@
 
 import { parseArgs } from 'node:util'
 
-import { parseNumber, Random, SEED } from '@tsq/testing'
+import { longRunSeed, parseNumber, Random } from '@tsq/testing'
 
 import type { Result, Scenario } from './scenario.ts'
 import { type ScenarioName, scenarios } from './scenarios/index.ts'
@@ -14,7 +14,7 @@ const { positionals, values } = parseArgs({
   options: {
     rounds: { type: 'string' },
     megabytes: { type: 'string' },
-    seed: { type: 'string', default: String(SEED) },
+    seed: { type: 'string', default: String(longRunSeed()) },
     'per-second': { type: 'string', default: '4000' },
     'adopt-after': { type: 'string', default: '15' },
   },

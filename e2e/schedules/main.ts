@@ -2,15 +2,17 @@
 
 import { parseArgs } from 'node:util'
 
-import { Random, SEED } from '@tsq/testing'
+import { longRunSeed, Random } from '@tsq/testing'
 
 import { killLeaders } from './leader-kills.ts'
 
 const { rounds } = parseArgs({ options: { rounds: { type: 'string', default: '10' } } }).values
 const print = (text: string): void => void process.stdout.write(`${text}\n`)
+const seed = longRunSeed()
+print(`seed ${seed}`)
 const { dueTimes, violations, maxLateMs } = await killLeaders(
   Number(rounds),
-  new Random(SEED),
+  new Random(seed),
   print,
 )
 violations.forEach(print)

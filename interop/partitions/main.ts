@@ -1,7 +1,7 @@
 // The long form of the tests in short-forms/. Each scenario has its own cluster, and they run one after another.
 
 import { parseArgs } from 'node:util'
-import { parseNumber, SEED } from '@tsq/testing'
+import { longRunSeed, parseNumber } from '@tsq/testing'
 import { Network } from '@tsq/testing/cluster'
 import { preparePrograms } from './clients/programs.ts'
 import { type FaultName, FAULTS } from './faults.ts'
@@ -48,7 +48,8 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => 
 const programs = await preparePrograms()
 const created = Network.create()
 using network = typeof created === 'string' ? fail(created) : created
-const common = { ...FULL_SIZE, network, programs, perSecond, seed: SEED, log: console.error }
+const seed = longRunSeed()
+const common = { ...FULL_SIZE, network, programs, perSecond, seed, log: console.error }
 
 async function run(name: string): Promise<string> {
   const plan =
@@ -64,5 +65,5 @@ async function run(name: string): Promise<string> {
   }
 }
 
-console.log(`seed ${SEED}, ${rounds} rounds`)
+console.log(`seed ${seed}, ${rounds} rounds`)
 for (const name of names) console.log(await run(name))

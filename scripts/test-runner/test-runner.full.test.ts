@@ -177,3 +177,16 @@ test('a resumed run remembers only what passed', () => {
     [true, false],
   )
 })
+
+test('every model and simulation has a short form in the quick suite', () => {
+  const models = files
+    .map(
+      ({ source }) => /^(.*(?:\bmodel|simulation|crash-states))\.full\.test\.ts$/.exec(source)?.[1],
+    )
+    .filter((stem) => stem !== undefined)
+  assert.ok(models.length >= 10)
+  assert.deepEqual(
+    models.filter((stem) => !quick.includes(`${stem}.test.ts`)),
+    [],
+  )
+})

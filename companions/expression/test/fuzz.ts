@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { pathToFileURL } from 'node:url'
 
-import { parseNumber, Random, SEED } from '@tsq/testing'
+import { longRunSeed, parseNumber, Random } from '@tsq/testing'
 
 import { compile, ExpressionError } from '../src/index.ts'
 import { inColumns } from './in-columns.ts'
@@ -101,7 +101,7 @@ export function fuzz(
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  const [count = 1_000_000, seed = SEED] = process.argv.slice(2).map(parseNumber)
+  const [count = 1_000_000, seed = longRunSeed()] = process.argv.slice(2).map(parseNumber)
   process.stdout.write(`seed ${seed}\n`)
   const { expressions, slowestMs } = fuzz(count, seed, MAX_MS)
   process.stdout.write(`${count} texts, ${expressions} of them expressions; `)

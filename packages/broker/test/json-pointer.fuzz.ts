@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 import process from 'node:process'
 import { pathToFileURL } from 'node:url'
 
-import { parseNumber, Random, SEED } from '@tsq/testing'
+import { longRunSeed, parseNumber, Random } from '@tsq/testing'
 
 import { JsonPointer } from '../src/json-pointer.ts'
 
@@ -113,7 +113,7 @@ function isJson(document: Buffer): boolean {
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  const seed = parseNumber(process.argv[3] ?? SEED)
+  const seed = parseNumber(process.argv[3] ?? longRunSeed())
   const { values, broken: invalid } = checkAgainstParse(
     parseNumber(process.argv[2] ?? 1_000_000),
     seed,

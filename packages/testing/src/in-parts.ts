@@ -6,6 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { resolveCommit } from './checkout.ts'
+import { longRunSeed } from './long-run-seed.ts'
 import { parseNumber } from './parse-number.ts'
 
 interface Progress {
@@ -19,7 +20,14 @@ interface Progress {
   readonly commit?: string | undefined
 }
 
-const START: Progress = { next: 1, done: 0, ms: 0 }
+interface LongRun {
+  readonly name: string
+  readonly unit: string
+  readonly goal: number
+  /** The number of the first step. By default the steps are seeds, and begin at `longRunSeed()`. */
+  readonly start?: number
+}
+
 /** How often progress is printed. */
 const REPORT_EVERY_MS = 60_000
 
@@ -31,7 +39,7 @@ const REPORT_EVERY_MS = 60_000
  * @param step runs the step with the given number, such as a seed. Returns how many units it completed.
  */
 export async function runInParts(
-  { name, unit, goal }: { name: string; unit: string; goal: number },
+  { name, unit, goal, start: firstStep = longRunSeed() }: LongRun,
   step: (number: number) => number | Promise<number>,
 ): Promise<void> {
   const { values, positionals } = parseArgs({
@@ -60,8 +68,8 @@ export async function runInParts(
     .slice(0, 8)
   const file = path.join(tmpdir(), `tsq-${name}-${checkout}.json`)
   const wanted = parseNumber(values.goal)
-  const saved: Progress =
-    values.from === undefined ? read(file) : { ...START, next: parseNumber(values.from) }
+  const resumed = values.from === undefined ? read(file) : undefined
+  const saved: Progress = resumed ?? { next: parseNumber(values.from ?? firstStep), done: 0, ms: 0 }
   let { next, done, ms, failedAt } = saved
   const head = resolveCommit('HEAD')
   const commit = saved.commit ?? head
@@ -98,10 +106,10 @@ function progressReporter(unit: string): (done: number, last: number) => void {
   }
 }
 
-function read(file: string): Progress {
+function read(file: string): Progress | undefined {
   try {
     return JSON.parse(readFileSync(file, 'utf8')) as Progress
   } catch {
-    return START
+    return undefined
   }
 }

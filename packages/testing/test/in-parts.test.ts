@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readdirSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 
+import { resolveCommit } from '../src/checkout.ts'
 import { TempFolder } from '../src/temp-folder.ts'
 
 const PROGRAM = `import { runInParts } from '${import.meta.resolve('../src/in-parts.js')}'
@@ -16,7 +17,7 @@ function runnerIn(folder: TempFolder) {
   return (badSeed: string, ...args: string[]) =>
     spawnSync(process.execPath, [folder.at('main.mjs'), ...args], {
       encoding: 'utf8',
-      env: { TMPDIR: folder.path, TEMP: folder.path, BAD_SEED: badSeed },
+      env: { TMPDIR: folder.path, TEMP: folder.path, BAD_SEED: badSeed, TSQ_SEED: '1' },
     })
 }
 
@@ -37,4 +38,13 @@ test('a resumed run says if it began on another commit', () => {
   const file = readdirSync(folder.path).find((name) => name.endsWith('.json'))!
   writeFileSync(folder.at(file), JSON.stringify({ next: 2, done: 1, ms: 0, commit: 'abc' }))
   assert.match(run('none').stdout, /began on another commit, abc/)
+})
+
+test('without TSQ_SEED, the first seed comes from the commit', () => {
+  using folder = new TempFolder('in-parts')
+  writeFileSync(folder.at('main.mjs'), PROGRAM)
+  const env = { ...process.env, TMPDIR: folder.path, TEMP: folder.path, TSQ_SEED: '' }
+  const { stdout } = spawnSync(process.execPath, [folder.at('main.mjs')], { encoding: 'utf8', env })
+  const first = Number.parseInt(resolveCommit('HEAD')?.slice(0, 6) ?? '0', 16) + 1
+  assert.match(stdout, new RegExp(`, ${first} to ${first + 2} in this part`))
 })

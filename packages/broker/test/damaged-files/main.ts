@@ -33,7 +33,7 @@ function checkCase(number: number): void {
   )
 }
 
-await runInParts({ name: 'damaged-files', unit: 'damages', goal }, (step) => {
+await runInParts({ name: 'damaged-files', unit: 'damages', goal, start: 1 }, (step) => {
   const first = (step - 1) * CASES_PER_STEP
   const end = Math.max(first, Math.min(first + CASES_PER_STEP, goal))
   for (let number = first; number < end; number++) checkCase((number * STRIDE) % goal)

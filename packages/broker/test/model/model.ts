@@ -32,6 +32,7 @@ export class ModelChannel {
   readonly messages = new Map<number, ModelMessage>()
   newestFresh = 0
   messageCount = 0
+  deliveryCount = 0
   finishCount = 0
   requeueCount = 0
   timeoutCount = 0
@@ -66,6 +67,7 @@ export class ModelChannel {
       assert.ok(number > this.newestFresh, `${number} came after ${this.newestFresh}`)
       this.newestFresh = number
     }
+    this.deliveryCount += 1
     message.isFresh = false
     message.state = 'in flight'
     message.attempts = attempts
@@ -116,6 +118,7 @@ export class ModelChannel {
       if (message.state === 'deferred' && message.due <= now) message.state = 'waiting'
     }
     this.messageCount = 0
+    this.deliveryCount = 0
     this.finishCount = 0
     this.requeueCount = 0
     this.timeoutCount = 0
@@ -128,7 +131,7 @@ export class ModelChannel {
     // The model does not track consumer locality.
     const { backendDepth, globalCount, zoneLocalCount, regionLocalCount, ...counts } = stats
     assert.equal(zoneLocalCount + regionLocalCount, 0)
-    assert.ok(globalCount >= 0)
+    assert.ok(globalCount <= this.deliveryCount, 'only deliveries are counted by locality')
     assert.ok(backendDepth <= stats.depth)
     assert.deepEqual(
       counts,

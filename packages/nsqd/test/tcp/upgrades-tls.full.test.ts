@@ -12,7 +12,7 @@ import { resolveOptions } from '@tsq/daemon'
 
 import { Nsqd, nsqdOptions, type NsqdOptions } from '../../src/index.ts'
 import { suiteName } from '../../src/tls/names.ts'
-import { makeCertificates, ManualTimers } from '@tsq/testing'
+import { makeCertificates, ManualTimers, until } from '@tsq/testing'
 import { runNsqd } from '../support/nsqd.ts'
 import { UpgradingClient } from '../support/upgrading-client.ts'
 
@@ -112,7 +112,7 @@ void suite('TLS', () => {
     await client.identify({ tls_v1: true })
     client.raw.write(Buffer.from('160301', 'hex'))
     client.raw.resetAndDestroy()
-    while ([...nsqd.statsSource().sessions].length > 0) await new Promise(setImmediate)
+    await until('the session has ended', () => [...nsqd.statsSource().sessions].length === 0)
   })
 
   void test('nsqd stops while handshakes are in progress', async (t) => {
@@ -129,7 +129,7 @@ void suite('TLS', () => {
     client.socket.on('error', () => undefined)
     client.raw.write('in plain\n')
     await client.ended()
-    while ([...nsqd.statsSource().sessions].length > 0) await new Promise(setImmediate)
+    await until('the session has ended', () => [...nsqd.statsSource().sessions].length === 0)
   })
 })
 

@@ -1,12 +1,12 @@
 // Runs many scenarios of the client simulation: main.js <first seed> [<count>] [partitioned].
 // It stops at the first failure. TSQ_TRACE=1 prints the clients' logs.
 
-import { parseNumber } from '@tsq/testing'
+import { longRunSeed, parseNumber } from '@tsq/testing'
 
 import { runPartitionedScenario } from './partitioned/scenario.ts'
 import { runScenario } from './scenario.ts'
 
-const [first = 1, count = 1] = process.argv.slice(2, 4).map(parseNumber)
+const [first = longRunSeed(), count = 1] = process.argv.slice(2, 4).map(parseNumber)
 const run = process.argv[4] === 'partitioned' ? runPartitionedScenario : runScenario
 let acknowledged = 0
 for (let seed = first; seed < first + count; seed++) {

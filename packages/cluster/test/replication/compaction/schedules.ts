@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 
-import { parseNumber, Random, SEED } from '@tsq/testing'
+import { longRunSeed, parseNumber, Random } from '@tsq/testing'
 import { shrink } from '@tsq/testing/simulation'
 
 import { breathe } from '../stream/fenced-appender.schedules.ts'
@@ -201,7 +201,8 @@ class Schedule {
 const ALL: readonly number[] = Array.from({ length: STEPS }, (_, step) => step)
 
 /** Returns the failure, if any. */
-async function play(seed: number, steps = ALL, trace?: string[]): Promise<unknown> {
+/** Returns the failure, or undefined if the schedule passed. */
+export async function play(seed: number, steps = ALL, trace?: string[]): Promise<unknown> {
   try {
     await new Schedule(seed, trace).play(steps)
     return undefined
@@ -217,7 +218,7 @@ function kindOf(error: unknown): string {
 
 if (process.argv[1] === import.meta.filename) {
   const schedules = parseNumber(process.argv[2] ?? 100_000)
-  const first = parseNumber(process.argv[3] ?? SEED)
+  const first = parseNumber(process.argv[3] ?? longRunSeed())
   for (let i = 0; i < schedules; i++) {
     const error = await play(first + i)
     if (error === undefined) continue

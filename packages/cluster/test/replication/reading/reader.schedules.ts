@@ -6,7 +6,7 @@ import assert from 'node:assert/strict'
 
 import { ManualClock, MemoryFiles } from '@tsq/broker'
 import { MemoryBroker } from '@tsq/broker/testing'
-import { Random, SEED } from '@tsq/testing'
+import { longRunSeed, Random } from '@tsq/testing'
 
 import { StreamReader } from '../../../src/replication/reading/reader.ts'
 import { ReplicatedBroker } from '../replicated-broker.ts'
@@ -118,7 +118,7 @@ export async function run(rounds: number, firstSeed: number): Promise<void> {
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const [rounds = '10000', seed = String(SEED)] = process.argv.slice(2)
+  const [rounds = '10000', seed = String(longRunSeed())] = process.argv.slice(2)
   await run(Number(rounds), Number(seed))
   console.log(`${rounds} rounds from seed ${seed}: nothing lost, nothing doubled`)
 }

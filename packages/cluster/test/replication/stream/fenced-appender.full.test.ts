@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 
 import { ManualClock } from '@tsq/broker'
+import { SEED } from '@tsq/testing'
 
 import { FencedAppender, StreamLost } from '../../../src/replication/stream/fenced-appender.ts'
 import type { RecordStream } from '../../../src/replication/stream/replica-streams.ts'
@@ -16,7 +17,11 @@ const SCHEDULES = 100_000
 test('with two competing writers, the next owner reads everything that was acknowledged', async (t) => {
   // In a child process, because the test runner tracks every promise, which is ten times slower.
   const program = path.join(import.meta.dirname, 'fenced-appender.schedules.js')
-  const { stdout } = await promisify(execFile)(process.execPath, [program, String(SCHEDULES)])
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    program,
+    String(SCHEDULES),
+    String(SEED),
+  ])
   t.diagnostic(stdout.trim())
   const { taken, kept } = JSON.parse(stdout) as {
     readonly taken: number

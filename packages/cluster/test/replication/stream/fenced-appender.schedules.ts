@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 
 import { ManualClock } from '@tsq/broker'
-import { parseNumber, Random, SEED } from '@tsq/testing'
+import { longRunSeed, parseNumber, Random } from '@tsq/testing'
 import { HeldMessages } from '@tsq/testing/simulation'
 
 import { FencedAppender, StreamLost } from '../../../src/replication/stream/fenced-appender.ts'
@@ -83,7 +83,7 @@ export async function breathe(): Promise<void> {
   for (let i = 0; i < 12; i++) await SETTLED
 }
 
-async function play(seed: number): Promise<'taken' | 'kept'> {
+export async function play(seed: number): Promise<'taken' | 'kept'> {
   const random = new Random(seed)
   const clock = new ManualClock()
   const stream = new SimulatedStream(random)
@@ -132,7 +132,7 @@ async function play(seed: number): Promise<'taken' | 'kept'> {
 
 if (process.argv[1] === import.meta.filename) {
   const schedules = parseNumber(process.argv[2] ?? 1_000_000)
-  const first = parseNumber(process.argv[3] ?? SEED)
+  const first = parseNumber(process.argv[3] ?? longRunSeed())
   const outcomes = { taken: 0, kept: 0 }
   for (let i = 0; i < schedules; i++) outcomes[await play(first + i)] += 1
   console.log(JSON.stringify({ first, ...outcomes }))

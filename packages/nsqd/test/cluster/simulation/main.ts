@@ -2,13 +2,13 @@
 // Without actions, every tenth seed rolls streams back instead. With `rollBack` as the only one, all do.
 // TSQ_TRACE=1 prints the nodes' logs.
 
-import { parseNumber } from '@tsq/testing'
+import { longRunSeed, parseNumber } from '@tsq/testing'
 
 import { ACTIONS } from './actions/index.ts'
 import { runRollback } from './rollback/scenario.ts'
 import { type Outcome, runScenario } from './scenario.ts'
 
-const [first = 1, count = 1] = process.argv.slice(2, 4).map(parseNumber)
+const [first = longRunSeed(), count = 1] = process.argv.slice(2, 4).map(parseNumber)
 const actions = process.argv.length > 4 ? process.argv.slice(4) : undefined
 const isRollback = actions?.join() === 'rollBack'
 if (!isRollback && actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
@@ -40,5 +40,7 @@ for (let seed = first; seed < first + count; seed++) {
   console.log(`seed ${seed}: ${outcome.violations.slice(0, 3).join('; ')}`)
 }
 console.log(`findings checked for ${refusals} refusals and ${stalls} stalls`)
-console.log(`${count} scenarios, ${acked} messages acknowledged, ${failed} failed`)
+console.log(
+  `${count} scenarios from seed ${first}, ${acked} messages acknowledged, ${failed} failed`,
+)
 process.exitCode = failed > 0 ? 1 : 0

@@ -1,10 +1,10 @@
 // Runs many scenarios of the schedule simulation: main.js <first seed> [<count>]. TSQ_TRACE=1 prints the nodes' logs.
 
-import { parseNumber } from '@tsq/testing'
+import { longRunSeed, parseNumber } from '@tsq/testing'
 
 import { runScenario } from './scenario.ts'
 
-const [first = 1, count = 1] = process.argv.slice(2).map(parseNumber)
+const [first = longRunSeed(), count = 1] = process.argv.slice(2).map(parseNumber)
 let failed = 0
 let total = 0
 for (let seed = first; seed < first + count; seed++) {
@@ -17,5 +17,5 @@ for (let seed = first; seed < first + count; seed++) {
   failed += 1
   console.log(`seed ${seed}: ${violations.slice(0, 3).join('; ')}`)
 }
-console.log(`${count} scenarios, ${total} due times, ${failed} failed`)
+console.log(`${count} scenarios from seed ${first}, ${total} due times, ${failed} failed`)
 process.exitCode = failed > 0 ? 1 : 0

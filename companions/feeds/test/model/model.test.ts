@@ -1,0 +1,11 @@
+import { test } from 'node:test'
+
+import * as fc from '@tsq/testing/fast-check'
+
+import { PROPERTIES } from './properties.ts'
+
+const SCENARIOS = 50
+
+for (const [name, property] of Object.entries(PROPERTIES)) {
+  test(`${name}, in a few scenarios`, () => fc.assert(property, { numRuns: SCENARIOS }))
+}

@@ -1,0 +1,9 @@
+import { test } from 'node:test'
+
+import { SEED } from '@tsq/testing'
+
+import { runScenario } from './scenario.ts'
+
+test('a channel keeps to its limits in a few scenarios', async () => {
+  for (let seed = SEED; seed < SEED + 8; seed++) await runScenario(seed)
+})

@@ -1,0 +1,9 @@
+import { test } from 'node:test'
+
+import { SEED } from '@tsq/testing'
+
+import { runScenario } from './scenario.ts'
+
+test('messages are delivered as the settings say in a few scenarios', async () => {
+  for (let seed = SEED, steps = 0; steps < 1_000; seed++) steps += await runScenario(seed)
+})

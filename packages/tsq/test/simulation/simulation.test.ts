@@ -1,0 +1,5 @@
+import { test } from 'node:test'
+
+import { simulate } from './run.ts'
+
+void test('the client keeps its invariants in a few scenarios', () => simulate(4))
