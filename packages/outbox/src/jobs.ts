@@ -11,6 +11,8 @@ import { type OutboxClient, type OutboxTransaction, runnerFor } from './transact
 /** A topic with `track_ids` delivers no cancellation. On any other, its worker fails on this. */
 const CANCELLATION = 'a cancellation, on a topic without track_ids'
 const ROWS_PER_STATEMENT = 1_000
+/** The driver copies a statement's values, and PostgreSQL refuses more than 1 GB of them. */
+const BYTES_PER_STATEMENT = 16 * 2 ** 20
 
 export interface JobWrite extends Omit<OutboxMessageOptions, 'headers'> {
   readonly id: string
@@ -67,8 +69,7 @@ export class OutboxJobs {
           headers: { ...trace, [DIRECTIVES[action]]: randomUUID() },
         }),
       )
-      for (let start = 0; start < rows.length; start += ROWS_PER_STATEMENT) {
-        const some = rows.slice(start, start + ROWS_PER_STATEMENT)
+      for (const some of statementsOf(rows)) {
         await run(insertSql(this.#table, some.length), some.flat())
       }
     }
@@ -107,4 +108,21 @@ export class OutboxJobs {
 function withCancellation(job: JobWrite): JobWrite[] {
   const { action, id, key, body, delayMs = 0 } = job
   return action === 'replace' && delayMs > 0 ? [{ action: 'cancel', id, key, body }, job] : [job]
+}
+
+/** Divides rows into batches, in order. A batch ends with the row that reaches either limit. */
+function* statementsOf<Row extends readonly unknown[]>(rows: readonly Row[]): Iterable<Row[]> {
+  let batch: Row[] = []
+  let bytes = 0
+  for (const row of rows) {
+    batch.push(row)
+    for (const value of row) {
+      if (typeof value === 'string' || Buffer.isBuffer(value)) bytes += Buffer.byteLength(value)
+    }
+    if (batch.length < ROWS_PER_STATEMENT && bytes < BYTES_PER_STATEMENT) continue
+    yield batch
+    batch = []
+    bytes = 0
+  }
+  if (batch.length > 0) yield batch
 }

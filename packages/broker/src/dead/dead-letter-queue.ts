@@ -1,4 +1,4 @@
-import type { ChannelName } from '@tsq/protocol'
+import { type ChannelName, frameBytesAt } from '@tsq/protocol'
 
 import { SETTLED } from '../channel/window/cells.ts'
 import type { Channel } from '../channel/channel.ts'
@@ -21,6 +21,8 @@ import { ReturnTargets } from './return-targets.ts'
 const STEP = 512
 /** How many are read per step. Each step reads a megabyte of the log, however little of it is used. */
 const READ_STEP = 2_048
+/** A return waits for acknowledgements once it has published this much, since that is in memory. */
+const MAX_UNCONFIRMED_BYTES = 4 * 1024 * 1024
 /** The maximum total size of a listing. */
 const MAX_LIST_BYTES = 4 * 1024 * 1024
 
@@ -47,6 +49,7 @@ interface Claimed {
 
 /** The message of a dead letter, published again. */
 interface Returned {
+  readonly letter: Claimed
   readonly intake: Publisher['intake']
   readonly sequence: number
 }
@@ -87,12 +90,18 @@ export class DeadLetterQueue {
     return { messages, left }
   }
 
-  /** Drops the oldest matching dead letters. Resolves once the removal would survive a crash. */
-  async drop(choice: DeadLetterSelector, limit: number): Promise<Taken> {
+  /**
+   * Drops the oldest matching dead letters. Resolves once the removal would survive a crash.
+   *
+   * @param limitBytes no further one is dropped once their size has reached this.
+   */
+  async drop(choice: DeadLetterSelector, limit: number, limitBytes = Infinity): Promise<Taken> {
     const letters: Claimed[] = []
+    let takenBytes = 0
     try {
-      const claim: Take = (letter) => {
-        if (letters.length >= limit) return false
+      const claim: Take = (letter, { bytes, start }) => {
+        if (letters.length >= limit || takenBytes >= limitBytes) return false
+        takenBytes += frameBytesAt(bytes, start)
         letters.push(letter)
         letter.dead.returning.add(letter.sequence)
         return true
@@ -112,6 +121,7 @@ export class DeadLetterQueue {
    *
    * Those that would make the channel drop messages at `max_depth` are kept.
    *
+   * @param limitBytes no further one is returned once their size has reached this.
    * @throws {PublishFailure} if none could be returned for another reason.
    */
   async return(
@@ -119,9 +129,13 @@ export class DeadLetterQueue {
     channel: ChannelName,
     choice: DeadLetterSelector,
     limit: number,
+    limitBytes = Infinity,
   ): Promise<Taken> {
     const letters: Claimed[] = []
-    const returned: Returned[] = []
+    const unconfirmed: Returned[] = []
+    const stored: Claimed[] = []
+    let takenBytes = 0
+    let confirmedBytes = 0
     const targets = new ReturnTargets(topic)
     const drops = topic.settings.forChannel(channel).whenFull !== 'refuse'
     /** The logs and publishers without room. A smaller message must not overtake the one that they refused. */
@@ -132,7 +146,7 @@ export class DeadLetterQueue {
       else failure = error
     }
     const publish: Take = (letter, { bytes, start, hasHeaders }) => {
-      if (letters.length >= limit || failure !== undefined) return false
+      if (letters.length >= limit || takenBytes >= limitBytes || failure !== undefined) return false
       const message = readMessage(bytes, start, hasHeaders)
       const part = targets.partFor(letter.dead, deadIdOf(bytes, start, hasHeaders))
       const { intake } = part ?? targets.publisherFor(message)
@@ -141,7 +155,8 @@ export class DeadLetterQueue {
         // For a routed message the partition's leader checks this.
         if (part !== undefined) checkRoomToReturn(part, channel, message.bytes.length)
         const sequence = intake.publishFor(channel, message.bytes, message.hasHeaders, true)
-        returned.push({ intake, sequence })
+        unconfirmed.push({ letter, intake, sequence })
+        takenBytes += frameBytesAt(bytes, start)
       } catch (error) {
         if (!(error instanceof PublishFailure)) throw error
         refused(intake, error)
@@ -151,16 +166,24 @@ export class DeadLetterQueue {
       letter.dead.returning.add(letter.sequence)
       return true
     }
-    try {
-      const left = await this.#run(this.#visit(choice, publish))
-      const last = new Map(returned.map((one) => [one.intake, one]))
+    const confirm = async (): Promise<void> => {
+      const last = new Map(unconfirmed.map((one) => [one.intake, one]))
       await Promise.all(Array.from(last.values(), settled))
-      const stored = letters.filter((_, i) => {
-        const { intake, sequence } = returned[i]!
+      for (const { letter, intake, sequence } of unconfirmed.splice(0)) {
         const outcome = intake.outcomeOf(sequence, sequence + 1)
         if (outcome instanceof PublishFailure) refused(intake, outcome)
-        return outcome === 'acknowledged'
-      })
+        else if (outcome === 'acknowledged') stored.push(letter)
+      }
+      confirmedBytes = takenBytes
+    }
+    const isBatchFull = (): boolean => takenBytes - confirmedBytes >= MAX_UNCONFIRMED_BYTES
+    try {
+      const visit = this.#visit(choice, publish)
+      let left: number | undefined
+      while (left === undefined) {
+        left = await this.#run(runUntil(visit, isBatchFull))
+        await confirm()
+      }
       if (stored.length === 0 && failure !== undefined) throw failure
       await this.#run(takeInSteps(stored, true))
       await allSaved(stored)
@@ -168,7 +191,8 @@ export class DeadLetterQueue {
       return {
         count: stored.length,
         left: left + failed,
-        ...(full.size > 0 && { full: true }),
+        // After `limitBytes` other partitions may still have room, so the next call must follow.
+        ...(full.size > 0 && (takenBytes < limitBytes || stored.length === 0) && { full: true }),
         ...(failed + full.size === 0 && lastOf(stored, choice, left)),
       }
     } finally {
@@ -222,6 +246,16 @@ export class DeadLetterQueue {
   }
 }
 
+/** Continues work up to the first pause at which `isEnough`. Returns undefined if it has not ended. */
+function* runUntil<T>(steps: Steps<T>, isEnough: () => boolean): Steps<T | undefined> {
+  for (;;) {
+    const step = steps.next()
+    if (step.done === true) return step.value
+    if (isEnough()) return undefined
+    yield
+  }
+}
+
 function lastOf(
   letters: readonly Claimed[],
   choice: DeadLetterSelector,
@@ -255,8 +289,8 @@ function* eachWaiting(
   }
   let steps = 0
   const isPauseDue = (): boolean => {
-    if (++steps % READ_STEP !== 0) return false
-    reader.resetScanner()
+    if (++steps % READ_STEP !== 0 && !reader.isPauseDue) return false
+    reader.beforePause()
     return true
   }
   const { cursor } = window
@@ -268,6 +302,7 @@ function* eachWaiting(
       if (!visit(sequence)) return
       if (isPauseDue()) yield
     }
+    reader.resetScanner()
     yield
   }
   for (let fresh = Math.max(from, cursor); ; fresh = next) {

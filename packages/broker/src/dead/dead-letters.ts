@@ -18,6 +18,8 @@ import type { Settler } from '../channel/responses/settler.ts'
 
 /** The maximum number of dead letters written per turn. */
 const MAX_AT_ONCE = 1_024
+/** A turn writes no further dead letter once it has written this much. */
+const MAX_BYTES_AT_ONCE = 4 * 1024 * 1024
 /**
  * The maximum number of dead letters whose messages are still listed in a checkpoint. Recovery scans twice as many, so
  * that none of these messages is redelivered after a crash.
@@ -205,7 +207,8 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     const { log } = this.#host
     const waiting = this.#waiting
     let left = Math.min(MAX_AT_ONCE, MAX_UNSAVED - this.#unsaved)
-    for (; left > 0 && waiting.length > 0; left--) {
+    let bytes = 0
+    for (; left > 0 && bytes < MAX_BYTES_AT_ONCE && waiting.length > 0; left--) {
       const sequence = waiting.peek()
       const chunk = log.chunkAt(sequence) ?? log.readRandom(sequence)
       if (chunk === undefined) {
@@ -228,10 +231,12 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
       topic.intake.publishDeadLetter(letter)
       this.#hold.from = Math.min(this.#hold.from, number)
       this.#unsaved += 1
+      bytes += letter.length
       this.#sent.push(number)
       for (let i = 0; i < FIELDS; i++) this.#sent.push(waiting.shift())
     }
-    if (waiting.length > 0 && left === 0 && this.#unsaved < MAX_UNSAVED) this.#wakeups.requestTurn()
+    const isSpent = left === 0 || bytes >= MAX_BYTES_AT_ONCE
+    if (waiting.length > 0 && isSpent && this.#unsaved < MAX_UNSAVED) this.#wakeups.requestTurn()
   }
 
   /** Starts to read a message from disk. If the message is lost, settles it and returns false. */

@@ -21,6 +21,14 @@ export interface Returned extends Taken {
   readonly unstored?: number
 }
 
+interface ReturnRequest {
+  readonly choice: DeadLetterSelector
+  readonly limit: number
+  /** Applies only to stored dead letters, since the others are not copied. */
+  readonly limitBytes?: number | undefined
+  readonly run: RunSteps
+}
+
 /** How many of them a selector matches. Only one without criteria matches any. */
 export function countUnstored(topic: Topic, name: ChannelName, choice: DeadLetterSelector): number {
   if (!new DeadLetterFilter(choice).matchesAll) return 0
@@ -40,12 +48,12 @@ export async function returnFailed(
   topic: Topic,
   name: ChannelName,
   queue: DeadLetterQueue | undefined,
-  { choice, limit, run }: { choice: DeadLetterSelector; limit: number; run: RunSteps },
+  { choice, limit, limitBytes, run }: ReturnRequest,
 ): Promise<Returned> {
   let stored = NONE
   let failure: PublishFailure | undefined
   try {
-    stored = (await queue?.return(topic, name, choice, limit)) ?? NONE
+    stored = (await queue?.return(topic, name, choice, limit, limitBytes)) ?? NONE
   } catch (error) {
     if (!(error instanceof PublishFailure)) throw error
     failure = error
@@ -95,8 +103,8 @@ function* chooseUnexpired(channel: Channel, limit: number): Steps<Set<number>> {
     if (chosen.size >= limit) break
     const found = reader.find(sequence)
     if (found.kind === 'frame' && !channel.admin.mayHaveExpired(found)) chosen.add(sequence)
-    if (++steps % READ_STEP !== 0) continue
-    reader.resetScanner()
+    if (++steps % READ_STEP !== 0 && !reader.isPauseDue) continue
+    reader.beforePause()
     yield
     if (channel.isExiting) break
   }

@@ -23,6 +23,8 @@ export type Found =
 
 /** The maximum number of segment scans per request. Each reads up to a megabyte. */
 const MAX_SCANS = 64
+/** Work that reads many messages pauses after this much. Each pause costs a scan. */
+const STEP_BYTES = 4 * 1024 * 1024
 
 /** Finds messages by sequence number. Ascending order is cheapest. */
 export class LogReader {
@@ -30,6 +32,7 @@ export class LogReader {
   readonly #maxScans: number
   #scanner: BatchScanner | undefined
   #scans = 0
+  #stepBytes = 0
   /** The message that was found last in the scanner's batch, and where its frame begins there. */
   #lastSequence = 0
   #lastStart = 0
@@ -50,12 +53,29 @@ export class LogReader {
     return this.#scans >= this.#maxScans
   }
 
+  /** Whether the messages found since the last pause are large enough for another. */
+  get isPauseDue(): boolean {
+    return this.#stepBytes >= STEP_BYTES
+  }
+
   /** Must be called before a pause, in which the file that is being read may be closed. */
+  beforePause(): void {
+    this.#stepBytes = 0
+    this.resetScanner()
+  }
+
+  /** Makes the next search use the segment's index. */
   resetScanner(): void {
     this.#scanner = undefined
   }
 
   find(sequence: number): Found {
+    const found = this.#find(sequence)
+    if (found.kind === 'frame') this.#stepBytes += frameBytesAt(found.bytes, found.start)
+    return found
+  }
+
+  #find(sequence: number): Found {
     const present = this.#log.holes.skip(sequence)
     if (present !== sequence) return { kind: 'gap', next: present }
     const chunk = this.#log.chunkAt(sequence)

@@ -161,9 +161,10 @@ class PeekRequest {
 
   *pause(): Steps<void> {
     const scans = this.#reader.scans - this.#scansBefore
-    if (this.#steps % STEPS_AT_ONCE !== 0 && scans < SCANS_AT_ONCE) return
+    const isDue = this.#steps % STEPS_AT_ONCE === 0 || scans >= SCANS_AT_ONCE
+    if (!isDue && !this.#reader.isPauseDue) return
     this.#scansBefore = this.#reader.scans
-    this.#reader.resetScanner()
+    this.#reader.beforePause()
     yield
   }
 

@@ -51,7 +51,8 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
           const { count, ...rest } = await settle(
             request,
             returning,
-            (queue, choice, limit) => returnFailed(topic, name, queue, { choice, limit, run }),
+            (queue, choice, limit, limitBytes) =>
+              returnFailed(topic, name, queue, { choice, limit, limitBytes, run }),
             (selector) => countUnstored(topic, name, selector),
           )
           return { returned: count, ...rest }
@@ -72,8 +73,8 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
         const { count, ...rest } = await settle(
           request,
           dropping,
-          async (queue, selector, limit) =>
-            (await queue?.drop(selector, limit)) ?? { count: 0, left: 0 },
+          async (queue, selector, limit, limitBytes) =>
+            (await queue?.drop(selector, limit, limitBytes)) ?? { count: 0, left: 0 },
         )
         return { dropped: count, ...rest }
       },
@@ -104,15 +105,18 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       queue: DeadLetterQueue | undefined,
       selector: DeadLetterSelector,
       limit: number,
+      limitBytes: number | undefined,
     ) => Promise<Taken>,
     countOthers: (selector: DeadLetterSelector) => number = () => 0,
   ): Promise<Taken> {
     const { queue } = queueOf(request, params)
     const selector = selectorIn(request, params)
     const limit = params.limit(request)
+    const limitBytes = params.limit_bytes(request)
     const after = params.after(request)
     const isDryRun = params.dry_run(request)
-    if (!isDryRun) return withSaveTimeout(nsqd, take(queue, { ...selector, after }, limit))
+    if (!isDryRun)
+      return withSaveTimeout(nsqd, take(queue, { ...selector, after }, limit, limitBytes))
     const listed = await queue?.list(selector, { limit: 0, maxBytes: 0 })
     const matching = (listed?.left ?? 0) + countOthers(selector)
     const count = Math.min(matching, limit)

@@ -116,6 +116,16 @@ const settling = {
   optional: {
     ...deadFilter,
     limit: count('Maximum number, oldest first.', SETTLE_LIMIT),
+    limit_bytes: checked(
+      {
+        ...integer(
+          'Take no further one once their size has reached this. A dry run does not apply it.',
+        ),
+        minimum: 1,
+      },
+      (given) => parseCount(given) || undefined,
+      'a positive integer',
+    ),
     after: matching(
       'The `last` of the previous response. The search continues there, and `left` is only a lower bound.',
       MESSAGE_ID,
