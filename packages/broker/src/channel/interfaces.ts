@@ -24,6 +24,7 @@ export interface ObservedChannel {
 /** Reads a channel's state and records how far it is saved. It changes no message. */
 export interface CheckpointedChannel extends ObservedChannel {
   readonly quota: Quota | undefined
+  readonly admin: Pick<Administration, 'history'>
   readonly isPaused: boolean
   readonly saves: SaveState
   readonly checkpoints: Omit<Checkpoints, 'restore'>

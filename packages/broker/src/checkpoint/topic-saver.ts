@@ -323,6 +323,9 @@ export class TopicSaver {
     const quotas = [...channels].flatMap(([channel, { quota }]) =>
       quota === undefined ? [] : [{ channel, usage: quota.usage }],
     )
+    const replays = [...channels]
+      .map(([channel, { admin }]) => ({ channel, history: admin.history.ranges }))
+      .filter(({ history }) => history.length > 0)
     // The log has dropped these holes, but the replica may still have messages in that range.
     if (this.#topic.isReplicated) holes.unshift([1, log.firstSequence])
     return {
@@ -336,6 +339,7 @@ export class TopicSaver {
       ...(this.#topic.lastRetention && { retention: this.#topic.lastRetention }),
       ...(marks.length > 0 && { marks }),
       ...(quotas.length > 0 && { quotas }),
+      ...(replays.length > 0 && { replays }),
     }
   }
 

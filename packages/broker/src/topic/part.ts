@@ -231,17 +231,19 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   channel(name: ChannelName, start?: ResolvedPosition): Channel {
     const known = this.channels.get(name)
     if (known !== undefined) return known
+    const createdAt = this.releasedSequence
     if (start !== undefined) this.fanout.releaseTo(this.reachableSequence)
     const hasMissed = this.releasedSequence > this.log.firstSequence
     const isLate = hasMissed && !isEphemeralName(name) && this.#earlyChannels?.has(name) === false
     this.#earlyChannels?.add(name)
     const channel = this.#makeChannel(name, this.releasedSequence)
     channel.checkpoints.isUnsaved = true
+    channel.admin.history.createdAt = createdAt
     this.#owner?.channelCreated(channel)
     this.logger.info(`new channel(${name})`)
     this.fanout.releaseAll()
     // Before it is saved: nothing would repeat the seek after a crash.
-    if (start !== undefined) moveTo(start, this, channel)
+    if (start !== undefined) this.#move(channel, start, createdAt)
     else if (isLate) moveTo(new ResolvedPosition(new Map([[this, 0]])), this, channel)
     this.saver.addChannel(channel)
     return channel
@@ -468,9 +470,19 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   }
 
   seekChannel(channel: Channel, start: ResolvedPosition): void {
-    moveTo(start, this, channel)
+    this.#move(channel, start, channel.cursor)
     this.saver.saveMoved(channel)
     this.deleteUnneeded()
+  }
+
+  /** The caller must save the checkpoint. @param unreadFrom the channel has read no message from here on. */
+  #move(channel: Channel, start: ResolvedPosition, unreadFrom: number): void {
+    const { history } = channel.admin
+    const source = start.sourceChannel && this.channels.get(start.sourceChannel)
+    if (!channel.isEphemeral) history.record(source?.admin.history, unreadFrom)
+    moveTo(start, this, channel)
+    // Before the checkpoint, so that no crash leaves a replay without the record of its history.
+    if (history.sequences.nextFrom(channel.usage.floor) < Infinity) this.saver.saveState()
   }
 
   /** Schedules expiry by the shortest `ttl` of the channels, or by the topic's if there are none. */

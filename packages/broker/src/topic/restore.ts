@@ -50,6 +50,8 @@ export function restorePart(
     const checkpoint = content && readCheckpoint(content)
     const channel = make(name)
     channel.quota?.restore(state.quotas?.find((one) => one.channel === name)?.usage ?? [])
+    const replay = state.replays?.find((one) => one.channel === name)
+    channel.admin.history.sequences.addSorted(replay?.history ?? [])
     if (checkpoint === undefined) {
       const harm = content === undefined ? 'missing' : 'damaged'
       part.logger.error(

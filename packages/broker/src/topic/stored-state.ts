@@ -37,6 +37,13 @@ export interface TopicState {
   readonly marks?: readonly Mark[] | undefined
   /** Likewise optional. */
   readonly quotas?: readonly StoredQuota[] | undefined
+  /** Optional: the history of each channel that has been moved. */
+  readonly replays?: readonly StoredReplay[] | undefined
+}
+
+interface StoredReplay {
+  readonly channel: string
+  readonly history: readonly (readonly [number, number])[]
 }
 
 interface StoredQuota {
@@ -86,6 +93,7 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(typeof known?.retention?.retainFor === 'string' ? { retention: known.retention } : {}),
     ...(known?.marks && isListOf(known.marks, isMark) ? { marks: known.marks } : {}),
     ...(known?.quotas && isListOf(known.quotas, isQuota) ? { quotas: known.quotas } : {}),
+    ...(known?.replays && isListOf(known.replays, isReplay) ? { replays: known.replays } : {}),
   }
 }
 
@@ -96,6 +104,11 @@ function isCount(value: unknown): value is number {
 function isQuota(value: unknown): boolean {
   const { channel, usage } = (value ?? {}) as Partial<StoredQuota>
   return typeof channel === 'string' && usage !== undefined && isListOf(usage, isRange)
+}
+
+function isReplay(value: unknown): boolean {
+  const { channel, history } = (value ?? {}) as Partial<StoredReplay>
+  return typeof channel === 'string' && history !== undefined && isListOf(history, isRange)
 }
 
 function isRange(value: unknown): boolean {

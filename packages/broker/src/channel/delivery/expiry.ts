@@ -3,6 +3,7 @@
 import { frameBytesAt } from '@tsq/protocol'
 
 import type { Clock } from '../../clock.ts'
+import { ChannelHistory } from '../../history/channel-history.ts'
 import { BATCH_SPAN_MS } from '../../log/batch.ts'
 import type { Chunk } from '../../log/memory/chunk.ts'
 import { publishedMsAt } from '../../log/reading/frame-time.ts'
@@ -53,6 +54,7 @@ export function endOfExpired(
 
 /** Drops or dead-letters the messages that have outlived their TTL. */
 export class Expiry {
+  readonly history: ChannelHistory
   readonly #log: TopicLog
   readonly #clock: Clock
   readonly #window: WindowView
@@ -74,6 +76,7 @@ export class Expiry {
   #makesDeadLetters = false
 
   constructor(clock: Clock, channel: ChannelState, retries: DeadLettering, onExpired: () => void) {
+    this.history = new ChannelHistory(channel)
     this.#retries = retries
     this.#log = channel.log
     this.#clock = clock
@@ -274,19 +277,28 @@ export class Expiry {
 
   /** For a message that is held, or has been taken from the redelivery queue. */
   expire(sequence: number): void {
-    if (this.#makesDeadLetters) this.#retries.expired(sequence)
+    if (this.#makesDeadLetters && !this.#isUntriedHistory(sequence)) this.#retries.expired(sequence)
     else this.#messages.settle(sequence, 'expired')
     this.#onExpired()
   }
 
-  /** The same for the `count` messages at the cursor. */
+  /** A replayed message that has been delivered again and has failed gets a dead letter. */
+  #isUntriedHistory(sequence: number): boolean {
+    const window = this.#window
+    const wasDelivered = window.find(sequence) !== -1 && window.wasDelivered(sequence)
+    return !wasDelivered && this.history.has(sequence)
+  }
+
+  /** Expires the `count` messages at the cursor. */
   #expireNext(count: number): void {
-    if (this.#makesDeadLetters) {
-      const { cursor } = this.#window
-      this.#messages.holdNext(count)
-      for (let i = 0; i < count; i++) this.#retries.expired(cursor + i)
-    } else {
-      this.#messages.discardNext(count, 'expired')
+    const { sequences: history } = this.history
+    const end = this.#window.cursor + count
+    for (let from = this.#window.cursor; from < end;) {
+      const first = this.#makesDeadLetters ? Math.min(history.skip(from), end) : end
+      if (first > from) this.#messages.discardNext(first - from, 'expired')
+      from = Math.min(history.nextFrom(first), end)
+      if (from > first) this.#messages.holdNext(from - first)
+      for (let sequence = first; sequence < from; sequence++) this.#retries.expired(sequence)
     }
     this.#onExpired()
   }

@@ -1,3 +1,4 @@
+import type { ChannelHistory } from '../../history/channel-history.ts'
 import type { FoundFrame } from '../../peek/log-reader.ts'
 import type { Expiry } from '../delivery/expiry.ts'
 import type { Outcome } from '../messages.ts'
@@ -19,7 +20,7 @@ interface MovedChannel {
 interface AdministrationContext {
   readonly host: { readonly releasedSequence: number }
   readonly backlog: Backlog
-  readonly expiry: Pick<Expiry, 'isExpired'>
+  readonly expiry: Pick<Expiry, 'isExpired' | 'history'>
   readonly retries: {
     readonly unstoredCount: number
     unstored(): Iterable<number>
@@ -41,6 +42,10 @@ export class Administration {
     this.#channel = channel
     this.#state = state
     this.#context = context
+  }
+
+  get history(): ChannelHistory {
+    return this.#context.expiry.history
   }
 
   get #released(): number {
