@@ -3,25 +3,25 @@
 import { type OnDefect, rethrow } from './assert.ts'
 import type { Clock } from './clock.ts'
 
-/** Something with messages to commit. */
+/** A topic part with appended messages, which the turn's first phase commits. */
 export interface Committer {
   commit(): void
 }
 
-/** Something with messages to dispatch. */
+/** A channel that may have messages to deliver, which the turn's second phase dispatches. */
 export interface Dispatchable {
   isDirty: boolean
   dispatch(): void
 }
 
-/** Something with bytes to send. */
+/** A connection with buffered output, which the turn's last phase flushes. */
 export interface Flusher {
   flush(): void
   /** Ends the connection. */
   close(): void
 }
 
-/** Something that has read more commands than it may run in one turn. */
+/** A connection that has read more commands than it may run in one turn. */
 export interface Reader {
   readOn(): void
 }
@@ -48,33 +48,45 @@ export const READ_SHARE_MS = 1
 const READERS_MS = 3
 /** Once reading has taken this long in a turn, only short reads are handled at once. */
 const CROWDED_MS = 5
-/** After this many reads in a row from the same two connections, waiting for others is not worth its cost. */
+/**
+ * After this many consecutive reads from the same one or two connections, each read becomes a turn
+ * of its own: there is nothing to batch it with.
+ */
 const QUIET_READS = 16
 
 /**
- * Batches the work of one iteration ("turn") of the event loop. After all sockets have been read it runs three phases:
- * commit topics, dispatch channels, flush sessions. A turn therefore costs one write per topic and one per connection,
- * however many commands arrived, and no response is sent before its commit.
+ * Batches the work of one iteration ("turn") of the event loop. After all sockets have been read it
+ * runs three phases: commit topics, dispatch channels, flush sessions. A turn therefore costs one
+ * write per topic and one per connection, however many commands arrived, and no response is sent
+ * before its commit.
  *
- * A connection that exceeds its share of a turn resumes afterwards, a few milliseconds at a time, while other
- * connections are served in between.
+ * A connection that exceeds its share of a turn resumes afterwards, a few milliseconds at a time,
+ * while other connections are served in between.
  *
- * While only one or two connections are active, each of their reads is a turn of its own ({@link beginAlone}).
+ * While only one or two connections are active, each of their reads is a turn of its own
+ * ({@link beginAlone}).
  *
- * Members keep a flag, so that each is listed only once. If one of them throws, the others still run.
+ * Each topic, channel and session keeps a flag, so that it is listed only once in a turn. If one of
+ * them throws, the others still run.
  */
 export class Turn {
-  /** Whether this turn is one read of one of at most two active connections, until its topics are committed. */
+  /**
+   * Whether this turn consists of a single read, because at most two connections are active. It is
+   * cleared once the turn's topics are committed.
+   */
   isAlone = false
   #topics: Committer[] = []
   #channels: Dispatchable[] = []
   #sessions: Flusher[] = []
   readonly #readers: Reader[] = []
   #isReading = false
-  /** When this turn began to read, if it has. */
+  /** When this turn's first read began. Valid only while `#isReading` is set. */
   #readingSinceMs = 0
   #isScheduled = false
-  /** The two connections that were read last, and for how many reads there was no other. */
+  /**
+   * The two connections that were read last, and the number of consecutive reads that came from
+   * them.
+   */
   #lastSource = 0
   #otherSource = 0
   #quietReads = 0
@@ -103,15 +115,21 @@ export class Turn {
     this.#wake()
   }
 
-  /** The reader continues at the end of the turn, or in a later one. */
+  /**
+   * Schedules a connection to continue with its unread commands, at the end of this turn or in a
+   * later one.
+   */
   addReader(reader: Reader): void {
     this.#readers.push(reader)
     this.#wake()
   }
 
   /**
-   * May be called before a read that has a callback of the event loop to itself. If it returns true, the caller must {@link run}
-   * the turn after that read. That saves a callback, and the peer gets its response while the other connection is read.
+   * Tries to make the next read a turn of its own. Call it only if that read is all that the
+   * current callback of the event loop does.
+   *
+   * If it returns true, the caller must call {@link run} after the read. That saves a callback, and
+   * the peer gets its response while the other connection is read.
    *
    * @param source identifies the connection.
    */
@@ -127,14 +145,20 @@ export class Turn {
     return true
   }
 
-  /** Like {@link beginAlone}, for other work that has a callback of the event loop to itself, such as the end of a sync. */
+  /**
+   * Tries to make work other than a read, such as the end of a sync, a turn of its own. As with
+   * {@link beginAlone}, the caller must call {@link run} afterwards if it returns true.
+   */
   beginIfQuiet(): boolean {
     if (this.#quietReads < QUIET_READS || this.#isScheduled) return false
     this.#isScheduled = true
     return true
   }
 
-  /** Called for every read. Returns when this turn's first read began, so that only that read queries the clock. */
+  /**
+   * Called for every read. Returns when this turn's first read began, so that only that read
+   * queries the clock.
+   */
   beginRead(): number {
     if (!this.#isReading) {
       this.#isReading = true

@@ -19,9 +19,11 @@ export interface TimestampNs {
 }
 
 /**
- * Writes everything in a message frame that precedes its body: size, type, timestamp, attempts = 1, id.
+ * Writes everything in a message frame that precedes its body: size, type, timestamp, attempts = 1,
+ * id.
  *
  * @param target must have 34 bytes from `offset` on.
+ * @param prefix the topic's id prefix, which forms the message id together with `sequence`.
  */
 export function writeMessageHeader(
   target: Buffer,
@@ -41,7 +43,7 @@ export function writeMessageHeader(
   writeMessageId(target, offset + MESSAGE_ID_OFFSET, prefix, sequence)
 }
 
-/** Bytes of the whole frame at `offset`, its size field included. */
+/** The size in bytes of the frame that begins at `offset`, including its size field. */
 export function frameBytesAt(source: Uint8Array, offset: number): number {
   return FRAME_SIZE_BYTES + readUint32(source, offset)
 }
@@ -51,7 +53,10 @@ export function writeAttempts(target: Uint8Array, frameOffset: number, attempts:
   target[frameOffset + ATTEMPTS_OFFSET + 1] = attempts & 0xff
 }
 
-/** Plain shifts are inlined, while Buffer's methods check their arguments. */
+/**
+ * Writes a big-endian uint32 without checking its arguments. It is faster than
+ * `Buffer.writeUInt32BE`, which checks them.
+ */
 export function writeUint32(target: Uint8Array, offset: number, value: number): void {
   target[offset] = value >>> 24
   target[offset + 1] = value >>> 16
@@ -71,19 +76,19 @@ export function readUint32(source: Uint8Array, offset: number): number {
 
 /** A message as a client sees it. */
 export interface DecodedMessage {
-  /** Unix nanoseconds. */
+  /** When the message was published, in Unix nanoseconds. */
   readonly timestampNs: bigint
-  /** Deliveries so far, this one included. */
+  /** How many times the message has been delivered, including this delivery. */
   readonly attempts: number
-  /** 16 characters. */
+  /** The message id, which has 16 characters. */
   readonly id: string
-  /** Borrowed from the buffer that was decoded. */
+  /** The body. It is not a copy, but a view of the buffer that was decoded. */
   readonly body: Buffer
 }
 
 /**
- * Decodes the data of a message frame (what follows size and type). For clients and tools; nsqd itself never
- * makes an object of a message.
+ * Decodes the data of a message frame (what follows size and type). Only clients and tools use it:
+ * nsqd never creates an object for a message.
  *
  * @throws {RangeError} when `data` is shorter than a message's header.
  */

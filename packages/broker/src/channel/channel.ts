@@ -43,8 +43,10 @@ import { DEFERRED } from './window/cells.ts'
 import type { WindowView } from './window/window.ts'
 
 /**
- * A cursor in its topic's log, and a window of the unsettled messages behind it. It connects the components that do the work:
- * see docs/dev/delivery.md. Only its topic uses the class as a whole. The checkpointer works with {@link checkpoints},
+ * A channel: a cursor in its topic's log, and a window of the unsettled messages behind the cursor.
+ * This class connects the components that do the work; see docs/dev/delivery.md.
+ *
+ * Only the topic uses the class as a whole. The checkpointer works with {@link checkpoints},
  * compaction with {@link usage}, and operators' commands with {@link admin}.
  */
 export class Channel
@@ -57,11 +59,14 @@ export class Channel
 {
   readonly name: ChannelName
   readonly isEphemeral: boolean
-  /** Distinguishes it from earlier channels of the same name. Recorded in its dead letters. */
+  /**
+   * Distinguishes this channel from earlier ones of the same name. Its dead letters record the
+   * epoch.
+   */
   epoch: number
   isExiting = false
   isPaused = false
-  /** Whether it is scheduled for dispatch at the end of this turn. Set by the turn. */
+  /** Whether the channel is scheduled for dispatch at the end of this turn. Only `Turn` sets it. */
   isDirty = false
   readonly saves = new SaveState()
   readonly checkpoints: Checkpoints
@@ -69,7 +74,10 @@ export class Channel
   readonly usage: LogUsage
   readonly settler: Settler
   readonly subscribers: Subscriber[] = []
-  /** Set for a partition's channel that has consumers on other nodes. They are not among {@link subscribers}. */
+  /**
+   * The consumers on other nodes, if this is a partition's channel that has some. They are not
+   * among {@link subscribers}.
+   */
   remoteConsumers: RemoteConsumers | undefined
   /** The effective settings. */
   settings: ChannelValues = CHANNEL_DEFAULTS
@@ -164,7 +172,11 @@ export class Channel
     this.#joined?.subscribe(subscriber)
   }
 
-  /** @param inFlight how many its connection had, over all joined channels. */
+  /**
+   * Removes a subscriber and requeues its messages in flight.
+   *
+   * @param inFlight how many messages its connection had in flight, over all joined channels.
+   */
   unsubscribe(subscriber: Subscriber, inFlight = totalInFlight(subscriber)): void {
     const at = this.subscribers.indexOf(subscriber)
     if (at === -1) return
@@ -174,7 +186,13 @@ export class Channel
     this.deleteIfAbandoned()
   }
 
-  /** Requeues the messages of a subscriber that has left. @param isInterrupted whether an nsqd has caused that by stopping. */
+  /**
+   * Requeues the messages of a subscriber that has left.
+   *
+   * @param inFlight how many messages its connection had in flight, over all joined channels.
+   * @param isInterrupted whether it left because an nsqd is stopping. Its deliveries then do not
+   *   count as failed.
+   */
   release(subscriber: Subscriber, inFlight: number, isInterrupted = this.#host.isStopping): void {
     this.#dispatcher.forget(subscriber)
     this.#scheduling.isolation.forget(subscriber)
@@ -185,7 +203,7 @@ export class Channel
   /** Deletes an ephemeral channel that has no consumer on any node. */
   deleteIfAbandoned(): void {
     if (this.subscribers.length > 0 || !this.isEphemeral || this.isExiting) return
-    // The node's own channel decides for those that follow it.
+    // A channel that follows the node's own channel is deleted together with that one.
     if (this.#joined === undefined && this.#dispatchTarget !== this) return
     for (const other of this.#joined?.others ?? []) if (other.remoteConsumers !== undefined) return
     this.#host.channelAbandoned(this)
@@ -205,7 +223,10 @@ export class Channel
     if (!this.isDirty && this.#dispatcher.hasReady) this.#wakeups.requestTurn()
   }
 
-  /** Picks up subscribers whose capacity was freed in a joined channel. */
+  /**
+   * Offers all subscribers to the dispatcher again. A response in a joined channel may have freed
+   * their capacity.
+   */
   listReady(): void {
     for (const subscriber of this.subscribers) this.#dispatcher.list(subscriber)
   }
@@ -223,7 +244,8 @@ export class Channel
     try {
       this.#dispatch()
     } catch (error) {
-      // Disconnect the consumers so that they reconnect, instead of waiting for messages that may never come.
+      // Disconnect the consumers so that they reconnect, instead of waiting for messages that may
+      // never come.
       for (const subscriber of this.subscribers.slice()) subscriber.close()
       throw error
     }
@@ -240,7 +262,10 @@ export class Channel
     }
   }
 
-  /** 0 if a ready subscriber would get nothing now. Otherwise an estimate, which includes unread messages of busy keys. */
+  /**
+   * An estimate of how many messages could be delivered now, which includes unread messages of busy
+   * keys. It is 0 if a ready subscriber would get nothing.
+   */
   get deliverableCount(): number {
     if (this.isPaused || this.isExiting || !this.#host.mayDeliver(this)) return 0
     const released = this.#deferral.limit(this.#host.releasedSequence)
@@ -271,7 +296,8 @@ export class Channel
     this.#backlog.measure()
     this.#warnings.checkMissingKeys(this.settings)
     this.#retries.sendDeadLetters()
-    // Replayed messages are read from disk, so an ephemeral channel's memory limit does not apply to them.
+    // Replayed messages are read from disk, so an ephemeral channel's memory limit does not apply
+    // to them.
     const isReplaying = this.isEphemeral && this.usage.firstUndelivered() < this.admin.replayEnd
     if (!isReplaying && this.#deferral.isComplete && this.#backlog.dropExcess(this.scheduler)) {
       if (this.#host.log.isEphemeral && !this.isEphemeral) this.#warnings.checkOverflow()
@@ -316,28 +342,38 @@ export class Channel
 
   // ---- Joining --------------------------------------------------------------------------------------------------
 
-  /** Channels of the topic's other logs that deliver to the same subscribers; undefined if there are none. */
+  /**
+   * Channels of the topic's other logs that deliver to the same subscribers; undefined if there are
+   * none.
+   */
   get joined(): Counterparts<Channel> | undefined {
     return this.#joined
   }
 
-  /** What the turn runs to dispatch its messages: the channel itself, or its `JoinedChannel`. */
+  /**
+   * The object that the turn calls to dispatch this channel: the channel itself, or its
+   * `JoinedChannel`.
+   */
   get dispatchTarget(): Dispatchable {
     return this.#dispatchTarget
   }
 
-  /** Time from publish to FIN; undefined if disabled. */
+  /** The recent times from publish to FIN; undefined if latency statistics are disabled. */
   get latency(): LatencyWindow | undefined {
     return this.#latency
   }
 
-  /** For the node's own channel. */
+  /** Links the node's own channel to the channels of the same name in the topic's other logs. */
   setJoined(joined: Counterparts<Channel> | undefined): void {
     this.#joined = joined
     this.#dispatchTarget = joined ?? this
   }
 
-  /** Shares dispatch, statistics, settings and the rate limit with the node's own channel. Repeat it when the settings change. */
+  /**
+   * Makes this channel, which belongs to an adopted log or a partition, follow the node's own
+   * channel. The two then share their dispatch, latency statistics, settings and rate limit. Call
+   * it again whenever the settings change.
+   */
   follow(own: Channel): void {
     this.#dispatchTarget = own.#dispatchTarget
     this.#latency = own.#latency
@@ -347,7 +383,10 @@ export class Channel
     this.#scheduling.rate = own.#scheduling.rate
   }
 
-  /** Requeues the messages in flight, and leaves its counters to the node's own channel so that the totals never decrease. */
+  /**
+   * Stops following the node's own channel, and requeues the messages in flight. This channel's
+   * counters are added to those of `own`, so that the totals never decrease.
+   */
   unfollow(own: Channel, proxies: Iterable<Subscriber>): void {
     this.#dispatchTarget = this
     this.remoteConsumers?.close()
@@ -369,7 +408,10 @@ export class Channel
 
   // ---- State ----------------------------------------------------------------------------------------------------
 
-  /** Loads the deferred messages ahead of the cursor from the log. A long scan continues in later turns. */
+  /**
+   * Loads the deferred messages ahead of the cursor from the log. A long scan continues in later
+   * turns.
+   */
   scanDeferred(): void {
     this.#deferral.scanAll()
     this.#deferral.continueScan(this.#host.releasedSequence)
@@ -380,7 +422,9 @@ export class Channel
     this.#counts.received += count
   }
 
-  /** Takes messages that the topic releases late: `from`…`to`, exclusive. */
+  /**
+   * Takes the messages `from`…`to` (exclusive), which the topic had withheld since their commit.
+   */
   receivedBetween(from: number, to: number): void {
     this.#deferral.scanReleased(from, to)
     this.#deferral.continueScan(this.#host.releasedSequence)
@@ -391,10 +435,13 @@ export class Channel
     for (const subscriber of this.subscribers) this.ready(subscriber)
   }
 
-  /** Applies new effective settings. They are cached here so that the hot path never resolves them. */
+  /**
+   * Applies new effective settings. They are cached here so that the hot path never resolves them.
+   */
   apply(settings: ChannelValues, own?: Channel): void {
     this.settings = settings
-    // A lost max_attempts must not make clients discard what would have been dead-lettered.
+    // Damaged settings may have lost a `max_attempts`. Cap the attempts that clients see, so that
+    // they do not discard a message that would have been dead-lettered.
     const highest = settings.isDamaged ? CLIENT_MAX_ATTEMPTS : MAX_ATTEMPTS
     this.#window.maxAttempts = settings.maxAttempts || highest
     this.#expiry.apply(settings)
@@ -410,7 +457,7 @@ export class Channel
     this.#wakeups.requestTurn()
   }
 
-  /** The channel is deleted: closes its subscribers. */
+  /** Shuts down a deleted channel: stops its timers and closes its subscribers. */
   exit(): void {
     this.isExiting = true
     this.remoteConsumers?.close()
@@ -429,12 +476,12 @@ export class Channel
     return this.#host.traits
   }
 
-  /** Undefined without `order_by` and `fair_by`. */
+  /** The key scheduler; undefined without `order_by` and `fair_by`. */
   get scheduler(): KeyScheduler | undefined {
     return this.#scheduling.keys
   }
 
-  /** Undefined without `order_by`. */
+  /** The key scheduler if it keeps each key in order; undefined without `order_by`. */
   get order(): KeyScheduler | undefined {
     return this.scheduler?.isOrdered === true ? this.scheduler : undefined
   }
@@ -475,37 +522,48 @@ export class Channel
     return this.#depth.pending
   }
 
-  /** Waiting messages of its own log, including deferred ones. */
+  /** The number of waiting messages in this channel's own log, including deferred ones. */
   get waitingCount(): number {
     return this.#depth.waiting
   }
 
-  /** The size of the same messages. It is never too high, and may be too low if it is less than `needed`. */
+  /**
+   * The size of the messages that {@link waitingCount} counts. The result is never too high. It may
+   * be too low if it is less than `needed`.
+   */
   waitingBytes(needed = 0): number {
     return this.#backlog.bytes(needed)
   }
 
-  /** No less than the number of released messages that count towards a `max_depth` that drops. */
+  /**
+   * An upper bound on the number of released messages that count towards a `max_depth` that drops.
+   */
   get maxDroppableCount(): number {
     return this.pendingCount - this.inFlightCount - this.#messages.countOf(DEFERRED)
   }
 
-  /** The same for their size. */
+  /**
+   * An upper bound on the size of the released messages that count towards a `max_depth` that
+   * drops.
+   */
   get maxDroppableBytes(): number {
     return this.#backlog.maxDroppableBytes
   }
 
-  /** Whether it must refuse publishes at `max_depth` despite `drop_largest`. */
+  /**
+   * Whether the channel must refuse publishes at `max_depth` despite `drop_largest`, because its
+   * index is too full to tell which key is the largest.
+   */
   get isLargestUnknown(): boolean {
     return this.#backlog.isLargestUnknown(this.scheduler)
   }
 
-  /** Of its own log only. */
+  /** The statistics of this channel alone, without the channels joined to it. */
   ownStats(): ChannelStats {
     return this.#depth.stats()
   }
 
-  /** Includes the adopted channels joined to it. */
+  /** The statistics of this channel together with the channels joined to it. */
   stats(): ChannelStats {
     const own = this.#depth.stats()
     return this.#joined?.addStatsTo(own) ?? own

@@ -15,23 +15,29 @@ import type { Window } from './window/window.ts'
 
 const VALID_TRANSITION = 'a message changes its state as the transition table says'
 
-/** How a message ends, and the counter that records it. `recovered` has none: the message was counted before a crash. */
+/**
+ * How a message ends, and the counter that records it. `recovered` has no counter, because the
+ * message was counted before a crash.
+ */
 export type Outcome = 'finished' | 'dropped' | 'expired' | 'dead' | 'recovered'
 
-/** Follows the messages whose size counts towards `max_depth`. */
+/**
+ * Observes the state changes of a channel's messages, to measure the backlog for a `max_depth` in
+ * bytes.
+ */
 export interface SizeObserver {
-  /** A message with cells has a new state. */
+  /** Called when a message with cells has entered a new state. */
   changed(sequence: number, state: number): void
-  /** The messages of the range, end exclusive, have entered `Window.held`. */
+  /** Called when the messages of the range, end exclusive, have entered `Window.held`. */
   held(from: number, to: number): void
-  /** A message is about to leave `Window.held`. */
+  /** Called when a message is about to leave `Window.held`. */
   released(sequence: number): void
   clear(): void
 }
 
 /**
- * The only writer of the states of a channel's messages. Other components decide what happens to a message and keep it in
- * their queues, but they see the window as a `WindowView`.
+ * The only writer of the states of a channel's messages. Other components decide what happens to a
+ * message and keep it in their queues, but they see the window as a `WindowView`.
  *
  * Every change is checked against `transitions.ts`, and leaves these invariants intact:
  *
@@ -42,9 +48,11 @@ export interface SizeObserver {
  * 5. A message is settled once, and is counted under one {@link Outcome}.
  */
 export class Messages {
-  /** Undefined without `order_by` and `fair_by`. */
+  /**
+   * Is told when messages are settled or leave flight; undefined without `order_by` and `fair_by`.
+   */
   order: Order | undefined
-  /** Undefined unless `max_depth` is a size. */
+  /** Measures the backlog in bytes; undefined unless `max_depth` is a size. */
   sizes: SizeObserver | undefined
   readonly #window: Window
   readonly #times: ChannelTimes
@@ -70,14 +78,14 @@ export class Messages {
     return this.#inState[IN_FLIGHT]!
   }
 
-  /** The subscriber that has a message in flight. */
+  /** Returns the subscriber that has this message in flight. */
   ownerOf(sequence: number): Subscriber {
     const owner = this.#owners.get(this.#window.ownerOf(sequence))
     assert(owner !== undefined, 'a message in flight has a subscriber')
     return owner
   }
 
-  /** For a subscriber that has left, once its messages are requeued. */
+  /** Forgets a subscriber that has left. Its messages must have been requeued already. */
   forgetOwner(subscriber: Subscriber): void {
     assert(subscriber.inFlight === 0, 'a subscriber leaves without messages in flight')
     this.#owners.delete(subscriber.id)
@@ -118,7 +126,10 @@ export class Messages {
     this.#window.pass(count)
   }
 
-  /** Moves the cursor far ahead. The caller reports the unread messages that it passes to {@link countSettled}. */
+  /**
+   * Moves the cursor far ahead. The caller reports the unread messages that it passes to
+   * {@link countSettled}.
+   */
   jumpTo(sequence: number): void {
     this.#window.jumpTo(sequence)
   }
@@ -127,7 +138,10 @@ export class Messages {
     if (outcome !== 'recovered') this.#counts[outcome] += count
   }
 
-  /** Gives cells to a deferred publish or to a message from a checkpoint. If it is `DEFERRED`, call {@link defer} next. */
+  /**
+   * Gives cells to a deferred publish or to a message from a checkpoint. If it is `DEFERRED`, call
+   * {@link defer} next.
+   */
   add(sequence: number, state: number, attempts = 0, wasDelivered = false): void {
     assert(
       isTransition(UNREAD, state) && this.#window.stateOf(sequence) === SETTLED,
@@ -158,7 +172,10 @@ export class Messages {
     return attempts
   }
 
-  /** Settles a message if it is in flight with the subscriber. The hottest path, so it avoids the generic one. */
+  /**
+   * Settles a message if it is in flight with the subscriber. This is the hottest path, so it does
+   * not go through {@link settle}.
+   */
   finish(sequence: number, subscriber: Subscriber): ResponseOutcome {
     const outcome = this.#window.finish(sequence, subscriber.id)
     if (outcome !== 'done') return outcome
@@ -185,11 +202,16 @@ export class Messages {
     this.#inState[to]! += 1
     if (to === HELD) this.#held.add(sequence)
     if (from === IN_FLIGHT) this.order?.returned(sequence)
-    // It has expired, so no restart can bring it back, and its key need not wait for the dead letter.
+    // A message that is dead-lettered without being in flight has expired. No restart can bring it
+    // back, so its key need not wait until the dead letter is stored.
     else if (to === DEAD_LETTERING) this.order?.settled(sequence)
   }
 
-  /** Defers a message in flight, or one that was just added as `DEFERRED`. @param due on the broker's clock. */
+  /**
+   * Defers a message in flight, or one that was just added as `DEFERRED`.
+   *
+   * @param due when the message is due, on the broker's clock.
+   */
   defer(sequence: number, due: number): void {
     if (this.#window.stateOf(sequence) !== DEFERRED) this.move(sequence, DEFERRED)
     this.#window.setDeadline(sequence, due)
@@ -205,7 +227,10 @@ export class Messages {
     this.order?.settled(sequence)
   }
 
-  /** Must precede every change of state. Returns whether the message has cells. */
+  /**
+   * Must be called before every change of a message's state. Returns whether the message has cells;
+   * one that is only listed in `Window.held` has none.
+   */
   #prepare(sequence: number, from: number): boolean {
     if (from !== HELD || !this.#window.held.has(sequence)) return true
     this.sizes?.released(sequence)
@@ -243,7 +268,9 @@ export class Messages {
     this.order?.restart()
   }
 
-  /** Takes over copied cells after a {@link reset}. All are `DEFERRED`, except the `waiting` ones. */
+  /**
+   * Takes over copied cells after a {@link reset}. All are `DEFERRED`, except the `waiting` ones.
+   */
   takeOver(copied: Stragglers, waiting: SequenceSet): void {
     this.#window.stragglers.takeOver(copied)
     this.#inState[WAITING] = waiting.count
@@ -251,14 +278,17 @@ export class Messages {
     this.#reportCells()
   }
 
-  /** Sets {@link sizes}, and tells it about the present messages. */
+  /** Sets {@link sizes}, and reports all unsettled messages to it. */
   observeSizes(sizes: SizeObserver): void {
     this.sizes = sizes
     this.#reportCells()
     for (const [from, to] of this.#window.held.ranges()) sizes.held(from, to)
   }
 
-  /** In log order, which is the cheapest to read. */
+  /**
+   * Reports every message with cells to {@link sizes}. It goes in log order, in which their sizes
+   * are cheapest to read.
+   */
   #reportCells(): void {
     const { sizes } = this
     if (sizes === undefined) return

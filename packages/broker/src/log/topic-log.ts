@@ -27,7 +27,10 @@ import { firstSafeSequence } from './disk/recovery.ts'
 import type { Segment } from './disk/segment.ts'
 import { ReadableLog } from './readable-log.ts'
 
-/** The durable log of one topic, or for an ephemeral topic just its tail. This half appends, commits and deletes. */
+/**
+ * The durable log of one topic; for an ephemeral topic, only its tail in memory. This class
+ * appends, commits and deletes. Its base class reads.
+ */
 export class TopicLog extends ReadableLog {
   readonly #writer: LogWriter | undefined
   readonly #replica: TopicReplica | undefined
@@ -68,15 +71,21 @@ export class TopicLog extends ReadableLog {
     return this.#writer?.syncs.unsyncedSinceMs(isPending) ?? Infinity
   }
 
-  /** Messages below are as durable as `--ack-after` requires and replicated, or have failed ({@link failureOf}). */
+  /**
+   * Messages below this sequence number have a result. Either they are replicated and as durable as
+   * `--ack-after` requires, or they have failed: see {@link failureOf}.
+   */
   get ackedSequence(): number {
     const written = this.#writer?.ackedSequence ?? this.committedSequence
     return this.#replica === undefined ? written : Math.min(written, this.#replica.ackedSequence)
   }
 
   /**
-   * Continues at `end`, or at the log's own end if that is higher. After unclean shutdowns it also skips sequence
-   * numbers that may have been assigned and lost, so that no id is reused, and syncs what was acknowledged before its sync.
+   * Sets the next sequence number at startup: `end`, or the log's own end if that is higher.
+   *
+   * After an unclean shutdown, it also skips the sequence numbers that may have been assigned and
+   * lost, so that no id is reused. It then syncs the recovered messages, which may have been
+   * acknowledged without a sync.
    */
   resumeAfter(end: number, uncleanStops: number): void {
     const known = Math.max(end, this.tail.endSequence)
@@ -114,7 +123,10 @@ export class TopicLog extends ReadableLog {
     this.tail.append(source, start, end, timestamp, prefix, dueMs)
   }
 
-  /** Appends a message whose body follows its headers, like {@link append}: length(uint16) JSON body. */
+  /**
+   * Appends a message with headers, like {@link append}. The range of `source` holds the headers'
+   * length (uint16), the headers as JSON, and the body.
+   */
   appendWithHeaders(
     source: Buffer,
     start: number,
@@ -144,7 +156,10 @@ export class TopicLog extends ReadableLog {
     throw new PublishFailure(this.failure?.message ?? 'full', { cause: this.failure })
   }
 
-  /** Forces the next commit to write regardless of `--ack-after`, so that a crash cannot lose a message moved here from disk. */
+  /**
+   * Forces the next commit to write regardless of `--ack-after`, so that a crash cannot lose a
+   * message moved here from disk.
+   */
   forceWrite(): void {
     if (this.#writer !== undefined) this.#writer.isWriteForced = true
   }
@@ -154,7 +169,10 @@ export class TopicLog extends ReadableLog {
     this.tail.forEachDeferred(this.committedSequence, visit)
   }
 
-  /** Lets the appended messages be delivered, and writes them; with `--ack-after=memory` perhaps later. */
+  /**
+   * Makes the appended messages available for delivery, and writes them. With `--ack-after=memory`
+   * the write may happen later.
+   */
   commit(): void {
     if (this.#writer === undefined) this.tail.markWritten()
     else this.#writer.commit()
@@ -162,12 +180,18 @@ export class TopicLog extends ReadableLog {
     assert(this.ackedSequence <= this.committedSequence, 'only committed messages are acknowledged')
   }
 
-  /** Why one of the messages `from`…`to` (exclusive) failed, or undefined. All must have been acknowledged. */
+  /**
+   * Why one of the messages `from`…`to` (exclusive) failed; undefined if none did. The whole range
+   * must be below {@link ackedSequence}.
+   */
   failureOf(from: number, to: number): PublishFailure | undefined {
     return this.#writer?.failureOf(from, to) ?? this.#replica?.failureOf(from, to)
   }
 
-  /** Fails the unacknowledged messages. The kernel reports an error once, so the log's own sync could still succeed. */
+  /**
+   * Fails the unacknowledged messages after another caller's sync of the log has failed. The kernel
+   * reports an error only once, so the log's own sync could wrongly succeed.
+   */
   syncFailed(error: Error): void {
     this.#writer?.syncFailed(error)
   }
@@ -182,12 +206,18 @@ export class TopicLog extends ReadableLog {
     this.segments?.limitTo(bytes)
   }
 
-  /** At startup, makes the messages on disk from `sequence` on as durable as `--ack-after` requires. */
+  /**
+   * At startup, makes the messages on disk from `sequence` on as durable as `--ack-after` requires.
+   */
   syncAgain(sequence: number): void {
     this.#writer?.syncAgain(sequence)
   }
 
-  /** Frees memory that no channel will read from: all cursors are at or past `sequence`. */
+  /**
+   * Frees the part of the tail that no channel will read again.
+   *
+   * @param sequence all cursors within the tail are at or past it.
+   */
   dropDrained(sequence: number): void {
     if (this.segments !== undefined) this.tail.dropDrained(sequence)
   }
@@ -195,8 +225,10 @@ export class TopicLog extends ReadableLog {
   /**
    * Deletes messages below `sequence`, except for segments that are still needed.
    *
-   * @param isNeeded whether a range, end exclusive, must stay. `isLast` is set for the last segment on disk.
-   * @param isListed whether a segment that is not needed has to wait for checkpoints. Not called on a full disk.
+   * @param isNeeded whether a range, end exclusive, must stay. `isLast` is set for the last segment
+   *   on disk.
+   * @param isListed whether a segment that is not needed has to wait for checkpoints. Not called on
+   *   a full disk.
    */
   deleteBelow(
     sequence: number,
@@ -216,7 +248,8 @@ export class TopicLog extends ReadableLog {
       const { firstSequence, endSequence, gaps } = segment
       if (isNeeded(firstSequence, endSequence, isLast)) return true
       if (!isRoomWanted && isListed(segment)) return true
-      // One hole instead of many, which an older segment would keep in memory.
+      // Replace the deleted segment's many holes with one. Holes stay in memory for as long as an
+      // older segment remains.
       if (gaps.length > 0) this.holes.addSorted([[firstSequence, endSequence]])
       return false
     })

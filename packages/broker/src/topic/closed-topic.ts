@@ -10,7 +10,10 @@ import { doAll } from '../steps.ts'
 import type { TopicFolder } from '../topic-folder.ts'
 import type { PartHost } from './part-host.ts'
 
-/** The files of a replicated topic that is not open, for comparison with its replica. Methods throw file system errors. */
+/**
+ * The files of a replicated topic that is not open, for comparison with its replica. Methods throw
+ * file system errors.
+ */
 export class ClosedTopic {
   readonly folder: TopicFolder
   readonly #host: PartHost
@@ -22,7 +25,7 @@ export class ClosedTopic {
     this.#host = host
   }
 
-  /** By channel name; undefined for a missing or damaged checkpoint. */
+  /** The channels' checkpoints by channel name. A missing or damaged checkpoint is undefined. */
   get checkpoints(): ReadonlyMap<string, ChannelCheckpoint | undefined> {
     this.#checkpoints ??= new Map(
       [...this.folder.readChannels()].map(([name, bytes]) => [
@@ -33,7 +36,10 @@ export class ClosedTopic {
     return this.#checkpoints
   }
 
-  /** The sequence number after the highest one in any of the topic's files. The first call reads the last segment. */
+  /**
+   * The sequence number after the highest one in any of the topic's files. The first call reads the
+   * last segment.
+   */
   end(): number {
     this.#end ??= this.#readEnd()
     return this.#end
@@ -44,7 +50,8 @@ export class ClosedTopic {
     const { name, path, state } = this.folder
     const { segments, notes } = recoverSegments(openFiles.files, clock, path, new Holes())
     for (const note of notes) {
-      // Other damage stays in the file and is reported when the topic opens.
+      // Report only truncations. Other damage stays in the file, and is reported when the topic
+      // opens.
       if (note.what === 'cut') this.#host.logger.warn(`TOPIC(${name}): ${describeNote(note)}`)
     }
     let end = Math.max(state.releasedSequence, segments.at(-1)?.endSequence ?? 0)

@@ -15,19 +15,31 @@ interface FanoutPart extends PartState {
 
 type Deferred = readonly [sequence: number, dueMs: number]
 
-/** Releases a log's committed messages to its channels, and limits what accumulates while it cannot. */
+/**
+ * Releases a log's committed messages to its channels. While the topic is paused, is on hold or has
+ * no channel, it applies the limits on size and age to the messages that accumulate.
+ */
 export class Fanout {
-  /** Messages below have been released. */
+  /** Messages below this sequence number have been released to the channels. */
   releasedSequence: number
   isPaused = false
-  /** Like a pause, but internal and not persisted. */
+  /**
+   * Whether the broker itself withholds new messages. A hold works like a pause, but is not
+   * persisted.
+   */
   isOnHold = false
-  /** Messages that were discarded while there was no channel to count them. */
+  /**
+   * The numbers of messages that were dropped, or expired, while there was no channel to count
+   * them.
+   */
   droppedCount = 0
   expiredCount = 0
   readonly #part: FanoutPart
   readonly #limits: { readonly memQueueSize: number }
-  /** In a shard: the deferred messages that wait for the stream, and the first message that failed to reach it. */
+  /**
+   * In a partition: the deferred messages that are committed, but have not reached the replica
+   * stream yet.
+   */
   #unreplicated: Deferred[] = []
   #failedSequence = Infinity
   #unreleasedBytes: UnreadBytes | undefined
@@ -47,7 +59,10 @@ export class Fanout {
     return this.isPaused || this.isOnHold || this.#part.channels.size === 0
   }
 
-  /** Messages below may be released. */
+  /**
+   * Messages below this sequence number may be released. They are committed, and in a partition
+   * also replicated.
+   */
   get endSequence(): number {
     const { log, traits } = this.#part
     if (!traits.releasesAfterReplication) return log.committedSequence
@@ -60,7 +75,7 @@ export class Fanout {
     else for (const one of deferred) this.#unreplicated.push(one)
   }
 
-  /** In a shard: more messages have reached the stream. */
+  /** Releases a partition's messages that have now reached the replica stream. */
   replicated(): void {
     const end = this.endSequence
     const waiting = this.#unreplicated.findIndex(([sequence]) => sequence >= end)
@@ -68,7 +83,10 @@ export class Fanout {
     this.#release(this.#part.log.countBetween(this.releasedSequence, end), deferred)
   }
 
-  /** In a shard: nothing from this message on is ever released. */
+  /**
+   * Records that a partition's message failed to be stored. Neither it nor any later message is
+   * ever released.
+   */
   failed(sequence: number): void {
     this.#failedSequence = Math.min(this.#failedSequence, sequence)
   }
@@ -98,8 +116,9 @@ export class Fanout {
   }
 
   /**
-   * Without channels, or while paused or on hold, an ephemeral topic keeps its newest `--mem-queue-size` messages. If it
-   * is on hold and has channels, they get the older ones; otherwise those are dropped.
+   * Limits an ephemeral topic that is paused, is on hold or has no channel to its newest
+   * `--mem-queue-size` unreleased messages. If it is only on hold, the older messages are released
+   * to its channels. Otherwise they are dropped.
    */
   #dropUnread(): void {
     const oldest = this.#part.log.committedSequence - this.#limits.memQueueSize
@@ -110,7 +129,10 @@ export class Fanout {
     this.#part.deleteUnneeded()
   }
 
-  /** Drops unreleased messages, and all older ones in each channel. Deferred ones stay. */
+  /**
+   * Drops the unreleased messages below `sequence`, and all older messages in each channel. A
+   * channel's deferred messages stay.
+   */
   #dropBelow(sequence: number): void {
     if (sequence <= this.releasedSequence) return
     this.droppedCount += this.#unclaimedBelow(sequence)
@@ -119,13 +141,16 @@ export class Fanout {
     this.#part.deleteUnneeded()
   }
 
-  /** Releases all committed messages, unless paused, on hold or without channels. */
+  /**
+   * Releases all messages below {@link endSequence}, unless the topic is paused, is on hold or has
+   * no channel.
+   */
   releaseAll(): void {
     if (this.#isBlocked) return
     this.releaseTo(this.endSequence)
   }
 
-  /** Releases the messages below `sequence`, even while paused. */
+  /** Releases the messages below `sequence`, even while the topic is paused. */
   releaseTo(sequence: number): void {
     const from = this.releasedSequence
     if (sequence <= from) return
@@ -144,7 +169,8 @@ export class Fanout {
     const durable = [...channels.values()].filter(({ isEphemeral }) => !isEphemeral)
     const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
     if (all.length === 0 || all.some(({ whenFull }) => whenFull === 'refuse')) return
-    // Their keys are unknown until they are released.
+    // A limit that drops by key cannot be applied here: a message's key is unknown until it is
+    // released.
     if (all.some((one) => keyUsageUnitOf(one) !== undefined)) return
     const { releasedSequence: from, endSequence: end } = this
     const limit = (this.#unreleasedLimit ??= new UnreleasedLimit(log))
@@ -152,18 +178,20 @@ export class Fanout {
     this.#dropBelow(Math.min(...oldest))
   }
 
-  /** Releases messages that are older than every channel's `ttl`. The channels skip and count them. */
+  /**
+   * Releases messages that are older than every channel's `ttl`. The channels skip and count them.
+   */
   releaseExpired(nowMs: number): void {
     const { channels, log, settings } = this.#part
     if (channels.size > 0 && !this.isPaused) return
     const all = [...channels.values()].map((channel) => channel.settings)
     if (all.length === 0) all.push(settings.forChannel())
-    // Only a channel has dead letters.
+    // Only a channel can dead-letter a message, so keep expired messages for the first channel.
     if (channels.size === 0 && all[0]!.whenExpired === 'dead_letter') return
     const longest = Math.max(...all.map(({ ttl }) => (typeof ttl === 'number' ? ttl : Infinity)))
     const oldestMs = nowMs - longest
     let end = endOfExpired(log, this.endSequence, nowMs, longest)
-    // The time of a deferred message begins when it is due.
+    // The `ttl` of a deferred message counts from its due time, not from its publish.
     const keep = (sequence: number, dueMs: number): void => {
       if (dueMs >= oldestMs && log.exists(sequence)) end = Math.min(end, sequence)
     }
@@ -172,7 +200,10 @@ export class Fanout {
     this.releaseTo(end)
   }
 
-  /** How many messages no channel would get if they were released. */
+  /**
+   * The number of unreleased messages below `sequence` if the topic has no channel to count them;
+   * otherwise 0.
+   */
   #unclaimedBelow(sequence: number): number {
     const { channels, log } = this.#part
     const from = this.releasedSequence

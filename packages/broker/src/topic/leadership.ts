@@ -4,8 +4,14 @@ export interface Leadership {
   readonly mayDeliver: boolean
   /** Whether dead letters can be stored although the disk refuses publishes. */
   readonly takesDeadLetters: boolean
-  /** A message could not be stored. The term must end: its id is forgotten here, but may still reach the stream. */
+  /**
+   * Called when a message could not be stored. The term must end, because this node forgets the
+   * message's id although the message may still reach the stream.
+   */
   onStorageFailure(): void
-  /** A segment is damaged. The term must end before its messages are skipped, since the stream still has them. */
+  /**
+   * Called when a segment is damaged. The term must end before the segment's messages are skipped,
+   * since the stream still has them.
+   */
   onDamage(file: string): void
 }

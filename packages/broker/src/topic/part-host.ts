@@ -16,7 +16,10 @@ import type { Leadership } from './leadership.ts'
 import type { Logger } from '../logger.ts'
 import type { PartKind } from './part-kind.ts'
 
-/** What the topic parts in one data path share: the broker's own, those adopted from one node, or those of a shard. */
+/**
+ * What the topic parts in one data path share: the broker's own, those adopted from one node, or
+ * those of a shard.
+ */
 export interface PartHost {
   readonly kind: PartKind
   readonly clock: Clock
@@ -32,22 +35,28 @@ export interface PartHost {
   /** Topic settings from the configuration file. */
   readonly topicRules: TopicRules
   readonly nodeId: number
-  /** Undefined if no topic is replicated. */
+  /** Opens the replicas of the parts; undefined if no topic is replicated. */
   readonly replicator: Replicator | undefined
-  /** Only the host of a shard has it. */
+  /** This node's term as the shard's leader. Only the host of a shard has one. */
   readonly leadership?: Leadership
-  /** Only the broker has it. A shard refuses all publishes while the disk is full, and keeps dead letters in memory. */
+  /**
+   * The disk reserve, which only the broker has. A shard instead refuses all publishes while the
+   * disk is full, and keeps dead letters in memory.
+   */
   readonly reserve?: DiskReserve
   /** Why all publishes are refused; undefined while they are not. */
   readonly refusal: string | undefined
-  /** The same for nsqd's internal publishes, which are accepted while draining. */
+  /**
+   * Why nsqd's internal publishes are refused; undefined while they are not. Unlike clients'
+   * publishes, they are accepted while the node drains.
+   */
   readonly ownRefusal: string | undefined
-  /** Whether it is shutting down. Disconnects then do not count as failed deliveries. */
+  /** Whether the host is shutting down. Disconnects then do not count as failed deliveries. */
   readonly isStopping: boolean
   /**
    * Returns the topic for dead letters, and creates it if there is none.
    *
-   * @param idPrefix of the log that the messages come from.
+   * @param idPrefix the id prefix of the log that the messages come from.
    * @throws {PublishFailure}
    */
   deadTopic(name: TopicName, idPrefix: number): DeadLetterTopic

@@ -2,33 +2,43 @@
  * Where a topic part comes from:
  *
  * - `own`: the node's own log, in its data path.
- * - `adopted`: the log of a failed node, served until its messages are settled. It takes no publishes.
+ * - `adopted`: the log of a failed node, served until its messages are settled. It takes no
+ *   publishes.
  * - `partition`: a log in a shard that this node leads.
  */
 export type PartKind = 'own' | 'adopted' | 'partition'
 
-/** How the kinds differ. */
+/** How the kinds of topic part differ. */
 export interface PartTraits {
   /** Whether the topic's settings for publishing and retention apply. */
   readonly appliesTopicSettings: boolean
   /** Whether `topic.json` repeats the retention settings, in case `settings.json` is lost. */
   readonly recordsRetention: boolean
-  /** Whether `max_depth` may drop its messages. */
+  /** Whether `max_depth` may drop the part's messages. */
   readonly dropsAtMaxDepth: boolean
-  /** Whether its messages are older than the node's own, so that an ordered channel delivers them first. */
+  /**
+   * Whether the part's messages are older than the node's own, so that an ordered channel delivers
+   * them first.
+   */
   readonly precedesOwn: boolean
-  /** Whether its ids keep their first prefix on every node. */
+  /** Whether the part's message ids keep their first prefix on every node. */
   readonly keepsIdPrefix: boolean
-  /** Whether its host rebuilds the deduplication window in time slices, because a leader must keep sending heartbeats. */
+  /**
+   * Whether the part's host rebuilds the deduplication window in time slices, because a leader must
+   * keep sending heartbeats.
+   */
   readonly restoresIdsInSlices: boolean
   /**
-   * Whether only replicated messages are released. Otherwise a deposed leader could deliver a message that the producer's
-   * retry then stores again under another id.
+   * Whether only replicated messages are released. Otherwise a deposed leader could deliver a
+   * message that the producer's retry then stores again under another id.
    */
   readonly releasesAfterReplication: boolean
-  /** Whether its history is replicated too, because the next leader serves it and reads the ids to deduplicate from it. */
+  /**
+   * Whether the part's history is replicated too, because the next leader serves it and reads the
+   * ids to deduplicate from it.
+   */
   readonly replicatesHistory: boolean
-  /** Whether what a full disk refuses is kept in memory instead. */
+  /** Whether data that a full disk refuses is kept in memory instead. */
   readonly spillsToMemory: boolean
 }
 

@@ -7,7 +7,10 @@ import type { Marks } from '../publishing/marks.ts'
 import type { TopicSettings } from '../settings/topic-settings.ts'
 import type { PartTraits } from './part-kind.ts'
 
-/** What the components of a topic part read of it. They import this, not the class that constructs them. */
+/**
+ * The state of a topic part that its components read. They import this interface instead of
+ * `TopicPart`, which imports them.
+ */
 export interface PartState<C = Channel> {
   readonly name: TopicName
   readonly traits: PartTraits
@@ -16,19 +19,19 @@ export interface PartState<C = Channel> {
   readonly channels: ReadonlyMap<ChannelName, C>
   readonly settings: TopicSettings
   readonly marks: Marks
-  /** The possible prefixes of its message ids, that of new messages first. */
+  /** The prefixes that the part's message ids may have. The first is the prefix of new messages. */
   readonly idPrefixes: readonly number[]
   readonly isPaused: boolean
-  /** Messages below have been released to the channels. */
+  /** Messages below this sequence number have been released to the channels. */
   readonly releasedSequence: number
-  /** Messages below would be released to a channel created now. */
+  /** Messages below this sequence number would be released to a channel created now. */
   readonly reachableSequence: number
-  /** The version of the topic's catalog entry that it has applied, if any. */
+  /** The version of the topic's catalog entry that the part has applied, if any. */
   readonly catalogVersion: number | undefined
   readonly logger: Logger
 }
 
-/** The same for a whole topic. */
+/** The read-only state of a whole topic, for code that must not import `Topic`. */
 export interface PartSet {
   readonly own: PartState
   /** All parts, starting with {@link own}. */

@@ -19,20 +19,26 @@ export interface TopicHost extends PartHost {
   topicListed(topic: Topic): void
   channelCreated(topic: Topic, channel: Channel): void
   channelDeleted(topic: Topic, channel: Channel): void
-  /** See `CatalogHooks`. */
+  /** Why the topic refuses publishes now; undefined if it accepts them. See `CatalogHooks`. */
   refusalOf(topic: Topic): string | undefined
-  /** Whether the node replicates, but has not opened its replicated topics. */
+  /** Whether the node is configured to replicate, but has not opened its replicated topics yet. */
   readonly isAwaitingReplication: boolean
 }
 
 /**
- * A topic on one node: a set of logs, each a {@link TopicPart}. One is the node's own, and the others are adopted from
- * failed nodes or are partitions that this node leads. Only this class applies an operation to all of them. Each part is closed by its host.
+ * A topic on one node: a set of logs, each a {@link TopicPart}. One part is the node's own. The
+ * others are adopted from failed nodes, or are partitions that this node leads.
+ *
+ * Only this class applies an operation to all parts. It does not close them: each part is closed by
+ * its host.
  */
 export class Topic implements PartSet, PartOwner, Publisher {
   readonly name: TopicName
   readonly isEphemeral: boolean
-  /** The part that takes publishes, unless the topic is partitioned. Its settings, channels and pauses apply to all. */
+  /**
+   * The node's own part, which takes publishes unless the topic is partitioned. All other parts
+   * follow its settings, channels and pauses.
+   */
   readonly own: TopicPart
   /** The log of {@link own}. */
   readonly log: TopicLog
@@ -40,14 +46,14 @@ export class Topic implements PartSet, PartOwner, Publisher {
   readonly settings: TopicSettings
   /** The channels of {@link own}. Their subscribers get the messages of all parts. */
   readonly channels: ReadonlyMap<ChannelName, Channel>
-  /** Set if the topic is partitioned. */
+  /** Routes publishes to the partitions. Set only if the topic is partitioned. */
   router: TopicRouter | undefined
   readonly #host: TopicHost
   #parts: readonly TopicPart[]
-  /** The counters of partitions that have moved away, since counters never fall. */
+  /** The final counters of removed parts. They stay in the totals, which must never decrease. */
   #formerCounts: TopicStats | undefined
 
-  /** Opens the node's own part with these arguments. */
+  /** Opens the node's own part. The constructor of {@link TopicPart} describes the arguments. */
   constructor(
     name: TopicName,
     host: TopicHost,
@@ -66,13 +72,17 @@ export class Topic implements PartSet, PartOwner, Publisher {
     this.#host = host
     this.#parts = [own]
     if (!this.isUnlisted) return
-    // An earlier release or a failed write may have left the mark.
+    // A topic that is replicated or has messages must be listed. An earlier release or a failed
+    // write may have left it marked as unlisted.
     const { firstSequence, endSequence } = own.log
     if (own.isReplicated || own.log.countBetween(firstSequence, endSequence) > 0)
       this.#clearUnlisted()
   }
 
-  /** Whether it exists only to keep settings for its first message. Consumers are not sent to this node until then. */
+  /**
+   * Whether the topic exists only to keep settings for its first message. Discovery does not send
+   * consumers to this node until that message arrives.
+   */
   get isUnlisted(): boolean {
     return this.settings.isUnlisted
   }
@@ -101,14 +111,21 @@ export class Topic implements PartSet, PartOwner, Publisher {
     return this.own.isReplicated
   }
 
-  /** The next message's sequence number. Its values before and after a publish delimit the messages published. */
+  /**
+   * The next message's sequence number. Its values before and after a publish delimit the messages
+   * published.
+   */
   get endSequence(): number {
     return this.log.endSequence
   }
 
   // ---- Publishing ------------------------------------------------------------------------------------------------
 
-  /** Where the publishes of one connection go. @throws {PublishFailure} */
+  /**
+   * Returns the destination for one connection's publishes.
+   *
+   * @throws {PublishFailure} if the topic is partitioned and cannot be published to now.
+   */
   openPublisher(): Publisher {
     if (this.router !== undefined) return this.router.openPublisher()
     const refusal = this.settings.isPartitioned ? this.#host.refusalOf(this) : undefined
@@ -116,7 +133,11 @@ export class Topic implements PartSet, PartOwner, Publisher {
     return this
   }
 
-  /** Why this channel must not be created yet: the partitions would lack it, and so skip its messages. */
+  /**
+   * Why a channel must not be created yet; undefined if it may be. A durable channel that is
+   * created before replication is open would be missing from the partitions, and so would skip
+   * their messages.
+   */
   refusalOfChannel(name: ChannelName): string | undefined {
     if (this.router !== undefined || !this.settings.isPartitioned) return undefined
     if (this.channels.has(name) || isEphemeralName(name)) return undefined
@@ -141,20 +162,25 @@ export class Topic implements PartSet, PartOwner, Publisher {
     return this.#parts
   }
 
-  /** For listings: adopted messages are usually the older ones. */
+  /**
+   * All parts with the node's own last. Listings use this order, since adopted messages are usually
+   * the older ones.
+   */
   get partsOldestFirst(): readonly TopicPart[] {
     return [...this.#parts.slice(1), this.own]
   }
 
   /**
-   * Serves another log to this topic's subscribers. Each side gets the channels that only the other has. Where both have
-   * one, this topic's pause and settings win.
+   * Adds another log, whose messages then go to this topic's subscribers. The topic and the part
+   * each get the channels that only the other has. Where both have a channel, the topic's pause and
+   * settings win.
    *
-   * @param isNew whether the topic was created for this part, and so inherits its pause and settings.
+   * @param isNew whether the topic was created for this part, and so inherits its pause and
+   *   settings.
    */
   addPart(part: TopicPart, isNew: boolean): void {
     const wasOnHold = this.own.fanout.isOnHold
-    // So that all channels made here begin with the same message.
+    // Hold both logs, so that all channels created below begin with the same message.
     this.hold()
     part.hold()
     if (isNew) this.setPaused(part.isPaused)
@@ -187,7 +213,10 @@ export class Topic implements PartSet, PartOwner, Publisher {
     for (const part of this.#parts) apply(part)
   }
 
-  /** The same with each part's counterpart of a channel. */
+  /**
+   * Applies an operation to a channel of the node's own part, and to the channel of the same name
+   * in every other part.
+   */
   #forEachPartOf(channel: Channel, apply: (part: TopicPart, channel: Channel) => void): void {
     this.#forEachPart((part) =>
       apply(part, part === this.own ? channel : part.channel(channel.name)),
@@ -197,8 +226,8 @@ export class Topic implements PartSet, PartOwner, Publisher {
   // ---- Topic operations ------------------------------------------------------------------------------------------
 
   /**
-   * Holds back new messages until {@link release}, so that all channels created meanwhile begin with the same one.
-   * Publishes are acknowledged as usual.
+   * Holds back new messages until {@link release}, so that all channels created meanwhile begin
+   * with the same one. Publishes are acknowledged as usual.
    */
   hold(): void {
     this.#forEachPart((part) => part.hold())
@@ -208,7 +237,10 @@ export class Topic implements PartSet, PartOwner, Publisher {
     this.#forEachPart((part) => part.release())
   }
 
-  /** While a topic is paused its channels get no new messages. This survives a restart. */
+  /**
+   * Pauses or unpauses the topic. While it is paused, its channels get no new messages. The state
+   * survives a restart.
+   */
   setPaused(isPaused: boolean): void {
     this.#forEachPart((part) => part.setPaused(isPaused))
   }
@@ -230,7 +262,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
     this.settingsChanged()
   }
 
-  /** Replaces all overrides with those of another node. */
+  /** Replaces all setting overrides with a copy from another node. */
   takeSettings(copy: SettingsCopy): void {
     this.settings.takeCopy(copy)
     this.settings.logFileProblems(this.logger)
@@ -250,7 +282,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
     })
   }
 
-  /** The sum over all parts. */
+  /** The topic's statistics, summed over all parts. */
   stats(): TopicStats {
     return this.#parts.reduce((sum, part) => addTopicStats(part.stats(), sum), this.#formerCounts)!
   }
@@ -260,7 +292,8 @@ export class Topic implements PartSet, PartOwner, Publisher {
   /**
    * Returns the channel, and creates it if there is none.
    *
-   * @param start where a new channel starts. By default it gets new messages, and the first channel also the topic's backlog.
+   * @param start where a new channel starts. By default it gets new messages, and the first channel
+   *   also the topic's backlog.
    */
   channel(name: ChannelName, start?: ResolvedPosition): Channel {
     return this.channels.get(name) ?? this.#createChannel(name, start)
@@ -274,14 +307,18 @@ export class Topic implements PartSet, PartOwner, Publisher {
     return channel
   }
 
-  /** Returns false if there was no such channel. */
+  /** Deletes the channel in every part. Returns false if there was no such channel. */
   deleteChannel(name: ChannelName): boolean {
     if (!this.channels.has(name)) return false
     this.#forEachPart((part) => part.deleteChannel(name))
     return true
   }
 
-  /** @param saved called once every part has saved this, or has failed to. */
+  /**
+   * Pauses or unpauses a channel in every part.
+   *
+   * @param saved called once every part has saved the change, or has failed to.
+   */
   setChannelPaused(channel: Channel, isPaused: boolean, saved = (): void => {}): void {
     let left = this.#parts.length
     const savedOne = (): void => {
@@ -296,14 +333,20 @@ export class Topic implements PartSet, PartOwner, Publisher {
   }
 
   /**
-   * Restarts a channel at a position, as if it had been created there. Responses to messages in flight are refused.
-   * A checkpoint is written before the next delivery, unless it is large: see {@link channelSaved}.
+   * Restarts a channel at a position, as if it had been created there. Responses to the messages
+   * that were in flight are refused from then on.
+   *
+   * A small checkpoint is written before the next delivery. A large one is written in the
+   * background, and {@link channelSaved} waits for it.
    */
   seekChannel(channel: Channel, start: ResolvedPosition): void {
     this.#forEachPartOf(channel, (part, one) => part.seekChannel(one, start))
   }
 
-  /** Resolves once a channel that was created or moved with many pending messages would survive a crash. */
+  /**
+   * Resolves once a channel that was created or moved with many pending messages would survive a
+   * crash.
+   */
   async channelSaved(name: ChannelName): Promise<void> {
     for (const part of this.#parts) {
       const channel = part.channels.get(name)

@@ -5,8 +5,8 @@ import type { TopicLog } from '../log/topic-log.ts'
 import type { MaxDepth } from '../settings/table.ts'
 
 /**
- * Measures the messages that a topic has not released against a `max_depth` that drops. As in a channel, deferred messages do not
- * count. They are never dropped, so they would evict all others.
+ * Measures a topic's unreleased messages against a `max_depth` that drops. As in a channel,
+ * deferred messages do not count: they are never dropped, so counting them would evict all others.
  */
 export class UnreleasedLimit {
   readonly #log: TopicLog
@@ -23,7 +23,10 @@ export class UnreleasedLimit {
     })
   }
 
-  /** The messages of the range that are below the result exceed the limit. It may be too low, but is never too high. */
+  /**
+   * Returns the sequence number below which the range's messages exceed the limit. The result may
+   * be too low, but is never too high.
+   */
   firstWithin(from: number, to: number, { messages, bytes }: MaxDepth): number {
     const mayExceed =
       messages < Infinity
@@ -35,7 +38,9 @@ export class UnreleasedLimit {
       : this.#bytes.firstWithin(from, to, bytes)
   }
 
-  /** Finds the deferred messages among the new ones. Returns false if a segment cannot be read now. */
+  /**
+   * Finds the deferred messages among the new ones. Returns false if a segment cannot be read now.
+   */
   #scan(from: number, to: number): boolean {
     const deferred = this.#deferred
     while (deferred.next() < from) deferred.delete(deferred.next())

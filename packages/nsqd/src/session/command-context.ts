@@ -10,7 +10,7 @@ import type { PublishTargets } from './publish-targets.ts'
 import type { SessionSubscriber } from './session-subscriber.ts'
 import type { Transport, Upgrades } from './transport.ts'
 
-/** What a client may do: NSQ's client states, which statistics show. */
+/** NSQ's client states, which decide the commands that a client may send. `/stats` shows them. */
 export type SessionState = 'init' | 'subscribed' | 'closing'
 
 /** The part of a session that command handlers use. `Session` implements and documents it. */
@@ -28,7 +28,10 @@ export interface CommandContext {
   /** The `max_delay` of a topic, which need not exist. */
   maxDelayOf(topic: string): number
   checkDeclared(topic: string): void
-  /** Ends the session and passes its connection on as that of another nsqd. Returns false if it remains a client's. */
+  /**
+   * Ends the session and hands its connection to the cluster layer, because the peer is another
+   * nsqd. Returns false if the connection remains a client's.
+   */
   handOverToCluster(): boolean
   identify(identity: Identity, bytes: number): void
   upgrade(response: Buffer, upgrades: Upgrades): void

@@ -13,7 +13,7 @@ const CLOCK_CHECK_INTERVAL = 16
 /** A read of up to this many bytes is handled at once, however much other connections send. */
 const SHORT_BYTES = 8 * 1024
 
-// Reasons not to read for now; several may apply at once.
+// The reasons to pause reading. They are bits, since several may apply at once.
 /** The connection has used up its share of this turn. */
 const SHARE_USED = 1
 /** The current command waits for an auth server or the cluster. */
@@ -25,25 +25,31 @@ const PEER_STUCK = 4
 export interface Executor {
   /** The connection began with the protocol's magic. */
   onMagic(): void
-  /** The connection began with something else. */
+  /** The connection did not begin with the protocol's magic, and must end. */
   refuseProtocol(): void
-  /** Runs the command whose line has been split. See CommandHandler for what it returns. */
+  /**
+   * Runs a command whose line has been split into tokens. `CommandHandler` describes the result.
+   */
   execute(input: Input): number
-  /** A command threw this error. The connection must end. */
+  /** A command threw `error`. The connection must end. */
   refuse(error: unknown, input: Input): void
-  /** A command line is too long, or was cut off. */
+  /**
+   * A command line is too long, or the input ended in the middle of one. The connection must end.
+   */
   refuseLine(): void
-  /** The peer sends no more, and all its commands have run. */
+  /** The peer has finished sending, and all its commands have run. */
   ended(): void
   pauseReading(): void
   resumeReading(): void
 }
 
 /**
- * Splits a connection's input into commands and runs them in order. Commands are parsed in the read buffer. Bytes are
- * copied only if a command is incomplete, or if they arrive while the reader is paused.
+ * Splits a connection's input into commands and runs them in order. Commands are parsed in the read
+ * buffer. Bytes are copied only if a command is incomplete, or if they arrive while the reader is
+ * paused.
  *
- * A connection that sends a lot gets a share of each turn, and is not read from until its commands have run.
+ * A connection that sends a lot gets a share of each turn, and is not read from until its commands
+ * have run.
  */
 export class CommandReader implements Reader {
   /** When the last command arrived. */
@@ -54,14 +60,20 @@ export class CommandReader implements Reader {
   readonly #input = new Input()
   readonly #held = new ReadBuffer()
   #hasMagic = false
-  /** A bit set of the reasons above; 0 while reading. */
+  /** The reasons why reading is paused, as a set of bits such as `SHARE_USED`; 0 while reading. */
   #pauseReasons = 0
-  /** Bytes that arrive before the new layer is in place are thrown away, as NSQ's nsqd does. */
+  /**
+   * Whether TLS or compression is being started. Bytes that arrive meanwhile are discarded, as in
+   * NSQ's nsqd.
+   */
   #isUpgrading = false
   #isStopped = false
   /** When this turn of the event loop began to read. */
   #turnMs = 0
-  /** When this connection's share of the turn began. Undefined for short reads, which skip the clock. */
+  /**
+   * When this connection's share of the turn began. Undefined for short reads, which skip the
+   * clock.
+   */
   #shareFromMs: number | undefined
   /** Commands left until the next clock read. */
   #untilClockCheck = CLOCK_CHECK_INTERVAL
@@ -77,12 +89,16 @@ export class CommandReader implements Reader {
     return this.#held.length
   }
 
-  /** Whether commands may be waiting here. */
+  /** Whether reading is paused. Commands may then have arrived that have not run yet. */
   get isPaused(): boolean {
     return this.#pauseReasons !== 0
   }
 
-  /** @param bytes borrowed for the call. */
+  /**
+   * Runs the commands in `bytes`, or buffers them if they must wait.
+   *
+   * @param bytes borrowed for the call.
+   */
   read(bytes: Buffer): void {
     if (this.#isStopped || this.#isUpgrading) return
     if (this.#pauseReasons !== 0) {
@@ -96,7 +112,7 @@ export class CommandReader implements Reader {
     }
   }
 
-  /** The peer sends no more. */
+  /** Called when the peer has finished sending. Commands that are still buffered run first. */
   end(): void {
     this.#input.isEnded = true
     if (this.#pauseReasons === 0) this.#run(NO_BYTES)
@@ -123,13 +139,16 @@ export class CommandReader implements Reader {
     this.lastCommandMs = this.#clock.now()
   }
 
-  /** Reads the clock before and after the current command, which may take long. */
+  /**
+   * Makes the reader check the connection's share of the turn right after the current command. Call
+   * it before work that may take long.
+   */
   checkClockSoon(): void {
     this.#untilClockCheck = 1
     this.#shareFromMs ??= this.#clock.now()
   }
 
-  /** Runs no more commands. */
+  /** Stops the reader for good, and discards the commands that have not run. */
   stop(): void {
     this.#isStopped = true
     this.#held.clear()
@@ -166,7 +185,7 @@ export class CommandReader implements Reader {
     const held = this.#held
     let rest = bytes
     while (held.length > 0) {
-      // Copies only what the current command lacks. The rest is read in place.
+      // Copy only the bytes that the incomplete command lacks. Later commands are parsed in place.
       const taken = held.fill(rest, this.#input.needed)
       rest = rest.subarray(taken)
       const used = this.#parse(held.bytes, held.start, held.end)
@@ -183,7 +202,10 @@ export class CommandReader implements Reader {
     if (!this.#isStopped) held.append(rest, used, rest.length)
   }
 
-  /** Runs the commands in `bytes` from `start` to `end`. Returns where the first one begins that did not finish. */
+  /**
+   * Runs the commands in `bytes` from `start` to `end`. Returns the offset of the first command
+   * that did not finish, or `end` if all did.
+   */
   #parse(bytes: Buffer, start: number, end: number): number {
     const input = this.#input
     input.bytes = bytes
@@ -225,7 +247,12 @@ export class CommandReader implements Reader {
     return at
   }
 
-  /** The command at `at` did not finish, for the reason in `outcome`. */
+  /**
+   * Handles a command that did not finish. Returns the offset at which parsing must resume.
+   *
+   * @param at where the command begins.
+   * @param outcome why it did not finish.
+   */
   #pauseAt(at: number, outcome: number, end: number): number {
     switch (outcome) {
       case NEED_MORE:

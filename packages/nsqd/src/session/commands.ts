@@ -18,11 +18,14 @@ import { EchoError } from './echo-error.ts'
 import type { Input } from './input.ts'
 
 /**
- * Runs the command in `input`, whose line has been split. Returns where the next command begins; or NEED_MORE if the body is
- * incomplete, or WAIT if {@link CommandContext.auth} has to ask a server. In both cases it is called again from the beginning, so it must not
+ * Runs the command in `input`, whose line has been split into tokens. Returns the offset at which
+ * the next command begins, or one of the negative outcomes of `input.ts`.
+ *
+ * NEED_MORE means that the body is incomplete, and WAIT that an auth server or the cluster must be
+ * asked first. In both cases the handler is later called again from the beginning, so it must not
  * have changed anything.
  *
- * @throws {ProtocolError} The session sends it and closes the connection.
+ * @throws {ProtocolError} which the session sends before it closes the connection.
  */
 export type CommandHandler = (session: CommandContext, input: Input) => number
 

@@ -6,7 +6,10 @@ import type { Sessions } from './sessions.ts'
 
 const CHECK_MS = 20
 
-/** The logs show those that came over HTTP, and the sessions those that were forwarded to another node. */
+/**
+ * Whether a publish still waits for its response. The logs know of publishes over HTTP, and the
+ * sessions of publishes that were forwarded to another node.
+ */
 export function hasPendingPublishes(broker: Broker, sessions: Sessions): boolean {
   return (
     allParts(broker).some(({ intake }) => intake.hasWaiters) ||

@@ -5,7 +5,9 @@ import { parseTopicName, ProtocolError, quoteBytes, type TopicName } from '@tsq/
 
 import type { Input } from './input.ts'
 
-/** How much a connection has published to one topic. */
+/**
+ * A topic that a connection publishes to, and the number of messages that it has published there.
+ */
 interface PublishTarget {
   readonly name: Buffer
   topic: Publisher
@@ -13,7 +15,8 @@ interface PublishTarget {
 }
 
 /**
- * The topics that a connection publishes to, and how much. Usually there is only one, so the last name is compared as bytes, without
+ * The topics that a connection publishes to, with a count of messages for each. Usually there is
+ * only one topic, so a command's topic name is compared with the last one as bytes, without
  * creating a string.
  */
 export class PublishTargets {
@@ -60,7 +63,7 @@ export class PublishTargets {
     return target.topic
   }
 
-  /** The name in a token. Allocates nothing if it is the last one again. */
+  /** The topic name in a token. Allocates nothing if it equals the last topic's name. */
   nameAt(input: Input, token: number): string {
     return this.#isLast(input, token) ? this.#last!.topic.name : input.text(token)
   }

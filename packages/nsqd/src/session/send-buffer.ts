@@ -12,19 +12,23 @@ const OK_FRAMES = Buffer.concat(Array.from({ length: MANY_OKS }, () => OK_FRAME)
 
 const NO_LENDERS: Lender[] = []
 
-/** If a write has more pieces than this, small ones are concatenated: the overhead per piece exceeds the cost of copying. */
+/**
+ * If a write has more pieces than this, small ones are concatenated: the overhead per piece exceeds
+ * the cost of copying.
+ */
 const MANY_PIECES = 64
 const SMALL_BYTES = 512
 
 /**
- * A queued response: a ready frame, or OKs for publishes that their topic has not acknowledged yet. A receipt is built only
- * after the acknowledgement, since a partition's leader chooses the id.
+ * A queued response: either a finished frame, or the OKs for publishes that their topic has not
+ * acknowledged yet. A receipt is built only after the acknowledgement, since a partition's leader
+ * chooses the message id.
  */
 interface Reply {
   frame: Buffer | undefined
   receipt: (() => Buffer) | undefined
   topic: Publisher | undefined
-  /** The positions in the topic of the first of these publishes, and after the last. */
+  /** The publishes span the sequence numbers from `from` to `position`, exclusive. */
   from: number
   position: number
   count: number
@@ -34,13 +38,14 @@ interface Reply {
 export interface SendBufferEvents {
   /** A publish failed. The frame must be sent as the last one, and the connection closed. */
   onPublishFailed(frame: Buffer, topic: Publisher, failure: PublishFailure): void
-  /** One write has been handed to the operating system. Others may still wait. */
+  /** One write has been handed to the operating system. Later writes may still be pending. */
   onFlushed(): void
 }
 
 /**
- * A connection's outgoing data. Responses keep the order of their commands. Everything from one turn is sent in one
- * gathered write, responses before messages, since many clients expect the next frame to be their response.
+ * A connection's outgoing data. Responses keep the order of their commands. Everything from one
+ * turn is sent in one gathered write, responses before messages, since many clients expect the next
+ * frame to be their response.
  */
 export class SendBuffer {
   sendsPartitionTags = false
@@ -48,20 +53,23 @@ export class SendBuffer {
   readonly #events: SendBufferEvents
   /** Responses that are ready to send. */
   #responses: Uint8Array[] = []
-  /** Messages and heartbeats. */
+  /** The message frames and heartbeats that are ready to send. */
   #frames: Uint8Array[] = []
-  /** Their size in bytes. */
+  /** The size in bytes of the message frames and heartbeats that are ready to send. */
   frameBytes = 0
   /** Responses queued behind an unacknowledged publish: a ring of reused objects. */
   #replies: Reply[] = []
   #replyHead = 0
   #replyCount = 0
-  /** Whether the next publish can share the last reply. Publishes of one turn can, since they are committed together. */
+  /**
+   * Whether the next publish can share the last queued reply. Publishes of one turn can share one,
+   * since they are committed together.
+   */
   #canMerge = false
-  /** The last tagged `OK`, for reuse. */
+  /** The last `OK` frame that was built with a partition tag, kept for reuse. */
   #tagged: { readonly tag: number; readonly frame: Buffer } | undefined
   #lenders: Lender[] = []
-  /** The lenders of each unfinished write, oldest first. */
+  /** For each unfinished write, oldest first: the owners of the buffers that it has borrowed. */
   readonly #lent: Lender[][] = []
   #lentHead = 0
   #lentEnd = 0
@@ -97,7 +105,10 @@ export class SendBuffer {
     this.#canMerge = false
   }
 
-  /** Sends `OK`, or the receipt, once `topic` has acknowledged what was just published, or an error if that fails. */
+  /**
+   * Sends `OK`, or the receipt, once `topic` has acknowledged what was just published, or an error
+   * if that fails.
+   */
   replyWhenAcked(
     topic: Publisher,
     command: PublishCommand,
@@ -131,7 +142,10 @@ export class SendBuffer {
     if (lender !== undefined) this.#lenders.push(lender)
   }
 
-  /** Writes everything that is ready. Returns the topic whose acknowledgement blocks the rest, if any. */
+  /**
+   * Writes everything that is ready. Returns the topic whose acknowledgement blocks the rest, if
+   * any.
+   */
   flush(): Publisher | undefined {
     this.#canMerge = false
     const blocking = this.#takeReplies()
@@ -193,7 +207,8 @@ export class SendBuffer {
     const all = this.#takePieces()
     const pieces = all.length > MANY_PIECES ? gather(all) : all
     const lenders = this.#lenders
-    // Messages that follow before this write is done must not join its lenders.
+    // Start a new list, or the buffers of later messages would be released when this write
+    // finishes.
     if (lenders.length > 0) this.#lenders = []
     this.#lent[this.#lentEnd++] = lenders.length > 0 ? lenders : NO_LENDERS
     this.#transport.write(pieces, this.#written)
@@ -259,7 +274,7 @@ export class SendBuffer {
   }
 }
 
-/** Copies adjacent small pieces into one. */
+/** Concatenates each run of adjacent small pieces into one buffer. */
 function gather(pieces: readonly Uint8Array[]): Uint8Array[] {
   const gathered: Uint8Array[] = []
   let first = 0

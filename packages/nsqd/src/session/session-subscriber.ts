@@ -24,7 +24,11 @@ export interface SubscriberConnection {
   readonly remoteAddress: string
   /** Whether messages may be sent now. */
   readonly takesMessages: boolean
-  /** @param frames borrowed until `lender.release()`; owned if there is no lender. */
+  /**
+   * Queues frames for the connection.
+   *
+   * @param frames borrowed until `lender.release()`; owned if there is no lender.
+   */
   send(frames: Uint8Array, lender: Lender | undefined): void
   sendHeartbeat(): void
   close(): void
@@ -71,12 +75,16 @@ export class SessionSubscriber implements Subscriber, PromptedPeer {
     return this.#connection.identity.takesHeaders
   }
 
-  /** Undefined before SUB and after {@link leave}. */
+  /** The subscribed channel; undefined before SUB and after {@link leave}. */
   get channel(): ConsumerChannel | undefined {
     return this.#channel
   }
 
-  /** @throws {ChannelFull} */
+  /**
+   * Subscribes to a channel.
+   *
+   * @throws {ChannelFull} if the channel has reached its limit of consumers.
+   */
   join(channel: ConsumerChannel): void {
     const { userAgent } = this.#connection.identity
     this.mayDiscard = mayDiscard(userAgent)
@@ -85,7 +93,10 @@ export class SessionSubscriber implements Subscriber, PromptedPeer {
     this.#channel = channel
   }
 
-  /** Unsubscribes. Its messages in flight are redelivered to other consumers. */
+  /**
+   * Unsubscribes from the channel, which redelivers this subscriber's messages in flight to other
+   * consumers.
+   */
   leave(): void {
     const channel = this.#channel
     this.#channel = undefined

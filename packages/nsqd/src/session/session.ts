@@ -49,9 +49,11 @@ const HEARTBEAT = encodeResponse(RESPONSE_HEARTBEAT)
 const BAD_PROTOCOL = encodeError('E_BAD_PROTOCOL')
 const INTERNAL_ERROR = encodeError('E_INVALID internal error, see the nsqd log')
 const MAGIC_TIMEOUT_MS = 10_000
-/** A peer with more unread bytes than this is not read from until it has read some. */
+/** While more than this many bytes of output wait for a peer, nsqd does not read its commands. */
 const MAX_UNREAD_BYTES = 1024 * 1024
-/** Roughly how many bytes of messages are sent per turn. More follow once these have been written. */
+/**
+ * Roughly how many bytes of messages are sent per turn. More follow once these have been written.
+ */
 const MAX_TURN_BYTES = 1024 * 1024
 /** How long a peer may take to read a fatal error and close the connection. */
 const LINGER_MS = 1_000
@@ -63,21 +65,25 @@ export interface SessionHost {
   readonly options: NsqdOptions
   readonly turn: Turn
   readonly clock: Clock
-  /** For the timers of heartbeats; `clock` by default. Both must report the same time. */
+  /** The clock for the heartbeat timers; `clock` by default. Both must report the same time. */
   readonly heartbeatClock?: Pick<Clock, 'now' | 'after'> | undefined
   readonly memory: ConnectionMemory
   readonly logger: Logger
   readonly refusals?: Refusals
-  /** Undefined if nsqd needs no AUTH. */
+  /** Checks clients' permissions; undefined if nsqd does not require AUTH. */
   readonly auth: Authenticator | undefined
   /** Whether connections without TLS may only send IDENTIFY. */
   readonly isTlsRequired: boolean
   /** Takes over a connection from another nsqd, or returns false. */
   acceptNode?(transport: Transport): boolean
-  /** Creates the topic if necessary. */
+  /** Returns a topic, and creates it if there is none. */
   topic(name: TopicName, isUnlisted?: boolean): Topic
   maxDelayOf(topic: string): number
-  /** @param orConfigured whether `track_ids` in the configuration file is enough. */
+  /**
+   * Whether a `Queue`'s declaration or an operator has set `track_ids` on the topic.
+   *
+   * @param orConfigured whether `track_ids` in the configuration file counts as a declaration.
+   */
   isDeclared(topic: string, orConfigured: boolean): boolean
 }
 
@@ -90,7 +96,8 @@ export interface SessionHost {
  *          └─────► upgrading ───────┘
  *            IDENTIFY          TLS and compression are in place
  *
- * Any of these may be followed by ending, failed or closed. From there it only goes on down this list.
+ * Any of these may be followed by ending, failed or closed. Those three can follow each other only
+ * in that order.
  */
 type Phase =
   | 'open'
@@ -98,9 +105,15 @@ type Phase =
   | 'subscribing'
   /** IDENTIFY granted TLS or compression. No commands are read until they are in place. */
   | 'upgrading'
-  /** The peer has finished sending, or nsqd is stopping. The connection closes once all responses have been sent. */
+  /**
+   * The peer has finished sending, or nsqd is stopping. The connection closes once all responses
+   * have been sent.
+   */
   | 'ending'
-  /** A fatal error was sent, and the peer has a moment to read it. Anything it still sends is thrown away. */
+  /**
+   * A fatal error was sent, and the peer has a moment to read it. Anything it still sends is thrown
+   * away.
+   */
   | 'failed'
   | 'closed'
 
@@ -111,17 +124,22 @@ export class Session
   readonly id: number
   readonly options: NsqdOptions
   readonly mpubWalk = new MpubWalk()
-  /** Unix ms. */
+  /** When the connection was accepted, in Unix ms. */
   readonly connectedAtMs: number
-  /** `host:port`, or `@` without one, as Go prints it. */
+  /**
+   * The peer's `host:port`; `@` if it has none, as over a Unix socket. Go prints it the same way.
+   */
   readonly remoteAddress: string
   readonly publishTargets: PublishTargets
   readonly subscriber: SessionSubscriber
-  /** Undefined if nsqd needs no AUTH. */
+  /** Checks clients' permissions; undefined if nsqd does not require AUTH. */
   readonly auth: SessionAuth | undefined
   state: SessionState = 'init'
   identity: Identity
-  /** Since when the peer has not read any of the bytes waiting for it; undefined while none wait. */
+  /**
+   * The time since which the peer has read none of the output that waits for it; undefined while no
+   * output waits.
+   */
   stuckSinceMs: number | undefined
   heldBytes = 0
   readonly #transport: Transport
@@ -131,17 +149,20 @@ export class Session
   readonly #reader: CommandReader
   readonly #heartbeat: Heartbeat
   #fastHeartbeat: FastHeartbeat | undefined
-  /** The size of the IDENTIFY body, which is kept as {@link identity}; 0 before IDENTIFY. */
+  /**
+   * The size of the IDENTIFY body, which estimates the memory that {@link identity} takes; 0 before
+   * IDENTIFY.
+   */
   #identityBytes = 0
   #phase: Phase = 'open'
   /** What IDENTIFY granted, until its response has been sent and the upgrade begins. */
   #granted: Upgrades | undefined
-  /** Whether this session is in the turn's list. */
+  /** Whether the session is scheduled to be flushed at the end of this turn. */
   #isDirty = false
   /** Cancels the timeout for the protocol's magic, or the one after a fatal error. */
   #cancelTimer: () => void
 
-  /** @param transport not started yet. */
+  /** @param transport must not have been started. The session starts it. */
   constructor(id: number, transport: Transport, host: SessionHost, onClosed: () => void) {
     this.id = id
     this.connectedAtMs = host.clock.wallMs()
@@ -152,7 +173,8 @@ export class Session
     this.publishTargets = new PublishTargets((name, isAgain) => {
       if (this.identity.declaredOnly === 'all') {
         this.checkDeclared(name)
-        // Another instance may have declared it since, without the options of this one.
+        // The topic was replaced since the last publish. Another `Queue` may have declared the new
+        // one, without this client's options.
         if (isAgain) throw new ProtocolError('E_UNDECLARED', `topic ${name} was opened again`)
       }
       return this.#openTopic(name).openPublisher()
@@ -211,12 +233,12 @@ export class Session
   }
 
   maxDelayOf(topic: string): number {
-    // The limit is part of the declaration.
+    // `max_delay` is part of a `Queue`'s declaration, so an undeclared topic has the wrong limit.
     if (this.identity.declaredOnly === 'all') this.checkDeclared(topic)
     return this.#host.maxDelayOf(topic)
   }
 
-  /** @throws {ProtocolError} */
+  /** @throws {ProtocolError} `E_UNDECLARED` if the topic lacks `track_ids` on this nsqd. */
   checkDeclared(topic: string): void {
     if (!this.#host.isDeclared(topic, this.identity.declaredOnly === 'jobs'))
       throw new ProtocolError(
@@ -230,7 +252,7 @@ export class Session
     return this.#host.clock.wallMs()
   }
 
-  /** 0 if heartbeats are off. */
+  /** The time between heartbeats; 0 if they are off. */
   get heartbeatIntervalMs(): number {
     return this.identity.heartbeatIntervalMs
   }
@@ -264,7 +286,10 @@ export class Session
     this.#fail(encodeError(error instanceof EchoError ? error.bytes : error.message))
   }
 
-  /** The peer sends no more but may still be reading, so it gets its responses before the connection closes. */
+  /**
+   * Called when the peer has finished sending. It may still be reading, so it gets its responses
+   * before the connection closes.
+   */
   #ended(): void {
     this.#phase = 'ending'
     this.#leave()
@@ -273,7 +298,11 @@ export class Session
 
   // ---- Operations for command handlers --------------------------------------------------------------------------
 
-  /** @param bytes the size of the body. */
+  /**
+   * Applies the options of an IDENTIFY.
+   *
+   * @param bytes the size of the command's body.
+   */
   identify(identity: Identity, bytes: number): void {
     this.#reader.checkClockSoon()
     if (this.#identityBytes === 0) this.subscriber.locality = localityOf(identity, this.options)
@@ -304,7 +333,9 @@ export class Session
   /**
    * Responds to the last publish once its topic has acknowledged it.
    *
-   * @param receipt sent instead of `OK`.
+   * @param from the lowest sequence number that the response depends on; by default that of the
+   *   last message.
+   * @param receipt builds the frame that is sent instead of `OK`.
    */
   replyWhenAcked(command: PublishCommand, from?: number, receipt?: () => Buffer): void {
     const topic = this.publishTargets.lastTopic
@@ -322,7 +353,9 @@ export class Session
   }
 
   /**
-   * @param from where the channel begins if there is none yet.
+   * Subscribes the connection to a channel, and creates the topic and the channel if necessary.
+   *
+   * @param from where the channel begins if it has to be created.
    * @returns false if the cluster must create the channel first. The command then runs again.
    * @throws {ChannelFull | TopicFull}
    */
@@ -350,14 +383,18 @@ export class Session
   }
 
   #find(topic: Topic, position: Position): ResolvedPosition {
-    // Synchronous, since responses must stay in order. This typically takes a few small reads.
+    // The search is synchronous, since responses must stay in order. It typically takes a few small
+    // reads.
     this.#reader.checkClockSoon()
     const start = doAll(resolvePosition(topic, position))
     if (start !== undefined) return start
     throw new ProtocolError('E_INVALID', `SUB from: ${position.kind} not found`)
   }
 
-  /** Creates the topic if necessary, which may take long. */
+  /**
+   * Returns a topic, and creates it if there is none. That may take long, so the reader checks its
+   * share of the turn afterwards.
+   */
   #openTopic(name: TopicName, isUnlisted = false): Topic {
     this.#reader.checkClockSoon()
     return this.#host.topic(name, isUnlisted)
@@ -396,7 +433,7 @@ export class Session
     this.#host.turn.addSession(this)
   }
 
-  /** Sends everything from this turn. */
+  /** Writes the responses and messages that are ready. Runs at the end of a turn. */
   flush(): void {
     this.#isDirty = false
     if (this.#phase === 'closed') return
@@ -435,7 +472,10 @@ export class Session
     if (this.#transport.unreadBytes > MAX_UNREAD_BYTES) this.#reader.setPeerStuck(true)
   }
 
-  /** Waits until all earlier output is written. Otherwise the peer would read it as TLS or compressed data. */
+  /**
+   * Starts TLS or compression, but only once all earlier output is written. The peer would
+   * otherwise read that output as encrypted or compressed data.
+   */
   #beginUpgrade(): void {
     const granted = this.#granted
     if (granted === undefined || this.#sendBuffer.hasReplies || this.#sendBuffer.isPushedBack())
@@ -460,7 +500,7 @@ export class Session
     })
   }
 
-  /** One write has been handed to the operating system. */
+  /** Called when one write has been handed to the operating system. */
   #flushed(): void {
     if (this.stuckSinceMs !== undefined) this.#drained()
     if (this.#phase === 'upgrading') this.#beginUpgrade()
@@ -491,7 +531,10 @@ export class Session
 
   // ---- Heartbeats -----------------------------------------------------------------------------------------------
 
-  /** When the client last sent a command; now, if commands may be waiting here. */
+  /**
+   * When the client last sent a command. While reading is paused this is the current time, since
+   * unread commands may be waiting.
+   */
   get lastCommandMs(): number {
     return this.#reader.isPaused ? this.#host.clock.now() : this.#reader.lastCommandMs
   }
@@ -499,7 +542,8 @@ export class Session
   sendHeartbeat(): void {
     // During an upgrade the client expects only responses.
     const isOpen = this.#phase === 'open' || this.#phase === 'subscribing'
-    // The last responses may wait for a failover, and silence would make the client send those publishes again.
+    // A closing connection still gets fast heartbeats while its last responses wait, as for a
+    // failover. Silence would make the client send those publishes again.
     const isClosing = this.#phase === 'failed' || this.#phase === 'ending'
     const isAwaited = isClosing && this.#fastHeartbeat !== undefined && this.#sendBuffer.hasReplies
     if (isOpen || isAwaited) this.send(HEARTBEAT, undefined)
@@ -507,7 +551,10 @@ export class Session
 
   // ---- Closing --------------------------------------------------------------------------------------------------
 
-  /** Sends a last frame, if given, and closes the connection after a moment. Closing at once might reset it before the frame is read. */
+  /**
+   * Sends a last frame, if given, and closes the connection after a moment. Closing at once might
+   * reset it before the frame is read.
+   */
   #fail(frame: Buffer | undefined): void {
     if (this.#phase === 'failed' || this.#phase === 'closed') return
     this.#phase = 'failed'
@@ -525,7 +572,7 @@ export class Session
     this.#cancelTimer = this.#host.clock.after(ms, () => this.#transport.destroy())
   }
 
-  /** The client sends no more commands: removes it from its channel and from statistics. */
+  /** Removes a client that will send no more commands from its channel and from the statistics. */
   #leave(): void {
     this.publishTargets.clear()
     this.subscriber.leave()
@@ -536,7 +583,7 @@ export class Session
     this.#transport.destroy()
   }
 
-  /** Closes at once, since the channel is deleted or nsqd stops. */
+  /** Closes the connection at once. Called when its channel is deleted or nsqd stops. */
   close(): void {
     this.#transport.destroy()
     this.#closed()
@@ -546,7 +593,8 @@ export class Session
   end(): void {
     if (this.#phase !== 'failed') this.#phase = 'ending'
     this.subscriber.readyCount = 0
-    // A further publish would be stored without a response. A consumer's last responses still count.
+    // Stop reading from a publisher, because a further publish would be stored without a response.
+    // Keep reading from a consumer, whose last FINs and REQs still count.
     if (this.state === 'init' || this.#sendBuffer.hasReplies) {
       this.#reader.stop()
       this.#transport.discardInput()

@@ -14,8 +14,8 @@ import { MIN_POOLED_BYTES, RUN_BUFFER_BYTES, RunBuffer } from './run-buffer.ts'
 const NOTHING = Buffer.alloc(0)
 
 /**
- * Copies of frames from anywhere in a log, which are sent to a subscriber together. They fit in a {@link RunBuffer}, unless
- * the first is larger.
+ * Copies of frames from anywhere in a log, which are sent to a subscriber together. They fit in a
+ * {@link RunBuffer}, unless the first is larger.
  */
 export class CopiedRun {
   bytes: Buffer = NOTHING
@@ -24,10 +24,16 @@ export class CopiedRun {
   count = 0
   #length = 0
   #copiedBytes = 0
-  /** The owner of {@link bytes}, if they are pooled. */
+  /**
+   * The pooled buffer that {@link bytes} belongs to; undefined if they were allocated for this run.
+   */
   #buffer: RunBuffer | undefined
 
-  /** Whether there is room for a frame. @param expected how many may follow, including this one. */
+  /**
+   * Makes room for the frame at `start`. Returns false if the run is full, and must be sent first.
+   *
+   * @param expected how many frames the run may still get, including this one.
+   */
   reserve(source: Buffer, start: number, expected: number): boolean {
     const maxBytes = frameBytesAt(source, start) + HEADERS_KIND_BYTES
     if (this.#length + maxBytes <= this.bytes.length) return true
@@ -40,7 +46,10 @@ export class CopiedRun {
     return true
   }
 
-  /** Copies a frame in the format that the subscriber asked for. It is part of the run only after {@link keep}. */
+  /**
+   * Copies a frame in the format that the subscriber asked for. It is part of the run only after
+   * {@link keep}.
+   */
   copy(subscriber: Subscriber, source: Buffer, start: number, hasHeaders: boolean): void {
     this.last = this.#length
     if (hasHeaders === (subscriber.takesHeaders === true)) {
@@ -63,7 +72,8 @@ export class CopiedRun {
     const { bytes, count } = this
     const length = this.#length
     const lender = this.#buffer
-    // The subscriber releases it.
+    // A buffer that is sent must not be released by `clear`: the subscriber releases it once it is
+    // written.
     if (count > 0) this.#buffer = undefined
     this.clear()
     if (count > 0) subscriber.deliver(bytes.subarray(0, length), count, lender)

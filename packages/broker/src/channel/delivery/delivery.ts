@@ -25,7 +25,10 @@ import type { ChannelState } from '../state.ts'
 import type { WindowView } from '../window/window.ts'
 import type { Logger } from '../../logger.ts'
 
-/** How many of the scheduler's choices may come to nothing before delivery yields to the next turn. */
+/**
+ * How many of the key scheduler's choices may be skipped, for example as expired, before delivery
+ * yields to the next turn.
+ */
 const MAX_SKIPPED = 4_096
 
 interface DeliveryHost {
@@ -34,7 +37,10 @@ interface DeliveryHost {
   readonly logger: Logger
 }
 
-/** Sends messages to a subscriber: unread ones as slices of the log; redeliveries and the choices of the key scheduler as copies. */
+/**
+ * Sends messages to a subscriber. Unread messages are sent as slices of the log. Redeliveries and
+ * the choices of the key scheduler are sent as copies.
+ */
 export class Delivery {
   readonly #channel: { readonly settings: ChannelValues }
   readonly #host: DeliveryHost
@@ -90,7 +96,7 @@ export class Delivery {
     const sequence = this.#window.cursor
     const start = fresh.offset
     const count = fresh.take(this.#expiry.unexpiredIn(Math.min(wanted, limit - sequence)))
-    // The first has expired since it was checked.
+    // The first message has expired since `passFresh` checked it.
     if (count === 0) return false
     const { log } = this.#host
     const isFromMemory = sequence >= log.tailSequence
@@ -103,8 +109,8 @@ export class Delivery {
   }
 
   /**
-   * For a channel with `order_by`: delivers the messages at the cursor whose keys are free, and holds the others, until the end
-   * of a run of frames.
+   * Delivers from the cursor of a channel with `order_by`, up to the end of one run of frames. A
+   * message whose key is free is sent, and any other is held.
    */
   deliverInOrder(
     subscriber: Subscriber,
@@ -153,7 +159,7 @@ export class Delivery {
   #send(subscriber: Subscriber, chunk: Chunk, start: number, end: number, count: number): void {
     const now = this.#clock.now()
     const sequence = this.#window.cursor
-    // Recorded first, so that the messages are requeued if anything below throws.
+    // Put the messages in flight first, so that they are requeued if anything below throws.
     this.#messages.deliverNext(count, subscriber, now)
     this.#ids.record(chunk.bytes, start, sequence, count)
     if (this.#window.tracksPublishTime) {
@@ -186,7 +192,10 @@ export class Delivery {
     }
   }
 
-  /** Delivers those of the next `count` messages that are in the subscriber's sample. The others are dropped, as in NSQ. */
+  /**
+   * Delivers those of the next `count` messages that are in the subscriber's sample. The others are
+   * dropped, as in NSQ.
+   */
   #deliverSample(subscriber: Subscriber, chunk: Chunk, start: number, count: number): void {
     let runStart = start
     let runCount = 0
@@ -210,7 +219,9 @@ export class Delivery {
     return subscriber.sampleRate === 0 || this.#random() * 100 < subscriber.sampleRate
   }
 
-  /** Copies messages awaiting redelivery, updates their attempt counts, and sends them as one run. */
+  /**
+   * Copies messages awaiting redelivery, updates their attempt counts, and sends them as one run.
+   */
   redeliver(subscriber: Subscriber, wanted: number): void {
     const now = this.#clock.now()
     const redelivery = this.#redelivery
@@ -247,7 +258,10 @@ export class Delivery {
     run.send(subscriber)
   }
 
-  /** Sends the scheduler's next choices as one run. Returns false if it must not be called again in this turn. */
+  /**
+   * Sends the scheduler's next choices as one run. Returns false if it must not be called again in
+   * this turn.
+   */
   deliverByKey(subscriber: Subscriber, wanted: number, scheduler: KeyScheduler): boolean {
     const now = this.#clock.now()
     const run = this.#run
@@ -268,7 +282,11 @@ export class Delivery {
     return false
   }
 
-  /** Adds a held message to the run, or disposes of it otherwise. Returns false if the run ends before it. */
+  /**
+   * Handles a held message that the key scheduler chose. The message is added to the run, unless it
+   * is a suspect, is lost, has expired or is not sampled. Returns false if the run must end before
+   * this message.
+   */
   #addChosen(
     sequence: number,
     subscriber: Subscriber,
@@ -307,7 +325,7 @@ export class Delivery {
     return true
   }
 
-  /** Counts the message that was copied last as delivered. */
+  /** Puts the message that was copied last in flight, and makes its frame part of the run. */
   #keep(sequence: number, subscriber: Subscriber, now: number): void {
     const run = this.#run
     const attempts = this.#markRedelivered(sequence, subscriber, now)
@@ -333,7 +351,10 @@ export class Delivery {
     }
   }
 
-  /** Logs one line for all of them, since whole segments may be lost. */
+  /**
+   * Logs the messages that were found to be lost. One line covers them all, since whole segments
+   * may be lost.
+   */
   #logLost(): void {
     if (this.#lost === undefined) return
     const { count, from, to } = this.#lost
@@ -342,7 +363,10 @@ export class Delivery {
     this.#host.logger.error(`${which} cannot be read from disk and will not be redelivered`)
   }
 
-  /** Marks a message as redelivered. If that throws, it is queued behind the others, so that it cannot block them. */
+  /**
+   * Puts a message in flight again, and returns its attempts. If that throws, the message is queued
+   * behind the others, so that it cannot block them.
+   */
   #markRedelivered(sequence: number, subscriber: Subscriber, now: number): number {
     try {
       return this.#messages.deliver(sequence, subscriber, now)
@@ -354,7 +378,10 @@ export class Delivery {
     }
   }
 
-  /** The chunk of a message to redeliver. Undefined if it is being read from disk, or if it is lost, which settles it. */
+  /**
+   * Returns the chunk that holds the next message to redeliver. Returns undefined if the chunk must
+   * be read from disk first, or if the message is lost. A lost message is dropped.
+   */
   #chunkFor(sequence: number): Chunk | undefined {
     const { log } = this.#host
     const chunk = log.chunkAt(sequence) ?? log.readRandom(sequence)

@@ -9,7 +9,10 @@ import type { ChannelState } from '../state.ts'
 import { WAITING } from '../window/cells.ts'
 import type { RateLimit } from './rate.ts'
 
-/** How many held messages are queued for delivery at a time once there is no scheduler. */
+/**
+ * How many held messages are queued for delivery at a time after a channel's key scheduler was
+ * removed.
+ */
 const MAX_RELEASED = 1_024
 
 /** Distributes a channel's messages among its ready subscribers. */
@@ -19,9 +22,12 @@ export class Dispatcher {
   readonly #prefersNear: boolean
   readonly #onChanged: () => void
   readonly #ready: Subscriber[] = []
-  /** New messages and redeliveries alternate while there are both. */
+  /**
+   * Whether the next share consists of redeliveries. They alternate with new messages while there
+   * are both.
+   */
   #redeliversNext = false
-  /** Whether the last run left messages undelivered. */
+  /** Whether the last call of {@link run} left messages undelivered. */
   #hasBacklog = false
 
   /**
@@ -88,7 +94,8 @@ export class Dispatcher {
       }
       if (hasChanged) wakeups.requestTurn()
     }
-    // Asks for another run: new suspects need a subscriber, or a reserved subscriber may be free again.
+    // The number of suspects has changed, so request another turn: a new suspect needs a
+    // subscriber, or a reserved subscriber may be free again.
     if (redelivery.suspectCount !== suspects) wakeups.requestTurn()
     if (keys === undefined && held.count > 0 && !redelivery.hasRegular && this.hasReady) {
       wakeups.requestTurn()
@@ -111,7 +118,10 @@ export class Dispatcher {
     return canDeliver ? Math.min(chosen + unread + redelivery.length, rate?.room() ?? Infinity) : 0
   }
 
-  /** For a channel without a scheduler: tops up its redelivery queue with the oldest held messages. */
+  /**
+   * Moves the oldest held messages to the redelivery queue. A channel without a key scheduler needs
+   * this for the messages that an earlier scheduler held.
+   */
   #releaseHeld(): void {
     const { redelivery, messages, held } = this.#state
     while (held.count > 0 && redelivery.length - redelivery.suspectCount < MAX_RELEASED) {
@@ -121,7 +131,10 @@ export class Dispatcher {
     }
   }
 
-  /** Gives each idle subscriber one suspect, and drains a busy one if suspects are left. Returns whether a reservation changed. */
+  /**
+   * Gives each idle subscriber one suspect, and drains a busy one if suspects are left. Returns
+   * whether a reservation changed.
+   */
   #isolate(
     keys: KeyScheduler | undefined,
     rate: RateLimit | undefined,
@@ -131,7 +144,8 @@ export class Dispatcher {
     let hasChanged = false
     const isAllowed = keys?.allowsDelivery ?? true
     for (const subscriber of this.#ready.slice()) {
-      // A round of regular messages follows each suspect, so that many suspects do not stall the channel.
+      // A round of regular messages follows each suspect, so that many suspects do not stall the
+      // channel.
       if (isolation.release(subscriber)) {
         hasChanged = true
         continue

@@ -9,10 +9,15 @@ import type { Messages } from '../messages.ts'
 import { FOR_CURSOR, type Wakeups } from '../wakeups.ts'
 import type { WindowView } from '../window/window.ts'
 
-/** The most bytes in one slice. A larger one would only delay the other subscribers. */
+/**
+ * A slice ends once it has reached this size. A larger one would only delay the other subscribers.
+ */
 export const MAX_SLICE_BYTES = 128 * 1024
 
-/** How many deferred messages are skipped in one turn. Skipping a million takes as long as a hundred thousand deliveries. */
+/**
+ * How many deferred messages are skipped in one turn. Skipping a million takes as long as a hundred
+ * thousand deliveries.
+ */
 const MAX_PASSES = 8_192
 
 interface FreshState {
@@ -27,14 +32,17 @@ interface FreshState {
 export class FreshFrames {
   /** The chunk with the next frame, after {@link seek} has found one. */
   chunk: Chunk | undefined
-  /** Where that frame begins in the chunk. */
+  /** Where the next frame begins in {@link chunk}. */
   offset = 0
   readonly #messages: Messages
   readonly #wakeups: Wakeups
   readonly #log: TopicLog
   readonly #window: WindowView
   readonly #deferral: Deferral
-  /** `offset` is valid while the chunk has this generation and the cursor is at this message. */
+  /**
+   * {@link offset} is valid while the chunk has the generation `#generation` and the cursor is at
+   * `#offsetSequence`.
+   */
   #generation = -1
   #offsetSequence = -1
 
@@ -47,11 +55,13 @@ export class FreshFrames {
   }
 
   /**
-   * Moves the cursor to the next message that exists and is not deferred, and sets `chunk` and `offset` accordingly.
+   * Moves the cursor to the next message that exists and is not deferred, and sets `chunk` and
+   * `offset` accordingly.
    *
-   * @param released messages below may be delivered.
-   * @returns the end of the run of frames that begins there, or 0 if none is available now: there is none, it is being
-   * read from disk, a due message goes first, or there are too many deferred messages to skip in one turn.
+   * @param released messages below this sequence number may be delivered.
+   * @returns the end of the run of frames that begins there, or 0 if none is available now: there
+   *   is none, it is being read from disk, a due message goes first, or there are too many deferred
+   *   messages to skip in one turn.
    */
   seek(released: number): number {
     const log = this.#log

@@ -5,15 +5,18 @@ interface Suspects {
 }
 
 /**
- * Reserves connections for suspects: messages that may have crashed a consumer. A suspect is the only message in flight
- * on its connection, so the next crash can be attributed to it.
+ * Reserves connections for suspects: messages that may have crashed a consumer. A suspect is the
+ * only message in flight on its connection, so the next crash can be attributed to it.
  *
  * Joined channels share one instance, because they share their connections.
  */
 export class Isolation {
   /** Ids of the subscribers that were given a suspect. */
   #holders: Set<number> | undefined
-  /** Gets no messages until it is idle and can take a suspect. Only one at a time, so the others keep working. */
+  /**
+   * The subscriber that gets no messages, so that it becomes idle and can take a suspect. Only one
+   * is drained at a time, so that the others keep working.
+   */
   #draining: { readonly subscriber: Subscriber; readonly queue: Suspects } | undefined
 
   get isActive(): boolean {
@@ -25,13 +28,16 @@ export class Isolation {
     return this.#holders?.has(id) === true || this.#drainingId() === id
   }
 
-  /** Drains the subscriber for a suspect in `queue`, unless it is reserved or another one is draining. */
+  /**
+   * Drains the subscriber for a suspect in `queue`, unless it is reserved or another one is
+   * draining.
+   */
   drain(subscriber: Subscriber, queue: Suspects): void {
     if (this.isReserved(subscriber) || this.#drainingId() !== undefined) return
     this.#draining = { subscriber, queue }
   }
 
-  /** The subscriber was given a suspect. */
+  /** Reserves a subscriber that was given a suspect, until {@link release}. */
   hold(subscriber: Subscriber): void {
     this.forget(subscriber)
     this.#holders ??= new Set()
@@ -51,7 +57,10 @@ export class Isolation {
     if (this.#draining?.subscriber.id === id) this.#draining = undefined
   }
 
-  /** Stops draining once no suspect is left or the subscriber is no longer ready. */
+  /**
+   * The id of the subscriber that is being drained, if any. Draining ends here once no suspect is
+   * left or the subscriber is no longer ready.
+   */
   #drainingId(): number | undefined {
     if (this.#draining === undefined) return undefined
     const { subscriber, queue } = this.#draining

@@ -1,18 +1,26 @@
-/** A consumer's proximity to this node. It selects the delivery counter and the dispatch priority. */
+/**
+ * A consumer's proximity to this node. It selects the delivery counter and the dispatch priority.
+ */
 export interface Locality {
   readonly kind: 'zone' | 'region' | 'global'
-  /** Higher goes first; 0 for no preference. */
+  /** The dispatch priority. A higher rank goes first, and 0 means no preference. */
   readonly rank: 0 | 1 | 2
 }
 
-/** For a consumer that sent no topology, and for all consumers unless topology-aware consumption is enabled. */
+/**
+ * The locality of a consumer that sent no topology, and of all consumers unless topology-aware
+ * consumption is enabled.
+ */
 export const ANYWHERE: Locality = { kind: 'global', rank: 0 }
 
 interface HasLocality {
   readonly locality?: Locality
 }
 
-/** Moves one of the nearest subscribers to the front. Returns how many are equally near. The list must not be empty. */
+/**
+ * Moves one of the nearest subscribers to the front. Returns how many are equally near. The list
+ * must not be empty.
+ */
 export function bringNearestForward(ready: HasLocality[]): number {
   let rank = -1
   let at = 0

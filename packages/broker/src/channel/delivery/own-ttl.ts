@@ -8,7 +8,10 @@ const QUOTED = Buffer.from(`"${NAME}"`)
 const LAST = QUOTED.length - 1
 const ZERO = 0x30
 
-/** For the Boyer-Moore-Horspool search: how far the name can move on when its end is over this byte. */
+/**
+ * The shift table of the Boyer-Moore-Horspool search for the header's name: for each byte, how far
+ * the search may advance when the name's last position is over that byte.
+ */
 const SHIFTS = new Uint8Array(256).fill(QUOTED.length)
 for (let i = 0; i < LAST; i++) SHIFTS[QUOTED[i]!] = LAST - i
 
@@ -20,7 +23,10 @@ export function ownTtlAt(bytes: Buffer, offset: number): number {
   return ms
 }
 
-/** Most headers have no TTL, and ruling that out is much cheaper than parsing them. */
+/**
+ * Whether the frame's headers contain the text `"##ttl"`. Most do not, and ruling that out is much
+ * cheaper than parsing them.
+ */
 function mentionsTtl(bytes: Buffer, offset: number): boolean {
   const start = offset + MESSAGE_BODY_OFFSET
   const end = start + extensionBytesAt(bytes, start)

@@ -26,14 +26,15 @@ export class Rate implements RateLimit, AlarmTarget {
   readonly #clock: Clock
   readonly #alarms: Alarms
   readonly #onMore: () => void
-  /** Fractional. */
+  /** The tokens in the bucket at `#countedMs`, including a fraction. */
   #tokens: number
   #countedMs: number
 
   /** @param onMore called when tokens are available again after {@link room} returned 0. */
   constructor(perSecond: number, clock: Clock, alarms: Alarms, onMore: () => void) {
     this.#perSecond = perSecond
-    // Always more than one, or the tokens that accrue while an alarm is late would be lost.
+    // The capacity must exceed one token, or the tokens that accrue while an alarm is late would be
+    // lost.
     this.#capacity = 1 + (perSecond * BURST_MS) / 1_000
     this.#tokens = this.#capacity
     this.#clock = clock
@@ -66,7 +67,9 @@ export class Rate implements RateLimit, AlarmTarget {
   }
 }
 
-/** A quota's period is divided into this many slices. The deliveries of one slice expire together. */
+/**
+ * A quota's period is divided into this many slices. The deliveries of one slice expire together.
+ */
 const SLICES = 60
 
 /** For each slice, oldest first: its last delivery in Unix ms, and the number of deliveries. */
@@ -84,7 +87,10 @@ export class Quota implements RateLimit, AlarmTarget {
   readonly #alarms: Alarms
   readonly #onMore: () => void
   readonly #onUsed: () => void
-  /** On the broker's clock. */
+  /**
+   * The deliveries of the current period by slice, oldest first. The times are on the broker's
+   * clock.
+   */
   #slices: { readonly endMs: number; lastMs: number; count: number }[] = []
   #used = 0
 

@@ -4,42 +4,52 @@ import { NumberQueue } from '../queues.ts'
 import type { SequenceSet } from '../window/sequence-set.ts'
 import type { WindowView } from '../window/window.ts'
 
-/** The maximum number of new messages that go before a requeued one: as many as nsqd 1.3.0 keeps in memory. */
+/**
+ * The maximum number of new messages that go before a requeued one: as many as nsqd 1.3.0 keeps in
+ * memory.
+ */
 export const MAX_AHEAD = 10_000
 
 /**
- * The queue of messages awaiting redelivery. Messages from a closed connection and delayed publishes go first. Requeued
- * and timed-out messages go behind the current backlog, so that a message that always fails does not block the others.
- * That distance is capped, or the message would be stuck for hours in a deep backlog.
+ * The queue of messages awaiting redelivery. Messages from a closed connection and delayed
+ * publishes go first. Requeued and timed-out messages go behind the current backlog, so that a
+ * message that always fails does not block the others. That distance is capped, or the message
+ * would be stuck for hours in a deep backlog.
  */
 export class Redelivery {
   readonly #wakeups: Wakeups
   readonly #first = new NumberQueue()
   readonly #behind = new NumberQueue()
-  /** For each message in `behind`, ascending: where the cursor must be before it is delivered. */
+  /**
+   * For each message in `#behind`: the position that the cursor must reach before the message is
+   * delivered. The positions ascend.
+   */
   readonly #turns = new NumberQueue()
   /** Messages that are due but must be delivered alone (see `Isolation`). */
   readonly #suspects = new NumberQueue()
   /** While set, messages are taken from the suspects only. */
   takesSuspects = false
-  /** How many queued messages have been dropped. They stay in the queues, and the caller must {@link skip} them. */
+  /**
+   * How many queued messages have been dropped. They stay in the queues, and the caller must
+   * {@link skip} them.
+   */
   droppedCount = 0
 
   constructor(wakeups: Wakeups) {
     this.#wakeups = wakeups
   }
 
-  /** Excludes dropped messages. */
+  /** The number of queued messages, without those that have been dropped. */
   get length(): number {
     return this.#first.length + this.#behind.length + this.#suspects.length - this.droppedCount
   }
 
-  /** May include dropped messages. */
+  /** The number of queued suspects, which may include messages that have been dropped. */
   get suspectCount(): number {
     return this.#suspects.length
   }
 
-  /** Whether a message other than a suspect is queued. It may have been dropped. */
+  /** Whether a message other than a suspect is queued. That message may have been dropped. */
   get hasRegular(): boolean {
     return this.#first.length + this.#behind.length > 0
   }
@@ -53,7 +63,7 @@ export class Redelivery {
     this.#suspects.push(sequence)
   }
 
-  /** Queues the suspects like other messages again. */
+  /** Moves all suspects back among the regular messages, ahead of the backlog. */
   returnSuspects(): void {
     while (this.#suspects.length > 0) this.#first.push(this.#suspects.shift())
   }
@@ -68,14 +78,16 @@ export class Redelivery {
     this.#first.push(sequence)
   }
 
-  /** The same for many messages, in log order. */
+  /** Queues a set of messages ahead of the backlog, in log order. */
   pushAllFirst(sequences: SequenceSet): void {
     for (const [from, to] of sequences.ranges()) {
       for (let sequence = from; sequence < to; sequence++) this.pushFirst(sequence)
     }
   }
 
-  /** Puts a message behind the new ones from `cursor` to `end`, but behind 10,000 of them at most. */
+  /**
+   * Puts a message behind the new ones from `cursor` to `end`, but behind 10,000 of them at most.
+   */
   pushBehind(sequence: number, cursor: number, end: number): void {
     this.#behind.push(sequence)
     this.#turns.push(Math.min(Math.max(end, cursor), cursor + MAX_AHEAD))
@@ -88,7 +100,10 @@ export class Redelivery {
     return this.#first.length > 0 || this.nextTurn() <= cursor
   }
 
-  /** Where the cursor must be for the next requeued message, or Infinity. */
+  /**
+   * The position that the cursor must reach before the next requeued message is delivered; Infinity
+   * if there is none, or if a redelivery waits for the disk.
+   */
   nextTurn(): number {
     return this.#wakeups.isWaitingForDisk(FOR_REDELIVERY) || this.#turns.length === 0
       ? Infinity
@@ -139,7 +154,7 @@ export class Redelivery {
     return 0
   }
 
-  /** Discards a dropped message. */
+  /** Removes the next message, which must have been dropped, from its queue. */
   skip(): void {
     this.#take()
     this.droppedCount -= 1

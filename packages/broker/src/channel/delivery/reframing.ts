@@ -1,5 +1,5 @@
-// Hot: converts frames when a message has headers and the subscriber does not accept them, or the reverse. All other
-// frames are sent as they are stored.
+// Hot: converts frames when a message has headers and the subscriber does not accept them, or the
+// reverse. All other frames are sent as they are stored.
 
 import {
   extensionBytesAt,
@@ -19,8 +19,8 @@ import { MIN_POOLED_BYTES, RUN_BUFFER_BYTES, RunBuffer } from './run-buffer.ts'
 const LARGE_FRAME_BYTES = 16 * 1024
 
 /**
- * Copies the frame at `start` into `target`. Strips its headers or, if it has none, inserts the "no headers" byte.
- * Returns the size of the copy, which grows by at most {@link HEADERS_KIND_BYTES}.
+ * Copies the frame at `start` into `target`. Strips its headers or, if it has none, inserts the "no
+ * headers" byte. Returns the size of the copy, which grows by at most {@link HEADERS_KIND_BYTES}.
  */
 export function reframe(
   source: Buffer,
@@ -40,8 +40,9 @@ export function reframe(
 }
 
 /**
- * Sends a run of frames that either all have headers or all have none, converted as by {@link reframe}. A long run is sent in
- * several pieces, each of which fits in a {@link RunBuffer} unless its only frame is larger.
+ * Sends a run of frames that either all have headers or all have none, converted as by
+ * {@link reframe}. A long run is sent in several pieces, each of which fits in a {@link RunBuffer}
+ * unless its only frame is larger.
  */
 export function deliverReframed(
   subscriber: Pick<Subscriber, 'deliver'>,
@@ -65,7 +66,8 @@ export function deliverReframed(
     const isPooled = bytes >= MIN_POOLED_BYTES && bytes <= RUN_BUFFER_BYTES
     const lender = isPooled ? RunBuffer.acquire() : undefined
     const target = lender?.bytes ?? Buffer.allocUnsafe(bytes)
-    // Copying part of one buffer to another allocates a view. So the piece is copied once, and its frames are moved in place.
+    // Copying part of one buffer to another allocates a view. So the piece is copied once, and its
+    // frames are moved in place.
     source.copy(target, count * growth, from, to)
     const length = hasHeaders ? stripHeaders(target, count) : insertNoHeaders(target, count)
     subscriber.deliver(target.subarray(0, length), count, lender)
@@ -74,8 +76,11 @@ export function deliverReframed(
 }
 
 /**
- * The same for large frames, whose bodies stay in the chunk: a broadcast must not take a copy for each channel. Returns false,
- * and sends nothing, if they are to be copied.
+ * Sends a run of large frames, converted as by {@link reframe}, without copying their bodies. The
+ * bodies stay in the chunk, so that a topic with many channels does not make a copy for each.
+ *
+ * Returns false, and sends nothing, if the frames are small or the subscriber cannot take a frame
+ * in parts.
  */
 export function deliverReframedInParts(
   subscriber: Pick<Subscriber, 'deliverParts'>,
@@ -101,11 +106,14 @@ export function deliverReframedInParts(
   return true
 }
 
-/** Removes the headers from the `count` frames at the beginning of `bytes`. Returns the new length of the frames. */
+/**
+ * Removes the headers from the `count` frames at the beginning of `bytes`. Returns the new length
+ * of the frames.
+ */
 function stripHeaders(bytes: Buffer, count: number): number {
   let read = 0
   let write = 0
-  // A frame's body and the fixed fields of the next frame are adjacent before and after, so they move together.
+  // A frame's body and the next frame's fixed fields stay adjacent, so one copy moves both.
   for (let left = count; left > 0; left--) {
     const end = read + frameBytesAt(bytes, write)
     const head = read + MESSAGE_BODY_OFFSET
@@ -120,8 +128,8 @@ function stripHeaders(bytes: Buffer, count: number): number {
 }
 
 /**
- * Inserts the "no headers" byte into `count` frames, which begin as many bytes into `bytes` as they grow, and moves them to its
- * beginning. Returns their new length.
+ * Inserts the "no headers" byte into each of `count` frames, and returns their new length. The
+ * frames must begin `count` bytes into `bytes`, and end up at its beginning.
  */
 function insertNoHeaders(bytes: Buffer, count: number): number {
   let read = count * HEADERS_KIND_BYTES
@@ -133,7 +141,8 @@ function insertNoHeaders(bytes: Buffer, count: number): number {
     const kind = write + MESSAGE_BODY_OFFSET
     writeUint32(bytes, write, frameBytes - FRAME_SIZE_BYTES)
     bytes[kind] = NO_HEADERS
-    // As above, the fixed fields of the next frame move with the body. The last body is in its place already.
+    // One copy moves the body and the next frame's fixed fields. The last body is already in its
+    // place.
     if (left > 1) {
       const body = read + MESSAGE_BODY_OFFSET
       bytes.copyWithin(kind + HEADERS_KIND_BYTES, body, end + MESSAGE_BODY_OFFSET)

@@ -6,13 +6,19 @@ import type { ChannelContext } from '../host.ts'
 import { KeyScheduler, type SchedulerContext } from '../order/key-scheduler.ts'
 import type { ChannelState } from '../state.ts'
 
-/** What restricts a channel's next delivery: its keys, the rate limit and the isolation of suspect messages. */
+/**
+ * What restricts a channel's next delivery: its keys, the rate limit and the isolation of suspect
+ * messages.
+ */
 export class Scheduling {
-  /** Undefined without `order_by` and `fair_by`. */
+  /** The key scheduler; undefined without `order_by` and `fair_by`. */
   keys: KeyScheduler | undefined
-  /** Undefined without a rate limit. Shared by joined channels, like {@link isolation}. */
+  /** The rate limit, if there is one. Joined channels share it, as they share {@link isolation}. */
   rate: RateLimit | undefined
-  /** The same, if it is a quota and not borrowed. */
+  /**
+   * The rate limit if it is a quota that this channel owns. A channel that follows another has
+   * none.
+   */
   quota: Quota | undefined
   isolation = new Isolation()
   readonly #context: ChannelContext
@@ -26,7 +32,12 @@ export class Scheduling {
     this.#channel = channel
   }
 
-  /** @param like the scheduling of the node's own channel, so that both hash keys alike. */
+  /**
+   * Applies new settings, and replaces the rate limit or the key scheduler if they require it.
+   *
+   * @param like the scheduling of the node's own channel, if this channel follows it. Both then
+   *   hash keys with the same seed.
+   */
   apply(settings: ChannelValues, like?: Scheduling): void {
     const before = this.#settings
     this.#settings = settings

@@ -34,7 +34,10 @@ interface Failures {
   deliverSoon(sequence: number): void
 }
 
-/** Handles FIN, REQ, TOUCH and timeouts for the messages of one log. Ids are the 16 bytes at `offset` of `source`. */
+/**
+ * Handles FIN, REQ, TOUCH and timeouts for the messages of one log. Each method reads the message
+ * id from the 16 bytes at `offset` of `source`.
+ */
 export class Responses {
   readonly #channel: RespondingChannel
   readonly #ids: DeliveredIds
@@ -73,7 +76,11 @@ export class Responses {
     return 'done'
   }
 
-  /** A client with the usual limit never lets a message fail a sixth time, so later attempts do not count. */
+  /**
+   * Counts a FIN as "given up" if the client has probably discarded the message. NSQ's clients by
+   * default finish a message on its sixth attempt without handling it. A later attempt shows that
+   * the client has another limit, so it is not counted.
+   */
   #countIfGivenUp(subscriber: Subscriber, sequence: number): void {
     if (subscriber.mayDiscard !== true || this.#checkOwner(subscriber, sequence) !== 'done') return
     const attempts = reportedAttempts(this.#window.attemptsOf(sequence), this.#channel.settings)

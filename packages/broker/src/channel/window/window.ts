@@ -11,14 +11,23 @@ import { SequenceSet } from './sequence-set.ts'
 import { Stragglers } from './stragglers.ts'
 
 const MIN_RING = 64
-/** The largest ring. Beyond that its oldest unsettled messages are moved to the stragglers. */
+/**
+ * The maximum capacity of the ring. When more is needed, its oldest unsettled messages become
+ * stragglers.
+ */
 const MAX_RING = 1 << 17
 /** An idle ring that is larger than this is freed. */
 const MAX_IDLE_RING = 1 << 10
-/** Stored in the owner cell, which is unused until the next delivery overwrites it. */
+/**
+ * The mark of a suspect. It is stored in the owner cell, which is unused until the next delivery
+ * overwrites it.
+ */
 const SUSPECT = -1
 
-/** A window without the methods that change a message's state or move the cursor. Only `Messages` calls those. */
+/**
+ * A window without the methods that change a message's state or move the cursor. Only `Messages`
+ * calls those.
+ */
 export type WindowView = Omit<
   Window,
   | 'deliverFresh'
@@ -41,8 +50,9 @@ export type WindowView = Omit<
 /**
  * Stores the state of a channel's unsettled messages.
  *
- * Those from `floor` to `cursor` are in a ring of typed arrays, indexed by sequence number. The stragglers are in a
- * paged table: the few that stay unsettled while the ring moves on, and deferred messages ahead of the cursor.
+ * The messages from `floor` to `cursor` are in a ring of typed arrays, indexed by sequence number.
+ * The stragglers are in a paged table: the few that stay unsettled while the ring moves on, and
+ * deferred messages ahead of the cursor.
  *
  * Only `stateOf`, `publishedAtOf` and `finish` may be called for a message that is settled.
  */
@@ -54,9 +64,12 @@ export class Window {
   readonly stragglers: Stragglers
   /** Messages ahead of the cursor that were dropped individually and must be skipped. */
   readonly droppedAhead = new Holes()
-  /** Messages behind the cursor that wait for their key and were never delivered. They have no cells. */
+  /**
+   * Messages behind the cursor that wait for their key and were never delivered. They have no
+   * cells.
+   */
   readonly held = new SequenceSet()
-  /** The cells that the slot from the last {@link find} refers to. */
+  /** The arrays in which the last {@link find} found its message. */
   cells: Cells = NO_CELLS
   /** The cap on a message's attempt count. */
   maxAttempts = MAX_ATTEMPTS
@@ -65,7 +78,10 @@ export class Window {
   #mask = 0
   /** How many messages in the ring are unsettled. */
   #unsettled = 0
-  /** Undefined unless a checkpoint is being encoded, or only changes are saved. */
+  /**
+   * The recorders of changes, from {@link watch}. Undefined unless a checkpoint is being encoded,
+   * or the channel saves only its changes.
+   */
   #watchers: WindowChanges[] | undefined
 
   readonly tracksPublishTime: boolean
@@ -113,13 +129,16 @@ export class Window {
     this.held.addRange(cursor, cursor + count)
   }
 
-  /** Gives a message in {@link held} cells and another state. */
+  /** Takes a message out of {@link held}, and gives it cells with this state. */
   unhold(sequence: number, state: number): void {
     this.addStraggler(sequence, state, 0)
     this.held.delete(sequence)
   }
 
-  /** Moves the cursor past messages that are not delivered: dropped by sampling, or deferred. */
+  /**
+   * Moves the cursor past `count` messages without delivering them, for example because they are
+   * dropped or deferred.
+   */
   pass(count: number): void {
     if (this.floor === this.cursor) {
       this.floor += count
@@ -140,13 +159,16 @@ export class Window {
     this.droppedAhead.dropBelow(sequence)
   }
 
-  /** Skips a message ahead of the cursor. */
+  /** Marks a message ahead of the cursor as dropped, so that the cursor will skip it. */
   dropAhead(sequence: number): void {
     this.#willChange(sequence)
     this.droppedAhead.add(sequence, sequence + 1)
   }
 
-  /** The slot of a message in {@link cells}, or -1. Valid until the next call or change. */
+  /**
+   * Returns the slot of a message in {@link cells}, or -1 if the message has no cells. The result
+   * is valid until the window is next called or changed.
+   */
   find(sequence: number): number {
     const isInRing = this.#isKeptInRing(sequence)
     const slot = isInRing ? sequence & this.#mask : this.stragglers.find(sequence)
@@ -189,7 +211,7 @@ export class Window {
     return this.#cellsOf(sequence).publishedAt[this.#slotOf(sequence)]!
   }
 
-  /** Requires `tracksPublishTime`. */
+  /** Records when a message was published. Call it only if {@link tracksPublishTime} is set. */
   setPublishedAt(sequence: number, publishedAt: number): void {
     this.#cellsOf(sequence).publishedAt[this.#slotOf(sequence)] = publishedAt
   }
@@ -252,14 +274,20 @@ export class Window {
     }
   }
 
-  /** Adds a message outside the ring: a deferred one, or one from a checkpoint, which may have been delivered. */
+  /**
+   * Adds a message outside the ring: a deferred one, or one from a checkpoint, which may have been
+   * delivered.
+   */
   addStraggler(sequence: number, state: number, attempts: number, wasDelivered = false): void {
     this.#willChange(sequence)
     const slot = this.stragglers.add(sequence, state, attempts)
     if (wasDelivered) this.stragglers.cells.deliveredAt[slot] = -1
   }
 
-  /** Settles a message if it is in flight with `owner`. The hottest path, so it avoids the generic accessors. */
+  /**
+   * Settles a message if it is in flight with `owner`. This is the hottest path, so it avoids the
+   * generic accessors.
+   */
   finish(sequence: number, owner: number): ResponseOutcome {
     if (this.#isKeptInRing(sequence)) {
       const slot = sequence & this.#mask
@@ -280,8 +308,8 @@ export class Window {
   }
 
   /**
-   * Visits all unsettled messages, those in the ring in order, then the stragglers in no order. `visit` must not
-   * change the window.
+   * Visits all unsettled messages, those in the ring in order, then the stragglers in no order.
+   * `visit` must not change the window.
    */
   forEachUnsettled(visit: (sequence: number, state: number, owner: number) => void): void {
     const { state, owner } = this.#ring
@@ -296,7 +324,7 @@ export class Window {
     )
   }
 
-  /** The unsettled messages of a range, end exclusive, ascending. */
+  /** The sequence numbers of the messages with cells in a range, end exclusive, ascending. */
   unsettledSequences(from = 0, to = Infinity): Float64Array {
     const { stragglers } = this
     const sequences = new Float64Array(this.countUnsettledIn(from, to))
@@ -322,13 +350,19 @@ export class Window {
     return count
   }
 
-  /** No message between `from` and the result has cells. Infinity if none has from there on. */
+  /**
+   * Returns a lower bound on the next message with cells, at or after `from`; Infinity if there is
+   * certainly none.
+   */
   skipSettled(from: number): number {
     const inRing = this.#unsettled > 0 && from < this.cursor ? Math.max(from, this.floor) : Infinity
     return Math.min(inRing, this.stragglers.skipEmpty(from))
   }
 
-  /** The `count` messages in flight with `owner`, ascending. */
+  /**
+   * The sequence numbers of the messages in flight with `owner`, ascending. The search stops once
+   * `count` are found.
+   */
   inFlightOf(owner: number, count: number): number[] {
     const found: number[] = []
     const { state, owner: owners } = this.#ring
@@ -385,7 +419,10 @@ export class Window {
     this.#watchers = rest?.length === 0 ? undefined : rest
   }
 
-  /** Must be called before any change of a message that a checkpoint would show. */
+  /**
+   * Tells the watchers of a message. Must be called before any change to it that a checkpoint would
+   * show.
+   */
   #willChange(sequence: number): void {
     if (this.#watchers !== undefined) this.#record(this.#watchers, sequence)
   }
@@ -409,7 +446,10 @@ export class Window {
     this.#unsettled = 0
   }
 
-  /** False for a settled message, and for a straggler behind the cursor. */
+  /**
+   * Whether a message's cells are in the ring. False for a settled or held message, and for a
+   * straggler.
+   */
   #isKeptInRing(sequence: number): boolean {
     return (
       sequence >= this.floor &&
@@ -450,7 +490,8 @@ export class Window {
       this.#growTo(needed)
       return
     }
-    // Either few are unsettled or the ring may not grow: the oldest become stragglers.
+    // The ring holds few unsettled messages, or may not grow. Make room by moving its oldest
+    // messages to the stragglers.
     if (count > this.#capacity) {
       this.#evictBelow(this.cursor)
       this.#growTo(count)

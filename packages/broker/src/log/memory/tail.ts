@@ -18,17 +18,26 @@ import { type Chunk, CHUNK_BYTES, type ChunkOwner } from './chunk.ts'
 import type { ChunkPool } from './chunk-pool.ts'
 import { type EphemeralUsage, type IsNeeded, EvacuatedMessages } from './evacuated-messages.ts'
 
-/** Size of a message's length in an MPUB. The header of its frame replaces it. */
+/**
+ * The size of the length field before each message of an MPUB. In the log, the frame's header
+ * replaces that field.
+ */
 const MPUB_SIZE_BYTES = 4
 const FRAME_GROWTH_BYTES = MESSAGE_FRAME_HEADER_BYTES - MPUB_SIZE_BYTES
-/** A batch that is read back must fit a chunk together with its header, so chunks of the tail are not filled completely. */
+/**
+ * A batch that is read back must fit a chunk together with its header, so chunks of the tail are
+ * not filled completely.
+ */
 const FILL_BYTES = CHUNK_BYTES - BATCH_HEADER_BYTES
 /** How many chunks are kept for redelivery after all channels are past them. */
 const KEPT_CHUNKS = 2
 
-/** Messages appended since the last commit that are written as one batch. */
+/** Consecutive messages that are not written yet, and that will be written as one batch. */
 export interface Run extends Batched {
-  /** The high half of all its timestamps, so that the first message's time approximates the others'. */
+  /**
+   * The high 32 bits of the timestamps, which all messages of a run share. The first message's time
+   * therefore approximates the others'.
+   */
   timestampHigh: number
   chunk: Chunk
   start: number
@@ -36,29 +45,36 @@ export interface Run extends Batched {
 }
 
 /**
- * The newest messages of a topic, as whole wire frames in chunks. `runs` describes the messages appended since the last
- * write, which can still be rolled back.
+ * The newest messages of a topic, as whole wire frames in chunks. `runs` describes the messages
+ * appended since the last write, which can still be rolled back.
  */
 export class Tail implements ChunkOwner {
-  /** Oldest first, with consecutive sequence numbers. */
+  /** The chunks in memory, oldest first, with consecutive sequence numbers. */
   readonly chunks: Chunk[] = []
   readonly runs: Run[] = []
   runCount = 0
   endSequence: number
-  /** Messages below are written, or the topic has no disk. Their chunks may be evicted. */
+  /**
+   * Messages below this sequence number are written to disk, or are committed if the topic has no
+   * disk. Only their chunks may be evicted.
+   */
   writtenSequence: number
   pendingBytes = 0
-  /** Size of all chunks. */
+  /** The total size of {@link chunks}, including unused space. */
   heldBytes = 0
   readonly #pool: ChunkPool
   readonly #limitBytes: number
   readonly #isEvictable: boolean
-  /** Only for a topic without a disk. */
+  /**
+   * Messages that were copied out of old chunks so that those could be freed. Only a topic without
+   * a disk has them.
+   */
   readonly #evacuated: EvacuatedMessages | undefined
   readonly #usage: EphemeralUsage
 
   /**
-   * @param limitBytes the maximum size of written messages to keep in memory; the oldest chunks are dropped first.
+   * @param limitBytes the maximum size of written messages to keep in memory; the oldest chunks are
+   *   dropped first.
    * @param isEvictable false for a topic without a disk, whose chunks the pool must not evict.
    */
   constructor(
@@ -103,7 +119,10 @@ export class Tail implements ChunkOwner {
     this.#extend(run, chunk, 1)
   }
 
-  /** Appends a message whose body follows its headers: length(uint16) JSON body. */
+  /**
+   * Appends a message with headers. The range of `source` holds the headers' length (uint16), the
+   * headers as JSON, and the body.
+   */
   appendWithHeaders(
     source: Buffer,
     start: number,
@@ -127,10 +146,12 @@ export class Tail implements ChunkOwner {
   }
 
   /**
-   * Appends the `count` messages of a checked MPUB body: from `start` on, each has its size(int32) and its body.
+   * Appends the `count` messages of a checked MPUB body: from `start` on, each has its size(int32)
+   * and its body.
    *
-   * All are copied in one call, slightly beyond their final position, and then moved down one by one as their headers
-   * are written. Moving within a buffer takes a third of the time of copying between two (bench/micro/copy.ts).
+   * All are copied in one call, slightly beyond their final position, and then moved down one by
+   * one as their headers are written. Moving within a buffer takes a third of the time of copying
+   * between two (bench/micro/copy.ts).
    */
   appendMany(
     source: Buffer,
@@ -178,7 +199,8 @@ export class Tail implements ChunkOwner {
       const body = read + MPUB_SIZE_BYTES
       const bodyEnd = body + bodyBytes
       const frameBytes = MESSAGE_FRAME_HEADER_BYTES + bodyBytes
-      // The body first, since the header may overwrite the size field that was just read.
+      // Move the body before writing the header, which may overwrite the size field that was just
+      // read.
       if (body !== write + MESSAGE_BODY_OFFSET) {
         target.copyWithin(write + MESSAGE_BODY_OFFSET, body, bodyEnd)
       }
@@ -191,7 +213,10 @@ export class Tail implements ChunkOwner {
     this.#extend(run, chunk, count)
   }
 
-  /** The chunk with a message; undefined if the message is older than the tail, or not published yet. */
+  /**
+   * The chunk that holds a message; undefined if the message is older than the tail, or not
+   * published yet.
+   */
   chunkAt(sequence: number): Chunk | undefined {
     const { chunks } = this
     for (let i = chunks.length - 1; i >= 0; i--) {
@@ -250,8 +275,8 @@ export class Tail implements ChunkOwner {
   }
 
   /**
-   * Returns chunks that all channels have passed to the pool, except for a few. The pool reuses them while they are
-   * still in the CPU cache.
+   * Returns chunks that all channels have passed to the pool, except for a few. The pool reuses
+   * them while they are still in the CPU cache.
    */
   dropDrained(sequence: number): void {
     const safe = Math.min(sequence, this.writtenSequence)
@@ -302,7 +327,10 @@ export class Tail implements ChunkOwner {
     return true
   }
 
-  /** Continues at `sequence`, which must not be below `endSequence`. */
+  /**
+   * Frees all chunks, and makes `sequence` the next message's number. It must not be below
+   * `endSequence`.
+   */
   jumpTo(sequence: number): void {
     assert(this.runCount === 0 && sequence >= this.endSequence, 'sequence numbers are never reused')
     while (this.chunks.length > 0) this.dropOldest()
@@ -367,7 +395,7 @@ export class Tail implements ChunkOwner {
   }
 }
 
-/** Bytes of `count` frames from `offset` on. */
+/** The total size of the `count` frames that begin at `offset`. */
 export function framesBytes(bytes: Uint8Array, offset: number, count: number): number {
   let at = offset
   for (let i = 0; i < count; i++) at += frameBytesAt(bytes, at)

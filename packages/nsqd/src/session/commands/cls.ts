@@ -5,7 +5,10 @@ import type { Input } from '../input.ts'
 
 const CLOSE_WAIT = encodeResponse(RESPONSE_CLOSE_WAIT)
 
-/** CLS LF: the client wants no more messages. It may still answer those in flight, and then closes the connection. */
+/**
+ * CLS LF: the client wants no more messages. It may still answer those in flight, and then closes
+ * the connection.
+ */
 export function cls(session: CommandContext, input: Input): number {
   if (session.state !== 'subscribed') {
     throw new ProtocolError('E_INVALID', 'cannot CLS in current state')

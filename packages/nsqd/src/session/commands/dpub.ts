@@ -6,7 +6,9 @@ import { type Input, NEED_MORE, WAIT } from '../input.ts'
 import { delayLimitOf } from './delay-limit.ts'
 import { publishError } from './publishing.ts'
 
-/** DPUB topic delay(ms) LF size(int32) body */
+/**
+ * DPUB topic delay(ms) LF size(int32) body: publishes a message that is delivered after the delay.
+ */
 export function dpub(session: CommandContext, input: Input): number {
   if (input.params < 2) {
     throw new ProtocolError('E_INVALID', 'DPUB insufficient number of parameters')

@@ -27,7 +27,10 @@ export function checkMessageCommand(
   }
 }
 
-/** Sends an error unless the outcome is `done`. The connection stays open. The id is echoed byte for byte. */
+/**
+ * Sends an error for a FIN, REQ or TOUCH unless its outcome is `done`. The error echoes the message
+ * id byte for byte, and the connection stays open. Returns where the next command begins.
+ */
 export function reportOutcome(
   session: CommandContext,
   input: Input,

@@ -14,7 +14,8 @@ const COUNT_BYTES = 4
 /**
  * MPUB topic LF size(int32) count(int32) (size(int32) body)*
  *
- * Nothing is published until all messages have arrived and are valid. Batches of up to ten thousand are written as one.
+ * Nothing is published until all messages have arrived and are valid. Up to 10,000 messages are
+ * published in one step; a larger batch continues in later turns.
  */
 export function mpub(session: CommandContext, input: Input): number {
   return publishBatch(session, input, 'MPUB')
@@ -34,7 +35,7 @@ function publishBatch(session: CommandContext, input: Input, command: Command): 
   session.publishTargets.check(input, 1, command)
   const walk = session.mpubWalk
   const isPartlyPublished = walk.isInProgress && walk.published > 0
-  // Before the body has arrived, as in NSQ's nsqd.
+  // Check the permission before the body has arrived, as NSQ's nsqd does.
   if (session.auth !== undefined && !isPartlyPublished) {
     if (!session.auth.mayPublish(command, input.text(1))) return WAIT
   }

@@ -13,7 +13,9 @@ import { OK_FRAME } from '../send-buffer.ts'
 import { delayLimitOf } from './delay-limit.ts'
 import { headerError, publishError } from './publishing.ts'
 
-/** PUB_EXT topic LF size(int32) length(uint16) headers(JSON) body: publishes a message with headers. */
+/**
+ * PUB_EXT topic LF size(int32) length(uint16) headers(JSON) body: publishes a message with headers.
+ */
 export function pubExt(session: CommandContext, input: Input): number {
   if (input.params < 1) {
     throw new ProtocolError('E_INVALID', 'PUB_EXT insufficient number of parameters')

@@ -6,7 +6,10 @@ import type { CommandContext } from '../command-context.ts'
 import { type Input, NEED_MORE, WAIT } from '../input.ts'
 import { publishError } from './publishing.ts'
 
-/** PUB topic LF size(int32) body */
+/**
+ * PUB topic LF size(int32) body: publishes one message. The response follows once the topic has
+ * acknowledged it.
+ */
 export function pub(session: CommandContext, input: Input): number {
   if (input.params < 1) {
     throw new ProtocolError('E_INVALID', 'PUB insufficient number of parameters')

@@ -14,10 +14,13 @@ import { EchoError } from '../echo-error.ts'
 import type { Input } from '../input.ts'
 import { checkMessageCommand, reportOutcome } from './message-command.ts'
 
-/** The last parameter that can be a flag or the error. */
+/** The index of the last parameter of a REQ that can be a flag or the error text. */
 const LAST_PARAM = 7
 
-/** REQ id delay(ms) [flag]... [[stack=text] error=text] LF: requeues the message after a delay. A longer delay than allowed is reduced to the limit. */
+/**
+ * REQ id delay(ms) [flag]... [[stack=text] error=text] LF: requeues the message after a delay. A
+ * longer delay than allowed is reduced to the limit.
+ */
 export function req(session: CommandContext, input: Input): number {
   checkMessageCommand(session, input, 'REQ', 2)
   const delayMs = input.number(2)
@@ -40,7 +43,8 @@ function kindOf(input: Input): RequeueKind {
   const last = Math.min(input.params, LAST_PARAM)
   const error = truncateReqError(textOf(input, last, REQ_ERROR_PREFIX))
   if (error === '') return isRejected ? { isRejected, error: undefined } : 'failed'
-  // In JSON a control character takes six bytes, and the headers of a dead letter are limited to 64 KiB.
+  // Remove control characters from the stack: each takes six bytes in JSON, and the headers of a
+  // dead letter are limited to 64 KiB.
   const stack = textOf(input, last - 1, REQ_STACK_PREFIX).replaceAll(/[^\P{Cc}\n\t]/gu, '')
   if (stack === '') return { isRejected, error }
   return { isRejected, error, stack: truncateReqError(stack, MAX_REQ_STACK_BYTES) }

@@ -12,8 +12,8 @@ import { type Input, WAIT } from '../input.ts'
 import { OK_FRAME } from '../send-buffer.ts'
 
 /**
- * SUB topic channel [from=position] LF: subscribes the connection to a channel. A channel that does not exist is created at
- * that position.
+ * SUB topic channel [from=position] LF: subscribes the connection to a channel. A channel that does
+ * not exist is created at that position.
  */
 export function sub(session: CommandContext, input: Input): number {
   if (session.state !== 'init') throw new ProtocolError('E_INVALID', 'cannot SUB in current state')
@@ -50,7 +50,10 @@ export function sub(session: CommandContext, input: Input): number {
 
 const FROM = 'from='
 
-/** nsqd 1.3.0 ignores whatever follows the channel. */
+/**
+ * Parses SUB's optional `from=` parameter. Any other text after the channel is ignored, as in nsqd
+ * 1.3.0.
+ */
 function positionIn(session: CommandContext, input: Input): Position | undefined {
   const text = input.params > 2 ? input.text(3) : ''
   if (!text.startsWith(FROM)) return undefined
