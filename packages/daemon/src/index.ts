@@ -1,5 +1,8 @@
 // Code shared by all tsq daemons. Internal: not a public API.
 
+export { type Backoff, backoffMs } from './backoff.ts'
+export { CappedMap, CappedSet } from './capped.ts'
+
 export { formatGoDuration } from './go/duration.ts'
 export { goJson } from './go/json.ts'
 export { parseGoFloat, parseGoInteger } from './go/scalars.ts'

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 
 import type { GossipView } from '@tsq/admin/stats'
-import { hostPort, type Logger, StartupError } from '@tsq/daemon'
+import { backoffMs, hostPort, type Logger, StartupError } from '@tsq/daemon'
 import { type Member, Memberlist, type MemberlistStats } from '@tsq/memberlist'
 
 import { decodeMeta, encodeMeta, isSameNode, LAYOUT, type NodeMeta } from './node-meta.ts'
@@ -168,7 +168,7 @@ export class GossipMember {
       if (this.#isClosing) return
       // Normal for the first node of a cluster.
       this.#logger.warn(`GOSSIP: ${(error as Error).message}; retrying until one responds`)
-      await this.#joinLater(seeds, MIN_BACKOFF_MS)
+      await this.#joinLater(seeds, 0)
     }
   }
 
@@ -176,7 +176,8 @@ export class GossipMember {
    * Retries with backoff, because nodes are often started together. After that, memberlist's periodic rejoin takes
    * over. Resolves once joined, or when the backoff exceeds `MAX_BLOCKING_BACKOFF_MS`.
    */
-  #joinLater(seeds: readonly string[], pauseMs: number): Promise<void> {
+  #joinLater(seeds: readonly string[], retries: number): Promise<void> {
+    const pauseMs = backoffMs({ firstMs: MIN_BACKOFF_MS }, retries)
     return new Promise((resolve) => {
       if (pauseMs > MAX_BLOCKING_BACKOFF_MS) resolve()
       if (pauseMs > MAX_BACKOFF_MS) return
@@ -184,7 +185,7 @@ export class GossipMember {
         if (this.#list!.members().length > 1) return resolve()
         this.#list!.join(seeds).then(
           () => resolve(),
-          () => this.#isClosing || resolve(this.#joinLater(seeds, 2 * pauseMs)),
+          () => this.#isClosing || resolve(this.#joinLater(seeds, retries + 1)),
         )
       }, pauseMs).unref()
     })

@@ -1,9 +1,9 @@
 import type { Clock } from '@tsq/broker'
-import { retry, withTimeout } from '@tsq/daemon'
+import { backoffMs, retry, withTimeout } from '@tsq/daemon'
 
 import { pause } from '../replication/retry.ts'
 
-const RETRY_MS = 100
+const BACKOFF = { firstMs: 100, maxMs: 400 }
 
 /** Rejects if the work takes longer than `ms`. The work itself continues. */
 export function within<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T> {
@@ -34,7 +34,7 @@ export class Deadline {
     return retry(
       () => within(this.#clock, this.#endMs - this.#clock.now(), attempt()),
       (error, failures) => {
-        const waitMs = RETRY_MS * Math.min(2 ** (failures - 1), 4)
+        const waitMs = backoffMs(BACKOFF, failures - 1)
         // Leaves the last attempt some time, so that its error names the cause.
         if (isFinal?.(error) === true || this.#clock.now() + 2 * waitMs >= this.#endMs) throw error
         return pause(this.#clock, waitMs, this.#signal)

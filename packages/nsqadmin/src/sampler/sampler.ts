@@ -10,7 +10,7 @@ import {
   SourceError,
   UpstreamError,
 } from '@tsq/admin'
-import type { Logger } from '@tsq/daemon'
+import { backoffMs, type Logger } from '@tsq/daemon'
 
 import type { NodeProblem } from '../api.ts'
 import type { History, Subject } from '../history/history.ts'
@@ -294,9 +294,10 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     const before = this.#failing.get(address)
     const failures = (before?.failures ?? 0) + 1
     const now = Date.now()
-    const backoffMs = Math.min(this.#options.intervalMs * 2 ** (failures - 1), MAX_BACKOFF_MS)
+    const backoff = { firstMs: this.#options.intervalMs, maxMs: MAX_BACKOFF_MS }
+    const retryAt = now + backoffMs(backoff, failures - 1)
     const since = before?.since ?? now
-    this.#failing.set(address, { since, error, failures, retryAt: now + backoffMs })
+    this.#failing.set(address, { since, error, failures, retryAt })
   }
 
   *#subjects(responded: readonly SampledNode[]): Generator<Subject> {

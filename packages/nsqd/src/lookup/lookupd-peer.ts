@@ -2,7 +2,7 @@ import { connect, isIP, type Socket } from 'node:net'
 import { checkServerIdentity, connect as connectTls, type SecureContextOptions } from 'node:tls'
 
 import type { Clock } from '@tsq/broker'
-import { type Logger, parseListenAddress } from '@tsq/daemon'
+import { backoffMs, type Logger, parseListenAddress } from '@tsq/daemon'
 import { encodeIdentify, MAGIC_V1 } from '@tsq/protocol'
 import { withTrust } from '@tsq/protocol/tls'
 
@@ -15,8 +15,7 @@ const CONNECT_TIMEOUT_MS = 1_000
 const RESPONSE_TIMEOUT_MS = 5_000
 const PING_INTERVAL_MS = 15_000
 const MIN_RETRY_MS = 100
-const FIRST_RETRY_MS = 500
-const MAX_RETRY_MS = 15_000
+const BACKOFF = { firstMs: 500, maxMs: 15_000 }
 /** How many commands may be unanswered at a time. */
 const MAX_UNANSWERED = 128
 /** A peer this many commands behind is reconnected, and so gets the whole state instead. */
@@ -274,6 +273,6 @@ function reasonOf(error: NodeJS.ErrnoException): string {
 
 /** A random delay, up to a limit that doubles with every failure, and never 0. */
 export function retryDelayMs(failures: number, random: () => number): number {
-  const span = Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** Math.min(failures, 16))
+  const span = backoffMs(BACKOFF, failures)
   return MIN_RETRY_MS + random() * (span - MIN_RETRY_MS)
 }

@@ -1,4 +1,5 @@
 import type { ScheduleEntry } from '@tsq/cluster/catalog'
+import { backoffMs } from '@tsq/daemon'
 
 import { clockProblem, nextDueMs } from './plan.ts'
 import { type RunContext, step } from './run.ts'
@@ -6,11 +7,11 @@ import { type RunContext, step } from './run.ts'
 const MAX_RUNNING = 16
 /** While a schedule is due, a node checks this often whether it has become the owner. */
 const OWNER_CHECK_MS = 500
-const RETRY_MS = { first: 1_000, max: 10_000 }
+const BACKOFF = { firstMs: 1_000, maxMs: 10_000 }
 
 interface Failure {
   readonly message: string
-  readonly waitMs: number
+  readonly retries: number
 }
 
 /** Wakes each schedule when it is due. */
@@ -120,11 +121,11 @@ export class Runner {
   /** Returns how long to wait. */
   #failed(name: string, { message }: Error): number {
     const last = this.#failures.get(name)
-    const waitMs = last === undefined ? RETRY_MS.first : Math.min(2 * last.waitMs, RETRY_MS.max)
+    const retries = last === undefined ? 0 : last.retries + 1
     if (message !== last?.message && !this.#isStopped) {
       this.#context.logger.warn(`SCHEDULE(${name}): cannot publish yet - ${message}`)
     }
-    this.#failures.set(name, { message, waitMs })
-    return waitMs
+    this.#failures.set(name, { message, retries })
+    return backoffMs(BACKOFF, retries)
   }
 }

@@ -1,9 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { retry } from '@tsq/daemon'
+import { backoffMs, retry } from '@tsq/daemon'
 
-const FIRST_WAIT_MS = 250
-const MAX_WAIT_MS = 10_000
+const BACKOFF = { firstMs: 250, maxMs: 10_000 }
 
 /** A strategy for sending a message to its destinations. */
 export interface Delivery<M> {
@@ -55,6 +54,6 @@ export function withRetries(
  * Doubles with each failure. Half of it is random, so that messages that failed together are not retried together.
  */
 export function retryWaitMs(failures: number, random = Math.random): number {
-  const fullMs = Math.min(FIRST_WAIT_MS * 2 ** failures, MAX_WAIT_MS)
+  const fullMs = backoffMs(BACKOFF, failures)
   return fullMs / 2 + (fullMs / 2) * random()
 }

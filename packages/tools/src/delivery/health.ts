@@ -1,13 +1,15 @@
-const FIRST_PAUSE_MS = 30_000
-const MAX_PAUSE_MS = 900_000
+import { backoffMs } from '@tsq/daemon'
+
+const BACKOFF = { firstMs: 30_000, maxMs: 900_000 }
 
 /** Whether a destination is alive, and when a dead one may be retried. */
 export class Health {
-  #pauseMs = 0
+  /** How many pauses have begun since the destination was last alive. */
+  #pauses = 0
   #retryAtMs = 0
 
   get isDead(): boolean {
-    return this.#pauseMs > 0
+    return this.#pauses > 0
   }
 
   /**
@@ -17,19 +19,21 @@ export class Health {
   take(nowMs: number): boolean {
     if (!this.isDead) return true
     if (nowMs < this.#retryAtMs) return false
-    this.#pauseMs = Math.min(this.#pauseMs * 2, MAX_PAUSE_MS)
-    this.#retryAtMs = nowMs + this.#pauseMs
+    this.#pause(nowMs)
     return true
   }
 
   revive(): void {
-    this.#pauseMs = 0
+    this.#pauses = 0
   }
 
   /** A destination that is already dead keeps its pause. */
   fail(nowMs: number): void {
-    if (this.isDead) return
-    this.#pauseMs = FIRST_PAUSE_MS
-    this.#retryAtMs = nowMs + FIRST_PAUSE_MS
+    if (!this.isDead) this.#pause(nowMs)
+  }
+
+  #pause(nowMs: number): void {
+    this.#retryAtMs = nowMs + backoffMs(BACKOFF, this.#pauses)
+    this.#pauses += 1
   }
 }

@@ -1,10 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 
+import { backoffMs } from '@tsq/daemon'
+
 import type { Ports } from './options.ts'
 
-const FIRST_PAUSE_MS = 250
-const MAX_PAUSE_MS = 10_000
+const BACKOFF = { firstMs: 250, maxMs: 10_000 }
 /** A process that ran this long counts as healthy again: its next restart comes after a short pause. */
 const HEALTHY_AFTER_MS = 10_000
 /** A process that doesn't listen counts as up after this time. */
@@ -45,7 +46,8 @@ export class SupervisedProcess {
   /** The listeners that must be open before it is up. */
   #awaited = new Set<string>()
   #startedAtMs = 0
-  #pauseMs = FIRST_PAUSE_MS
+  /** The number of restarts since the process last ran for `HEALTHY_AFTER_MS`. */
+  #retries = 0
   #timer: NodeJS.Timeout | undefined
   #isStopping = false
   #onUp: (() => void) | undefined
@@ -136,14 +138,15 @@ export class SupervisedProcess {
       this.#onFirstEnd?.(reason)
       return
     }
-    if (performance.now() - this.#startedAtMs > HEALTHY_AFTER_MS) this.#pauseMs = FIRST_PAUSE_MS
-    this.#events.onLine(this, `exited (${reason}), restarting in ${this.#pauseMs} ms`)
+    if (performance.now() - this.#startedAtMs > HEALTHY_AFTER_MS) this.#retries = 0
+    const pauseMs = backoffMs(BACKOFF, this.#retries)
+    this.#retries += 1
+    this.#events.onLine(this, `exited (${reason}), restarting in ${pauseMs} ms`)
     this.#setState('waiting to restart')
     this.#timer = setTimeout(() => {
       this.restarts += 1
       this.#spawn()
-    }, this.#pauseMs)
-    this.#pauseMs = Math.min(this.#pauseMs * 2, MAX_PAUSE_MS)
+    }, pauseMs)
   }
 
   #setState(state: ProcessState): void {

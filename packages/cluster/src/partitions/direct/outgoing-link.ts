@@ -1,14 +1,14 @@
 // Hot: sends the batches for one other node.
 
 import type { Clock, Logger } from '@tsq/broker'
+import { backoffMs } from '@tsq/daemon'
 
 import { FIRST_INTERVAL_MS } from '../peers/retransmission.ts'
 import { encodeFrame, FrameReader } from './frames.ts'
 import type { Network, Wire } from './network.ts'
 
 /** The delay before connecting again doubles with each failure, within these limits. */
-const MIN_RETRY_MS = 1_000
-const MAX_RETRY_MS = 60_000
+const BACKOFF = { firstMs: 1_000, maxMs: 60_000 }
 /** A connection is replaced once a request has had no response for this long. */
 const STUCK_MS = 10_000
 
@@ -35,7 +35,7 @@ export class OutgoingLink {
   #wire: Wire | undefined
   #isOpen = false
   #connectAtMs = 0
-  #retryMs = MIN_RETRY_MS
+  #retries = 0
   #hasWarned = false
 
   constructor(context: LinkContext, address: string, key: string) {
@@ -72,7 +72,7 @@ export class OutgoingLink {
     const frames = new FrameReader((id, body) => {
       const pending = this.#pending.get(id)
       this.#pending.delete(id)
-      this.#retryMs = MIN_RETRY_MS
+      this.#retries = 0
       if (body.length > 0) pending?.resolve(body)
       else pending?.reject(new Error('a later request has overtaken it'))
     })
@@ -88,8 +88,8 @@ export class OutgoingLink {
       onClose: (reason) => {
         this.#wire = undefined
         this.#isOpen = false
-        this.#connectAtMs = clock.now() + this.#retryMs
-        this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS)
+        this.#connectAtMs = clock.now() + backoffMs(BACKOFF, this.#retries)
+        this.#retries += 1
         for (const { reject } of this.#pending.values()) reject(new Error(reason))
         this.#pending.clear()
         if (hasOpened || this.#hasWarned) return

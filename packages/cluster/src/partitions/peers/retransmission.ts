@@ -5,12 +5,13 @@
 // remember only the last request of each slot.
 
 import type { Clock } from '@tsq/broker'
+import { backoffMs } from '@tsq/daemon'
 import { LRUCache } from 'lru-cache'
 
 import { NotDelivered } from '../../replication/transport.ts'
 
 export const FIRST_INTERVAL_MS = 500
-const MAX_INTERVAL_MS = 2_000
+const BACKOFF = { firstMs: FIRST_INTERVAL_MS, maxMs: 2_000 }
 /** A large request waits longer, as if sent at this rate. On a slow link, its copies would otherwise crowd out everything else. */
 const SLOW_BYTES_PER_MS = 64
 const SMALL_BYTES = 16 * 1024
@@ -40,18 +41,18 @@ export function retransmit(
   let reason = 'timeout'
   let cancel: (() => void) | undefined
   const response = new Promise<Buffer>((resolve, reject) => {
-    const send = (intervalMs: number): void => {
+    const send = (): void => {
       const leftMs = endMs - clock.now()
       if (attempts > 0 && (leftMs < 1 || !isWanted())) return reject(new Error(reason))
+      const intervalMs = backoffMs(BACKOFF, attempts)
       attempts += 1
-      const nextIntervalMs = Math.min(2 * intervalMs, MAX_INTERVAL_MS)
-      cancel = clock.after(Math.min(intervalMs + transferMs, leftMs), () => send(nextIntervalMs))
+      cancel = clock.after(Math.min(intervalMs + transferMs, leftMs), send)
       transmit(leftMs).then(resolve, (error: Error) => {
         if (attempts === 1 && error instanceof NotDelivered) reject(error)
         reason = error.message
       })
     }
-    send(FIRST_INTERVAL_MS)
+    send()
   })
   return response.finally(() => cancel?.())
 }

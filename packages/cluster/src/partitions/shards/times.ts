@@ -65,7 +65,7 @@ export const MAX_FAILING_REQUESTS = 20
 /** A node that has refused a shard is not asked again for this long. */
 export const REFUSED_MS = 60_000
 /** How long a node refuses a shard that it has given up. The wait doubles while that keeps happening. */
-export const RESIGNED_MS = { first: REFUSED_MS, max: 3_600_000 }
+export const RESIGNED_BACKOFF = { firstMs: REFUSED_MS, maxMs: 3_600_000 }
 /** How often a copy that is kept current checks that it still has all its files. */
 export const CHECK_FILES_MS = 60_000
 

@@ -1,4 +1,6 @@
-import { RESIGNED_MS } from '../times.ts'
+import { backoffMs } from '@tsq/daemon'
+
+import { RESIGNED_BACKOFF } from '../times.ts'
 
 /** This node has ceased to be a shard's standby. A new attempt reads the whole shard, and may well fail in the same way. */
 export interface Resignation {
@@ -6,6 +8,8 @@ export interface Resignation {
   readonly writer: string
   readonly reason: string
   readonly atMs: number
+  /** How many resignations from the same term directly preceded this one. */
+  readonly repeats: number
   readonly waitMs: number
 }
 
@@ -15,9 +19,10 @@ export function nextResignation(
   reason: string,
   atMs: number,
 ): Resignation {
-  const isRepeated = last?.writer === writer && atMs - last.atMs < last.waitMs + RESIGNED_MS.max
-  const waitMs = isRepeated ? Math.min(2 * last.waitMs, RESIGNED_MS.max) : RESIGNED_MS.first
-  return { writer, reason, atMs, waitMs }
+  const isRepeated =
+    last?.writer === writer && atMs - last.atMs < last.waitMs + RESIGNED_BACKOFF.maxMs
+  const repeats = isRepeated ? last.repeats + 1 : 0
+  return { writer, reason, atMs, repeats, waitMs: backoffMs(RESIGNED_BACKOFF, repeats) }
 }
 
 /** Why this node does not follow that term yet, if it does not. */
