@@ -1,3 +1,5 @@
+import { CappedSet } from '@tsq/daemon'
+
 import type { FeedId } from '../feed-id.ts'
 
 const DAY_MS = 86_400_000
@@ -8,7 +10,7 @@ const MAX_FEEDS = 100_000
 export class ActiveFeedTracker {
   readonly #report: (feed: FeedId) => Promise<void>
   readonly #nowMs: () => number
-  readonly #today = new Set<FeedId>()
+  readonly #today = new CappedSet<FeedId>(MAX_FEEDS)
   #day = 0
 
   constructor(report: (feed: FeedId) => Promise<void>, nowMs: () => number = Date.now) {
@@ -19,7 +21,7 @@ export class ActiveFeedTracker {
   /** Never throws, so that a failed report cannot fail the read. */
   recordRead(feed: FeedId): void {
     const day = Math.floor(this.#nowMs() / DAY_MS)
-    if (day !== this.#day || this.#today.size >= MAX_FEEDS) this.#today.clear()
+    if (day !== this.#day) this.#today.clear()
     this.#day = day
     if (this.#today.has(feed)) return
     this.#today.add(feed)

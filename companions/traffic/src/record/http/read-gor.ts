@@ -1,5 +1,7 @@
 // Reads goreplay's files: see gor.ts.
 
+import { CappedMap } from '@tsq/daemon'
+
 import { MASK } from '../../fields/redaction.ts'
 import {
   type Content,
@@ -85,7 +87,7 @@ class GorPairs {
   #next = 0
   #bytes = 0
   readonly #waiting = new Map<string, Pair[]>()
-  readonly #connections = new Map<string, HttpConnection>()
+  readonly #connections = new CappedMap<string, HttpConnection>(MAX_CONNECTIONS)
   #connectionCount = 0
 
   add(part: Buffer): void {
@@ -189,7 +191,6 @@ class GorPairs {
     const server = host === '' || /:\d+$/.test(host) ? host : `${host}:80`
     const known = this.#connections.get(key)
     if (known?.server === server) return known
-    if (this.#connections.size >= MAX_CONNECTIONS) this.#connections.clear()
     const number = known?.number ?? ++this.#connectionCount
     const connection = { number, client: '', server, aliases: [], hosts: [], isTls: false }
     this.#connections.set(key, connection)

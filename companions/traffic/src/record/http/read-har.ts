@@ -1,5 +1,6 @@
 // Reads an HTTP Archive, as browsers export it and as har.ts writes it.
 
+import { CappedMap } from '@tsq/daemon'
 import { isJsonObject } from '@tsq/daemon/json'
 
 import { percentEncoded } from '../../fields/field.ts'
@@ -287,11 +288,12 @@ function pairsOf(list: unknown, encode: (text: string) => string): string[] {
 
 /** Requests that overlap on one connection, as with HTTP/2, get connections of their own. */
 class Connections {
-  readonly #lanes = new Map<string, { connection: HttpConnection; busyUntil: number }[]>()
+  readonly #lanes = new CappedMap<string, { connection: HttpConnection; busyUntil: number }[]>(
+    MAX_CONNECTIONS,
+  )
   #count = 0
 
   of(id: string, server: string, isTls: boolean, from: number, to: number): HttpConnection {
-    if (this.#lanes.size >= MAX_CONNECTIONS) this.#lanes.clear()
     const lanes = this.#lanes.get(`${id} ${server}`) ?? []
     this.#lanes.set(`${id} ${server}`, lanes)
     // Start times are rounded to milliseconds.

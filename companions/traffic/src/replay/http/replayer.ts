@@ -2,6 +2,8 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
+import { CappedSet } from '@tsq/daemon'
+
 import { type Exchange, weightOf } from '../../http/exchange.ts'
 import type { Site } from '../compare/location.ts'
 import { Correlator } from '../correlate/correlator.ts'
@@ -57,7 +59,7 @@ export class HttpReplayer {
   readonly #reads = new Set<Job>()
   readonly #writes = new Set<Job>()
   /** The routes that have exceeded the wait for an overlapping request. Nothing waits for them again. */
-  readonly #pollingRoutes = new Set<string>()
+  readonly #pollingRoutes = new CappedSet<string>(MAX_POLLING_ROUTES)
   /** Undefined for a plain replay. */
   readonly #verdicts: Verdicts | undefined
   #openBytes = 0
@@ -187,7 +189,6 @@ export class HttpReplayer {
       if (polling.has(route) || StreamEnd.of(exchange, 1) !== undefined) continue
       const timer = setTimeout(() => {
         if (endedUs <= beganUs && exchange.response !== undefined) return
-        if (polling.size === MAX_POLLING_ROUTES) polling.clear()
         polling.add(route)
         this.#wake?.()
       }, MAX_OVERLAP_WAIT_MS)

@@ -4,6 +4,8 @@ import { once } from 'node:events'
 import { connect, isIP } from 'node:net'
 import { connect as connectTls, type ConnectionOptions } from 'node:tls'
 
+import { CappedMap } from '@tsq/daemon'
+
 import { type Exchange, hostOf } from '../../http/exchange.ts'
 import { externalAddresses, isOwnHost } from '../../record/this-machine.ts'
 import { splitAddress } from '../../tcp/address.ts'
@@ -103,7 +105,7 @@ interface Resolved extends HttpTarget {
 export class HttpGuard {
   readonly #targets: readonly Resolved[]
   readonly #ownAddresses: readonly string[]
-  readonly #verdicts = new Map<string, string>()
+  readonly #verdicts = new CappedMap<string, string>(MAX_VERDICTS)
 
   private constructor(targets: readonly Resolved[], ownAddresses: readonly string[]) {
     this.#targets = targets
@@ -133,7 +135,6 @@ export class HttpGuard {
       this.#isNamed(target, named.toLowerCase()) ||
       endpoints.some(({ host, port }) => port === target.port && this.#isAt(target, host, hosts))
     verdict = this.#targets.find(isSource)?.address ?? ''
-    if (this.#verdicts.size === MAX_VERDICTS) this.#verdicts.clear()
     this.#verdicts.set(key, verdict)
     return verdict
   }

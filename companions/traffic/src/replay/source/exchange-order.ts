@@ -3,6 +3,8 @@
 // The read-ahead is bounded, so a very slow exchange can come late. It still precedes every request that began after
 // its response, which is the order that a client can depend on.
 
+import { CappedMap } from '@tsq/daemon'
+
 import { type Exchange, type HttpConnection, weightOf } from '../../http/exchange.ts'
 import { withPauses } from './ordered.ts'
 
@@ -124,7 +126,7 @@ export async function* mergeExchanges(sources: readonly Exchanges[]): Exchanges 
 const MAX_CONNECTIONS = 100_000
 
 class ConnectionNumbers {
-  readonly #known = new Map<string, HttpConnection>()
+  readonly #known = new CappedMap<string, HttpConnection>(MAX_CONNECTIONS)
   #count = 0
 
   of(connection: HttpConnection, source: number): HttpConnection {
@@ -132,7 +134,6 @@ class ConnectionNumbers {
     const key = client === '' ? `${number} ${source} ${server}` : `${number} ${client} ${server}`
     const known = this.#known.get(key)
     if (known !== undefined) return known
-    if (this.#known.size >= MAX_CONNECTIONS) this.#known.clear()
     const numbered = { ...connection, number: ++this.#count }
     this.#known.set(key, numbered)
     return numbered

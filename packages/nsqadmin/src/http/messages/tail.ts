@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
 import { Consumer, type Message, NsqError } from '@tsq/client'
-import type { Logger } from '@tsq/daemon'
+import { CappedMap, type Logger } from '@tsq/daemon'
 
 import type { TailedMessage } from '../../api.ts'
 import type { Viewer } from '../event-stream.ts'
@@ -45,7 +45,7 @@ export class Tail {
   readonly #tick: NodeJS.Timeout
   readonly #end: NodeJS.Timeout
   /** When each problem was last reported. */
-  readonly #problems = new Map<string, number>()
+  readonly #problems = new CappedMap<string, number>(MAX_PROBLEMS_KEPT)
   #isClosed = false
   #readCount = 0
   #shown = 0
@@ -133,7 +133,6 @@ export class Tail {
     const message = describeError(error)
     const now = performance.now()
     if (now - (this.#problems.get(message) ?? -Infinity) < REPORT_INTERVAL_MS) return
-    if (this.#problems.size >= MAX_PROBLEMS_KEPT) this.#problems.clear()
     this.#problems.set(message, now)
     const { logger, topic } = this.#options
     logger.warn(`tail of ${topic}`, { err: error })
