@@ -1,4 +1,5 @@
-// Writes docs/reference from the option tables: npm run docs. With --check it only says whether that would change anything.
+// Writes docs/reference and the Grafana dashboard from their tables: npm run docs. With --check it
+// only says whether that would change anything.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
@@ -7,9 +8,11 @@ import { CHANNEL_SETTINGS, SETTINGS } from '@tsq/nsqd'
 import { httpReference, openApiDocument } from '@tsq/nsqd/http-reference'
 
 import { commandPages } from './command-reference.ts'
+import { grafanaDashboard } from './grafana/dashboard.ts'
 import { withMetricTables } from './metrics-reference.ts'
 
-const folder = path.resolve(import.meta.dirname, '../../docs/reference')
+const root = path.resolve(import.meta.dirname, '../..')
+const folder = path.join(root, 'docs/reference')
 
 const NOTICE = '_Generated from the source code by `npm run docs`. Do not edit this page._'
 
@@ -21,8 +24,13 @@ const markdownPages = [
 const pages = [
   ...markdownPages.map(({ file, text }) => ({ file, text: markGenerated(text) })),
   { file: 'metrics.md', text: withMetricTables(read(path.join(folder, 'metrics.md'))) },
-  { file: 'nsqd-openapi.json', text: `${JSON.stringify(openApiDocument(), undefined, 2)}\n` },
+  { file: 'nsqd-openapi.json', text: jsonText(openApiDocument()) },
+  { file: '../../contrib/grafana/tsq-nsqd.json', text: jsonText(grafanaDashboard()) },
 ]
+
+function jsonText(value: unknown): string {
+  return `${JSON.stringify(value, undefined, 2)}\n`
+}
 
 /** Puts the notice below the page's title. */
 function markGenerated(page: string): string {
@@ -100,9 +108,9 @@ const isCheck = process.argv.includes('--check')
 for (const { file, text } of pages) {
   const target = path.join(folder, file)
   if (isCheck) {
-    if (normalize(read(target)) !== normalize(text)) {
+    if (normalize(file, read(target)) !== normalize(file, text)) {
       process.stderr.write(
-        `docs/reference/${file} is not what the options say; run "npm run docs"\n`,
+        `${path.relative(root, target)} differs from its source; run "npm run docs"\n`,
       )
       process.exitCode = 1
     }
@@ -120,7 +128,11 @@ function read(file: string): string {
   }
 }
 
-/** The formatter lays out the tables, so only their words are compared. */
-function normalize(text: string): string {
+/**
+ * The formatter lays out Markdown tables, so only the words of a page are compared. JSON is not
+ * formatted, and is compared in full.
+ */
+function normalize(file: string, text: string): string {
+  if (file.endsWith('.json')) return text.replaceAll('\r\n', '\n')
   return text.replace(/[\s|\\-]+/g, ' ')
 }
