@@ -11,7 +11,9 @@ import {
   type RegisteredNodes,
   registeredNodesIn,
 } from './node-info.ts'
-import { type Json, namesIn } from './shapes.ts'
+import { readAs } from './responses/fields.ts'
+import { CHANNELS, TOPICS } from './responses/nodes.ts'
+import type { Json } from './shapes.ts'
 import { topicNamesIn, topicStatsIn } from './stats/parse-stats.ts'
 import type { TopicStats } from './stats/stats.ts'
 import { SourceError } from './http/upstream-error.ts'
@@ -76,7 +78,7 @@ export class ClusterInfo {
   /** The names of all topics, sorted. @throws {UpstreamError} */
   async topics(): Promise<PartialResult<string[]>> {
     const gathered = this.hasLookupds
-      ? await this.#queryLookupds('/topics', {}, (json) => namesIn(json, 'topics'))
+      ? await this.#queryLookupds('/topics', {}, (json) => readAs(TOPICS, json).topics)
       : await gather(this.nsqds, (address) => this.#topicNames(address))
     const warnings = warningsOf(this.hasLookupds ? 'nsqlookupd' : 'nsqd', gathered)
     return { value: namesOf(gathered), warnings }
@@ -84,8 +86,10 @@ export class ClusterInfo {
 
   /** A topic's channels according to nsqlookupd, sorted, including those on no node. @throws {UpstreamError} */
   async channels(topic: string): Promise<PartialResult<string[]>> {
-    const gathered = await this.#queryLookupds('/channels', { topic }, (json) =>
-      namesIn(json, 'channels'),
+    const gathered = await this.#queryLookupds(
+      '/channels',
+      { topic },
+      (json) => readAs(CHANNELS, json).channels,
     )
     return { value: namesOf(gathered), warnings: warningsOf('nsqlookupd', gathered) }
   }

@@ -3,7 +3,9 @@
 import type { ClusterInfo } from './cluster-info.ts'
 import { gather, type PartialResult, warningsOf } from './http/gather.ts'
 import { httpAddressOf } from './node-info.ts'
-import { type Json, listIn } from './shapes.ts'
+import { readAs } from './responses/fields.ts'
+import { INFO } from './responses/nodes.ts'
+import type { Json } from './shapes.ts'
 
 export type Feature = 'settings' | 'headers' | 'replay' | 'dead' | 'fair_by' | 'find_message'
 
@@ -41,6 +43,6 @@ export async function featuresOf(
 }
 
 function featuresIn(info: Json): Feature[] {
-  const listed = listIn(info, 'features')
+  const listed = readAs(INFO, info).features
   return FEATURES.filter((feature) => listed.includes(feature))
 }

@@ -24,7 +24,7 @@ export { missedNodes } from './api/missed-nodes.ts'
 export { summaryOf, totalsOf } from './api/operations/stats.ts'
 export { clusterStatus } from './status.ts'
 export type { ClusterStatus } from './status.ts'
-export { statsIn } from './responses/stats/index.ts'
+export { countersIn, statsIn } from './responses/stats/index.ts'
 export type {
   AbsentNode,
   AdoptedStream,
@@ -44,16 +44,9 @@ export { findLocalLookupd } from './local-cluster.ts'
 export { locate, type Located } from './locate.ts'
 export { nsqdSecretOption, readNsqdSecret } from '@tsq/daemon'
 export type { PartitionSummary } from './api/types.ts'
-export {
-  listIn,
-  nameIn,
-  namesIn,
-  numberIn,
-  objectIn,
-  ShapeError,
-  textIn,
-  textLike,
-} from './shapes.ts'
+export { readAs } from './responses/fields.ts'
+export { type MessageBody, messagesIn, PEEKED } from './responses/messages.ts'
+export { INFO } from './responses/nodes.ts'
 export type { Json } from './shapes.ts'
 export type { ChannelStats, ClientStats, TopicStats } from './stats/stats.ts'
 export { SourceError, UpstreamError } from './http/upstream-error.ts'

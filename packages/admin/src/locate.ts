@@ -6,7 +6,8 @@ import { type Servers, serversOf } from './api/arguments.ts'
 import { AdminError } from './api/error.ts'
 import { Api, type ApiOptions } from './http/api.ts'
 import { SourceError } from './http/upstream-error.ts'
-import { listIn, numberIn } from './shapes.ts'
+import { readAs } from './responses/fields.ts'
+import { INFO } from './responses/nodes.ts'
 
 export type Located =
   | { readonly lookupd: readonly string[] }
@@ -41,11 +42,10 @@ async function ask(api: Api, address: string, all: readonly string[]): Promise<L
     throw new Error(`${address} lists no nodes; give the addresses of nsqlookupd, or one nsqd`)
   // Not its broadcast address, which may be a name that only its own machine knows.
   const host = new URL(`http://${address.replace('https://', '')}`).hostname.replace(/[[\]]/g, '')
-  return api.get(address, '/info', {}, (json) => ({
-    nsqdHttp: address,
-    nsqdTcp: hostPort(host, numberIn(json, 'tcp_port')),
-    hasPeers: listIn(json, 'peers').length > 0,
-  }))
+  const { tcp_port: port, peers = [] } = await api.get(address, '/info', {}, (json) =>
+    readAs(INFO, json),
+  )
+  return { nsqdHttp: address, nsqdTcp: hostPort(host, port), hasPeers: peers.length > 0 }
 }
 
 /** Not so a wrong protocol, certificate or secret. */

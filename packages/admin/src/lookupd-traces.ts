@@ -2,8 +2,9 @@
 
 import type { Api } from './http/api.ts'
 import { gather } from './http/gather.ts'
-import { httpAddressOf, registeredNodesIn } from './node-info.ts'
-import { listIn, namesIn } from './shapes.ts'
+import { httpAddressOf, registeredNodesOf } from './node-info.ts'
+import { readAs } from './responses/fields.ts'
+import { LOOKUPD_DEBUG, TOPICS } from './responses/nodes.ts'
 
 export interface Traces {
   /** The HTTP addresses of all connected nodes, including those that are hidden because they have stopped pinging. */
@@ -17,12 +18,12 @@ export async function lookupdTraces(api: Api, lookupds: readonly string[]): Prom
   const [debug, topics] = await Promise.all([
     gather(lookupds, (address) =>
       api.get(address, '/debug', {}, (json) => {
-        const producers = listIn(json, 'client::')
-        return registeredNodesIn({ producers }, address).nodes.map(httpAddressOf)
+        const producers = readAs(LOOKUPD_DEBUG, json)['client::']
+        return registeredNodesOf(producers, address).nodes.map(httpAddressOf)
       }),
     ),
     gather(lookupds, (address) =>
-      api.get(address, '/topics', {}, (json) => namesIn(json, 'topics')),
+      api.get(address, '/topics', {}, (json) => readAs(TOPICS, json).topics),
     ),
   ])
   return {

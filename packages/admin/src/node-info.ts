@@ -1,9 +1,10 @@
 // An nsqd as nsqlookupd describes it, or as it describes itself.
 
 import { hostPort } from '@tsq/daemon'
-import { isValidName } from '@tsq/protocol'
 
-import { type Json, listIn, numberIn, objectIn, ShapeError, textIn, textLike } from './shapes.ts'
+import { readAs } from './responses/fields.ts'
+import { INFO, NODES, type RegisteredNodeBody } from './responses/nodes.ts'
+import { type Json, ShapeError } from './shapes.ts'
 
 /** A registered nsqd, with the field names of nsqadmin's JSON. */
 export interface NodeInfo {
@@ -46,72 +47,79 @@ export interface RegisteredNodes {
   readonly leftOut: number
 }
 
-/** @throws {ShapeError} */
+/** Reads the response of `/nodes` or `/lookup`. @throws {ShapeError} */
 export function registeredNodesIn(json: Json, lookupd: string): RegisteredNodes {
-  const listed = listIn(json, 'producers')
-  const nodes = listed.flatMap((value) => {
-    try {
-      return [registeredNodeIn(value, lookupd)]
-    } catch (error) {
-      if (error instanceof ShapeError) return []
-      throw error
-    }
-  })
-  return { nodes, leftOut: listed.length - nodes.length }
+  return registeredNodesOf(readAs(NODES, json).producers, lookupd)
 }
 
-function registeredNodeIn(value: unknown, lookupd: string): NodeInfo {
-  const json = objectIn(value, 'a producer')
-  const remote = textLike(json, 'remote_address', HOST_AND_PORT)
-  const tombstones = listIn(json, 'tombstones')
-  const topics = listIn(json, 'topics')
+export function registeredNodesOf(
+  producers: readonly (RegisteredNodeBody | undefined)[],
+  lookupd: string,
+): RegisteredNodes {
+  const nodes = producers.flatMap((node) =>
+    node === undefined || addressProblem(node) !== undefined ? [] : registeredNode(node, lookupd),
+  )
+  return { nodes, leftOut: producers.length - nodes.length }
+}
+
+function registeredNode(node: RegisteredNodeBody, lookupd: string): NodeInfo {
+  const remote = ifMatching(node.remote_address, HOST_AND_PORT)
+  const topics = (node.topics ?? [])
     .flatMap((topic, i) =>
-      typeof topic === 'string' && isValidName(topic)
-        ? [{ topic, tombstoned: tombstones[i] === true }]
-        : [],
+      topic === undefined ? [] : [{ topic, tombstoned: node.tombstones?.[i] === true }],
     )
     .toSorted((a, b) => compareText(a.topic, b.topic))
   return {
-    ...identityIn(json),
+    ...identityOf(node),
     remote_addresses: [`${lookupd}/${remote}`],
     remote_address: remote,
     topics: topics.length === 0 ? null : topics,
   }
 }
 
-/** Parses a node's own `/info`. @throws {ShapeError} */
+/** Reads a node's own `/info`. @throws {ShapeError} */
 export function ownInfoIn(json: Json, topics: readonly string[]): NodeInfo {
+  const info = readAs(INFO, json)
+  const problem = addressProblem(info)
+  if (problem !== undefined) throw new ShapeError(problem)
   return {
-    ...identityIn(json),
+    ...identityOf(info),
     remote_addresses: null,
     remote_address: '',
     topics: topics.length === 0 ? null : topics.map((topic) => ({ topic, tombstoned: false })),
   }
 }
 
-function identityIn(json: Json) {
-  const broadcast = textIn(json, 'broadcast_address')
-  // It becomes part of URLs, so it must be a host name or an address.
-  if (!HOST.test(broadcast)) throw new ShapeError('broadcast_address is not a host')
-  const zone = textLike(json, 'topology_zone', LABEL)
-  const region = textLike(json, 'topology_region', LABEL)
+/** A node's address becomes part of URLs, so it must be a host with valid ports. */
+function addressProblem(node: RegisteredNodeBody): string | undefined {
+  if (!HOST.test(node.broadcast_address)) return 'broadcast_address is not a host'
+  for (const name of ['tcp_port', 'http_port'] as const) {
+    const port = node[name]
+    // nsqd has -1 for a listener on a Unix socket.
+    if (!Number.isInteger(port) || port < -1 || port > 65_535)
+      return `${name} ${port} is not a port`
+  }
+  return undefined
+}
+
+/** Anyone can register as a node, so text that is not a host name, version or label is dropped. */
+function identityOf(node: RegisteredNodeBody) {
+  const zone = ifMatching(node.topology_zone, LABEL)
+  const region = ifMatching(node.topology_region, LABEL)
   return {
-    hostname: textLike(json, 'hostname', HOST),
-    broadcast_address: broadcast,
-    tcp_port: portIn(json, 'tcp_port'),
-    http_port: portIn(json, 'http_port'),
-    version: textLike(json, 'version', SEMVER),
+    hostname: ifMatching(node.hostname, HOST),
+    broadcast_address: node.broadcast_address,
+    tcp_port: node.tcp_port,
+    http_port: node.http_port,
+    version: ifMatching(node.version, SEMVER),
     ...(zone === '' ? {} : { topology_zone: zone }),
     ...(region === '' ? {} : { topology_region: region }),
     out_of_date: false,
   }
 }
 
-function portIn(json: Json, name: string): number {
-  const port = numberIn(json, name)
-  // nsqd has -1 for a listener on a Unix socket.
-  if (Number.isInteger(port) && port >= -1 && port < 65_536) return port
-  throw new ShapeError(`${name} ${port} is not a port`)
+function ifMatching(text: string | undefined, pattern: RegExp): string {
+  return text !== undefined && pattern.test(text) ? text : ''
 }
 
 /** Merges the lists of several nsqlookupds: each node once, with every connection seen of it. */

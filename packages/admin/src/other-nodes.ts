@@ -2,9 +2,11 @@
 
 import type { Api } from './http/api.ts'
 import { gather } from './http/gather.ts'
+import { readAs } from './responses/fields.ts'
+import { INFO } from './responses/nodes.ts'
 
 /** The fields of `/info` that together tell processes apart, in NSQ too. */
-const IDENTITY = ['hostname', 'broadcast_address', 'tcp_port', 'http_port', 'start_time']
+const IDENTITY = ['hostname', 'broadcast_address', 'tcp_port', 'http_port', 'start_time'] as const
 
 export interface OtherNodes {
   /** The given addresses, except those that lead to a registered node. */
@@ -22,7 +24,10 @@ export async function otherNodes(
   const added = [...new Set(given)].filter((address) => !registered.includes(address))
   if (added.length === 0) return { others: [], unlisted: [] }
   const { responses } = await gather([...registered, ...added], (address) =>
-    api.get(address, '/info', {}, (json) => JSON.stringify(IDENTITY.map((name) => json[name]))),
+    api.get(address, '/info', {}, (json) => {
+      const info = readAs(INFO, json)
+      return JSON.stringify(IDENTITY.map((name) => info[name]))
+    }),
   )
   const identities = new Map(responses.map(({ source, value }) => [source, value]))
   const known = new Set(registered.map((address) => identities.get(address)))

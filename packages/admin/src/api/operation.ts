@@ -2,7 +2,9 @@ import { randomUUID } from 'node:crypto'
 
 import { describeFailures, failureOf, type Params, type Transport } from './transport.ts'
 import { gather, type Gathered } from '../http/gather.ts'
-import { type Json, listIn, ShapeError } from '../shapes.ts'
+import { readAs } from '../responses/fields.ts'
+import { INFO } from '../responses/nodes.ts'
+import { type Json, ShapeError } from '../shapes.ts'
 import { SourceError } from '../http/upstream-error.ts'
 import { AdminError, type AdminErrorCode } from './error.ts'
 import type { AdminResult, NodeFailure } from './types.ts'
@@ -20,7 +22,7 @@ export class Operation {
 
   readonly isWholeCluster: boolean
   readonly #id = randomUUID()
-  /** They have had no message, so it is not worth reporting that they lack a channel or a message. */
+  /** Nodes that hold only the topic's settings. They are left out of `absent`. */
   readonly #unlisted = new Set<string>()
   #missed: readonly NodeFailure[] = []
 
@@ -72,9 +74,9 @@ export class Operation {
   }
 
   /** The features of each node that responds. NSQ's nsqd has none. */
-  async features(nodes: readonly string[]): Promise<Map<string, readonly unknown[]>> {
+  async features(nodes: readonly string[]): Promise<Map<string, readonly string[]>> {
     const infos = await this.read(nodes, '/info', {}, (json) => ({
-      list: listIn(json, 'features'),
+      list: readAs(INFO, json).features,
     }))
     return new Map(infos.map(({ node, list }) => [node, list]))
   }

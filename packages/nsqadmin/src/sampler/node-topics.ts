@@ -2,14 +2,11 @@
 
 import {
   type ChannelSnapshot,
+  countersIn,
   type Json,
-  listIn,
   type NodeReport,
-  objectIn,
   reportOf,
   type RequestTimes,
-  ShapeError,
-  statsIn,
   type TopicSnapshot,
 } from '@tsq/admin'
 
@@ -80,12 +77,7 @@ export class NodeTopics {
    * @throws {ShapeError} before anything was added.
    */
   take(json: Json, now: number, times: RequestTimes = { sentMs: 0, receivedMs: 0 }): void {
-    // A counter that is read as 0 would turn into a burst in the next sample's rates.
-    for (const topic of listIn(json, 'topics')) {
-      if (objectIn(topic, 'a topic')['message_count'] === undefined)
-        throw new ShapeError('message_count is not a number')
-    }
-    const stats = statsIn(json)
+    const stats = countersIn(json)
     const { topics, start_time: startTime } = stats
     this.report = reportOf(this.#address, stats, times)
     this.memoryBytes = stats.node?.memory_bytes ?? stats.memory?.heap_in_use_bytes

@@ -293,7 +293,7 @@ function authSnapshot({ auth }: Session): Partial<ClientSnapshot> {
 
 /** A snapshot whose lists are produced lazily. Topics that the filter excludes are undefined. */
 export interface StatsInSteps extends Omit<StatsSnapshot, 'topics' | 'producers' | 'flow'> {
-  readonly flow?: Iterable<FlowSnapshot | undefined>
+  readonly flow?: Iterable<FlowSnapshot | undefined> | undefined
   readonly topics: Iterable<TopicSnapshot | undefined> | null
   readonly producers: Iterable<ClientSnapshot> | null
 }

@@ -1,6 +1,8 @@
 // Gives the copy of a channel the settings of its source.
 
 import { SourceError } from '../../http/upstream-error.ts'
+import { readAs } from '../../responses/fields.ts'
+import { SETTINGS } from '../../responses/settings.ts'
 import { type Json, objectIn } from '../../shapes.ts'
 import type { OnNode, Operation } from '../operation.ts'
 import { targetParams } from '../transport.ts'
@@ -39,7 +41,7 @@ export async function settingsToCopy(
       operation.warnings.push(`${node}: any settings of ${source} are not copied, ${NEEDS_MANAGE}`)
       return {}
     })
-    const overrides = objectIn(ofTopic['channels'] ?? {}, 'channels')
+    const overrides = readAs(SETTINGS, ofTopic).channels
     const ofChannel = (name: string) =>
       Object.hasOwn(overrides, name) ? objectIn(overrides[name], name) : {}
     const entries = Object.entries(ofChannel(source)).filter(
@@ -51,7 +53,7 @@ export async function settingsToCopy(
       'max_depth' in values && values['max_depth'] !== 0 && values['max_depth'] !== '0'
     const whenFull = async (): Promise<unknown> =>
       ofChannel(destination)['when_full'] ??
-      objectIn((await read(source))['settings'], 'settings')['when_full']
+      readAs(SETTINGS, await read(source)).settings['when_full']
     if (isLimited && (await whenFull()) === 'refuse') {
       operation.warnings.push(
         `max_depth of ${source} is not copied, because a full ${destination} would stop all publishes`,

@@ -1,4 +1,5 @@
-import { flagIn, type Json, listIn, numberIn, objectIn, textIn } from '../../shapes.ts'
+import { readAs, type TypeOf } from '../../responses/fields.ts'
+import { DECLARED } from '../../responses/settings.ts'
 import { statsIn } from '../../responses/stats/index.ts'
 import type { Declaration, Declared } from '../job-types.ts'
 import type { Operation } from '../operation.ts'
@@ -36,8 +37,9 @@ export async function declare(
       params: { topic, channel, ...(repeat !== undefined && { repeat }) },
       body: JSON.stringify({ ...values, defaults, schedules: own }),
     })
-    operation.warnings.push(...listIn(json, 'warnings').map((text) => textIn({ text }, 'text')))
-    return declaredIn(json)
+    const declared = readAs(DECLARED, json)
+    operation.warnings.push(...declared.warnings)
+    return declaredOf(declared)
   })
   const lowest = (name: keyof Declared['limits']): number =>
     Math.min(...nodes.map(({ limits }) => limits[name]))
@@ -70,19 +72,16 @@ async function hasUnpartitionedBacklog(
     )
 }
 
-function declaredIn(json: Json): Declared {
-  const limits = objectIn(json['limits'], 'limits')
-  const settings = objectIn(json['settings'], 'settings') as Record<string, string | number | null>
+function declaredOf({ changed, incarnation, settings, limits }: TypeOf<typeof DECLARED>): Declared {
+  const values = Object.entries(settings as Record<string, string | number | null>)
   return {
-    changed: flagIn(json, 'changed'),
-    incarnation: textIn(json, 'incarnation'),
-    settings: Object.fromEntries(
-      Object.entries(settings).map(([name, value]) => [name, String(value ?? '')]),
-    ),
+    changed,
+    incarnation,
+    settings: Object.fromEntries(values.map(([name, value]) => [name, String(value ?? '')])),
     limits: {
-      maxDelayMs: numberIn(limits, 'max_delay'),
-      maxRequeueDelayMs: numberIn(limits, 'max_requeue_delay'),
-      maxRunTimeMs: numberIn(limits, 'max_run_time'),
+      maxDelayMs: limits.max_delay,
+      maxRequeueDelayMs: limits.max_requeue_delay,
+      maxRunTimeMs: limits.max_run_time,
     },
   }
 }

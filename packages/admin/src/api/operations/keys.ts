@@ -1,4 +1,5 @@
-import { type Json, listIn, numberIn, objectIn, textIn } from '../../shapes.ts'
+import { readAs } from '../../responses/fields.ts'
+import { KEYS } from '../../responses/messages.ts'
 import type { Operation } from '../operation.ts'
 import type { KeyBacklog, TotalResult } from '../types.ts'
 
@@ -12,7 +13,11 @@ export async function channelKeys(
   const able = await operation.supporting(having, 'fair_by', 'listing keys', operation.absent)
   const params = { topic, channel, limit: String(limit) }
   const nodes = await operation.read(able, '/channel/keys', params, (json) => ({
-    keys: listIn(json, 'keys').map((one) => backlogIn(objectIn(one, 'a key'))),
+    keys: readAs(KEYS, json).keys.map(({ key, waiting, in_flight: inFlight }) => ({
+      key,
+      waiting,
+      inFlight,
+    })),
   }))
   operation.expectTarget(nodes, topic, channel)
   const totals = new Map<string | null, KeyBacklog>()
@@ -22,12 +27,4 @@ export async function channelKeys(
   }
   const keys = [...totals.values()].toSorted((a, b) => b.waiting - a.waiting).slice(0, limit)
   return { ...operation.result(nodes), keys }
-}
-
-function backlogIn(json: Json): KeyBacklog {
-  return {
-    key: json['key'] === null ? null : textIn(json, 'key'),
-    waiting: numberIn(json, 'waiting'),
-    inFlight: numberIn(json, 'in_flight'),
-  }
 }

@@ -1,7 +1,8 @@
 // Pausing, emptying and deleting. These use only NSQ's routes, so they work on every nsqd.
 
 import { countWarnings } from '../../stats/partitions.ts'
-import { namesIn } from '../../shapes.ts'
+import { readAs } from '../../responses/fields.ts'
+import { CHANNELS, TOPICS } from '../../responses/nodes.ts'
 import { type Operation, refusal, sum } from '../operation.ts'
 import { statsParams, targetParams } from '../transport.ts'
 import type {
@@ -92,12 +93,13 @@ async function isRegistered(
   topic: string,
   channel: string | undefined,
 ): Promise<boolean> {
-  const list = channel === undefined ? 'topics' : 'channels'
   const found = await operation.read(
     operation.transport.lookupds,
-    `/${list}`,
+    channel === undefined ? '/topics' : '/channels',
     { topic },
-    (json) => ({ names: namesIn(json, list) }),
+    (json) => ({
+      names: channel === undefined ? readAs(TOPICS, json).topics : readAs(CHANNELS, json).channels,
+    }),
     'nsqlookupd',
   )
   return found.some(({ names }) => names.includes(channel ?? topic))

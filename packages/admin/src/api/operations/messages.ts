@@ -3,18 +3,19 @@
 import { type Params, statsParams } from '../transport.ts'
 import { mergePartitions, partitionSummaries } from '../../stats/partitions.ts'
 import { statsIn } from '../../responses/stats/index.ts'
+import { readAs, type TypeOf } from '../../responses/fields.ts'
 import {
-  flagIn,
-  type Json,
-  listIn,
-  nameIn,
-  namesIn,
-  numberIn,
-  objectIn,
-  ShapeError,
-  textIn,
-  textLike,
-} from '../../shapes.ts'
+  CANCELLED,
+  DEAD_LETTERS,
+  DROPPED,
+  MESSAGE_ID,
+  MESSAGE_STATUS,
+  type MessageBody,
+  type MessageInChannelBody,
+  messagesIn,
+  RETURNED,
+} from '../../responses/messages.ts'
+import type { Json } from '../../shapes.ts'
 import { SourceError } from '../../http/upstream-error.ts'
 import { invalid } from '../arguments.ts'
 import { AdminError } from '../error.ts'
@@ -51,7 +52,7 @@ export async function cancel(
   const run = (addresses: readonly string[], params: Params): Promise<OnNode<Cancellation>[]> =>
     operation.each(addresses, async (node) => {
       const json = await operation.post(node, '/message/cancel', { topic, id, ...params })
-      return { cancelled: namesIn(json, 'cancelled'), late: namesIn(json, 'late') }
+      return readAs(CANCELLED, json)
     })
   const features = await operation.features(able)
   const older = able.filter((node) => features.get(node)?.includes('dry_run') === false)
@@ -77,7 +78,7 @@ export async function findMessage(
   id: string,
   { channel, maxBytes }: FindOptions,
 ): Promise<TotalResult<MessageStatus>> {
-  if (!/^[0-9a-f]{16}$/.test(id)) invalid('id must be 16 hexadecimal digits')
+  if (!MESSAGE_ID.test(id)) invalid('id must be 16 hexadecimal digits')
   operation.absentCodes.add('MESSAGE_NOT_FOUND')
   const having = await operation.topicNodes(topic)
   const able = await operation.supporting(
@@ -117,15 +118,18 @@ export function given(params: Readonly<Record<string, string | number | undefine
 }
 
 export function statusIn(json: Json): MessageStatus {
-  const { id, body_base64: body } = json
+  const {
+    id,
+    body_base64: body,
+    body_bytes: bodyBytes = 0,
+    stored,
+    channels,
+  } = readAs(MESSAGE_STATUS, json)
   return {
-    ...(typeof id === 'string' && { id }),
-    ...(typeof body === 'string' && {
-      body: Buffer.from(body, 'base64'),
-      bodyBytes: numberIn(json, 'body_bytes'),
-    }),
-    stored: flagIn(json, 'stored'),
-    channels: listIn(json, 'channels').map((one) => inChannel(objectIn(one, 'a channel'))),
+    ...(id !== undefined && { id }),
+    ...(body !== undefined && { body: Buffer.from(body, 'base64'), bodyBytes }),
+    stored,
+    channels: channels.map(inChannel),
   }
 }
 
@@ -138,17 +142,16 @@ export function totalStatus(nodes: readonly OnNode<MessageStatus>[]): MessageSta
   }
 }
 
-function inChannel(json: Json): MessageInChannel {
-  const optional = (name: string): string | undefined => textIn(json, name) || undefined
-  const due = new Date(numberIn(json, 'due') || Number.NaN)
+function inChannel(found: MessageInChannelBody): MessageInChannel {
+  const due = new Date(found.due || Number.NaN)
   return {
-    channel: nameIn(json, 'channel'),
-    state: textIn(json, 'state') as MessageInChannel['state'],
-    attempts: json['attempts'] === undefined ? undefined : numberIn(json, 'attempts'),
+    channel: found.channel,
+    state: found.state,
+    attempts: found.attempts,
     due: Number.isNaN(due.getTime()) ? undefined : due.toISOString(),
-    client: optional('client'),
-    why: optional('why'),
-    error: optional('error'),
+    client: found.client || undefined,
+    why: found.why || undefined,
+    error: found.error || undefined,
   }
 }
 
@@ -164,12 +167,10 @@ export async function listDeadLetters(
     limit: `${limit}`,
     max_bytes: `${maxBytes}`,
   }
-  const nodes = await operation.read(addresses, '/dead/list', params, (json, node) => ({
-    letters: listIn(json, 'messages').map((one) =>
-      letterIn(objectIn(one, 'a message'), node, maxBytes),
-    ),
-    count: countIn(json),
-  }))
+  const nodes = await operation.read(addresses, '/dead/list', params, (json, node) => {
+    const { messages, left } = messagesIn(DEAD_LETTERS, json, maxBytes)
+    return { letters: messages.map((one) => letterOf(one, node)), count: messages.length + left }
+  })
   operation.expectTarget(nodes, topic, channel)
   const letters = nodes
     .flatMap((node) => node.letters)
@@ -219,16 +220,14 @@ async function checkIds(
   ids: readonly string[],
 ): Promise<void> {
   const query = { ...params, limit: String(MAX_LISTED), max_bytes: '1' }
-  const listed = await operation.read(addresses, '/dead/list', query, (json) => ({
-    letters: listIn(json, 'messages').map((one) => objectIn(one, 'a message')),
-    left: numberIn(json, 'left'),
-  }))
+  const listed = await operation.read(addresses, '/dead/list', query, (json) =>
+    readAs(DEAD_LETTERS, json),
+  )
   const isComplete = listed.length > 0 && operation.failed.length === 0 && sum(listed, 'left') === 0
   for (const id of ids) {
-    const hasId = (one: Json): boolean =>
-      one['id'] === id ||
-      String(objectIn(one['headers'] ?? {}, 'headers')['##dead_id']).startsWith(id)
-    const found = listed.filter(({ letters }) => letters.some(hasId))
+    const hasId = (one: MessageBody): boolean =>
+      one.id === id || String(one.headers?.['##dead_id']).startsWith(id)
+    const found = listed.filter(({ messages }) => messages.some(hasId))
     refuseAmbiguous(id, found)
     if (isComplete && found.length === 0) operation.warnings.push(`no dead letter matches id ${id}`)
   }
@@ -251,9 +250,10 @@ async function planShares(
   limit: number,
 ): Promise<Map<string, SettledDeadLetters>> {
   const query = { ...params, limit: '1', max_bytes: '1' }
-  const found = await operation.read(addresses, '/dead/list', query, (json) => ({
-    matching: countIn(json) + (verb === 'return' ? numberIn(json, 'unstored') : 0),
-  }))
+  const found = await operation.read(addresses, '/dead/list', query, (json) => {
+    const { messages, left, unstored = 0 } = readAs(DEAD_LETTERS, json)
+    return { matching: messages.length + left + (verb === 'return' ? unstored : 0) }
+  })
   const plan = new Map<string, SettledDeadLetters>()
   let remaining = limit
   for (const { node, matching } of found) {
@@ -287,16 +287,14 @@ async function settleOnNode(
   for (;;) {
     const batch = { ...params, ...after, limit: String(Math.min(BATCH, goal - count)) }
     const json = await operation.post(node, `/dead/${verb}`, batch).catch(addProgress)
-    const taken = numberIn(json, field)
-    const reported = numberIn(json, 'left')
+    const { taken, left: reported, last, full, unstored = 0 } = settledIn(json, verb)
     left = after !== undefined && reported > 0 ? Math.max(left - taken, reported) : reported
-    after = typeof json['last'] === 'string' ? { after: json['last'] } : undefined
+    after = last === undefined ? undefined : { after: last }
     count += taken
     // After a whole batch, other partitions may still have room.
-    if (json['full'] === true && taken < Number(batch.limit)) return { count, left, isFull: true }
+    if (full === true && taken < Number(batch.limit)) return { count, left, isFull: true }
     goal = Math.min(goal, count + left)
     if (taken > 0 && count < goal && performance.now() < deadline) continue
-    const unstored = numberIn(json, 'unstored')
     if (unstored > 0) {
       operation.warnings.push(
         `${node}: ${unstored} failed messages still wait for disk space for their dead letters; repeat this once consumers have finished the returned ones`,
@@ -367,22 +365,27 @@ function paramsOf(topic: string, channel: string, { ids, where, why }: DeadLette
   }
 }
 
-function countIn(list: Json): number {
-  return listIn(list, 'messages').length + numberIn(list, 'left')
+/** The response to a return or a drop. They differ in the name of the count. */
+function settledIn(
+  json: Json,
+  verb: 'return' | 'drop',
+): Omit<TypeOf<typeof RETURNED>, 'returned'> & { readonly taken: number } {
+  if (verb === 'drop') {
+    const { dropped, ...rest } = readAs(DROPPED, json)
+    return { ...rest, taken: dropped }
+  }
+  const { returned, ...rest } = readAs(RETURNED, json)
+  return { ...rest, taken: returned }
 }
 
-function letterIn(json: Json, node: string, maxBytes: number): DeadLetter {
-  const body = json['body_base64']
-  if (typeof body !== 'string' || Buffer.byteLength(body, 'base64') > maxBytes) {
-    throw new ShapeError('body_base64 is missing or longer than requested')
-  }
+function letterOf(message: MessageBody, node: string): DeadLetter {
   return {
     node,
-    id: textLike(json, 'id', /^[0-9a-f]{16}$/),
-    timestampNs: textLike(json, 'timestamp_ns', /^\d{1,20}$/),
-    attempts: numberIn(json, 'attempts'),
-    headers: objectIn(json['headers'] ?? {}, 'headers'),
-    body: Buffer.from(body, 'base64'),
-    bodyBytes: numberIn(json, 'body_bytes'),
+    id: message.id,
+    timestampNs: message.timestamp_ns,
+    attempts: message.attempts,
+    headers: message.headers ?? {},
+    body: Buffer.from(message.body_base64, 'base64'),
+    bodyBytes: message.body_bytes,
   }
 }

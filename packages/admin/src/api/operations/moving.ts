@@ -3,11 +3,12 @@
 import { type Params, statsParams } from '../transport.ts'
 import { countWarnings, partitionSummaries } from '../../stats/partitions.ts'
 import { statsIn } from '../../responses/stats/index.ts'
-import { type Json, listIn, textLike } from '../../shapes.ts'
+import { readAs } from '../../responses/fields.ts'
+import { POSITION } from '../../responses/messages.ts'
+import type { Json } from '../../shapes.ts'
 import type { OnNode, Operation } from '../operation.ts'
 import type { ChannelStart, PartitionSummary } from '../types.ts'
 
-const ID_RANGE = /^[0-9a-f]{16}-[0-9a-f]{16}$/
 /** Keeps the request line short. The messages of further ranges may be replayed twice. */
 const MAX_RANGES = 100
 
@@ -52,7 +53,7 @@ export async function moveOnNodes(
   parseStart: Parse,
 ): Promise<OnNode<ChannelStart>[]> {
   const parse: Parse = (json, node) => {
-    if (json['unreadable'] !== undefined)
+    if (readAs(POSITION, json).unreadable !== undefined)
       operation.warnings.push(`${node} cannot read the first message at this position`)
     return parseStart(json, node)
   }
@@ -74,7 +75,7 @@ export async function moveOnNodes(
     const moved = await operation.each(addresses, async (node) => {
       const json = await post(node, params)
       const result = parse(json, node)
-      const ranges = listIn(json, 'replayed').map((one) => textLike({ one }, 'one', ID_RANGE))
+      const ranges = readAs(POSITION, json).replayed ?? []
       replayed.push(...ranges.filter((range) => range !== ''))
       return result
     })

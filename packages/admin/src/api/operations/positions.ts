@@ -1,7 +1,9 @@
 // Creating, seeking and copying channels.
 
 import { type Params, statsParams } from '../transport.ts'
-import { type Json, numberIn, textLike } from '../../shapes.ts'
+import { readAs } from '../../responses/fields.ts'
+import { MESSAGE_ID, POSITION } from '../../responses/messages.ts'
+import type { Json } from '../../shapes.ts'
 import { formatPosition, invalid } from '../arguments.ts'
 import { AdminError } from '../error.ts'
 import { type OnNode, type Operation, refusal, sum } from '../operation.ts'
@@ -20,7 +22,6 @@ import { channelsIn, topicsIn, unfinished } from './stats.ts'
 
 type Started = TotalResult<ChannelStart>
 
-const MESSAGE_ID = /^[0-9a-f]{16}$/
 const EMPTY: ChannelStart = { messages: 0, skipped: 0, from: null, time: null }
 
 export async function createChannel(
@@ -172,7 +173,7 @@ async function checkId(
   )
   const hasId = (_: unknown, at: number): boolean => {
     const dryRun = dryRuns[at]!
-    return dryRun.status === 'fulfilled' && dryRun.value['messages'] !== undefined
+    return dryRun.status === 'fulfilled' && hasPosition(dryRun.value)
   }
   refuseAmbiguous(position, nodes.filter(hasId))
 }
@@ -204,14 +205,16 @@ async function recordChannel(
   await operation.postAll(replicated.slice(0, 1), '/channel/create', params)
 }
 
+/** `/channel/create` leaves an existing channel where it is, and responds without a body. */
+function hasPosition(json: Json): boolean {
+  return 'messages' in json
+}
+
 function createdIn(json: Json, node: string, channel: string, from: string): ChannelStart {
-  // nsqd leaves an existing channel where it is and responds without a body.
-  if (json['messages'] === undefined)
-    throw refusal(node, 'CHANNEL_EXISTS', `channel ${channel} already exists`)
+  if (!hasPosition(json)) throw refusal(node, 'CHANNEL_EXISTS', `channel ${channel} already exists`)
   // Only a topic's first channel can skip messages.
-  return startIn(
-    sourceOf(from) === undefined && from !== 'beginning' ? json : { ...json, skipped: 0 },
-  )
+  const maySkip = sourceOf(from) === undefined && from !== 'beginning'
+  return maySkip ? startIn(json) : { ...startIn(json), skipped: 0 }
 }
 
 function flag(name: string, isSet: boolean): Params {
@@ -223,12 +226,8 @@ function sourceOf(position: string): string | undefined {
 }
 
 function startIn(json: Json): ChannelStart {
-  return {
-    messages: numberIn(json, 'messages'),
-    skipped: json['skipped'] === undefined ? null : numberIn(json, 'skipped'),
-    from: textLike(json, 'from', MESSAGE_ID) || null,
-    time: textLike(json, 'time', /^[\dT:.Z-]{1,30}$/) || null,
-  }
+  const { messages, skipped, from, time } = readAs(POSITION, json)
+  return { messages, skipped, from: from || null, time: time || null }
 }
 
 function total(operation: Operation, nodes: readonly OnNode<ChannelStart>[]): Started {

@@ -3,7 +3,9 @@
 import { hostPort } from '@tsq/daemon'
 import { homeOf } from '@tsq/protocol'
 
-import { listIn, namesIn, numberIn, textIn } from '../../shapes.ts'
+import { readAs } from '../../responses/fields.ts'
+import { CANCELLED, REPLACED } from '../../responses/messages.ts'
+import { INFO } from '../../responses/nodes.ts'
 import { statsIn } from '../../responses/stats/index.ts'
 import { invalid } from '../arguments.ts'
 import { AdminError } from '../error.ts'
@@ -67,10 +69,9 @@ function cancelOn(
   nodes: readonly string[],
   params: Params,
 ): Promise<OnNode<Cancellation>[]> {
-  return operation.each(nodes, async (node) => {
-    const json = await operation.post(node, '/message/cancel', params)
-    return { cancelled: namesIn(json, 'cancelled'), late: namesIn(json, 'late') }
-  })
+  return operation.each(nodes, async (node) =>
+    readAs(CANCELLED, await operation.post(node, '/message/cancel', params)),
+  )
 }
 
 export async function replace(
@@ -95,11 +96,8 @@ export async function replace(
     body: JSON.stringify({ body_base64: Buffer.from(body).toString('base64'), headers }),
   } as const
   const nodes = await operation.each([node], async () => {
-    const json = await operation.transport.request(node, request)
-    return {
-      result: textIn(json, 'result') as Replaced['result'],
-      id: textIn(json, 'id') || undefined,
-    }
+    const { result, id } = readAs(REPLACED, await operation.transport.request(node, request))
+    return { result, id: id || undefined }
   })
   operation.expectTarget(nodes, topic)
   if (nodes[0] !== undefined)
@@ -179,12 +177,15 @@ function refuseDoubt(operation: Operation, publishId: string, doubt: string | un
 async function searchOf(operation: Operation, topic: string): Promise<Search> {
   operation.absentCodes.add('MESSAGE_NOT_FOUND')
   const describe = (addresses: readonly string[]) =>
-    operation.read(addresses, '/info', {}, (json) => ({
-      address: hostPort(textIn(json, 'broadcast_address'), numberIn(json, 'tcp_port')),
-      http: hostPort(textIn(json, 'broadcast_address'), numberIn(json, 'http_port')),
-      isAble: listIn(json, 'features').includes('jobs'),
-      peers: json['peers'] === undefined ? undefined : listIn(json, 'peers').map(String),
-    }))
+    operation.read(addresses, '/info', {}, (json) => {
+      const info = readAs(INFO, json)
+      return {
+        address: hostPort(info.broadcast_address, info.tcp_port),
+        http: hostPort(info.broadcast_address, info.http_port),
+        isAble: info.features.includes('jobs'),
+        peers: info.peers,
+      }
+    })
   const discovered = await operation.topicNodes(topic)
   const nodes = await describe(discovered)
   const known = new Set([...discovered, ...nodes.map(({ http }) => http)])

@@ -1,4 +1,6 @@
-import { flagIn, type Json, listIn, nameIn, numberIn, objectIn, textIn } from '../../shapes.ts'
+import { readAs } from '../../responses/fields.ts'
+import { SCHEDULE, type ScheduleBody, SCHEDULES } from '../../responses/schedules.ts'
+import type { Json } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
 import { AdminError } from '../error.ts'
 import type { OnNode, Operation } from '../operation.ts'
@@ -51,10 +53,10 @@ export async function setSchedule(
     operation,
     targets,
     () => request,
-    (json, store) => ({
-      ...scheduleIn(json, store),
-      changed: flagIn(json, 'changed'),
-    }),
+    (json, store) => {
+      const response = responseIn(operation, json)
+      return { ...scheduleOf(response, store), changed: response.changed ?? false }
+    },
   )
 }
 
@@ -90,7 +92,7 @@ export async function actOnSchedule(
     operation,
     action === 'run' ? holders.slice(0, 1) : holders,
     (store) => ({ ...route, params: paramsOf(store) }),
-    scheduleIn,
+    (json, store) => scheduleOf(responseIn(operation, json), store),
   )
 }
 
@@ -119,11 +121,10 @@ async function readStores(operation: Operation, name?: string): Promise<Store[]>
   operation.expectSome(able, 'NOT_SUPPORTED', 'no nsqd supports schedules')
   const params = name === undefined ? {} : { name }
   const all = await operation.read(able, '/schedules', params, (json, node) => {
-    const isCluster = flagIn(json, 'cluster')
-    const listed = listIn(json, 'schedules').map((one) => objectIn(one, 'a schedule'))
+    const { cluster: isCluster, schedules: listed } = readAs(SCHEDULES, json)
     // Other operations get them with their own response, which is newer.
     if (name === undefined) for (const one of listed) noteWarnings(operation, one)
-    return { isCluster, schedules: listed.map((one) => scheduleIn(one, { node, isCluster })) }
+    return { isCluster, schedules: listed.map((one) => scheduleOf(one, { node, isCluster })) }
   })
   const cluster = all.filter(({ isCluster }) => isCluster).slice(0, 1)
   // Any one node speaks for a cluster.
@@ -133,10 +134,15 @@ async function readStores(operation: Operation, name?: string): Promise<Store[]>
   return stores
 }
 
-function noteWarnings({ warnings }: Operation, schedule: Json): void {
-  for (const text of listIn(schedule, 'warnings')) {
-    warnings.push(`schedule ${textIn(schedule, 'name')}: ${textIn({ text }, 'text')}`)
-  }
+/** Reads the response about one schedule, and passes its warnings on. */
+function responseIn(operation: Operation, json: Json): ScheduleBody {
+  const schedule = readAs(SCHEDULE, json)
+  noteWarnings(operation, schedule)
+  return schedule
+}
+
+function noteWarnings(operation: Operation, { name, warnings = [] }: ScheduleBody): void {
+  for (const text of warnings) operation.warnings.push(`schedule ${name}: ${text}`)
 }
 
 function tolerateFailures({ failed, warnings }: Operation): void {
@@ -183,9 +189,7 @@ async function send<T extends object>(
   const byNode = new Map(stores.map((store) => [store.node, store]))
   const nodes: OnNode<T>[] = await operation.each([...byNode.keys()], async (node) => {
     const store = byNode.get(node)!
-    const json = await operation.transport.request(node, requestOf(store))
-    noteWarnings(operation, json)
-    return parse(json, store)
+    return parse(await operation.transport.request(node, requestOf(store)), store)
   })
   const result = operation.result(nodes)
   if (nodes.length === 0) throw errorOf(result.failed[0]!, result)
@@ -202,29 +206,30 @@ function errorOf({ node, code, message }: NodeFailure, result: AdminResult): Adm
   return new AdminError('INCOMPLETE', `failed on ${node}: ${message}`, result)
 }
 
-function scheduleIn(json: Json, { node, isCluster }: Pick<Store, 'node' | 'isCluster'>): Schedule {
-  const optional = (name: string): string | undefined => textIn(json, name) || undefined
-  const skipped = json['skipped'] ? objectIn(json['skipped'], 'skipped') : undefined
+function scheduleOf(
+  schedule: ScheduleBody,
+  { node, isCluster }: Pick<Store, 'node' | 'isCluster'>,
+): Schedule {
+  const { name, topic, body, key, cron, zone, every, missed, paused, configured } = schedule
   return {
-    name: nameIn(json, 'name'),
-    topic: nameIn(json, 'topic'),
-    // Whole and unchanged, unlike text that is only displayed.
-    body: typeof json['body'] === 'string' ? json['body'] : undefined,
-    key: typeof json['key'] === 'string' ? json['key'] : undefined,
-    cron: optional('cron'),
-    zone: optional('zone'),
-    every: optional('every'),
-    missed: optional('missed') as Schedule['missed'],
-    maxMissed: numberIn(json, 'max_missed') || undefined,
-    paused: flagIn(json, 'paused'),
-    configured: flagIn(json, 'configured'),
+    name,
+    topic,
+    body,
+    key,
+    cron,
+    zone,
+    every,
+    missed,
+    maxMissed: schedule.max_missed || undefined,
+    paused,
+    configured,
     replicated: isCluster,
-    owner: isCluster ? optional('owner') : node,
-    next: listIn(json, 'next').map((time) => textIn({ time }, 'time')),
-    last: optional('last'),
-    runs: numberIn(json, 'runs'),
-    requested: numberIn(json, 'requested'),
-    skipped: skipped && { from: textIn(skipped, 'from'), to: textIn(skipped, 'to') },
-    error: optional('error'),
+    owner: isCluster ? schedule.owner || undefined : node,
+    next: schedule.next,
+    last: schedule.last || undefined,
+    runs: schedule.runs,
+    requested: schedule.requested,
+    skipped: schedule.skipped ?? undefined,
+    error: schedule.error || undefined,
   }
 }

@@ -1,6 +1,8 @@
 import { isValidName } from '@tsq/protocol'
 
-import { flagIn, type Json, listIn, objectIn, textIn } from '../../shapes.ts'
+import { map, readAs, text } from '../../responses/fields.ts'
+import { SETTINGS } from '../../responses/settings.ts'
+import type { Json } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
 import type { Operation } from '../operation.ts'
 import { targetParams } from '../transport.ts'
@@ -87,27 +89,29 @@ export function checkNumbers(change: SettingsChange): void {
 
 /** Also passes the node's warnings on. */
 function settingsIn(json: Json, operation: Operation): EffectiveSettings {
-  const warnings = listIn(json, 'warnings').map((warning) => textIn({ warning }, 'warning'))
+  const { settings, own, from, channels, damaged = false, warnings } = readAs(SETTINGS, json)
   operation.warnings.push(...warnings)
-  const channels = objectIn(json['channels'] ?? {}, 'channels')
   const names = Object.keys(channels).filter(isValidName)
   return {
-    settings: valuesIn(json, 'settings'),
-    own: valuesIn(json, 'own'),
-    from: valuesIn(json, 'from'),
-    channels: Object.fromEntries(names.map((name) => [name, valuesIn(channels, name)])),
-    damaged: flagIn(json, 'damaged'),
+    settings: asText(settings),
+    own: asText(own),
+    from: asText(from),
+    channels: Object.fromEntries(
+      names.map((name) => [name, asText(map().read(channels[name], name))]),
+    ),
+    damaged,
     warnings,
   }
 }
 
-function valuesIn(json: Json, field: string): Record<string, string> {
-  const values = objectIn(json[field] ?? {}, field)
-  const names = Object.keys(values).filter((name) => SETTING_NAME.test(name))
+/** Values by setting name. Entries with other names are left out. @throws {ShapeError} */
+function asText(values: Json): Record<string, string> {
   return Object.fromEntries(
-    names.map((name) => {
-      const value = values[name]
-      return [name, typeof value === 'number' ? String(value) : textIn(values, name)]
-    }),
+    Object.entries(values)
+      .filter(([name]) => SETTING_NAME.test(name))
+      .map(([name, value]) => [
+        name,
+        typeof value === 'number' ? String(value) : text().read(value, name),
+      ]),
   )
 }

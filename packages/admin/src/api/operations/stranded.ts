@@ -1,6 +1,11 @@
 // The local copies with messages that NATS has lost.
 
-import { flagIn, type Json, listIn, numberIn, objectIn, textIn } from '../../shapes.ts'
+import { readAs, type TypeOf } from '../../responses/fields.ts'
+import {
+  STRANDED_COPIES,
+  STRANDED_DELIVERY,
+  type StrandedCopyBody,
+} from '../../responses/stranded.ts'
 import { type OnNode, type Operation, refusal } from '../operation.ts'
 import type {
   AdminResult,
@@ -48,12 +53,16 @@ export async function deliverStranded(
     for (const copy of overlapping) {
       const params = { copy: copy.name, dry_run: String(dryRun), ...(skip !== '' && { skip }) }
       const [outcome] = await operation.each([copy.node], async (node) => {
-        let json: Json
-        do json = await operation.post(node, '/stranded/deliver', params)
-        while (json['done'] === false)
-        const count = numberIn(json, 'messages')
-        const problems = listIn(json, 'problems').map(String).join('; ')
-        if (flagIn(json, 'done') && problems === '') return { count, skip: String(json['skip']) }
+        let delivery: TypeOf<typeof STRANDED_DELIVERY>
+        do
+          delivery = readAs(
+            STRANDED_DELIVERY,
+            await operation.post(node, '/stranded/deliver', params),
+          )
+        while (!delivery.done)
+        const count = delivery.messages
+        const problems = delivery.problems.join('; ')
+        if (problems === '') return { count, skip: delivery.skip }
         throw refusal(
           node,
           'INCOMPLETE',
@@ -83,7 +92,7 @@ async function dropAll(operation: Operation, copies: readonly Found[]): Promise<
 /** Oldest term first. A leader's copy precedes its standby's, because it knows better what was finished. */
 async function findCopies(operation: Operation, name?: string): Promise<Found[]> {
   const nodes = await operation.read(await operation.allNodes(), '/stranded', {}, (json, node) => ({
-    copies: listIn(json, 'copies').map((one) => copyIn(objectIn(one, 'a copy'), node)),
+    copies: readAs(STRANDED_COPIES, json).copies.map((one) => foundOn(node, one)),
   }))
   for (const node of operation.takeFailed('NOT_FOUND')) {
     const message = `${node} is too old to list its stranded copies`
@@ -96,17 +105,9 @@ async function findCopies(operation: Operation, name?: string): Promise<Found[]>
   return found.toSorted((a, b) => a.term - b.term || +a.isStandby - +b.isStandby)
 }
 
-function copyIn(json: Json, node: string): Found {
-  const name = textIn(json, 'name')
-  return {
-    node,
-    name,
-    folder: textIn(json, 'folder'),
-    isLost: flagIn(json, 'lost'),
-    isStandby: flagIn(json, 'standby'),
-    term: numberIn(json, 'term'),
-    termId: textIn(json, 'term_id') || `${node} ${name}`,
-  }
+function foundOn(node: string, copy: StrandedCopyBody): Found {
+  const { name, folder, lost: isLost, standby: isStandby, term = 0 } = copy
+  return { node, name, folder, isLost, isStandby, term, termId: copy.term_id || `${node} ${name}` }
 }
 
 function publicPart({ node, name, folder, isLost, isStandby }: Found): OnNode<StrandedCopy> {

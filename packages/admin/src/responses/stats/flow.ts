@@ -38,38 +38,42 @@ export type StallReason = (typeof STALL_REASONS)[number]
 export type DiscardReason = (typeof DISCARD_REASONS)[number]
 
 const oneOf = (reasons: readonly string[]): ReturnType<typeof text> =>
-  text(`One of ${reasons.map((reason) => `\`${reason}\``).join(', ')}.`)
+  text(`The reason: one of ${reasons.map((reason) => `\`${reason}\``).join(', ')}.`)
 
-const channel = text('Empty if it concerns the topic itself.')
+const channel = text("The channel's name. Empty if the entry concerns the topic itself.")
 
 const run = {
-  count: integer('How many there were in the latest run. A minute without any ends a run.'),
-  first_age_ms: integer('The time since that run began.'),
-  last_age_ms: integer('The time since the last one.'),
+  count: integer('How many occurrences the latest series has. A minute without any ends a series.'),
+  first_age_ms: integer('The time since the first occurrence of the latest series.'),
+  last_age_ms: integer('The time since the last occurrence.'),
 }
 
-const REFUSAL = object({ reason: oneOf(REFUSAL_REASONS), ...run, error: text('Of the last one.') })
+const REFUSAL = object({
+  reason: oneOf(REFUSAL_REASONS),
+  ...run,
+  error: text('The error of the last refused publish.'),
+})
 const DISCARD = object({ channel, reason: oneOf(DISCARD_REASONS), ...run })
 const RISK = object({ channel: text(), reason: oneOf(RISK_REASONS), ...run })
 const STALL = object({
   channel,
   reason: oneOf(STALL_REASONS),
-  count: integer('The messages that wait.'),
-  stalled_ms: integer(),
+  count: integer('How many messages are waiting for this reason.'),
+  stalled_ms: integer('How long the messages have been waiting.'),
 })
 const UNMATCHED = object(
   {
     channel,
-    setting: text('`order_by`, `fair_by` or `dedupe_by`.'),
+    setting: text('The setting that has the pointer: `order_by`, `fair_by` or `dedupe_by`.'),
     pointer: text(),
-    count: integer('The messages that were sampled.'),
+    count: integer('How many messages were sampled.'),
     last_age_ms: integer('The time since the last sample.'),
   },
-  { near_match: text('A similar pointer that does match.') },
+  { near_match: text('A similar pointer that matches the sampled messages.') },
 )
 
 export const FLOW = object(
-  { topic_name: text('`(other)` stands for topics that do not exist.') },
+  { topic_name: text("The topic's name. `(other)` stands for all topics that do not exist.") },
   {
     refusals: list(REFUSAL, 'Publish requests that were refused in the last hour, by reason.'),
     stalls: list(
@@ -78,7 +82,7 @@ export const FLOW = object(
     ),
     discards: list(
       DISCARD,
-      'Messages that were discarded in the last hour, or lost since the start.',
+      'Messages that were discarded in the last hour, or lost since the node started.',
     ),
     unmatched_pointers: list(UNMATCHED, 'JSON pointers that match none of the newest messages.'),
     client_risks: list(
@@ -91,13 +95,13 @@ export const FLOW = object(
 export const DENIALS = object(
   {
     ...run,
-    error: text('Of the last one, with its command.'),
-    host: text("Of the last one's client. Empty on a Unix socket."),
+    error: text('The error of the last denial, with the command that failed.'),
+    host: text('The host of the client that was denied last. Empty on a Unix socket.'),
   },
   {},
   {
     description:
-      'Present for an hour after a TLS handshake, IDENTIFY, AUTH, SUB or RDY failed: the latest run, with the last `error` and its `host`.',
+      "The latest series of failed TLS handshakes and failed IDENTIFY, AUTH, SUB or RDY commands, with the last `error` and that client's `host`. Present for an hour after the last failure.",
   },
 )
 

@@ -1,14 +1,17 @@
-// The shape of nsqd's `/stats?format=json`. nsqd writes these types, every reader begins with `statsIn`, and the OpenAPI document has
-// these schemas.
+// The shape of nsqd's `/stats?format=json`. nsqd writes these types, every reader begins with
+// `statsIn`, and the OpenAPI document has these schemas.
 
 import type { Json } from '../../shapes.ts'
 import {
+  annotated,
   boolean,
+  essential,
   integer,
   list,
   name,
   nullable,
   object,
+  readAs,
   ref,
   text,
   type TypeOf,
@@ -53,37 +56,43 @@ export type {
   SilentStream,
 } from './replication.ts'
 
-/** Further items are not shown. */
+/** Readers ignore the items of a list beyond this number. */
 const MAX_ITEMS = 100
 
 const ABSENT_NODE = object({
-  node: text('Its HTTP address.'),
-  state: text('`suspect` or `dead`.'),
+  node: text('The HTTP address of the absent member.'),
+  state: text("The member's state: `suspect` or `dead`."),
   incarnation: integer(),
 })
 
 const GOSSIP = object({
-  incarnation: integer('Increases when this node updates its metadata or refutes a suspicion.'),
-  member_count: integer('Live members, including this node.'),
-  absent: list(ABSENT_NODE, 'Suspected and recently failed members.', MAX_ITEMS),
+  incarnation: integer(
+    'A counter that increases when this node updates its metadata or refutes a suspicion.',
+  ),
+  member_count: integer('How many members are alive, including this node.'),
+  absent: list(
+    ABSENT_NODE,
+    'The members that are suspected or have recently failed, each with its `node`, `state` and `incarnation`.',
+    MAX_ITEMS,
+  ),
 })
 
 const NODE = object(
   {
-    memory_bytes: integer(),
-    disk_bytes: integer('The size of all logs.'),
-    disk_free_bytes: nullable(integer("Free space on the data path's file system.")),
-    disk_size_bytes: nullable(integer()),
+    memory_bytes: integer('The resident memory of the process.'),
+    disk_bytes: integer("The size of all topics' logs on this node."),
+    disk_free_bytes: nullable(integer("The free space on the data path's file system.")),
+    disk_size_bytes: nullable(integer("The size of the data path's file system.")),
   },
   {
     disk_reserve_bytes: integer('The free space below which publishes are refused.'),
-    disk_full: boolean('Whether publishes are refused for lack of disk space.'),
-    disk_age_ms: integer('The time since the free space was read.'),
+    disk_full: boolean('True if publishes are refused for lack of disk space.'),
+    disk_age_ms: integer('The time since `disk_free_bytes` was measured.'),
     disk_full_in_ms: integer(
       'The time until the disk is full, if it has been filling over the last ten minutes.',
     ),
     auth_unavailable: boolean(
-      'Present if no auth server could decide the last query, within the last minute.',
+      'True if the latest authorization query was within the last minute and no auth server could answer it. Otherwise absent.',
     ),
     denied_clients: DENIALS,
     certificates: list(
@@ -92,9 +101,13 @@ const NODE = object(
       MAX_ITEMS,
     ),
     time_ms: integer("The node's wall clock, in Unix milliseconds."),
-    up_ms: integer('The time since its start, on a monotonic clock.'),
-    lost_message_count: integer('Messages that could not be read from disk since then.'),
-    draining: boolean(),
+    up_ms: integer('The time since the node started, on a monotonic clock.'),
+    lost_message_count: integer(
+      'How many messages could not be read from disk since the node started.',
+    ),
+    draining: boolean(
+      'True if the node is draining: it refuses publishes and delivers its backlog.',
+    ),
   },
 )
 
@@ -111,7 +124,7 @@ const MEMORY = object(
     gc_total_runs: integer(),
   },
   {},
-  { description: "Heap statistics under NSQ's names." },
+  { description: 'Heap statistics, under the field names that NSQ uses.' },
 )
 
 const FAILING_SCHEDULE = object({ name: name(), topic: name(), error: text() })
@@ -119,8 +132,8 @@ const FAILING_SCHEDULE = object({ name: name(), topic: name(), error: text() })
 const STATS = object(
   {
     version: text(),
-    health: text('`OK`, or `NOK - ` and the cause.'),
-    start_time: integer('Unix seconds.'),
+    health: text("The node's health: `OK`, or `NOK - ` followed by the cause."),
+    start_time: integer('When the node started, in Unix seconds.'),
     topics: nullable(list(ref('TopicStats', TOPIC))),
     producers: nullable(list(ref('ClientStats', CLIENT))),
   },
@@ -131,7 +144,7 @@ const STATS = object(
     gossip: ref('GossipStats', GOSSIP),
     flow: list(
       ref('FlowStats', FLOW),
-      'The topics with refused, stalled or discarded messages, or an unmatched pointer.',
+      'The topics that have refused, stalled or discarded messages, or a JSON pointer that matches no message.',
     ),
     failing_schedules: list(
       FAILING_SCHEDULE,
@@ -150,24 +163,40 @@ export type FailingSchedule = TypeOf<typeof FAILING_SCHEDULE>
 
 /** Checks a response, and fills in what is absent. It may change `json`. @throws {ShapeError} */
 export function statsIn(json: Json): StatsSnapshot {
-  return STATS.read(json, 'the response')
+  return readAs(STATS, json)
 }
 
-export const STATS_SCHEMAS = {
-  Stats: STATS.schema,
-  TopicStats: TOPIC.schema,
-  PartitionStats: PARTITION.schema,
-  ResizeStats: RESIZE.schema,
-  ChannelStats: CHANNEL.schema,
-  ClientStats: CLIENT.schema,
-  FlowStats: FLOW.schema,
-  Lag: LAG.schema,
-  NodeStats: NODE.schema,
-  ReplicationStats: { ...REPLICATION.schema, description: 'With `--replicate-to`.' },
-  AdoptedStream: ADOPTED_STREAM.schema,
-  SilentStream: SILENT_STREAM.schema,
-  NatsStats: NATS.schema,
-  NatsServer: NATS_SERVER.schema,
-  Loss: LOSS.schema,
-  GossipStats: { ...GOSSIP.schema, description: 'With `--gossip-address`.' },
+const COUNTERS = object({ topics: list(object({ message_count: essential(integer()) })) })
+
+/**
+ * Reads `/stats` for a caller that computes rates. It refuses a topic without `message_count`,
+ * which would be read as 0 and make the next sample look like a burst.
+ */
+export function countersIn(json: Json): StatsSnapshot {
+  readAs(COUNTERS, json)
+  return statsIn(json)
+}
+
+export const STATS_SHAPES = {
+  Stats: STATS,
+  TopicStats: TOPIC,
+  PartitionStats: PARTITION,
+  ResizeStats: RESIZE,
+  ChannelStats: CHANNEL,
+  ClientStats: CLIENT,
+  FlowStats: FLOW,
+  Lag: LAG,
+  NodeStats: NODE,
+  ReplicationStats: annotated(REPLICATION, {
+    description: 'The state of replication. A node reports it only with `--replicate-to`.',
+  }),
+  AdoptedStream: ADOPTED_STREAM,
+  SilentStream: SILENT_STREAM,
+  NatsStats: NATS,
+  NatsServer: NATS_SERVER,
+  Loss: LOSS,
+  GossipStats: annotated(GOSSIP, {
+    description:
+      "The node's view of the gossip cluster. A node reports it only with `--gossip-address`.",
+  }),
 }

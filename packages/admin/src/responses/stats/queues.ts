@@ -18,9 +18,15 @@ const IN_PLACE = { isReadInPlace: true }
 
 export const LAG = object(
   {
-    oldest_ms: nullable(integer('Age of the oldest waiting message.')),
-    depth_per_second: nullable(number('Rate of change of the backlog.')),
-    drains_in_ms: nullable(integer('Null unless the backlog is shrinking.')),
+    oldest_ms: nullable(integer('The age of the oldest waiting message.')),
+    depth_per_second: nullable(
+      number('How fast the backlog grows, in messages per second. Negative while it shrinks.'),
+    ),
+    drains_in_ms: nullable(
+      integer(
+        'The time until the backlog is empty at the current rate. Null unless it is shrinking.',
+      ),
+    ),
   },
   {},
   IN_PLACE,
@@ -36,9 +42,9 @@ const LATENCY = object(
 )
 
 const queue = {
-  depth: integer('Waiting messages.'),
-  backend_depth: integer('Those of them that are on disk only.'),
-  message_count: integer('Messages received since nsqd started.'),
+  depth: integer('How many messages are waiting.'),
+  backend_depth: integer('How many of the waiting messages are only on disk, and not in memory.'),
+  message_count: integer('How many messages have been received since nsqd started.'),
   paused: boolean(),
   e2e_processing_latency: LATENCY,
   lag: ref('Lag', LAG),
@@ -46,7 +52,7 @@ const queue = {
 
 const staleDepth = {
   stale_depth: integer(
-    'The part of `depth` that is the last known backlog of partitions without a leader. One node counts it.',
+    'The part of `depth` that is the last known backlog of partitions without a leader. Only one node of the cluster counts it.',
   ),
 }
 
@@ -58,7 +64,7 @@ export const CLIENT = object(
     remote_address: text(),
     state: integer(),
     user_agent: text(),
-    connect_ts: integer('Unix seconds.'),
+    connect_ts: integer('When the client connected, in Unix seconds.'),
     ready_count: integer(),
     in_flight_count: integer(),
     message_count: integer(),
@@ -81,7 +87,7 @@ export const CLIENT = object(
     auth_identity_url: text(),
     pub_counts: list(object({ topic: text(), count: integer() })),
   },
-  { description: 'A connection, as in NSQ.', ...IN_PLACE },
+  { description: "A client's connection, with the same fields as in NSQ.", ...IN_PLACE },
 )
 
 export const CHANNEL = object(
@@ -96,8 +102,12 @@ export const CHANNEL = object(
     clients: nullable(list(ref('ClientStats', CLIENT))),
   },
   {
-    held_count: integer('Waiting for an earlier message with the same key, or for `max_per_key`.'),
-    missing_key_count: integer('Messages without the key of `order_by` or `fair_by`.'),
+    held_count: integer(
+      'How many messages are held back by an earlier message with the same key, or by `max_per_key`.',
+    ),
+    missing_key_count: integer(
+      'How many messages lacked the key that `order_by` or `fair_by` names.',
+    ),
     expired_count: integer(),
     dead_count: integer(),
     ...staleDepth,
@@ -112,23 +122,29 @@ export const PARTITION = object(
   {
     partition: integer(),
     shard: integer(),
-    leader: nullable(address('The HTTP address of the nsqd that serves it.')),
+    leader: nullable(
+      address('The HTTP address of the nsqd that serves the partition; null while none does.'),
+    ),
   },
   {
-    retired: boolean('It takes no publishes since the count was lowered, but has a backlog.'),
-    stale: boolean('It has no leader, so its backlog cannot be read.'),
+    retired: boolean(
+      'True if the partition still has a backlog, but takes no publishes because the partition count was lowered.',
+    ),
+    stale: boolean('True if the partition has no leader, so its backlog cannot be read.'),
     last_known_depth: integer(
-      'While stale: the messages that were waiting or in flight, counted once per channel. Absent if unknown.',
+      'For a stale partition: how many messages were last known to be waiting or in flight, counted once per channel. Absent if unknown.',
     ),
-    last_known_age_ms: integer('The age of that count.'),
+    last_known_age_ms: integer('The time since `last_known_depth` was counted.'),
     stalled_ms: integer(
-      "It has a leader, but for this long this node's publishes, or as the leader its writes, have not been confirmed.",
+      "How long this node's publishes to the partition have gone unconfirmed although it has a leader. On the leader itself, how long its writes have gone unconfirmed.",
     ),
-    stalled_because: text(),
+    stalled_because: text('Why the publishes or writes of `stalled_ms` are not confirmed.'),
     depth: integer(
-      'Waiting messages, counted once per channel. Only the leader reports this and the following.',
+      'How many messages are waiting in the partition, counted once per channel. Only its leader reports this.',
     ),
-    oldest_ms: nullable(integer('The age of the oldest of them.')),
+    oldest_ms: nullable(
+      integer("The age of the partition's oldest waiting message. Only its leader reports this."),
+    ),
     channels: list(
       object({
         channel_name: name(),
@@ -136,27 +152,35 @@ export const PARTITION = object(
         in_flight_count: integer(),
         client_count: integer(),
       }),
+      "The partition's backlog and consumers in each channel. Only its leader reports this.",
     ),
-    handing_over: boolean('Deliveries are held back until the running handlers have finished.'),
+    handing_over: boolean(
+      'True while the leader holds deliveries back for a handover, until the running handlers have finished.',
+    ),
     standby: object(
       {
-        state: text('`following`, `reading` (the backlog) or `none`.'),
-        address: nullable(address('The HTTP address of the nsqd that keeps the copy.')),
+        state: text("The standby's state: `following`, `reading` (the backlog) or `none`."),
+        address: nullable(address('The HTTP address of the nsqd that keeps the standby copy.')),
         lag_ms: integer(
-          'For how long no standby has had a current copy. It is measured once a second, so up to 3 s is normal.',
+          'How long no standby has had a current copy. It is measured once a second, so up to 3 s is normal.',
         ),
       },
-      { error: text('Why there is none.') },
-      { description: 'The standby of its shard. Absent if no node has `--replicate-standby`.' },
+      { error: text('Why the shard has no standby.') },
+      {
+        description:
+          "The standby of the partition's shard, as its leader reports it. Absent if no node has `--replicate-standby`.",
+      },
     ),
   },
 )
 
 export const RESIZE = object(
   {
-    from: integer('The current partition count. Setting it cancels the change.'),
-    to: integer(),
-    paused_ms: integer('For how long publishes have been refused.'),
+    from: integer(
+      'The current partition count. Setting `partitions` to this value cancels the change.',
+    ),
+    to: integer('The partition count after the change.'),
+    paused_ms: integer('How long publishes have been refused because of the change.'),
     left_ms: integer('The time until the change is given up.'),
   },
   {},
@@ -171,25 +195,31 @@ export const TOPIC = object(
     message_bytes: integer(),
   },
   {
-    refused_count: integer('Refused because of `max_depth`.'),
-    duplicate_count: integer('Removed by deduplication.'),
-    missing_id_count: integer('Published without the id that deduplication uses.'),
+    refused_count: integer('How many messages were refused because of `max_depth`.'),
+    duplicate_count: integer('How many messages were removed as duplicates.'),
+    missing_id_count: integer(
+      'How many messages were published without the id that deduplication uses.',
+    ),
     replicated: boolean(),
     settings_fingerprint: text(
-      'Equal on nodes with the same settings for the topic and its channels.',
+      'A hash of the settings of the topic and its channels. Nodes with the same settings report the same value.',
     ),
     setting_hashes: list(
       text(),
-      'The same for each setting, as `name=hash` or `channel/name=hash`.',
+      "A hash of each setting's value, as `name=hash` or `channel/name=hash`, to find the settings in which nodes differ.",
     ),
-    unlisted: boolean('Set while the node only keeps the settings for its first message.'),
+    unlisted: boolean(
+      'True while the node has had no message of the topic, and only keeps its settings.',
+    ),
     ...staleDepth,
     partitions: list(ref('PartitionStats', PARTITION)),
     resize: ref('ResizeStats', RESIZE),
     restoring: boolean(
-      'Set while the topic refuses publishes because `tsq restore` has not finished.',
+      'True while the topic refuses publishes because `tsq restore` has not finished.',
     ),
-    missing_partitions: text('Set if the topic should be partitioned, and is not on this node.'),
+    missing_partitions: text(
+      'Present if the topic should be partitioned but is not partitioned on this node. The text says what happens to publishes.',
+    ),
   },
   IN_PLACE,
 )

@@ -13,42 +13,48 @@ import {
   type TypeOf,
 } from '../fields.ts'
 
-/** Further items are not shown. */
+/** Readers ignore the items of a list beyond these numbers. */
 const MAX_ITEMS = 100
 const MAX_SERVERS = 5
 const MAX_PEERS = 1_024
 
 const stream = {
   home: text('The name of the replica stream.'),
-  from: text('The HTTP address of the node that wrote it.'),
+  from: text('The HTTP address of the node that wrote the stream.'),
   bytes: integer(),
 }
 
 export const ADOPTED_STREAM = object({
   ...stream,
-  state: text('`reading`, `served` or `settled`.'),
-  message_count: nullable(integer('The backlog at the adoption; null until it has been read.')),
-  depth: nullable(integer('The backlog now.')),
-  read_bytes: integer(),
+  state: text('The state of the adoption: `reading`, `served` or `settled`.'),
+  message_count: nullable(
+    integer("The stream's backlog when it was adopted; null until the stream has been read."),
+  ),
+  depth: nullable(integer("The stream's current backlog.")),
+  read_bytes: integer('How much of the stream this node has read.'),
 })
 
 export const SILENT_STREAM = object({
   ...stream,
   why: text(
-    'Why this node has not adopted it: `quiet`, `due`, `stopped`, `no room`, `needs a newer tsq` or `damaged`.',
+    'Why this node has not adopted the stream: `quiet`, `due`, `stopped`, `no room`, `needs a newer tsq` or `damaged`.',
   ),
-  due_ms: nullable(number('The time until it does, unless the owner returns; null if it cannot.')),
+  due_ms: nullable(
+    number(
+      'The time until this node adopts the stream, unless its owner returns first; null if this node cannot adopt it.',
+    ),
+  ),
 })
 
 export const LOSS = object(
   {
-    what: text(),
-    age_ms: integer('The time since this node noticed it.'),
-    recovered: boolean("Whether all messages were still on this node's disk."),
+    what: text('The data that NATS has lost.'),
+    age_ms: integer('The time since this node noticed the loss.'),
+    recovered: boolean("True if all the lost messages were still on this node's disk."),
   },
   {
     catalog: boolean(
-      'Set for lost changes to topics or schedules. `recovered` then says that a node has written them again.',
+      'True if NATS lost changes to topics or schedules. `recovered` then means that a node has written those changes again.',
     ),
   },
 )
@@ -56,54 +62,76 @@ export const LOSS = object(
 export const NATS_SERVER = object(
   { name: text() },
   {
-    age_ms: integer('The time since the other fields were read.'),
+    age_ms: integer('The time since this server was last checked.'),
     version: text(),
-    required_version: text('Set if the server is too old.'),
-    synced: boolean('Whether it syncs before it acknowledges.'),
-    storage_limit_bytes: integer('Its `max_file_store`.'),
-    storage_free_bytes: integer('The unused part of that limit. Its disk may have less.'),
-    certificate_expires_in_ms: integer('Negative once it has expired.'),
+    required_version: text(
+      'Present if the server is too old: the oldest version that tsq supports.',
+    ),
+    synced: boolean('True if the server syncs a write to disk before it acknowledges the write.'),
+    storage_limit_bytes: integer("The server's `max_file_store` limit."),
+    storage_free_bytes: integer(
+      "The unused part of `storage_limit_bytes`. The server's disk may have less free space.",
+    ),
+    certificate_expires_in_ms: integer(
+      "The time until the server's certificate expires. Negative once it has expired.",
+    ),
   },
   {
     description:
-      'A field is absent if it was not checked. Those after the version need `--replicate-monitor`.',
+      'The result of checking one NATS server. A field is absent if it was not checked. `synced`, the storage fields and `certificate_expires_in_ms` need `--replicate-monitor`.',
   },
 )
 
 export const NATS = object({
   servers: list(ref('NatsServer', NATS_SERVER), undefined, MAX_ITEMS),
-  monitor_errors: list(text(), 'Why monitoring ports could not be read.', MAX_ITEMS),
+  monitor_errors: list(
+    text(),
+    'The errors from NATS monitoring ports that could not be read.',
+    MAX_ITEMS,
+  ),
   streams: list(
     object({
       name: text(),
       available_replicas: integer(),
       unavailable_servers: list(text(), undefined, MAX_SERVERS),
     }),
-    'The shards, the catalog and the schedules, each with `name`, `available_replicas` (0 without a NATS leader) and `unavailable_servers`.',
+    'The NATS streams of the shards, the catalog and the schedules, each with `name`, `available_replicas` (0 without a NATS leader) and `unavailable_servers`.',
     MAX_ITEMS,
   ),
-  streams_age_ms: nullable(integer('The time since NATS listed them; null if that failed.')),
+  streams_age_ms: nullable(
+    integer('The time since NATS listed `streams`; null if the listing failed.'),
+  ),
 })
 
 export const REPLICATION = object(
   {
     home: nullable(text("The name of this node's replica stream.")),
-    state: text('`connecting`, `stating` (the initial sync), `open`, `no quorum` or `full`.'),
-    error: text('Why writes are not acknowledged; empty while they are.'),
+    state: text(
+      "The state of this node's replication: `connecting`, `stating` (the initial sync), `open`, `no quorum` or `full`.",
+    ),
+    error: text("Why NATS does not acknowledge this node's writes; empty while it does."),
     term: integer(),
-    synced: nullable(boolean('Whether NATS syncs before it acknowledges.')),
-    bytes: integer('The size of the stream.'),
-    waiting_bytes: integer('Written here and not acknowledged yet.'),
-    without_copy_bytes: integer("Messages that exist only on this node's disk."),
-    last_ok_ms: nullable(number('The time since the last acknowledged write.')),
+    synced: nullable(
+      boolean('True if NATS syncs a write to disk before it acknowledges the write.'),
+    ),
+    bytes: integer("The size of this node's replica stream."),
+    waiting_bytes: integer(
+      'The size of what this node has written and NATS has not acknowledged yet.',
+    ),
+    without_copy_bytes: integer("The size of the messages that exist only on this node's disk."),
+    last_ok_ms: nullable(number('The time since NATS last acknowledged a write.')),
     available_replicas: nullable(
       integer('How many of three NATS servers can acknowledge a write.'),
     ),
     unavailable_servers: list(text(), undefined, MAX_SERVERS),
-    adopted: list(ref('AdoptedStream', ADOPTED_STREAM), 'Streams of failed nodes.', MAX_ITEMS),
+    adopted: list(
+      ref('AdoptedStream', ADOPTED_STREAM),
+      'The replica streams of failed nodes that this node has adopted.',
+      MAX_ITEMS,
+    ),
     silent: list(
       ref('SilentStream', SILENT_STREAM),
-      'Streams without heartbeats that no node has adopted yet.',
+      'The replica streams whose owners have stopped sending heartbeats, and that no node has adopted yet.',
       MAX_ITEMS,
     ),
   },
@@ -115,12 +143,16 @@ export const REPLICATION = object(
       MAX_PEERS,
     ),
     nats: ref('NatsStats', NATS),
-    standing_down: boolean('It leads no shards because of a tombstone.'),
-    shard_error: text('Why it could not restore a shard that has no leader.'),
-    losses: list(ref('Loss', LOSS), 'The latest data that NATS was found to have lost.', MAX_ITEMS),
+    standing_down: boolean('True if this node leads no shards because it has been tombstoned.'),
+    shard_error: text('Why this node could not restore a shard that has no leader.'),
+    losses: list(
+      ref('Loss', LOSS),
+      'The most recent losses of data in NATS that this node has detected.',
+      MAX_ITEMS,
+    ),
     unverified_copies: list(
       text(),
-      'Folders with a former copy of a shard that could not be compared with its stream.',
+      "Folders on this node with a former copy of a shard that could not be compared with the shard's stream.",
       MAX_ITEMS,
     ),
     stranded_copies: list(

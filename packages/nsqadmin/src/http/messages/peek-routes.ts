@@ -2,14 +2,10 @@ import {
   type ClusterInfo,
   gather,
   httpAddressOf,
-  type Json,
-  listIn,
-  numberIn,
-  objectIn,
-  ShapeError,
+  type MessageBody,
+  messagesIn,
+  PEEKED,
   type SourceError,
-  textIn,
-  textLike,
   warningMessage,
 } from '@tsq/admin'
 import { HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
@@ -61,14 +57,7 @@ async function peek(cluster: ClusterInfo, request: HttpRequest): Promise<PeekRes
   }
   const gathered = await gather(
     addresses,
-    (node) => {
-      const read = (json: Json): { messages: PeekedMessage[]; isCutShort: boolean } => ({
-        messages: messagesIn(json, node, state, maxBytes),
-        // An nsqd that omits the field has scanned all messages.
-        isCutShort: json['complete'] === false,
-      })
-      return cluster.api.get(node, '/peek', params, read)
-    },
+    (node) => cluster.api.get(node, '/peek', params, (json) => messagesIn(PEEKED, json, maxBytes)),
     NODES_AT_A_TIME,
   )
   const unsupported = gathered.errors.filter(isUnsupported).map(({ address }) => address)
@@ -77,9 +66,11 @@ async function peek(cluster: ClusterInfo, request: HttpRequest): Promise<PeekRes
   if (absent.length === addresses.length) throw new HttpError(404, 'CHANNEL_NOT_FOUND')
   const needed = gathered.errors.find((error) => error.message.includes('MISSING_ARG_CHANNEL'))
   if (needed !== undefined) throw new HttpError(400, 'INVALID_CHANNEL')
-  const lists = gathered.responses.map(({ value }) => value.messages)
+  const lists = gathered.responses.map(({ source, value }) =>
+    value.messages.map((one) => peekedOn(source, state, one)),
+  )
   const cutShort = gathered.responses
-    .filter(({ value }) => value.isCutShort)
+    .filter(({ value }) => !value.complete)
     .map(
       ({ source }) =>
         `the search on ${source} reached its limit or met a read error: there may be more messages`,
@@ -115,36 +106,16 @@ function stateParam({ query }: HttpRequest): MessageState {
   return state
 }
 
-/** Messages of one node, as `/peek` has them. @throws {ShapeError} */
-function messagesIn(
-  json: Json,
-  node: string,
-  state: MessageState,
-  maxBytes: number,
-): PeekedMessage[] {
-  return listIn(json, 'messages').map((value) => {
-    const message = objectIn(value, 'a message')
-    const body = message['body_base64']
-    if (typeof body !== 'string' || Buffer.byteLength(body, 'base64') > maxBytes) {
-      throw new ShapeError('body_base64 is missing or longer than requested')
-    }
-    const due = numberIn(message, 'due')
-    const client = textIn(message, 'client')
-    const headers = message['headers']
-    return {
-      node,
-      id: textLike(message, 'id', /^[0-9a-f]{16}$/),
-      timestamp_ns: textLike(message, 'timestamp_ns', /^\d{1,20}$/),
-      attempts: numberIn(message, 'attempts'),
-      state,
-      ...(due === 0 ? {} : { due }),
-      ...(client === '' ? {} : { client }),
-      ...(headers === undefined ? {} : { headers: objectIn(headers, 'headers') }),
-      body_base64: body,
-      body_bytes: numberIn(message, 'body_bytes'),
-      truncated: message['truncated'] === true,
-    }
-  })
+function peekedOn(node: string, state: MessageState, message: MessageBody): PeekedMessage {
+  const { due, client, headers, ...rest } = message
+  return {
+    node,
+    ...rest,
+    state,
+    ...(due ? { due } : {}),
+    ...(client ? { client } : {}),
+    ...(headers && { headers }),
+  }
 }
 
 /** Takes the least of the lists' first items each time. That keeps each node's order of delivery, which sorting would not. */

@@ -1,9 +1,10 @@
 import {
   type ClusterInfo,
   httpAddressOf,
-  listIn,
+  INFO,
   type NodeInfo,
   type NodeResult,
+  readAs,
   SourceError,
 } from '@tsq/admin'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
@@ -110,7 +111,7 @@ function hasTopic({ topics }: NodeInfo, name: string): boolean {
 /** NSQ's nsqd would store the message without its headers. @throws {HttpError} 404 `NOT_SUPPORTED` */
 async function firstWithHeaders({ api }: ClusterInfo, nodes: readonly string[]): Promise<string> {
   for (const node of nodes) {
-    const features = await api.get(node, '/info', {}, (info) => listIn(info, 'features'))
+    const { features } = await api.get(node, '/info', {}, (json) => readAs(INFO, json))
     if (features.includes('headers')) return node
   }
   throw new HttpError(404, 'NOT_SUPPORTED', {}, "NSQ's nsqd cannot store a key or headers")

@@ -7,13 +7,10 @@ import {
   gather,
   httpAddressOf,
   type Json,
-  listIn,
   mergeChannel,
   mergeTopic,
-  nameIn,
   type NodeInfo,
-  numberIn,
-  objectIn,
+  statsIn,
   type TopicStats,
   UpstreamError,
   warningMessage,
@@ -153,24 +150,17 @@ async function counter(cluster: ClusterInfo): Promise<object> {
   }
 }
 
-/** Reads only the fields that the counter shows. */
 function countsIn(json: Json, info: NodeInfo): Count[] {
   const address = httpAddressOf(info)
-  return listIn(json, 'topics').flatMap((value) => {
-    const topicJson = objectIn(value, 'a topic')
-    const topicName = nameIn(topicJson, 'topic_name')
-    return listIn(topicJson, 'channels').map((one) => {
-      const channelJson = objectIn(one, 'a channel')
-      const channelName = nameIn(channelJson, 'channel_name')
-      return {
-        key: `${topicName}:${channelName}:${address}`,
-        node: address,
-        topic_name: topicName,
-        channel_name: channelName,
-        message_count: numberIn(channelJson, 'message_count'),
-      }
-    })
-  })
+  return (statsIn(json).topics ?? []).flatMap(({ topic_name: topicName, channels }) =>
+    channels.map(({ channel_name: channelName, message_count: count }) => ({
+      key: `${topicName}:${channelName}:${address}`,
+      node: address,
+      topic_name: topicName,
+      channel_name: channelName,
+      message_count: count,
+    })),
+  )
 }
 
 /** Concurrent requests share one result. */

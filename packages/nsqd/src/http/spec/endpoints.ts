@@ -1,9 +1,11 @@
 // The table of nsqd's HTTP routes. Permissions, the parsing of parameters, the check for unsupported ones, the OpenAPI
 // document and the reference page all come from it.
 
+import { boolean, integer, text } from '@tsq/admin/fields'
 import { parseCount } from '@tsq/protocol'
 
 import type { RoutePermission } from '../../auth/grant.ts'
+import type { SchemaName } from './bodies.ts'
 import {
   anyText,
   checked,
@@ -44,7 +46,6 @@ import {
   ttl,
   word,
 } from './parameters.ts'
-import { boolean, integer, type SchemaName, text } from './schemas.ts'
 
 /** A JSON schema's name, or a media type. */
 export type Content = SchemaName | `${string}/${string}`
@@ -73,7 +74,7 @@ export interface Endpoint extends Declared {
 const TEXT = 'text/plain'
 const BYTES = 'application/octet-stream'
 const BY_PUBLISH_ID =
-  'Give `id` or `publish_id`. With `track_ids`, the permission to publish is enough for the latter.'
+  'Give either `id` or `publish_id`. If the topic has `track_ids`, a request by `publish_id` needs only the permission to publish.'
 const NO_TOPIC = { 404: 'TOPIC_NOT_FOUND' }
 const NO_CHANNEL = { 404: 'TOPIC_NOT_FOUND CHANNEL_NOT_FOUND' }
 const NOT_REPLICATED = { 503: 'NOT_REPLICATED' }
@@ -115,19 +116,22 @@ const settling = {
   ...onChannel,
   optional: {
     ...deadFilter,
-    limit: count('Maximum number, oldest first.', SETTLE_LIMIT),
+    limit: count(
+      'The maximum number of dead letters to take. The oldest are taken first.',
+      SETTLE_LIMIT,
+    ),
     limit_bytes: checked(
       {
         ...integer(
-          'Take no further one once their size has reached this. A dry run does not apply it.',
-        ),
+          'Stop taking dead letters once their total size has reached this many bytes. A dry run ignores this limit.',
+        ).schema,
         minimum: 1,
       },
       (given) => parseCount(given) || undefined,
       'a positive integer',
     ),
     after: matching(
-      'The `last` of the previous response. The search continues there, and `left` is only a lower bound.',
+      'The `last` of the previous response. The search continues after that dead letter, and `left` in the response is then only a lower bound.',
       MESSAGE_ID,
       'the "last" of the previous response',
     ),
@@ -149,7 +153,10 @@ const onSchedule = {
 } as const
 const plainText = { returns: [TEXT], plain: true } as const
 const profile = { returns: [BYTES], plain: true, errors: { 409: 'PROFILE_RUNNING' } } as const
-const gossip = { notes: 'Only with `--gossip-address`.', permission: 'none' } as const
+const gossip = {
+  notes: 'This route exists only with `--gossip-address`.',
+  permission: 'none',
+} as const
 
 type Sections = Readonly<Record<string, Readonly<Record<string, Endpoint>>>>
 
@@ -163,12 +170,15 @@ const TABLE = {
       required: { topic },
       optional: {
         defer,
-        key: anyText('Ordering key.'),
-        id: anyText('Deduplication id.'),
+        key: anyText('The key by which `order_by` and `fair_by` group messages.'),
+        id: anyText('The publish id, by which `dedupe_by` recognizes duplicates.'),
         ttl,
-        channel: described(channel, 'Deliver to this channel only. Not with `defer`.'),
+        channel: described(
+          channel,
+          'Deliver the message to this channel only. This cannot be combined with `defer`.',
+        ),
         answer: word(
-          '`id` responds with the message id instead of `OK`, except for a duplicate.',
+          'With `answer=id`, the response is the message id instead of `OK`, except for a duplicate.',
           'id',
         ),
       },
@@ -191,12 +201,12 @@ const TABLE = {
       optional: {
         binary: goBoolean(
           text(
-            'Unless `false` or `0`: the body is a count, then a size before each message, all big-endian int32.',
-          ),
+            'Any value but `false` or `0` selects the binary format: the number of messages, then each message preceded by its size. The numbers are big-endian int32.',
+          ).schema,
           false,
         ),
         // Earlier releases ignored it, so an empty one stays harmless.
-        key: textIfAny('Ordering key.'),
+        key: textIfAny('The key by which `order_by` and `fair_by` group messages.'),
         ttl,
       },
       body: BYTES,
@@ -216,16 +226,20 @@ const TABLE = {
       errors: { ...NO_CHANNEL, 503: 'TOO_MANY_PEEKS' },
     },
     'GET /message': {
-      summary: 'Show what has become of a message in each channel',
+      summary: 'Show the state of a message in each channel',
       permission: 'subscribe',
-      notes: `${BY_PUBLISH_ID} That does not cover \`max_bytes\`.`,
+      notes: `${BY_PUBLISH_ID} That permission is not enough to read the body with \`max_bytes\`.`,
       required: { topic },
       optional: {
         id: matching('Message id.', MESSAGE_ID, '16 hexadecimal digits'),
         publish_id: publishId,
         channel,
         max_bytes: checked(
-          { ...integer('Include the body, truncated to this size.'), minimum: 1 },
+          {
+            ...integer('Include the message body in the response, truncated to this many bytes.')
+              .schema,
+            minimum: 1,
+          },
           (given) => parseCount(given) || undefined,
           'a positive integer',
         ),
@@ -238,7 +252,7 @@ const TABLE = {
       summary: 'Remove a waiting or deferred message from every channel',
       permission: 'manage',
       discards: true,
-      notes: `Its publish id can then be used again. ${BY_PUBLISH_ID}`,
+      notes: `The message's publish id can then be used again. ${BY_PUBLISH_ID}`,
       required: { topic },
       optional: { id: anyText('Message id.'), publish_id: publishId, ...dryRun },
       refuses: 'all',
@@ -246,17 +260,17 @@ const TABLE = {
       errors: { 404: 'TOPIC_NOT_FOUND MESSAGE_NOT_FOUND', 503: 'NOT_SAVED NOT_REPLICATED' },
     },
     'POST /message/replace': {
-      summary: 'Publish a message in place of the pending one with its id',
+      summary: 'Replace the pending message that has a given publish id',
       notes:
-        'Requires `track_ids`. Nothing of the earlier message is kept. In a partitioned topic with `order_by`, both must have the same key.',
+        'The topic must have `track_ids`. Nothing of the earlier message is kept. In a partitioned topic with `order_by`, the new message must have the same key as the earlier one.',
       permission: 'publish',
       required: { topic, publish_id: publishId },
       optional: {
         token: textIfAny(
-          'Unique to this replacement. A repeat with the same token within `dedupe_for` changes nothing.',
+          'A value that is unique to this replacement. Repeating the request with the same token within `dedupe_for` changes nothing.',
         ),
         defer,
-        key: anyText('Ordering key.'),
+        key: anyText('The key by which `order_by` and `fair_by` group messages.'),
         ttl,
       },
       refuses: 'all',
@@ -282,7 +296,7 @@ const TABLE = {
     'POST /topic/delete': {
       summary: 'Delete a topic with its channels',
       notes:
-        'With gossip, deleting an unknown topic or channel succeeds. A node that is tombstoned for a partitioned topic deletes nothing and hands its partitions over, unless the request has `cluster=true`. If it cannot tell whether it is tombstoned, it responds with 503 and changes nothing; `cluster=true` and `tombstone=true` leave no doubt.',
+        'With gossip, deleting an unknown topic or channel succeeds. A node that is tombstoned for a partitioned topic deletes nothing and hands its partitions over, unless the request has `cluster=true`. A node that cannot tell whether it is tombstoned responds with 503 and changes nothing. To avoid that, state the intent with `cluster=true` or `tombstone=true`.',
       ...onTopic,
       required: { topic: anyTopic },
       ...discarding,
@@ -306,10 +320,10 @@ const TABLE = {
     'POST /topic/unpause': { summary: 'Resume a topic', ...pausing },
     'GET /channel/keys': {
       summary: 'List the keys of a channel that have the most messages waiting',
-      notes: 'The keys are those of `fair_by`, or without it of `order_by`.',
+      notes: 'The keys are those of `fair_by`, or of `order_by` if the channel has no `fair_by`.',
       permission: 'subscribe',
       required: topicAndChannel,
-      optional: { limit: count('Maximum number of keys.', LIST_LIMIT) },
+      optional: { limit: count('The maximum number of keys to list.', LIST_LIMIT) },
       returns: ['Keys'],
       errors: NO_CHANNEL,
     },
@@ -330,7 +344,7 @@ const TABLE = {
         channel,
         max_pause: maxPause,
         unlisted: flag(
-          'If this creates the topic, do not send consumers to this node before its first message.',
+          "If the request creates the topic, do not send consumers to this node until it gets the topic's first message.",
         ),
         ...inCluster,
       },
@@ -353,9 +367,10 @@ const TABLE = {
       errors: { 404: 'TOPIC_NOT_FOUND' },
     },
     'PUT /topic/settings/copy': {
-      summary: "Keep another node's overrides for the topic's first message",
+      summary:
+        "Store another node's overrides, so that they apply from the topic's first message on this node",
       notes:
-        'Creates the topic [unlisted](settings.md#in-a-cluster) if necessary. It never replaces newer overrides, or those of a listed topic.',
+        'Creates the topic [unlisted](settings.md#in-a-cluster) if necessary. The request never replaces newer overrides, or the overrides of a listed topic.',
       permission: 'declare',
       required: { topic },
       refuses: 'all',
@@ -387,12 +402,12 @@ const TABLE = {
     'PUT /channel/declare': {
       summary: 'Declare a channel with its settings and schedules',
       notes:
-        'For applications, at every start. Creates the topic and the channel, and writes only what differs; with replication, to the catalog. A value that an operator has set, also in the configuration file, is kept and named in `warnings` until it is unset. So is a schedule that an operator has edited. Pauses stay, and so does the partition count of a partitioned topic. Of two declarations the later wins.',
+        'Applications call this at every start. It creates the topic and the channel, and writes only the values that differ; with replication it writes them to the catalog. A value that an operator has set, by a request or in the configuration file, is kept and named in `warnings` until the operator unsets it. A schedule that an operator has edited is also kept and named there. A declaration does not change pauses, or the partition count of a partitioned topic. If two declarations conflict, the later one wins.',
       permission: 'declare',
       required: topicAndChannel,
       optional: {
         repeat: textIfAny(
-          'An earlier `incarnation`. While it is current, an existing declaration is not changed.',
+          'The `incarnation` of an earlier response. If the topic still has that incarnation, its existing declaration is not changed.',
         ),
       },
       refuses: 'all',
@@ -406,12 +421,20 @@ const TABLE = {
     },
     'POST /channel/delete': { summary: 'Delete a channel', ...onChannel, ...discarding },
     'POST /channel/empty': {
-      summary: 'Discard waiting, in-flight and deferred messages',
+      summary: "Discard a channel's waiting, in-flight and deferred messages",
       ...onChannel,
       ...discarding,
     },
-    'POST /channel/pause': { summary: 'Stop delivery', ...onChannel, refuses: 'dry_run' },
-    'POST /channel/unpause': { summary: 'Resume delivery', ...onChannel, refuses: 'dry_run' },
+    'POST /channel/pause': {
+      summary: "Stop delivering a channel's messages",
+      ...onChannel,
+      refuses: 'dry_run',
+    },
+    'POST /channel/unpause': {
+      summary: "Resume delivering a channel's messages",
+      ...onChannel,
+      refuses: 'dry_run',
+    },
     'POST /channel/seek': {
       summary: 'Restart a channel at a position',
       notes:
@@ -419,7 +442,9 @@ const TABLE = {
       ...positioning,
       required: { ...topicAndChannel, to: requiredPosition },
       optional: {
-        keep_unread: flag('Keep those messages. Not with `to=channel:name`.'),
+        keep_unread: flag(
+          'Keep the unfinished messages before the position instead of discarding them. This cannot be combined with `to=channel:name`.',
+        ),
         except,
         ...dryRun,
         ...inCluster,
@@ -442,15 +467,16 @@ const TABLE = {
       ...settling,
       permission: 'subscribe',
       notes:
-        'A channel that drops messages at `max_depth` takes only those that fit. A dry run counts all that match. Without a filter it also returns failed messages whose dead letters have no room on the disk.',
+        'A channel that drops messages at `max_depth` takes only the dead letters that fit, but a dry run counts all that match. A request without a filter also returns the failed messages whose dead letters could not be written for lack of disk space.',
       returns: ['Returned'],
     },
     'POST /dead/drop': { summary: 'Discard dead letters', ...settling, returns: ['Dropped'] },
   },
   Schedules: {
     'GET /schedules': {
-      summary: 'List the schedules of this node, or with replication of the cluster',
-      notes: 'With `--http-auth` the bodies are left out.',
+      summary:
+        'List the schedules of this node, or those of the whole cluster if the node is replicated',
+      notes: "With `--http-auth`, the listing omits the schedules' message bodies.",
       optional: { name: schedule },
       refuses: 'all',
       returns: ['Schedules'],
@@ -460,7 +486,7 @@ const TABLE = {
     'PUT /schedule': {
       summary: 'Create or replace a schedule',
       notes:
-        'The same definition again changes nothing. Without replication the schedule lives on this node. With `--http-auth` a change of its topic needs the permission for both.',
+        'Sending an unchanged definition changes nothing. Without replication, the schedule exists only on this node. With `--http-auth`, moving a schedule to another topic needs the permission for both topics.',
       permission: 'declare',
       required: { name: schedule, topic },
       refuses: 'all',
@@ -472,7 +498,8 @@ const TABLE = {
     'POST /schedule/unpause': { summary: 'Resume a schedule at its next due time', ...onSchedule },
     'POST /schedule/run': {
       summary: "Publish a schedule's message now",
-      notes: 'Waits up to 5 s for the message. If `requested` is not 0, it is published later.',
+      notes:
+        'Waits up to 5 s for the message to be published. If `requested` in the response is not 0, the message is published later.',
       ...onSchedule,
       optional: { ...onSchedule.optional, ...requestId },
     },
@@ -489,14 +516,15 @@ const TABLE = {
     'GET /ready': {
       summary: 'Check that publishes are accepted',
       notes:
-        'For load balancers. Responds with 503 while draining or stopping, after a disk error, and while replication delays or refuses publishes.',
+        "Use this as a load balancer's health check. It responds with 503 while draining or stopping, after a disk error, and while replication delays or refuses publishes.",
       permission: 'none',
       ...plainText,
       errors: { 503: 'NOK' },
     },
     'GET /live': {
       summary: 'Check that the process responds',
-      notes: 'For restarts. It stays 200 during problems that a restart does not fix.',
+      notes:
+        'Use this to decide whether to restart nsqd. It keeps responding with 200 during problems that a restart would not fix.',
       permission: 'none',
       ...plainText,
     },
@@ -504,11 +532,15 @@ const TABLE = {
     'GET /stats': {
       summary: 'Show depths, counters and clients',
       optional: {
-        format: word('`json` for JSON; otherwise text.', 'json', 'text'),
-        topic: textIfAny('Only this topic.'),
-        channel: textIfAny('Only channels of this name.'),
-        include_clients: goBoolean(text('`false` or `0` omits clients.'), true),
-        include_mem: goBoolean(text('`false` or `0` omits memory and disk use.'), true),
+        format: word(
+          '`json` selects a JSON response. Any other value selects text.',
+          'json',
+          'text',
+        ),
+        topic: textIfAny('Report only the topic with this name.'),
+        channel: textIfAny('Report only the channels with this name.'),
+        include_clients: goBoolean(text('`false` or `0` omits clients.').schema, true),
+        include_mem: goBoolean(text('`false` or `0` omits memory and disk use.').schema, true),
       },
       returns: ['Stats', TEXT],
     },
@@ -520,20 +552,23 @@ const TABLE = {
       returns: ['Draining'],
     },
     'GET /stranded': {
-      summary: 'List the local copies with messages that NATS has lost, or may have',
+      summary:
+        "List this node's stranded copies, which hold messages that NATS has lost or may have lost",
       permission: 'operate',
       refuses: 'all',
       returns: ['StrandedCopies'],
       errors: NOT_REPLICATED,
     },
     'POST /stranded/deliver': {
-      summary: 'Publish the pending messages of a copy that its stream lacks',
-      notes: 'It responds within a second, and continues. Repeat it until `done`. The copy stays.',
+      summary:
+        "Publish the pending messages of a stranded copy that are missing from the shard's stream",
+      notes:
+        'nsqd responds within a second and continues the delivery in the background. Repeat the request until `done` is true. The copy is not deleted.',
       permission: 'operate',
-      required: { copy: anyText('The name of the copy.') },
+      required: { copy: anyText('The `name` of the copy, as `/stranded` lists it.') },
       optional: {
         skip: matching(
-          'From the delivery of another copy with the same `term_id`.',
+          'The `skip` from the delivery of another copy with the same `term_id`. The messages that it covers are not published again.',
           /^\d+:\d+(,\d+:\d+)*$/,
           'the value of an earlier response',
         ),
@@ -544,9 +579,9 @@ const TABLE = {
       errors: { 404: 'COPY_NOT_FOUND', 409: 'COPY_IN_USE', ...NOT_REPLICATED },
     },
     'POST /stranded/drop': {
-      summary: 'Delete a copy',
+      summary: 'Delete a stranded copy',
       permission: 'operate',
-      required: { copy: anyText('The name of the copy.') },
+      required: { copy: anyText('The `name` of the copy, as `/stranded` lists it.') },
       refuses: 'all',
       errors: { 404: 'COPY_NOT_FOUND', 409: 'COPY_IN_USE', ...NOT_REPLICATED },
     },
@@ -587,9 +622,14 @@ const TABLE = {
     'POST /topic/tombstone': {
       summary: 'Tell a node that the next `/topic/delete` is meant for it alone',
       ...gossip,
-      notes: `${gossip.notes} It matters for partitioned topics only, and hides no node from lookups.`,
+      notes: `${gossip.notes} The tombstone affects only partitioned topics, and hides no node from lookups.`,
       required: { topic: anyTopic, node: anyText('HTTP address of an nsqd.') },
-      optional: { relayed: goBoolean(boolean('Set by a node that passes the request on.'), false) },
+      optional: {
+        relayed: goBoolean(
+          boolean('Set by a node that relays the request to another node.').schema,
+          false,
+        ),
+      },
       errors: { 503: 'NOT_RELAYED' },
     },
   },

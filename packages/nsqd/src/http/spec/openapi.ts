@@ -1,7 +1,8 @@
+import { type Schema, schemaRef } from '@tsq/admin/fields'
 import { VERSION } from '@tsq/protocol'
 
+import { SCHEMAS } from './bodies.ts'
 import { type Content, type Endpoint, SECTIONS } from './endpoints.ts'
-import { ref, type Schema, SCHEMAS } from './schemas.ts'
 
 /** Error codes that any route may respond with. */
 export const COMMON_ERRORS: Readonly<Record<number, readonly [codes: string, cause: string]>> = {
@@ -118,7 +119,7 @@ function responses({ returns, returnsWith, errors = {}, plain = false }: Endpoin
 function contentOf(contents: readonly Content[]): Record<string, { schema?: Schema }> {
   return Object.fromEntries(
     contents.map((content) => {
-      if (content in SCHEMAS) return ['application/json', { schema: ref(content) }]
+      if (content in SCHEMAS) return ['application/json', { schema: schemaRef(content) }]
       if (content === 'application/octet-stream')
         return [content, { schema: { type: 'string', format: 'binary' } }]
       return [content, content.startsWith('text/') ? { schema: { type: 'string' } } : {}]

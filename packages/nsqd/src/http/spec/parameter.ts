@@ -1,9 +1,8 @@
 // What a query parameter is: its schema for the documents, and its parser for the handlers.
 
+import { boolean, integer, type Schema, text } from '@tsq/admin/fields'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 import { parseBoolean, parseCount } from '@tsq/protocol'
-
-import { boolean, integer, type Schema, text } from './schemas.ts'
 
 export interface Parameter<Value = unknown> {
   readonly schema: Schema
@@ -90,12 +89,12 @@ export function checked<Value>(
 }
 
 export function anyText(description: string): Parameter<string> {
-  return { schema: text(description), parse: (given) => given }
+  return { schema: text(description).schema, parse: (given) => given }
 }
 
 /** An empty value is the same as none. */
 export function textIfAny(description: string): Parameter<string | undefined> {
-  return { schema: text(description), parse: (given) => given || undefined }
+  return { schema: text(description).schema, parse: (given) => given || undefined }
 }
 
 export function matching(
@@ -103,13 +102,13 @@ export function matching(
   pattern: RegExp,
   expected: string,
 ): Parameter<string> {
-  const schema = { ...text(description), pattern: pattern.source }
+  const schema = { ...text(description).schema, pattern: pattern.source }
   return checked(schema, (given) => (pattern.test(given) ? given : undefined), expected)
 }
 
 /** Unlike NSQ's booleans, a value that is not understood is refused. */
 export function yesOrNo(description: string): Parameter<boolean> {
-  return checked(boolean(description), parseBoolean, 'true or false')
+  return checked(boolean(description).schema, parseBoolean, 'true or false')
 }
 
 /** As {@link yesOrNo}, and false if absent. */
@@ -135,7 +134,7 @@ export interface Range {
 /** A number from 1 to the maximum. Only a read takes an empty value for the default. */
 export function count(description: string, range: Range, parse = parseCount): Defaulted<number> {
   return {
-    schema: { ...integer(description), minimum: 1, ...range },
+    schema: { ...integer(description).schema, minimum: 1, ...range },
     parse: (given, name, { method }) => {
       if (given === '' && method === 'GET') return range.default
       const value = parse(given) ?? 0

@@ -1,5 +1,6 @@
 // The parameters that several routes share, or whose parser takes more than a line.
 
+import { integer, text } from '@tsq/admin/fields'
 import {
   type DeadLetterSelector,
   expectedWhere,
@@ -40,7 +41,6 @@ import {
   type Range,
   yesOrNo,
 } from './parameter.ts'
-import { integer, text } from './schemas.ts'
 
 export const LIST_LIMIT: Range = { default: 10, maximum: 100 }
 export const SETTLE_LIMIT: Range = { default: 1_000, maximum: 100_000 }
@@ -59,7 +59,7 @@ function refuse(code: string): never {
 // --- names
 
 export const topic: Parameter<TopicName> = {
-  schema: { ...text('Topic name.'), ...NAME, examples: ['orders'] },
+  schema: { ...text('Topic name.').schema, ...NAME, examples: ['orders'] },
   parse: (given) => parseTopicName(given) ?? refuse('INVALID_TOPIC'),
 }
 /** NSQ's routes for channels have another error code. */
@@ -70,15 +70,15 @@ export const topicOfChannel: Parameter<TopicName> = {
 /** Not checked, since an invalid name is simply not found. */
 export const anyTopic = anyText('Topic name.')
 export const channel: Parameter<ChannelName> = {
-  schema: { ...text('Channel name.'), ...NAME, examples: ['billing'] },
+  schema: { ...text('Channel name.').schema, ...NAME, examples: ['billing'] },
   parse: (given) => parseChannelName(given) ?? refuse('INVALID_ARG_CHANNEL'),
 }
 export const schedule: Parameter<string> = {
-  schema: { ...text('Schedule name.'), ...NAME, examples: ['nightly'] },
+  schema: { ...text('Schedule name.').schema, ...NAME, examples: ['nightly'] },
   parse: (given) => given,
 }
 export const option = (keys = CONFIG_KEYS): Parameter<string> => ({
-  schema: { ...text('A key of the configuration file.'), enum: keys },
+  schema: { ...text('The option, named by its key in the configuration file.').schema, enum: keys },
   parse: (given) => given,
 })
 
@@ -87,8 +87,8 @@ export const option = (keys = CONFIG_KEYS): Parameter<string> => ({
 /** In milliseconds. NaN if it is invalid, since the routes differ in what they do then. */
 export const defer: Defaulted<number> = {
   schema: text(
-    'Delay, in milliseconds or as a duration (`30s`), up to `max_delay` or `--max-defer-timeout`.',
-  ),
+    'How long to delay the message, in milliseconds or as a duration (`30s`). The limit is `max_delay` or `--max-defer-timeout`.',
+  ).schema,
   parse: (given) => {
     const ms = DECIMAL.test(given) ? Number(given) : Math.floor(parseDuration(given) ?? -1)
     return ms >= 0 ? ms : Number.NaN
@@ -97,7 +97,9 @@ export const defer: Defaulted<number> = {
 }
 /** The value of the header. Anything but a duration is passed on, for the header validation to check. */
 export const ttl: Parameter<string> = {
-  schema: text('Time to live, as a duration (`1d`) or in milliseconds.'),
+  schema: text(
+    'How long the message may wait before it expires, as a duration (`1d`) or in milliseconds.',
+  ).schema,
   parse: (given) => {
     const ms = parseDuration(given)
     return ms === undefined ? given : String(Math.round(ms))
@@ -109,7 +111,7 @@ export const word = (
   value: string,
   ...others: string[]
 ): Defaulted<boolean> => ({
-  schema: text(description),
+  schema: text(description).schema,
   parse: (given) => given === value,
   absent: () => false,
   understood: [value, ...others],
@@ -117,7 +119,7 @@ export const word = (
 
 export const publishId = checked(
   {
-    ...text('The id that its publisher gave the message, on a topic with `dedupe_by`.'),
+    ...text('The id that the publisher gave the message. The topic must have `dedupe_by`.').schema,
     minLength: 1,
   },
   (given) => given || undefined,
@@ -128,18 +130,19 @@ export const publishId = checked(
 
 export const dryRun = { dry_run: flag('Report the effect and change nothing.') }
 export const requestId = {
-  request_id: textIfAny('Makes a change count once, if it is repeated or sent to several nodes.'),
+  request_id: textIfAny(
+    'An id for this change. Requests with the same id take effect once, even if they are repeated or sent to several nodes.',
+  ),
 }
 export const inCluster = {
   cluster: yesOrNo(
-    'Record the change in the catalog, so that it reaches every replicated node. Implied for a partitioned topic, which refuses to discard with `false`.',
+    'Record the change in the catalog, so that it reaches every replicated node. For a partitioned topic this is implied, and a request to discard messages is refused if it has `cluster=false`.',
   ),
   ...requestId,
 }
 export const maxPause = checked(
-  text(
-    'How long a change of `partitions` may pause publishes, from `1s` to `1h`; `5s` by default.',
-  ),
+  text('How long a change of `partitions` may pause publishes, from `1s` to `1h`; `5s` by default.')
+    .schema,
   (given) => {
     const ms = parseDuration(given) ?? 0
     return ms >= PAUSE_MS.minimum && ms <= PAUSE_MS.maximum ? ms : undefined
@@ -154,7 +157,11 @@ export const maxPause = checked(
 export type PositionAt = (nowMs: number) => Position
 
 export const position: Parameter<PositionAt> = {
-  schema: { ...text(`Position: ${POSITION_SYNTAX}.`), minLength: 1, examples: ['beginning', '2h'] },
+  schema: {
+    ...text(`A position in the topic's log: ${POSITION_SYNTAX}.`).schema,
+    minLength: 1,
+    examples: ['beginning', '2h'],
+  },
   parse: (given, name) => (nowMs) => parsePosition(given, nowMs) ?? noPosition(name),
 }
 export const requiredPosition: Defaulted<PositionAt> = { ...position, absent: noPosition }
@@ -164,7 +171,7 @@ function noPosition(name: string): never {
 }
 
 export const except = matching(
-  "The `replayed` ranges from other nodes' responses, comma-separated. An adopted backlog omits them.",
+  "The `replayed` ranges from other nodes' responses, comma-separated. This node does not replay those messages from a backlog that it has adopted.",
   ID_RANGES,
   'ranges of message ids',
 )
@@ -172,8 +179,8 @@ export const except = matching(
 // --- listing messages
 
 export const listing = {
-  limit: count('Maximum number of messages.', LIST_LIMIT),
-  max_bytes: count('Bodies are truncated to this size.', BODY_BYTES, parseSize),
+  limit: count('The maximum number of messages to list.', LIST_LIMIT),
+  max_bytes: count('Truncate each message body to this many bytes.', BODY_BYTES, parseSize),
 }
 export const peekedTopic: Parameter<TopicName> = {
   schema: topic.schema,
@@ -181,12 +188,12 @@ export const peekedTopic: Parameter<TopicName> = {
     (request.query.get('channel') ? topicOfChannel : topic).parse(given, name, request),
 }
 export const peekedChannel: Parameter<ChannelName | undefined> = {
-  schema: text('Channel name. Required if the topic has channels.'),
+  schema: text('Channel name. Required if the topic has channels.').schema,
   parse: (given, name, request) => (given === '' ? undefined : channel.parse(given, name, request)),
 }
 export const state: Defaulted<PeekState> = {
   schema: {
-    ...text('Which messages. Empty means the default.'),
+    ...text('Show only the messages in this state. An empty value means the default.').schema,
     enum: [...PEEK_STATES, ''],
     default: 'waiting',
   },
@@ -200,7 +207,12 @@ export const deadFilter: {
   readonly why: Parameter<DeadLetterSelector['why']>
 } = {
   id: checked(
-    { ...text('Comma-separated ids of dead letters or of their original messages.'), minLength: 1 },
+    {
+      ...text(
+        'Select dead letters by their own ids or by those of the original messages, comma-separated.',
+      ).schema,
+      minLength: 1,
+    },
     (given) => {
       const ids = given.split(',').flatMap((one) => one.trim() || [])
       return ids.length === 0 ? undefined : new Set(ids)
@@ -208,13 +220,16 @@ export const deadFilter: {
     'one or more message ids',
   ),
   where: checked(
-    { ...text(`A value in the body: \`${WHERE}\`.`), pattern: '^json:/.*=' },
+    {
+      ...text(`Select dead letters by a value in their JSON body: \`${WHERE}\`.`).schema,
+      pattern: '^json:/.*=',
+    },
     parseWhere,
     expectedWhere,
   ),
   why: checked(
     {
-      ...text('Why the message was dead-lettered.'),
+      ...text('Select the messages that were dead-lettered for this reason.').schema,
       enum: ['requeued', 'rejected', 'timed out', 'connection lost', 'expired'],
     },
     parseFailure,
@@ -225,7 +240,7 @@ export const deadFilter: {
 // --- debugging
 
 export const seconds: Defaulted<number> = {
-  ...count('Duration.', PROFILE_SECONDS),
+  ...count('How long to record the profile, in seconds.', PROFILE_SECONDS),
   parse: (given) => {
     const value = parseGoInteger(given)
     const { maximum } = PROFILE_SECONDS
@@ -234,7 +249,11 @@ export const seconds: Defaulted<number> = {
   },
 }
 export const blockRate: Defaulted<number> = {
-  schema: { ...integer('Nanoseconds; 0 or less stops recording.'), format: 'int64' },
+  schema: {
+    ...integer('The shortest stall to record, in nanoseconds. 0 or less stops the recording.')
+      .schema,
+    format: 'int64',
+  },
   parse: parseBlockRate,
   absent: () => parseBlockRate(''),
 }

@@ -1,8 +1,10 @@
 // The reference page of nsqd's HTTP API, for scripts/reference.ts.
 
+import type { Schema } from '@tsq/admin/fields'
+
+import { SCHEMAS } from './bodies.ts'
 import { type Content, type Endpoint, SECTIONS } from './endpoints.ts'
 import { codeList, COMMON_ERRORS } from './openapi.ts'
-import { type Schema, SCHEMAS } from './schemas.ts'
 
 export { openApiDocument } from './openapi.ts'
 
@@ -44,7 +46,7 @@ export function httpReference(): string {
       blocks.push(`### ${route}`, ...describe(endpoint))
   }
   blocks.push('## JSON bodies')
-  for (const [name, { description = '', properties = {}, required = [] }] of Object.entries<Schema>(
+  for (const [name, { description = '', properties = {}, required = [] }] of Object.entries(
     SCHEMAS,
   )) {
     blocks.push(`### ${name}`, description, fieldTable('Field', properties, required))

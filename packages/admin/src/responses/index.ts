@@ -1,0 +1,56 @@
+// Every JSON response of nsqd, under the name that it has in the OpenAPI document. A running nsqd
+// imports only the types from here.
+
+import { integer, object, type Shape, text, type TypeOf } from './fields.ts'
+import * as messages from './messages.ts'
+import * as nodes from './nodes.ts'
+import { SCHEDULE, SCHEDULES } from './schedules.ts'
+import { DECLARED, SETTINGS, SETTINGS_COPY_STATE } from './settings.ts'
+import { STATS_SHAPES } from './stats/index.ts'
+import { STRANDED_COPIES, STRANDED_COPY, STRANDED_DELIVERY } from './stranded.ts'
+
+export { SCHEDULE_DEFINITION_FIELDS } from './schedules.ts'
+export { SETTINGS_COPY_FIELDS } from './settings.ts'
+
+const ERROR = object(
+  { message: text('An error code, sometimes followed by a space and the cause.') },
+  {
+    detail: text('An explanation of the error for people.'),
+    https_port: integer('With `TLS_REQUIRED`: the port on which to repeat the request over HTTPS.'),
+  },
+)
+
+export const RESPONSES = {
+  Error: ERROR,
+  Info: nodes.INFO,
+  ...STATS_SHAPES,
+  Message: messages.MESSAGE,
+  KeyBacklog: messages.KEY_BACKLOG,
+  Keys: messages.KEYS,
+  Peeked: messages.PEEKED,
+  DeadLetters: messages.DEAD_LETTERS,
+  Returned: messages.RETURNED,
+  Dropped: messages.DROPPED,
+  Discarded: messages.DISCARDED,
+  MessageStatus: messages.MESSAGE_STATUS,
+  Replaced: messages.REPLACED,
+  Cancelled: messages.CANCELLED,
+  Position: messages.POSITION,
+  Settings: SETTINGS,
+  SettingsCopyState: SETTINGS_COPY_STATE,
+  Declared: DECLARED,
+  Schedule: SCHEDULE,
+  Schedules: SCHEDULES,
+  StrandedCopies: STRANDED_COPIES,
+  StrandedCopy: STRANDED_COPY,
+  StrandedDelivery: STRANDED_DELIVERY,
+  Draining: nodes.DRAINING,
+  Node: nodes.NODE,
+  Lookup: nodes.LOOKUP,
+  Nodes: nodes.NODES,
+  Topics: nodes.TOPICS,
+  Channels: nodes.CHANNELS,
+} satisfies Readonly<Record<string, Shape<unknown>>>
+
+/** The type that a handler must return. */
+export type ResponseBody<Name extends keyof typeof RESPONSES> = TypeOf<(typeof RESPONSES)[Name]>

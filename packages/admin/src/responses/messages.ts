@@ -1,0 +1,198 @@
+// nsqd's responses about messages: peeks, dead letters, single messages, keys and positions.
+
+import { type Json, ShapeError } from '../shapes.ts'
+import {
+  boolean,
+  choice,
+  essential,
+  exactText,
+  integer,
+  list,
+  map,
+  name,
+  names,
+  nullable,
+  number,
+  object,
+  readAs,
+  ref,
+  type Shape,
+  text,
+  textLike,
+  type TypeOf,
+  whenAbsent,
+} from './fields.ts'
+
+export const MESSAGE_ID = /^[0-9a-f]{16}$/
+const ID_RANGE = /^[0-9a-f]{16}-[0-9a-f]{16}$/
+const ISO_TIME = /^[\dT:.Z-]{1,30}$/
+
+const bodyBytes = integer('The size of the whole body in bytes, before truncation.')
+
+export const MESSAGE = object(
+  {
+    id: textLike(MESSAGE_ID, 'The message id: 16 hexadecimal digits.'),
+    timestamp_ns: textLike(/^\d{1,20}$/, 'When the message was published, in Unix nanoseconds.'),
+    attempts: integer('How many times the message has been delivered.'),
+    state: choice(['waiting', 'in_flight', 'deferred'], "The message's state in the channel."),
+    body_base64: essential(exactText('The body in Base64, truncated to `max_bytes`.')),
+    body_bytes: bodyBytes,
+    truncated: boolean('True if `body_base64` holds only the beginning of the body.'),
+  },
+  {
+    due: number('When a deferred message is due or one in flight times out, in Unix milliseconds.'),
+    client: text('The consumer that has the message in flight.'),
+    headers: map("The message's headers, exactly as published. Absent if it has none."),
+  },
+)
+
+export const PEEKED = object({
+  messages: list(ref('Message', MESSAGE)),
+  // An nsqd that omits the field has scanned all messages.
+  complete: whenAbsent(
+    boolean(
+      'False if the search reached an internal limit or a read failed, so more messages may exist.',
+    ),
+    true,
+  ),
+})
+
+const left = integer('How many dead letters that match the filter remain.')
+const unstored = integer(
+  'How many failed messages are waiting for disk space for their dead letters. Absent if there are none, or if the request has a filter.',
+)
+const last = exactText(
+  'Present if the filter matches more dead letters. Pass it as `after` in the next request.',
+)
+
+export const DEAD_LETTERS = object(
+  {
+    messages: list(ref('Message', MESSAGE)),
+    left: integer('How many dead letters match the filter but are not listed.'),
+  },
+  { unstored },
+)
+
+export const RETURNED = object(
+  { returned: integer('How many messages were returned to the channel.'), left },
+  {
+    last,
+    unstored,
+    full: boolean('True if some dead letters were kept because the channel is at its `max_depth`.'),
+  },
+)
+
+export const DROPPED = object(
+  { dropped: integer('How many dead letters were discarded.'), left },
+  { last },
+)
+
+export const DISCARDED = object({
+  messages: integer(
+    'How many unfinished messages the request would discard, counted once per channel.',
+  ),
+})
+
+const MESSAGE_IN_CHANNEL = object(
+  {
+    channel: name(),
+    state: choice(
+      ['waiting', 'deferred', 'in_flight', 'finished', 'dead'],
+      "The message's state in this channel. A cancelled, expired or dropped message is also reported as `finished`, because nsqd does not record the difference.",
+    ),
+  },
+  {
+    attempts: integer('How many times the message has been delivered. Absent once it is finished.'),
+    due: integer(
+      'When a deferred message is due or one in flight times out, in Unix milliseconds.',
+    ),
+    client: text(
+      'The consumer that has the message in flight, or that had it last if it is a dead letter.',
+    ),
+    why: text('How the last delivery of a dead letter failed.'),
+    error: text('The last error that a consumer reported for a dead letter.'),
+  },
+)
+
+export const MESSAGE_STATUS = object(
+  {
+    stored: boolean("True if the topic's log still has the message."),
+    channels: list(MESSAGE_IN_CHANNEL, "The message's state in each channel."),
+  },
+  {
+    id: exactText('The message id. Present if the request has `publish_id`.'),
+    body_base64: exactText('The body in Base64. Present if the request has `max_bytes`.'),
+    body_bytes: bodyBytes,
+  },
+)
+
+export const REPLACED = object(
+  {
+    result: choice(
+      ['added', 'replaced', 'duplicate', 'running'],
+      '`added`: no message with the id was pending. `replaced`: the pending message was replaced. `duplicate`: this token was applied before. `running`: the message is in flight, and nothing has changed.',
+    ),
+  },
+  { id: text('The id of the new message.') },
+)
+
+export const CANCELLED = object({
+  cancelled: names('The channels that will not deliver the message.'),
+  late: names('The channels that already have the message in flight or have finished it.'),
+})
+
+export const KEY_BACKLOG = object({
+  key: nullable(
+    text('The key, truncated after 200 characters. Null stands for the messages without a key.'),
+  ),
+  waiting: integer(
+    'How many messages with this key are waiting, including requeued ones that are deferred.',
+  ),
+  in_flight: integer('How many messages with this key are in flight.'),
+})
+
+export const KEYS = object({
+  keys: list(ref('KeyBacklog', KEY_BACKLOG), 'The keys, the one with the largest backlog first.'),
+})
+
+export const POSITION = object(
+  {
+    from: nullable(textLike(MESSAGE_ID, 'The id of the first message at the position.')),
+    time: nullable(textLike(ISO_TIME, 'When the first message at the position was published.')),
+    messages: integer("The channel's backlog at the new position."),
+    // Null if the nsqd is too old to count them.
+    skipped: whenAbsent(
+      integer(
+        "How many unfinished messages the channel loses. For a topic's first channel, this counts the skipped messages that the topic had kept for it.",
+      ),
+      null,
+    ),
+  },
+  {
+    replayed: list(
+      textLike(ID_RANGE),
+      'Ranges of message ids that this node replays, and that a node which adopted its backlog may also have. Pass them to that node as `except`.',
+    ),
+    unreadable: text('Present if a read error left `from` and `time` unknown: that error.'),
+  },
+)
+
+export type MessageBody = TypeOf<typeof MESSAGE>
+export type MessageInChannelBody = TypeOf<typeof MESSAGE_IN_CHANNEL>
+
+/**
+ * Reads the response of `/peek` or `/dead/list`.
+ *
+ * @param maxBytes the `max_bytes` of the request. A longer body makes the response invalid.
+ * @throws {ShapeError}
+ */
+export function messagesIn<T extends { readonly messages: readonly MessageBody[] }>(
+  shape: Shape<T>,
+  json: Json,
+  maxBytes: number,
+): T {
+  const response = readAs(shape, json)
+  if (response.messages.some((one) => Buffer.byteLength(one.body_base64, 'base64') > maxBytes))
+    throw new ShapeError('body_base64 is longer than requested')
+  return response
+}

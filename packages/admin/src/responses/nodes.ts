@@ -1,0 +1,84 @@
+// What an nsqd says of itself, and the responses of nsqlookupd or of an nsqd that gossips.
+
+import {
+  boolean,
+  integer,
+  lenientList,
+  list,
+  name,
+  names,
+  object,
+  ref,
+  text,
+  type TypeOf,
+} from './fields.ts'
+
+const identity = {
+  broadcast_address: text('The host name or IP address at which clients reach the node.'),
+  hostname: text(),
+  tcp_port: integer(),
+  http_port: integer(),
+  version: text('The version of NSQ that the node is compatible with.'),
+}
+const topology = { topology_zone: text(), topology_region: text() }
+
+export const INFO = object(
+  {
+    ...identity,
+    start_time: integer('When the node started, in Unix seconds.'),
+    max_heartbeat_interval: integer(
+      'The longest heartbeat interval that a client may ask for, in nanoseconds.',
+    ),
+    max_output_buffer_size: integer(
+      'The largest output buffer that a client may ask for, in bytes.',
+    ),
+    max_output_buffer_timeout: integer(
+      'The longest output buffer timeout that a client may ask for, in nanoseconds.',
+    ),
+    max_deflate_level: integer(),
+    ...topology,
+    features: list(
+      text(),
+      'The extensions to NSQ that the node supports, such as `settings`, `headers`, `replay`, `dead`, `dry_run` and `keep_unread`.',
+    ),
+  },
+  {
+    gossip_address: text('The address on which the node gossips. Absent without gossip.'),
+    peers: list(
+      text(),
+      'The HTTP addresses of the other replicated nodes. Absent without replication.',
+    ),
+  },
+)
+
+export const DRAINING = object({
+  draining: boolean(),
+  messages_left: integer('How many messages are unfinished, counted once per channel.'),
+})
+
+const registration = {
+  remote_address: text(),
+  topics: lenientList(name()),
+  tombstones: lenientList(
+    boolean(),
+    'For each item of `topics`, whether the node is tombstoned for that topic.',
+  ),
+}
+
+export const NODE = object(identity, registration)
+
+/** Readers also take a node's topology, which the documented `Node` does not promise. */
+const REGISTERED_NODE = ref('Node', object(identity, { ...registration, ...topology }))
+
+/** Anyone can register anything, so an invalid entry must not hide the others. */
+const producers = lenientList(REGISTERED_NODE)
+
+export const LOOKUP = object({ channels: names(), producers })
+export const NODES = object({ producers })
+export const TOPICS = object({ topics: names() })
+export const CHANNELS = object({ channels: names() })
+/** nsqlookupd's `/debug`. It also lists the connected nodes that have stopped pinging. */
+export const LOOKUPD_DEBUG = object({ 'client::': producers })
+
+export type InfoBody = TypeOf<typeof INFO>
+export type RegisteredNodeBody = TypeOf<typeof REGISTERED_NODE>

@@ -1,0 +1,60 @@
+// nsqd's responses about settings and declarations.
+
+import { annotated, boolean, essential, integer, list, map, object, text } from './fields.ts'
+
+const damaged = boolean("True if the node could not read the topic's stored settings.")
+
+export const SETTINGS = object(
+  {
+    settings: map('The effective value of every setting, by name.'),
+    own: map('The overrides that are set on this topic or channel itself.'),
+    from: map('Where each inherited value comes from, by setting name.'),
+    channels: map("The overrides on the topic's channels, by channel name."),
+    warnings: list(text(), 'Warnings about values that were accepted but may be mistakes.'),
+  },
+  { damaged },
+)
+
+/** All overrides of a topic and its channels, as one node passes them to another. */
+export const SETTINGS_COPY_FIELDS = {
+  revision: annotated(integer('How many changes have led to these overrides.'), { minimum: 0 }),
+  topic: map('The overrides on the topic, by setting name.'),
+  channels: map("The overrides on the topic's channels, by channel name."),
+}
+
+export const SETTINGS_COPY_STATE = object(
+  {
+    ...SETTINGS_COPY_FIELDS,
+    unlisted: boolean(
+      "True if consumers are not sent to this node until it gets the topic's first message.",
+    ),
+    replicated: boolean(
+      'True if the topic is replicated. Its settings are then shared through the catalog, not copied.',
+    ),
+    damaged,
+    asks_peers: boolean('True if this node asks other nodes for the settings of a new topic.'),
+  },
+  { warnings: list(text(), 'Warnings about values that have no effect on this node.') },
+)
+
+export const DECLARED = object({
+  changed: boolean('True if the declaration changed anything.'),
+  incarnation: text(
+    'Identifies this instance of the topic, and changes when the topic is deleted. Pass it as `repeat` when you repeat the declaration.',
+  ),
+  settings: essential(map('The effective value of every setting of the topic and the channel.')),
+  limits: essential(
+    object(
+      { max_delay: integer(), max_requeue_delay: integer(), max_run_time: integer() },
+      {},
+      {
+        description:
+          "The `max_delay`, `max_requeue_delay` and `max_run_time` that the settings and nsqd's flags together allow, in milliseconds.",
+      },
+    ),
+  ),
+  warnings: list(
+    text(),
+    'The parts of the declaration that were not applied, each with the reason.',
+  ),
+})

@@ -1,0 +1,54 @@
+// The JSON bodies that the documents list: nsqd's responses, which `@tsq/admin` declares because it
+// reads them, and the requests. Only the generators of the documents load this file.
+
+import { annotated, map, object, type Schema, text } from '@tsq/admin/fields'
+import { RESPONSES, SCHEDULE_DEFINITION_FIELDS, SETTINGS_COPY_FIELDS } from '@tsq/admin/responses'
+import { SETTINGS } from '@tsq/broker'
+
+const { body, ...timing } = SCHEDULE_DEFINITION_FIELDS
+
+const REQUESTS = {
+  Replacement: annotated(
+    object(
+      {},
+      {
+        body: text('The body of the new message as text. Give either `body` or `body_base64`.'),
+        body_base64: text('The body of the new message in Base64.'),
+        headers: map('The headers of the new message.'),
+      },
+    ),
+    { examples: [{ body: 'hello' }] },
+  ),
+  SettingsCopy: annotated(object(SETTINGS_COPY_FIELDS), {
+    examples: [{ revision: 1, topic: { max_attempts: 5 }, channels: {} }],
+  }),
+  SettingsChange: annotated(map('New values by setting name. `null` removes an override.'), {
+    propertyNames: { enum: SETTINGS.map(({ name }) => name) },
+    additionalProperties: { type: ['string', 'number', 'boolean', 'null'] },
+    examples: [{ max_attempts: 5 }],
+  }),
+  Declaration: annotated(
+    object(
+      {},
+      {
+        settings: map(
+          'Settings of the topic and the channel, by name. An omitted setting keeps its value, and `null` withdraws one that was declared earlier.',
+        ),
+        defaults: map('Settings that are applied only if they have no value yet.'),
+        schedules: map(
+          'Schedule definitions by name. If this field is given, schedules that were declared earlier and are missing from it are deleted.',
+        ),
+      },
+    ),
+    { examples: [{ settings: { max_attempts: 5 } }] },
+  ),
+  ScheduleDefinition: annotated(object({ body }, timing), {
+    examples: [{ cron: '0 2 * * *', zone: 'Europe/Berlin', body: '{"day":"{{due}}"}' }],
+  }),
+}
+
+export type SchemaName = keyof typeof RESPONSES | keyof typeof REQUESTS
+
+export const SCHEMAS: Readonly<Record<string, Schema>> = Object.fromEntries(
+  Object.entries({ ...RESPONSES, ...REQUESTS }).map(([name, { schema }]) => [name, schema]),
+)
