@@ -120,3 +120,21 @@ void test('only the refusals of a schedule are quoted', async (t) => {
     ({ message }) => !/why/.test(message),
   )
 })
+
+void test("a response has a code only if it is one of a node's", async (t) => {
+  const codes = {
+    INVALID_ARG_MAX_PAUSE: true,
+    TOPIC_FULL: true,
+    UNREACHABLE: false,
+    OTHER_TEXT: false,
+    [`INVALID_ARG_${'X'.repeat(33)}`]: false,
+  }
+  const stubs = Object.keys(codes).map((code) => [`/${code}`, refusal(code)] as const)
+  const { address } = await upstream(t, Object.fromEntries(stubs))
+  const api = new Api()
+  t.after(() => api.close())
+  for (const [code, isKnown] of Object.entries(codes)) {
+    const serverCode = isKnown ? code : undefined
+    await assert.rejects(api.post(address, `/${code}`, {}), { serverCode })
+  }
+})

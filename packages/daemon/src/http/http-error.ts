@@ -1,4 +1,9 @@
-/** An error response. The message is one of NSQ's codes, such as `MISSING_ARG_TOPIC`. */
+import type { HttpErrorCode } from './error-codes.ts'
+
+/** The `message` of an error response: a declared code, which an explanation may follow. */
+export type HttpErrorText = HttpErrorCode | `${HttpErrorCode}${' ' | ': '}${string}`
+
+/** An error response. Its message begins with a code, such as `MISSING_ARG_TOPIC`. */
 export class HttpError extends Error {
   override readonly name = 'HttpError'
   readonly code = 'ERR_HTTP_STATUS'
@@ -9,7 +14,7 @@ export class HttpError extends Error {
 
   constructor(
     status: number,
-    text: string,
+    text: HttpErrorText,
     headers: Readonly<Record<string, string>> = {},
     detail?: string,
   ) {
@@ -17,5 +22,13 @@ export class HttpError extends Error {
     this.status = status
     this.headers = headers
     this.detail = detail
+  }
+
+  /**
+   * A response that has only prose, such as `NOK - draining`. It is for the texts that NSQ and
+   * earlier releases have fixed. A new error gets a code.
+   */
+  static withoutCode(status: number, text: string): HttpError {
+    return new HttpError(status, text as HttpErrorText)
   }
 }

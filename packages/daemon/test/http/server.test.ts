@@ -51,7 +51,7 @@ const routes: readonly Route[] = [
 ]
 
 function fail(status: number, text: string): never {
-  throw new HttpError(status, text)
+  throw HttpError.withoutCode(status, text)
 }
 
 function crash(): never {

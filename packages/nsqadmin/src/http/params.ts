@@ -37,19 +37,19 @@ export function integerParam(
 
 /** The JSON object of a body. @throws {HttpError} 400 with the reason */
 export function jsonBody(body: Buffer): Readonly<Record<string, unknown>> {
-  if (body.length === 0) throw new HttpError(400, 'EOF')
+  if (body.length === 0) throw HttpError.withoutCode(400, 'EOF')
   let value: unknown
   try {
     value = JSON.parse(body.toString())
   } catch (error) {
     // The rest of the parser's message quotes the body, which may hold a password.
     const reason = (error as Error).message.replace(/(?:^|, )(?:\.\.\.)?".*/s, '') || 'invalid JSON'
-    throw new HttpError(400, `${reason}${typographyHint(body.toString())}`)
+    throw HttpError.withoutCode(400, `${reason}${typographyHint(body.toString())}`)
   }
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
     return value as Readonly<Record<string, unknown>>
   }
-  throw new HttpError(400, 'the body is not a JSON object')
+  throw HttpError.withoutCode(400, 'the body is not a JSON object')
 }
 
 /** A boolean field of a body; false if absent. @throws {HttpError} 400 `INVALID_ARG_…` */

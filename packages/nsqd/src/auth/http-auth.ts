@@ -158,6 +158,6 @@ function adviceFor(
   return 'name a channel, or have the permission "subscribe" for all channels'
 }
 
-function unauthorized(code: string): HttpError {
+function unauthorized(code: 'AUTH_FIRST' | 'AUTH_FAILED'): HttpError {
   return new HttpError(401, code, { 'WWW-Authenticate': NSQD_CHALLENGE })
 }

@@ -35,9 +35,9 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
       plain: true,
       handle: () => {
         const { health } = nsqd
-        if (health !== 'OK') throw new HttpError(500, health)
+        if (health !== 'OK') throw HttpError.withoutCode(500, health)
         // A load balancer should send no more publishers here.
-        if (nsqd.isDraining) throw new HttpError(503, 'NOK - draining')
+        if (nsqd.isDraining) throw HttpError.withoutCode(503, 'NOK - draining')
         return health
       },
     },

@@ -10,7 +10,7 @@ export function probeRoutes(whyNotReady: () => string | undefined = () => undefi
   const probe = { method: 'GET', plain: true, quiet: true, isProbe: true } as const
   const ready = (): string => {
     const reason = whyNotReady()
-    if (reason !== undefined) throw new HttpError(503, `NOK - ${reason}`)
+    if (reason !== undefined) throw HttpError.withoutCode(503, `NOK - ${reason}`)
     return 'OK'
   }
   return [

@@ -1,3 +1,4 @@
+import type { HttpErrorCode } from '../error-codes.ts'
 import type { HttpRequest, PathParams } from '../request.ts'
 import type { HandlerResult } from '../reply.ts'
 
@@ -14,7 +15,7 @@ export interface Route {
   /** Maximum body size. GET bodies are never read. */
   readonly maxBodyBytes?: number
   /** The response to a larger body; 413 `BODY_TOO_BIG` by default. */
-  readonly bodyTooBig?: { readonly status: number; readonly message: string }
+  readonly bodyTooBig?: { readonly status: number; readonly message: HttpErrorCode }
   /** Keeps its requests out of the log. */
   readonly quiet?: boolean
   /** Bypasses the server's gate: an orchestrator's probe has no client certificate. */

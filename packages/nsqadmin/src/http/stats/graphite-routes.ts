@@ -59,7 +59,7 @@ export class Graphite {
     const target = renderUrl(url, start === -1 ? '' : request.url.slice(start))
     const response = await this.#request(target, request.remoteAddress)
     if (response.status >= 300)
-      throw new HttpError(502, `Graphite responded with status ${response.status}`)
+      throw HttpError.withoutCode(502, `Graphite responded with status ${response.status}`)
     return new HttpReply({
       contentType: imageOrJson(response.contentType),
       body: response.bytes,
@@ -100,7 +100,7 @@ export class Graphite {
     try {
       return await this.#client.requestBytes(url, { method: 'GET', headers })
     } catch {
-      throw new HttpError(502, 'Graphite is unreachable')
+      throw HttpError.withoutCode(502, 'Graphite is unreachable')
     }
   }
 }

@@ -63,7 +63,7 @@ export function checkBinary(body: Buffer, options: NsqdOptions): Batch {
     walk.walk(input, options.maxMsgSize)
     return { source: body, start: SIZE_BYTES, count }
   } catch (error) {
-    if (error instanceof ProtocolError) throw new HttpError(413, error.code.slice(2))
-    throw error
+    if (!(error instanceof ProtocolError)) throw error
+    throw new HttpError(413, error.code === 'E_BAD_MESSAGE' ? 'BAD_MESSAGE' : 'BAD_BODY')
   }
 }

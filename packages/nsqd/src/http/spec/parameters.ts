@@ -15,7 +15,7 @@ import {
   WHERE,
 } from '@tsq/broker'
 import { PAUSE_MS } from '@tsq/cluster'
-import { HttpError, parseGoInteger } from '@tsq/daemon'
+import { HttpError, type HttpErrorCode, parseGoInteger } from '@tsq/daemon'
 import {
   type ChannelName,
   formatDuration,
@@ -52,8 +52,12 @@ const NAME = { pattern: '^[.a-zA-Z0-9_-]+(#ephemeral)?$', maxLength: 64 }
 const DECIMAL = /^[+-]?\d+$/
 const MAX_INT64 = 2n ** 63n - 1n
 
-function refuse(code: string): never {
+function refuse(code: HttpErrorCode): never {
   throw new HttpError(400, code)
+}
+
+function refuseWithoutCode(message: string): never {
+  throw HttpError.withoutCode(400, message)
 }
 
 // --- names
@@ -245,7 +249,7 @@ export const seconds: Defaulted<number> = {
     const value = parseGoInteger(given)
     const { maximum } = PROFILE_SECONDS
     const isValid = typeof value === 'number' && value >= 1 && value <= maximum
-    return isValid ? value : refuse(`seconds must be 1 to ${maximum}`)
+    return isValid ? value : refuseWithoutCode(`seconds must be 1 to ${maximum}`)
   },
 }
 export const blockRate: Defaulted<number> = {
@@ -266,5 +270,5 @@ function parseBlockRate(given: string): number {
   if (isNumber && isInRange) return Number(rate)
   const why = isNumber ? 'value out of range' : 'invalid syntax'
   const quoted = quoteBytes(Buffer.from(given))
-  return refuse(`invalid block rate : strconv.Atoi: parsing ${quoted}: ${why}`)
+  return refuseWithoutCode(`invalid block rate : strconv.Atoi: parsing ${quoted}: ${why}`)
 }

@@ -72,7 +72,7 @@ test('every declared parameter is read through its parser in the table', async (
       if (name === 'cluster' || name === 'request_id') query.delete('from')
       if (name === 'cluster' && route.path === '/channel/seek') continue
       const parse = t.mock.method(parameter, 'parse', () => {
-        throw new HttpError(418, name)
+        throw HttpError.withoutCode(418, name)
       })
       const target = `${route.path}?${query.toString()}`
       const { status } = await callRoute([route], route.method, target, body && '{}')
