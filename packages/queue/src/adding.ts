@@ -5,7 +5,7 @@ import { randomUUID } from 'node:crypto'
 import type { JobWrite } from '@tsq/outbox'
 
 import { replaceJob } from './by-id.ts'
-import type { Clients, Session } from './session.ts'
+import type { Clients, Session } from './connector.ts'
 import type { AddResult } from './types.ts'
 
 /** What is sent before the responses are awaited. With three bytes per character it is within nsqd's default `--max-body-size`. */

@@ -5,7 +5,7 @@ import { randomUUID } from 'node:crypto'
 import { type Admin, AdminError } from '@tsq/admin/api'
 import type { JobWrite } from '@tsq/outbox'
 
-import { failureOf, type Session } from './session.ts'
+import { failureOf, type Session } from './connector.ts'
 import type { AddResult, CancelResult, FoundJob } from './types.ts'
 
 type StoredJob = FoundJob & { readonly state: (typeof STATES)[keyof typeof STATES] }

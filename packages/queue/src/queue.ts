@@ -12,7 +12,7 @@ import { cancelJob, dataOf, findJob } from './by-id.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
 import { DrainWatcher } from './draining.ts'
 import { checkNames, checkOptions, checkText, delayMsOf, jsonOf, refuse } from './options.ts'
-import { CLOSE_STEP_MS, Session } from './session.ts'
+import { CLOSE_STEP_MS, Session } from './connector.ts'
 import type {
   AddOptions,
   AddResult,

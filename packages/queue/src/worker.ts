@@ -4,7 +4,7 @@ import { Consumer, type ConsumerOptions, type Message } from '@tsq/client'
 
 import { DrainWatcher } from './draining.ts'
 import { delayMsOf } from './options.ts'
-import type { Session } from './session.ts'
+import type { Session } from './connector.ts'
 import type { Duration, Job, QueueWorker } from './types.ts'
 
 const DEFAULT_CLOSE_WAIT_MS = 30_000
