@@ -5,39 +5,46 @@ import { randomUUID } from 'node:crypto'
 import type { JobWrite } from '@tsq/outbox'
 
 import { replaceJob } from './by-id.ts'
-import type { Clients, Session } from './connector.ts'
+import type { Clients, QueueConnector } from './connector.ts'
 import type { AddResult } from './types.ts'
 
-/** What is sent before the responses are awaited. With three bytes per character it is within nsqd's default `--max-body-size`. */
+/**
+ * The limits of a round: the jobs that are sent before their responses are awaited. Even at three
+ * bytes per character, a round fits in nsqd's default `--max-body-size`.
+ */
 const ROUND_JOBS = 1_000
 const ROUND_CHARACTERS = 1_048_576
 
 export interface NewJob extends JobWrite {
   readonly body: string
-  /** Whether the id is random, so that no other job has it. */
-  readonly isUnique: boolean
+  /** Whether the queue made up a random id, in which case no other job can have it. */
+  readonly hasGeneratedId: boolean
 }
 
-/** Sends the first round before it returns, so that calls keep their order. */
+/**
+ * Sends jobs to nsqd, in rounds. The first round's publishes reach the producer before any await,
+ * so that a later call cannot overtake them.
+ */
 export async function addJobs(
-  session: Session,
+  connector: QueueConnector,
   { producer }: Clients,
   topic: string,
   jobs: readonly NewJob[],
 ): Promise<AddResult[]> {
   const publish = async (job: NewJob): Promise<AddResult> => {
     const { id, key, delayMs, body } = job
-    if (job.isUnique) {
+    if (job.hasGeneratedId) {
       await producer.publish(topic, body, { id, key, delayMs })
       return { id, status: 'added' }
     }
-    // With the token, the pool's retry does not bring back a job that was cancelled meanwhile.
+    // nsqd applies a `##once` token only once. Without it, the producer's retry could bring back a
+    // job that was cancelled after the first attempt.
     const headers = { '##once': randomUUID() }
     const stored = await producer.publishForId(topic, body, { id, key, delayMs, headers })
     return { id, status: stored === undefined ? 'duplicate' : 'added' }
   }
   const addOne = (job: NewJob): Promise<AddResult> =>
-    job.action === 'replace' ? replaceJob(session, topic, job) : publish(job)
+    job.action === 'replace' ? replaceJob(connector, topic, job) : publish(job)
   if (jobs.length === 1) return [await addOne(jobs[0]!)]
   const results: AddResult[] = []
   for (const round of roundsOf(jobs)) {
@@ -54,11 +61,15 @@ export async function addJobs(
   return results
 }
 
-function isPlain({ isUnique, key, delayMs }: NewJob): boolean {
-  return isUnique && key === undefined && delayMs === undefined
+/** Whether a job can be part of one batch publish, which has no result, key or delay per job. */
+function isPlain({ hasGeneratedId, key, delayMs }: NewJob): boolean {
+  return hasGeneratedId && key === undefined && delayMs === undefined
 }
 
-/** A replacement is an HTTP request, which would not keep its place among publishes. So it is alone in its round. */
+/**
+ * Splits jobs into rounds. A replacement gets a round of its own, because it is an HTTP request and
+ * would not keep its place among publishes over TCP.
+ */
 function* roundsOf(jobs: readonly NewJob[]): Generator<NewJob[]> {
   let round: NewJob[] = []
   let characters = 0

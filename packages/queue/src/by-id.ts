@@ -5,7 +5,7 @@ import { randomUUID } from 'node:crypto'
 import { type Admin, AdminError } from '@tsq/admin/api'
 import type { JobWrite } from '@tsq/outbox'
 
-import { failureOf, type Session } from './connector.ts'
+import { failureOf, type QueueConnector, Unsettled } from './connector.ts'
 import type { AddResult, CancelResult, FoundJob } from './types.ts'
 
 type StoredJob = FoundJob & { readonly state: (typeof STATES)[keyof typeof STATES] }
@@ -18,17 +18,17 @@ const STATES = {
 } as const
 
 export function findJob(
-  session: Session,
+  connector: QueueConnector,
   topic: string,
   id: string,
 ): Promise<StoredJob | undefined> {
-  return session.request((admin) => find(admin, topic, session, id))
+  return connector.request((admin) => find(admin, topic, connector, id))
 }
 
 async function find(
   admin: Admin,
   topic: string,
-  { channel, maxMessageBytes }: Session,
+  { channel, maxMessageBytes }: QueueConnector,
   id: string,
 ): Promise<StoredJob | undefined> {
   const found = await admin
@@ -36,9 +36,9 @@ async function find(
     .catch(unlessNotFound)
   if (found === undefined) return undefined
   const [own] = found.channels
-  // A paused topic has not passed it to the channel yet.
+  // A job that is stored but in no channel waits in its topic, which may be paused.
   const state = own ? STATES[own.state] : found.stored ? 'waiting' : undefined
-  // The node that did not respond may have a later job with this id.
+  // Unless the job is pending, a node that did not respond may have a later job with this id.
   const isPending = state !== undefined && state !== 'finished' && state !== 'dead'
   if (!found.ok && !isPending) throw failureOf(found)
   if (state === undefined) return undefined
@@ -52,34 +52,38 @@ async function find(
   }
 }
 
-export function cancelJob(session: Session, topic: string, id: string): Promise<CancelResult> {
-  const { channel } = session
-  return session.request(async (admin) => {
+export function cancelJob(
+  connector: QueueConnector,
+  topic: string,
+  id: string,
+): Promise<CancelResult> {
+  const { channel } = connector
+  return connector.request(async (admin) => {
     const result = await admin.cancel(topic, { publishId: id }).catch(unlessNotFound)
     if (result?.cancelled.includes(channel)) return 'cancelled'
     if (result?.ok === false) throw failureOf(result)
-    const state = (await find(admin, topic, session, id))?.state ?? 'not_found'
+    const state = (await find(admin, topic, connector, id))?.state ?? 'not_found'
     if (state !== 'waiting' && state !== 'delayed') return state
-    // Its run has just failed, or it was added meanwhile. This code makes the session try again.
-    throw new AdminError('UNREACHABLE', `job ${id} is ${state}, but nsqd did not cancel it`)
+    // The job became cancellable between the two requests: its run failed, or it was just added.
+    throw new Unsettled(`job ${id} is ${state}, but nsqd did not cancel it`)
   })
 }
 
 export async function replaceJob(
-  session: Session,
+  connector: QueueConnector,
   topic: string,
   { id, body, key, delayMs }: JobWrite,
 ): Promise<AddResult> {
   const options = { key, delayMs, token: randomUUID() }
-  const { result } = await session.request(
+  const { result } = await connector.request(
     (admin) => admin.replace(topic, id, body!, options),
     delayMs,
   )
-  // The token is known only if an earlier attempt of this call has succeeded.
+  // `duplicate` means that nsqd has seen the token, so an earlier attempt of this call succeeded.
   return { id, status: result === 'duplicate' ? 'replaced' : result }
 }
 
-/** Undefined for what another client has published that is not JSON. */
+/** Parses a job's body. Returns undefined if it is not JSON, as another client's may not be. */
 export function dataOf(text: string | undefined): unknown {
   try {
     return text === undefined ? undefined : JSON.parse(text)

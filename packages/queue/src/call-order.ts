@@ -1,14 +1,18 @@
-// Makes the calls that concern one job take effect in the order in which they were made, also if they overlap.
+// Makes overlapping calls that concern the same job take effect in the order in which they were
+// made. A call lists what it concerns as names, such as `id 17` or `key ann`.
 
 /**
- * Publishes share a connection, which keeps their order. A `request` changes a job in any other way, such as over HTTP, so it can
- * overtake or be overtaken. Nothing waits for a `read`.
+ * Which earlier calls a call must wait for. A `publish` waits only for requests, because publishes
+ * share a connection that keeps their order. A `request` changes a job in any other way, such as
+ * over HTTP, and waits for both. A `read` also waits for both, but no call waits for a read.
  */
 export type CallKind = 'publish' | 'request' | 'read'
 
-/** The ends of the calls so far for one name. Neither rejects. */
+/** What a new call with a name may have to wait for. These promises never reject. */
 interface Ends {
+  /** Resolves when every publish and request so far with the name has ended. */
   readonly all: Promise<unknown>
+  /** Resolves when every request so far with the name has ended. */
   readonly requests: Promise<unknown> | undefined
 }
 
@@ -16,7 +20,7 @@ export class CallOrder {
   readonly #ends = new Map<string, Ends>()
   readonly #limit: (wait: Promise<unknown>) => Promise<unknown>
 
-  /** @param limit rejects if the wait for earlier calls takes too long. The call is then not started. */
+  /** @param limit rejects if a call waits too long for earlier ones. That call is never started. */
   constructor(limit: (wait: Promise<unknown>) => Promise<unknown>) {
     this.#limit = limit
   }
@@ -43,7 +47,10 @@ export class CallOrder {
   }
 }
 
-/** Keeps no results, which would link every call of a busy name to the one before. */
+/**
+ * Resolves when the calls have ended. Their results are dropped: otherwise each call of a busy name
+ * would keep all earlier ones in memory.
+ */
 async function ended(calls: readonly Promise<unknown>[]): Promise<void> {
   await Promise.allSettled(calls)
 }

@@ -1,5 +1,3 @@
-// A queue's way to its servers: finds them, keeps the declaration in effect, and makes calls wait for that.
-
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -19,6 +17,7 @@ import {
   type Declaration,
   type Declared,
 } from '@tsq/admin/api'
+import { canRetryHelp, type HttpErrorCode, systemTimers, withTimeout } from '@tsq/daemon'
 import { asError } from '@tsq/protocol'
 
 import type { EmbeddedBroker } from './embedded-broker.ts'
@@ -30,22 +29,28 @@ const DEFAULT_TIMEOUT_MS = 30_000
 const DEFAULT_MAX_MESSAGE_BYTES = 1_048_576
 const FIRST_PAUSE_MS = 100
 const MAX_PAUSE_MS = 2_000
-/** A refusal lasts until someone acts, and a wrong secret counts against the user. */
+/**
+ * The pause after nsqd has refused the declaration for good. It is long because someone must act
+ * first, and because nsqd limits the rate of logins with a wrong secret.
+ */
 const REFUSED_PAUSE_MS = 10_000
-/** How long close() waits for calls, and then for their publishes. */
+/** How long `Queue.close()` waits for calls in progress, and then again for their publishes. */
 export const CLOSE_STEP_MS = 5_000
-/** nsqd's codes for what a repeat would not change. */
-const REFUSAL = /^(?:INVALID_|MSG_|AUTH_|UNAUTHORIZED|NOT_SUPPORTED|SETTINGS_DAMAGED|TOPIC_FULL)/
-/** How it refuses a call for a topic that lacks the queue's settings. */
-const UNDECLARED = /IDS_NOT_TRACKED|INVALID_ARG_PUBLISH_ID|INVALID_DEFER/
+/** The codes with which nsqd refuses a request for a topic that lacks the queue's settings. */
+const UNDECLARED: ReadonlySet<string> = new Set<HttpErrorCode>([
+  'IDS_NOT_TRACKED',
+  'INVALID_ARG_PUBLISH_ID',
+  'INVALID_DEFER',
+])
 
+/** The clients that a queue's calls and workers share. */
 export interface Clients {
   readonly admin: Admin
   readonly producer: Producer | ProducerPool
   readonly consumerOptions: Omit<ConsumerOptions, 'topic' | 'channel' | 'schema'>
 }
 
-export interface SessionEvents {
+export interface ConnectorEvents {
   onError(error: Error): void
   onWarning(text: string): void
 }
@@ -55,31 +60,45 @@ interface Waiter {
   reject(error: Error): void
 }
 
-export class Session {
+/** Thrown by a request that nsqd has answered, but that must be repeated to get a result. */
+export class Unsettled extends Error {
+  override readonly name = 'Unsettled'
+}
+
+/**
+ * Connects a queue to its servers, and keeps its declaration (the channel, settings and schedules)
+ * in effect there. Calls and workers get their clients from here, once the queue is declared.
+ */
+export class QueueConnector {
   readonly channel: string
   readonly maxMessageBytes: number
   readonly broker: EmbeddedBroker | undefined
-  /** Known while the queue is declared. */
+  /** The limits that nsqd reported for the channel. Undefined while the queue is not declared. */
   limits: Declared['limits'] | undefined
   readonly #topic: string
   readonly #options: QueueOptions
-  readonly #events: SessionEvents
+  readonly #events: ConnectorEvents
   readonly #timeoutMs: number
   readonly #closing = new AbortController()
   readonly #onDeclared = new Set<(clients: Clients) => void>()
   readonly #waiters = new Set<Waiter>()
-  /** By node, the incarnation that has taken the whole declaration. A repeat must not undo that of a newer instance there. */
+  /**
+   * For each node that has accepted the whole declaration, the incarnation of its topic, which
+   * changes when the topic is deleted. A repeated declaration sends these back, so that it does not
+   * overwrite what a newer instance of the application has declared there since.
+   */
   readonly #appliedOn = new Map<string, string>()
   #clients: Clients | undefined
-  /** Why the last attempt has failed. */
+  /** Why the last attempt to declare the queue has failed. */
   #problem: Error | undefined
   #attempt: Promise<unknown> = Promise.resolve()
   #isDeclaring = false
+  /** Whether another attempt to declare must follow the one in progress. */
   #isOutdated = false
   #declaredNodes = 0
   #orderBy: string | undefined
 
-  constructor(topic: string, options: QueueOptions, events: SessionEvents) {
+  constructor(topic: string, options: QueueOptions, events: ConnectorEvents) {
     const { connection } = options
     this.channel = options.channel ?? DEFAULT_CHANNEL
     this.broker = typeof connection === 'object' && 'request' in connection ? connection : undefined
@@ -92,57 +111,61 @@ export class Session {
     void this.#keepDeclaring()
   }
 
-  /** Resolves once an nsqd has the declaration. Rejects if that is refused, or after `timeoutMs`. */
+  /**
+   * Resolves once an nsqd has the declaration. Rejects if nsqd refuses it, or after `timeoutMs`.
+   */
   ready(): Promise<Clients> {
     if (this.#closing.signal.aborted) return Promise.reject(this.closedError())
     if (this.limits !== undefined) return Promise.resolve(this.#clients!)
     if (this.#problem !== undefined && !isTemporary(this.#problem))
       return Promise.reject(this.#problem)
     let waiter: Waiter
-    let timer: NodeJS.Timeout
-    return new Promise<Clients>((resolve, reject) => {
-      const limitMs = this.#timeoutMs
-      timer = setTimeout(
-        () => reject(new QueueTimeoutError(limitMs, { cause: this.#problem })),
-        limitMs,
-      )
+    const declared = new Promise<Clients>((resolve, reject) => {
       this.#waiters.add((waiter = { resolve, reject }))
-    }).finally(() => {
-      clearTimeout(timer)
-      this.#waiters.delete(waiter)
     })
+    return withTimeout(systemTimers, this.#timeoutMs, declared, () => {
+      throw this.#timedOut(this.#problem)
+    }).finally(() => this.#waiters.delete(waiter))
   }
 
-  /** Rejects if `work` takes longer than `timeoutMs`. */
+  /**
+   * Rejects if `work` takes longer than `timeoutMs`.
+   *
+   * @param cause tells the user what was waited for.
+   */
   limited<T>(work: Promise<T>, cause: string): Promise<T> {
-    const limitMs = this.#timeoutMs
-    let timer: NodeJS.Timeout
-    const timeout = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => {
-        reject(new QueueTimeoutError(limitMs, { cause: new Error(cause) }))
-      }, limitMs)
+    return withTimeout(systemTimers, this.#timeoutMs, work, () => {
+      throw this.#timedOut(new Error(cause))
     })
-    return Promise.race([work, timeout]).finally(() => clearTimeout(timer))
   }
 
-  /** The queue's order, as far as it is known. Another instance may have declared it. */
+  #timedOut(cause: Error | undefined): Error {
+    return new QueueTimeoutError(this.#timeoutMs, { cause })
+  }
+
+  /** The queue's `order_by`: the option, or else what nsqd reported that another instance set. */
   get orderBy(): string | undefined {
     if (this.#options.orderBy) return this.#options.orderBy
     return this.#orderBy === 'off' ? undefined : this.#orderBy
   }
 
-  /** Unix ms, by the broker's clock if a test advances that. */
+  /** The time in Unix ms. It is the embedded broker's if there is one, since tests advance that. */
   get nowMs(): number {
     return this.broker?.clock?.wallMs?.() ?? Date.now()
   }
 
-  /** As {@link ready}, without a time limit. */
+  /** Calls `start` once the queue is declared, however long that takes. */
   whenDeclared(start: (clients: Clients) => void): void {
     if (this.limits === undefined) this.#onDeclared.add(start)
     else start(this.#clients!)
   }
 
-  /** Runs a request that is safe to repeat, again while nsqd is unavailable, for up to `timeoutMs`. */
+  /**
+   * Runs a request that is safe to repeat, and retries it after temporary failures for up to
+   * `timeoutMs`.
+   *
+   * @param delayMs the delay of the job that the request adds, if any.
+   */
   async request<T>(send: (admin: Admin) => Promise<T>, delayMs?: number): Promise<T> {
     const endMs = performance.now() + this.#timeoutMs
     const { admin } = await this.ready()
@@ -150,16 +173,20 @@ export class Session {
       try {
         return await this.#whileDeclared(() => send(admin), delayMs)
       } catch (error) {
-        const isOver = !isTemporary(error) || performance.now() + pauseMs > endMs
-        if (isOver || !(await this.#pause(pauseMs))) throw error
+        const isUnsettled = error instanceof Unsettled
+        if (!isUnsettled && !isTemporary(error)) throw error
+        if (performance.now() + pauseMs > endMs) throw isUnsettled ? this.#timedOut(error) : error
+        if (!(await this.#pause(pauseMs))) throw isUnsettled ? this.closedError() : error
       }
     }
   }
 
   /**
-   * If nsqd refuses a call because it has lost the declaration, as when the topic was deleted, declares again and repeats the call.
+   * Sends a request. If nsqd refuses it for lack of the declaration, as after the topic was
+   * deleted, declares the queue again and repeats the request once.
    *
-   * @param delayMs that of the call's job.
+   * @param delayMs the delay of the request's job. One above the declared limit is refused with the
+   * same code, but is the caller's mistake.
    */
   async #whileDeclared<T>(send: () => Promise<T>, delayMs = 0): Promise<T> {
     try {
@@ -177,7 +204,11 @@ export class Session {
     return send()
   }
 
-  /** Declares again when a node says that it lacks the declaration, or may lack it: a new one, or one that may have lost its data. */
+  /**
+   * Reports a client's errors, and declares the queue again whenever a node may lack the
+   * declaration: when the node says so, when it is new, and after a reconnection, since it may have
+   * lost its data.
+   */
   watch(client: Producer | ProducerPool | Consumer): void {
     const seen = new Set<string>()
     ;(client as Producer).on('error', (error) => {
@@ -193,7 +224,7 @@ export class Session {
     })
   }
 
-  /** Resolves when the attempt in progress has ended. */
+  /** Resolves when the current attempt to declare the queue has succeeded or failed. */
   get attempted(): Promise<unknown> {
     return this.#attempt.catch(() => undefined)
   }
@@ -209,6 +240,7 @@ export class Session {
     await this.#clients?.producer.close()
   }
 
+  /** Declares the queue, and retries until that succeeds or the queue is closed. */
   async #keepDeclaring(): Promise<void> {
     this.#isOutdated = true
     if (this.#isDeclaring) return
@@ -239,7 +271,8 @@ export class Session {
       const nodes = await this.#apply(clients, { ...declaration, appliedOn })
       for (const { node, incarnation } of nodes) this.#appliedOn.set(node, incarnation!)
     } catch (error) {
-      // A schedule may be on a node that is down. Jobs need not wait for that.
+      // A schedule may belong to a node that is down. Declare the settings alone, so that jobs need
+      // not wait for that node.
       const { schedules, ...settings } = declaration
       if (schedules && this.limits === undefined && isTemporary(error))
         await this.#apply(clients, settings)
@@ -294,13 +327,13 @@ export class Session {
     }
   }
 
-  /** Returns false if the queue was closed meanwhile. */
+  /** Waits for `ms`. Returns false, at once, if the queue is closed before then. */
   #pause(ms: number): Promise<boolean> {
     return sleep(ms, true, { signal: this.#closing.signal }).catch(() => false)
   }
 }
 
-/** For a result that lacks the response of a node that matters. */
+/** The error for a result that cannot be trusted, because some nodes have failed. */
 export function failureOf(result: AdminResult): AdminError {
   const reasons = result.failed.map(({ node, message }) => `${node}: ${message}`)
   return new AdminError('INCOMPLETE', reasons.join('; '), result)
@@ -308,12 +341,16 @@ export function failureOf(result: AdminResult): AdminError {
 
 function isUndeclared(error: unknown): boolean {
   if (!(error instanceof AdminError)) return false
-  return error.code === 'TOPIC_NOT_FOUND' || UNDECLARED.test(error.message)
+  if (error.code === 'TOPIC_NOT_FOUND') return true
+  return error.result?.failed.some(({ code }) => UNDECLARED.has(code)) === true
 }
 
+/**
+ * Whether the queue retries after this error. A full topic may have room later, but is reported at
+ * once, so that the application can slow down.
+ */
 function isTemporary(error: unknown): boolean {
   if (!(error instanceof AdminError)) return false
-  if (error.code === 'INCOMPLETE')
-    return !error.result!.failed.some(({ code }) => REFUSAL.test(code))
-  return error.code === 'UNREACHABLE' || error.code === 'NO_CLUSTER'
+  const causes = error.code === 'INCOMPLETE' ? error.result!.failed : [error]
+  return causes.every(({ code }) => canRetryHelp(code) && code !== 'TOPIC_FULL')
 }

@@ -1,9 +1,10 @@
-// A running job may call any queue of its process. So a queue that is closed together with others still takes calls until their
-// jobs have ended. Its close() does not wait for those, since one of them may be the caller.
+// A running job may call any queue of its process. So when several queues are closed together, each
+// keeps accepting calls until the running jobs of all of them have ended. A queue's close() does
+// not wait for the jobs of other queues, because one of those jobs may be awaiting that close().
 
 const watchers = new Set<DrainWatcher>()
 
-/** Knows the workers that have begun to close while its queue was open, and have not ended. */
+/** Tracks, for one open queue, the workers of any queue that are closing and still run jobs. */
 export class DrainWatcher {
   readonly #draining = new Set<Promise<void>>()
 
@@ -19,7 +20,7 @@ export class DrainWatcher {
     }
   }
 
-  /** Stops watching. Unless no worker is draining, returns a promise that resolves when all have ended. */
+  /** Stops watching. Returns a promise for the end of the closing workers, if there are any. */
   stop(): Promise<unknown> | undefined {
     watchers.delete(this)
     return this.#draining.size === 0 ? undefined : Promise.all(this.#draining)

@@ -10,10 +10,10 @@ export const DEFAULT_CHANNEL = 'workers'
 const MAX_TEXT_BYTES = 256
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** They apply only where neither an instance nor an operator has set a value. */
+/** A queue's default settings. Each applies only if no instance and no operator has set a value. */
 const DEFAULTS = {
   max_attempts: 5,
-  // go-nsq and pynsq would discard a job at its sixth attempt.
+  // By default go-nsq and pynsq discard a message whose attempt count is above 5.
   max_reported_attempts: 5,
   retry: '10s..1h',
   retry_jitter: 0.25,
@@ -21,7 +21,7 @@ const DEFAULTS = {
   max_run_time: '1d',
   finish_on_shutdown: 'yes',
   dedupe_for: '1h',
-  // With replication only. It makes an id unique in the whole cluster.
+  // Partitions make an id unique in the whole cluster. nsqd applies them only with replication.
   partitions: 6,
 }
 const REQUIRED = { dedupe_by: 'id', track_ids: 'yes' }
@@ -41,7 +41,7 @@ const OPTIONS = [
 
 type AnyOptions = QueueOptions<unknown, unknown>
 
-/** @throws {OptionError} */
+/** @throws {OptionError} with every problem in the queue's name and options. */
 export function checkOptions(name: string, options: AnyOptions): void {
   const { channel = DEFAULT_CHANNEL, connection, schema, outbox, settings, schedules } = options
   const problems = unknownIn(options, OPTIONS)
@@ -105,13 +105,13 @@ function unknownIn(given: object, known: readonly string[]): string[] {
     .map((name) => `unknown option "${name}": expected ${known.join(', ')}`)
 }
 
-/** @throws {ArgumentError} */
+/** @throws {ArgumentError} if `given` has an option that is not among `known`. */
 export function checkNames(given: object, known: readonly string[]): void {
   if (!isObject(given)) refuse('the options must be an object')
   for (const name in given) if (!known.includes(name)) refuse(unknownIn(given, known)[0]!)
 }
 
-/** For an id or a key. @throws {ArgumentError} */
+/** @throws {ArgumentError} unless `text` is valid as a job's id or key. */
 export function checkText(name: string, text: unknown): void {
   if (typeof text !== 'string' || text === '' || Buffer.byteLength(text) > MAX_TEXT_BYTES)
     refuse(`${name} must be a string of 1 to ${MAX_TEXT_BYTES} bytes`)
@@ -121,7 +121,11 @@ export function refuse(text: string): never {
   throw new ArgumentError('ERR_ARGUMENT', text)
 }
 
-/** A time in the past is no delay. @throws {ArgumentError} */
+/**
+ * Converts a delay or a due time to whole milliseconds from now. A time in the past gives 0.
+ *
+ * @throws {ArgumentError}
+ */
 export function delayMsOf(delay: Duration | Date, nowMs: number): number {
   let ms = typeof delay === 'string' ? parseDuration(delay) : delay
   if (ms instanceof Date) ms = ms.getTime() - nowMs
@@ -131,7 +135,7 @@ export function delayMsOf(delay: Duration | Date, nowMs: number): number {
   throw new ArgumentError('ERR_DELAY', `invalid delay ${String(delay)}: expected ${expected}`)
 }
 
-/** @throws {ArgumentError} */
+/** @throws {ArgumentError} if JSON has no form for the data, as for `undefined`. */
 export function jsonOf(data: unknown): string {
   const text = JSON.stringify(data) as string | undefined
   if (text !== undefined) return text

@@ -1,9 +1,11 @@
-// The entry point for background jobs. Delivery is the client's and nsqd's; this chooses their options. See ADR 47.
+// The entry point for background jobs. The client and nsqd deliver the jobs; `Queue` chooses their
+// options and keeps its calls in order. See ADR 47.
 
 import { randomUUID } from 'node:crypto'
 import { EventEmitter } from 'node:events'
 
 import { ArgumentError, encodeJson, QueueFullError } from '@tsq/client'
+import { systemTimers, withTimeout } from '@tsq/daemon'
 import { type JobWrite, type OutboxClient, OutboxJobs, type OutboxTransaction } from '@tsq/outbox'
 import { asError } from '@tsq/protocol'
 
@@ -12,7 +14,7 @@ import { cancelJob, dataOf, findJob } from './by-id.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
 import { DrainWatcher } from './draining.ts'
 import { checkNames, checkOptions, checkText, delayMsOf, jsonOf, refuse } from './options.ts'
-import { CLOSE_STEP_MS, Session } from './connector.ts'
+import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
 import type {
   AddOptions,
   AddResult,
@@ -37,8 +39,8 @@ const POOL_IS_BUSY =
   'outbox.db has not responded; if transactions hold all its connections, give the queue a pool of its own'
 
 /**
- * A job queue: a topic of this name with one channel. It declares both, with their settings and schedules, and stays connected
- * until {@link close}.
+ * A job queue, stored as a topic of the same name with one channel. The queue declares both, with
+ * their settings and schedules, and stays connected until {@link close}.
  *
  * ```ts
  * const mail = new Queue<{ to: string }>('mail', { connection: '127.0.0.1:4161' })
@@ -52,22 +54,25 @@ export class Queue<Input = unknown, Output = Input>
 {
   readonly name: string
   readonly #options: QueueOptions<Input, Output>
-  readonly #session: Session
+  readonly #connector: QueueConnector
   readonly #outbox: OutboxJobs | undefined
   readonly #workers = new Set<Worker<Output>>()
   readonly #calls = new Set<Promise<unknown>>()
   readonly #order = new CallOrder((wait) =>
-    this.#session.limited(wait, 'an earlier call with the same id or key has not ended'),
+    this.#connector.limited(wait, 'an earlier call with the same id or key has not ended'),
   )
   readonly #printed = new Set<string>()
   readonly #drains: DrainWatcher
   readonly #releaseClock: (() => void) | undefined
-  /** Resolves when the last publish so far has been sent or has failed. */
+  /** Resolves when the latest add has reached the producer, or has failed before that. */
   #lastSent: Promise<void> = Promise.resolve()
   #closing: Promise<void> | undefined
   #acceptsCalls = true
 
-  /** @throws {OptionError} for invalid options. Those that only nsqd can check make {@link ready} and every call reject. */
+  /**
+   * @throws {OptionError} for invalid options. An option that only nsqd can find invalid makes
+   * {@link ready} and every call reject instead.
+   */
   constructor(name: string, options: QueueOptions<Input, Output> = {}) {
     super()
     checkOptions(name, options)
@@ -75,41 +80,47 @@ export class Queue<Input = unknown, Output = Input>
     this.name = name
     this.#options = options
     const query: OutboxClient['query'] = (text, values) =>
-      this.#session.limited(outbox!.db.query(text, values), POOL_IS_BUSY)
+      this.#connector.limited(outbox!.db.query(text, values), POOL_IS_BUSY)
     this.#outbox = outbox && new OutboxJobs(name, { query }, outbox.table, tracing)
-    this.#session = new Session(name, options, {
+    this.#connector = new QueueConnector(name, options, {
       onError: (error) => this.#report(error.message, 'error', error),
       onWarning: (text) => this.#report(text, 'warning', text),
     })
     this.#drains = new DrainWatcher()
-    this.#releaseClock = this.#session.broker?.clock?.waitFor?.({
+    this.#releaseClock = this.#connector.broker?.clock?.waitFor?.({
       name: `queue ${name}`,
       waitMs: 0,
       pending: () => [],
       flush: async () => {
-        await Promise.allSettled([this.#session.attempted, ...this.#calls])
+        await Promise.allSettled([this.#connector.attempted, ...this.#calls])
         for (const worker of this.#workers) await worker.started
       },
     })
   }
 
-  /** Resolves once nsqd has the channel, settings and schedules. Other calls wait for that by themselves. */
+  /**
+   * Resolves once nsqd has the channel, settings and schedules. Calling it is optional, since every
+   * other call waits for the same.
+   */
   async ready(): Promise<void> {
-    await this.#session.ready()
+    await this.#connector.ready()
   }
 
   /**
-   * Adds a job. Resolves when nsqd has stored it, or with `transaction` when its row is inserted.
+   * Adds a job. Resolves when nsqd has stored it or, with `transaction`, when its row is inserted.
+   * If the call fails with its connection, the job may exist. Give it an `id` to retry safely.
    *
-   * @throws {ValidationError} if the data does not match the schema. After a failed connection the job may exist, so repeat the call
-   * with an `id`.
+   * @throws {ValidationError} if the data does not match the schema.
    */
   async add(data: Input, options: AddOptions = {}): Promise<AddResult> {
     checkNames(options, ADD_OPTIONS)
     return (await this.#add([this.#jobOf(data, options)], options.transaction))[0]!
   }
 
-  /** Adds jobs in order. If one is invalid, none is added. After any other failure some may be, unless there is a `transaction`. */
+  /**
+   * Adds jobs in order. If one is invalid, none is added. After any other failure some jobs may
+   * have been added, unless there is a `transaction`.
+   */
   async addBulk(
     jobs: readonly (JobOptions & { readonly data: Input })[],
     options: Pick<AddOptions, 'transaction'> = {},
@@ -123,16 +134,16 @@ export class Queue<Input = unknown, Output = Input>
     return this.#add(all, options.transaction)
   }
 
-  /** Calls `handler` for each job. It waits for nsqd without a time limit. */
+  /** Starts a worker that calls `handler` for each job. It waits for nsqd without a time limit. */
   work(handler: (job: Job<Output>) => unknown, options: WorkOptions = {}): QueueWorker {
-    if (this.#closing !== undefined) throw this.#session.closedError()
+    if (this.#closing !== undefined) throw this.#connector.closedError()
     if (typeof handler !== 'function') refuse('the handler comes first: work(handler, options)')
     checkNames(options, ['concurrency'])
     const { concurrency = 1 } = options
     if (!Number.isSafeInteger(concurrency) || concurrency < 1)
       refuse('concurrency must be a positive integer')
     const { schema, closeTimeoutMs } = this.#options
-    const worker: Worker<Output> = new Worker(this.#session, {
+    const worker: Worker<Output> = new Worker(this.#connector, {
       options: { topic: this.name, schema, closeTimeoutMs },
       concurrency,
       handler,
@@ -145,27 +156,30 @@ export class Queue<Input = unknown, Output = Input>
     return worker
   }
 
-  /** Undefined if the job was never added, was cancelled, or is finished and forgotten. Rejects if nsqd cannot tell. */
+  /**
+   * Looks up a job by its id. Resolves to undefined if the job was never added, was cancelled, or
+   * is finished and forgotten. Rejects if nsqd cannot tell.
+   */
   async find(id: string): Promise<FoundJob<Input> | undefined> {
     checkText('id', id)
     return this.#inOrder('read', [`id ${id}`], async () => {
       const row = (await this.#outbox?.read([id]))?.get(id)
       if (row === undefined)
-        return (await findJob(this.#session, this.name, id)) as FoundJob<Input> | undefined
+        return (await findJob(this.#connector, this.name, id)) as FoundJob<Input> | undefined
       if (row.isCancelled) return undefined
       const data = dataOf(row.body) as Input | undefined
       return { id, state: 'outbox', data, attempts: 0, due: row.due, error: undefined }
     })
   }
 
-  /** Cancels a job unless it has started, in every channel. Its id is then free. */
+  /** Cancels a job in every channel, unless the job has started. Its id can then be used again. */
   async cancel(id: string, options: CancelOptions = {}): Promise<CancelResult> {
     checkText('id', id)
     checkNames(options, ['transaction', 'key'])
     const { transaction, key } = options
     if (transaction !== undefined) {
-      const { orderBy } = this.#session
-      // The relay could not tell which partition has the job.
+      const { orderBy } = this.#connector
+      // An ordered queue is partitioned by key, so the relay needs the key to find the job.
       if (orderBy && (orderBy !== 'key' || key === undefined))
         refuse(
           `with orderBy, a cancellation in a transaction needs orderBy: 'key' and the job's key`,
@@ -178,15 +192,17 @@ export class Queue<Input = unknown, Output = Input>
       const isInOutbox = row?.isCancelled === false
       if (isInOutbox)
         await this.#write(undefined, [{ action: 'cancel', id, key: row.key, body: row.body }])
-      // nsqd may have an earlier job with the id, which must not wait for the relay.
-      const result = await cancelJob(this.#session, this.name, id)
+      // nsqd may have an earlier job with this id. Cancel it now, or it could start before the
+      // relay applies the row.
+      const result = await cancelJob(this.#connector, this.name, id)
       return isInOutbox && result !== 'running' ? 'outbox' : result
     })
   }
 
   /**
-   * Waits up to `closeTimeoutMs` for running jobs, and up to 10 s for calls in progress. Never rejects. While a closing worker of any
-   * queue in this process still runs a job, that job can use this queue.
+   * Closes the queue and its workers. Waits up to `closeTimeoutMs` for running jobs, and up to 10 s
+   * for calls in progress. Never rejects. While a closing worker of any queue in this process still
+   * runs a job, that job can use this queue.
    */
   close(): Promise<void> {
     return (this.#closing ??= this.#shutDown())
@@ -197,7 +213,7 @@ export class Queue<Input = unknown, Output = Input>
   }
 
   async #shutDown(): Promise<void> {
-    // Running jobs may still add others.
+    // Close the workers first, because their running jobs may still add jobs.
     await Promise.all([...this.#workers].map((worker) => worker.close()))
     const drained = this.#drains.stop()
     if (drained === undefined) return this.#disconnect()
@@ -209,16 +225,12 @@ export class Queue<Input = unknown, Output = Input>
     this.#acceptsCalls = false
     await this.#waitForCalls()
     this.#releaseClock?.()
-    await this.#session.close()
+    await this.#connector.close()
   }
 
-  #waitForCalls(): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, CLOSE_STEP_MS)
-      void Promise.allSettled([this.#session.attempted, ...this.#calls])
-        .then(() => clearTimeout(timer))
-        .then(resolve)
-    })
+  async #waitForCalls(): Promise<void> {
+    const ended = Promise.allSettled([this.#connector.attempted, ...this.#calls])
+    await withTimeout(systemTimers, CLOSE_STEP_MS, ended, () => undefined)
   }
 
   #jobOf(data: Input, { id, delay, key, replace = false }: JobOptions): NewJob {
@@ -227,7 +239,7 @@ export class Queue<Input = unknown, Output = Input>
     if (typeof replace !== 'boolean') refuse('replace must be true or false')
     if (replace && id === undefined) refuse('replace needs an id')
     const body = jsonOf(data)
-    const max = this.#session.maxMessageBytes
+    const max = this.#connector.maxMessageBytes
     if (3 * body.length > max && Buffer.byteLength(body) > max) {
       const text = `job too big ${Buffer.byteLength(body)} > ${max} (see the option maxMessageBytes)`
       throw new ArgumentError('ERR_BODY_TOO_BIG', text)
@@ -235,16 +247,18 @@ export class Queue<Input = unknown, Output = Input>
     return {
       action: replace ? 'replace' : 'add',
       id: id ?? randomUUID(),
-      isUnique: id === undefined,
+      hasGeneratedId: id === undefined,
       body,
       key,
-      delayMs: delay === undefined ? undefined : delayMsOf(delay, this.#session.nowMs) || undefined,
+      delayMs:
+        delay === undefined ? undefined : delayMsOf(delay, this.#connector.nowMs) || undefined,
     }
   }
 
   #add(jobs: readonly NewJob[], transaction: OutboxTransaction | undefined): Promise<AddResult[]> {
     if (transaction !== undefined) {
-      // The statement reaches the driver within the call. Any later, a sibling's failure could roll back first, and it would commit.
+      // Send the INSERT before any await, unless the schema needs one. Otherwise the caller may
+      // roll back first, and the INSERT would commit by itself.
       return this.#track(async () => {
         const validating = this.#validate(jobs)
         if (validating !== undefined) await validating
@@ -252,19 +266,22 @@ export class Queue<Input = unknown, Output = Input>
         return jobs.map(({ id }) => ({ id, status: 'outbox' }))
       })
     }
-    const names = jobs.filter(({ isUnique }) => !isUnique).map(({ id }) => `id ${id}`)
+    const names = jobs.filter(({ hasGeneratedId }) => !hasGeneratedId).map(({ id }) => `id ${id}`)
     if (this.#options.orderBy) for (const { key } of jobs) if (key) names.push(`key ${key}`)
     if (jobs.every(({ action }) => action === 'replace'))
       return this.#inOrder('request', names, async () => {
-        // The order may be that of another instance.
-        if (this.#session.limits === undefined) await this.#session.attempted
+        // Validation needs the queue's `order_by`, which another instance may have declared. nsqd
+        // reports it in response to the declaration.
+        if (this.#connector.limits === undefined) await this.#connector.attempted
         return this.#send(jobs)
       })
-    // Publishes leave in the order of their calls, however long each takes to prepare.
+    // Each add waits for the previous one to reach the producer. So jobs are sent in the order of
+    // their calls, however long each takes to validate.
     const before = this.#lastSent
     let onSent!: () => void
     const sent = new Promise<void>((resolve) => (onSent = resolve))
-    // A bulk is sent in rounds, between which a later call could pass.
+    // A bulk is sent in rounds, and a later publish could slip in between two of them. So later
+    // calls with the same id or key must wait for a bulk as they do for a request.
     const kind = jobs.length === 1 ? 'publish' : 'request'
     const call = this.#inOrder(kind, names, () => this.#send(jobs, before, onSent))
     this.#lastSent = sent
@@ -272,6 +289,10 @@ export class Queue<Input = unknown, Output = Input>
     return call
   }
 
+  /**
+   * @param turn resolves when the previous add has reached the producer.
+   * @param onSent lets the next add proceed.
+   */
   async #send(
     jobs: readonly NewJob[],
     turn?: Promise<void>,
@@ -280,20 +301,21 @@ export class Queue<Input = unknown, Output = Input>
     await this.#validate(jobs)
     const diverted = await this.#divert(jobs)
     const direct = diverted.size > 0 ? jobs.filter((job) => !diverted.has(job)) : jobs
-    const clients = direct.length > 0 && (await this.#session.ready())
+    const clients = direct.length > 0 && (await this.#connector.ready())
     await turn
-    // The next call continues only after this one has yielded.
+    // The next add can be released early: it resumes only at this function's next await, and
+    // `addJobs` has sent its first round by then.
     onSent?.()
-    const sent = clients ? await addJobs(this.#session, clients, this.name, direct) : []
+    const sent = clients ? await addJobs(this.#connector, clients, this.name, direct) : []
     let next = 0
     return diverted.size > 0 ? jobs.map((job) => diverted.get(job) ?? sent[next++]!) : sent
   }
 
-  /** Returns undefined if the jobs are known at once to be valid. */
+  /** Checks the jobs against the schema. Returns undefined if they pass without an await. */
   #validate(jobs: readonly NewJob[]): Promise<unknown> | undefined {
     const lacksKey = jobs.some(({ action, key }) => action === 'replace' && key === undefined)
-    // It would go to another partition than the job that it replaces.
-    if (lacksKey && this.#session.orderBy === 'key')
+    // Without the key, a replacement could go to another partition than the job that it replaces.
+    if (lacksKey && this.#connector.orderBy === 'key')
       refuse(`with orderBy: 'key', a replacement needs the job's key`)
     const { schema } = this.#options
     if (schema === undefined) return undefined
@@ -301,17 +323,20 @@ export class Queue<Input = unknown, Output = Input>
     if (results.every((result) => !('then' in result) && !result.issues)) return undefined
     return Promise.all(
       results.map(async (result, i) => {
-        // It throws the client's error for these issues.
+        // `encodeJson` validates again, and throws the same ValidationError as a producer would.
         if ((await result).issues)
           await encodeJson({ topic: this.name, schema }, JSON.parse(jobs[i]!.body))
       }),
     )
   }
 
-  /** Handles the jobs whose id has rows in the outbox. Sent directly, they would overtake those. */
+  /**
+   * Routes a job through the outbox if its id already has rows there, because a job sent straight
+   * to nsqd would overtake those rows. Returns the results of the jobs that it has handled.
+   */
   async #divert(jobs: readonly NewJob[]): Promise<Map<NewJob, AddResult>> {
     const results = new Map<NewJob, AddResult>()
-    const named = jobs.filter(({ isUnique }) => !isUnique)
+    const named = jobs.filter(({ hasGeneratedId }) => !hasGeneratedId)
     if (this.#outbox === undefined || named.length === 0) return results
     const rows = await this.#outbox.read(named.map(({ id }) => id))
     for (const job of named) {
@@ -347,8 +372,9 @@ export class Queue<Input = unknown, Output = Input>
     return this.#track(() => this.#order.run(kind, names, start))
   }
 
+  /** Starts a call, unless the queue is closed or overloaded, and lets `close()` wait for it. */
   #track<R>(start: () => Promise<R>): Promise<R> {
-    if (!this.#acceptsCalls) throw this.#session.closedError()
+    if (!this.#acceptsCalls) throw this.#connector.closedError()
     if (this.#calls.size >= MAX_CALLS)
       throw new QueueFullError(`queue ${this.name} has ${MAX_CALLS} calls in progress`)
     const call = start()
@@ -358,6 +384,7 @@ export class Queue<Input = unknown, Output = Input>
     return call
   }
 
+  /** Emits an event. Without a listener, prints `text` instead, once per distinct text. */
   #report<E extends keyof QueueEvents>(
     text: string,
     event: E,

@@ -1,4 +1,5 @@
-// Turns a queue's `connection` into the options of Admin, producers and consumers. Loaded on first use.
+// Turns a queue's `connection` into the options of Admin, producers and consumers. This file is
+// loaded only when a queue connects over the network.
 
 import type { ProducerPoolOptions } from '@tsq/client'
 import { locate } from '@tsq/admin'
@@ -8,7 +9,7 @@ import { nsqdTlsOf, readConnectionFile, readNsqdSecret } from '@tsq/daemon'
 import type { EmbeddedBroker } from './embedded-broker.ts'
 import type { QueueConnection } from './types.ts'
 
-/** So that a node that joins or returns is used within seconds. */
+/** Shorter intervals than the client's, so that a new or restarted node is used within seconds. */
 const PROMPT = { reconnectMaxMs: 2_000, lookupdPollIntervalMs: 5_000 }
 
 export type Remote = Exclude<QueueConnection, EmbeddedBroker>

@@ -11,7 +11,10 @@ import type { EmbeddedBroker } from './embedded-broker.ts'
 /** Milliseconds, or text such as `90s` or `14d`. */
 export type Duration = number | string
 
-/** An address is the HTTP address of an nsqlookupd, of an nsqd that gossips, or of a single nsqd. List several to survive the loss of one. */
+/**
+ * Where a queue's servers are. An address is the HTTP address of an nsqlookupd, of an nsqd that
+ * gossips, or of a single nsqd. List several to survive the loss of one.
+ */
 export type QueueConnection =
   | string
   | readonly string[]
@@ -21,7 +24,7 @@ export type QueueConnection =
       readonly authSecret?: string | undefined
       /** As for `tls.connect`: `ca`, `cert`, `key` and so on. An `https://` address implies TLS. */
       readonly tls?: TlsOptions | undefined
-      /** The TCP address of a single nsqd, if its port is mapped to another, as in a container. */
+      /** The TCP address of a single nsqd. Set it if nsqd's port is mapped, as in a container. */
       readonly tcpAddress?: string | undefined
     }
   | {
@@ -30,94 +33,128 @@ export type QueueConnection =
     }
 
 export interface QueueSchedule<Input = unknown> extends Omit<ScheduleDefinition, 'topic' | 'body'> {
-  /** The data of its jobs. In strings, `{{due}}` becomes the due time in ISO 8601. */
+  /** The data of each scheduled job. In strings, `{{due}}` becomes the due time in ISO 8601. */
   readonly data: Input
 }
 
-/** An omitted setting stays as another instance has declared it, and `null` restores its default. An operator's value wins. */
+/**
+ * The options of a queue. A setting that is omitted keeps the value that another instance has
+ * declared, and `null` restores its default. A value set by an operator overrides the declared one.
+ */
 export interface QueueOptions<Input = unknown, Output = Input> {
-  /** By default `127.0.0.1:4161`, where `tsq up` listens. */
+  /** The servers to use; by default `127.0.0.1:4161`, where `tsq up` listens. */
   readonly connection?: QueueConnection | undefined
-  /** Validates the data of each job when it is added and before it runs. A mismatch in a worker counts as a failed attempt. */
+  /**
+   * Validates the data of each job when it is added and before it runs. A mismatch in a worker
+   * counts as a failed attempt.
+   */
   readonly schema?: Schema<Input, Output> | undefined
-  /** `workers` by default. Each channel gets every job that is added after its creation. */
+  /**
+   * The channel that workers consume; `workers` by default. Each channel gets every job that is
+   * added after the channel's creation.
+   */
   readonly channel?: string | undefined
-  /** How often a job runs before it becomes a dead letter; 5 by default. */
+  /** How many times a job runs before it becomes a dead letter; 5 by default. */
   readonly attempts?: number | null | undefined
-  /** The first and the longest delay before a retry; `10s..1h` by default. It doubles, with jitter. */
+  /**
+   * The first and the longest delay before a retry; `10s..1h` by default. The delay doubles with
+   * each attempt, and has jitter.
+   */
   readonly retry?: string | null | undefined
   /** Jobs with the same `key`, or the same value at this path, run one at a time and in order. */
   readonly orderBy?: 'key' | `json:/${string}` | null | undefined
-  /** Shares the workers between the values of the `key`, or of this path. */
+  /**
+   * Shares the workers fairly between groups of jobs with the same `key`, or the same value at this
+   * path.
+   */
   readonly fairBy?: 'key' | `json:/${string}` | null | undefined
   /** The most jobs that each nsqd starts: a number per second, or a quota such as `100/h`. */
   readonly rate?: number | string | null | undefined
   /** Other settings of the topic and the channel, such as `max_per_key` or `max_run_time`. */
   readonly settings?: SettingsChange | undefined
-  /** Recurring jobs. Operators see each as `queue.name`. If given, those that were declared earlier and are missing are deleted. */
+  /**
+   * Recurring jobs. Operators see each as `queue.name`. If this option is given, the queue's
+   * earlier schedules that it omits are deleted.
+   */
   readonly schedules?: Readonly<Record<string, QueueSchedule<NoInfer<Input>>>> | undefined
-  /** For adding jobs in PostgreSQL transactions. A relay must run. */
+  /** Lets jobs be added in PostgreSQL transactions. An outbox relay must run to publish them. */
   readonly outbox?:
     | {
-        /** A pool that no transaction uses, with which the queue looks for jobs in the outbox. `query` resolves with the rows or `{ rows }`. */
+        /**
+         * A pool that no transaction uses, with which the queue looks for jobs in the outbox.
+         * `query` resolves with the rows or `{ rows }`.
+         */
         readonly db: OutboxClient
-        /** `tsq_outbox` by default. */
+        /** The outbox table; `tsq_outbox` by default. */
         readonly table?: string | undefined
       }
     | undefined
   /** How long a call waits for an nsqd that is down; 30 s by default. */
   readonly timeoutMs?: number | undefined
   /**
-   * How long `close()` waits for running jobs before it aborts their signals and gives them to other workers. By default it waits 30 s,
-   * and a longer job then continues until it ends or the process exits.
+   * How long `close()` waits for running jobs before it aborts their signals and gives them to
+   * other workers. By default it waits 30 s, and a longer job then continues until it ends or the
+   * process exits.
    */
   readonly closeTimeoutMs?: number | undefined
-  /** Should equal nsqd's `--max-msg-size`; 1 MiB by default. */
+  /** The largest job, as JSON; 1 MiB by default. It should equal nsqd's `--max-msg-size`. */
   readonly maxMessageBytes?: number | undefined
   readonly tracing?: Tracing | undefined
 }
 
 export interface JobOptions {
-  /** Yours, of up to 256 bytes; a random UUID by default. It is taken while its job is pending, and for at least an hour after the add. */
+  /**
+   * The job's id, of up to 256 bytes; a random UUID by default. Adding the same id again is a
+   * duplicate while the job is pending, and for at least an hour after it was added.
+   */
   readonly id?: string | undefined
-  /** How long until the job is due, or when. */
+  /** How long the job waits before it may run, or the time at which it may. */
   readonly delay?: Duration | Date | undefined
-  /** For `orderBy: 'key'` and `fairBy: 'key'`. */
+  /** The value by which `orderBy: 'key'` and `fairBy: 'key'` group jobs. */
   readonly key?: string | undefined
-  /** Removes the pending job with this `id`, if there is one, and adds this one, atomically. It goes behind the jobs that are waiting. */
+  /**
+   * Removes the pending job with this `id`, if there is one, and adds this one, atomically. The new
+   * job goes behind the jobs that are waiting.
+   */
   readonly replace?: boolean | undefined
 }
 
 export interface AddOptions extends JobOptions {
-  /** A transaction of pg, Prisma, Drizzle, Knex, Kysely, TypeORM or postgres.js. The job exists only if that commits. */
+  /**
+   * A transaction of pg, Prisma, Drizzle, Knex, Kysely, TypeORM or postgres.js. The job exists only
+   * if the transaction commits.
+   */
   readonly transaction?: OutboxTransaction | undefined
 }
 
 export interface AddResult {
   readonly id: string
   /**
-   * `duplicate`: the id is taken. `running`: the job to replace has started. Neither changes anything. `outbox`: it is written to the
-   * outbox, and the relay applies it.
+   * What the call did. Nothing was changed if it is `duplicate` (the id is taken) or `running` (the
+   * job to replace has started). `outbox` means that the job is in the outbox, for the relay.
    */
   readonly status: 'added' | 'duplicate' | 'replaced' | 'running' | 'outbox'
 }
 
 export interface CancelOptions {
-  /** Cancels the job only if this commits. */
+  /** Cancels the job only if this transaction commits. */
   readonly transaction?: OutboxTransaction | undefined
-  /** With `transaction`: the job's key, if it has one. */
+  /** The job's key, if it has one. It is used only with `transaction`. */
   readonly key?: string | undefined
 }
 
-/** `outbox`: the cancellation is written to the outbox, and the relay applies it. The job's state, if it is too late. */
+/**
+ * What `cancel()` did. `outbox` means that the cancellation is in the outbox, for the relay to
+ * apply. `running`, `finished` and `dead` are the state of a job that can no longer be cancelled.
+ */
 export type CancelResult = 'cancelled' | 'outbox' | 'running' | 'finished' | 'dead' | 'not_found'
 
 export interface FoundJob<Input = unknown> {
   readonly id: string
   readonly state: 'outbox' | 'waiting' | 'delayed' | 'running' | 'finished' | 'dead'
-  /** As it was added. nsqd may no longer have that of a finished job. */
+  /** The job's data as it was added. nsqd may no longer have the data of a finished job. */
   readonly data: Input | undefined
-  /** Runs so far; unknown for a finished job. */
+  /** How many times the job has run. Undefined for a finished job. */
   readonly attempts: number | undefined
   /** When a delayed job or a retry is due. */
   readonly due: Date | undefined
@@ -125,18 +162,20 @@ export interface FoundJob<Input = unknown> {
   readonly error: string | undefined
 }
 
-/** What a handler gets. The job is finished when the handler resolves, and retried when it rejects. */
+/**
+ * What a handler gets. The job is finished when the handler resolves, and retried when it rejects.
+ */
 export interface Job<Data = unknown> {
-  /** The same on every attempt. */
+  /** The job's id, which is the same on every attempt. */
   readonly id: string
   readonly data: Data
-  /** Runs so far, this one included. */
+  /** How many times the job has run, including this attempt. */
   readonly attempts: number
   readonly key: string | undefined
   /** Aborts when the job is going to run again, as after a lost connection. */
   readonly signal: AbortSignal
   readonly message: Message<Data>
-  /** Gives up without further attempts. */
+  /** Makes the job a dead letter at once, without further attempts. */
   readonly deadLetter: (reason?: unknown) => void
   /** Runs the job again later, without counting this attempt. */
   readonly postpone: (delay: Duration | Date) => void
@@ -148,16 +187,24 @@ export interface WorkOptions {
 }
 
 export interface QueueWorker extends AsyncDisposable {
-  /** Starts no more jobs, and waits up to `closeTimeoutMs` for those that are running. The queue stays open. */
+  /**
+   * Starts no more jobs, and waits up to `closeTimeoutMs` for those that are running. The queue
+   * stays open.
+   */
   close(): Promise<void>
 }
 
-/** Without a listener, each distinct text is printed once on standard error. No event is ever thrown. */
+/**
+ * The events of a queue. If an event has no listener, each distinct text is printed once on
+ * standard error; even `error` is never thrown.
+ */
 export type QueueEvents<Data = unknown> = {
   /** A handler has thrown, or a job does not match the schema. */
   failed: [error: Error, job: Job<Data>]
-  /** Something failed in the background, such as a connection. It is retried. */
+  /** Something failed in the background, such as a connection. The queue retries it. */
   error: [error: Error]
-  /** A declared setting or schedule is not in effect, or `close()` has stopped waiting for a job. */
+  /**
+   * A declared setting or schedule is not in effect, or `close()` has stopped waiting for a job.
+   */
   warning: [text: string]
 }

@@ -1,10 +1,11 @@
-// A consumer with the options that jobs need.
+// A queue's worker: a `Consumer` with the options that jobs need.
 
 import { Consumer, type ConsumerOptions, type Message } from '@tsq/client'
+import { systemTimers, withTimeout } from '@tsq/daemon'
 
 import { DrainWatcher } from './draining.ts'
 import { delayMsOf } from './options.ts'
-import type { Session } from './connector.ts'
+import type { QueueConnector } from './connector.ts'
 import type { Duration, Job, QueueWorker } from './types.ts'
 
 const DEFAULT_CLOSE_WAIT_MS = 30_000
@@ -20,53 +21,56 @@ export interface WorkerSettings<Data> {
 }
 
 export class Worker<Data> implements QueueWorker {
-  /** Resolves at its first subscription, or when that has failed. */
+  /** Resolves when the consumer first connects, fails or closes. Undefined until it is created. */
   started: Promise<void> | undefined
   readonly #settings: WorkerSettings<Data>
   /**
-   * Whether jobs that outlast close() stay with this worker. A handler cannot be stopped, so a job that is given back would run
-   * twice at once. An embedded broker has no other process to give it to.
+   * Whether jobs that outlast close() stay with this worker instead of being requeued. A handler
+   * cannot be stopped, so another worker would run a requeued job while it still runs here. With an
+   * embedded broker there is no worker in another process, so jobs are not kept.
    */
   readonly #keepsJobs: boolean
   #consumer: Consumer<Data> | undefined
   #closing: Promise<void> | undefined
 
-  constructor(session: Session, settings: WorkerSettings<Data>) {
+  constructor(connector: QueueConnector, settings: WorkerSettings<Data>) {
     this.#settings = settings
     const { options, concurrency } = settings
-    this.#keepsJobs = options.closeTimeoutMs === undefined && session.broker === undefined
-    // A subscription would create the channel without its settings.
-    session.whenDeclared(({ consumerOptions }) => {
+    this.#keepsJobs = options.closeTimeoutMs === undefined && connector.broker === undefined
+    // Subscribe only after the declaration, or SUB would create the channel without its settings.
+    connector.whenDeclared(({ consumerOptions }) => {
       if (this.#closing !== undefined) return
-      const { maxRunTimeMs } = session.limits!
+      const { maxRunTimeMs } = connector.limits!
       const consumer = (this.#consumer = new Consumer<Data>({
         ...consumerOptions,
         ...options,
         closeTimeoutMs: this.#keepsJobs ? maxRunTimeMs : options.closeTimeoutMs,
-        channel: session.channel,
-        channelLimits: session.limits,
-        // max_run_time limits only how far TOUCH extends this.
+        channel: connector.channel,
+        channelLimits: connector.limits,
+        // `max_run_time` limits only how far TOUCH extends a job's timeout. To enforce a shorter
+        // run time than the usual timeout, ask for it as the timeout.
         msgTimeoutMs:
           maxRunTimeMs >= 1_000 && maxRunTimeMs < USUAL_MSG_TIMEOUT_MS ? maxRunTimeMs : undefined,
         concurrency,
-        // A job that is fetched ahead could not be cancelled, nor taken by an idle worker.
+        // Do not prefetch: a prefetched job could not be cancelled, or taken by an idle worker.
         maxInFlight: concurrency,
         maxBackoffMs: 0,
         autoTouch: true,
         headers: true,
       }))
-      session.watch(consumer)
+      connector.watch(consumer)
       for (const event of ['handlerError', 'invalid'] as const)
         consumer.on(event, (error: Error, message: Message) =>
-          settings.onFailed(error, new MessageJob(message as Message<Data>, session)),
+          settings.onFailed(error, new MessageJob(message as Message<Data>, connector)),
         )
-      // During a deploy, a worker with a newer schema may accept it. So it is retried like any other failure.
+      // A job that fails the schema is retried like any other failure, because during a deploy a
+      // worker with a newer schema may accept it.
       consumer.on('invalid', (error, message) => message.sendAutoResponse(error))
       this.started = new Promise((resolve) => {
         for (const event of ['connect', 'error', 'close'] as const)
           consumer.once(event, () => resolve())
       })
-      consumer.run((message) => settings.handler(new MessageJob(message, session)))
+      consumer.run((message) => settings.handler(new MessageJob(message, connector)))
     })
   }
 
@@ -78,15 +82,14 @@ export class Worker<Data> implements QueueWorker {
   async #drain(): Promise<void> {
     const consumer = this.#consumer
     if (consumer === undefined) return
-    DrainWatcher.announce(new Promise((resolve) => consumer.once('close', () => resolve())))
+    const closed = new Promise<void>((resolve) => consumer.once('close', () => resolve()))
+    DrainWatcher.announce(closed)
     if (!this.#keepsJobs) return consumer.close()
-    let timer: NodeJS.Timeout | undefined
-    const overdue = new Promise<'overdue'>((resolve) => {
-      timer = setTimeout(resolve, DEFAULT_CLOSE_WAIT_MS, 'overdue')
-    })
-    // Unlike with `race`, the consumer can see through this that a handler awaits the call. See ADR 33.
-    const outcome = await Promise.any([consumer.close(), overdue])
-    clearTimeout(timer)
+    const deadline = withTimeout(systemTimers, DEFAULT_CLOSE_WAIT_MS, closed, () => 'overdue')
+    // The consumer finds out from V8's async stack trace whether a handler awaits its close() (see
+    // ADR 33). That trace passes through `Promise.any`, but not through the `Promise.race` in
+    // `withTimeout`, so close() must not be the work that `withTimeout` is given.
+    const outcome = await Promise.any([consumer.close(), deadline])
     if (outcome !== 'overdue') return
     this.#settings.onWarning(
       `close() has stopped waiting after ${DEFAULT_CLOSE_WAIT_MS / 1000} s, with ${consumer.stats.messagesInFlight} of its jobs still running. ` +
@@ -99,17 +102,17 @@ export class Worker<Data> implements QueueWorker {
   }
 }
 
-/** Its methods are bound, so that a handler may destructure it. */
+/** A message as a handler sees it. The methods are bound, so a handler may destructure the job. */
 class MessageJob<Data> implements Job<Data> {
   readonly message: Message<Data>
-  readonly #session: Session
+  readonly #connector: QueueConnector
 
-  constructor(message: Message<Data>, session: Session) {
-    this.#session = session
+  constructor(message: Message<Data>, connector: QueueConnector) {
+    this.#connector = connector
     this.message = message
   }
 
-  /** A scheduled job, or one from another client, may have only nsqd's id. */
+  /** The publisher's id, or else nsqd's: a job from a schedule or another client may have none. */
   get id(): string {
     return this.message.publishId ?? this.message.id
   }
@@ -135,6 +138,7 @@ class MessageJob<Data> implements Job<Data> {
   }
 
   get postpone(): (delay: Duration | Date) => void {
-    return (delay) => this.message.requeue(delayMsOf(delay, this.#session.nowMs), { counts: false })
+    return (delay) =>
+      this.message.requeue(delayMsOf(delay, this.#connector.nowMs), { counts: false })
   }
 }
