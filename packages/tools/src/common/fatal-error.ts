@@ -11,10 +11,16 @@ export class FatalError extends Error {
 export function connectProblem(address: string, error: unknown): string {
   if (error instanceof ConnectionError) {
     if (error.code === 'ERR_CONNECT_TIMEOUT') return `dial tcp ${address}: i/o timeout`
-    const reason = systemReason(error.cause)
+    const reason = REASONS[systemCode(error.cause)]
     if (reason !== undefined) return `dial tcp ${address}: connect: ${reason}`
   }
   return errorText(error)
+}
+
+/** Whether a tool has failed because nothing listens at an address that it was given. */
+export function isConnectionRefused(error: unknown): error is FatalError {
+  if (!(error instanceof FatalError && error.cause instanceof ConnectionError)) return false
+  return systemCode(error.cause.cause) === 'ECONNREFUSED'
 }
 
 /** The message of an error. If nsqd reported an exceeded limit, it also names the flag. */
@@ -34,9 +40,8 @@ const REASONS: Readonly<Record<string, string>> = {
   EAI_AGAIN: 'temporary failure in name resolution',
 }
 
-function systemReason(cause: unknown): string | undefined {
+function systemCode(cause: unknown): string {
   // For a name with several addresses, one error holds those of all attempts.
   const one: unknown = cause instanceof AggregateError ? cause.errors[0] : cause
-  if (!(one instanceof Error) || !('code' in one)) return undefined
-  return REASONS[String(one.code)]
+  return one instanceof Error && 'code' in one ? String(one.code) : ''
 }

@@ -1,6 +1,6 @@
 import { findLocalLookupd } from '@tsq/admin'
 
-import { FatalError } from '../common/fatal-error.ts'
+import { FatalError, isConnectionRefused } from '../common/fatal-error.ts'
 import { logLine } from '../common/go-log.ts'
 import { runTool, type ToolContext } from '../common/run-tool.ts'
 import { addressProblem } from '../common/sources.ts'
@@ -57,7 +57,7 @@ async function startHere(values: NsqTailOptions, context: ToolContext): Promise<
   try {
     return await NsqTail.start(values, context, values.lookupdHttpAddresses.length > 0)
   } catch (error) {
-    if (!(error instanceof FatalError) || !error.message.endsWith('connection refused')) throw error
+    if (!isConnectionRefused(error)) throw error
     const hint = 'is an nsqd running there? "tsq up" starts one'
     throw new FatalError(`${error.message}; ${hint}`, { cause: error })
   }
