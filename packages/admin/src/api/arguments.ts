@@ -4,6 +4,7 @@ import { maskSecrets } from '@tsq/daemon'
 import { isValidName, parseTime } from '@tsq/protocol'
 
 import { AdminError } from './error.ts'
+import type { AdminResult } from './types.ts'
 import type { AdminBroker, AdminOptions, Position } from './types.ts'
 
 const MAX_IDS = 100
@@ -97,8 +98,8 @@ const RULES = {
 export type ArgumentName = keyof typeof RULES
 export type Arguments = Partial<Record<ArgumentName, unknown>>
 
-export function invalid(message: string): never {
-  throw new AdminError('INVALID_ARGUMENT', message)
+export function invalid(message: string, result?: AdminResult): never {
+  throw new AdminError('INVALID_ARGUMENT', message, result)
 }
 
 /** Checks required arguments, and `options` against the list of those allowed. */

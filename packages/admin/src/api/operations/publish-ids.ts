@@ -103,8 +103,9 @@ export async function replace(
   if (nodes[0] !== undefined)
     return { ...operation.result(nodes), absent: [], result: nodes[0].result, id: nodes[0].id }
   const { code, message } = operation.failed[0]!
-  if (/^(INVALID|MSG)_/.test(code)) invalid(message)
-  if (code === 'IDS_NOT_TRACKED') throw new AdminError('NOT_SUPPORTED', message)
+  if (/^(INVALID|MSG)_/.test(code)) invalid(message, operation.result([]))
+  if (code === 'IDS_NOT_TRACKED')
+    throw new AdminError('NOT_SUPPORTED', message, operation.result([]))
   throw incomplete(operation.result([]))
 }
 
@@ -130,7 +131,7 @@ async function nodeFor(
   const holder = known.find(({ cancelled }) => cancelled.length > 0) ?? known[0]
   if (holder === undefined) {
     if (operation.failed[0]?.code.startsWith('INVALID_') === true)
-      invalid(operation.failed[0].message)
+      invalid(operation.failed[0].message, operation.result([]))
     refuseDoubt(operation, publishId, doubt ?? (describeFailures(operation.failed) || undefined))
   }
   operation.failed.length = 0

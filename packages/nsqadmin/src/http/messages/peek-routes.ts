@@ -64,7 +64,7 @@ async function peek(cluster: ClusterInfo, request: HttpRequest): Promise<PeekRes
   const absent = gathered.errors.filter(isAbsent)
   const errors = gathered.errors.filter((error) => !isUnsupported(error) && !isAbsent(error))
   if (absent.length === addresses.length) throw new HttpError(404, 'CHANNEL_NOT_FOUND')
-  const needed = gathered.errors.find((error) => error.message.includes('MISSING_ARG_CHANNEL'))
+  const needed = gathered.errors.find(({ serverCode }) => serverCode === 'MISSING_ARG_CHANNEL')
   if (needed !== undefined) throw new HttpError(400, 'INVALID_CHANNEL')
   const lists = gathered.responses.map(({ source, value }) =>
     value.messages.map((one) => peekedOn(source, state, one)),
@@ -89,14 +89,12 @@ async function peek(cluster: ClusterInfo, request: HttpRequest): Promise<PeekRes
 }
 
 /** An nsqd without `/peek` responds with a plain `NOT_FOUND`, unlike for an unknown topic or channel. */
-function isUnsupported({ status, message }: SourceError): boolean {
-  return (
-    status === 404 && message.includes('NOT_FOUND') && !/(TOPIC|CHANNEL)_NOT_FOUND/.test(message)
-  )
+function isUnsupported({ serverCode }: SourceError): boolean {
+  return serverCode === 'NOT_FOUND'
 }
 
-function isAbsent({ status, message }: SourceError): boolean {
-  return status === 404 && /(TOPIC|CHANNEL)_NOT_FOUND/.test(message)
+function isAbsent({ serverCode }: SourceError): boolean {
+  return serverCode === 'TOPIC_NOT_FOUND' || serverCode === 'CHANNEL_NOT_FOUND'
 }
 
 function stateParam({ query }: HttpRequest): MessageState {
