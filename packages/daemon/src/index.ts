@@ -53,8 +53,6 @@ export {
 } from './http/routes/config-value.ts'
 export { IgnoredInput } from './http/routes/ignored-input.ts'
 export type { RouteInput } from './http/routes/ignored-input.ts'
-export { canRetryHelp, isNodeErrorCode } from './http/error-codes.ts'
-export type { HttpErrorCode } from './http/error-codes.ts'
 export { HttpError } from './http/http-error.ts'
 export { HttpReply, HttpStream, JSON_TYPE, TEXT_TYPE } from './http/reply.ts'
 export type { HttpRequest } from './http/request.ts'

@@ -17,7 +17,8 @@ import {
   type Declaration,
   type Declared,
 } from '@tsq/admin/api'
-import { canRetryHelp, type HttpErrorCode, systemTimers, withTimeout } from '@tsq/daemon'
+import { systemTimers, withTimeout } from '@tsq/daemon'
+import { canRetryHelp, type HttpErrorCode } from '@tsq/daemon/error-codes'
 import { asError } from '@tsq/protocol'
 
 import type { EmbeddedBroker } from './embedded-broker.ts'

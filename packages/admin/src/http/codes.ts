@@ -1,7 +1,7 @@
 // Reads the error responses of nsqd and nsqlookupd. Their bodies are parsed only here; other code
 // reads `SourceError.serverCode`.
 
-import { type HttpErrorCode, isNodeErrorCode } from '@tsq/daemon'
+import { type HttpErrorCode, isNodeErrorCode } from '@tsq/daemon/error-codes'
 
 const ONE_SCHEDULE = /^\/schedule(?:\/|$)/
 

@@ -15,7 +15,8 @@ import {
   WHERE,
 } from '@tsq/broker'
 import { PAUSE_MS } from '@tsq/cluster'
-import { HttpError, type HttpErrorCode, parseGoInteger } from '@tsq/daemon'
+import { HttpError, parseGoInteger } from '@tsq/daemon'
+import type { HttpErrorCode } from '@tsq/daemon/error-codes'
 import {
   type ChannelName,
   formatDuration,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { canRetryHelp, isNodeErrorCode } from '@tsq/daemon'
+import { canRetryHelp, isNodeErrorCode } from '@tsq/daemon/error-codes'
 
 import { ENDPOINTS } from '../../../src/http/spec/endpoints.ts'
 import { invalidArg, missingArg } from '../../../src/http/spec/parameter.ts'
