@@ -167,7 +167,7 @@ export const feedsOptions = defineOptions({
     default: 500_000,
     min: 1,
     group: GROUPS,
-    doc: 'maximum number of activities in memory for ranking, counted once per feed; as many again are cached for later reads',
+    doc: 'maximum number of activities in memory for ranking, counted once per feed; up to the same number are also cached for later reads',
   }),
 
   dataPath: text({
@@ -191,7 +191,7 @@ export const feedsOptions = defineOptions({
     min: 1,
     max: 65_536,
     group: STORAGE,
-    doc: 'MiB for caching reads from the store; enriched activities may use half as much again',
+    doc: 'MiB for caching reads from the store; the cache of enriched activities may use another 50% of this',
   }),
 
   activityBytes: limit(

@@ -51,7 +51,8 @@ export interface CatalogHooks {
   /** The topic has been read from disk. It may be deleted in this call. */
   topicOpened(topic: Topic): void
   /**
-   * The same for an adopted log. If it returns `deleted`, the log's host must delete it.
+   * Applies the catalog to an adopted log that has been read from disk. If it returns `deleted`,
+   * the log's host must delete it.
    *
    * @param hasFollowed whether the node that wrote the log applied the catalog.
    */
@@ -126,7 +127,7 @@ export class Broker implements TopicHost {
       logger: Logger
       replicator?: Replicator | undefined
       pool?: ChunkPool | undefined
-      /** Of the machine or container. */
+      /** The total memory of the machine or container. */
       memoryBytes?: number
     },
   ) {

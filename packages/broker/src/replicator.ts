@@ -35,13 +35,19 @@ export interface ReplicaEvents {
 
 /** The replica of one topic. It stores updates in call order. Buffers are borrowed for the call. */
 export interface TopicReplica {
-  /** Of the batches submitted so far, messages below are replicated or have failed. Infinity if none is pending. */
+  /**
+   * The submitted messages below this sequence number are replicated or have failed. It is Infinity
+   * if no batch is pending.
+   */
   readonly ackedSequence: number
   /** The end of the replica when the topic was opened. Later messages in the local log were never acknowledged. */
   readonly endAtStart: number
   /** Why publishes are refused now; undefined while they are not. */
   readonly refusal: string | undefined
-  /** The same for dead letters and their return, which may use reserved space. */
+  /**
+   * Why dead letters and their return are refused now; undefined while they are not. Unlike
+   * publishes, they may use reserved space.
+   */
   readonly deadLetterRefusal: string | undefined
   /** Why one of the messages `from`…`to` (exclusive) failed, or undefined. All must be below `ackedSequence`. */
   failureOf(from: number, to: number): PublishFailure | undefined

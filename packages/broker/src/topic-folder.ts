@@ -421,7 +421,10 @@ export class TopicFolders {
     this.#files.removeFolderLater(doomed)
   }
 
-  /** The same topic under a new epoch, which is persisted with the next state. */
+  /**
+   * Revokes `old`, and returns its folder under a new epoch. The epoch is persisted when the
+   * topic's state is next written.
+   */
   renew(old: TopicFolder): TopicFolder {
     old.revoke()
     const { path: folder, name, state } = old

@@ -6,8 +6,8 @@ interface Listening {
 const bySignal = new WeakMap<AbortSignal, Listening>()
 
 /**
- * Calls `callback` when the signal aborts. All callbacks of a signal share one listener, because Node warns about more
- * than 10.
+ * Calls `callback` when the signal aborts. All callbacks of a signal share one listener, because
+ * Node warns about more than 10.
  *
  * @param signal must not be aborted yet.
  * @returns a function that removes the callback.

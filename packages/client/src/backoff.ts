@@ -8,7 +8,8 @@
 export type BackoffStrategy = (level: number) => number
 
 /**
- * `multiplier × 2^level`: with 1 s, a level of 1 waits 2 s, then 4, 8 …
+ * Returns a strategy that waits `multiplier × 2^level`: with 1 s, a level of 1 waits 2 s, then 4, 8
+ * …
  *
  * @category Consumer
  */
@@ -17,7 +18,7 @@ export function exponentialBackoff(multiplierMs = 1_000): BackoffStrategy {
 }
 
 /**
- * A random wait between 0 and `multiplier × 2^level`.
+ * Returns a strategy that waits a random time between 0 and `multiplier × 2^level`.
  *
  * @category Consumer
  */
@@ -34,8 +35,9 @@ export interface ReconnectLimits {
 }
 
 /**
- * The delay before connection attempt `attempt` (0 is the first after a disconnect): exponential back-off with full
- * jitter. It is never zero, so an nsqd that refuses connections is not retried in a tight loop.
+ * The delay before connection attempt `attempt` (0 is the first after a disconnect): exponential
+ * back-off with full jitter. It is never zero, so an nsqd that refuses connections is not retried
+ * in a tight loop.
  */
 export function reconnectDelayMs(
   attempt: number,

@@ -15,7 +15,8 @@ import { ArgumentError } from './errors.ts'
 export type Body = Uint8Array | string
 
 /**
- * Returns the bytes to send. The caller's bytes are not copied: they must not change until the publish has settled.
+ * Returns the bytes to send. The caller's bytes are not copied: they must not change until the
+ * publish has settled.
  *
  * @throws {ArgumentError} `ERR_BODY_TYPE`, `ERR_BODY_EMPTY` or `ERR_BODY_TOO_BIG`.
  */

@@ -6,7 +6,10 @@ import { channel } from 'node:diagnostics_channel'
 export const connectChannel = channel('tsq:client:connect')
 /** `{ address, error }`: a connection was closed; there is no error when this side closed it. */
 export const disconnectChannel = channel('tsq:client:disconnect')
-/** `{ address, topic, bodies, promise }`: a publish was accepted; the promise settles with nsqd's response. */
+/**
+ * `{ address, topic, bodies, promise }`: a publish was accepted; the promise settles with nsqd's
+ * response.
+ */
 export const publishChannel = channel('tsq:client:publish')
 /** `{ message }`: a message is passed to a handler. */
 export const messageStartChannel = channel('tsq:client:message:start')

@@ -108,8 +108,8 @@ export class ConnectionError extends NsqError {
 }
 
 /**
- * `ERR_OUTCOME_UNKNOWN`: the connection was lost after a publish was sent and before nsqd responded. The message
- * may have been queued; publishing it again may duplicate it.
+ * `ERR_OUTCOME_UNKNOWN`: the connection was lost after a publish was sent and before nsqd
+ * responded. The message may have been queued; publishing it again may duplicate it.
  *
  * @category Errors
  */
@@ -176,7 +176,7 @@ export class ServerError extends NsqError {
   readonly serverCode: string
   /** The text of the whole frame. */
   readonly serverText: string
-  /** Whether nsqd closes the connection after it. */
+  /** Whether nsqd closes the connection after this error. */
   readonly fatal: boolean
   /** For an exceeded limit, the flag of nsqd that sets it: `see nsqd's --max-msg-size`. */
   declare readonly hint?: string
@@ -194,8 +194,8 @@ export class ServerError extends NsqError {
 }
 
 /**
- * `ERR_NOT_SUPPORTED`: the nsqd lacks a requested extension, such as message headers or starting a channel in the past.
- * Nothing was sent. tsq's nsqd supports these extensions; NSQ's does not.
+ * `ERR_NOT_SUPPORTED`: the nsqd lacks a requested extension, such as message headers or starting a
+ * channel in the past. Nothing was sent. tsq's nsqd supports these extensions; NSQ's does not.
  *
  * @category Errors
  */
@@ -209,7 +209,8 @@ export class NotSupportedError extends NsqError {
 }
 
 /**
- * `ERR_QUEUE_FULL`: the producer has reached `maxPendingMessages` or `maxPendingBytes`. Nothing was sent.
+ * `ERR_QUEUE_FULL`: the producer has reached `maxPendingMessages` or `maxPendingBytes`. Nothing was
+ * sent.
  *
  * @category Errors
  */
@@ -259,7 +260,7 @@ export class ClosedError extends NsqError {
  */
 export class ValidationError extends NsqError {
   override readonly name = 'ValidationError'
-  /** As the schema's library reported them. */
+  /** The reasons for the mismatch, as the schema's library reported them. */
   readonly issues: readonly SchemaIssue[]
 
   /** @internal */
@@ -270,7 +271,8 @@ export class ValidationError extends NsqError {
 }
 
 /**
- * `ERR_MESSAGE_TIMEOUT`: the reason of `message.signal` when the message has timed out, so that nsqd redelivers it.
+ * `ERR_MESSAGE_TIMEOUT`: the reason of `message.signal` when the message has timed out, so that
+ * nsqd redelivers it.
  *
  * @category Errors
  */
@@ -290,7 +292,9 @@ export class MessageTimeoutError extends NsqError {
  */
 export class LookupError extends NsqError {
   override readonly name = 'LookupError'
-  /** The HTTP status, if there was a response. 404 is normal for a topic that does not exist yet. */
+  /**
+   * The HTTP status, if there was a response. 404 is normal for a topic that does not exist yet.
+   */
   readonly status: number | undefined
 
   /** @internal */

@@ -1,6 +1,8 @@
 // Hot: one push and one shift per publish and per message that waits for a handler.
 
-/** A queue in a ring buffer that doubles when it is full, so that push and shift take constant time. */
+/**
+ * A queue in a ring buffer that doubles when it is full, so that push and shift take constant time.
+ */
 export class Fifo<T> {
   #slots: (T | undefined)[] = Array.from({ length: 16 })
   #head = 0

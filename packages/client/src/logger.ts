@@ -1,5 +1,6 @@
 /**
- * Receives a client's log lines. Any logger with these four methods works: `console`, pino, winston.
+ * Receives a client's log lines. Any logger with these four methods works: `console`, pino,
+ * winston.
  *
  * @category Consumer
  */

@@ -1,5 +1,5 @@
-// Option tables. Each option is declared once, with its default, its validation and its documentation. The types and
-// the pages in docs/reference/client are derived from these tables.
+// Option tables. Each option is declared once, with its default, its validation and its
+// documentation. The types and the pages in docs/reference/client are derived from these tables.
 
 import { OptionError } from './errors.ts'
 

@@ -7,8 +7,9 @@ import { silentLogger, type Logger } from './logger.ts'
 /**
  * Calls a client's listeners and logger, so that nothing they throw reaches the client.
  *
- * Failures whose event has no listener go to the logger. Without a logger, the first failure of each event becomes a Node
- * warning on standard error, since a program that waits for nsqd would otherwise seem to hang.
+ * Failures whose event has no listener go to the logger. Without a logger, the first failure of
+ * each event becomes a Node warning on standard error, since a program that waits for nsqd would
+ * otherwise seem to hang.
  */
 export class Reporter<Events extends Record<keyof Events, unknown[]>> {
   /** The user's logger, with methods that never throw. */
@@ -56,7 +57,10 @@ export class Reporter<Events extends Record<keyof Events, unknown[]>> {
     this.printFirst(event, text)
   }
 
-  /** For something that may be harmless, and is therefore no `error` event. The same text is reported only once. */
+  /**
+   * For something that may be harmless, and is therefore no `error` event. The same text is
+   * reported only once.
+   */
   warnOnce(text: string): void {
     if (this.#printed.has(text)) return
     this.logger.warn(text)

@@ -1,10 +1,11 @@
-// Validation with any library that implements Standard Schema (https://standardschema.dev), version 1.
+// Validation with any library that implements Standard Schema (https://standardschema.dev), version
+// 1.
 
 import { type SchemaIssue, ValidationError } from './errors.ts'
 
 /**
- * A schema of zod, valibot, ArkType or another library that implements Standard Schema. Producers pass an `Input`, and
- * handlers receive an `Output`.
+ * A schema of zod, valibot, ArkType or another library that implements Standard Schema. Producers
+ * pass an `Input`, and handlers receive an `Output`.
  *
  * @category Message
  */
@@ -26,7 +27,8 @@ export type SchemaResult<Output> =
   | { readonly issues: readonly SchemaIssue[] }
 
 /**
- * A topic with the schema of its messages. Pass it to `publishJson`, and spread it into a consumer's options.
+ * A topic with the schema of its messages. Pass it to `publishJson`, and spread it into a
+ * consumer's options.
  *
  * @category Message
  */
@@ -44,7 +46,10 @@ export function isSchema(given: unknown): given is Schema {
   return standard?.version === 1 && typeof standard.validate === 'function'
 }
 
-/** Parses and validates a body. Returns a promise only if the schema is asynchronous. Throws what the schema throws. */
+/**
+ * Parses and validates a body. Returns a promise only if the schema is asynchronous. Throws what
+ * the schema throws.
+ */
 export function validateJson(
   schema: Schema,
   text: string,

@@ -1,5 +1,6 @@
-// Timers that count only the time in which this process runs. After a pause (a serverless freeze, a suspended machine, a
-// blocked event loop) Node fires every overdue timer before it reads its sockets, so a plain timeout would blame the peer.
+// Timers that count only the time in which this process runs. After a pause (a serverless freeze, a
+// suspended machine, a blocked event loop) Node fires every overdue timer before it reads its
+// sockets, so a plain timeout would blame the peer.
 
 /** A timer that is later than this shows a pause. */
 const PAUSE_MS = 250
@@ -13,8 +14,8 @@ export interface TickListener {
 }
 
 /**
- * An interval that detects pauses. It skips the first tick after one, so that pending input is read first, but never
- * two ticks in a row.
+ * An interval that detects pauses. It skips the first tick after one, so that pending input is read
+ * first, but never two ticks in a row.
  */
 export class Ticker {
   /** How many pauses it has detected. */
@@ -98,7 +99,10 @@ export function startTimeout(timeoutMs: number, onTimeout: () => void): Ticker {
   return ticker
 }
 
-/** Runs `attempt` once more if it fails after a pause, during which the peer may have stopped waiting. */
+/**
+ * Runs `attempt` once more if it fails after a pause, during which the peer may have stopped
+ * waiting.
+ */
 export async function retryAfterPause<T>(attempt: () => Promise<T>): Promise<T> {
   const ticker = new Ticker(MAX_TICK_MS).unref()
   try {

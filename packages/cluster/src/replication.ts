@@ -179,7 +179,9 @@ export class Replication implements ReplicationView {
     return [...(this.#adoptions?.adopted.values() ?? [])].filter((stream) => stream.has(topic))
   }
 
-  /** The same for the shards that this node leads. */
+  /**
+   * The shards that this node leads and that hold a topic, and so are affected by changes to it.
+   */
   shardsWith(topic: string): Pick<AdoptedStream, 'written'>[] {
     return [...(this.coordinator?.shards.led.values() ?? [])].filter((led) => led.find(topic))
   }

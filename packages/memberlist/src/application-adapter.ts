@@ -21,7 +21,10 @@ export interface SharedState {
 export interface MemberlistEvents {
   /** A member joined or came back. Membership events are never about this member. */
   readonly join: [member: Member]
-  /** `dead` if it stopped responding, and may come back. `left` if it announced its departure. */
+  /**
+   * A member is gone. The reason is `dead` if it stopped responding and may come back, or `left` if
+   * it announced its departure.
+   */
   readonly leave: [member: Member, reason: LeaveReason]
   /** A member's metadata changed. */
   readonly update: [member: Member]
@@ -44,7 +47,10 @@ type Emit = <Name extends keyof MemberlistEvents>(
 
 const NOTHING = Buffer.alloc(0)
 
-/** Isolates the core from application code: it catches the exceptions of callbacks, and queues events for listeners. */
+/**
+ * Isolates the core from application code: it catches the exceptions of callbacks, and queues
+ * events for listeners.
+ */
 export class ApplicationAdapter implements Application {
   shared: SharedState | undefined
   droppedMessages = 0

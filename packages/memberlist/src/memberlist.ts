@@ -32,7 +32,7 @@ export type MemberOrName = string | { readonly name: string }
 export interface MemberlistStats extends Readonly<Counters> {
   /** Alive and suspected members, including this one. */
   readonly members: number
-  /** 0 is healthy. */
+  /** The local health score; 0 is healthy. */
   readonly healthScore: number
   /** Membership updates and broadcasts that are queued for gossip. */
   readonly waitingBroadcasts: number
@@ -45,7 +45,7 @@ export interface BroadcastOptions {
 }
 
 export interface TimeoutOptions {
-  /** 5,000 by default. */
+  /** How long to wait, in milliseconds; 5,000 by default. */
   readonly timeoutMs?: number
 }
 
@@ -143,7 +143,10 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     return formatEndpoint(address, port)
   }
 
-  /** The local health score. 0 is healthy; with a higher score, this member waits longer before suspecting others. */
+  /**
+   * The local health score. 0 is healthy; with a higher score, this member waits longer before
+   * suspecting others.
+   */
   get healthScore(): number {
     return this.#core.healthScore
   }
@@ -153,7 +156,10 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     return this.#core.maxBroadcastBytes
   }
 
-  /** Alive and suspected members, including this one. With `gone`, also those that recently died or left. */
+  /**
+   * Alive and suspected members, including this one. With `gone`, also those that recently died or
+   * left.
+   */
   members(which: { readonly gone?: boolean } = {}): Member[] {
     const records = [...this.#core.members.all()]
     return records
@@ -167,11 +173,12 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
   }
 
   /**
-   * Joins the clusters of these members. Unreachable targets are retried in the background, unless `rejoin` is `false`.
+   * Joins the clusters of these members. Unreachable targets are retried in the background, unless
+   * `rejoin` is `false`.
    *
    * @param targets `host`, `host:port` or `[IPv6]:port`; every address of a host name is joined
-   * @throws {MemberlistError} `ERR_JOIN` when none could be joined, apart from this member itself, or when they know
-   * this member's name at another address; `ERR_CLOSED` after `leave`
+   * @throws {MemberlistError} `ERR_JOIN` when none could be joined, apart from this member itself,
+   *   or when they know this member's name at another address; `ERR_CLOSED` after `leave`
    */
   async join(targets: readonly string[]): Promise<JoinResult> {
     this.#checkOpen()
@@ -197,8 +204,9 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
   }
 
   /**
-   * Sends a message that each member receives once and relays. It arrives within a second or two, but misses about one
-   * member in a few thousand, so also put essential data in `shareState`. Go members receive it, but do not relay it.
+   * Sends a message that each member receives once and relays. It arrives within a second or two,
+   * but misses about one member in a few thousand, so also put essential data in `shareState`. Go
+   * members receive it, but do not relay it.
    *
    * @param bytes at most `maxBroadcastBytes`; copied
    * @throws {MemberlistError} `ERR_TOO_BIG`
@@ -235,7 +243,8 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
   }
 
   /**
-   * Sends up to 20 MiB to one member over a new TCP connection. Resolves when the member has received it.
+   * Sends up to 20 MiB to one member over a new TCP connection. Resolves when the member has
+   * received it.
    *
    * @throws {MemberlistError} `ERR_UNKNOWN_MEMBER`, `ERR_TOO_BIG`, `ERR_CONNECTION`, `ERR_TIMEOUT`
    */
@@ -254,7 +263,8 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
   }
 
   /**
-   * Calls the `meta` option again, broadcasts the result, and waits for the broadcast. After `leave` nothing is sent.
+   * Calls the `meta` option again, broadcasts the result, and waits for the broadcast. After
+   * `leave` nothing is sent.
    *
    * @throws {MemberlistError} `ERR_TOO_BIG`, `ERR_TIMEOUT`
    */
@@ -284,7 +294,8 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
   }
 
   /**
-   * Announces that this member is leaving, so that the others need not detect a failure. Call `close` afterwards.
+   * Announces that this member is leaving, so that the others need not detect a failure. Call
+   * `close` afterwards.
    *
    * @throws {MemberlistError} `ERR_TIMEOUT`
    */
@@ -294,7 +305,10 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     await withTimeout(timeoutMs, 'the broadcast did not complete', (done) => this.#core.leave(done))
   }
 
-  /** Cheap enough to call for every metrics scrape. */
+  /**
+   * Returns the member's counters and current state. It is cheap enough to call for every metrics
+   * scrape.
+   */
   stats(): MemberlistStats {
     return {
       ...this.#core.counters,
@@ -305,7 +319,10 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     }
   }
 
-  /** Stops immediately. Without an earlier `leave`, the others see a failure. No events are emitted afterwards. */
+  /**
+   * Stops this member immediately. Without an earlier `leave`, the others see a failure. No events
+   * are emitted afterwards.
+   */
   close(): Promise<void> {
     return (this.#closing ??= this.#shutDown())
   }
@@ -317,7 +334,7 @@ export class Memberlist extends EventEmitter<MemberlistEvents> implements AsyncD
     this.#application.close()
   }
 
-  /** Leaves, then closes. */
+  /** Calls `leave` and then `close`, at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#closing !== undefined) return this.#closing
     // If the announcement times out, the others detect a failure instead.

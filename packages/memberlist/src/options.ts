@@ -14,8 +14,9 @@ const DAY_MS = 86_400_000
 
 export interface MemberlistOptions extends Partial<Timing> {
   /**
-   * Must be unique in the cluster. A restarted node should use a new name, because the old one stays taken until its
-   * failure is detected. By default the host name with a random suffix.
+   * This member's name, which must be unique in the cluster. A restarted node should use a new
+   * name, because the old one stays taken until its failure is detected. By default the host name
+   * with a random suffix.
    */
   readonly name?: string
   /** The UDP and TCP listen address; 0.0.0.0 and port 7946 by default. Port 0 picks a free port. */
@@ -24,33 +25,45 @@ export interface MemberlistOptions extends Partial<Timing> {
   readonly advertise?: { readonly address: string; readonly port?: number }
   /** Returns this member's metadata, up to 512 bytes. Called at the start and by `updateMeta`. */
   readonly meta?: () => Uint8Array
-  /** Keys of 16, 24 or 32 bytes. The first encrypts, and all decrypt. Without keys, traffic is not encrypted. */
+  /**
+   * Encryption keys of 16, 24 or 32 bytes. The first encrypts, and all decrypt. Without keys,
+   * traffic is not encrypted.
+   */
   readonly keys?: readonly Uint8Array[]
-  /** Up to 255 bytes. Members accept only traffic with the same label. It separates clusters, but is not a secret. */
+  /**
+   * The cluster's label, of up to 255 bytes. Members accept only traffic with the same label. It
+   * separates clusters, but is not a secret.
+   */
   readonly label?: string
   /** Set this if a proxy strips the label from inbound traffic. */
   readonly skipInboundLabelCheck?: boolean
   readonly compression?: boolean
   /** `false` also accepts unencrypted messages, for enabling encryption in a running cluster. */
   readonly verifyIncoming?: boolean
-  /** `false` sends unencrypted messages even with keys, for enabling encryption in a running cluster. */
+  /**
+   * `false` sends unencrypted messages even with keys, for enabling encryption in a running
+   * cluster.
+   */
   readonly verifyOutgoing?: boolean
   /** CIDR ranges, such as `10.0.0.0/8`, that members must be in. By default all may join. */
   readonly allow?: readonly string[]
   /** The maximum number of members; additional ones are ignored. */
   readonly maxMembers?: number
   /**
-   * Dead members, these seeds and the targets of `join` are retried at this interval, so that a partition heals.
-   * An address that a member once had is rejoined only if the cluster there has a known member. `false` for never, as
-   * in Go.
+   * Rejoins periodically, so that a network partition heals. Dead members, `seeds` and the targets
+   * of `join` are retried every `everyMs`. An address that a member once had is rejoined only if
+   * the cluster there has a known member. `false` never rejoins, as in Go.
    */
   readonly rejoin?: { readonly seeds?: readonly string[]; readonly everyMs?: number } | false
   /**
-   * Whether `found`, which a rejoin met, is the member `known` after a restart under another name. Without this
-   * function, a seed that has no other members is assumed to have restarted.
+   * Whether `found`, which a rejoin met, is the member `known` after a restart under another name.
+   * Without this function, a seed that has no other members is assumed to have restarted.
    */
   readonly isRestartOf?: (known: Member, found: Member) => boolean
-  /** Versions of the application's metadata, messages and state. A member with an incompatible version cannot join. */
+  /**
+   * Versions of the application's metadata, messages and state. A member with an incompatible
+   * version cannot join.
+   */
   readonly applicationVersion?: {
     readonly min: number
     readonly max: number
@@ -58,9 +71,15 @@ export interface MemberlistOptions extends Partial<Timing> {
   }
   /** Whether to admit a member. Called when it joins, and for each of its updates. */
   readonly acceptsMember?: (member: Member) => boolean
-  /** Whether to merge with another cluster. Called on both sides of a join, with the other side's members. */
+  /**
+   * Whether to merge with another cluster. Called on both sides of a join, with the other side's
+   * members.
+   */
   readonly acceptsMerge?: (members: readonly Member[]) => boolean
-  /** Sent with the ack of each probe. The probing member receives it in its `ping` event. */
+  /**
+   * The payload that this member sends with the ack of each probe. The probing member receives it
+   * in its `ping` event.
+   */
   readonly ackPayload?: () => Uint8Array
 }
 

@@ -6,7 +6,10 @@ export function countUnfinished(channel: Channel): number {
   return depth + inFlightCount + deferredCount
 }
 
-/** The same for all channels of a topic, counted once per channel. */
+/**
+ * The messages that are waiting, in flight or deferred in a topic's channels, counted once per
+ * channel.
+ */
 export function countAllUnfinished({ channels }: Topic): number {
   return [...channels.values()].reduce((sum, channel) => sum + countUnfinished(channel), 0)
 }

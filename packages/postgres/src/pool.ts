@@ -81,7 +81,7 @@ export class PostgresPool implements Queryable {
   readonly #routes = new WeakMap<object, Route>()
   readonly #sockets = new Set<Socket>()
   #database: string | undefined
-  /** Of the newest connection. */
+  /** The mode of the route that the newest connection took. */
   #mode: Route['mode'] = 'direct'
 
   constructor(context: PoolContext, options: PoolOptions) {

@@ -59,7 +59,7 @@ function ownerFor(folder: string): Owner | undefined {
 
 /** A server on a Unix socket in a temporary folder. Its data is deleted on disposal. */
 export class TestPostgres implements AsyncDisposable {
-  /** Of the socket, and of TCP if the server listens on it. */
+  /** The port number of the Unix socket, and the TCP port if the server listens on TCP. */
   readonly port: number
   readonly #folder: TempFolder
   readonly #server: ChildProcess

@@ -23,7 +23,9 @@ type NumericOption =
   | 'nodeId'
   | 'e2eLatencyWindowMs'
 
-/** The same as the options of nsqd with these names; see its manual. */
+/**
+ * The broker's limits. Each has the meaning of nsqd's option with the same name; see nsqd's manual.
+ */
 interface BrokerLimits extends Readonly<Partial<Record<NumericOption, number>>> {
   /**
    * When a publish is acknowledged: when its message is in memory, written to the operating system, or synced to

@@ -19,7 +19,7 @@ export interface ActivityGroup {
   /** Derived from the key, so it is stable while activities are added and removed. */
   readonly id: string
   readonly key: string
-  /** Of the newest activity. */
+  /** The verb of the group's newest activity. */
   readonly verb: string
   readonly count: number
   readonly actors: number

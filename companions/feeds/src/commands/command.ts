@@ -71,7 +71,9 @@ interface FanOutFields {
   readonly id: string
   /** The stamp of the command; absent if no update event is needed. */
   readonly at?: string
-  /** Of a removed activity, whose content may be deleted before the update is sent. */
+  /**
+   * The foreign id of a removed activity, whose content may be deleted before the update is sent.
+   */
   readonly foreignId?: string
   /** The activity was only hidden in `feed`, whose followers never had it. */
   readonly hide?: boolean

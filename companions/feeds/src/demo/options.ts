@@ -20,7 +20,7 @@ export const demoOptions = defineOptions({
   nsqdHttpAddress: text({
     flag: 'nsqd-http-address',
     default: '',
-    doc: 'HTTP address of its nsqd, host:port, to show the backlog',
+    doc: 'HTTP address of the nsqd that tsq feeds uses, host:port, to show the backlog',
     check: (address) => (address === '' ? undefined : checkAddress(address)),
   }),
   nsqadminHttpAddress: text({

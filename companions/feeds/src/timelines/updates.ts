@@ -10,9 +10,9 @@ export interface Update {
 
 /** An update with what realtime messages also need. */
 export interface FeedChange extends Update {
-  /** Of the deleted activities that had one, by id. */
+  /** The foreign ids of the deleted activities that had one, by activity id. */
   readonly foreignIds: Readonly<Record<string, string>>
-  /** Of the new activities that came from a followed feed, by id. */
+  /** For each new activity that came from a followed feed: that feed, by activity id. */
   readonly origins: Readonly<Record<string, FeedId>>
 }
 

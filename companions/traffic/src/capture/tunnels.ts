@@ -11,7 +11,7 @@ const GRE = 47
 const VXLAN_PORTS = [4789, 8472]
 const GENEVE_PORT = 6081
 const UDP_BYTES = 8
-/** The same for VXLAN and for Geneve without options. */
+/** The size of a VXLAN header, and of a Geneve header without options. */
 const HEADER_BYTES = 8
 const GRE_BYTES = 4
 /** The protocol type of an Ethernet frame in GRE and Geneve. */

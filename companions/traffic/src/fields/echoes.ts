@@ -11,7 +11,7 @@ import { MASK } from './redaction.ts'
 const REMEMBERED_BYTES = 4 << 20
 const PREFIX_CHARS = 8
 const MAX_VALUE_CHARS = 8_192
-/** Of the values of one exchange that could be ordinary words or numbers. */
+/** The maximum number of values kept per exchange that could be ordinary words or numbers. */
 const MAX_COMMON = 100
 const MIN_WORD_CHARS = 4
 const HASH_SLOTS = 1 << 18

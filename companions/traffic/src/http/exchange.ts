@@ -51,7 +51,9 @@ export interface Content {
   readonly flaw: Flaw | undefined
   /** The lower-case names of headers and trailers whose values are masked, and the two constants above. */
   readonly masked: readonly string[]
-  /** Of masked values, and of those in clear text that may be masked elsewhere. */
+  /**
+   * The fingerprints of masked values, and of values in clear text that may be masked elsewhere.
+   */
   readonly fingerprints?: readonly Fingerprint[]
   readonly endedAt: number
 }

@@ -97,7 +97,7 @@ export const replayOptions = defineOptions({
     flag: 'targets',
     choices: ['mirror', 'split'],
     default: 'mirror',
-    doc: 'with several targets, publish everything to each, or split the connections among them',
+    doc: 'with several targets, whether to publish everything to each, or to split the connections among them',
   }),
   isSameCluster: boolean({
     flag: 'same-cluster',
@@ -156,7 +156,7 @@ export const replayOptions = defineOptions({
     flag: 'max-gap',
     default: 0,
     group: TIME,
-    doc: 'shorten longer pauses to this; 0 to keep them',
+    doc: 'maximum pause in the replayed traffic; longer pauses are shortened. 0 keeps all pauses',
   }),
   rate: custom<Rate>({
     flag: 'rate',

@@ -10,7 +10,9 @@ export function safe(text: string): string {
   return text.replace(UNSAFE, escape)
 }
 
-/** The same for serialized JSON. Its value does not change. */
+/**
+ * Escapes serialized JSON so that it cannot control a terminal. It still parses to the same value.
+ */
 export function safeJson(json: string): string {
   return json.replace(UNSAFE_IN_JSON, escape)
 }

@@ -8,7 +8,7 @@ export type Side = 0 | 1
 export class TrackedConnection {
   /** The addresses of source and destination, then their ports, as in the packets of side 0. */
   key: Buffer
-  /** The same for each other side of a NAT on which the connection was captured. */
+  /** The connection's key on each other side of a NAT on which it was captured. */
   readonly aliases: Buffer[] = []
   /** Set once the connection has been classified. */
   nsqd: { readonly side: Side; readonly aliases: Endpoint[] } | undefined
@@ -16,7 +16,7 @@ export class TrackedConnection {
   segmentBytes = 0
   readonly halves: readonly [HalfStream, HalfStream] = [new HalfStream(), new HalfStream()]
   readonly openedAt: number
-  /** Of its first packet. */
+  /** The fingerprint of the connection's first packet. */
   readonly fingerprint: Fingerprint
   /** Which of several captures brought the last new bytes. */
   part: number

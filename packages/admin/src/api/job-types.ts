@@ -2,7 +2,10 @@ import type { SettingsChange } from './types.ts'
 
 /** What an application needs of its channel. */
 export interface Declaration {
-  /** Of the topic and the channel. An omitted one stays as it is, and `null` withdraws one. */
+  /**
+   * Settings of the topic and the channel. An omitted setting stays as it is, and `null` withdraws
+   * one.
+   */
   readonly settings?: SettingsChange | undefined
   /** Settings that apply only where there is no value yet. */
   readonly defaults?: SettingsChange | undefined

@@ -146,7 +146,7 @@ export function clockFindings(nodes: readonly NodeReport[]): Finding[] {
   const clocks = nodes
     .flatMap(({ address, clock }) => (clock === undefined ? [] : [{ address, ...clock }]))
     .toSorted((a, b) => a.aheadMs - b.aheadMs)
-  // Of two in the middle, the one that is closer to the reader's.
+  // If two clocks are in the middle, the median is the one that is closer to the reader's clock.
   const [median] = clocks
     .slice(Math.ceil(clocks.length / 2) - 1, Math.floor(clocks.length / 2) + 1)
     .toSorted((a, b) => Math.abs(a.aheadMs) - Math.abs(b.aheadMs))

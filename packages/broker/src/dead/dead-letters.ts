@@ -80,7 +80,10 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   readonly #alarms: Alarms
   /** For each message without a dead letter yet: sequence number, failure reason, failure time and consumer id. */
   readonly #waiting = new NumberQueue()
-  /** The same for unacknowledged dead letters, each preceded by the dead letter's sequence number. */
+  /**
+   * For each dead letter that is not acknowledged yet: its sequence number, followed by its
+   * message's entry from `#waiting`.
+   */
   readonly #sent = new NumberQueue()
   /** The names of the consumers in these queues, by id. */
   readonly #consumers = new Map<number, string>()

@@ -29,9 +29,12 @@ export class Duplicates {
   readonly #random: () => number
   readonly #id: ValueFinder
   #settings: DedupeSettings
-  /** Created for the first id, since many topics are idle. */
+  /** The ids in the deduplication window. Created for the first id, since many topics are idle. */
   #ids: PublishedIds | undefined
-  /** The same for each pair of an id and the token of its directive. */
+  /**
+   * The pairs of an id and its directive's token that are in the deduplication window. Created for
+   * the first pair.
+   */
   #tokens: PublishedIds | undefined
   #tokenKey = Buffer.alloc(0)
   /** Cancelled messages, whose ids are free again. */
@@ -66,7 +69,10 @@ export class Duplicates {
     return this.#firstOf(source, start, start, end, this.#clock.now())
   }
 
-  /** The same for a message that begins with its headers: length(uint16) JSON body. */
+  /**
+   * Like {@link firstOf}, returns the first message with the same id, or 0. This message begins
+   * with its headers: length(uint16) JSON body.
+   */
   firstOfWithHeaders(source: Buffer, start: number, end: number): number {
     const headers = start + HEADERS_LENGTH_BYTES
     const body = headers + source.readUInt16BE(start)

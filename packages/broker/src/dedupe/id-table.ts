@@ -56,7 +56,7 @@ class Part {
 export class IdTable {
   /** Includes entries whose message is settled. */
   count = 0
-  /** Of the last lookup. */
+  /** The hash of the id that was looked up last. */
   readonly hash = new Uint32Array(WORDS + 1)
   readonly #parts = Array.from<Part | undefined>({ length: PARTS })
   readonly #seed: number

@@ -64,7 +64,10 @@ export class PublishedIds {
   #lastSequence = 0
   /** The hashes of the staged ids. */
   readonly #staged = new Int32Array(MAX_STAGED * HASH_WORDS)
-  /** Of the last lookup: where its hash is in `staged`, its slot in the table, and that slot's distance from home. */
+  /**
+   * The result of the last lookup: where its hash is in `staged`, its slot in the table, and that
+   * slot's distance from home.
+   */
   #hashAt = 0
   #slot = 0
   #slotDistance = 0

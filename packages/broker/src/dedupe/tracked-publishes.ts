@@ -39,7 +39,7 @@ interface Successor {
 
 /** Decides whether a publish is added, is a duplicate, or supersedes the pending message with its id. */
 export class TrackedPublishes {
-  /** Of the last publish. */
+  /** The result of the last publish. */
   result: ReplaceResult = 'added'
   maxIds = Infinity
   readonly pending: PendingIds

@@ -66,12 +66,18 @@ export class ResolvedPosition {
     this.keepsUnreadOf = keepsUnreadOf
   }
 
-  /** The same position for a replay that skips nothing. Not for a copy of another channel. */
+  /**
+   * Returns this position for a replay that skips none of the channel's unread messages. Do not use
+   * it for a copy of another channel.
+   */
   keepingUnread(channel: ChannelName): ResolvedPosition {
     return new ResolvedPosition(this.#sequences, undefined, channel, this.#resumed)
   }
 
-  /** The same position, but these parts begin later because another log replays the messages in between. */
+  /**
+   * Returns this position with a later start in the given parts, because another log replays the
+   * messages in between.
+   */
   resumingAt(resumed: ReadonlyMap<PartState, number>): ResolvedPosition {
     return new ResolvedPosition(this.#sequences, this.sourceChannel, this.keepsUnreadOf, resumed)
   }

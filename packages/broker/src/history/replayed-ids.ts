@@ -31,7 +31,10 @@ export function replayedIds({ own }: PartSet, start: ResolvedPosition): string[]
   return ranges
 }
 
-/** The same position, except that adopted logs begin after the messages that are replayed elsewhere. */
+/**
+ * Returns `start`, changed so that adopted logs begin after the messages that are replayed
+ * elsewhere.
+ */
 export function exceptIds(
   { own, parts }: PartSet,
   start: ResolvedPosition,

@@ -278,7 +278,10 @@ export abstract class ReadableLog {
     return chunk && publishedMsAt(chunk.bytes, chunk.offsetOf(sequence))
   }
 
-  /** The same for a message on disk. Needs one small read and does not block. Returns false if the message cannot be read. */
+  /**
+   * Reads when a message on disk was published, and passes the Unix ms to `done`. It needs one
+   * small read, and does not block. Returns false if the message cannot be read.
+   */
   readPublishedMs(sequence: number, done: (publishedMs: number | undefined) => void): boolean {
     const segment = this.isClosed ? undefined : this.segments?.find(sequence)
     if (segment === undefined) return false

@@ -15,7 +15,7 @@ const perSecond = number({
   max: 1_000_000,
   zero: 'unlimited',
   default: 0,
-  doc: 'maximum deliveries on this nsqd, including redeliveries; a number is per second and evenly spaced, while a quota such as 30/m, 100/h or 5000/d may be used at once and holds for any period of its length',
+  doc: 'maximum rate of deliveries on this nsqd, including redeliveries. A number means per second, evenly spaced. A quota such as 30/m, 100/h or 5000/d may be used up at once, and applies to a sliding window of that length',
 })
 
 export const rate: Setting<number | QuotaText> = {

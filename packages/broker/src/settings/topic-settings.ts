@@ -164,13 +164,16 @@ export class TopicSettings {
     return this.isPartitioned ? undefined : merge(this.#layers)[name]
   }
 
-  /** Equal for nodes with the same settings. Undefined if nothing is set. */
+  /**
+   * A hash of all settings, which is equal on nodes with the same ones. Undefined if nothing is
+   * set.
+   */
   get fingerprint(): string | undefined {
     const rows = this.#rows()
     return rows.length === 0 ? undefined : hashOf(rows.map(String).toSorted().join('\n'))
   }
 
-  /** The same for each setting, as `name=hash` or `channel/name=hash`. */
+  /** A hash of each setting's value, as `name=hash` or `channel/name=hash`. */
   get hashes(): string[] {
     return this.#rows().map((row) => `${row.slice(0, -1).join('/')}=${hashOf(String(row.at(-1)))}`)
   }

@@ -19,7 +19,7 @@ export const fairWeights: Setting<Weights> = {
   name: 'fair_weights',
   default: [],
   allowed: `off, or key:weight pairs such as high:8,low:1, with integer weights from 1 to ${MAX_WEIGHT}, each key once, and at most ${MAX_KEYS} keys and ${MAX_LENGTH} characters`,
-  doc: 'shares of the messages in flight, by value of fair_by; other keys have the weight 1',
+  doc: "each key's relative share of the messages in flight, by value of fair_by; a key that is not listed has the weight 1",
   read: (raw) => {
     if (isOff(raw)) return []
     const weights = pairsOf(raw).map(

@@ -9,7 +9,9 @@ export const DEFAULT_MAX_MESSAGE_BYTES = 1_048_576
 
 /** The options of every connection to an nsqd. */
 export const connectionOptions = {
-  /** Longest wait for the TCP connection to one IP address. Resolving a name may take another 20 s. */
+  /**
+   * Longest wait for the TCP connection to one IP address. Resolving a name may take another 20 s.
+   */
   connectTimeoutMs: integer({ default: 1_000, min: 1, max: 600_000 }),
   /** Longest wait for IDENTIFY, TLS, compression and AUTH together. */
   handshakeTimeoutMs: integer({ default: 5_000, min: 1, max: 600_000 }),
@@ -35,13 +37,19 @@ export const connectionOptions = {
     is: (given) => typeof given === 'boolean' || isObject(given),
     kind: 'a boolean or an object',
   }),
-  /** Fail if TLS was requested and nsqd does not enable it, instead of continuing without encryption. */
+  /**
+   * Fail if TLS was requested and nsqd does not enable it, instead of continuing without
+   * encryption.
+   */
   requireTls: flag({ default: true }),
   /** Request deflate compression. */
   deflate: flag({ default: false }),
   /** Deflate level, from 1 (fastest) to 9 (smallest). */
   deflateLevel: integer({ default: 6, min: 1, max: 9 }),
-  /** Request snappy compression. Uses the `snappy` package if it is installed, otherwise a JavaScript codec. */
+  /**
+   * Request snappy compression. Uses the `snappy` package if it is installed, otherwise a
+   * JavaScript codec.
+   */
   snappy: flag({ default: false }),
   /** Fail if compression was requested and nsqd does not enable it. */
   requireCompression: flag({ default: false }),
@@ -63,7 +71,7 @@ export const connectionOptions = {
   topologyZone: text({ default: '' }),
   /** Upper bound of the random wait before the first reconnect; doubles with each failure. */
   reconnectMinMs: integer({ default: 250, min: 1, max: 3_600_000 }),
-  /** Cap on that upper bound: the longest wait before a reconnect. */
+  /** The longest wait before a reconnect, at which `reconnectMinMs` stops doubling. */
   reconnectMaxMs: integer({ default: 30_000, min: 1, max: 3_600_000 }),
   /** Logger for connection and message events; none by default. */
   logger: custom<Logger>({

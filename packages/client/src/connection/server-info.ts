@@ -8,9 +8,9 @@ import { parseObject } from '../json.ts'
  * @category Producer
  */
 export interface ServerInfo {
-  /** Empty for a server that responds to IDENTIFY with a bare `OK`. */
+  /** nsqd's version; empty for a server that responds to IDENTIFY with a bare `OK`. */
   readonly version: string
-  /** Highest RDY count it allows. */
+  /** The highest RDY count that nsqd allows. */
   readonly maxRdyCount: number
   /** Maximum time that a message may stay in flight, however often it is touched. */
   readonly maxMsgTimeoutMs: number

@@ -1,4 +1,5 @@
-// Watches an open connection for a peer that sends or accepts nothing, and for pauses of this process.
+// Watches an open connection for a peer that sends or accepts nothing, and for pauses of this
+// process.
 
 import { ConnectionError } from '../errors.ts'
 import { Ticker } from '../timers.ts'
@@ -17,7 +18,10 @@ export function maxIdleMs(options: ConnectionOptions): number {
 export interface WatchdogEvents {
   onTick(elapsedMs: number): void
   onTimeout(error: ConnectionError): void
-  /** @param isStale whether the connection was idle for so long that the peer or a proxy may have dropped it. */
+  /**
+   * @param isStale whether the connection was idle for so long that the peer or a proxy may have
+   *   dropped it.
+   */
   onPause(isStale: boolean): void
 }
 

@@ -6,7 +6,10 @@ export interface Clock {
   wallMs?(): number
   /** Calls back once, unless cancelled. */
   after(delayMs: number, callback: () => void): Alarm
-  /** Keeps a test from advancing this clock while work is pending, for up to `waitMs`. Returns a function that ends this. */
+  /**
+   * Keeps a test from advancing this clock while work is pending, for up to `waitMs`. Returns a
+   * function that ends this.
+   */
   waitFor?(work: {
     readonly name: string
     readonly waitMs: number
@@ -19,7 +22,10 @@ export interface Alarm {
   cancel(): void
 }
 
-/** Fires after `delayMs` of real time, or earlier if a test advances the clock of its in-memory broker that far. */
+/**
+ * Fires after `delayMs` of real time, or earlier if a test advances the clock of its in-memory
+ * broker that far.
+ */
 export function alarmOnEither(
   brokerClock: Clock | undefined,
   delayMs: number,

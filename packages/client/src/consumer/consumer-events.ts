@@ -13,18 +13,19 @@ export type ConsumerEvents = {
   /** A connection was closed. There is no error when this side closed it. */
   disconnect: [address: string, error: NsqError | undefined]
   /**
-   * A background failure: of a connection, a lookup, a FIN, REQ or TOUCH, or a listener. Never thrown.
-   * Without a listener or a `logger`, the first one is printed on standard error.
+   * A background failure: of a connection, a lookup, a FIN, REQ or TOUCH, or a listener. Never
+   * thrown. Without a listener or a `logger`, the first one is printed on standard error.
    */
   error: [error: Error]
   /**
-   * A handler threw or rejected, and its message is requeued. A failed batch is reported once, with its first unsettled
-   * message. Without a listener or a `logger`, the first failure is printed on standard error.
+   * A handler threw or rejected, and its message is requeued. A failed batch is reported once, with
+   * its first unsettled message. Without a listener or a `logger`, the first failure is printed on
+   * standard error.
    */
   handlerError: [error: Error, message: Message]
   /**
-   * A message does not match the `schema`. It is dead-lettered afterwards, unless a listener has settled it. Without a
-   * listener or a `logger`, the first one is printed on standard error.
+   * A message does not match the `schema`. It is dead-lettered afterwards, unless a listener has
+   * settled it. Without a listener or a `logger`, the first one is printed on standard error.
    */
   invalid: [error: ValidationError, message: Message]
   /** A message exceeded `maxAttempts`; it is finished afterwards. */
@@ -50,12 +51,15 @@ export interface ConsumerStats {
   /** REQ commands sent, except those that dead-letter. */
   readonly messagesRequeued: number
   readonly messagesGivenUp: number
-  /** Messages dead-lettered by `deadLetter()` or the `schema`. Those that exceed nsqd's `max_attempts` count as requeued. */
+  /**
+   * Messages dead-lettered by `deadLetter()` or the `schema`. Those that exceed nsqd's
+   * `max_attempts` count as requeued.
+   */
   readonly messagesDeadLettered: number
   /** Messages currently in flight. */
   readonly messagesInFlight: number
   /** Open connections to nsqd. */
   readonly connections: number
-  /** 0 when it is not backing off. */
+  /** The consumer's back-off level; 0 when it is not backing off. */
   readonly backoffLevel: number
 }

@@ -43,7 +43,9 @@ export const lookupOptions = {
   lookupdPollTimeoutMs: integer({ default: 10_000, min: 1, max: 300_000 }),
   /** Send `authSecret` to nsqlookupd as a bearer token. */
   lookupdAuthorization: flag({ default: true }),
-  /** For nsqlookupd at `https://` addresses: `ca`, `cert`, `key` and so on, as for `tls.connect`. */
+  /**
+   * For nsqlookupd at `https://` addresses: `ca`, `cert`, `key` and so on, as for `tls.connect`.
+   */
   lookupdTls: custom<TlsOptions | undefined>({
     default: undefined,
     is: (given) => given === undefined || isObject(given),
@@ -61,33 +63,52 @@ export const lookupOptions = {
 export const consumerOptions = {
   ...connectionOptions,
   ...lookupOptions,
-  /** Maximum number of messages in flight, over all connections; 0 to start paused. `runBatch` raises the default to fill its batches. */
+  /**
+   * Maximum number of messages in flight, over all connections; 0 to start paused. `runBatch`
+   * raises the default to fill its batches.
+   */
   maxInFlight: integer({ default: 1, min: 0 }),
-  /** Maximum number of handlers running at once; 0 for one per message in flight. Only this also counts handlers whose message has timed out. */
+  /**
+   * Maximum number of handlers running at once; 0 for one per message in flight. Unlike
+   * `maxInFlight`, it also counts handlers whose message has timed out.
+   */
   concurrency: integer({ default: 0, min: 0 }),
   /**
-   * Give up on a message that is delivered more often than this: finish it without handling it again. 0 for unlimited.
-   * The default is 5 when `onGiveUp` is set.
+   * Give up on a message that is delivered more often than this: finish it without handling it
+   * again. 0 for unlimited. The default is 5 when `onGiveUp` is set.
    */
   maxAttempts: integer({ default: 0, min: 0, max: 65_535 }),
-  /** Delay before a failed message is delivered again, multiplied by its attempts so far. Unless this is set, a channel's `retry` setting overrides it. */
+  /**
+   * Delay before a failed message is delivered again, multiplied by its attempts so far. Unless
+   * this is set, a channel's `retry` setting overrides it.
+   */
   requeueDelayMs: integer({ default: 90_000, min: 0, max: HOUR_MS }),
   /** Maximum requeue delay of a failed message, regardless of its attempts. */
   maxRequeueDelayMs: integer({ default: 900_000, min: 0, max: HOUR_MS }),
-  /** How long to back off: a named strategy, or a function from the level, 1 and up, to milliseconds. */
+  /**
+   * How long to back off: a named strategy, or a function from the level, 1 and up, to
+   * milliseconds.
+   */
   backoffStrategy,
   /** Base delay of the named back-off strategies. */
   backoffMultiplierMs: integer({ default: 1_000, min: 0, max: HOUR_MS }),
   /** Maximum back-off duration; 0 disables back-off. */
   maxBackoffMs: integer({ default: 120_000, min: 0, max: HOUR_MS }),
-  /** When `maxInFlight` is less than the number of nsqd, every idle one gets a turn within this time. */
+  /**
+   * When `maxInFlight` is less than the number of nsqd, every idle one gets a turn within this
+   * time.
+   */
   readyCycleMs: integer({ default: 700, min: 20, max: 60_000 }),
-  /** Request message headers. An nsqd without header support, such as NSQ's, delivers messages without them. */
+  /**
+   * Request message headers. An nsqd without header support, such as NSQ's, delivers messages
+   * without them.
+   */
   headers: flag({ default: false }),
   /**
-   * Start position of the channel on an nsqd that does not have it yet: a duration ago (`2h`) or a time
-   * (`2026-01-31T07:00:00Z`) within the topic's history, `beginning`, or `channel:NAME` for the position of another
-   * channel. On an nsqd that does not support this, such as NSQ's, subscribing fails with `ERR_NOT_SUPPORTED`.
+   * Start position of the channel on an nsqd that does not have it yet: a duration ago (`2h`) or a
+   * time (`2026-01-31T07:00:00Z`) within the topic's history, `beginning`, or `channel:NAME` for
+   * the position of another channel. On an nsqd that does not support this, such as NSQ's,
+   * subscribing fails with `ERR_NOT_SUPPORTED`.
    */
   from: custom<string | undefined>({
     default: undefined,
@@ -95,13 +116,19 @@ export const consumerOptions = {
     kind: 'a string without spaces',
   }),
   /**
-   * Touch messages that a handler or loop has not finished or requeued yet, before they time out. Messages that still
-   * wait for a handler are always touched.
+   * Touch messages that a handler or loop has not finished or requeued yet, before they time out.
+   * Messages that still wait for a handler are always touched.
    */
   autoTouch: flag({ default: false }),
-  /** With `autoTouch` on an in-memory broker: how long each step of `advance()` waits for running handlers. */
+  /**
+   * With `autoTouch` on an in-memory broker: how long each step of `advance()` waits for running
+   * handlers.
+   */
   clockWaitMs: integer({ default: 2_000, min: 0 }),
-  /** The channel's limits, as `Admin.declare` returns them. Without them, `message.signal` and warnings go by nsqd's flags. */
+  /**
+   * The channel's limits, as `Admin.declare` returns them. Without them, `message.signal` and
+   * warnings go by nsqd's flags.
+   */
   channelLimits: custom<
     { readonly maxRunTimeMs: number; readonly maxRequeueDelayMs: number } | undefined
   >({
@@ -113,7 +140,10 @@ export const consumerOptions = {
       ),
     kind: 'an object with maxRunTimeMs and maxRequeueDelayMs',
   }),
-  /** Send the error of a failed handler to nsqd, which stores it if the message becomes a dead letter. */
+  /**
+   * Send the error of a failed handler to nsqd, which stores it if the message becomes a dead
+   * letter.
+   */
   sendHandlerErrors: flag({ default: true }),
   /** Also send the stack trace of that error, or of an error that is passed to `deadLetter()`. */
   sendStacks: flag({ default: false }),
@@ -127,45 +157,52 @@ export type ConsumerSettings = OptionsOf<typeof consumerOptions>
 export type GivenConsumerOptions = GivenOptions<typeof consumerOptions>
 
 /**
- * The options of a {@link Consumer}. `topic`, `channel` and one of `nsqd` and `lookupd` are required. An invalid or
- * unknown option throws {@link OptionError}.
+ * The options of a {@link Consumer}. `topic`, `channel` and one of `nsqd` and `lookupd` are
+ * required. An invalid or unknown option throws {@link OptionError}.
  *
  * @category Consumer
  * @interface
  */
 export type ConsumerOptions<Data = unknown> = GivenConsumerOptions & {
-  /** 1 to 64 letters, digits, `.`, `_`, `-`; may end in `#ephemeral`. */
+  /**
+   * The topic to consume. Its name has 1 to 64 letters, digits, `.`, `_`, `-`; may end in
+   * `#ephemeral`.
+   */
   readonly topic: string
-  /** The same rules as for a topic. */
+  /** The channel to consume. Its name follows the same rules as a topic's. */
   readonly channel: string
-  /** Validates each body as JSON, and gives `message.data` its type. An invalid message is dead-lettered. */
+  /**
+   * Validates each body as JSON, and gives `message.data` its type. An invalid message is
+   * dead-lettered.
+   */
   readonly schema?: Schema<unknown, Data> | undefined
   /** nsqd to connect to directly: `host:port` or a broker in this process, or several. */
   readonly nsqd?: string | EmbeddedNsqd | readonly (string | EmbeddedNsqd)[] | undefined
   /** nsqlookupd to discover the topic's nsqd from: `host:port` or a URL, or several. */
   readonly lookupd?: string | readonly string[] | undefined
   /**
-   * Called for a message that has exceeded `maxAttempts`. When it resolves (or returns), the message is finished.
-   * When it rejects (or throws), the message is requeued, as after a failed handler.
+   * Called for a message that has exceeded `maxAttempts`. When it resolves (or returns), the
+   * message is finished. When it rejects (or throws), the message is requeued, as after a failed
+   * handler.
    */
   readonly onGiveUp?: ((message: Message) => unknown) | undefined
 }
 
 /** @category Consumer */
 export interface RunOptions {
-  /** Closes the consumer. */
+  /** Closes the consumer when it is aborted. */
   readonly signal?: AbortSignal | undefined
 }
 
 /** @category Consumer */
 export interface BatchOptions extends RunOptions {
-  /** The most messages in a batch; 100 by default. */
+  /** The maximum number of messages in a batch; 100 by default. */
   readonly size?: number | undefined
   /** How long the first message of a batch waits for it to fill; 100 ms by default. */
   readonly waitMs?: number | undefined
   /**
-   * Whether a failed batch is tried again in parts, to find its bad messages; true by default. Otherwise all its
-   * messages are requeued.
+   * Whether a failed batch is tried again in parts, to find its bad messages; true by default.
+   * Otherwise all its messages are requeued.
    */
   readonly split?: boolean | undefined
 }
@@ -173,8 +210,9 @@ export interface BatchOptions extends RunOptions {
 /** @category Consumer */
 export interface CloseOptions {
   /**
-   * The message of the calling handler or loop body, or any message of its batch. `close` then waits for the other handlers
-   * only. This message is finished or requeued as usual, and its connection closes afterwards.
+   * The message of the calling handler or loop body, or any message of its batch. `close` then
+   * waits for the other handlers only. This message is finished or requeued as usual, and its
+   * connection closes afterwards.
    */
   readonly except?: Message | undefined
 }

@@ -2,8 +2,8 @@
 //
 //   created ─run or iterate─► running ─close─► closing ─► closed
 //
-// Subscriptions keeps the connections, Deliveries owns the received messages, Handlers passes them to the user's function
-// or loop, and Shutdown closes all three.
+// Subscriptions keeps the connections, Deliveries owns the received messages, Handlers passes them
+// to the user's function or loop, and Shutdown closes all three.
 
 import { EventEmitter } from 'node:events'
 import type { ChannelName, TopicName } from '@tsq/protocol'
@@ -45,8 +45,9 @@ import { Subscriptions } from './subscriptions.ts'
 const GIVE_UP_ATTEMPTS = 5
 
 /**
- * Consumes a channel of a topic, from every nsqd that has it. When the handler resolves, the message is finished. When
- * it rejects, the message is requeued and the consumer backs off. RDY is managed for you.
+ * Consumes a channel of a topic, from every nsqd that has it. When the handler resolves, the
+ * message is finished. When it rejects, the message is requeued and the consumer backs off. RDY is
+ * managed for you.
  *
  * ```ts
  * const consumer = new Consumer({ topic: 'orders', channel: 'billing', lookupd: ['127.0.0.1:4161'], maxInFlight: 100 })
@@ -152,8 +153,8 @@ export class Consumer<Data = unknown>
   }
 
   /**
-   * Whether some connection has nearly as many messages in flight as allowed, so that a larger `maxInFlight` would
-   * increase throughput.
+   * Whether some connection has nearly as many messages in flight as allowed, so that a larger
+   * `maxInFlight` would increase throughput.
    */
   get isStarved(): boolean {
     return this.#subscriptions.ready.isStarved
@@ -180,11 +181,12 @@ export class Consumer<Data = unknown>
   }
 
   /**
-   * Starts, and calls `handler` for every message, `concurrency` at a time. When it resolves (or returns), the message
-   * is finished. When it rejects (or throws), the message is requeued and the consumer backs off. Every handler starts in
-   * the async context of this call, never in that of another message or of a publisher.
+   * Starts the consumer, and calls `handler` for every message, `concurrency` at a time. When the
+   * handler resolves (or returns), the message is finished. When it rejects (or throws), the
+   * message is requeued and the consumer backs off. Every handler starts in the async context of
+   * this call, never in that of another message or of a publisher.
    *
-   * @throws {ArgumentError} `ERR_ARGUMENT` when it is already running.
+   * @throws {ArgumentError} `ERR_ARGUMENT` when the consumer is already running.
    * @throws {ClosedError} when it is closed.
    */
   run(handler: MessageHandler<Data>, options: RunOptions = {}): void {
@@ -201,9 +203,10 @@ export class Consumer<Data = unknown>
   }
 
   /**
-   * As {@link run}, but calls `handler` with up to `size` messages, `concurrency` batches at a time. The handler may
-   * settle single messages, and the rest are finished if it resolves. If it rejects, it is called again with parts of the
-   * rest, so that only the bad messages are requeued. Messages do not time out while their batch fills.
+   * Starts the consumer like {@link run}, but calls `handler` with up to `size` messages,
+   * `concurrency` batches at a time. The handler may settle single messages, and the rest are
+   * finished if it resolves. If it rejects, it is called again with parts of the rest, so that only
+   * the bad messages are requeued. Messages do not time out while their batch fills.
    *
    * Unless `maxInFlight` is set, it becomes `size` times `concurrency`, or `size` without that.
    *
@@ -244,9 +247,10 @@ export class Consumer<Data = unknown>
   }
 
   /**
-   * Starts, and yields messages one at a time. Call `finish` or `requeue` on each; up to `maxInFlight` may be in flight
-   * at once. Leaving the loop closes the consumer, and waits for the messages that it has passed to other tasks. An
-   * unanswered message returns to nsqd, at the latest after `closeTimeoutMs`.
+   * Starts the consumer, and yields messages one at a time. Call `finish` or `requeue` on each; up
+   * to `maxInFlight` may be in flight at once. Leaving the loop closes the consumer, and waits for
+   * the messages that it has passed to other tasks. An unanswered message returns to nsqd, at the
+   * latest after `closeTimeoutMs`.
    */
   [Symbol.asyncIterator](): MessageStream<Data> {
     const stream = new MessageStream<Data>(
@@ -293,9 +297,11 @@ export class Consumer<Data = unknown>
   }
 
   /**
-   * Connects to one more nsqd. Rejects when the first attempt fails; the consumer keeps trying anyway.
+   * Connects to one more nsqd. Rejects when the first attempt fails; the consumer keeps trying
+   * anyway.
    *
-   * @throws {ArgumentError} `ERR_ADDRESS`, or `ERR_ARGUMENT` when it is connected to it already.
+   * @throws {ArgumentError} `ERR_ADDRESS`, or `ERR_ARGUMENT` when the consumer is already connected
+   *   to this nsqd.
    */
   async addNsqd(address: string): Promise<void> {
     this.#checkOpen()
@@ -309,7 +315,7 @@ export class Consumer<Data = unknown>
   /**
    * Disconnects from an nsqd once its messages in flight are finished or requeued.
    *
-   * @throws {ArgumentError} `ERR_ARGUMENT` when it is not connected to it.
+   * @throws {ArgumentError} `ERR_ARGUMENT` when the consumer is not connected to this nsqd.
    */
   removeNsqd(address: string): void {
     const { key } = parseAddress(address)
@@ -342,12 +348,13 @@ export class Consumer<Data = unknown>
   }
 
   /**
-   * Starts no more handlers, and requeues the messages that no handler has seen, without counting an attempt. Waits up
-   * to `closeTimeoutMs` for running handlers and messages in flight, then closes the connections. Idempotent, and never
-   * rejects.
+   * Starts no more handlers, and requeues the messages that no handler has seen, without counting
+   * an attempt. Waits up to `closeTimeoutMs` for running handlers and messages in flight, then
+   * closes the connections. Idempotent, and never rejects.
    *
-   * A handler or a loop's body would wait for itself, so it passes its message as `except`. Without that option, the result
-   * is the same only if the client can see that the handler awaits the call.
+   * A handler or a loop's body would wait for itself, so it passes its message as `except`. Without
+   * that option, the result is the same only if the client can see that the handler awaits the
+   * call.
    *
    * @throws {ArgumentError} `ERR_ARGUMENT` when `except` is not a message.
    */
@@ -366,7 +373,7 @@ export class Consumer<Data = unknown>
     return shutdown.doneExcept(caller, except === undefined && caller.isInDoubt !== true)
   }
 
-  /** As {@link close}, for `await using`. */
+  /** Calls {@link close} at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
@@ -409,7 +416,10 @@ export class Consumer<Data = unknown>
     })
   }
 
-  /** After a reconnect, nsqd delivers `maxInFlight` messages regardless of the handlers that are still running. */
+  /**
+   * After a reconnect, nsqd delivers `maxInFlight` messages regardless of the handlers that are
+   * still running.
+   */
   get #hasRoomBesideLost(): boolean {
     const { lost, started } = this.#deliveries
     return lost.size === 0 || lost.size + started.length < this.maxInFlight

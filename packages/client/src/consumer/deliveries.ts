@@ -3,8 +3,9 @@
 //   arrival ─► waiting ─take─► started ─FIN or REQ─► settled
 //                 └─ returned unread, timed out or connection lost ─► settled
 //
-// Waiting must not use up a message's timeout. It is touched while it waits and again when it starts, so its handler
-// gets the full timeout. TOUCH cannot extend nsqd's --max-msg-timeout, so it is returned unread well before that limit.
+// Waiting must not use up a message's timeout. It is touched while it waits and again when it
+// starts, so its handler gets the full timeout. TOUCH cannot extend nsqd's --max-msg-timeout, so it
+// is returned unread well before that limit.
 
 import { performance } from 'node:perf_hooks'
 import { Fifo } from '../fifo.ts'
@@ -58,8 +59,9 @@ export class Deliveries {
   }
 
   /**
-   * The started messages whose connection is gone, while user code may still be working on them. Each stays as long as it
-   * would have stayed in flight, so a handler that hangs blocks no longer than it does without a reconnect.
+   * The started messages whose connection is gone, while user code may still be working on them.
+   * Each stays as long as it would have stayed in flight, so a handler that hangs blocks no longer
+   * than it does without a reconnect.
    */
   get lost(): ReadonlySet<Message> {
     return this.#lost
@@ -106,7 +108,10 @@ export class Deliveries {
     this.#timer = setInterval(() => this.check(), msgTimeoutMs * CHECK_INTERVAL).unref()
   }
 
-  /** Touches the messages that are due, and releases those that can no longer be finished or requeued. */
+  /**
+   * Touches the messages that are due, and releases those that can no longer be finished or
+   * requeued.
+   */
   check(): void {
     const nowMs = performance.now()
     this.#detectPause(nowMs)
@@ -146,7 +151,10 @@ export class Deliveries {
     }
   }
 
-  /** Returns the waiting messages to nsqd, and all that arrive later. Send CLS first, or they are redelivered. */
+  /**
+   * Returns the waiting messages to nsqd, and all that arrive later. Send CLS first, or they are
+   * redelivered.
+   */
   returnUnread(): void {
     this.#isClosing = true
     const nowMs = performance.now()
@@ -165,7 +173,10 @@ export class Deliveries {
     if (nowMs - this.#checkedAtMs > timeoutMs / 2) this.#recoveringUntilMs = nowMs + timeoutMs
   }
 
-  /** During a pause nsqd delivers a message again at every timeout. Only the last delivery can still be answered. */
+  /**
+   * During a pause nsqd delivers a message again at every timeout. Only the last delivery can still
+   * be answered.
+   */
   #dropSuperseded(nowMs: number): void {
     this.#hasNewRedelivery = false
     this.#detectPause(nowMs)
@@ -181,7 +192,10 @@ export class Deliveries {
   }
 }
 
-/** Touches a waiting message that has used `touchAfter` of its timeout. Returns false if it was settled instead. */
+/**
+ * Touches a waiting message that has used `touchAfter` of its timeout. Returns false if it was
+ * settled instead.
+ */
 function keepWaiting(message: Message, nowMs: number, touchAfter: number): boolean {
   if (isLost(message, nowMs)) message.drop()
   else if (message.hasWaitedTooLong(nowMs)) message.returnUnread()

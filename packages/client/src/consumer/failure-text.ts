@@ -9,12 +9,16 @@ const MAX_TEXT_BYTES = 1_024
 const UNCONVERTIBLE = 'a value that cannot be converted to text'
 const CAUSED_BY = '\ncaused by '
 
-/** A reason as text: an error's name and message, then those of the causes that are not quoted already. */
+/**
+ * A reason as text: an error's name and message, then those of the causes that are not quoted
+ * already.
+ */
 export function describeFailure(reason: unknown): string {
   try {
     const parts = [textOf(reason)]
     for (const cause of causesOf(reason)) {
-      // Of another object only the message is used, since it may be a request with its credentials.
+      // Use only the message of a cause that is not an error, since it may be a request with its
+      // credentials.
       const message = messageOf(cause)
       if (message === undefined || parts.some((part) => quotes(part, message))) continue
       parts.push(isError(cause) ? textOf(cause) : message)
@@ -64,7 +68,10 @@ function messageOf(value: unknown): string | undefined {
   return typeof found === 'string' || typeof found === 'number' ? String(found) : undefined
 }
 
-/** As in `query failed: ${cause.message}`. A short message may occur elsewhere in the text by chance. */
+/**
+ * As in `query failed: ${cause.message}`. A short message may occur elsewhere in the text by
+ * chance.
+ */
 function quotes(text: string, message: string): boolean {
   return message !== '' && text.endsWith(`: ${message}`)
 }

@@ -35,27 +35,29 @@ export interface MessageSource extends WatchedSource {
 
 /** @category Message */
 export interface RequeueOptions {
-  /** Whether this is a failure that makes the consumer back off. Defaults to the value of `counts`. */
+  /**
+   * Whether this is a failure that makes the consumer back off. Defaults to the value of `counts`.
+   */
   readonly backoff?: boolean
   /**
-   * Whether this delivery counts as an attempt; true by default. Pass `false` to postpone a message without moving it
-   * closer to the dead-letter queue. NSQ's nsqd always counts the attempt.
+   * Whether this delivery counts as an attempt; true by default. Pass `false` to postpone a message
+   * without moving it closer to the dead-letter queue. NSQ's nsqd always counts the attempt.
    */
   readonly counts?: boolean
 }
 
 /**
- * A delivered message. Respond once, with `finish`, `requeue` or `deadLetter`; later calls are ignored. With `consumer.run`, the
- * response is sent automatically when the handler ends.
+ * A delivered message. Respond once, with `finish`, `requeue` or `deadLetter`; later calls are
+ * ignored. With `consumer.run`, the response is sent automatically when the handler ends.
  *
  * @category Message
  */
 export class Message<Data = unknown> {
-  /** Deliveries so far, this one included. */
+  /** How many times the message has been delivered, including this delivery. */
   readonly attempts: number
-  /** When it was received, on the clock of `performance.now()`. */
+  /** When the message was received, on the clock of `performance.now()`. */
   readonly receivedAtMs: number
-  /** When it was received or last touched, on the same clock. */
+  /** When the message was received or last touched, on the clock of `performance.now()`. */
   touchedAtMs: number
   touchCount = 0
   /** Whether the automatic FIN or REQ at the end of its handler is disabled. */
@@ -110,14 +112,15 @@ export class Message<Data = unknown> {
     return this.state === 'settled'
   }
 
-  /** 16 characters, the same in every channel. */
+  /** The id that nsqd assigned. It has 16 characters, and is the same in every channel. */
   get id(): string {
     const at = this.start + ID_AT
     return this.buffer.toString('latin1', at, at + MESSAGE_ID_BYTES)
   }
 
   /**
-   * A view of the bytes read from the socket. It retains up to 64 KiB of memory, so copy it if you keep it for long.
+   * The body, as a view of the bytes read from the socket. It retains up to 64 KiB of memory, so
+   * copy it if you keep it for long.
    */
   get body(): Buffer {
     return this.buffer.subarray(this.bodyStart, this.end)
@@ -134,8 +137,8 @@ export class Message<Data = unknown> {
   }
 
   /**
-   * The body as JSON; parsed at every call. The type argument, given or inferred, is not checked at run time. It
-   * defaults to `unknown`.
+   * The body as JSON; parsed at every call. The type argument, given or inferred, is not checked at
+   * run time. It defaults to `unknown`.
    *
    * @throws {SyntaxError} when the body is not JSON.
    */
@@ -150,7 +153,8 @@ export class Message<Data = unknown> {
   }
 
   /**
-   * What the consumer's `schema` made of the body. Without a schema, the body as JSON, parsed once.
+   * The body as the consumer's `schema` returned it. Without a schema, it is the body parsed as
+   * JSON. It is parsed only once.
    *
    * @throws {SyntaxError} without a schema, when the body is not JSON.
    */
@@ -163,9 +167,9 @@ export class Message<Data = unknown> {
   }
 
   /**
-   * Aborts when the message times out ({@link MessageTimeoutError}), its connection is lost ({@link ConnectionError}) or
-   * `close()` stops waiting for it ({@link ClosedError}). nsqd then redelivers the message, so no automatic response is
-   * sent. It never aborts after a response.
+   * Aborts when the message times out ({@link MessageTimeoutError}), its connection is lost
+   * ({@link ConnectionError}) or `close()` stops waiting for it ({@link ClosedError}). nsqd then
+   * redelivers the message, so no automatic response is sent. It never aborts after a response.
    */
   get signal(): AbortSignal {
     if (this.watcher === undefined) {
@@ -182,8 +186,8 @@ export class Message<Data = unknown> {
   }
 
   /**
-   * The headers that the message was published with; parsed on every access. Requires the consumer option `headers`.
-   * Empty if the message has none.
+   * The headers that the message was published with; parsed on every access. Requires the consumer
+   * option `headers`. Empty if the message has none.
    */
   get headers(): MessageHeaders {
     return JSON.parse(this.headersText)
@@ -197,12 +201,15 @@ export class Message<Data = unknown> {
     return this.buffer.toString('utf8', at + HEADERS_AT, this.bodyStart)
   }
 
-  /** The `key` it was published with. Read from {@link headers}. */
+  /** The `key` that the message was published with. Read from {@link headers}. */
   get key(): string | undefined {
     return this.headers['##key'] as string | undefined
   }
 
-  /** The `id` that the publisher chose, as opposed to {@link id}, which nsqd assigns. Read from {@link headers}. */
+  /**
+   * The `id` that the publisher chose, as opposed to {@link id}, which nsqd assigns. Read from
+   * {@link headers}.
+   */
   get publishId(): string | undefined {
     return this.headers['##id'] as string | undefined
   }
@@ -217,12 +224,15 @@ export class Message<Data = unknown> {
     return new Date(Number(this.timestampNs / 1_000_000n))
   }
 
-  /** The nsqd it came from. */
+  /** The address of the nsqd that delivered the message. */
   get address(): string {
     return this.source.address
   }
 
-  /** Whether the message has timed out, so that nsqd redelivers it. An estimate based on the client's clock. */
+  /**
+   * Whether the message has timed out, so that nsqd redelivers it. An estimate based on the
+   * client's clock.
+   */
   get isTimedOut(): boolean {
     return this.timeUntilTimeoutMs() === undefined && !this.hasResponded
   }
@@ -237,9 +247,9 @@ export class Message<Data = unknown> {
   /**
    * Puts the message back on its channel: REQ.
    *
-   * @param delayMs wait before it is delivered again; without it, or with less than 0, the default delay (see the
-   *   consumer's `requeueDelayMs`). NaN gets the default too, and nsqd shortens a delay to its `--max-req-timeout`. Both
-   *   are reported as an `error`.
+   * @param delayMs wait before it is delivered again; without it, or with less than 0, the default
+   *   delay (see the consumer's `requeueDelayMs`). NaN gets the default too, and nsqd shortens a
+   *   delay to its `--max-req-timeout`. Both are reported as an `error`.
    *
    * Source: NSQ TCP protocol V2, REQ.
    */
@@ -254,8 +264,9 @@ export class Message<Data = unknown> {
   }
 
   /**
-   * Moves the message to its channel's dead letters now, without further attempts or back-off. An nsqd that cannot do
-   * that, such as NSQ's, gets a REQ with the default delay instead, and the consumer emits `ERR_NOT_SUPPORTED`.
+   * Moves the message to its channel's dead letters now, without further attempts or back-off. An
+   * nsqd that cannot do that, such as NSQ's, gets a REQ with the default delay instead, and the
+   * consumer emits `ERR_NOT_SUPPORTED`.
    *
    * @param reason text or an error, stored in the dead letter up to 1,024 bytes.
    */
@@ -285,7 +296,10 @@ export class Message<Data = unknown> {
     }
   }
 
-  /** Restarts the message's timeout: TOUCH. Ignored after a response, and once {@link signal} has aborted. */
+  /**
+   * Restarts the message's timeout: TOUCH. Ignored after a response, and once {@link signal} has
+   * aborted.
+   */
   touch(): void {
     if (this.hasResponded) return
     this.watcher?.check()
@@ -296,13 +310,17 @@ export class Message<Data = unknown> {
     this.watcher?.watch()
   }
 
-  /** Disables the automatic response when the handler ends. Call `finish` or `requeue` yourself, at any time. */
+  /**
+   * Disables the automatic response when the handler ends. Call `finish` or `requeue` yourself, at
+   * any time.
+   */
   disableAutoResponse(): void {
     this.isAutoResponseDisabled = true
   }
 
   /**
-   * Milliseconds until the message times out; undefined once it has timed out, or was finished or requeued.
+   * Milliseconds until the message times out; undefined once it has timed out, or was finished or
+   * requeued.
    *
    * @param hard whether to count to the limit that touching cannot extend.
    */
@@ -374,7 +392,7 @@ export class Message<Data = unknown> {
     this.source.drop(this)
   }
 
-  /** Whether its connection is closed. */
+  /** Whether the connection that delivered the message is closed. */
   get isStale(): boolean {
     return this.source.isClosed
   }

@@ -1,5 +1,5 @@
-// The nsqd that a consumer connects to. Configured nodes are retried forever, discovered nodes as long as an nsqlookupd
-// lists them.
+// The nsqd that a consumer connects to. Configured nodes are retried forever, discovered nodes as
+// long as an nsqlookupd lists them.
 
 import { asError } from '@tsq/protocol'
 
@@ -41,7 +41,10 @@ export class Nodes<C extends NodeConnection> {
     return this.#nodes.has(key)
   }
 
-  /** Adds a node to stay connected to. Rejects when the first attempt fails; further attempts follow anyway. */
+  /**
+   * Adds a node to stay connected to. Rejects when the first attempt fails; further attempts follow
+   * anyway.
+   */
   add(address: Address): Promise<void> {
     const known = this.#nodes.get(address.key)
     if (known !== undefined) {
@@ -51,7 +54,9 @@ export class Nodes<C extends NodeConnection> {
     return this.#connect(this.#make(address, true))
   }
 
-  /** Sets the nodes that nsqlookupd currently lists. Connected nodes stay connected, listed or not. */
+  /**
+   * Sets the nodes that nsqlookupd currently lists. Connected nodes stay connected, listed or not.
+   */
   setListed(keys: readonly string[]): void {
     this.#listed = new Set(keys)
     for (const key of keys) {
@@ -67,7 +72,11 @@ export class Nodes<C extends NodeConnection> {
     }
   }
 
-  /** Forgets a node and drains its connection. @returns whether it was there. */
+  /**
+   * Forgets a node and drains its connection.
+   *
+   * @returns whether it was there.
+   */
   remove(key: string): boolean {
     const node = this.#nodes.get(key)
     if (node === undefined) return false

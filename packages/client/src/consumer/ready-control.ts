@@ -1,11 +1,11 @@
-// Distributes RDY over all connections of a consumer, and backs off after failures. It does no I/O: connections and the
-// clock are small interfaces.
+// Distributes RDY over all connections of a consumer, and backs off after failures. It does no I/O:
+// connections and the clock are small interfaces.
 //
 //   normal ─failure─► blocked (RDY 0 everywhere) ─time─► probing (RDY 1 on one) ─result─► blocked or normal
 //
-// RDY is distributed in two ways. When `maxInFlight` is enough for all connections, each gets a fixed share. Otherwise
-// they take turns at RDY 1: an idle connection keeps it for one slot of a few tens of milliseconds, a busy one for ten
-// slots, and idle and busy connections alternate.
+// RDY is distributed in two ways. When `maxInFlight` is enough for all connections, each gets a
+// fixed share. Otherwise they take turns at RDY 1: an idle connection keeps it for one slot of a
+// few tens of milliseconds, a busy one for ten slots, and idle and busy connections alternate.
 
 import type { Alarm, Clock } from './clock.ts'
 import type { BackoffStrategy } from '../backoff.ts'
@@ -100,7 +100,9 @@ export class ReadyControl {
     return false
   }
 
-  /** Whether some connection delivers nothing more until one of its messages in flight is settled. */
+  /**
+   * Whether some connection delivers nothing more until one of its messages in flight is settled.
+   */
   get isExhausted(): boolean {
     for (const { peer, rdy } of this.#shares.values()) {
       if (peer.inFlight > 0 && peer.inFlight >= rdy) return true
@@ -281,8 +283,8 @@ export class ReadyControl {
         share.idleSince = now
       }
       share.hasDelivered = false
-      // A message may still be on its way, so a turn lasts at least two round trips, but no longer than a cycle. Timers
-      // may fire slightly early.
+      // A message may still be on its way, so a turn lasts at least two round trips, but no longer
+      // than a cycle. Timers may fire slightly early.
       const inTransitMs = Math.min(2 * share.peer.roundTripMs, this.#settings.readyCycleMs)
       const idleTimeoutMs = Math.max(slotMs, inTransitMs) - 2
       const isIdle = now - share.idleSince >= idleTimeoutMs
@@ -305,7 +307,10 @@ export class ReadyControl {
     }
   }
 
-  /** A connection whose message is still being handled counts even at RDY 0. While probing only RDY counts. */
+  /**
+   * A connection whose message is still being handled counts even at RDY 0. While probing only RDY
+   * counts.
+   */
   #taken(): number {
     if (this.#phase === 'probing') return this.totalReady
     let taken = 0

@@ -2,10 +2,11 @@
 //
 // 1. Stop connecting and send CLS everywhere.
 // 2. Return the messages that no handler has seen.
-// 3. Wait up to closeTimeoutMs for running handlers and started messages. Each connection closes after its last
-// response. If only handlers that have called close() are left by then, they may be waiting for it: resolve their calls,
-// and give them a second to respond.
-// 4. Abort the signals of the remaining messages. Close their connections once nsqd has confirmed CLS or after a second.
+// 3. Wait up to closeTimeoutMs for running handlers and started messages. Each connection closes
+//    after its last response. If only handlers that have called close() are left by then, they may
+//    be waiting for it: resolve their calls, and give them a second to respond.
+// 4. Abort the signals of the remaining messages. Close their connections once nsqd has confirmed
+//    CLS or after a second.
 
 import { startTimeout } from '../timers.ts'
 import type { Deliveries } from './deliveries.ts'
@@ -18,7 +19,10 @@ import type { Subscriptions } from './subscriptions.ts'
 const DISCONNECT_TIMEOUT_MS = 1_000
 /** How long the current message may stay unsettled after its `for await` loop has exited. */
 const LEAVE_GRACE_MS = 500
-/** The same for the first message of a loop that may start a task for each. */
+/**
+ * How long a loop's first message may stay unsettled after the loop has exited. It gets longer than
+ * later ones, since the loop may be one that starts a task for each message.
+ */
 const FIRST_LEAVE_GRACE_MS = 5_000
 /** How often `close()` checks whether the handler that has called it is now awaiting it. */
 const CALLER_CHECK_MS = 20
@@ -65,7 +69,10 @@ export class Shutdown {
     this.done = this.#until(() => this.#isClosed)
   }
 
-  /** Separate from the constructor, because step 1 emits events whose listeners may call `close()` again. */
+  /**
+   * Separate from the constructor, because step 1 emits events whose listeners may call `close()`
+   * again.
+   */
   async run(): Promise<void> {
     const { subscriptions, deliveries, handlers, stream, timeoutMs } = this.#parts
     subscriptions.drain()
@@ -107,10 +114,11 @@ export class Shutdown {
   }
 
   /**
-   * For a handler that closes its own consumer, and would otherwise wait for itself. Resolves when only such handlers and
-   * their messages are left.
+   * For a handler that closes its own consumer, and would otherwise wait for itself. Resolves when
+   * only such handlers and their messages are left.
    *
-   * A handler may call `close()` without awaiting it, and whatever does await it must then wait for that handler too.
+   * A handler may call `close()` without awaiting it, and whatever does await it must then wait for
+   * that handler too.
    *
    * @param mayBeHidden whether to look for a wait that the stack trace does not show.
    */
@@ -121,7 +129,10 @@ export class Shutdown {
     return done
   }
 
-  /** After an `await` in this function, the stack trace has the functions that await its result, unless the wait is hidden. */
+  /**
+   * After an `await` in this function, the stack trace has the functions that await its result,
+   * unless the wait is hidden.
+   */
   async #followCaller(caller: Caller, isHidden: () => boolean): Promise<void> {
     const callers = this.#callers
     const isDone = (): boolean =>
@@ -162,18 +173,22 @@ export class Shutdown {
     return held.length > 0 && held.every((one) => own.has(one)) && subscriptions.isDrained
   }
 
-  /** The program has called `close()`, which does not wait for a message that a loop may have abandoned. */
+  /**
+   * The program has called `close()`, which does not wait for a message that a loop may have
+   * abandoned.
+   */
   onRequested(except: Message | undefined): void {
     this.#isRequested = true
     if (this.#leftBehind !== except) this.#leftBehind?.requeue(0, { backoff: false })
   }
 
   /**
-   * Called when a `for await` loop exits. A concurrent loop passes its messages to tasks, and they are all waited for.
+   * Called when a `for await` loop exits. A concurrent loop passes its messages to tasks, and they
+   * are all waited for.
    *
-   * In another loop, the current message may be abandoned or still in use, since an iterator cannot distinguish `throw` from
-   * `break`. It gets a grace period. It is then requeued if the loop has evidently failed. Otherwise it keeps the consumer
-   * open, but no longer blocks the loop's caller.
+   * In another loop, the current message may be abandoned or still in use, since an iterator cannot
+   * distinguish `throw` from `break`. It gets a grace period. It is then requeued if the loop has
+   * evidently failed. Otherwise it keeps the consumer open, but no longer blocks the loop's caller.
    */
   async leaveLoop(current: Message | undefined, style: LoopStyle): Promise<void> {
     if (current !== undefined && style !== 'concurrent') {

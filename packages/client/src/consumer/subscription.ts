@@ -29,8 +29,8 @@ import type { Outcome, ReadyPeer } from './ready-control.ts'
 const FIN = Buffer.from('FIN ')
 const TOUCH = Buffer.from('TOUCH ')
 /**
- * A correct nsqd never exceeds RDY by this many messages in flight, even when messages time out and are delivered
- * again.
+ * A correct nsqd never exceeds RDY by this many messages in flight, even when messages time out and
+ * are delivered again.
  */
 const FLOOD_SLACK = 10_000
 const CLOSE_GRACE_MS = 10
@@ -39,8 +39,8 @@ const MAX_DELAY_MS = 9e12
 /** The default of nsqd's --max-req-timeout. */
 const USUAL_MAX_DELAY_MS = 3_600_000
 /**
- * The fraction of --max-msg-timeout that a message may spend waiting for a handler. NSQ counts every return as an
- * attempt, so its messages are kept longer.
+ * The fraction of --max-msg-timeout that a message may spend waiting for a handler. NSQ counts
+ * every return as an attempt, so its messages are kept longer.
  */
 const MAX_WAIT = 1 / 10
 const MAX_WAIT_ON_NSQ = 1 / 2
@@ -152,7 +152,10 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     }
   }
 
-  /** From now on a closed connection is reported. Throws if it has closed, or `signal` has aborted, since the `OK`. */
+  /**
+   * From now on a closed connection is reported. Throws if it has closed, or `signal` has aborted,
+   * since the `OK`.
+   */
   activate(signal: AbortSignal): void {
     if (signal.aborted) this.destroy()
     if (this.#lost !== undefined) throw this.#lost

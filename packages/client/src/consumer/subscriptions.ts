@@ -1,4 +1,5 @@
-// All connections of a consumer: finds nsqd, subscribes at each, and keeps ReadyControl and the counters up to date.
+// All connections of a consumer: finds nsqd, subscribes at each, and keeps ReadyControl and the
+// counters up to date.
 
 import { asError, type ChannelName, type TopicName } from '@tsq/protocol'
 import { exponentialBackoff, fullJitterBackoff, type BackoffStrategy } from '../backoff.ts'
@@ -72,7 +73,10 @@ export class Subscriptions {
     return inFlight
   }
 
-  /** Whether every nsqd has confirmed CLS, and only connections with unsettled messages are still open. */
+  /**
+   * Whether every nsqd has confirmed CLS, and only connections with unsettled messages are still
+   * open.
+   */
   get isDrained(): boolean {
     return [...this.#open].every(({ isDrained, inFlight }) => isDrained && inFlight > 0)
   }
@@ -83,7 +87,9 @@ export class Subscriptions {
     if (this.poller.addresses.length > 0) this.poller.start()
   }
 
-  /** Stops connecting and sends CLS to every nsqd. Each connection closes after its last FIN or REQ. */
+  /**
+   * Stops connecting and sends CLS to every nsqd. Each connection closes after its last FIN or REQ.
+   */
   drain(): void {
     this.#isClosing = true
     this.ready.stop()
@@ -236,7 +242,10 @@ export class Subscriptions {
   }
 }
 
-/** If the user's strategy throws or returns NaN, the error is reported and the default strategy is used. */
+/**
+ * If the user's strategy throws or returns NaN, the error is reported and the default strategy is
+ * used.
+ */
 function strategyOf(options: ConsumerSettings, onError: (error: Error) => void): BackoffStrategy {
   const { backoffStrategy, backoffMultiplierMs } = options
   if (backoffStrategy === 'full_jitter') return fullJitterBackoff(backoffMultiplierMs)

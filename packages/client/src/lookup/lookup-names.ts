@@ -59,7 +59,10 @@ export class LookupNames {
   }
 }
 
-/** A machine may have both A and AAAA records, so only one family is used: IPv4 if there is any, otherwise IPv6. */
+/**
+ * A machine may have both A and AAAA records, so only one family is used: IPv4 if there is any,
+ * otherwise IPv6.
+ */
 function oneFamily(ips: readonly string[]): readonly string[] {
   const ipv4 = ips.filter((ip) => isIPv4(ip))
   return ipv4.length > 0 ? ipv4 : ips

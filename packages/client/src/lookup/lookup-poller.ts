@@ -27,7 +27,10 @@ export interface PollerSettings {
 
 export class LookupPoller {
   readonly #settings: PollerSettings
-  /** The last response of each nsqlookupd, by URL and then by IP address. Kept while it is unreachable. */
+  /**
+   * The last response of each nsqlookupd, by URL and then by IP address. Kept while it is
+   * unreachable.
+   */
   readonly #responses = new Map<string, Map<string, string[]>>()
   readonly #names: LookupNames
   readonly #lookupds = new Map<string, URL>()
@@ -44,7 +47,10 @@ export class LookupPoller {
     for (const lookupd of lookupds) this.#lookupds.set(lookupd.href, lookupd)
   }
 
-  /** Polls now, and then at every interval. The first interval is extended by jitter, to spread out clients. */
+  /**
+   * Polls now, and then at every interval. The first interval is extended by jitter, to spread out
+   * clients.
+   */
   start(): void {
     void this.poll()
     const { intervalMs, jitter } = this.#settings
@@ -86,14 +92,17 @@ export class LookupPoller {
   }
 
   /**
-   * Polls now, and often for the next minute. A restarting node is unlisted for some seconds, and a rolling restart can
-   * reach every node within one interval.
+   * Polls now, and often for the next minute. A restarting node is unlisted for some seconds, and a
+   * rolling restart can reach every node within one interval.
    */
   pollAfterLoss(): void {
     this.#pollAndRepeat(0)
   }
 
-  /** Call it after a poll that found no node. A new topic then appears on one node after another, so polls stay frequent for a while. */
+  /**
+   * Call it after a poll that found no node. A new topic then appears on one node after another, so
+   * polls stay frequent for a while.
+   */
   pollSoon(): void {
     this.#pollLater(Math.min(this.#step, SEARCHING_STEP))
   }
@@ -129,8 +138,8 @@ export class LookupPoller {
   }
 
   /**
-   * Queries every address of a name. The response from an address that is no longer in DNS is kept until one of the new
-   * addresses responds, so a failed lookup loses no nodes.
+   * Queries every address of a name. The response from an address that is no longer in DNS is kept
+   * until one of the new addresses responds, so a failed lookup loses no nodes.
    */
   async #queryAll(lookupd: URL): Promise<void> {
     const targets = await this.#names.targetsOf(lookupd, this.#aborter.signal)

@@ -9,5 +9,5 @@ export type { ReaderEvents } from './reader.ts'
 export type { WriterCallback, WriterEvents } from './writer.ts'
 export type { ConnectionConfigOptions, ReaderConnectionConfigOptions } from './options.ts'
 
-/** For `import nsq from`. */
+/** The module's classes as one object, for a default import. */
 export default { Message, Reader, Writer }

@@ -10,16 +10,16 @@ export class Message extends EventEmitter {
   static readonly REQUEUE = 1
   static readonly TOUCH = 2
 
-  /** 16 characters. */
+  /** The id that nsqd assigned, which has 16 characters. */
   readonly id: string
   /** When nsqd accepted the message, in Unix nanoseconds. */
   readonly timestamp: bigint
-  /** Deliveries so far, this one included. */
+  /** How many times the message has been delivered, including this delivery. */
   readonly attempts: number
   readonly body: Buffer
-  /** Milliseconds since 1970. */
+  /** When the message was received, in Unix ms. */
   readonly receivedOn = Date.now()
-  /** Milliseconds since 1970. */
+  /** When the message was received or last touched, in Unix ms. */
   lastTouched = this.receivedOn
   touchCount = 0
   readonly #delivery: Delivery
@@ -42,12 +42,16 @@ export class Message extends EventEmitter {
     return this.#delivery.hasResponded
   }
 
-  /** Whether it has timed out, according to the client's clock. */
+  /** Whether the message has timed out, according to the client's clock. */
   get timedOut(): boolean {
     return this.#delivery.isTimedOut
   }
 
-  /** The body as JSON. @throws {Error} `Invalid JSON in Message`. */
+  /**
+   * The body as JSON.
+   *
+   * @throws {Error} `Invalid JSON in Message`.
+   */
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- as in the client's own message
   json<T = unknown>(): T {
     try {
@@ -58,7 +62,10 @@ export class Message extends EventEmitter {
     return this.#json.value as T
   }
 
-  /** Milliseconds until it times out; null once it has timed out, or was finished or requeued. */
+  /**
+   * Milliseconds until the message times out; null once it has timed out, or was finished or
+   * requeued.
+   */
   timeUntilTimeout(hard = false): number | null {
     return this.#delivery.timeUntilTimeoutMs(hard) ?? null
   }

@@ -9,14 +9,17 @@ export interface ConnectionConfigOptions {
   readonly clientId?: string | null
   readonly deflate?: boolean
   readonly deflateLevel?: number
-  /** Seconds. */
+  /** How often nsqd sends a heartbeat, in seconds. */
   readonly heartbeatInterval?: number
-  /** Seconds; 0 for off. */
+  /**
+   * How long a connection may be silent before it is closed, in seconds. With 0 it is 60 seconds.
+   * It is raised to two heartbeat intervals, and capped at 300 seconds.
+   */
   readonly idleTimeout?: number
-  /** Milliseconds. */
+  /** How long nsqd waits for a message to be finished or requeued, in milliseconds. */
   readonly messageTimeout?: number | null
   readonly outputBufferSize?: number | null
-  /** Milliseconds. */
+  /** How long nsqd may buffer messages before it sends them, in milliseconds. */
   readonly outputBufferTimeout?: number | null
   readonly sampleRate?: number | null
   readonly snappy?: boolean
@@ -30,17 +33,20 @@ export interface ConnectionConfigOptions {
 export interface ReaderConnectionConfigOptions extends ConnectionConfigOptions {
   readonly lookupdHTTPAddresses?: string | string[]
   readonly nsqdTCPAddresses?: string | string[]
-  /** Seconds. */
+  /** How often nsqlookupd is polled, in seconds. */
   readonly lookupdPollInterval?: number
   readonly lookupdPollJitter?: number
-  /** Milliseconds. Has no effect: this client distributes RDY differently. */
+  /**
+   * Accepted for compatibility, in milliseconds. It has no effect: this client distributes RDY
+   * differently.
+   */
   readonly lowRdyTimeout?: number
   readonly maxAttempts?: number
-  /** Seconds. */
+  /** The longest back-off, in seconds. */
   readonly maxBackoffDuration?: number
   readonly maxInFlight?: number
   readonly name?: string | null
-  /** Milliseconds. */
+  /** The default delay of a requeued message, in milliseconds. */
   readonly requeueDelay?: number
 }
 
@@ -179,8 +185,8 @@ export function readerSettingsOf(given: ReaderConnectionConfigOptions): ReaderSe
 }
 
 /**
- * nsqjs's back-off: a short part that grows fast plus a long part that grows slowly, each up to its share of the
- * maximum.
+ * nsqjs's back-off: a short part that grows fast plus a long part that grows slowly, each up to its
+ * share of the maximum.
  */
 export function linearBackoff(maxMs: number): (level: number) => number {
   if (maxMs === 0) return () => Infinity

@@ -12,7 +12,7 @@ import {
 
 /** @interface */
 export type ReaderEvents = {
-  /** Subscribed on the first nsqd. */
+  /** The reader has subscribed on its first nsqd. */
   ready: []
   /** The last connection was closed. */
   not_ready: []
@@ -20,15 +20,20 @@ export type ReaderEvents = {
   message: [message: Message]
   /** A message exceeded `maxAttempts`; it is finished afterwards. */
   discard: [message: Message]
-  /** Never thrown. Without a listener, the first one is printed on standard error. */
+  /**
+   * Something failed in the background. The error is never thrown. Without a listener, the first
+   * one is printed on standard error.
+   */
   error: [error: Error]
-  /** Subscribed on an nsqd. */
+  /** The reader has subscribed on an nsqd. */
   nsqd_connected: [host: string, port: number]
   /** The connection to an nsqd was closed. */
   nsqd_closed: [host: string, port: number]
 }
 
-/** nsqjs's Reader: a consumer that emits messages as events. The listener finishes or requeues them. */
+/**
+ * nsqjs's Reader: a consumer that emits messages as events. The listener finishes or requeues them.
+ */
 export class Reader extends EventEmitter<ReaderEvents> {
   static readonly ERROR = 'error'
   static readonly MESSAGE = 'message'
@@ -54,7 +59,11 @@ export class Reader extends EventEmitter<ReaderEvents> {
     this.#settings = readerSettingsOf(options)
   }
 
-  /** Connects, or reconnects after {@link close}. @throws {Error} `Invalid topic: …` or `Invalid channel: …`. */
+  /**
+   * Connects, or reconnects after {@link close}.
+   *
+   * @throws {Error} `Invalid topic: …` or `Invalid channel: …`.
+   */
   connect(): void {
     if (this.#consumer !== undefined) return
     if (!isValidName(this.topic)) throw new Error(`Invalid topic: ${this.topic}`)
@@ -80,8 +89,8 @@ export class Reader extends EventEmitter<ReaderEvents> {
   }
 
   /**
-   * Stops receiving messages, and closes once those in flight are finished or requeued. The promise resolves then.
-   * nsqjs closes its connections immediately.
+   * Stops receiving messages, and closes once those in flight are finished or requeued. The promise
+   * resolves then. nsqjs closes its connections immediately.
    */
   async close(): Promise<void> {
     const consumer = this.#consumer
@@ -101,7 +110,7 @@ export class Reader extends EventEmitter<ReaderEvents> {
     this.#consumer?.resume()
   }
 
-  /** Whether it is paused. */
+  /** Whether the reader is paused. */
   isPaused(): boolean {
     return this.#isPaused
   }

@@ -7,11 +7,14 @@ import { connectionOptionsOf, type ConnectionConfigOptions } from './options.ts'
 
 /** @interface */
 export type WriterEvents = {
-  /** Connected or reconnected. */
+  /** The writer has connected or reconnected. */
   ready: []
-  /** Closed by `close()`. */
+  /** The writer was closed by `close()`. */
   closed: []
-  /** Never thrown. Without a listener, the first one is printed on standard error. */
+  /**
+   * Something failed in the background. The error is never thrown. Without a listener, the first
+   * one is printed on standard error.
+   */
   error: [error: Error]
 }
 
@@ -29,7 +32,7 @@ export class Writer extends EventEmitter<WriterEvents> {
 
   readonly nsqdHost: string
   readonly nsqdPort: number
-  /** Whether it is connected. */
+  /** Whether the writer is connected. */
   ready = false
   readonly #options: ConnectionConfigOptions
   #producer: Producer | undefined
@@ -69,7 +72,8 @@ export class Writer extends EventEmitter<WriterEvents> {
   }
 
   /**
-   * Publishes one value, or each of a list (as one MPUB). Text and bytes are sent as they are, anything else as JSON.
+   * Publishes one value, or each of a list (as one MPUB). Text and bytes are sent as they are,
+   * anything else as JSON.
    *
    * @throws {Error} for a value that cannot be sent, when there is no callback.
    */
@@ -82,8 +86,8 @@ export class Writer extends EventEmitter<WriterEvents> {
   }
 
   /**
-   * @param timeMs wait before it is delivered. nsqjs requires an array with one message; here a single message works
-   * too.
+   * @param timeMs wait before it is delivered. nsqjs requires an array with one message; here a
+   *   single message works too.
    */
   deferPublish(topic: string, msg: unknown, timeMs: number, callback?: WriterCallback): void {
     this.#send(topic, msg, callback, (producer, bodies) => {

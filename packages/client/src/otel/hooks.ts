@@ -1,4 +1,5 @@
-// What the client needs of a tracer. It is the only file of this folder that the client itself imports.
+// What the client needs of a tracer. It is the only file of this folder that the client itself
+// imports.
 
 import { isObject } from '@tsq/protocol'
 
@@ -30,7 +31,8 @@ export interface TracedDelivery {
 }
 
 /**
- * The value of the option `tracing`. Create it with `tracing()` from `@tsq/client/otel` or `tsq/otel`.
+ * The value of the option `tracing`. Create it with `tracing()` from `@tsq/client/otel` or
+ * `tsq/otel`.
  *
  * @category Tracing
  */

@@ -1,4 +1,5 @@
-// OpenTelemetry spans by the semantic conventions for messaging. Only this module loads `@opentelemetry/api`.
+// OpenTelemetry spans by the semantic conventions for messaging. Only this module loads
+// `@opentelemetry/api`.
 
 import {
   type Attributes,
@@ -29,11 +30,11 @@ import type { TracedDelivery, TracedMessage, TracedPublish, Tracing } from './ho
 /** @category Tracing */
 export interface TracingOptions {
   /**
-   * Make a handler's span a child of its message's `send` span. By default it starts a new trace that links to it. The
-   * span of a batch always uses links.
+   * Make a handler's span a child of its message's `send` span. By default it starts a new trace
+   * that links to it. The span of a batch always uses links.
    */
   readonly parent?: boolean | undefined
-  /** The global one by default. */
+  /** The provider of the tracer; the global one by default. */
   readonly tracerProvider?: TracerProvider | undefined
 }
 
@@ -47,8 +48,8 @@ const OPTIONS = {
 }
 
 /**
- * Creates the value of the option `tracing` of producers and consumers. The trace context travels in message headers,
- * in the format of the global propagator.
+ * Creates the value of the option `tracing` of producers and consumers. The trace context travels
+ * in message headers, in the format of the global propagator.
  *
  * @throws {OptionError} for an invalid option.
  * @category Tracing
@@ -63,7 +64,10 @@ export function tracing(options: TracingOptions = {}): Tracing {
   }
 }
 
-/** Runs code of the application's propagator, sampler or span processor. Its failure must not fail a publish or a handler. */
+/**
+ * Runs code of the application's propagator, sampler or span processor. Its failure must not fail a
+ * publish or a handler.
+ */
 function safely<R>(call: () => R): R | undefined {
   try {
     return call()

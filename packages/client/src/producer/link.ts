@@ -52,7 +52,9 @@ export class Link {
   #retryTimer: NodeJS.Timeout | undefined
   #retryAt = 0
   #isRetired = false
-  /** Whether to reconnect even when no publish is waiting. Always true after the first connection. */
+  /**
+   * Whether to reconnect even when no publish is waiting. Always true after the first connection.
+   */
   #keepsConnected: boolean
   /** Whether {@link start} was called since the last attempt ended. */
   #isWanted = false
@@ -64,7 +66,10 @@ export class Link {
     this.#keepsConnected = host.options.keepConnected
   }
 
-  /** Whether the last connection attempt failed, or the node fell silent. A closed connection alone does not mark the node as down. */
+  /**
+   * Whether the last connection attempt failed, or the node fell silent. A closed connection alone
+   * does not mark the node as down.
+   */
   get isDown(): boolean {
     return this.#failures > 0 && this.#grace === undefined
   }
@@ -81,7 +86,10 @@ export class Link {
     this.#retryAfter(delayMs)
   }
 
-  /** Retries now if the node was found down at least `ageMs` ago. For a grace period it is then not considered down. */
+  /**
+   * Retries now if the node was found down at least `ageMs` ago. For a grace period it is then not
+   * considered down.
+   */
   recheck(ageMs: number): void {
     if (!this.isDown || performance.now() - this.#checkedAt < ageMs) return
     this.#checkedAt = performance.now()

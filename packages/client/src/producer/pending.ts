@@ -1,4 +1,5 @@
-// Hot: counts the publishes that have been accepted and have not settled, and settles each exactly once.
+// Hot: counts the publishes that have been accepted and have not settled, and settles each exactly
+// once.
 
 import { asError } from '@tsq/protocol'
 
@@ -19,7 +20,9 @@ interface Flush {
   readonly resolve: () => void
 }
 
-/** Returns an error if adding `publish` to `load` would exceed the pending limits for `nodes` nodes. */
+/**
+ * Returns an error if adding `publish` to `load` would exceed the pending limits for `nodes` nodes.
+ */
 export function overload(
   load: Load,
   publish: Publish,

@@ -1,5 +1,5 @@
-// Hot: the publishes on one connection. nsqd responds to commands in order. Each publish that is sent here is handed back
-// exactly once, with a result or as unread.
+// Hot: the publishes on one connection. nsqd responds to commands in order. Each publish that is
+// sent here is handed back exactly once, with a result or as unread.
 
 import { encodeNop } from '@tsq/protocol'
 import type { Connection, ConnectionHandler } from '../connection/connection.ts'
@@ -18,10 +18,16 @@ import type { Publish } from './publish.ts'
 import { Rounds } from './rounds.ts'
 
 const NOP = encodeNop()
-/** The codes with which nsqd rejects an MPUB for its size or for one of its messages, before storing any. */
+/**
+ * The codes with which nsqd rejects an MPUB for its size or for one of its messages, before storing
+ * any.
+ */
 const INVALID_BATCH_CODES: ReadonlySet<string> = new Set(['E_BAD_MESSAGE', 'E_BAD_BODY'])
 
-/** Why a connection closed: nsqd closes it after refusing a publish, drops it while this process is paused, or falls silent. */
+/**
+ * Why a connection closed: nsqd closes it after refusing a publish, drops it while this process is
+ * paused, or falls silent.
+ */
 export type CloseReason = 'refusal' | 'pause' | 'silence' | 'other'
 
 export interface PipelineEvents {
@@ -54,7 +60,10 @@ export class Pipeline implements ConnectionHandler, Load {
   /** Created at the first response for a partitioned topic. */
   #rounds: Rounds | undefined
   #isRefused = false
-  /** A refusal that has failed no publish. All are sent again, in their order, until their queue timeout. */
+  /**
+   * A refusal that has failed no publish. All are sent again, in their order, until their queue
+   * timeout.
+   */
   #undeclared: ServerError | undefined
   #isSilent = false
   #closeCause: Error | undefined
@@ -87,7 +96,10 @@ export class Pipeline implements ConnectionHandler, Load {
     this.connection.commandBuffer.bytes(NOP)
   }
 
-  /** Writes the batches that are still being collected, and the publishes that are held for the next round. */
+  /**
+   * Writes the batches that are still being collected, and the publishes that are held for the next
+   * round.
+   */
   flush(): void {
     this.#batcher?.flush()
     this.#rounds?.release()
@@ -250,7 +262,10 @@ export class Pipeline implements ConnectionHandler, Load {
     }
   }
 
-  /** Writes nothing until the socket has been read, which shows whether nsqd closed it during the pause. */
+  /**
+   * Writes nothing until the socket has been read, which shows whether nsqd closed it during the
+   * pause.
+   */
   onPause(isStale: boolean): void {
     // Otherwise a program that blocks in every turn of the event loop would never write.
     if (this.#isEndingHold && !isStale) return
@@ -266,7 +281,8 @@ export class Pipeline implements ConnectionHandler, Load {
   }
 
   /**
-   * A stale connection may have been dropped without notice, so it is replaced, once the responses that are due have arrived.
+   * A stale connection may have been dropped without notice, so it is replaced, once the responses
+   * that are due have arrived.
    *
    * @param isStuck whether they have stopped arriving.
    */

@@ -1,10 +1,12 @@
 // Hot: sends a pool's publishes to partitioned topics through one node, the gateway.
 //
-// Any node forwards such a publish to its partition's leader. Spread over all nodes, awaited publishes reach a leader in
-// many small batches, and each replicated record costs far more than the messages in it. On one connection they are
-// answered together and come back together, so the records are full. See ADR 37.
+// Any node forwards such a publish to its partition's leader. Spread over all nodes, awaited
+// publishes reach a leader in many small batches, and each replicated record costs far more than
+// the messages in it. On one connection they are answered together and come back together, so the
+// records are full. See ADR 37.
 //
-// A publish is "diverted" when it goes to the gateway instead of the node that the pool would otherwise use.
+// A publish is "diverted" when it goes to the gateway instead of the node that the pool would
+// otherwise use.
 
 import { homeOf } from '@tsq/protocol'
 import type { Link } from './link.ts'
@@ -12,12 +14,20 @@ import type { Pipeline } from './pipeline.ts'
 import type { PoolSettings } from './pool-options.ts'
 import type { Destination, Publish } from './publish.ts'
 
-/** With more in flight at the gateway, batches are large anyway, and the other nodes share the work. */
+/**
+ * With more in flight at the gateway, batches are large anyway, and the other nodes share the work.
+ */
 const MAX_MESSAGES = 1_024
 const MAX_BYTES = 1024 * 1024
-/** How long the gateway's tag counts. The topic may since have been deleted, and created again without partitions. */
+/**
+ * How long the gateway's tag counts. The topic may since have been deleted, and created again
+ * without partitions.
+ */
 const FRESH_MS = 1_000
-/** How long nothing is diverted after a publish has come back unacknowledged. A node may still be forwarding it. */
+/**
+ * How long nothing is diverted after a publish has come back unacknowledged. A node may still be
+ * forwarding it.
+ */
 const SUSPENDED_MS = 60_000
 /** Per connection. Beyond it, the tags are forgotten and learned again. */
 const MAX_TOPICS = 1_000
@@ -40,9 +50,9 @@ export class PoolGateway {
   /** For each connection that has sent a tag, by topic. */
   readonly #seen = new Map<Link, Map<string, Seen>>()
   /**
-   * By topic and key, the node at which a diverted publish went unacknowledged. That node keeps the order of what it forwards,
-   * but a publish through another could overtake it. Only keys that were in flight at the gateway are added, and no other is
-   * diverted until they have been removed.
+   * By topic and key, the node at which a diverted publish went unacknowledged. That node keeps the
+   * order of what it forwards, but a publish through another could overtake it. Only keys that were
+   * in flight at the gateway are added, and no other is diverted until they have been removed.
    */
   readonly #pins = new Map<string, Destination>()
   #suspendedUntilMs = -Infinity
@@ -100,7 +110,10 @@ export class PoolGateway {
     else if (this.link !== undefined) this.#seen.get(link)?.delete(publish.topic)
   }
 
-  /** The publish has failed, or was handed back unread. nsqd may have forwarded even an unread one to another partition. */
+  /**
+   * The publish has failed, or was handed back unread. nsqd may have forwarded even an unread one
+   * to another partition.
+   */
   onUnacknowledged(publish: Publish): void {
     this.#suspendedUntilMs = performance.now() + SUSPENDED_MS
     if (publish.divertedTo !== undefined) this.#pins.set(pinName(publish), publish.divertedTo)

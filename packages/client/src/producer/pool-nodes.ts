@@ -1,7 +1,7 @@
 // The nsqd of a pool: the configured ones, and those that nsqlookupd lists.
 //
-// A restarted nsqlookupd lists no nodes, then some, until all have registered again. So a reachable node that is missing from
-// a response stays in the pool for a while.
+// A restarted nsqlookupd lists no nodes, then some, until all have registered again. So a reachable
+// node that is missing from a response stays in the pool for a while.
 
 import { asError } from '@tsq/protocol'
 

@@ -13,9 +13,15 @@ export const poolOptions = {
   ...lookupOptions,
   /** Which of the connected nsqd gets the next publish without a key or id. */
   strategy: oneOf({ values: ['round_robin', 'random'], default: 'round_robin' }),
-  /** Publish a message again if its connection is lost before nsqd responds. It may then be delivered twice. */
+  /**
+   * Publish a message again if its connection is lost before nsqd responds. It may then be
+   * delivered twice.
+   */
   retryUnknown: flag({ default: true }),
-  /** With partitioned topics, treat an nsqd as down after this long without a heartbeat, if another one responds; -1 for never. */
+  /**
+   * With partitioned topics, treat an nsqd as down after this long without a heartbeat, if another
+   * one responds; -1 for never.
+   */
   silenceTimeoutMs: integer({ default: 4_000, min: 4_000, or: -1 }),
 }
 

@@ -1,8 +1,9 @@
 // Hot: chooses the nsqd for each publish of a pool.
 //
-// A key belongs to the first node in its rendezvous order that is not down. It waits while that node connects, and it moves
-// only when none of its publishes is in flight, so that a later one cannot overtake an earlier one. That includes
-// its moves to and from the gateway of a partitioned topic.
+// A key belongs to the first node in its rendezvous order that is not down. It waits while that
+// node connects, and it moves only when none of its publishes is in flight, so that a later one
+// cannot overtake an earlier one. That includes its moves to and from the gateway of a partitioned
+// topic.
 
 import { homeOf } from '@tsq/protocol'
 import { publishChannel } from '../diagnostics.ts'
@@ -60,7 +61,8 @@ export class PoolRouter implements Router {
 
   refusalOf(publish: Publish, link: Link | undefined): Error | undefined {
     if (link?.pipeline === undefined) return undefined
-    // What is diverted to the gateway is within one node's limits, and must not take the room of the gateway's own keys.
+    // What is diverted to the gateway is within one node's limits, and must not take the room of
+    // the gateway's own keys.
     const nodes = link === this.#gateway.link ? 2 : 1
     return overload(link.pipeline, publish, this.#options, nodes, link.address)
   }
@@ -89,7 +91,10 @@ export class PoolRouter implements Router {
     if (inFlight.isBlocking) this.#wake()
   }
 
-  /** A publish fails permanently when one node has failed it twice, or when it has no key and all nodes have refused it. */
+  /**
+   * A publish fails permanently when one node has failed it twice, or when it has no key and all
+   * nodes have refused it.
+   */
   mayRetry(publish: Publish, link: Link, error: Error): boolean {
     if (!(error instanceof NsqError) || !error.retryable || hasFailedAt(publish, link)) return false
     if (error instanceof OutcomeUnknownError) return this.#options.retryUnknown
@@ -98,8 +103,8 @@ export class PoolRouter implements Router {
   }
 
   /**
-   * Only a partitioned topic keeps a key's order on another node. If all nodes are silent, the fault is more likely here, and
-   * sending again would only create duplicates.
+   * Only a partitioned topic keeps a key's order on another node. If all nodes are silent, the
+   * fault is more likely here, and sending again would only create duplicates.
    */
   isLost(silentMs: number): boolean {
     if (silentMs < this.#options.silenceTimeoutMs || !this.#gateway.hasSeenPartitions) return false
@@ -110,7 +115,8 @@ export class PoolRouter implements Router {
 
   onChange(link: Link, change: LinkChange): void {
     if (link.pipeline === undefined) this.#gateway.onDisconnected(link)
-    // Nodes often return together, as after a network outage. The first must not get the keys of the others.
+    // Nodes often return together, as after a network outage. The first must not get the keys of
+    // the others.
     if (change.kind !== 'connected' || !change.wasDown) return
     for (const other of this.#nodes.links) other.recheck(0)
   }
@@ -119,7 +125,10 @@ export class PoolRouter implements Router {
     this.#nodes.stop()
   }
 
-  /** Leaves out NSQ's nsqd if the publish needs headers. If no other node is left, one of those rejects it. */
+  /**
+   * Leaves out NSQ's nsqd if the publish needs headers. If no other node is left, one of those
+   * rejects it.
+   */
   #candidatesFor(publish: Publish): readonly Link[] {
     const { links } = this.#nodes
     if (!publish.needsHeaders) return links

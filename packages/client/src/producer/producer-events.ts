@@ -12,8 +12,8 @@ export type ProducerEvents = {
   /** The connection was closed. There is no error when this side closed it. */
   disconnect: [address: string, error: NsqError | undefined]
   /**
-   * Something failed in the background. Never thrown. Without a listener or a `logger`, the first one is printed on
-   * standard error.
+   * Something failed in the background. Never thrown. Without a listener or a `logger`, the first
+   * one is printed on standard error.
    */
   error: [error: Error]
 }
@@ -24,11 +24,11 @@ export type ProducerEvents = {
  * @category Producer
  */
 export interface ProducerStats {
-  /** Acknowledged with `OK`. */
+  /** Messages that nsqd acknowledged with `OK`. */
   readonly messagesPublished: number
-  /** Failed for any reason. */
+  /** Messages whose publish failed, for any reason. */
   readonly messagesFailed: number
-  /** Queued, or sent and not yet acknowledged. */
+  /** Messages that are queued, or are sent and not yet acknowledged. */
   readonly pendingMessages: number
   /** Total size of the pending bodies. */
   readonly pendingBytes: number

@@ -30,7 +30,10 @@ export const producerOptions = {
   closeTimeoutMs: integer({ default: 10_000, min: 0 }),
   /** Largest MPUB to send; should equal nsqd's --max-body-size. */
   maxBodyBytes: integer({ default: 5_242_880, min: 1, max: 0x7fff_0000 }),
-  /** Combine publishes to the same topic into MPUBs of up to this many messages; 0 or 1 to turn this off. */
+  /**
+   * Combine publishes to the same topic into MPUBs of up to this many messages; 0 or 1 to turn this
+   * off.
+   */
   batchMaxMessages: integer({ default: 0, min: 0 }),
   /** Send a combined MPUB once its bodies have this many bytes. */
   batchMaxBytes: integer({ default: 1_048_576, min: 1 }),
@@ -43,20 +46,30 @@ export const producerOptions = {
     is: (given) => given === undefined || typeof given === 'function',
     kind: 'a function',
   }),
-  /** Creates an OpenTelemetry span for every publish, and sends its context in headers where nsqd supports them. */
+  /**
+   * Creates an OpenTelemetry span for every publish, and sends its context in headers where nsqd
+   * supports them.
+   */
   tracing: tracingOption,
-  /** Omit the headers if nsqd does not support them, instead of failing with `ERR_NOT_SUPPORTED`. */
+  /**
+   * Omit the headers if nsqd does not support them, instead of failing with `ERR_NOT_SUPPORTED`.
+   */
   optionalHeaders: flag({ default: false }),
   /**
-   * What nsqd refuses with `E_UNDECLARED` on a topic without `track_ids`. With `all`, for `Queue`, that is an `error` event, and publishes
-   * wait as they do for a connection. With `jobs`, for the outbox, a publish with `##once`, `##replace` or `##cancel` fails.
+   * Which publishes nsqd refuses with `E_UNDECLARED` on a topic without `track_ids`. With `all`,
+   * which `Queue` uses, it refuses every publish: the producer emits an `error`, and the publishes
+   * wait as they do for a connection. With `jobs`, which the outbox uses, a publish with `##once`,
+   * `##replace` or `##cancel` fails.
    */
   declaredOnly: custom<'all' | 'jobs' | undefined>({
     default: undefined,
     is: (given) => given === undefined || given === 'all' || given === 'jobs',
     kind: '"all" or "jobs"',
   }),
-  /** How long a publish waits for others to batch with; 0 for the rest of this turn of the event loop. */
+  /**
+   * How long a publish waits for others to batch with; 0 for the rest of this turn of the event
+   * loop.
+   */
   batchLingerMs: integer({ default: 0, min: 0, max: 60_000 }),
 }
 

@@ -17,8 +17,8 @@ import type { PublishManyOptions, PublishOptions } from './publish-options.ts'
 import { SendQueue } from './send-queue.ts'
 
 /**
- * The options of a {@link ProducerPool}: those below, and all of a producer's but `keepConnected` and `offlineQueue`,
- * which the pool sets itself. One of `nsqd` and `lookupd` is required.
+ * The options of a {@link ProducerPool}: those below, and all of a producer's but `keepConnected`
+ * and `offlineQueue`, which the pool sets itself. One of `nsqd` and `lookupd` is required.
  *
  * @category Producer
  * @interface
@@ -42,16 +42,17 @@ export type ProducerPoolEvents = {
   /** A connection was closed. There is no error when this side closed it. */
   disconnect: [address: string, error: NsqError | undefined]
   /**
-   * Something failed in the background. Never thrown. Without a listener or a `logger`, the first one is printed on
-   * standard error.
+   * Something failed in the background. Never thrown. Without a listener or a `logger`, the first
+   * one is printed on standard error.
    */
   error: [error: Error]
 }
 
 /**
- * Publishes to several nsqd: those you list, and those discovered through nsqlookupd. Messages with the same `key` (or,
- * without a key, the same `id`) go to one nsqd in call order, unless that nsqd is unreachable. Other messages go to any
- * nsqd that accepts them. For a partitioned topic, a busy pool sends them all through one nsqd, which is faster.
+ * Publishes to several nsqd: those you list, and those discovered through nsqlookupd. Messages with
+ * the same `key` (or, without a key, the same `id`) go to one nsqd in call order, unless that nsqd
+ * is unreachable. Other messages go to any nsqd that accepts them. For a partitioned topic, a busy
+ * pool sends them all through one nsqd, which is faster.
  *
  * ```ts
  * await using pool = new ProducerPool({ lookupd: ['127.0.0.1:4161'] })
@@ -110,25 +111,34 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
   }
 
   /**
-   * Publishes one message to one of the nsqd. Like {@link Producer.publish}, but a retryable failure is retried: on the
-   * other nsqd or, for a message with a key or id, once on the nsqd that owns the key. Waits up to `queueTimeoutMs` for
-   * a connection.
+   * Publishes one message to one of the nsqd. Like {@link Producer.publish}, but a retryable
+   * failure is retried: on the other nsqd or, for a message with a key or id, once on the nsqd that
+   * owns the key. Waits up to `queueTimeoutMs` for a connection.
    */
   publish(topic: string, body: Body, options?: PublishOptions): Promise<void> {
     return this.#calls.publish(topic, body, options)
   }
 
-  /** As {@link Producer.publishForId}, with the pool's failover. */
+  /**
+   * Publishes one message to one of the nsqd, and resolves with its id. As
+   * {@link Producer.publishForId}, with the pool's failover.
+   */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
     return this.#calls.publishForId(topic, body, options)
   }
 
-  /** Publishes messages in one MPUB to one of the nsqd. As {@link Producer.publishMany}, with the pool's failover. */
+  /**
+   * Publishes messages in one MPUB to one of the nsqd. As {@link Producer.publishMany}, with the
+   * pool's failover.
+   */
   publishMany(topic: string, bodies: readonly Body[], options?: PublishManyOptions): Promise<void> {
     return this.#calls.publishMany(topic, bodies, options)
   }
 
-  /** Publishes a deferred message to one of the nsqd. As {@link Producer.publishDeferred}, with the pool's failover. */
+  /**
+   * Publishes a deferred message to one of the nsqd. As {@link Producer.publishDeferred}, with the
+   * pool's failover.
+   */
   publishDeferred(
     topic: string,
     body: Body,
@@ -138,7 +148,10 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     return this.#calls.publishDeferred(topic, body, delayMs, options)
   }
 
-  /** As {@link Producer.publishJson}, with the pool's failover. */
+  /**
+   * Publishes a value as JSON to one of the nsqd. As {@link Producer.publishJson}, with the pool's
+   * failover.
+   */
   publishJson<Input = unknown>(
     topic: string | TypedTopic<Input, unknown>,
     value: NoInfer<Input>,
@@ -147,7 +160,10 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     return this.#json.publish(topic, value, options)
   }
 
-  /** As {@link Producer.publishJsonForId}, with the pool's failover. */
+  /**
+   * Publishes a value as JSON to one of the nsqd, and resolves with the message's id. As
+   * {@link Producer.publishJsonForId}, with the pool's failover.
+   */
   publishJsonForId<Input = unknown>(
     topic: string | TypedTopic<Input, unknown>,
     value: NoInfer<Input>,
@@ -156,7 +172,10 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     return this.#json.publishForId(topic, value, options)
   }
 
-  /** As {@link Producer.publishManyJson}, with the pool's failover. */
+  /**
+   * Publishes values as JSON in one MPUB to one of the nsqd. As {@link Producer.publishManyJson},
+   * with the pool's failover.
+   */
   publishManyJson<Input = unknown>(
     topic: string | TypedTopic<Input, unknown>,
     values: readonly NoInfer<Input>[],
@@ -170,12 +189,15 @@ export class ProducerPool extends EventEmitter<ProducerPoolEvents> implements As
     return this.#json.flush()
   }
 
-  /** As {@link Producer.close}. Pending publishes still fail over while it waits. */
+  /**
+   * Closes the pool, as {@link Producer.close} closes a producer. Pending publishes still fail over
+   * while it waits.
+   */
   close(): Promise<void> {
     return this.#json.close()
   }
 
-  /** As {@link close}, for `await using`. */
+  /** Calls {@link close} at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -16,7 +16,8 @@ import type { SendQueue } from './send-queue.ts'
 import { SingleRouter } from './single-router.ts'
 
 /**
- * The options of a {@link Producer}. Only `nsqd` is required. An invalid or unknown option throws {@link OptionError}.
+ * The options of a {@link Producer}. Only `nsqd` is required. An invalid or unknown option throws
+ * {@link OptionError}.
  *
  * @category Producer
  * @interface
@@ -27,22 +28,22 @@ export type ProducerOptions = GivenProducerOptions & {
 }
 
 /**
- * Publishes to one nsqd. It connects on the first publish, reconnects after a lost connection, and queues publishes in
- * the meantime, within the limits of its options.
+ * Publishes to one nsqd. It connects on the first publish, reconnects after a lost connection, and
+ * queues publishes in the meantime, within the limits of its options.
  *
  * ```ts
  * await using producer = new Producer({ nsqd: '127.0.0.1:4150' })
  * await producer.publish('orders', JSON.stringify({ id: 1 }))
  * ```
  *
- * Publishes to a topic are sent in call order. Every publish settles exactly once. It is sent at most once, with one
- * exception: when nsqd refuses a publish and closes the connection, it has not read the publishes after it, so they are
- * sent again.
+ * Publishes to a topic are sent in call order. Every publish settles exactly once. It is sent at
+ * most once, with one exception: when nsqd refuses a publish and closes the connection, it has not
+ * read the publishes after it, so they are sent again.
  *
  * @category Producer
  */
 export class Producer extends EventEmitter<ProducerEvents> implements AsyncDisposable {
-  /** The nsqd it publishes to, in canonical form. */
+  /** The address of the producer's nsqd, in canonical form. */
   readonly address: string
   readonly #router: SingleRouter
   readonly #queue: SendQueue
@@ -86,14 +87,17 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   }
 
   /**
-   * Publishes one message. Resolves when nsqd responds `OK`. Publishes from one turn of the event loop are sent
-   * together, and settle in order.
+   * Publishes one message. Resolves when nsqd responds `OK`. Publishes from one turn of the event
+   * loop are sent together, and settle in order.
    *
    * @param body 1 byte to `maxMessageBytes`; must not change until the promise settles.
-   * @throws {ArgumentError} before anything is sent: `ERR_TOPIC_NAME`, `ERR_BODY_EMPTY`, `ERR_BODY_TYPE`, `ERR_BODY_TOO_BIG`.
+   * @throws {ArgumentError} before anything is sent: `ERR_TOPIC_NAME`, `ERR_BODY_EMPTY`,
+   *   `ERR_BODY_TYPE`, `ERR_BODY_TOO_BIG`.
    * @throws {ServerError} when nsqd refused it.
-   * @throws {OutcomeUnknownError} when the connection was lost after sending: the message may have been queued.
-   * @throws {QueueFullError | QueueTimeoutError | ClosedError | ConnectionError | HandshakeError} when nothing was sent.
+   * @throws {OutcomeUnknownError} when the connection was lost after sending: the message may have
+   *   been queued.
+   * @throws {QueueFullError | QueueTimeoutError | ClosedError | ConnectionError | HandshakeError}
+   *   when nothing was sent.
    *
    * Source: NSQ TCP protocol V2, PUB.
    */
@@ -102,8 +106,8 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   }
 
   /**
-   * As {@link publish}. Resolves with the id that nsqd assigned, or with undefined if the topic deduplicates and
-   * dropped the message as a duplicate.
+   * Publishes one message, like {@link publish}. Resolves with the id that nsqd assigned, or with
+   * undefined if the topic deduplicates and dropped the message as a duplicate.
    */
   publishForId(topic: string, body: Body, options?: PublishOptions): Promise<string | undefined> {
     return this.#calls.publishForId(topic, body, options)
@@ -112,8 +116,10 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   /**
    * Publishes messages in one MPUB: either all of them or, when nsqd refuses one, none.
    *
-   * @param bodies at least one; together, with 4 bytes each, at most `maxBodyBytes`. Each as for {@link publish}.
-   * @throws {ArgumentError} before anything is sent: also `ERR_BATCH_EMPTY`, `ERR_BATCH_TOO_BIG`. The rest as {@link publish}.
+   * @param bodies at least one; together, with 4 bytes each, at most `maxBodyBytes`. Each as for
+   *   {@link publish}.
+   * @throws {ArgumentError} before anything is sent: also `ERR_BATCH_EMPTY`, `ERR_BATCH_TOO_BIG`.
+   *   Other errors are those of {@link publish}.
    *
    * Source: NSQ TCP protocol V2, MPUB.
    */
@@ -124,8 +130,10 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   /**
    * Publishes a message that is delivered after `delayMs` at the earliest.
    *
-   * @param delayMs a non-negative integer; nsqd refuses more than its `--max-defer-timeout`, an hour by default.
-   * @throws {ArgumentError} before anything is sent: also `ERR_DELAY`. The rest as {@link publish}.
+   * @param delayMs a non-negative integer; nsqd refuses more than its `--max-defer-timeout`, an
+   *   hour by default.
+   * @throws {ArgumentError} before anything is sent: also `ERR_DELAY`. Other errors are those of
+   *   {@link publish}.
    *
    * Source: NSQ TCP protocol V2, DPUB.
    */
@@ -139,11 +147,12 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   }
 
   /**
-   * Publishes a value as JSON. With a schema, the JSON is validated as a consumer would, and sent without the schema's
-   * defaults and transformations, which consumers apply.
+   * Publishes a value as JSON. With a schema, the JSON is validated as a consumer would, and sent
+   * without the schema's defaults and transformations, which consumers apply.
    *
    * @throws {ValidationError} before anything is sent, when it does not match the schema.
-   * @throws {ArgumentError} `ERR_BODY_TYPE` for a value that has no JSON. The rest as {@link publish}.
+   * @throws {ArgumentError} `ERR_BODY_TYPE` for a value that has no JSON. Other errors are those of
+   *   {@link publish}.
    */
   publishJson<Input = unknown>(
     topic: string | TypedTopic<Input, unknown>,
@@ -153,7 +162,10 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     return this.#json.publish(topic, value, options)
   }
 
-  /** As {@link publishJson}, and resolves with the id, as {@link publishForId} does. */
+  /**
+   * Publishes a value like {@link publishJson}, and resolves with the message's id, as
+   * {@link publishForId} does.
+   */
   publishJsonForId<Input = unknown>(
     topic: string | TypedTopic<Input, unknown>,
     value: NoInfer<Input>,
@@ -162,7 +174,10 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     return this.#json.publishForId(topic, value, options)
   }
 
-  /** As {@link publishJson}, in one MPUB. If one value is invalid, none is sent. */
+  /**
+   * Publishes values as JSON in one MPUB, each like {@link publishJson}. If one value is invalid,
+   * none is sent.
+   */
   publishManyJson<Input = unknown>(
     topic: string | TypedTopic<Input, unknown>,
     values: readonly NoInfer<Input>[],
@@ -171,7 +186,10 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
     return this.#json.publishMany(topic, values, options)
   }
 
-  /** Resolves when connected; rejects when the attempt fails. Publishing connects by itself, so this is optional. */
+  /**
+   * Resolves when connected; rejects when the attempt fails. Publishing connects by itself, so this
+   * is optional.
+   */
   connect(options: Pick<PublishOptions, 'signal'> = {}): Promise<void> {
     return this.#router.connect(options.signal)
   }
@@ -188,14 +206,14 @@ export class Producer extends EventEmitter<ProducerEvents> implements AsyncDispo
   }
 
   /**
-   * Accepts no more publishes, waits up to `closeTimeoutMs` for those that are pending, rejects the rest and closes the
-   * connection. Every call returns the same promise, which never rejects.
+   * Accepts no more publishes, waits up to `closeTimeoutMs` for those that are pending, rejects the
+   * rest and closes the connection. Every call returns the same promise, which never rejects.
    */
   close(): Promise<void> {
     return this.#json.close()
   }
 
-  /** As {@link close}, for `await using`. */
+  /** Calls {@link close} at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -13,11 +13,12 @@ export interface PublishHeaders {
 }
 
 /**
- * Collects the headers of a publish, apart from its trace context. Returns undefined if it has none, so that any nsqd
- * accepts it.
+ * Collects the headers of a publish, apart from its trace context. Returns undefined if it has
+ * none, so that any nsqd accepts it.
  *
  * @param wantsReceipt whether nsqd should respond with the message id.
- * @param isBatch whether they apply to several messages. MPUB has no delay, so a delayed batch needs headers.
+ * @param isBatch whether they apply to several messages. MPUB has no delay, so a delayed batch
+ *   needs headers.
  * @throws {ArgumentError} `ERR_HEADERS`.
  */
 export function headersOf(
@@ -56,10 +57,16 @@ export function headerBytes(values: PublishHeaders['values'], delayMs: number | 
   return json
 }
 
-/** Baggage, in the formats of W3C, Jaeger and OpenTracing. It is the only part of a trace context that can be large. */
+/**
+ * Baggage, in the formats of W3C, Jaeger and OpenTracing. It is the only part of a trace context
+ * that can be large.
+ */
 const BAGGAGE = /^(?:baggage$|uberctx-|ot-baggage-)/i
 
-/** The forms of a publish's trace context to try: all that has a valid header name, then that without baggage. */
+/**
+ * The forms of a publish's trace context to try: all that has a valid header name, then that
+ * without baggage.
+ */
 export function traceContexts(
   options: (PublishOptions & { readonly [TRACE_HEADERS]?: object }) | undefined,
 ): Record<string, unknown>[] {

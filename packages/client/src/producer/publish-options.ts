@@ -1,25 +1,27 @@
 /**
- * Headers of a message: a JSON object. Names may contain letters, digits, `-`, `_` and `#`. Names that begin with `##`
- * are reserved for nsqd.
+ * Headers of a message: a JSON object. Names may contain letters, digits, `-`, `_` and `#`. Names
+ * that begin with `##` are reserved for nsqd.
  *
  * @category Message
  */
 export type MessageHeaders = Readonly<Record<string, unknown>>
 
 /**
- * Options of one publish. `key`, `id`, `ttlMs` and `headers` are sent as message headers, which NSQ's nsqd does not
- * support: see {@link NotSupportedError}.
+ * Options of one publish. `key`, `id`, `ttlMs` and `headers` are sent as message headers, which
+ * NSQ's nsqd does not support: see {@link NotSupportedError}.
  *
  * @category Producer
  */
 export interface PublishOptions {
   /** Aborts the publish. If it was not sent yet, it never is. Its promise rejects either way. */
   readonly signal?: AbortSignal | undefined
-  /** The ordering key. A channel that orders by key delivers the messages of one key one at a time. */
+  /**
+   * The ordering key. A channel that orders by key delivers the messages of one key one at a time.
+   */
   readonly key?: string | undefined
   /** Identifies the message. A topic with `dedupe_by=id` drops a second one with this id. */
   readonly id?: string | undefined
-  /** Time to live, in ms. The message is not delivered after that. */
+  /** The message's time to live, in ms. nsqd does not deliver it once that has passed. */
   readonly ttlMs?: number | undefined
   /** Minimum delay before the message is delivered, as with {@link Producer.publishDeferred}. */
   readonly delayMs?: number | undefined
@@ -37,7 +39,10 @@ export type PublishManyOptions = Omit<PublishOptions, 'id'> & {
   readonly ids?: readonly string[] | undefined
 }
 
-/** The key under which a traced publish has its trace context. Unlike other headers, it is omitted on NSQ. */
+/**
+ * The key under which a traced publish has its trace context. Unlike other headers, it is omitted
+ * on NSQ.
+ */
 export const TRACE_HEADERS = Symbol('trace headers')
 
 const KNOWN: Readonly<Record<keyof PublishOptions, true>> = {
@@ -52,7 +57,10 @@ const KNOWN: Readonly<Record<keyof PublishOptions, true>> = {
 const MAX_WARNINGS = 10
 const warned = new Set<string>()
 
-/** Warns once per process for each name. It does not throw, because existing programs may pass objects with other fields. */
+/**
+ * Warns once per process for each name. It does not throw, because existing programs may pass
+ * objects with other fields.
+ */
 export function warnOfUnknownOptions(options: object, isBatch = false): void {
   if (warned.size >= MAX_WARNINGS) return
   for (const name in options) {

@@ -28,9 +28,11 @@ export class Publish {
   /** Whether it may be combined with others into an MPUB. */
   isBatchable = false
   hasHeaders = false
-  /** The same publish without headers, if it may be sent to an nsqd that does not support them. */
+  /** This publish without its headers, if it may be sent to an nsqd that does not support them. */
   fallback: Publish | undefined = undefined
-  /** The same publish without its trace context, for an nsqd whose size limits leave no room for that. */
+  /**
+   * This publish without its trace context, for an nsqd whose size limits leave no room for that.
+   */
   declare untraced?: Publish
   /** The key, or else the id: what a pool routes by. */
   key: string | undefined = undefined

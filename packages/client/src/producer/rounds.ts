@@ -1,10 +1,12 @@
 // Hot: makes the producers that await their publishes to a partitioned topic share one round trip.
 //
-// nsqd forwards one batch at a time to a partition. Awaiting producers therefore settle into two groups that take turns:
-// one waits in nsqd while the record of the other is written. Holding back the first group until the second has its
-// responses costs no time, since it would wait anyway, and from then on one record serves both. See ADR 37.
+// nsqd forwards one batch at a time to a partition. Awaiting producers therefore settle into two
+// groups that take turns: one waits in nsqd while the record of the other is written. Holding back
+// the first group until the second has its responses costs no time, since it would wait anyway, and
+// from then on one record serves both. See ADR 37.
 //
-// Only publishes that are made in reaction to a response are held. Any other publish is sent at once, and takes them along.
+// Only publishes that are made in reaction to a response are held. Any other publish is sent at
+// once, and takes them along.
 
 import type { Load } from './pending.ts'
 
@@ -15,7 +17,10 @@ const MAX_MESSAGES = 512
 const MAX_BYTES = 256 * 1024
 /** A partition that does not respond delays the others no longer than this. */
 const MAX_WAIT_MS = 50
-/** If this many waits in a row run out, the groups are too far apart to be joined, as with a distant nsqd. Waiting only costs then. */
+/**
+ * If this many waits in a row run out, the groups are too far apart to be joined, as with a distant
+ * nsqd. Waiting only costs then.
+ */
 const MAX_TIMEOUTS = 3
 /** For how long nothing is held after that. */
 const SUSPENDED_MS = 5_000
@@ -23,7 +28,10 @@ const SUSPENDED_MS = 5_000
 export class Rounds {
   readonly #flush: () => void
   #isInTurn = false
-  /** The partitioned topic for which a response is being handled, including the promise callbacks that it causes. */
+  /**
+   * The partitioned topic for which a response is being handled, including the promise callbacks
+   * that it causes.
+   */
   #topic: string | undefined
   /** Whether all buffered publishes may be held. */
   #mayHold = false
@@ -56,7 +64,8 @@ export class Rounds {
 
   /**
    * @param isFirst whether no other publish is buffered.
-   * @param hasSignal whether it can be aborted. It must not be sent after that, and cannot be taken out of the buffer.
+   * @param hasSignal whether it can be aborted. It must not be sent after that, and cannot be taken
+   *   out of the buffer.
    */
   onWrite(topic: string, isFirst: boolean, hasSignal: boolean): void {
     this.#mayHold = (isFirst || this.#mayHold) && topic === this.#topic && !hasSignal

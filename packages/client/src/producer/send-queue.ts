@@ -28,11 +28,15 @@ export interface Router {
   readonly name: string
   /** For errors, if there is only one nsqd. */
   readonly address: string | undefined
-  /** Whether a publish that times out during `close()` fails with `ERR_CLOSED`, not `ERR_QUEUE_TIMEOUT`. */
+  /**
+   * Whether a publish that times out during `close()` fails with `ERR_CLOSED`, not
+   * `ERR_QUEUE_TIMEOUT`.
+   */
   readonly expiresAsClosed?: boolean
   /**
-   * Returns the connected link that is to send the publish now, or undefined if it must wait. While an earlier publish
-   * with the same key waits, so must this one. When the result may have changed, {@link SendQueue.wake} must be called.
+   * Returns the connected link that is to send the publish now, or undefined if it must wait. While
+   * an earlier publish with the same key waits, so must this one. When the result may have changed,
+   * {@link SendQueue.wake} must be called.
    */
   route(publish: Publish): Link | undefined
   /**

@@ -1,4 +1,5 @@
-// Hot: every command to nsqd is written here. All commands of one turn of the event loop are sent in one write.
+// Hot: every command to nsqd is written here. All commands of one turn of the event loop are sent
+// in one write.
 
 import { MESSAGE_ID_BYTES } from '@tsq/protocol'
 import type { Transport } from './transport.ts'
@@ -15,7 +16,10 @@ export class CommandBuffer {
   supportsHeaders = false
   /** The largest message and batch that the peer accepts, if it has said so. */
   limits: { readonly maxMessageBytes: number; readonly maxBodyBytes: number } | undefined
-  /** Called before each write. If it returns false, the bytes stay buffered until the next {@link flush}. */
+  /**
+   * Called before each write. If it returns false, the bytes stay buffered until the next
+   * {@link flush}.
+   */
   mayFlush: (() => boolean) | undefined
   #transport: Transport
   #chunk: Buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES)
@@ -64,7 +68,8 @@ export class CommandBuffer {
   }
 
   /**
-   * Writes a PUB or DPUB: `head`, which is the encoded command line with its LF, then the size and the body.
+   * Writes a PUB or DPUB: `head`, which is the encoded command line with its LF, then the size and
+   * the body.
    *
    * @param body copied if it is small, otherwise borrowed until it is sent.
    */
@@ -76,7 +81,10 @@ export class CommandBuffer {
     this.#body(body)
   }
 
-  /** MPUB: `head` as above, then size, count, and each body with its size. Bodies as in {@link withBody}. */
+  /**
+   * MPUB: `head` as above, then size, count, and each body with its size. Bodies as in
+   * {@link withBody}.
+   */
   withBodies(head: Uint8Array, bodies: readonly Uint8Array[], bodyBytes: number): void {
     this.#reserve(head.length + 8)
     this.#chunk.set(head, this.#end)

@@ -28,7 +28,8 @@ export function snappyLayer(below: Transport, sink: TransportSink, codec: Snappy
     writesDone: () => below.writesDone(),
     receive(chunk) {
       if (isFailed) return
-      // A chunk is verified before any of it is passed on. Its bytes are copied, because messages retain them.
+      // A chunk is verified before any of it is passed on. Its bytes are copied, because messages
+      // retain them.
       const plain: Buffer[] = []
       try {
         decoder.decode(chunk, (bytes) => {

@@ -1,5 +1,6 @@
-// Opens the socket to an nsqd. Node's own way of trying the addresses of a name abandons each after 250 ms, which a distant
-// server cannot meet. Here the next attempt starts after 250 ms and the earlier ones continue (RFC 8305).
+// Opens the socket to an nsqd. Node's own way of trying the addresses of a name abandons each after
+// 250 ms, which a distant server cannot meet. Here the next attempt starts after 250 ms and the
+// earlier ones continue (RFC 8305).
 
 import dns, { type LookupAddress } from 'node:dns'
 import { isIP, Socket, type SocketConnectOpts } from 'node:net'
@@ -76,7 +77,9 @@ function alternateFamilies(records: readonly LookupAddress[]): string[] {
   return [...new Set(ips.map(({ address }) => address))].slice(0, MAX_ADDRESSES)
 }
 
-/** Resolves with the first socket that connects. Rejects with the first error once all have failed. */
+/**
+ * Resolves with the first socket that connects. Rejects with the first error once all have failed.
+ */
 function connectToFirst(
   key: string,
   targets: SocketConnectOpts[],

@@ -1,5 +1,5 @@
-// Hot: every byte from nsqd passes here. A frame that is complete within a chunk is not copied. A frame that is split
-// over chunks is copied once it is complete.
+// Hot: every byte from nsqd passes here. A frame that is complete within a chunk is not copied. A
+// frame that is split over chunks is copied once it is complete.
 
 import { FRAME_SIZE_BYTES, FRAME_TYPE_BYTES } from '@tsq/protocol'
 import { PeerError } from '../errors.ts'
@@ -15,7 +15,9 @@ const EMPTY = Buffer.alloc(0)
 export class FrameReader {
   readonly #sink: FrameSink
   readonly #maxFrameBytes: number
-  /** The incomplete frame. Its buffer grows with the bytes received, to at most twice their size. */
+  /**
+   * The incomplete frame. Its buffer grows with the bytes received, to at most twice their size.
+   */
   #partial: Buffer = EMPTY
   #held = 0
   /** How many bytes to buffer before continuing: first the size field, then the whole frame. */
@@ -32,7 +34,9 @@ export class FrameReader {
     this.#isStopped = true
   }
 
-  /** Returns the bytes that were not passed on as frames. Empties the reader, and ends {@link stop}. */
+  /**
+   * Returns the bytes that were not passed on as frames. Empties the reader, and ends {@link stop}.
+   */
   rest(): Buffer {
     const rest = this.#partial.subarray(0, this.#held)
     this.#clear()

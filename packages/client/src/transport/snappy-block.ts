@@ -5,7 +5,10 @@
 
 const HASH_BITS = 14
 const MIN_MATCH = 4
-/** Positions seen, by hash; kept between calls and checked against the bytes, so it need not be cleared. */
+/**
+ * Positions seen, by hash; kept between calls and checked against the bytes, so it need not be
+ * cleared.
+ */
 const positions = new Uint16Array(1 << HASH_BITS)
 
 /** Compresses at most 65,536 bytes, borrowed for the call. */

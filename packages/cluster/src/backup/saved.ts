@@ -15,7 +15,7 @@ import { type ShardLog, ShardLogs } from './shard-logs.ts'
 import { decodeEntry } from './stored-entries.ts'
 
 export interface SavedShard {
-  /** Of its stream. */
+  /** The key of the shard's stream. */
   readonly key: string
   readonly logs: ReadonlyMap<TopicName, ShardLog>
 }
@@ -49,7 +49,10 @@ export interface ClusterBackupReport {
   /** When the backup began, in ISO 8601. */
   readonly createdAt: string
   readonly partitionedTopics: readonly string[]
-  /** Of these, the backup has only settings, channels, schedules and what is in shards. Their nodes have the other messages. */
+  /**
+   * Topics of which the backup has only the settings, channels, schedules and the messages in
+   * shards. Their other messages are on their nodes.
+   */
   readonly otherTopics: readonly string[]
   readonly schedules: number
   readonly bytes: number

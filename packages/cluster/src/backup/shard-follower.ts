@@ -18,7 +18,7 @@ const MAX_RESTARTS = 30
  */
 export class ShardFollower {
   readonly shard: number
-  /** Of the stream. */
+  /** The key of the shard's stream. */
   readonly key: string
   readonly logs = new ShardLogs()
   /** Ranges of records, end exclusive, that no NATS server has. */

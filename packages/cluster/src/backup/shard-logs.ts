@@ -10,7 +10,7 @@ export interface ShardLog extends TopicContents {
   readonly state: NamedState
   /** The sequence number after its newest message; 0 if the stream has none. */
   readonly end: number
-  /** Of its messages, including finished ones that were not purged yet. */
+  /** The size of the log's messages, including finished ones that were not purged yet. */
   readonly bytes: number
 }
 

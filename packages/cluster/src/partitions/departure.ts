@@ -21,7 +21,10 @@ export const STAND_DOWN_MS = 300_000
 const ALL_NODES_MS = 5_000
 /** For this long after a start, a request may follow a tombstone that was sent while the node was down. */
 const RESTART_MS = 45_000
-/** The same if the previous process may have had a tombstone that it never learned of. As long as one lasts with gossip. */
+/**
+ * Replaces `RESTART_MS` if the previous process may have had a tombstone that it never learned of.
+ * It is as long as a tombstone lasts with gossip.
+ */
 const UNKNOWN_STOP_MS = 3_600_000
 
 /** What a tombstone does to a node with partitions: it hands its shards over, and discards nothing. */

@@ -79,7 +79,7 @@ export const replicationOptions = {
   replicateNkeyFile: file('replicate-nkey-file', "file with the seed of a NATS user's nkey"),
   replicateTlsRootCaFile: file(
     'replicate-tls-root-ca-file',
-    'PEM file of CA certificates for verifying NATS; empty for those of --tls-root-ca-file',
+    'PEM file of CA certificates for verifying NATS; empty to use --tls-root-ca-file',
   ),
   replicateTlsCert: file(
     'replicate-tls-cert',
@@ -101,7 +101,7 @@ export const replicationOptions = {
     group: GROUP,
     check: (domain) =>
       /^[^\s.*>]*$/.test(domain) ? undefined : 'must not contain spaces, ".", "*" or ">"',
-    doc: 'JetStream domain to use, for example from a leaf node; empty for that of the connected server',
+    doc: 'JetStream domain to use, for example from a leaf node; empty for the domain of the connected server',
   }),
   replicateMaxBytes: size({
     flag: 'replicate-max-bytes',
@@ -130,7 +130,7 @@ export const replicationOptions = {
     group: GROUP,
     check: (name) =>
       /^[\w-]{0,64}$/.test(name) ? undefined : 'must be at most 64 letters, digits, "-" or "_"',
-    doc: 'separates clusters that share a NATS account: a node adopts only the backlog of nodes with the same name',
+    doc: 'name that separates clusters sharing a NATS account; a node adopts only the backlog of nodes with the same cluster name',
   }),
   replicatedTopics: commaList({
     flag: 'replicated-topics',
@@ -153,7 +153,7 @@ export const replicationOptions = {
     default: 15_000,
     min: 10_000,
     group: GROUP,
-    doc: 'how long a publish waits for the NATS servers before it is refused; electing a leader takes them up to 8 s',
+    doc: 'how long a publish waits for the NATS servers before it is refused; NATS can take up to 8 s to elect a leader',
   }),
   adoptAfterMs: duration({
     flag: 'adopt-after',

@@ -27,7 +27,7 @@ export interface ReplicationView {
   readonly term: number
   /** Whether every NATS server syncs before it acknowledges; undefined if that could not be checked. */
   readonly isSynced: boolean | undefined
-  /** Of this node's replica stream; undefined while NATS does not report them. */
+  /** The replicas of this node's replica stream; undefined while NATS does not report them. */
   readonly replicas?: Replicas | undefined
   /** Undefined until a NATS server has been connected. */
   readonly nats?: NatsSnapshot | undefined
@@ -165,7 +165,7 @@ function clusterSnapshot(view: ClusterView): Partial<ReplicationSnapshot> {
   }
 }
 
-/** The same in the text form of `/stats`. */
+/** The lines about replication in the text form of `/stats`. */
 export function replicationLines(replication: ReplicationSnapshot): string[] {
   const { home, state, error, term, last_ok_ms: lastOkMs } = replication
   return [

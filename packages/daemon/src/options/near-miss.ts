@@ -115,7 +115,7 @@ function wordsOf(name: string): string[] {
     .map((word) => SYNONYMS.get(word) ?? word)
 }
 
-/** The same word, its plural or an abbreviation. */
+/** Whether `typed` is `word`, its plural or an abbreviation of it. */
 function isFormOf(typed: string, word: string): boolean {
   if (typed.startsWith('http')) return typed === word
   return (

@@ -1,4 +1,5 @@
-// Converts IP addresses between text and bytes. Members send 4 bytes, or 16 for IPv6 and IPv4-mapped addresses.
+// Converts IP addresses between text and bytes. Members send 4 bytes, or 16 for IPv6 and
+// IPv4-mapped addresses.
 
 const IPV4_BYTES = 4
 const IPV6_BYTES = 16

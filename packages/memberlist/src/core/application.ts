@@ -2,7 +2,7 @@ import type { Member } from './members/member.ts'
 
 export type LeaveReason = 'dead' | 'left'
 
-/** `broadcast` came by gossip, `packet` over UDP, `stream` over TCP. */
+/** How a message arrived: `broadcast` by gossip, `packet` over UDP, and `stream` over TCP. */
 export type MessageKind = 'broadcast' | 'packet' | 'stream'
 
 export interface MessageInfo {
@@ -39,7 +39,10 @@ export interface Application {
   accepts(member: Member): boolean
   /** Whether to merge with another cluster. Called on both sides of a join. */
   acceptsMerge(members: readonly Member[]): boolean
-  /** Whether `found` is `known` after a restart under another name. Undefined if the application has no such test. */
+  /**
+   * Whether `found` is `known` after a restart under another name. Undefined if the application has
+   * no such test.
+   */
   readonly isRestartOf?: ((known: Member, found: Member) => boolean) | undefined
 
   /** Membership events are never about this node. */

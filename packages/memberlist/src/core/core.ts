@@ -1,5 +1,5 @@
-// The protocol of one member, without I/O. Sockets, timers and randomness are injected (environment.ts), and events go
-// out through application.ts.
+// The protocol of one member, without I/O. Sockets, timers and randomness are injected
+// (environment.ts), and events go out through application.ts.
 
 import { MemberlistError } from '../errors.ts'
 import {

@@ -9,7 +9,7 @@ export interface Counters {
   /** Full state syncs that this member started, including joins. */
   pushPulls: number
   failedPushPulls: number
-  /** The duration of the last successful one. */
+  /** The duration of the last successful full state sync. */
   lastPushPullMs: number
   packetsIn: number
   packetsOut: number

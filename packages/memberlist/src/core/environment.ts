@@ -15,8 +15,8 @@ export interface Clock {
   /** Monotonic milliseconds. */
   now(): number
   /**
-   * Calls `run` once, after at least `delayMs`. Pending network input is delivered first, so that a stalled process does
-   * not time out on responses that have already arrived.
+   * Calls `run` once, after at least `delayMs`. Pending network input is delivered first, so that a
+   * stalled process does not time out on responses that have already arrived.
    */
   after(delayMs: number, run: () => void): Timer
 }

@@ -10,11 +10,18 @@ export interface Timing {
   readonly indirectChecks: number
   /** Whether a member that does not respond over UDP is also pinged over TCP. */
   readonly tcpPings: boolean
-  /** The maximum factor by which poor local health lengthens the probe interval. 1 disables that. */
+  /**
+   * The maximum factor by which poor local health lengthens the probe interval. 1 disables that.
+   */
   readonly awarenessMaxMultiplier: number
-  /** The minimum suspicion timeout, in probe intervals. Above 10 members it is multiplied by log10 of their number. */
+  /**
+   * The minimum suspicion timeout, in probe intervals. Above 10 members it is multiplied by log10
+   * of their number.
+   */
   readonly suspicionMult: number
-  /** The suspicion timeout without confirmations from other members, as a multiple of the minimum. */
+  /**
+   * The suspicion timeout without confirmations from other members, as a multiple of the minimum.
+   */
   readonly suspicionMaxTimeoutMult: number
   /** Each update is sent this many times, multiplied by `ceil(log10(members + 1))`. */
   readonly retransmitMult: number
@@ -27,7 +34,10 @@ export interface Timing {
   readonly pushPullIntervalMs: number
   /** How long an exchange over TCP may take. */
   readonly tcpTimeoutMs: number
-  /** How long after a member's death its name may be used at another address. With 0, only after it leaves the list. */
+  /**
+   * How long after a member's death its name may be used at another address. With 0, only after it
+   * leaves the list.
+   */
   readonly deadNodeReclaimMs: number
 }
 

@@ -12,7 +12,9 @@ export function isPublicAddress(address: string): boolean {
   return ![...privateRanges, ...localRanges].some((range) => range.includes(address))
 }
 
-/** The addresses that a socket bound to `bound` listens on: all local ones for `0.0.0.0` and `::`. */
+/**
+ * The addresses that a socket bound to `bound` listens on: all local ones for `0.0.0.0` and `::`.
+ */
 export function listenedAddresses(bound: string): string[] {
   if (bound !== '0.0.0.0' && bound !== '::') return [bound]
   const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])

@@ -7,7 +7,8 @@ export const nodeClock: Clock = {
   after(delayMs, run): Timer {
     let immediate: NodeJS.Immediate | undefined
     const timeout = setTimeout(() => {
-      // Node runs immediates after polling sockets, so a response that arrived during a stall is handled before its timeout.
+      // Node runs immediates after polling sockets, so a response that arrived during a stall is
+      // handled before its timeout.
       immediate = setImmediate(run)
     }, Math.ceil(delayMs))
     timeout.unref()

@@ -45,7 +45,8 @@ export class Sockets implements Network {
       const server = createServer({ noDelay: true })
       let packets: PacketSocket | undefined
       try {
-        // As in Go, 0.0.0.0 includes IPv6 where the system has it. Node does that when it is given no host.
+        // As in Go, 0.0.0.0 includes IPv6 where the system has it. Node does that when it is given
+        // no host.
         server.listen({ ...(address !== '0.0.0.0' && { host: address }), port, backlog: BACKLOG })
         await once(server, 'listening')
         const bound = server.address() as AddressInfo

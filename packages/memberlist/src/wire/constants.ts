@@ -45,5 +45,8 @@ export const MAX_INFLATED_STREAM_BYTES = 40 * 1_024 * 1_024
 /** Go allows 40 MiB for packets too, which lets any sender exhaust a CPU. */
 export const MAX_INFLATED_PACKET_BYTES = 1_024 * 1_024
 
-/** Near the end of the uint32 range a node could no longer refute. Only forged messages get this high. */
+/**
+ * Near the end of the uint32 range a node could no longer refute. Only forged messages get this
+ * high.
+ */
 export const MAX_INCARNATION = 0xffff_0000

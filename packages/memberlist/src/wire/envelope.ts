@@ -1,6 +1,9 @@
 import type { Keyring } from './layers/keyring.ts'
 
-/** The layers that wrap every packet and stream. All members of a cluster must have the same label and keys. */
+/**
+ * The layers that wrap every packet and stream. All members of a cluster must have the same label
+ * and keys.
+ */
 export interface Envelope {
   readonly label: Buffer
   /** See `LabelOptions`. */

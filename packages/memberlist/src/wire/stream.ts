@@ -1,6 +1,7 @@
 // stream => [label, only from the dialer]  encrypted( [compressed]( message ) )
 //
-// encrypted stream => type(10)  length(uint32)  payload, as in encryption.ts. Type and length are authenticated too.
+// encrypted stream => type(10)  length(uint32)  payload, as in encryption.ts. Type and length are
+// authenticated too.
 
 import { compress } from './layers/compression.ts'
 import { MAX_ENCRYPTED_STREAM_BYTES, MAX_INFLATED_STREAM_BYTES, MessageType } from './constants.ts'
@@ -40,7 +41,9 @@ export class StreamReader {
   /** Where the label ends. */
   #start: number | undefined
 
-  /** @param isDialer whether this node opened the connection, in which case the input has no label */
+  /**
+   * @param isDialer whether this node opened the connection, in which case the input has no label
+   */
   constructor(envelope: Envelope, isDialer: boolean) {
     this.#envelope = envelope
     if (isDialer) this.#start = 0

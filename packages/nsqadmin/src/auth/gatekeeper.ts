@@ -76,7 +76,7 @@ export class Gatekeeper {
     return identity
   }
 
-  /** The same for a stream that is already running: after a logout it must end. */
+  /** Whether a stream that is already running may continue. After a logout it must end. */
   mayStillRead(request: HttpRequest, needed: Role = 'viewer'): boolean {
     return isAtLeast(this.identify(request).role, needed)
   }

@@ -33,7 +33,7 @@ export function warningsOf(findings: readonly Finding[]): Warning[] {
   }))
 }
 
-/** Of the nodes that responded to the last sample. */
+/** The reports of the nodes that responded to the last sample. */
 export function nodeReports({
   nodes,
   problems,

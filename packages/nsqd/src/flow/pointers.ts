@@ -20,7 +20,10 @@ interface Use {
 /** Finds the JSON pointers that match no message. */
 export class Pointers {
   readonly #watches = new WeakMap<Topic, Map<string, PointerWatch>>()
-  /** Of the topics without a finding: the sum of the ends of their logs, so that idle ones are skipped. */
+  /**
+   * For each topic without a finding: the sum of the ends of its logs at the last sample. A topic
+   * whose sum has not changed is idle, and is skipped.
+   */
   readonly #ends = new WeakMap<Topic, number>()
 
   sample(topic: Topic, nowMs: number): UnmatchedPointer[] {

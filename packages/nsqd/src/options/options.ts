@@ -163,7 +163,7 @@ export const nsqdOptions = defineOptions({
     default: 0,
     min: 0,
     group: STORAGE,
-    doc: 'maximum number of open segment files; the least recently used are closed (0 for 512, and up to 16384 while connections leave descriptors unused)',
+    doc: 'maximum number of open segment files; the least recently used are closed (0 chooses 512, or up to 16384 while connections leave file descriptors unused)',
   }),
   memQueueSize: integer({
     flag: 'mem-queue-size',

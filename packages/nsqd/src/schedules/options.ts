@@ -11,6 +11,6 @@ export const schedulesOption = {
     choices: ['auto', 'yes', 'no'],
     default: 'auto',
     group: 'Topics',
-    doc: 'without replication, whether this node runs the [[schedules]] tables that name no node; auto runs them, but requires node with nsqlookupd or gossip',
+    doc: 'without replication, whether this node runs the [[schedules]] tables that name no node; auto runs them on a single node, but with nsqlookupd or gossip requires each table to name its node',
   }),
 }

@@ -17,7 +17,7 @@ export interface PromptedPeer {
 export class ResponsePrompter {
   readonly #clock: Pick<Clock, 'after'>
   readonly #peer: PromptedPeer
-  /** Of the running timer; 0 if there is none. */
+  /** The delay of the running timer; 0 if there is none. */
   #delayMs = 0
   #nextDelayMs = FIRST_DELAY_MS
   #cancel: (() => void) | undefined

@@ -11,7 +11,7 @@ export type CertificateExpiries = NonNullable<NodeSnapshot['certificates']>
 /** A reload replaces the buffer. */
 const parsed = new WeakMap<Buffer, X509Certificate[]>()
 
-/** Of the certificates in use, which differ from the files if a reload has failed. */
+/** The expiry of each certificate in use. Those differ from the files if a reload has failed. */
 export function certificateExpiries(
   { server, httpClient, lookup, nats }: Certificates,
   wallMs: number,

@@ -33,7 +33,7 @@ export function registerMetrics(metrics: Metrics, source: MetricsSource): void {
 function registryMetrics(metrics: Metrics, { registry }: MetricsSource): void {
   metrics.gauge({
     name: 'nsqlookupd_info',
-    help: 'constant 1',
+    help: 'always 1; the label has the version',
     labelNames: ['version'],
     read: () => [[[NSQ_VERSION], 1]],
   })

@@ -24,7 +24,7 @@ export interface Row {
   readonly id: string
   readonly topic: string
   readonly key: string | null
-  /** Of the body and the headers. If it is over the limit, they are not read. */
+  /** The size of the body and the headers together. If it is over the limit, they are not read. */
   readonly size: number
   readonly body: string | null
   readonly bytes: Buffer | null

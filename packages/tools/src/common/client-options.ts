@@ -227,7 +227,7 @@ export const clientKeys: Readonly<Record<string, Key>> = {
   low_rdy_timeout: duration(IGNORED, { min: 1_000, max: MAX_TIMEOUT_MS }, nothing),
   rdy_redistribute_interval: duration(IGNORED, { min: 1, max: 5_000 }, nothing),
   skip_lookupd_authorization: boolean(
-    'despite its name: whether auth_secret is sent to nsqlookupd (true)',
+    'whether to send auth_secret to nsqlookupd; despite the name, true sends it (true)',
     (lookupdAuthorization) => consumer({ lookupdAuthorization }),
   ),
 }

@@ -25,7 +25,10 @@ export function metricsOf(before: ChannelStats, now: ChannelStats, intervalMs: n
   }
 }
 
-/** The same for each node. A node that was missing from the previous poll has zero rates. */
+/**
+ * The metrics of each node between two polls. A node that was missing from the previous poll has
+ * zero rates.
+ */
 export function metricsOfNodes(
   before: ChannelStats,
   now: ChannelStats,

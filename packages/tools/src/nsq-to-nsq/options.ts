@@ -33,7 +33,7 @@ export const nsqToNsqOptions = defineOptions({
     flag: 'key',
     default: '',
     group: DESTINATION,
-    doc: 'where a body has its key, such as json:/customer/id; messages with the same key go to the same destination. A key header takes precedence',
+    doc: 'location of the key in a message body, such as json:/customer/id; messages with the same key go to the same destination. A key header takes precedence',
     check: (source) =>
       source === '' || KEY_SOURCE.test(source)
         ? undefined

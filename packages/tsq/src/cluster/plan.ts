@@ -46,7 +46,10 @@ export interface DiskBudget {
   readonly segmentBytes: number
 }
 
-/** Of five parts, NATS and backups get one each and nsqd's copies two. The last stays free, as standbys require. */
+/**
+ * Divides the disk into five parts. NATS and backups get one each, and nsqd's copies two. The last
+ * part stays free, as standbys require.
+ */
 export function diskBudget(diskBytes: number): DiskBudget {
   const part = (divisor: number): number => Math.max(1, Math.floor(diskBytes / divisor / MIB)) * MIB
   // Every topic and partition may keep two segments of finished messages.

@@ -53,7 +53,7 @@ export const init = defineVerb({
     aliases: {
       ...textList({
         flag: 'alias',
-        doc: "further name or address for the certificates, such as a load balancer's; adds to those of earlier runs",
+        doc: "additional host name or address for the certificates, such as a load balancer's; the aliases of earlier runs are kept",
         check: (names) =>
           names.every((name) => parseHost(name) !== undefined)
             ? undefined

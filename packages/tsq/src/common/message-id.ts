@@ -10,7 +10,7 @@ export const idOptions = {
   isPublishId: boolean({
     flag: 'publish-id',
     default: false,
-    doc: 'the id is the one that it was published with, although it has 16 hexadecimal digits',
+    doc: "treat the id as the publisher's id, even if it has 16 hexadecimal digits like a message id",
   }),
 }
 

@@ -13,7 +13,7 @@ export const find = defineVerb({
       text({
         flag: 'channel',
         default: '',
-        doc: 'look in this channel only, so that the permission for it is enough',
+        doc: 'search only this channel, which requires no permission for the other channels',
       }),
     ),
     ...idOptions,

@@ -60,7 +60,7 @@ export const relayOptions = defineOptions({
     min: 1,
     max: 128 * 2 ** 20,
     group,
-    doc: "larger rows, headers included, are set aside; should equal nsqd's --max-msg-size",
+    doc: "maximum size of a row's message, including headers; larger rows are set aside. It should equal nsqd's --max-msg-size",
   }),
   producerOpt: clientOptions({
     flag: 'producer-opt',

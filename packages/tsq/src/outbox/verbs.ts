@@ -36,7 +36,7 @@ const topic = withoutDefault(
     flag: 'topic',
     default: '',
     group,
-    doc: 'only failed rows of this topic',
+    doc: 'select only the failed rows of this topic',
     check: (name) => (name === '' ? 'must not be empty' : undefined),
   }),
 )

@@ -45,7 +45,7 @@ const pubOptions = defineOptions({
     flag: 'nsqd-tcp-address',
     default: '127.0.0.1:4150',
     group: CONNECTION,
-    doc: 'host:port of the nsqd to publish to; of several, comma-separated, the first that can be reached',
+    doc: 'host:port of the nsqd to publish to; with a comma-separated list, the first reachable one is used',
   }),
   nsqdSecretFile: nsqdSecretOption({ group: CONNECTION }),
   nsqdCaFile: nsqdCaOption({ group: CONNECTION }),

@@ -12,16 +12,21 @@ const RESULTS = {
 
 export const replace = defineVerb({
   options: {
-    delayMs: duration({ flag: 'delay', default: 0, min: 0, doc: 'deliver it after this time' }),
+    delayMs: duration({
+      flag: 'delay',
+      default: 0,
+      min: 0,
+      doc: 'delay before the new message is delivered',
+    }),
     key: text({
       flag: 'key',
       default: '',
-      doc: 'ordering key; in a partitioned topic, that of the earlier message',
+      doc: 'ordering key; in a partitioned topic, it must be the key of the message that is replaced',
     }),
     token: text({
       flag: 'token',
       default: '',
-      doc: 'makes a repeat of the command within dedupe_for change nothing',
+      doc: 'idempotency token: repeating the command with the same token within dedupe_for changes nothing',
     }),
     ...clusterOptions,
   },

@@ -29,7 +29,10 @@ export const set = defineVerb({
     cron: option('cron', 'when to publish: five cron fields, or six with the second first'),
     zone: option('zone', 'IANA time zone of --cron, such as Europe/Berlin; UTC by default'),
     every: option('every', 'interval to publish at, such as 10m, instead of --cron'),
-    key: option('key', 'key of its messages; with order_by=key, runs then do not overlap'),
+    key: option(
+      'key',
+      "ordering key of the schedule's messages; with order_by=key, runs then do not overlap",
+    ),
     missed: option(
       'missed',
       'what to publish after more than a minute of downtime: once (the default), skip or all',

@@ -65,7 +65,7 @@ const clusterOptions = defineOptions({
     choices: ['none', 'feeds'],
     default: 'none',
     group: CLUSTER,
-    doc: 'feeds: also run the feeds service, 1,000 simulated users and a ranking demo page',
+    doc: 'demo to run; "feeds" starts the feeds service, 1,000 simulated users and a ranking demo page',
   }),
   archive: text({
     flag: 'archive',

@@ -76,7 +76,10 @@ export class Backlog {
     return this.#isConfirmed || this.#arePublishesReal
   }
 
-  /** The same before a hole. Losses cause many short guesses, so those that began inside a segment do not count. */
+  /**
+   * Whether the evidence is enough when a hole in the stream cuts it short. Packet loss causes many
+   * short guesses, so a guess that began inside a segment does not count.
+   */
   get isLikelyBeforeHole(): boolean {
     return this.#isConfirmed || (this.#arePublishesReal && this.#unseenCommands === 0)
   }

@@ -43,7 +43,7 @@ export const CHANNEL = 9
 
 /** The size of the fields before the body of a publish. */
 export const PUBLISH_BYTES = 27
-/** The same for a next PUB. */
+/** The size of the fields before the body of a "next PUB", the compact form of a publish. */
 export const NEXT_PUB_BYTES = 10
 /** The size of the fields before the code of an outcome. */
 export const OUTCOME_BYTES = 12

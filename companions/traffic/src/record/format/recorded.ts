@@ -4,9 +4,9 @@ import type { CommandName } from '../../nsq/command-names.ts'
 
 /** What identifies an nsqd besides the address that a client connected to. */
 export interface RecordedServer {
-  /** Whether that address is its HTTP API. */
+  /** Whether the address that the client connected to is the nsqd's HTTP API. */
   readonly isHttp: boolean
-  /** The same address on the other side of a NAT, host:port. */
+  /** The server's address as it appears on the other side of each NAT, as host:port. */
   readonly aliases: readonly string[]
   /** The IP addresses of its machine, if the recording was made there. */
   readonly hosts: readonly string[]

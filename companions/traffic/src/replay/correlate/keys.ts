@@ -227,7 +227,7 @@ function isRowId({ kind, name, path }: Field): boolean {
   return kind === 'json' && at >= 0 && at === path.length - 2 && OWN_ID.test(name)
 }
 
-/** The same for a singular and its plural. */
+/** Returns a noun's stem, which its singular and plural share. */
 function stemOf(noun: string): string {
   return snakeCase(noun.slice(0, 100))
     .replaceAll('_', '')

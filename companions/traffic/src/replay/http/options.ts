@@ -76,7 +76,7 @@ export const httpReplayOptions = defineOptions({
     flag: 'host',
     default: 'target',
     group: HTTP,
-    doc: "Host header and TLS server name: target for that of --to, recorded for the request's own, or a name",
+    doc: 'Host header and TLS server name: "target" uses the host in --to, "recorded" keeps the request\'s own, and any other value is sent as given',
     check: (name) =>
       /^[\w.:[\]-]+$/.test(name) ? undefined : 'must be target, recorded or a host',
   }),
@@ -138,7 +138,7 @@ export const httpReplayOptions = defineOptions({
     default: DEFAULT_TIMEOUT_MS,
     min: 1,
     group: HTTP,
-    doc: 'how long to wait for a whole response. The default grows by the recorded latency where that was longer',
+    doc: 'how long to wait for a whole response. The default grows by the recorded latency for a request whose recorded latency exceeds it',
   }),
   rootCaFile: text({
     flag: 'tls-root-ca-file',

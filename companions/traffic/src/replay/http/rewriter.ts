@@ -68,7 +68,10 @@ export interface RewriteOptions {
 export class Rewriter {
   readonly #host: string
   readonly #added: readonly string[]
-  /** The same headers, with invalid credentials. */
+  /**
+   * The headers of `--set-header` with their credentials made invalid, for a write that was refused
+   * in the recording.
+   */
   readonly #addedIfRefused: readonly string[]
   readonly #removed: ReadonlySet<string>
   readonly #headerRules: readonly (readonly [string, Substitution])[]

@@ -18,9 +18,9 @@ export class FrameFinder {
   #chunk: Chunk | undefined
   #generation = -1
   #sequence = -1
-  /** Of the last chunk. */
+  /** The end of the chunk in which the last message was found. */
   #endSequence = -1
-  /** How many more finds make half of its messages. */
+  /** How many more finds it takes until half of that chunk's messages have been found. */
   #findsToHalf = 0
   #mayPrefetch = false
 

@@ -23,7 +23,7 @@ import { MAX_READY_KEYS } from './lookahead.ts'
 
 /** The maximum number of waiting messages in the index of one log. The cursor stops there. */
 export const MAX_HELD = 20_000_000
-/** The same for their keys. */
+/** The maximum number of keys in the index of one log. */
 export const MAX_KEYS = 5_000_000
 /**
  * A channel with a consumer may index this many waiting messages even when the memory for indexes is used up. It could deliver

@@ -81,7 +81,7 @@ export function isCompacted(files: LogFiles, file: string): boolean {
   }
 }
 
-/** The same for the batch at an offset. */
+/** Whether the batch at `offset` of an open segment file was written by compaction. */
 export function isCompactedAt(files: LogFiles, descriptor: number, offset: number): boolean {
   const header = Buffer.alloc(BATCH_HEADER_BYTES)
   files.read(descriptor, header, header.length, offset)

@@ -15,9 +15,9 @@ const MIN_LARGE_FILL = 0.5
  * from their owners.
  */
 export class ChunkPool {
-  /** Has a budget of the same size. */
+  /** The cache of single frames. It has a budget of its own, as large as the pool's. */
   readonly frameCache: FrameCache
-  /** Likewise. */
+  /** The frame directories of all logs. They have a budget of their own, as large as the pool's. */
   readonly directories: FrameDirectories
   readonly #budgetBytes: number
   readonly #free: Chunk[] = []

@@ -8,7 +8,7 @@ export const DIRTY = 1
 export const SYNCING = 2
 /** More was written during the sync. */
 export const SYNCING_DIRTY = 3
-/** Likewise, and the next sync must follow at once. */
+/** More was written during the sync, and the next sync must follow at once. */
 export const SYNCING_DUE = 4
 /** The log is closed or deleted. A sync may still be in progress. */
 export const CLOSED = 5

@@ -1,5 +1,5 @@
-// What stands between a started message and the user's handler: `maxAttempts` and the schema. A consumer with neither
-// does not use this.
+// What stands between a started message and the user's handler: `maxAttempts` and the schema. A
+// consumer with neither does not use this.
 
 import { AsyncResource } from 'node:async_hooks'
 import { performance } from 'node:perf_hooks'
@@ -71,7 +71,10 @@ export class Admission {
     }
   }
 
-  /** A message that is not admitted is settled here, so that the others neither share its failure nor decide its outcome. */
+  /**
+   * A message that is not admitted is settled here, so that the others neither share its failure
+   * nor decide its outcome.
+   */
   #admitToBatch(message: Message): boolean | Promise<boolean> {
     const onFailed = (thrown: unknown): false => {
       const error = asError(thrown)
@@ -91,7 +94,10 @@ export class Admission {
     }
   }
 
-  /** Whether the handler gets the message. An exception from the schema or `onGiveUp` counts as a handler's. */
+  /**
+   * Whether the handler gets the message. An exception from the schema or `onGiveUp` counts as a
+   * handler's.
+   */
   #admit(message: Message): boolean | Promise<boolean> {
     const { maxAttempts, schema } = this.#settings
     if (maxAttempts > 0 && message.attempts > maxAttempts) return this.#giveUp(message)
@@ -115,7 +121,10 @@ export class Admission {
     return false
   }
 
-  /** After an asynchronous step, the consumer may be closing or the message lost. Otherwise it gets its full timeout. */
+  /**
+   * After an asynchronous step, the consumer may be closing or the message lost. Otherwise it gets
+   * its full timeout.
+   */
   #mayStillStart(message: Message): boolean {
     if (message.isStale || message.isTimedOut) message.drop()
     else if (this.#settings.isClosing() && !message.hasResponded) message.returnUnread()

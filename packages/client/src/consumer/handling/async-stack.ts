@@ -1,8 +1,10 @@
 /**
- * The frames of the call stack above the caller, then those of the async functions that are awaiting them.
+ * The frames of the call stack above the caller, then those of the async functions that are
+ * awaiting them.
  *
- * AsyncLocalStorage would work too, but before Node 24 it slows down every promise in the process. V8's async stack
- * trace costs nothing until it is captured. It ends at a timer, an event, or a promise with two reactions.
+ * AsyncLocalStorage would work too, but before Node 24 it slows down every promise in the process.
+ * V8's async stack trace costs nothing until it is captured. It ends at a timer, an event, or a
+ * promise with two reactions.
  */
 export function asyncStack(): NodeJS.CallSite[] {
   // oxlint-disable-next-line typescript/unbound-method -- it is only put back

@@ -1,8 +1,10 @@
-// Finds the messages that make a batch fail, so that the others neither use up their attempts nor become dead letters.
+// Finds the messages that make a batch fail, so that the others neither use up their attempts nor
+// become dead letters.
 //
-// A failed part is halved, and both halves join the end of a queue. While some parts succeed, that goes on until every
-// bad message has failed alone. When calls keep failing, the cause is either many bad messages or an outage. Single
-// messages, drawn at random, tell the two apart: if those fail too, the rest fail without being tried.
+// A failed part is halved, and both halves join the end of a queue. While some parts succeed, that
+// goes on until every bad message has failed alone. When calls keep failing, the cause is either
+// many bad messages or an outage. Single messages, drawn at random, tell the two apart: if those
+// fail too, the rest fail without being tried.
 
 import { performance } from 'node:perf_hooks'
 
@@ -14,9 +16,14 @@ import type { Message } from '../message.ts'
 import { inScope } from './admission.ts'
 import type { BatchHandler } from './handlers.ts'
 
-/** Failed calls in a row after which only single messages are tried. One bad message causes at most two. */
+/**
+ * Failed calls in a row after which only single messages are tried. One bad message causes at most
+ * two.
+ */
 const FAILURES_BEFORE_SINGLES = 3
-/** Failed calls in a row that end the search. An outage is less likely once a part has succeeded. */
+/**
+ * Failed calls in a row that end the search. An outage is less likely once a part has succeeded.
+ */
 const MAX_FAILURES = { beforeSuccess: 11, afterSuccess: 32 }
 
 export interface SplitterSettings {
@@ -32,7 +39,10 @@ interface Part {
   readonly thrown: unknown
 }
 
-/** The result rejects if some message has failed in the end. It leaves those of that last failure unsettled. */
+/**
+ * The result rejects if some message has failed in the end. It leaves those of that last failure
+ * unsettled.
+ */
 export function splitting(handler: BatchHandler, settings: SplitterSettings): BatchHandler {
   return (batch) => {
     if (batch.length === 1) return handler(batch)
@@ -53,7 +63,10 @@ class Search {
   readonly #settings: SplitterSettings
   readonly #batch: readonly Message[]
   readonly #untried: Part[] = []
-  /** The parts that are not tried again. They are requeued together at the end, so that the consumer backs off once. */
+  /**
+   * The parts that are not tried again. They are requeued together at the end, so that the consumer
+   * backs off once.
+   */
   readonly #failed: Part[] = []
   #failuresInARow = 0
   #hasSucceeded = false
@@ -133,7 +146,10 @@ class Search {
     this.#failed.push({ messages: messages.filter((one) => !left.has(one)), thrown })
   }
 
-  /** At close no handler starts. Nothing is known against these messages, so the delivery does not count. */
+  /**
+   * At close no handler starts. Nothing is known against these messages, so the delivery does not
+   * count.
+   */
   #returnUntried(thrown: unknown): void {
     const messages = this.#untried.splice(0).flatMap((part) => part.messages)
     if (messages.length === 0) return
@@ -145,7 +161,8 @@ class Search {
   #end(firstThrown: unknown): void {
     const last = this.#failed.pop()
     if (last === undefined) {
-      // Messages with `disableAutoResponse()` were left to the handler, and its failure must not go unreported.
+      // Messages with `disableAutoResponse()` were left to the handler, and its failure must not go
+      // unreported.
       if (this.#batch.every((message) => message.hasResponded)) return
       throw firstThrown
     }
@@ -158,7 +175,10 @@ class Search {
   }
 }
 
-/** Whether nsqd still waits for the message, and no more than half of the time that touching can gain it is used. */
+/**
+ * Whether nsqd still waits for the message, and no more than half of the time that touching can
+ * gain it is used.
+ */
 function mayTryAgain(message: Message): boolean {
   const hardLeftMs = message.timeUntilTimeoutMs(true) ?? 0
   const usedMs = performance.now() - message.receivedAtMs

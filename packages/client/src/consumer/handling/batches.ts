@@ -1,5 +1,5 @@
-// Decides when waiting messages become a batch. Until then they stay in Deliveries, which keeps them from timing out
-// and returns them unread at close.
+// Decides when waiting messages become a batch. Until then they stay in Deliveries, which keeps
+// them from timing out and returns them unread at close.
 
 import { performance } from 'node:perf_hooks'
 import { type Alarm, alarmOnEither, type Clock } from '../clock.ts'
@@ -32,7 +32,8 @@ export class Batches {
   }
 
   /**
-   * Starts the next batch if it is full or due; it may turn out empty. Otherwise `onDue` is called when it is due.
+   * Starts the next batch if it is full or due; it may turn out empty. Otherwise `onDue` is called
+   * when it is due.
    *
    * @param isIdle whether no handler is running, so that nothing will make room for more messages.
    */

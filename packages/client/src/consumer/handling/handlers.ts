@@ -21,8 +21,8 @@ import type { Message } from '../message.ts'
 export type MessageHandler<Data = unknown> = (message: Message<Data>) => unknown
 
 /**
- * Handles one or more messages. Those that it does not settle itself are finished if it resolves, and requeued if it
- * rejects.
+ * Handles one or more messages. Those that it does not settle itself are finished if it resolves,
+ * and requeued if it rejects.
  *
  * @category Consumer
  */
@@ -56,9 +56,15 @@ interface Slot {
   readonly follow: (result: PromiseLike<unknown>) => Promise<void>
 }
 
-/** Handlers that never wait for I/O yield this often, so that FIN, TOUCH and heartbeats are still sent. */
+/**
+ * Handlers that never wait for I/O yield this often, so that FIN, TOUCH and heartbeats are still
+ * sent.
+ */
 const TIME_SLICE_MS = 10
-/** While handlers take less than `QUICK_MS`, reading the clock is a large part of their cost, so it is read less often. */
+/**
+ * While handlers take less than `QUICK_MS`, reading the clock is a large part of their cost, so it
+ * is read less often.
+ */
 const QUICK_MS = 0.05
 const QUICK_STARTS = 8
 const RESOURCE_TYPE = 'TsqHandler'
@@ -108,7 +114,10 @@ export class Handlers {
     this.#settings.batches?.reset()
   }
 
-  /** Dispatches once all messages of the current read have arrived, so that a slow handler cannot delay their arrival. */
+  /**
+   * Dispatches once all messages of the current read have arrived, so that a slow handler cannot
+   * delay their arrival.
+   */
   schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true

@@ -1,9 +1,11 @@
-// Tells whether a handler is waiting for `close()` in a way that an async stack trace does not show.
+// Tells whether a handler is waiting for `close()` in a way that an async stack trace does not
+// show.
 //
-// The trace ends at a promise with two reactions, and where a callback resolves a `new Promise`. The second is how timeout
-// wrappers work, and async functions that were compiled for ES2016. From outside, a handler that waits like this differs
-// from one that has only started a shutdown in what it does next: it starts nothing else to wait for. So the promises
-// that are created right after the call are watched, until the microtask queue is empty.
+// The trace ends at a promise with two reactions, and where a callback resolves a `new Promise`.
+// The second is how timeout wrappers work, and async functions that were compiled for ES2016. From
+// outside, a handler that waits like this differs from one that has only started a shutdown in what
+// it does next: it starts nothing else to wait for. So the promises that are created right after
+// the call are watched, until the microtask queue is empty.
 
 import { asyncStack } from './async-stack.ts'
 
@@ -46,8 +48,9 @@ export function watchForHiddenAwait(): () => boolean {
 }
 
 /**
- * Whether the `then` or `await` on top of the stack may serve to resolve another promise. An async function that an older
- * executor has merely called does not: that is how a handler with callbacks starts a shutdown.
+ * Whether the `then` or `await` on top of the stack may serve to resolve another promise. An async
+ * function that an older executor has merely called does not: that is how a handler with callbacks
+ * starts a shutdown.
  *
  * @param mayBeNew whether the executor may have begun after the call of `close()`.
  */
@@ -61,7 +64,10 @@ function isWrapping(stack: readonly NodeJS.CallSite[], mayBeNew: boolean): boole
   return isInThenable || (depth > 0 && (isThen || depth === 1 || mayBeNew))
 }
 
-/** `parent` is the promise on which `then` or `await` has created this one. Returns the function that ends the calls. */
+/**
+ * `parent` is the promise on which `then` or `await` has created this one. Returns the function
+ * that ends the calls.
+ */
 function onPromise(listener: (promise: object, parent: object | undefined) => void): () => void {
   try {
     return process.getBuiltinModule('node:v8').promiseHooks.onInit(listener) as () => void

@@ -1,7 +1,8 @@
 // Tells whether the body of a `for await` loop is awaiting the code that is running now.
 //
-// A stack trace names the function that contains the loop, but not which call of it. So if one function runs the loops of
-// several consumers, the others must be ruled out: a loop that has moved on since is not waiting for anything.
+// A stack trace names the function that contains the loop, but not which call of it. So if one
+// function runs the loops of several consumers, the others must be ruled out: a loop that has moved
+// on since is not waiting for anything.
 
 import { asyncStack, definitionOf } from './async-stack.ts'
 
@@ -12,7 +13,10 @@ export class LoopIdentity {
   readonly #isInBody: () => boolean
   /** Grows whenever the loop's body ends. */
   #turns = 0
-  /** Whether another loop of the same function has exited. That call may go on indefinitely, and cannot be ruled out. */
+  /**
+   * Whether another loop of the same function has exited. That call may go on indefinitely, and
+   * cannot be ruled out.
+   */
   #isAmbiguous = false
   #hasClosedItself = false
 
@@ -40,7 +44,10 @@ export class LoopIdentity {
     return this.#others().some((other) => other.#isInBody())
   }
 
-  /** Returns a test of whether this loop is awaiting the function that calls the test. Undefined if it cannot be. */
+  /**
+   * Returns a test of whether this loop is awaiting the function that calls the test. Undefined if
+   * it cannot be.
+   */
   watchCall(): (() => boolean) | undefined {
     if (this.#definition === undefined || this.#isAmbiguous || !this.#isOnStack()) return undefined
     const suspects = this.#others()

@@ -5,7 +5,10 @@ import { LoopIdentity } from './loop-identity.ts'
 
 type Reader = (result: IteratorResult<Message, undefined>) => void
 
-/** `concurrent` once a loop has requested a message before settling the previous one. `unknown` during its first message. */
+/**
+ * `concurrent` once a loop has requested a message before settling the previous one. `unknown`
+ * during its first message.
+ */
 export type LoopStyle = 'unknown' | 'sequential' | 'concurrent'
 
 export interface StreamOwner {
@@ -20,7 +23,8 @@ export interface StreamOwner {
 }
 
 /**
- * The async iterator behind `for await (const message of consumer)`. Call `finish` or `requeue` on each message.
+ * The async iterator behind `for await (const message of consumer)`. Call `finish` or `requeue` on
+ * each message.
  *
  * @category Message
  */

@@ -21,7 +21,10 @@ export class Spans {
     return (batch) => this.#process(batch, true, () => handler(batch))
   }
 
-  /** A loop's body is no function that could be wrapped, so its span lasts until the message is settled. */
+  /**
+   * A loop's body is no function that could be wrapped, so its span lasts until the message is
+   * settled.
+   */
   untilSettled(handler: MessageHandler): MessageHandler {
     return (message) => {
       let result: unknown

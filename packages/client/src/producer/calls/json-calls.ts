@@ -1,4 +1,5 @@
-// Publishes values as JSON. While an asynchronous schema validates one, later ones wait, so that they keep their order.
+// Publishes values as JSON. While an asynchronous schema validates one, later ones wait, so that
+// they keep their order.
 
 import { asError } from '@tsq/protocol'
 
@@ -66,7 +67,9 @@ export class JsonCalls {
     return this.#waiting.size === 0 ? flush() : this.#last.then(flush)
   }
 
-  /** As the queue's, after waiting up to `closeTimeoutMs` for the calls that are being validated. */
+  /**
+   * As the queue's, after waiting up to `closeTimeoutMs` for the calls that are being validated.
+   */
   close(): Promise<void> {
     return (this.#closing ??= this.#waiting.size === 0 ? this.#queue.close() : this.#closeLater())
   }
@@ -148,8 +151,8 @@ function bodiesOf(values: readonly unknown[]): string[] {
 }
 
 /**
- * Validates the JSON instead of the values, since that is what consumers get: a Date arrives as a string. Returns a
- * promise only if the schema is asynchronous.
+ * Validates the JSON instead of the values, since that is what consumers get: a Date arrives as a
+ * string. Returns a promise only if the schema is asynchronous.
  */
 function validate(
   { topic, schema }: TypedTopic,

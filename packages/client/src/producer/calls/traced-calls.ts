@@ -8,7 +8,11 @@ export type PublishCalls = Pick<
   'publish' | 'publishForId' | 'publishMany' | 'publishDeferred'
 >
 
-/** Without the option `tracing`, calls go straight to the queue. @param address undefined for a pool. */
+/**
+ * Without the option `tracing`, calls go straight to the queue.
+ *
+ * @param address undefined for a pool.
+ */
 export function tracedCalls(queue: SendQueue, address: string | undefined): PublishCalls {
   const { tracing } = queue.options
   return tracing === undefined ? queue : withSpans(queue, address, tracing)

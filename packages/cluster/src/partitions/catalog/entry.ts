@@ -32,7 +32,7 @@ export interface ChannelEntry extends Scope {
 
 export interface Partition {
   readonly shard: number
-  /** Of its message ids, unless the shard has a log of the topic already. */
+  /** The prefix of the partition's message ids, unless its shard already has a log of the topic. */
   readonly idPrefix: number
 }
 

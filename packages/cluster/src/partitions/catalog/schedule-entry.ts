@@ -24,7 +24,7 @@ export interface Definition {
 /** One period in which one process writes the logs of a shard. Without replication there is only one. */
 export interface Tenure {
   readonly shard: number
-  /** Of the shard's stream. Terms restart if that is replaced. */
+  /** The key of the shard's stream. Terms restart if the stream is replaced. */
   readonly key: string
   readonly term: number
 }

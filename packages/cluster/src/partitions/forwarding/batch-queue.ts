@@ -46,7 +46,7 @@ export class BatchQueue {
   /** Ordered by round. */
   readonly #batches: Batch[] = []
   readonly #lastOfTopic = new Map<string | undefined, Batch>()
-  /** Of the last batch that was taken. */
+  /** The round of the last batch that was taken. */
   #round = 0
 
   constructor(shard: number, batchBytes: number, context: QueueContext) {

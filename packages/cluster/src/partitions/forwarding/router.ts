@@ -42,7 +42,7 @@ export class Router implements TopicRouter, Routes {
   readonly #routes: readonly { readonly shard: number; readonly forwarder: Forwarder }[]
   readonly #partitioner: Partitioner
   readonly #pause: string | undefined
-  /** Of all partitions, by number. */
+  /** The shard of each partition, by partition number. */
   readonly #shards: readonly number[]
   readonly #former: readonly FormerRouting[]
   /** The former routings whose ids may still be within `dedupe_for`. */

@@ -33,7 +33,10 @@ const HEADER_BYTES = 24
 const CONTINUES = 1
 const HAS_MORE = 2
 const STATUS = { done: 0, notDelivered: 1, failed: 2 } as const
-/** Of all incomplete requests together. Beyond it the oldest are dropped, and their senders repeat them. */
+/**
+ * The maximum size of all incomplete requests together. Beyond it the oldest are dropped, and their
+ * senders repeat them.
+ */
 const MAX_FRAGMENT_BYTES = 256 * 1024 * 1024
 const FRAGMENT_MS = 30_000
 const TOO_LARGE = Buffer.concat([

@@ -16,7 +16,10 @@ const BACKOFF = { firstMs: FIRST_INTERVAL_MS, maxMs: 2_000 }
 const SLOW_BYTES_PER_MS = 64
 const SMALL_BYTES = 16 * 1024
 const MAX_TRANSFER_MS = 4_000
-/** Of all senders together, including processes that have exited. The least recently used is forgotten first. */
+/**
+ * The maximum number of slots remembered for all senders together, including processes that have
+ * exited. The least recently used is forgotten first.
+ */
 const MAX_SLOTS = 4_096
 
 /**

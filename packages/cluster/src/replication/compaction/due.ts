@@ -7,7 +7,7 @@ import { type StreamIndex, type Messages, PurgeRange } from './stream-index.ts'
 export interface Limits {
   /** A purge must free more than this. */
   readonly purgeBytes: number
-  /** The same threshold for a purge that leaves nothing else to purge. */
+  /** A purge that leaves nothing else to purge need only free more than this many bytes. */
   readonly lastPurgeBytes: number
   /** Garbage is tolerated up to this size, or up to the size of the live data if that is larger. */
   readonly unneededBytes: number

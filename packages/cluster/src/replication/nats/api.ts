@@ -53,7 +53,7 @@ export const ERROR = {
   notClustered: 10074,
   maxBytesRequired: 10113,
   maxBytesTooLarge: 10122,
-  /** The same as `wrongLastSequence`, while another record is in flight. */
+  /** NATS's code for a wrong last sequence number while another record is in flight. */
   wrongLastSequenceSoon: 10164,
 } as const
 const FULL = new Set<number>([ERROR.accountFull, ERROR.serverFull, ERROR.storageFull])

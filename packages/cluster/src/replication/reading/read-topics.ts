@@ -51,7 +51,10 @@ export function* checkpointFiles(topic: TopicContents | undefined): Iterable<[st
   }
 }
 
-/** Of two topics with the same name, the older one was deleted, although the stream does not record that yet. */
+/**
+ * The epoch of the newest topic of each name. An older topic of the same name was deleted, although
+ * the stream does not record that yet.
+ */
 export function epochsByName(topics: Contents['topics']): Map<TopicName, number> {
   const epochs = new Map<TopicName, number>()
   for (const [epoch, { state }] of topics) {

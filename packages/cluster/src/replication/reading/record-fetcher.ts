@@ -13,7 +13,10 @@ import { type StreamRecord, readRecord } from '../record/record.ts'
 const RETRY_MS = 1_000
 /** A restarted server needs a few seconds to serve reads, so records count as lost only after this many attempts. */
 const TRIES_FOR_A_GAP = 4
-/** The same for the newest records, which a former leader lacks without knowing it. */
+/**
+ * The newest records count as lost only after this many attempts, since a former NATS leader lacks
+ * them without knowing it.
+ */
 const TRIES_FOR_THE_END = 30
 /** A request that has failed this often is logged. */
 const REPORTED_FAILURES = 5
@@ -43,7 +46,10 @@ export class RecordFetcher {
   readonly lost = new Holes()
   /** Why the last request failed, until the next record arrives. It is being retried. */
   failure: string | undefined
-  /** The same if NATS has not even returned a page. A wait for a missing record, which any reader would share, does not count. */
+  /**
+   * Why the last request for a page failed, until NATS returns one. Unlike {@link failure}, it does
+   * not count a wait for a missing record, which any reader would share.
+   */
   pageFailure: string | undefined
   readonly #context: FetcherContext
   readonly #streamName: string

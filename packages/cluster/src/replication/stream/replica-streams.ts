@@ -76,7 +76,7 @@ export interface ReplicaStreams {
   readonly presence: Presence
   /** Defined while NATS has no room for messages. Other records may still fit. */
   fullBecause?(streamName: string, isDeadLetter?: boolean): string | undefined
-  /** Of the fullest server, as far as it is known. */
+  /** The free space of the fullest NATS server, as far as it is known. */
   readonly space?: { readonly freeBytes: number; readonly isLow: boolean } | undefined
   /** NATS's reason for rejecting the last record; empty if it was accepted. */
   readonly error?: string

@@ -1,4 +1,7 @@
-/** Lifeguard's local health score. 0 is healthy; the probe interval is multiplied by the score plus one. */
+/**
+ * Lifeguard's local health score. 0 is healthy; the probe interval is multiplied by the score plus
+ * one.
+ */
 export class Awareness {
   readonly #max: number
   readonly #onChange: (score: number) => void

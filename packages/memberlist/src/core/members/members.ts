@@ -9,7 +9,10 @@ export class Members {
   readonly #random: Random
   readonly #byName = new Map<string, MemberRecord>()
   readonly #byEndpoint = new Map<string, MemberRecord>()
-  /** Members that were removed from the table or moved, by old address, oldest first. The dead ones may only be partitioned. */
+  /**
+   * Members that were removed from the table or moved, by old address, oldest first. The dead ones
+   * may only be partitioned.
+   */
   readonly #former = new Map<string, MemberRecord>()
   /** All but this node. */
   #others: MemberRecord[] = []
@@ -66,7 +69,8 @@ export class Members {
 
   move(record: MemberRecord, addr: Buffer, address: string, port: number): void {
     this.#forgetEndpoint(record)
-    // A seed's old address must stay known, or a rejoin would take it for a first contact and merge unchecked.
+    // A seed's old address must stay known, or a rejoin would take it for a first contact and merge
+    // unchecked.
     const former = new MemberRecord(record.toAlive(), record.address, record.changedAtMs)
     former.state = 'left'
     this.#rememberFormer(former)
@@ -83,7 +87,8 @@ export class Members {
   }
 
   /**
-   * The next member to probe. Each is probed once per round, and the order is shuffled between rounds.
+   * The next member to probe. Each is probed once per round, and the order is shuffled between
+   * rounds.
    *
    * @param isForgotten selects the members to remove between rounds
    */

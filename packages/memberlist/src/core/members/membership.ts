@@ -1,4 +1,5 @@
-// SWIM's membership state machine. It handles every `alive`, `suspect` and `dead`, from gossip, push/pull or a local probe.
+// SWIM's membership state machine. It handles every `alive`, `suspect` and `dead`, from gossip,
+// push/pull or a local probe.
 
 import type { Application } from '../application.ts'
 import { formatAddress, formatEndpoint } from '../address.ts'
@@ -179,7 +180,9 @@ export class Membership {
     application.onLeave(record.toMember(), reason)
   }
 
-  /** Merges another member's table. Its dead members are only suspected, so that they can refute. */
+  /**
+   * Merges another member's table. Its dead members are only suspected, so that they can refute.
+   */
   merge(records: readonly PushPullRecord[]): void {
     for (const { name: node, state, ...record } of records) {
       const { incarnation } = record

@@ -45,7 +45,10 @@ export class Suspicion {
   readonly #onTimeout: () => void
   #timer: Timer
 
-  /** @param graceMs extends the timer if this process was stalled when it expired, since a refutation may be in flight */
+  /**
+   * @param graceMs extends the timer if this process was stalled when it expired, since a
+   *   refutation may be in flight
+   */
   constructor(
     clock: Clock,
     times: SuspicionTimes,

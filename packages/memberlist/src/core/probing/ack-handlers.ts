@@ -30,7 +30,10 @@ export class AckHandlers {
     return this.#pending.size >= MAX_PENDING
   }
 
-  /** Registers a handler and returns the ping's sequence number. Either `onAck` or `onTimeout` is called, once. */
+  /**
+   * Registers a handler and returns the ping's sequence number. Either `onAck` or `onTimeout` is
+   * called, once.
+   */
   expect(timeoutMs: number, handler: AckHandler): number {
     this.#last = this.#last === MAX_SEQUENCE ? 1 : this.#last + 1
     const seqNo = this.#last

@@ -29,7 +29,10 @@ export interface ProberContext {
 
 interface Probe {
   readonly target: MemberRecord
-  /** The target's incarnation at the start, so that a refutation during the probe overrides its result. */
+  /**
+   * The target's incarnation at the start, so that a refutation during the probe overrides its
+   * result.
+   */
   readonly incarnation: number
   readonly startedAtMs: number
   readonly intervalMs: number
@@ -111,7 +114,10 @@ export class Prober {
     else sender.sendTo(target, [ping, this.#accusation(probe)])
   }
 
-  /** Sent with the ping to a suspected member, so that it can refute at once (Lifeguard's buddy system). */
+  /**
+   * Sent with the ping to a suspected member, so that it can refute at once (Lifeguard's buddy
+   * system).
+   */
   #accusation({ target, incarnation }: Probe): Buffer {
     return suspectBody.encode({ from: this.#context.settings.name, incarnation, node: target.name })
   }
@@ -167,7 +173,10 @@ export class Prober {
     membership.suspect({ from: settings.name, incarnation, node: target.name })
   }
 
-  /** If this process was stalled, abandons the probe and raises the local health score instead of suspecting the target. */
+  /**
+   * If this process was stalled, abandons the probe and raises the local health score instead of
+   * suspecting the target.
+   */
   #abandonIfStalled(probe: Probe, afterMs: number): boolean {
     const { clock, ackHandlers, awareness, settings } = this.#context
     const lateMs = clock.now() - probe.startedAtMs - afterMs

@@ -11,7 +11,10 @@ import {
 } from '../../wire/messages/bodies.ts'
 import type { Prober, ProberContext } from './prober.ts'
 
-/** Go sends its nack after the full timeout, which is too late for the prober and raises the prober's health score. */
+/**
+ * Go sends its nack after the full timeout, which is too late for the prober and raises the
+ * prober's health score.
+ */
 const NACK_SHARE = 0.8
 const NO_PAYLOAD = Buffer.alloc(0)
 
@@ -60,7 +63,10 @@ export class Responder {
     sender.send(this.#prober.pingFor(request.node, ownSeqNo), target)
   }
 
-  /** The reply address: the source in the message if it is a known member, otherwise the packet's sender. */
+  /**
+   * The reply address: the source in the message if it is a known member, otherwise the packet's
+   * sender.
+   */
   #replyAddress({ sourceAddr, sourcePort }: Source, from: Endpoint): Endpoint {
     const address = formatAddress(sourceAddr)
     if (address === undefined || sourcePort === 0) return from

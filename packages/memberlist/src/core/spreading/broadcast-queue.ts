@@ -18,7 +18,10 @@ export function retransmitLimit(retransmitMult: number, size: number): number {
 
 export class BroadcastQueue {
   readonly #max: number
-  /** Indexed by transmit count. Each tier is sorted by length, then by age: the longest and newest is last. */
+  /**
+   * Indexed by transmit count. Each tier is sorted by length, then by age: the longest and newest
+   * is last.
+   */
   readonly #tiers: Queued[][] = []
   readonly #named = new Map<string, Queued>()
   #length = 0
@@ -48,7 +51,8 @@ export class BroadcastQueue {
   }
 
   /**
-   * Picks messages for one packet: those sent least often first, and of these the longest that fits.
+   * Picks messages for one packet: those sent least often first, and of these the longest that
+   * fits.
    *
    * @param room the available bytes; each message needs two more than its length
    * @param max the maximum number of messages

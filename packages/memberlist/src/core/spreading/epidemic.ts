@@ -1,6 +1,6 @@
-// Application broadcasts that reach every member. Go's memberlist does not relay user messages, so they reach only a
-// few members. These carry an origin and a sequence number, and each member of this implementation relays them once.
-// To Go members they are ordinary user messages.
+// Application broadcasts that reach every member. Go's memberlist does not relay user messages, so
+// they reach only a few members. These carry an origin and a sequence number, and each member of
+// this implementation relays them once. To Go members they are ordinary user messages.
 
 import { MessageType } from '../../wire/constants.ts'
 import type { BroadcastQueue } from './broadcast-queue.ts'
@@ -10,7 +10,10 @@ const MAGIC = Buffer.from([0xc1, 0x74, 0x73, 0x71, 0x01])
 const ORIGIN_BYTES = 6
 const HEADER_BYTES = MAGIC.length + ORIGIN_BYTES + 4 + 1
 export const MAX_SUBJECT_BYTES = 255
-/** Messages that are this far behind their origin's newest sequence number are treated as duplicates. */
+/**
+ * Messages that are this far behind their origin's newest sequence number are treated as
+ * duplicates.
+ */
 const WINDOW = 1_024
 const MAX_ORIGINS = 4_096
 const MAX_SUBJECTS = 1_024
@@ -46,7 +49,8 @@ function deleteOldest(map: Map<string, unknown>): void {
   if (oldest !== undefined) map.delete(oldest)
 }
 
-// broadcast => type(8)  magic(5)  origin(6)  sequence(uint32)  subject length(uint8)  subject  sender(uint8, text)  bytes
+// broadcast => type(8)  magic(5)  origin(6)  sequence(uint32)  subject length(uint8)  subject
+// sender(uint8, text)  bytes
 export class Epidemic {
   readonly #queue: BroadcastQueue
   readonly #sender: Buffer
@@ -70,7 +74,10 @@ export class Epidemic {
     return bytes.length >= MAGIC.length && bytes.subarray(0, MAGIC.length).equals(MAGIC)
   }
 
-  /** @param subject at most 255 bytes, or '' for none. A newer message with the same subject replaces this one. */
+  /**
+   * @param subject at most 255 bytes, or '' for none. A newer message with the same subject
+   *   replaces this one.
+   */
   send(bytes: Uint8Array, subject: string): void {
     const header = Buffer.alloc(4 + 1)
     header.writeUInt32BE(++this.#sequence)

@@ -6,8 +6,9 @@ import type { Settings } from '../settings.ts'
 import type { Sender } from './sender.ts'
 
 /**
- * Sends queued updates to a few members at a time. Go picks them independently each time, and occasionally misses a
- * member until the next push/pull. Here they are random too, but each is picked once per round.
+ * Sends queued updates to a few members at a time. Go picks them independently each time, and
+ * occasionally misses a member until the next push/pull. Here they are random too, but each is
+ * picked once per round.
  */
 export class Gossip {
   readonly #members: Members
@@ -31,7 +32,10 @@ export class Gossip {
     }
   }
 
-  /** Lets the member refute its death. It gets no other gossip, because another cluster may have the address by now. */
+  /**
+   * Lets the member refute its death. It gets no other gossip, because another cluster may have the
+   * address by now.
+   */
   #reportDeathTo(member: MemberRecord): void {
     const { name: node, incarnation } = member
     this.#sender.sendTo(member, [deadBody.encode({ from: this.#settings.name, incarnation, node })])

@@ -20,8 +20,9 @@ export class Sender {
   }
 
   /**
-   * Sends a message, and piggybacks as many queued broadcasts as fit. A member that died or left gets none: another
-   * cluster may have its address by now, and a single `alive` would merge the two.
+   * Sends a message, and piggybacks as many queued broadcasts as fit. A member that died or left
+   * gets none: another cluster may have its address by now, and a single `alive` would merge the
+   * two.
    */
   send(message: Buffer, to: MemberRecord): void {
     if (to.isGone) return this.sendAlone(message, to)

@@ -9,7 +9,10 @@ import type { Clock, Endpoint, Stream, StreamListener, Timer } from '../environm
 import type { Settings } from '../settings.ts'
 import type { Tables } from './tables.ts'
 
-/** Low, because unauthenticated peers can open them and each takes a file descriptor. nsqd reserves this many. */
+/**
+ * Low, because unauthenticated peers can open them and each takes a file descriptor. nsqd reserves
+ * this many.
+ */
 const MAX_STREAMS = 256
 /** Bytes buffered for incomplete messages, summed over all connections. */
 const MAX_WAITING_BYTES = 128 * 1_024 * 1_024

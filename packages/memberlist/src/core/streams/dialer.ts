@@ -36,7 +36,8 @@ export class Dialer {
    * Sends a message and waits until the peer responds or closes.
    *
    * @param expectsResponse whether a response is expected; if not, a clean close means success
-   * @param onDone called once, with the response, an error, or `undefined` if no response is expected
+   * @param onDone called once, with the response, an error, or `undefined` if no response is
+   *   expected
    */
   call(
     to: Endpoint,

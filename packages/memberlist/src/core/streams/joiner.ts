@@ -1,4 +1,5 @@
-// Starts push/pull state syncs: to join, periodically to repair what gossip missed, and to rejoin after a partition.
+// Starts push/pull state syncs: to join, periodically to repair what gossip missed, and to rejoin
+// after a partition.
 
 import { MemberlistError } from '../../errors.ts'
 import type { PushPullRecord } from '../../wire/messages/bodies.ts'
@@ -127,7 +128,10 @@ export class Joiner {
     return port === ownPort && address === formatAddress(addr)
   }
 
-  /** Fails if the other node keeps this node's name for another address, since it then ignores this node. */
+  /**
+   * Fails if the other node keeps this node's name for another address, since it then ignores this
+   * node.
+   */
   #joinOne(to: Endpoint, onDone: (error?: MemberlistError) => void): void {
     this.#pushPull(to, undefined, (result) => {
       if (result instanceof MemberlistError) return onDone(result)
@@ -152,8 +156,9 @@ export class Joiner {
   /**
    * Exchanges tables with one node.
    *
-   * @param expected the members that the node may be; undefined to join any node. Each side checks the table
-   * that it receives on this connection, so nothing is merged if another node has the address by now.
+   * @param expected the members that the node may be; undefined to join any node. Each side checks
+   *   the table that it receives on this connection, so nothing is merged if another node has the
+   *   address by now.
    */
   #pushPull(to: Endpoint, expected: Expected, onDone: (result: Found) => void): void {
     const { clock, dialer, tables, settings, counters } = this.#context
@@ -188,7 +193,10 @@ export class Joiner {
     return problem === undefined ? found : cannotJoin(to, problem)
   }
 
-  /** Reads another node's member list by offering an empty one, so that neither side merges anything. */
+  /**
+   * Reads another node's member list by offering an empty one, so that neither side merges
+   * anything.
+   */
   #readTable(to: Endpoint, onDone: (result: PushPull | MemberlistError) => void): void {
     const { dialer, settings } = this.#context
     const empty = encodePushPull({ join: false, records: [], userState: Buffer.alloc(0) })
@@ -213,8 +221,9 @@ export class Joiner {
   }
 
   /**
-   * Retries some dead members, and some seeds that are not members. After a long partition both sides have removed each
-   * other, so nothing else would reconnect them. Failures are expected, and are not reported.
+   * Retries some dead members, and some seeds that are not members. After a long partition both
+   * sides have removed each other, so nothing else would reconnect them. Failures are expected, and
+   * are not reported.
    */
   rejoin(): void {
     const { members } = this.#context

@@ -27,7 +27,9 @@ export function isOwnCluster(
     .some((member) => known.some((record) => isRestartOf(record.toMember(), member)))
 }
 
-/** Whether two member lists have a member in common, under the same name and at the same address. */
+/**
+ * Whether two member lists have a member in common, under the same name and at the same address.
+ */
 export function overlaps(ours: readonly Identity[], theirs: readonly Identity[]): boolean {
   // Two clusters may use the same names, but not at the same addresses.
   const keys = new Set(ours.map(keyOf))

@@ -20,7 +20,10 @@ export class Tables {
     this.#application = application
   }
 
-  /** @param addressees the receiver is one of these. They are added if missing, so that it finds itself in the table. */
+  /**
+   * @param addressees the receiver is one of these. They are added if missing, so that it finds
+   *   itself in the table.
+   */
   encode(join: boolean, addressees: readonly PushPullRecord[] = []): Buffer {
     const records = Array.from(this.#members.all(), (record) => record.toPushPull())
     for (const addressee of addressees) {

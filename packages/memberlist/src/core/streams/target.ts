@@ -6,8 +6,8 @@ export interface Target {
 }
 
 /**
- * Parses `[name/]host[:port]`. The host is a DNS name or an IP address, with IPv6 in brackets if a port follows. Go uses
- * the name for the expected member; it is ignored here.
+ * Parses `[name/]host[:port]`. The host is a DNS name or an IP address, with IPv6 in brackets if a
+ * port follows. Go uses the name for the expected member; it is ignored here.
  */
 export function parseTarget(text: string, defaultPort: number): Target | undefined {
   const slash = text.indexOf('/')

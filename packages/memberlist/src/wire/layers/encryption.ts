@@ -1,6 +1,7 @@
 // encrypted => version(uint8)  nonce(12 bytes)  ciphertext  tag(16 bytes)
 //
-// Version 0 pads the plaintext to blocks of 16 bytes, version 1 does not. Version 1 is sent, both are read.
+// Version 0 pads the plaintext to blocks of 16 bytes, version 1 does not. Version 1 is sent, both
+// are read.
 
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto'
 

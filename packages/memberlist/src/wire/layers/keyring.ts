@@ -6,14 +6,14 @@ const KEY_BYTES = [16, 24, 32]
 const MAX_KEYS = 64
 
 /**
- * The encryption keys of a cluster. The first encrypts, and all decrypt. To rotate, `add` the new key on every member,
- * then `use` it on every member, then `remove` the old one on every member.
+ * The encryption keys of a cluster. The first encrypts, and all decrypt. To rotate, `add` the new
+ * key on every member, then `use` it on every member, then `remove` the old one on every member.
  */
 export class Keyring {
   #keys: readonly Buffer[] = []
 
   /**
-   * @param keys of 16, 24 or 32 bytes, for AES-128, -192 or -256. None means no encryption.
+   * @param keys keys of 16, 24 or 32 bytes, for AES-128, -192 or -256. None means no encryption.
    * @throws {MemberlistError} `ERR_KEY`
    */
   constructor(keys: readonly Uint8Array[] = []) {

@@ -11,7 +11,9 @@ const MAX_CODE = (1 << MAX_WIDTH) - 1
 const HASH_SIZE = 4 << MAX_WIDTH
 const HASH_MASK = HASH_SIZE - 1
 
-/** Cells of `match << 20 | byte << 12 | code`, plus one so that 0 is free. Cleared before each use. */
+/**
+ * Cells of `match << 20 | byte << 12 | code`, plus one so that 0 is free. Cleared before each use.
+ */
 const hashed = new Uint32Array(HASH_SIZE)
 /** The offset and length of each code's text in the output so far. */
 const starts = new Uint32Array(MAX_CODE + 1)
@@ -97,7 +99,8 @@ export function inflateLzw(input: Uint8Array, max: number): Buffer {
   let size = 0
   let width = FIRST_WIDTH
   let highest = END
-  // Where the text of the last code was put. The next code's entry is that text and the byte after it.
+  // Where the text of the last code was put. The next code's entry is that text and the byte after
+  // it.
   let lastAt = -1
   let lastLength = 0
   let bits = 0

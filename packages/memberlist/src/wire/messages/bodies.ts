@@ -33,7 +33,9 @@ export interface Nack {
   readonly seqNo: number
 }
 
-/** The body of `suspect` and `dead`. A `dead` whose `from` equals `node` means that the member left. */
+/**
+ * The body of `suspect` and `dead`. A `dead` whose `from` equals `node` means that the member left.
+ */
 export interface Accusation {
   readonly from: string
   readonly incarnation: number

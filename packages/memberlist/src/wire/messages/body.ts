@@ -66,7 +66,10 @@ interface NamedField<T> {
 
 const writer = new Writer()
 
-/** The codec for one message type: a msgpack map whose keys are the capitalized field names, as in Go. */
+/**
+ * The codec for one message type: a msgpack map whose keys are the capitalized field names, as in
+ * Go.
+ */
 export class Body<T extends object> {
   readonly #type: number | undefined
   readonly #fields: readonly NamedField<T>[]

@@ -1,4 +1,5 @@
-// The subset of msgpack that Go's memberlist writes: maps with string keys, and the old "raw" type for strings and bytes.
+// The subset of msgpack that Go's memberlist writes: maps with string keys, and the old "raw" type
+// for strings and bytes.
 
 import { WireError } from '../wire-error.ts'
 
@@ -114,8 +115,8 @@ export class Writer {
 }
 
 /**
- * Reads values sequentially. At the end of the input, `isShort` is set and all further values are empty or zero.
- * Malformed input throws a `WireError`.
+ * Reads values sequentially. At the end of the input, `isShort` is set and all further values are
+ * empty or zero. Malformed input throws a `WireError`.
  */
 export class Reader {
   readonly #bytes: Buffer

@@ -7,7 +7,10 @@ import { endpointOf } from '../spec/endpoints.ts'
 
 const MAX_WARNINGS = 100
 
-/** Of the permitted requests to routes that need `manage` or `declare`. Publishes are left out, since an entry costs time. */
+/**
+ * The grants of the permitted requests to routes that need `manage` or `declare`. Publishes are
+ * left out, since an entry costs time.
+ */
 const grants = new WeakMap<HttpRequest['raw'], Grant>()
 
 /** The routes with `--http-auth`: all but the health checks require a secret, which is checked before a body is read. */

@@ -8,7 +8,7 @@ import type { MetricsHost } from './metrics-host.ts'
 export function brokerMetrics(metrics: Metrics, nsqd: MetricsHost): void {
   metrics.gauge({
     name: 'nsqd_info',
-    help: 'constant 1',
+    help: 'always 1; the label has the version',
     labelNames: ['version'],
     read: () => [[[NSQ_VERSION], 1]],
   })
@@ -19,7 +19,7 @@ export function brokerMetrics(metrics: Metrics, nsqd: MetricsHost): void {
   })
   metrics.gauge({
     name: 'nsqd_auth_unavailable',
-    help: '1 if no auth server could decide the last query, within the last minute',
+    help: '1 if the last query to the auth servers was within the last minute, and none of them could decide it',
     read: () => Number(nsqd.statsSource().isAuthUnavailable === true),
   })
   metrics.gauge({
@@ -48,10 +48,10 @@ export function brokerMetrics(metrics: Metrics, nsqd: MetricsHost): void {
     read: () => Number(isFull(nsqd.broker.failure())),
   })
   forecastMetrics(metrics, nsqd)
-  metrics.gauge({ name: 'nsqd_topics', help: 'topics', read: () => nsqd.broker.size })
+  metrics.gauge({ name: 'nsqd_topics', help: 'topics on this node', read: () => nsqd.broker.size })
   metrics.gauge({
     name: 'nsqd_channels',
-    help: 'channels',
+    help: 'channels of all topics on this node',
     read: () => {
       let count = 0
       for (const topic of nsqd.broker.list()) count += topic.channels.size
@@ -92,7 +92,7 @@ function logMetrics(metrics: Metrics, nsqd: MetricsHost): void {
   })
   metrics.counter({
     name: 'nsqd_log_syncs_total',
-    help: 'syncs to the device',
+    help: 'syncs of the log to disk',
     read: () => totals.syncTimes.count,
   })
   metrics.counter({

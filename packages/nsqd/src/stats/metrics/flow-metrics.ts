@@ -14,7 +14,7 @@ export function flowMetrics(metrics: Metrics, nsqd: MetricsHost): () => Steps<vo
       bounded(flows.flatMap(samplesOf), nsqd.options.metricsMaxSeries, merge)
   metrics.counter({
     name: 'nsqd_topic_refused_publishes_total',
-    help: 'publish requests refused; the series ends an hour after the last',
+    help: 'publish requests refused; the series ends an hour after the last refusal',
     labelNames: ['topic', 'reason'],
     read: reader(
       (a, b) => a + b,
@@ -24,7 +24,7 @@ export function flowMetrics(metrics: Metrics, nsqd: MetricsHost): () => Steps<vo
   })
   metrics.gauge({
     name: 'nsqd_topic_last_refusal_age_seconds',
-    help: 'time since a publish was last refused, for an hour',
+    help: 'time since a publish was last refused; the series ends after an hour',
     labelNames: ['topic', 'reason'],
     read: reader(Math.min, ({ topic_name: topic, refusals = [] }) =>
       refusals.map((one) => [[topic, one.reason], one.last_age_ms / 1_000]),
@@ -32,7 +32,7 @@ export function flowMetrics(metrics: Metrics, nsqd: MetricsHost): () => Steps<vo
   })
   metrics.gauge({
     name: 'nsqd_channel_stalled_seconds',
-    help: 'how long messages have been held up, from 10 s on; without a channel, in the topic',
+    help: 'how long delivery has been stalled, reported from 10 s on; an empty channel label means that the messages wait in the topic',
     labelNames: ['topic', 'channel', 'reason'],
     read: reader(Math.max, ({ topic_name: topic, stalls = [] }) =>
       stalls.map((one) => [[topic, one.channel, one.reason], one.stalled_ms / 1_000]),

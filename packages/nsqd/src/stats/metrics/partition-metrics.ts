@@ -37,7 +37,7 @@ export function partitionMetrics(
   }
   topicGauge(
     'nsqd_partition_resize_paused_seconds',
-    "how long a change of a topic's partition count has refused publishes; 0 without one",
+    "how long a change of a topic's partition count has refused publishes; 0 if no change is in progress",
     (topic) => (resizeSnapshot(replication?.coordinator, topic)?.paused_ms ?? 0) / 1_000,
   )
   topicGauge(
@@ -52,7 +52,7 @@ export function partitionMetrics(
   )
   metrics.counter({
     name: 'nsqd_forwarded_batches_total',
-    help: 'batches of publishes sent to the leaders of partitions, by path: direct, or nats, which includes retransmissions',
+    help: 'batches of publishes sent to the leaders of partitions, by path: direct or nats; nats includes retransmissions',
     labelNames: ['path'],
     read: () =>
       Object.entries(replication?.coordinator?.forwarded ?? {}).map(
@@ -66,7 +66,7 @@ export function partitionMetrics(
   )
   gauge(
     'nsqd_partition_stalled_seconds',
-    "how long a partition that has a leader has not confirmed this node's publishes, or as the leader its writes; 0 if it has",
+    "how long this node's publishes to a partition that has a leader, or the leader's own writes, have gone unconfirmed; 0 if it is not stalled",
     ({ stalled_ms: ms = 0 }) => ms / 1_000,
   )
   gauge('nsqd_partition_leader', '1 while this node leads the partition', ({ depth }) =>
@@ -79,7 +79,7 @@ export function partitionMetrics(
   )
   gauge(
     'nsqd_partition_depth',
-    'messages waiting in a partition, counted once per channel; from its leader, or without one the last known value from one node',
+    'messages waiting in a partition, counted once per channel; reported by its leader. Without a leader, one node reports the last known value',
     ({ shard, depth, last_known_depth: last }, topic) =>
       depth ?? (countedBacklog(replication!.coordinator!, topic, shard) && last),
   )

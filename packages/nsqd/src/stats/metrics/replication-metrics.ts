@@ -58,7 +58,7 @@ function streamMetrics(metrics: Metrics, view: ReplicationView): void {
   })
   metrics.gauge({
     name: 'nsqd_replication_waiting_bytes',
-    help: 'bytes written here that the quorum has not acknowledged yet',
+    help: 'bytes written on this node that the quorum has not acknowledged yet',
     read: () => view.waitingBytes,
   })
   metrics.gauge({

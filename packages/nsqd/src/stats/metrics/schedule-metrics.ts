@@ -55,7 +55,7 @@ export function scheduleMetrics(
   )
   metrics.gauge({
     name: 'nsqd_schedule_failing',
-    help: '1 while a schedule cannot publish; from every node that knows of it, and otherwise absent',
+    help: '1 while a schedule cannot publish, reported by every node that knows of the failure; otherwise absent',
     labelNames: ['schedule', 'topic'],
     read: () => schedules.current?.failing.map(({ name, topic }) => [[name, topic], 1]) ?? [],
   })

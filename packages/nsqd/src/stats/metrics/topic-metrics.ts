@@ -34,7 +34,7 @@ const topicGauges: readonly MetricDefinition<Topic, TopicStats>[] = [
     (stats) => stats.backendDepth,
   ],
   ['nsqd_topic_paused', '1 while paused', (_, topic) => Number(topic.isPaused)],
-  ['nsqd_topic_channels', 'channels', (_, topic) => topic.channels.size],
+  ['nsqd_topic_channels', 'channels of the topic', (_, topic) => topic.channels.size],
   [
     'nsqd_topic_segments',
     'log segment files',
@@ -121,7 +121,11 @@ const channelGauges: readonly MetricDefinition<Channel, ChannelStats>[] = [
     'estimated time until the backlog is empty, at the recent rate; +Inf while the depth does not shrink',
     (_, __, lag) => secondsOf(lag.drainMs),
   ],
-  ['nsqd_channel_clients', 'consumers', (_, channel) => channel.subscribers.length],
+  [
+    'nsqd_channel_clients',
+    'consumers subscribed to the channel',
+    (_, channel) => channel.subscribers.length,
+  ],
   ['nsqd_channel_paused', '1 while paused', (_, channel) => Number(channel.isPaused)],
 ]
 

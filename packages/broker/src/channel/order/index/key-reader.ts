@@ -14,7 +14,7 @@ const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?$/
 
 /** Reads the key that `order_by` or `fair_by` names. */
 export class KeyReader {
-  /** Of the key that was read last; zeros if the message had none. */
+  /** The hash of the key that was read last; zeros if the message had none. */
   readonly hash: KeyHash = new Int32Array(4)
   readonly #words = new Uint32Array(this.hash.buffer)
   readonly #finder: ValueFinder

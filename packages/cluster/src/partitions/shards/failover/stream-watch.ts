@@ -9,7 +9,7 @@ export class StreamWatch {
   polls = 0
   /** When the latest poll with a response was sent. */
   sentMs = -Infinity
-  /** The same for the latest one that found a NATS leader, and when its response arrived. */
+  /** When the latest poll that found a NATS leader was sent, and when its response arrived. */
   #viewSentMs: number | undefined
   #viewMs: number | undefined
   /** When the last record was first seen. It was sent before. */

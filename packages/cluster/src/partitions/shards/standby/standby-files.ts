@@ -116,7 +116,7 @@ export function assembleCopy(files: LogFiles, scratch: string, folder: string): 
     return state === undefined ? [] : { from, name: encodeName(state.name), epoch: state.epoch }
   })
   const moved = new Set(files.list(root))
-  // Of two topics with the same name, the older one was deleted.
+  // If two topics have the same name, the older one was deleted, so move only the newer.
   for (const { from, name } of logs.toSorted((a, b) => b.epoch - a.epoch)) {
     if (!moved.has(name)) files.rename(from, path.join(root, name))
     moved.add(name)

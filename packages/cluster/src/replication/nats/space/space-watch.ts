@@ -62,7 +62,9 @@ export interface SpaceWatchContext {
 export class SpaceWatch {
   /** Why publishes are refused; undefined while every server has room. */
   refusal: string | undefined
-  /** The same for dead letters, which may use half of the reserve. */
+  /**
+   * Why dead letters are refused; undefined while they are not. They may use half of the reserve.
+   */
   deadLetterRefusal: string | undefined
   /** Whether a server has less than twice its reserve. */
   isLow = false
