@@ -1,10 +1,10 @@
 import type { Clock, Topic } from '@tsq/broker'
-import { timeoutSignal } from '@tsq/daemon'
+import { backoffMs, timeoutSignal } from '@tsq/daemon'
 import type { GossipMember } from '@tsq/gossip'
 import { type ChannelName, formatDuration, parseChannelName } from '@tsq/protocol'
 
 import type { PeerSettings } from './peer-settings.ts'
-import { RETRY_MS, sleep, untilOrAborted } from './waiting.ts'
+import { BACKOFF, sleep, untilOrAborted } from './waiting.ts'
 
 /** The most channels that a new topic gets, however many an nsqlookupd returns. */
 const MAX_CHANNELS = 1_000
@@ -108,8 +108,8 @@ export class NewTopics {
     topic.logger.warn(
       `no nsqlookupd can tell the channels of other nodes; keeping all messages for them, for up to ${formatDuration(MAX_KEPT_MS)}`,
     )
-    for (let ms = RETRY_MS.first; ; ms = Math.min(2 * ms, RETRY_MS.last)) {
-      await sleep(clock, ms, signal)
+    for (let retries = 0; ; retries++) {
+      await sleep(clock, backoffMs(BACKOFF, retries), signal)
       if (!this.#isWanted(topic) || (await this.#askLookupds(topic, this.#timeout(), true))) return
       if (clock.now() - startMs >= MAX_KEPT_MS || this.#keepsTooMuch(topic)) break
     }

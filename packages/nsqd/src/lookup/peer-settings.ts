@@ -5,10 +5,10 @@ import {
   settingsCopyIn,
   type Topic,
 } from '@tsq/broker'
-import { type HttpClient, timeoutSignal } from '@tsq/daemon'
+import { backoffMs, type HttpClient, timeoutSignal } from '@tsq/daemon'
 import { formatDuration, isObject } from '@tsq/protocol'
 
-import { RETRY_MS, sleep } from './waiting.ts'
+import { BACKOFF, sleep } from './waiting.ts'
 
 /** How many nodes are asked about a topic. A change goes to all that are running, so a few are enough. */
 const MAX_ASKED = 8
@@ -79,10 +79,10 @@ export class PeerSettings {
     if (signal.aborted) return
     const endMs = clock.now() + MAX_REPEATED_MS
     topic.logger.warn(
-      `the settings of other nodes are unknown, because ${firstDoubt}; using this node's, and asking again for up to ${formatDuration(MAX_REPEATED_MS)}`,
+      `${firstDoubt}; using this node's settings, and asking again for up to ${formatDuration(MAX_REPEATED_MS)}`,
     )
-    for (let ms = RETRY_MS.first; clock.now() < endMs; ms = Math.min(2 * ms, RETRY_MS.last)) {
-      await sleep(clock, ms, signal)
+    for (let retries = 0; clock.now() < endMs; retries++) {
+      await sleep(clock, backoffMs(BACKOFF, retries), signal)
       if (signal.aborted || topic.isExiting) return
       if ((await this.#query(topic, take)) === undefined) return
     }
@@ -101,7 +101,9 @@ export class PeerSettings {
     const signal = timeoutSignal(this.#options.requestTimeoutMs, this.#options.signal)
     const { peers, isComplete } = await this.#options.peersOf(topic, signal)
     const copies: SettingsCopy[] = []
-    let doubt = isComplete ? undefined : 'no nsqlookupd can tell the nodes'
+    let doubt = isComplete
+      ? undefined
+      : "could not fetch this topic's settings: no nsqlookupd listed the other nodes"
     let hasEnded = false
     const found: Take = (copy) => (hasEnded ? take(copy) : void copies.push(copy))
     const chosen = choose(peers)
@@ -114,7 +116,7 @@ export class PeerSettings {
     const asked = chosen.map((peer) => {
       const { address, isListed } = peer
       const fail = (reason: string): void => {
-        if (isListed) doubt = `${address} did not tell them (${reason})`
+        if (isListed) doubt = `could not fetch this topic's settings from ${address} (${reason})`
       }
       const isSilent = this.#silent.has(address)
       const answered = this.#ask(address, topic)

@@ -2,7 +2,7 @@ import type { Clock } from '@tsq/broker'
 import { untilAborted } from '@tsq/daemon'
 
 /** The pause between queries that get no response. It doubles. */
-export const RETRY_MS = { first: 500, last: 15_000 }
+export const BACKOFF = { firstMs: 500, maxMs: 15_000 }
 
 /** Resolves when the promise settles or the signal is aborted. */
 export async function untilOrAborted(

@@ -82,7 +82,7 @@ void test('a listed node that cannot be reached is reported and asked again', as
   changed.changeSettings({ rate: 1 })
   nodes['a'] = () => copy(5, { rate: 5 })
   await until('the settings', () => waiting.settings.revision === 5)
-  assert.match(log.join(), /settings of other nodes are unknown, because a did not tell them/)
+  assert.match(log.join(), /could not fetch this topic's settings from a /)
   await until('the conflict', () =>
     log.join().includes('keeping the settings that were changed here'),
   )

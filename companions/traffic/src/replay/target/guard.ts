@@ -3,7 +3,7 @@
 
 import { lookup } from 'node:dns/promises'
 
-import { getOnce, hostPort } from '@tsq/daemon'
+import { CappedMap, getOnce, hostPort } from '@tsq/daemon'
 
 import type { RecordedConnection } from '../../record/format/recorded.ts'
 import { externalAddresses, isOwnHost } from '../../record/this-machine.ts'
@@ -33,7 +33,7 @@ export interface Network {
 export class Guard {
   readonly #targets: readonly string[]
   readonly #network: Network
-  readonly #verdicts = new Map<string, Promise<string | undefined>>()
+  readonly #verdicts = new CappedMap<string, Promise<string | undefined>>(MAX_VERDICTS)
 
   /** @param targets TCP addresses, host:port */
   constructor(targets: readonly string[], network: Network = realNetwork()) {
@@ -44,7 +44,6 @@ export class Guard {
   /** Returns the target that this connection was recorded at, if there is one. */
   sourceOf(connection: RecordedConnection): Promise<string | undefined> {
     const key = JSON.stringify([connection.nsqd, connection.server])
-    if (this.#verdicts.size === MAX_VERDICTS) this.#verdicts.clear()
     const verdict = this.#verdicts.get(key) ?? this.#find(connection)
     this.#verdicts.set(key, verdict)
     return verdict

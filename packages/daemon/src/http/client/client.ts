@@ -4,6 +4,7 @@ import { Agent as HttpAgent, type IncomingMessage } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
 import type { ConnectionOptions } from 'node:tls'
 
+import { CappedSet } from '../../capped.ts'
 import { timeoutSignal } from '../../timers.ts'
 import { exchange } from './exchange.ts'
 
@@ -64,7 +65,7 @@ export class HttpClient {
   readonly #http: HttpAgent
   readonly #https: HttpsAgent
   /** Servers that asked for the secret. They get it with every request from then on. */
-  readonly #challengers = new Set<string>()
+  readonly #challengers = new CappedSet<string>(MAX_CHALLENGERS)
 
   constructor(options: HttpClientOptions) {
     this.#options = options
@@ -110,7 +111,6 @@ export class HttpClient {
     const response = await this.#send(url, query, isKnown ? secret : undefined)
     const isChallenge = response.status === 401 && response.challenge.startsWith(NSQD_CHALLENGE)
     if (isKnown || !isChallenge) return response
-    if (this.#challengers.size >= MAX_CHALLENGERS) this.#challengers.clear()
     this.#challengers.add(url.origin)
     return this.#send(url, query, secret)
   }
