@@ -20,7 +20,7 @@ interface RestoredPart extends PartState {
  * Restores the holes, id prefixes and channels of a part whose log is open.
  *
  * @param uncleanStops the number of consecutive unclean shutdowns.
- * @param make makes a channel that has yet to be restored.
+ * @param make creates an empty channel, into which a checkpoint is then restored.
  */
 export function restorePart(
   part: RestoredPart,
@@ -30,9 +30,11 @@ export function restorePart(
 ): void {
   const { log, idPrefixes } = part
   const { state } = folder
-  // These are deleted, but after a crash an old checkpoint may still name some.
+  // Messages before the log's first are deleted, but after a crash an old checkpoint may still name
+  // some of them.
   log.holes.add(1, log.firstSequence)
-  // New messages are numbered after all that may ever have been published, so that no id is used twice.
+  // Number new messages after every message that may ever have been published, so that no id is
+  // used twice.
   let end = state.releasedSequence
   for (const [from, to] of state.holes) {
     log.holes.add(from, to)
@@ -64,13 +66,15 @@ export function restorePart(
         )
       }
       channel.checkpoints.restore(checkpoint)
-      // The channel has received everything below, even if `topic.json` is older than its checkpoint.
+      // Everything below the channel's cursor was released, even if `topic.json` is older than the
+      // checkpoint.
       released = Math.max(released, checkpoint.cursor, checkpoint.absorbed)
     }
     restored.push(channel)
   }
   for (const mark of state.marks ?? []) part.marks.add(mark)
-  // Before the log skips ahead or takes other messages, either of which would validate the mark of a lost one.
+  // Revoke the marks of lost messages now. A mark is valid once the log has reached it, so skipping
+  // ahead or appending first would validate them.
   const hasLostMarked = part.marks.revoke(Math.max(end, released, log.endSequence), Infinity)
   log.resumeAfter(Math.max(end, released), uncleanStops)
   const isBlocked = part.isPaused || restored.length === 0
@@ -79,7 +83,8 @@ export function restorePart(
     : log.committedSequence
   for (const channel of restored) {
     channel.scanDeferred()
-    // At startup no client waits, and the first statistics are exact. Other parts open while clients are served.
+    // The node's own part opens at startup, when no client waits, so it can scan at once and report
+    // exact statistics. Other parts open while clients are served.
     if (part.kind === 'own') channel.admin.scanBelow(Infinity)
     part.channelChanged(channel)
   }

@@ -24,16 +24,21 @@ import type { WindowView } from '../window/window.ts'
 const MAX_PASSES = 8_192
 /** The maximum number of messages awaiting redelivery that expire per call. */
 const MAX_DROPPED = 65_536
-/** While this many messages wait for their dead letters, expired ones stay where they are, and take no memory. */
+/**
+ * While this many messages wait for their dead letters to be stored, no further unread or held
+ * message expires. Such messages take no memory until they do.
+ */
 export const MAX_DEAD_LETTERING = 4_096
 
 interface DeadLettering {
-  /** False for an ephemeral channel. */
+  /** Whether the channel can store dead letters. An ephemeral channel cannot. */
   readonly storesDeadLetters: boolean
   expired(sequence: number): void
 }
 
-/** The end of the whole segments below `released` that are older than `ttlMs`; 0 if there are none. */
+/**
+ * The end of the whole segments below `released` that are older than `ttlMs`; 0 if there are none.
+ */
 export function endOfExpired(
   log: TopicLog,
   released: number,
@@ -43,9 +48,11 @@ export function endOfExpired(
   let end = 0
   for (const segment of log.segmentsBelow(released)) {
     const newestMs = segment.newestMs()
-    // The segment is unreadable now, or was written while the clock was ahead. Later segments decide.
+    // This segment's age is unknown: it is unreadable now, or was written while the clock was
+    // ahead. It counts as expired only if a later segment has expired.
     if (newestMs === 0 || newestMs > nowMs) continue
-    // `newestMs` is the time of the first message of a batch.
+    // `newestMs` is the time of a batch's first message, so its last may be up to `BATCH_SPAN_MS`
+    // newer.
     if (newestMs + BATCH_SPAN_MS >= nowMs - ttlMs) break
     end = segment.endSequence
   }
@@ -66,12 +73,18 @@ export class Expiry {
   readonly #wakeups: Wakeups
   readonly #onExpired: () => void
   readonly #retries: DeadLettering
-  /** Infinity if only per-message TTLs apply. */
+  /** The channel's TTL; Infinity if only per-message TTLs apply. */
   #ttlMs = Infinity
   #isOff = false
-  /** Held messages below have expired, unless they were deferred. 0 once they are all dropped. */
+  /**
+   * Held messages below this sequence number have expired, unless they were deferred. It is 0 once
+   * they have all been handled.
+   */
   #heldEnd = 0
-  /** The same for unread messages that need dead letters. */
+  /**
+   * Unread messages below this sequence number have expired and need dead letters. It is 0 once
+   * they have all been handled.
+   */
   #unreadEnd = 0
   #makesDeadLetters = false
 
@@ -98,12 +111,15 @@ export class Expiry {
     this.#heldEnd = 0
   }
 
-  /** Infinity if the channel sets no TTL. */
+  /** The channel's TTL; Infinity if it sets none. */
   get ttlMs(): number {
     return this.#ttlMs
   }
 
-  /** How many more messages without cells may expire now. The channel gets a turn when that grows. */
+  /**
+   * How many more messages without cells may expire now. The channel gets a turn whenever this
+   * number grows.
+   */
   get room(): number {
     if (!this.#makesDeadLetters) return Infinity
     return Math.max(0, MAX_DEAD_LETTERING - this.#messages.countOf(DEAD_LETTERING))
@@ -112,9 +128,9 @@ export class Expiry {
   /**
    * Moves the cursor past expired messages.
    *
-   * @param end of the run of frames at the cursor, as returned by `FreshFrames.seek`.
-   * @returns the end of the next run whose first message has not expired, or 0 if none is available now. For the others see
-   * {@link unexpiredIn}.
+   * @param end the end of the run of frames at the cursor, as returned by `FreshFrames.seek`.
+   * @returns the end of the next run whose first message has not expired, or 0 if none is available
+   *   now. The run's later messages must still be checked with {@link unexpiredIn}.
    */
   passFresh(end: number, released: number): number {
     let left = MAX_PASSES
@@ -156,8 +172,9 @@ export class Expiry {
   }
 
   /**
-   * How many of the `max` messages at the cursor come before the first expired one. It may stop at the end of a slice. Each is
-   * checked, since their TTLs may differ, and the clock may have been set back between them.
+   * Counts how many of the `max` messages at the cursor come before the first expired one. The
+   * count may stop at the end of a slice. Every message is checked, since their TTLs may differ and
+   * the clock may have been set back between them.
    */
   unexpiredIn(max: number): number {
     const { chunk, offset } = this.#fresh
@@ -180,7 +197,7 @@ export class Expiry {
     return this.isExpired(chunk.bytes, offset, hasHeaders, chunk.dueMsOf(sequence))
   }
 
-  /** The same for the frame at `offset`. */
+  /** Whether the message whose frame begins at `offset` has expired. */
   isExpired(bytes: Buffer, offset: number, hasHeaders: boolean, dueMs: number): boolean {
     if (!this.#mayExpire(hasHeaders)) return false
     return this.#isOver(bytes, offset, hasHeaders, this.#clock.wallMs(), dueMs)
@@ -190,15 +207,20 @@ export class Expiry {
     return !this.#isOff && (hasHeaders || this.#ttlMs < Infinity)
   }
 
-  /** @param dueMs when a deferred message came due, in Unix ms. Its TTL starts then. */
+  /**
+   * Whether the TTL of the frame at `offset` has passed.
+   *
+   * @param hasOwn whether the frame has headers, which may set a shorter TTL.
+   * @param dueMs when a deferred message came due, in Unix ms. Its TTL starts then.
+   */
   #isOver(bytes: Buffer, offset: number, hasOwn: boolean, now: number, dueMs: number): boolean {
     const ttlMs = hasOwn ? Math.min(this.#ttlMs, ownTtlAt(bytes, offset)) : this.#ttlMs
     return ttlMs < Infinity && now - Math.max(publishedMsAt(bytes, offset), dueMs) > ttlMs
   }
 
   /**
-   * Skips whole expired segments, so that a channel without consumers frees its disk space. Per-message TTLs are
-   * checked only at delivery.
+   * Skips whole expired segments, so that a channel without consumers frees its disk space.
+   * Per-message TTLs are checked only at delivery.
    */
   passSegments(released: number): void {
     if (this.#ttlMs === Infinity) return
@@ -231,7 +253,10 @@ export class Expiry {
     this.#onExpired()
   }
 
-  /** Expires some of the held messages in those segments. Returns whether more can follow at once. */
+  /**
+   * Expires some of the held messages in the segments that {@link passSegments} found. Returns
+   * whether more can be expired at once.
+   */
   passHeld(): boolean {
     if (this.#heldEnd === 0) return false
     const { held } = this.#window
@@ -241,7 +266,10 @@ export class Expiry {
     return this.#heldEnd !== 0 && this.room > 0
   }
 
-  /** Like {@link #dropRedeliveries}, for those that the key scheduler has taken from that queue. */
+  /**
+   * Expires the retried and delayed messages below `end` that the key scheduler holds, if they have
+   * waited for longer than the TTL.
+   */
   #dropHeldRetries(end: number): void {
     for (const waiting of [this.#held.retried, this.#held.delayed]) {
       let sequence = waiting.next()
@@ -265,17 +293,20 @@ export class Expiry {
     }
   }
 
-  /** A time no earlier than when the message came due, on the broker's clock. */
+  /** An upper bound on the time at which a waiting message came due, on the broker's clock. */
   #waitsSince(sequence: number): number {
     const since = this.#window.deliveredAtOf(sequence) || this.#window.deadlineOf(sequence)
     if (since !== 0) return since
-    // It was held for its key, and no time is recorded for that.
+    // The message was held for its key, which records no time. Count its wait from now.
     const now = this.#clock.now()
     this.#window.setDeadline(sequence, now)
     return now
   }
 
-  /** For a message that is held, or has been taken from the redelivery queue. */
+  /**
+   * Drops or dead-letters an expired message. It must be held, or have been taken from the
+   * redelivery queue.
+   */
   expire(sequence: number): void {
     if (this.#makesDeadLetters && !this.#isUntriedHistory(sequence)) this.#retries.expired(sequence)
     else this.#messages.settle(sequence, 'expired')
