@@ -106,6 +106,9 @@ export interface Retry {
   readonly maxMs: number
 }
 
+/** A further dot belongs to the separator: `1m...12h` does not end at 0.12 hours. */
+const RANGE_DOTS = /\.{2}(?:\s*\.)*|…/
+
 const retry: Setting<Retry | 'off'> = {
   name: 'retry',
   default: 'off',
@@ -114,7 +117,7 @@ const retry: Setting<Retry | 'off'> = {
   read: (raw, { maxReqTimeoutMs = MAX_DURATION_MS }) => {
     if (isOff(raw)) return 'off'
     if (typeof raw !== 'string') return undefined
-    const [minMs, maxMs, ...more] = raw.split('..').map(millisecondsOf)
+    const [minMs, maxMs, ...more] = raw.split(RANGE_DOTS).map(millisecondsOf)
     if (minMs === undefined || maxMs === undefined || more.length > 0) return undefined
     return minMs >= 10 && minMs <= maxMs && maxMs <= maxReqTimeoutMs ? { minMs, maxMs } : undefined
   },

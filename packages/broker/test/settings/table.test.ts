@@ -54,6 +54,12 @@ test('values are accepted in their JSON, TOML and command-line forms', () => {
     ['order_by', false, 'off'],
     ['when_full', 'drop-oldest', 'drop_oldest'],
     ['retry', '1s .. 10min', '1s..10m'],
+    ['retry', '1s...12m', '1s..12m'],
+    ['retry', '1s....12m', '1s..12m'],
+    ['retry', '1s.. .12m', '1s..12m'],
+    ['retry', '1s ... 12m', '1s..12m'],
+    ['retry', '1s…12m', '1s..12m'],
+    ['retry', '.5s..0.5h', '500ms..30m'],
   ]
   for (const [name, written, expected] of cases) {
     const found = rewritten(name, written)
