@@ -77,7 +77,9 @@ export function flagIn(object: Json, name: string): boolean {
   throw new ShapeError(`${name} is neither true nor false`)
 }
 
-/** Truncates another server's text, and removes what is invisible. */
+/** Makes one line of another server's text, truncates it, and removes what is invisible. */
 export function displayText(text: string): string {
-  return text.slice(0, MAX_TEXT_LENGTH).replace(INVISIBLE, '')
+  const lines = text.slice(0, MAX_TEXT_LENGTH).split(/[\n\r]/)
+  const line = lines.filter((one) => one !== '').join('; ')
+  return line.slice(0, MAX_TEXT_LENGTH).replaceAll('\t', ' ').replace(INVISIBLE, '')
 }
