@@ -16,10 +16,17 @@ export const plainCodec: SnappyCodec = {
   crc32c,
 }
 
-export async function loadCodec(): Promise<SnappyCodec> {
+export function loadCodec(): Promise<SnappyCodec> {
+  return loadFrom('snappy')
+}
+
+/**
+ * An application's bundler must not follow this import, because it would fail on the package's
+ * `.node` file. The name is a parameter, since Turbopack resolves a constant.
+ */
+async function loadFrom(name: string): Promise<SnappyCodec> {
   try {
-    const name = 'snappy'
-    const loaded: unknown = await import(name)
+    const loaded: unknown = await import(/* webpackIgnore: true */ /* @vite-ignore */ name)
     if (isNative(loaded)) return codecOf(loaded)
     const inner = isObject(loaded) ? loaded['default'] : undefined
     return isNative(inner) ? codecOf(inner) : plainCodec
