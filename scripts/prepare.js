@@ -8,7 +8,8 @@ if (!existsSync('node_modules/typescript')) {
   // With --global, npm installs a git dependency without its build tools.
   console.error(`tsq cannot be built, because npm has not installed its build tools.
 In a checkout, run: npm ci
-For a global installation from git, run: npm install --global "$(npm pack --silent <git URL>)"`)
+For a global installation from git, run: npm pack --allow-git=all <git URL>
+Then install the file that it writes: npm install --global ./tsq-<version>.tgz`)
   process.exit(1)
 }
 if (process.env.npm_command !== 'exec' || !existsSync('dist/bin')) {

@@ -1,4 +1,4 @@
-// Uses the package that `npm install "$TSQ_GIT"` installs, in a project outside the checkout that has none of the
+// Uses the package that the README's commands install, in a project outside the checkout that has none of the
 // workspace's packages. It is packed from the working tree; release.ts tests the git URL itself.
 
 import assert from 'node:assert/strict'

@@ -2,15 +2,21 @@
 
 import assert from 'node:assert/strict'
 import { exec } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 
 import { DaemonProcess, TempFolder, until } from '@tsq/testing'
 
 import { repositoryFolder } from '../folders.ts'
+import { installRuntime } from './node-versions.ts'
 
 const COMMAND_TIMEOUT_MS = 10 * 60_000
+
+/** The first block of the README's section "Install". */
+export const INSTALL_COMMANDS: readonly string[] = /## Install[^]*?```sh\n([^]*?)\n```/
+  .exec(readFileSync(join(repositoryFolder, 'README.md'), 'utf8'))![1]!
+  .split('\n')
 
 interface Daemon {
   readonly name: string
@@ -49,6 +55,7 @@ export class Machine {
     )
     this.#env = {
       PATH: [
+        folder.at('npm'),
         folder.at('app/node_modules/.bin'),
         folder.at('global/bin'),
         dirname(node),
@@ -65,7 +72,15 @@ export class Machine {
     this.write('package.json', '{"private":true}')
   }
 
+  /** Later commands use this major version of npm. */
+  async useNpm(major: string): Promise<void> {
+    const npm = await installRuntime(`npm-${major}`, 'npm', `npm@${major}`)
+    mkdirSync(this.folder.at('npm'))
+    symlinkSync(join(npm, 'bin/npm-cli.js'), this.folder.at('npm/npm'))
+  }
+
   write(file: string, text: string): void {
+    mkdirSync(dirname(this.folder.at(`app/${file}`)), { recursive: true })
     writeFileSync(this.folder.at(`app/${file}`), text)
   }
 

@@ -1,14 +1,14 @@
 // Installs the tarballs in release/, and the last commit from its git URL, as users do. Part of `npm run release`.
 
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, rmSync } from 'node:fs'
+import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 
 import { VERSION } from '@tsq/protocol'
 
 import { repositoryFolder } from '../folders.ts'
-import { Machine } from './machine.ts'
+import { INSTALL_COMMANDS, Machine } from './machine.ts'
 import { installNode, NODE_VERSIONS } from './node-versions.ts'
 import { useShop } from './shop.ts'
 
@@ -19,11 +19,6 @@ const TOOLS = '@arethetypeswrong/cli@0.18.5 @types/node@20.19.43 esbuild@0.28.2 
 const tarball = (name: string): string =>
   `'${join(repositoryFolder, 'release', `${name}-${VERSION}.tgz`)}'`
 const libraries = ['tsq-protocol', 'tsq-client', 'tsq-memberlist'].map(tarball)
-
-function readmeLine(pattern: RegExp): string {
-  const [line] = pattern.exec(readFileSync(join(repositoryFolder, 'README.md'), 'utf8')) ?? []
-  return line ?? assert.fail(`the README has no line like ${String(pattern)}`)
-}
 
 for (const major of new Set([process.versions.node.split('.')[0]!, ...NODE_VERSIONS])) {
   test(`the tarballs install and run on Node ${major} without a warning`, async () => {
@@ -41,18 +36,16 @@ for (const major of new Set([process.versions.node.split('.')[0]!, ...NODE_VERSI
   })
 }
 
-test("the README's line installs tsq into a project from a git URL", async () => {
-  using machine = new Machine()
-  await machine.run(readmeLine(/^npm install "\$TSQ_GIT".*/m))
+test("the README's commands install tsq from a git URL, into a project and globally", async () => {
+  using machine = new Machine(await installNode('24'))
+  await machine.useNpm('12')
+  for (const command of INSTALL_COMMANDS) await machine.run(command)
+  await machine.run('npm ci')
   await machine.useCluster('tsq')
   await machine.run('npm install pg@8.23.1 zod@4.6.7')
   await useShop(machine)
-})
-
-test("the README's line installs the commands globally from a git URL", async () => {
-  using machine = new Machine()
-  await machine.run(readmeLine(/^npm install --global .*TSQ_GIT.*/m))
-  await machine.run(`npm install ${libraries.join(' ')}`)
+  rmSync(machine.folder.at('app/node_modules'), { recursive: true })
+  await machine.run(`npm uninstall tsq && npm install ${libraries.join(' ')}`)
   await machine.useCluster('@tsq/client')
 })
 
