@@ -62,7 +62,7 @@ test('it shuts down gracefully with open event streams', async (t) => {
 
 test('hash-password hashes standard input and takes no argument', async (t) => {
   const [made, short, argument] = await Promise.all([
-    outcome(t, ['hash-password'], 'correct horse\n'),
+    outcome(t, ['hash-password'], '\ufeffcorrect horse\r\n'),
     outcome(t, ['hash-password'], 'short\n'),
     outcome(t, ['hash-password', 'secret']),
   ])

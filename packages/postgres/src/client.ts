@@ -4,8 +4,12 @@ import type { ConnectionOptions } from 'node:tls'
 
 import type * as Postgres from 'pg'
 
+import { secretHint } from '@tsq/protocol'
+
 import type { PostgresConfig } from './config.ts'
 
+/** An SQLSTATE. */
+const INVALID_PASSWORD = '28P01'
 const BOUND = 'SCRAM-SHA-256-PLUS'
 /** pg's events for the server's requests to authenticate, with the names that `require_auth` uses. */
 const REQUESTS = {
@@ -50,6 +54,8 @@ export async function connectSecurely(
     await connect()
   } catch (error) {
     connection.stream.destroy()
+    if ((error as NodeJS.ErrnoException).code === INVALID_PASSWORD)
+      (error as Error).message += secretHint(client.password ?? '')
     throw refusal ?? error
   }
   // A server that skips the end of SCRAM has not proved that it knows the password.

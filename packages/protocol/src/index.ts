@@ -94,6 +94,7 @@ export {
   withHeaders,
 } from './headers.ts'
 export { limitHint, withLimitHint } from './limit-hint.ts'
+export { secretHint } from './secret-hint.ts'
 export { encodeHeaders, RawJson } from './encode-headers.ts'
 export { Histogram } from './histogram.ts'
 export { PARTITION_TAG_BYTES, readPartitionTag, withPartitionTag } from './partition-tag.ts'

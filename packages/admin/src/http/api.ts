@@ -4,6 +4,7 @@ import { STATUS_CODES } from 'node:http'
 import type { ConnectionOptions } from 'node:tls'
 
 import { formatGoDuration, HttpClient } from '@tsq/daemon'
+import { secretHint } from '@tsq/protocol'
 
 import type { AdminRequest, Params } from '../api/transport.ts'
 import { codeIn, needsExplanation, reasonIn } from './codes.ts'
@@ -46,6 +47,7 @@ export class Api {
   readonly #requestTimeoutMs: number
   readonly #quotesErrors: boolean
   readonly #skipsSilent: boolean
+  readonly #secretHint: string
   readonly #breaker = new CircuitBreaker((address) => this.#ping(address))
   readonly #reads: HttpClient
   readonly #writes: HttpClient
@@ -54,6 +56,7 @@ export class Api {
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 5_000
     this.#quotesErrors = options.quotesErrors ?? false
     this.#skipsSilent = options.skipsSilent ?? false
+    this.#secretHint = secretHint(options.nsqdSecret ?? '')
     const client = {
       connectTimeoutMs: options.connectTimeoutMs ?? 2_000,
       requestTimeoutMs: this.#requestTimeoutMs,
@@ -189,7 +192,8 @@ export class Api {
     const status = `${response.status} ${STATUS_CODES[response.status] ?? ''}`.trimEnd()
     const shown = code === undefined ? '' : ` ${JSON.stringify(JSON.stringify({ message: code }))}`
     const message = reason ?? `got response ${status}${shown} from ${url}`
-    throw new SourceError(message, address, response.status, undefined, code)
+    const hint = response.status === 401 || response.status === 403 ? this.#secretHint : ''
+    throw new SourceError(message + hint, address, response.status, undefined, code)
   }
 
   #reason(error: unknown): string {

@@ -19,6 +19,7 @@ import {
   readPartitionTag,
   RESPONSE_CLOSE_WAIT,
   RESPONSE_HEARTBEAT,
+  secretHint,
 } from '@tsq/protocol'
 import { onAbort } from '../abort.ts'
 import type { Address } from './address.ts'
@@ -364,13 +365,13 @@ export class Connection implements TransportSink {
       )
     }
     this.commandBuffer.bytes(encodeAuth(authSecret))
-    const reply = await this.#response('ERR_AUTH', 'error authenticating: ')
+    const reply = await this.#response('ERR_AUTH', 'error authenticating: ', secretHint(authSecret))
     this.auth = readAuthInfo(reply)
     if (this.auth === undefined) throw this.#unexpected('AUTH', reply)
   }
 
   /** Reads the next frame and returns its text; throws for an error frame. The reader stops after that frame. */
-  async #response(code: HandshakeErrorCode, textBefore: string): Promise<string> {
+  async #response(code: HandshakeErrorCode, textBefore: string, textAfter = ''): Promise<string> {
     if (this.#isClosed) throw this.#failure ?? this.#lost()
     const frame = new Promise<string>((resolve, reject) => {
       this.#waiter = { resolve, reject }
@@ -380,7 +381,7 @@ export class Connection implements TransportSink {
       return await frame
     } catch (cause) {
       if (!(cause instanceof ServerError)) throw cause
-      throw new HandshakeError(code, textBefore + cause.message, {
+      throw new HandshakeError(code, textBefore + cause.message + textAfter, {
         address: this.address.key,
         cause,
       })

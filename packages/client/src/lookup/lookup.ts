@@ -5,7 +5,7 @@ import { Agent as HttpsAgent, request as requestHttps } from 'node:https'
 import { isIP } from 'node:net'
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
-import { asError, isObject } from '@tsq/protocol'
+import { asError, isObject, secretHint } from '@tsq/protocol'
 import { withTrust } from '@tsq/protocol/tls'
 import { onAbort } from '../abort.ts'
 import { addressKey } from '../connection/address.ts'
@@ -132,7 +132,9 @@ async function get(
   options.signal?.throwIfAborted()
   const isSecure = url.protocol === 'https:'
   const headers: Record<string, string> = { Accept: 'application/vnd.nsq; version=1.0' }
-  if (authSecret !== '') headers['Authorization'] = `Bearer ${authSecret}`
+  // A header cannot hold a line end or a byte order mark, which a secret from a file often has.
+  const token = authSecret.replace(/^\ufeff|[\r\n]+$/g, '')
+  if (token !== '') headers['Authorization'] = `Bearer ${token}`
   const aborter = new AbortController()
   const { signal } = aborter
   const settings = {
@@ -158,7 +160,8 @@ async function get(
   } catch (thrown) {
     const cause = asError(signal.aborted ? signal.reason : thrown)
     const at = ip === undefined ? '' : ` at ${ip}`
-    const text = `request to ${shownUrl(url)}${at} failed: ${cause.message}`
+    const hint = 'code' in cause && cause.code === 'ERR_INVALID_CHAR' ? secretHint(token) : ''
+    const text = `request to ${shownUrl(url)}${at} failed: ${cause.message}${hint}`
     throw new LookupError(text, { address: url.host, cause })
   } finally {
     timeout.stop()

@@ -30,3 +30,17 @@ void test('the topic is sent to every route but /nodes', async (t) => {
   }
   assert.deepEqual(targets, ['/lookup?topic=t', '/nodes', '/proxy?topic=t'])
 })
+
+void test('a secret from a file reaches nsqlookupd, or the error says why not', async () => {
+  const headers: unknown[] = []
+  await using server = createServer((request, response) => {
+    headers.push(request.headers.authorization)
+    response.end('{"producers":[]}')
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const url = parseLookupdAddress(`127.0.0.1:${(server.address() as AddressInfo).port}`)
+  const ask = (authSecret: string) => lookUpTopic({ url }, 't', { timeoutMs: 20_000, authSecret })
+  for (const secret of ['key\n', 'key\r\n', '\ufeffkey\n\n']) await ask(secret)
+  assert.deepEqual(headers, ['Bearer key', 'Bearer key', 'Bearer key'])
+  await assert.rejects(ask('key\nnote'), /the secret contains a newline/)
+})

@@ -15,6 +15,7 @@ export const hashPasswordCommand = defineVerb({
   ],
   async run() {
     const password = await readPassword()
+    if (password.includes('\0')) throw new Error('the input is UTF-16; save it as UTF-8')
     if (password.length < MIN_LENGTH)
       throw new Error(`the password must have at least ${MIN_LENGTH} characters`)
     if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES)
@@ -30,7 +31,8 @@ async function readPassword(): Promise<string> {
   const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() })
   const lines = createInterface({ input: process.stdin, output: nowhere, terminal: isTyped })
   try {
-    for await (const line of lines) return line
+    // Windows editors begin a file with a byte order mark, which `--nsqd-secret-file` drops too.
+    for await (const line of lines) return line.replace(/^\ufeff/, '')
     return ''
   } finally {
     lines.close()
