@@ -76,6 +76,11 @@ export { DepthTrend, drainMs } from './depth-trend.ts'
 export { Metrics, METRICS_TYPE } from './metrics.ts'
 export type { Durations, MetricDescription, MetricSample } from './metrics.ts'
 
+export { logLosses, standardLog } from './log/standard-streams.ts'
+export { printLast } from './process/standard-output.ts'
+
+export { exists } from './files/exists.ts'
+export { putFile } from './files/put-file.ts'
 export { DataPathError, lockDataPath } from './files/data-path-lock.ts'
 export type { DataPathLock } from './files/data-path-lock.ts'
 

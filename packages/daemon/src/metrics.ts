@@ -2,6 +2,7 @@
 
 import { HttpReply } from './http/reply.ts'
 import type { Route } from './http/routes/routes.ts'
+import { logLosses } from './log/standard-streams.ts'
 import { processStats } from './process/process-stats.ts'
 
 /** One sample: a value for each label, and the measurement. */
@@ -77,6 +78,11 @@ export class Metrics {
       name: 'nodejs_heap_size_used_bytes',
       help: 'JavaScript heap in use',
       read: () => processStats().heapBytes,
+    })
+    this.counter({
+      name: 'log_lines_lost_total',
+      help: 'log lines that could not be written',
+      read: () => logLosses().lostLines,
     })
   }
 

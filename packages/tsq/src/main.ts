@@ -1,4 +1,4 @@
-import { print, runCommand } from '@tsq/daemon/command'
+import { runCommand } from '@tsq/daemon/command'
 
 import { commands } from './commands.ts'
 
@@ -6,10 +6,7 @@ import { commands } from './commands.ts'
 export async function main(argv: readonly string[]): Promise<void> {
   const [first = 'help', ...rest] = argv
   if (!/^--?version$/.test(first)) return runCommand(commands, [first, ...rest])
-  const { BUILT_WITH } = await import('@tsq/daemon')
+  const { BUILT_WITH, printLast } = await import('@tsq/daemon')
   const { VERSION } = await import('@tsq/protocol')
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EPIPE') throw error
-  })
-  print(`tsq v${VERSION} ${BUILT_WITH}`)
+  process.exitCode = printLast(`tsq v${VERSION} ${BUILT_WITH}\n`)
 }

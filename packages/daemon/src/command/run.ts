@@ -1,8 +1,10 @@
 // The runner: finds a command in the table, parses its command line, runs it and sets the exit code.
 
+import { standardLog } from '../log/standard-streams.ts'
 import { nearest } from '../options/nearest.ts'
 import { resolveOptions } from '../options/resolve.ts'
 import { nameProcess } from '../process/process-name.ts'
+import { checkShortWrites } from '../process/standard-output.ts'
 import { parseArguments, UsageError } from './arguments.ts'
 import { childrenOf, type Command, type CommandEntry, type Service, type Verb } from './command.ts'
 import { environmentOf } from './environment.ts'
@@ -46,11 +48,12 @@ async function dispatch(
     return start(command, words.length === 0 ? line.flags : [...line.flags, '--', ...words])
   }
   const verb = command !== undefined && 'run' in command ? command : undefined
+  const log = io === process ? logOf(entry.name) : warn
   handleOutputErrors(io, verb, warn)
   try {
     if (isHelp) print(commandHelp(table, entry, command))
     else if (verb === undefined) throw unknownCommand(table, entry.name, line.words[0])
-    else if ((await runVerb(entry.name, verb, line, warn)) === false) io.exitCode = 1
+    else if ((await runVerb(entry.name, verb, line, warn, log)) === false) io.exitCode = 1
   } catch (error) {
     warn(error instanceof Error ? error.message : String(error))
     io.exitCode = error instanceof UsageError ? 2 : 1
@@ -102,6 +105,7 @@ function runVerb(
   verb: Verb,
   { flags, words, doubtful }: SplitLine,
   warn: (text: string) => void,
+  log: (text: string) => void,
 ): ReturnType<Verb['run']> {
   const reportIgnored = (text: string): void => {
     if (verb.isDestructive) throw new UsageError(text)
@@ -136,11 +140,23 @@ function runVerb(
   const args = parseArguments(verb.args ?? {}, words)
   for (const word of doubtful) warn(`"${word}" is not a flag and is used as an argument`)
   const isGiven = (one: string): boolean => given(verb.options[one]!.flag).length > 0
-  return verb.run({ options: resolved.values, args, warn, ignore, isGiven })
+  return verb.run({ options: resolved.values, args, warn: log, ignore, isGiven })
+}
+
+/** A verb may run for days, so what it writes to standard error meanwhile is a log. */
+function logOf(name: string): (text: string) => void {
+  const format = (text: string): string => `${name}: ${text}\n`
+  return (text) => {
+    const output = standardLog()
+    output.waitsForReader = true
+    output.write(format(text), format)
+    output.flush()
+  }
 }
 
 /** A reader that leaves early, like `head`, is not an error. A full disk is. */
 function handleOutputErrors(io: Io, verb: Verb | undefined, warn: (text: string) => void): void {
+  if (io === process) checkShortWrites()
   io.stderr.on('error', () => {})
   io.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE') {

@@ -1,6 +1,7 @@
 import { pino } from 'pino'
 import type { DestinationStream, Logger as PinoLogger } from 'pino'
-import { standardError } from './standard-error.ts'
+import type { LineFormat } from './log-output.ts'
+import { standardLog } from './standard-streams.ts'
 import { textDestination } from './text-line.ts'
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'fatal'] as const
@@ -38,17 +39,19 @@ export interface LoggerOptions {
 
 /** Creates a pino logger that writes NSQ's line format or JSON. */
 export function createLogger(options: LoggerOptions = {}): Logger {
-  const { level = 'info', prefix = '', format = 'text' } = options
-  const destination = options.destination ?? standardError()
-  const threshold = { rank: rankOf(level) }
+  const { level = 'info', destination = standardError(options) } = options
+  return new LevelledLogger(pinoFor(options, destination), { rank: rankOf(level) })
+}
+
+function pinoFor(options: LoggerOptions, destination: DestinationStream): PinoLogger {
+  const { prefix = '', format = 'text' } = options
   if (format === 'text') {
-    const sink = pino(
+    return pino(
       { level: 'debug', base: null, timestamp: false },
       textDestination(prefix, destination),
     )
-    return new LevelledLogger(sink, threshold)
   }
-  const sink = pino(
+  return pino(
     {
       level: 'debug',
       base: { pid: process.pid, name: prefix.replace(/[^\w.-]/g, '') },
@@ -56,7 +59,17 @@ export function createLogger(options: LoggerOptions = {}): Logger {
     },
     destination,
   )
-  return new LevelledLogger(sink, threshold)
+}
+
+/** Lost lines are reported at any log level, since they had passed it. */
+function standardError(options: LoggerOptions): DestinationStream {
+  const output = standardLog()
+  const format: LineFormat = (text) => {
+    let report = ''
+    pinoFor(options, { write: (line) => void (report = line) }).warn(text)
+    return report
+  }
+  return { write: (line) => output.write(line, format) }
 }
 
 /** A logger that writes nothing, for programs that embed a daemon and for tests. */

@@ -4,6 +4,7 @@ import { exitProcess } from './exit.ts'
 import type { Resolution } from '../options/resolve.ts'
 import type { OptionTable } from '../options/table.ts'
 import { nameProcess } from './process-name.ts'
+import { checkShortWrites, printLast } from './standard-output.ts'
 
 /** The program that runs in the process. */
 export interface Running {
@@ -48,12 +49,12 @@ export function exitWithoutStart(
   versionText: string,
   refuse: (text: string, reason: 'config' | 'value') => void,
 ): never {
-  if (resolution.kind === 'version') process.stdout.write(`${versionText}\n`)
-  else if (resolution.kind === 'help') process.stderr.write(resolution.text)
+  if (resolution.kind === 'version') process.exit(printLast(`${versionText}\n`))
+  if (resolution.kind === 'help') process.stderr.write(resolution.text)
   else if (resolution.reason === 'flag') {
     process.stderr.write(`${resolution.message}\n${resolution.usage}`)
   } else refuse(resolution.message, resolution.reason)
-  process.exit(resolution.kind === 'version' ? 0 : resolution.exitCode)
+  process.exit(resolution.exitCode)
 }
 
 /**
@@ -67,6 +68,9 @@ export async function runProcess<R extends Running>(
   start: (stop: () => void, stopping: AbortSignal) => Promise<R>,
 ): Promise<void> {
   nameProcess(options.program)
+  checkShortWrites()
+  // Progress lines and libraries write to the stream itself, and not through the log.
+  process.stderr.on('error', () => {})
   const lifecycle = new Lifecycle(options)
   lifecycle.watchForCrashes()
   lifecycle.watchForSignals(options)

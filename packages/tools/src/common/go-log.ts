@@ -1,16 +1,27 @@
 // Lines as Go's log package writes them: `2026/01/31 07:47:37 TEXT`, local time, on standard error.
 
 import type { Logger } from '@tsq/client'
-import { strftime } from '@tsq/daemon'
+import { standardLog, strftime } from '@tsq/daemon'
 
 /** Erases a status line on the current line of the terminal. */
 const CLEAR_LINE = '\r\u001B[K'
 
 /** Logs a line of the program itself. */
 export function logLine(text: string): void {
-  const { stderr } = process
-  const start = stderr.isTTY ? CLEAR_LINE : ''
-  stderr.write(`${start}${strftime('%Y/%m/%d %H:%M:%S', new Date(), 'local')} ${oneLine(text)}\n`)
+  logPlain(lineOf(text))
+}
+
+/** Logs text as it is, without a time. It must end with a newline. */
+export function logPlain(text: string): void {
+  const output = standardLog()
+  output.write(text, lineOf)
+  // At once, to keep the order of lines and messages on a terminal.
+  output.flush()
+}
+
+function lineOf(text: string): string {
+  const start = process.stderr.isTTY ? CLEAR_LINE : ''
+  return `${start}${strftime('%Y/%m/%d %H:%M:%S', new Date(), 'local')} ${oneLine(text)}\n`
 }
 
 let instances = 0

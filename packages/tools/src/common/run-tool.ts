@@ -12,7 +12,7 @@ import {
 } from '@tsq/daemon'
 
 import { FatalError } from './fatal-error.ts'
-import { logLine } from './go-log.ts'
+import { logLine, logPlain } from './go-log.ts'
 import { versionText } from './identity.ts'
 
 /** Passed to a tool's `start`. */
@@ -84,7 +84,7 @@ function exitReporterOf(program: string): ExitReporter {
     notClosed: explain,
     crashed: (error) => {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
-      process.stderr.write(`${program} crashed: ${text}\n`)
+      logPlain(`${program} crashed: ${text}\n`)
     },
     gaveUp: logLine,
   }
@@ -94,7 +94,7 @@ function exitReporterOf(program: string): ExitReporter {
 function explain(error: unknown): void {
   const isExpected = error instanceof FatalError || error instanceof NsqError
   logLine(error instanceof Error ? error.message : String(error))
-  if (!isExpected && error instanceof Error) process.stderr.write(`${error.stack ?? ''}\n`)
+  if (!isExpected && error instanceof Error) logPlain(`${error.stack ?? ''}\n`)
 }
 
 function fail(error: unknown): never {

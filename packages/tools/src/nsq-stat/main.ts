@@ -1,5 +1,6 @@
 import { formatGoDuration } from '@tsq/daemon'
 
+import { FatalError } from '../common/fatal-error.ts'
 import { runTool } from '../common/run-tool.ts'
 import { watchChannel } from './nsq-stat.ts'
 import { type NsqStatOptions, nsqStatOptions, nsqStatProblem } from './options.ts'
@@ -14,8 +15,11 @@ export function main(argv: readonly string[]): Promise<void> {
     check: nsqStatProblem,
     onHangup: 'stop',
     start: (values, { end, fail, exit }) => {
-      // The reader has closed the pipe, as `head` does after its last line.
-      process.stdout.on('error', () => exit(1))
+      process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
+        // The reader has closed the pipe, as `head` does after its last line.
+        if (code === 'EPIPE') exit(1)
+        fail(new FatalError(`cannot write the output: ${message}`))
+      })
       watchChannel(values, outputFor(values)).then(end, fail)
       return Promise.resolve({ close: () => Promise.resolve() })
     },

@@ -6,6 +6,7 @@ import { VERSION } from '@tsq/protocol'
 
 import { makeConsumer, startConsumer } from '../common/clients.ts'
 import { userAgent } from '../common/identity.ts'
+import { logPlain } from '../common/go-log.ts'
 import type { ToolContext } from '../common/run-tool.ts'
 import { failWithoutReplay } from '../common/since.ts'
 import { TrafficLine } from '../delivery/traffic-line.ts'
@@ -41,7 +42,7 @@ export class NsqTail {
     const tool = new NsqTail(values, context, secret, isOnEveryNode)
     for (const consumer of tool.#consumers) {
       failWithoutReplay(consumer, context.fail)
-      process.stderr.write(`Adding consumer for topic: ${consumer.topic}\n`)
+      logPlain(`Adding consumer for topic: ${consumer.topic}\n`)
       await startConsumer(consumer, tool.#handlerFor(consumer), values.nsqdTcpAddresses)
     }
     return tool

@@ -4,7 +4,7 @@ import { createServer, type Server, type Socket } from 'node:net'
 import { PassThrough } from 'node:stream'
 import { suite, test, type TestContext } from 'node:test'
 
-import { withDefaults } from '@tsq/daemon'
+import { standardLog, withDefaults } from '@tsq/daemon'
 import { until } from '@tsq/testing'
 
 import { FatalError } from '../../src/common/fatal-error.ts'
@@ -76,7 +76,7 @@ async function publishing(
   closeTimeoutMs?: number,
 ): Promise<Started> {
   const logged: string[] = []
-  t.mock.method(process.stderr, 'write', (line: string) => logged.push(line) > 0)
+  t.mock.method(standardLog(), 'write', (line: string) => void logged.push(line))
   const options = withDefaults(toNsqOptions, {
     topic: 't',
     nsqdTcpAddresses: [nsqd.address],

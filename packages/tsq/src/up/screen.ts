@@ -1,3 +1,4 @@
+import { standardLog } from '@tsq/daemon'
 import { coloured } from '@tsq/daemon/command'
 
 import type { SupervisedProcess } from './supervised.ts'
@@ -8,18 +9,38 @@ const NAME_WIDTH = 15
 /** How many lines of the log stay visible above the panel, however many daemons there are. */
 const MIN_LOG_LINES = 8
 
+/** What the screen uses of a stream. */
+interface Output extends Pick<NodeJS.WriteStream, 'isTTY' | 'columns' | 'rows'> {
+  write(text: string): unknown
+}
+
+/** Standard output as a log, so that a full disk or a slow reader cannot harm the cluster. */
+function standardOutput(): Output {
+  const { stdout } = process
+  return {
+    isTTY: stdout.isTTY,
+    get columns() {
+      return stdout.columns
+    },
+    get rows() {
+      return stdout.rows
+    },
+    write: (text) => standardLog('stdout').write(text, (report) => `${report}\n`),
+  }
+}
+
 /**
  * Shows the log and the state of a cluster: on a terminal in colour with a live panel at the bottom, elsewhere as
  * plain lines.
  */
 export class Screen {
   readonly isTerminal: boolean
-  readonly #out: NodeJS.WriteStream
+  readonly #out: Output
   #daemons: readonly SupervisedProcess[] = []
   #instructions: readonly string[] = []
   #panelLines = 0
 
-  constructor(out: NodeJS.WriteStream = process.stdout) {
+  constructor(out: Output = standardOutput()) {
     this.#out = out
     this.isTerminal = out.isTTY && process.env['NO_COLOR'] === undefined
   }
