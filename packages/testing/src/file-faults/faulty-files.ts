@@ -74,6 +74,8 @@ export class FaultyFiles implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    // A module of Node that was loaded in the meantime keeps the patched functions.
+    this.#isNested = true
     for (const undo of this.#undo.splice(0)) undo()
     syncBuiltinESMExports()
   }

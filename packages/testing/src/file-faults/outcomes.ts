@@ -90,6 +90,16 @@ export class Injector {
     this.#failuresLeft = fault?.isLasting === true ? Infinity : (fault?.outcome.failures ?? 0)
   }
 
+  /** Whether the fault fails no call, so that the scenario must succeed. */
+  get isHarmless(): boolean {
+    return (this.#fault?.outcome.failures ?? 0) === 0
+  }
+
+  /** Whether calls of this kind fail until the repair, so that no cleanup can use them. */
+  refuses(kind: CallKind): boolean {
+    return this.#fault?.isLasting === true && this.#fault.outcome.kinds.includes(kind)
+  }
+
   /** Ends the fault, also one that has not struck yet. */
   repair(): void {
     this.#failuresLeft = -1
