@@ -7,10 +7,15 @@ export class SoleWriter implements Coordinator {
   readonly store: ObservedStore
   readonly sharedId = undefined
   readonly isWriter = true
-  readonly problem = undefined
+  readonly #inner: Store
 
   constructor(store: Store) {
     this.store = new ObservedStore(store)
+    this.#inner = store
+  }
+
+  get problem(): string | undefined {
+    return this.#inner.problem
   }
 
   addObservers(...observers: readonly Observer[]): void {

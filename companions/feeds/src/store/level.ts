@@ -1,6 +1,7 @@
 import { StartupError } from '@tsq/daemon'
 import type { ClassicLevel } from 'classic-level'
 
+import { hasReadableDatabase } from './level-folder.ts'
 import type { Change, Entry, Range, Store } from './store.ts'
 
 /**
@@ -16,9 +17,11 @@ const READ_AT_ONCE_BYTES = 256 * 1_024
 export interface LevelStoreOptions {
   /** The size of LevelDB's block cache. */
   readonly cacheBytes?: number
+  /** Fails instead of creating an empty store. */
+  readonly mustExist?: boolean
 }
 
-/** A store in a LevelDB directory. */
+/** A store in a LevelDB directory. It must not be written after a failed write: see `RecoveringStore`. */
 export class LevelStore implements Store {
   readonly #database: ClassicLevel
 
@@ -29,12 +32,15 @@ export class LevelStore implements Store {
    */
   static async open(folder: string, options: LevelStoreOptions = {}): Promise<LevelStore> {
     const Level = await loadLevel()
-    const database = new Level(folder, {
-      writeBufferSize: WRITE_BUFFER_BYTES,
-      cacheSize: options.cacheBytes ?? 64 * 1_024 * 1_024,
-    })
     try {
+      const exists = await hasReadableDatabase(folder)
+      const database = new Level(folder, {
+        createIfMissing: !exists && options.mustExist !== true,
+        writeBufferSize: WRITE_BUFFER_BYTES,
+        cacheSize: options.cacheBytes ?? 64 * 1_024 * 1_024,
+      })
       await database.open()
+      return new LevelStore(database)
     } catch (error) {
       // The details are in the cause.
       const { cause = error } = error as Error
@@ -42,7 +48,6 @@ export class LevelStore implements Store {
       const problem = code === 'LEVEL_LOCKED' ? 'it is in use by another process' : message
       throw new StartupError(`failed to open data-path: ${folder}: ${problem}`, { cause: error })
     }
-    return new LevelStore(database)
   }
 
   private constructor(database: ClassicLevel) {

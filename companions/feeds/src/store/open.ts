@@ -1,24 +1,31 @@
 import path from 'node:path'
 
-import { type Logger, StartupError, withDefaults } from '@tsq/daemon'
+import { type Logger, silentLogger, StartupError, withDefaults } from '@tsq/daemon'
 
 import type { Coordinator } from '../cluster/coordinator.ts'
 import { ElectedWriter } from '../cluster/elected-writer.ts'
 import { SoleWriter } from '../cluster/sole-writer.ts'
 import { type FeedsOptions, feedsOptions, STORE_FOLDER } from '../options.ts'
 import { upgrade } from './format.ts'
+import { checkDisk } from './level-folder.ts'
 import { LevelStore } from './level.ts'
 import { PostgresStore } from './postgres.ts'
+import { RecoveringStore } from './recovering.ts'
 import type { Store } from './store.ts'
 
 /** Opens the store that the options ask for. @throws {StartupError} */
-export function openStore(given: Partial<FeedsOptions>, logger?: Logger): Promise<Store> {
+export async function openStore(given: Partial<FeedsOptions>, logger?: Logger): Promise<Store> {
   const options = withDefaults(feedsOptions, given)
   const { postgresUrl, dataPath } = options
   if (postgresUrl !== '') return PostgresStore.open(postgresUrl, logger)
-  return LevelStore.open(path.resolve(dataPath, STORE_FOLDER), {
-    cacheBytes: readCacheBytes(options),
-  })
+  const folder = path.resolve(dataPath, STORE_FOLDER)
+  const cacheBytes = readCacheBytes(options)
+  const source = {
+    checkDisk: () => checkDisk(folder),
+    reopen: () => LevelStore.open(folder, { cacheBytes, mustExist: true }),
+  }
+  const store = await LevelStore.open(folder, { cacheBytes })
+  return new RecoveringStore(store, source, logger ?? silentLogger())
 }
 
 /** Opens the store, upgrades its format and prepares to write to it. @throws {StartupError} */

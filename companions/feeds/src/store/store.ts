@@ -29,6 +29,8 @@ export interface StoreReads {
 
 /** A key-value store of strings, sorted by UTF-8 bytes, with one writer at a time. `keys.ts` has the key layout. */
 export interface Store extends StoreReads, AsyncDisposable {
+  /** Why it refuses writes until it has recovered. */
+  readonly problem?: string | undefined
   /** Atomic, and durable when it resolves. If a key occurs twice, the last change wins. */
   write(changes: readonly Change[]): Promise<void>
   close(): Promise<void>

@@ -1,0 +1,55 @@
+// Checks of LevelDB's directory, for errors that LevelDB itself would handle by discarding data.
+
+import { open, readdir, rm, stat, statfs } from 'node:fs/promises'
+import path from 'node:path'
+
+import { formatSize } from '@tsq/protocol'
+
+const LOG = /^\d+\.log$/
+const CHUNK_BYTES = 1_024 * 1_024
+/** For a new manifest and log, besides the table that the old logs become. */
+const SPARE_BYTES = 1_024 * 1_024
+const PROBE_FILE = 'tsq-probe'
+const PROBE_BYTES = 65_536
+
+/**
+ * Whether the directory has a database. LevelDB starts an empty one if it cannot tell, and deletes a
+ * log that it cannot open or read, with the latest writes.
+ *
+ * @throws unless the directory is missing, or it and all its logs can be read.
+ */
+export async function hasReadableDatabase(folder: string): Promise<boolean> {
+  const names = await readdir(folder).catch((error: NodeJS.ErrnoException): string[] => {
+    if (error.code === 'ENOENT') return []
+    throw error
+  })
+  const chunk = Buffer.allocUnsafe(CHUNK_BYTES)
+  for (const name of names.filter((one) => LOG.test(one))) {
+    await using log = await open(path.join(folder, name))
+    while ((await log.read(chunk, 0, chunk.length)).bytesRead > 0);
+  }
+  return names.includes('CURRENT')
+}
+
+/** @throws unless the disk takes a write, and has room for a table as large as the logs. */
+export async function checkDisk(folder: string): Promise<void> {
+  let neededBytes = SPARE_BYTES
+  for (const name of await readdir(folder)) {
+    if (LOG.test(name)) neededBytes += (await stat(path.join(folder, name))).size
+  }
+  const { blocks, bavail, bsize } = await statfs(folder)
+  // Some network and FUSE file systems report no size.
+  if (blocks > 0 && bavail * bsize < neededBytes) {
+    throw new Error(
+      `${folder} needs ${formatSize(neededBytes)} of free space, and has ${formatSize(bavail * bsize)}`,
+    )
+  }
+  const probe = path.join(folder, PROBE_FILE)
+  try {
+    await using file = await open(probe, 'w', 0o600)
+    await file.writeFile(Buffer.alloc(PROBE_BYTES))
+    await file.datasync()
+  } finally {
+    await rm(probe, { force: true })
+  }
+}
