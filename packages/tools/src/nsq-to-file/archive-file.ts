@@ -1,6 +1,6 @@
 // Hot: one file being written, from message bodies to synced bytes.
 
-import { writeSync } from 'node:fs'
+import { fstatSync, ftruncateSync, unlinkSync, writeSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 
 import { compress, compressNow, type Compression } from './compression.ts'
@@ -26,7 +26,8 @@ interface ArchiveFileSettings {
 
 /**
  * Writes message bodies, one per line. They are collected in a block; each block is compressed separately and written
- * in one call, so the file is valid between writes. Calls must not overlap.
+ * in one call, so the file is valid between writes. Calls must not overlap. When a write or sync fails, the file is
+ * cut back to its last sync and takes nothing more.
  */
 export class ArchiveFile {
   readonly path: string
@@ -41,11 +42,15 @@ export class ArchiveFile {
   /** Whether it has a compressed block: without one a compressed file is not valid. */
   #hasPiece: boolean
   #isSynced = false
+  /** The size of the file at the last sync and now, unless another process has appended to it. */
+  #syncedSize: number
+  #size: number
+  #failure: Error | undefined
 
   /** @param handle opened for appending; the file owns it from now on. */
   constructor(handle: FileHandle, settings: ArchiveFileSettings) {
     this.path = settings.path
-    this.bytes = settings.bytes
+    this.bytes = this.#size = this.#syncedSize = settings.bytes
     this.openedAtMs = settings.openedAtMs
     this.#handle = handle
     this.#compression = settings.compression
@@ -70,13 +75,18 @@ export class ArchiveFile {
 
   /** Writes the collected bodies to the operating system. */
   async write(): Promise<void> {
+    if (this.#failure !== undefined) throw this.#failure
     if (this.#used === 0 && this.#hasPiece) return
     this.#isSynced = false
     const gathered = this.#block.subarray(0, this.#used)
-    if (gathered.length <= SMALL_BLOCK_BYTES) {
-      writeAllNow(this.#handle, compressNow(gathered, this.#compression, this.#gzipLevel))
-    } else {
-      await writeAll(this.#handle, await compress(gathered, this.#compression, this.#gzipLevel))
+    try {
+      if (gathered.length <= SMALL_BLOCK_BYTES) {
+        this.#writeAllNow(compressNow(gathered, this.#compression, this.#gzipLevel))
+      } else {
+        await this.#writeAll(await compress(gathered, this.#compression, this.#gzipLevel))
+      }
+    } catch (error) {
+      this.#fail(error as Error)
     }
     this.#hasPiece = true
     this.#used = 0
@@ -90,7 +100,8 @@ export class ArchiveFile {
   async sync(): Promise<void> {
     await this.write()
     if (this.#isSynced) return
-    await this.#handle.datasync()
+    await this.#handle.datasync().catch((error: Error) => this.#fail(error))
+    this.#syncedSize = this.#size
     this.#isSynced = true
   }
 
@@ -107,24 +118,47 @@ export class ArchiveFile {
     await this.#handle.close().catch(() => undefined)
   }
 
+  /**
+   * Removes what was written since the last sync, so that the next run does not append to a torn line
+   * or to pages that the disk has dropped. Those messages are not finished, and are delivered again.
+   */
+  #fail(error: Error): never {
+    this.#failure = error
+    const { fd } = this.#handle
+    try {
+      // An empty file is not a valid compressed one. No other process shares a compressed file.
+      if (this.#compression !== 'none' && this.#syncedSize === 0) unlinkSync(this.path)
+      // Another size means that the file has lines of another writer, which may have finished them.
+      else if (fstatSync(fd).size === this.#size) ftruncateSync(fd, this.#syncedSize)
+    } catch {
+      // The file stays as a kill would leave it, and the first error is the one to report.
+    }
+    throw error
+  }
+
+  #writeAllNow(bytes: Buffer): void {
+    for (let at = 0; at < bytes.length;) {
+      const count = writeSync(this.#handle.fd, bytes, at, bytes.length - at)
+      at += count
+      this.#size += count
+    }
+  }
+
+  /**
+   * One system call if the operating system takes everything at once, since another process may append to the same
+   * file.
+   */
+  async #writeAll(bytes: Buffer): Promise<void> {
+    for (let at = 0; at < bytes.length;) {
+      const { bytesWritten } = await this.#handle.write(bytes, at, bytes.length - at)
+      at += bytesWritten
+      this.#size += bytesWritten
+    }
+  }
+
   #grow(bytes: number): void {
     const larger = Buffer.allocUnsafeSlow(Math.max(bytes, this.#block.length * 2))
     larger.set(this.#block.subarray(0, this.#used))
     this.#block = larger
-  }
-}
-
-function writeAllNow({ fd }: FileHandle, bytes: Buffer): void {
-  for (let at = 0; at < bytes.length;) at += writeSync(fd, bytes, at, bytes.length - at)
-}
-
-/**
- * One system call if the operating system takes everything at once, since another process may append to the same
- * file.
- */
-async function writeAll(handle: FileHandle, bytes: Buffer): Promise<void> {
-  for (let at = 0; at < bytes.length;) {
-    const { bytesWritten } = await handle.write(bytes, at, bytes.length - at)
-    at += bytesWritten
   }
 }

@@ -63,7 +63,12 @@ export class ArchiveFolder {
       await makeFolder(path.dirname(target))
       const handle = await this.#openFile(target)
       if (handle === undefined) continue
-      const file = await this.#begin(handle, target, nowMs)
+      const file = await this.#begin(handle, target, nowMs).catch(async (error: unknown) => {
+        await handle.close()
+        // It was just created, and an empty file is not a valid compressed one.
+        if (this.#settings.compression !== 'none') await unlink(target).catch(() => undefined)
+        throw error
+      })
       if (file === undefined) continue
       logger.info(`${subject}opening ${target}`)
       return { file, name, revision }

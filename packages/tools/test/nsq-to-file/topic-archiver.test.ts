@@ -1,50 +1,17 @@
 import assert from 'node:assert/strict'
-import { EventEmitter } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { suite, test, type TestContext } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 
-import type { ConsumerEvents, Message, MessageHandler } from '@tsq/client'
 import { silentLogger, withDefaults } from '@tsq/daemon'
 import { TempFolder, until } from '@tsq/testing'
 
 import { ArchiveFolder } from '../../src/nsq-to-file/archive-folder.ts'
 import { FileNames } from '../../src/nsq-to-file/file-name.ts'
 import { nsqToFileOptions } from '../../src/nsq-to-file/options.ts'
-import { type MessageSource, TopicArchiver } from '../../src/nsq-to-file/topic-archiver.ts'
-
-/** Hands out messages, and records which are finished. */
-class FakeSource extends EventEmitter<ConsumerEvents> implements MessageSource {
-  isStarved = false
-  /** How long ago the messages were published. */
-  ageMs = 0
-  readonly finished: string[] = []
-  /** Requeued without an attempt. */
-  readonly returned = new Set<string>()
-  #handler: MessageHandler = () => undefined
-
-  run(handler: MessageHandler): void {
-    this.#handler = handler
-  }
-
-  close(): Promise<void> {
-    return Promise.resolve()
-  }
-
-  send(...bodies: readonly string[]): void {
-    for (const body of bodies) {
-      const message = {
-        body: Buffer.from(body),
-        publishedAt: new Date(Date.now() - this.ageMs),
-        disableAutoResponse: () => undefined,
-        finish: () => this.finished.push(body),
-        requeue: (_: number, { counts = true }) => counts || this.returned.add(body),
-      }
-      void this.#handler(message as unknown as Message)
-    }
-  }
-}
+import { TopicArchiver } from '../../src/nsq-to-file/topic-archiver.ts'
+import { FakeSource } from './fake-source.ts'
 
 /** Replaces every datasync by a function of the test. */
 async function interceptSync(t: TestContext, sync: () => Promise<void>): Promise<void> {
