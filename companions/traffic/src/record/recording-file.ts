@@ -1,4 +1,12 @@
-import { closeSync, existsSync, fchownSync, openSync, rmSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  existsSync,
+  fchownSync,
+  ftruncateSync,
+  openSync,
+  rmSync,
+  writeSync,
+} from 'node:fs'
 import { gzipSync } from 'node:zlib'
 
 import { strftime } from '@tsq/daemon'
@@ -22,7 +30,10 @@ export interface RecordingFileOptions {
   readonly onFailure?: (error: Error) => void
 }
 
-/** Writes and rotates recording files. Writes are synchronous, so only the last block can be truncated. */
+/**
+ * Writes and rotates recording files. Writes are synchronous, so a kill can truncate only the last block. A
+ * block that fails is removed, and nothing is written after it.
+ */
 export class RecordingFile {
   readonly paths: string[] = []
   /** The error that stopped the writing. */
@@ -42,13 +53,16 @@ export class RecordingFile {
   }
 
   readonly write = (block: Buffer): void => {
-    if (this.failure !== undefined) return
     const { onFailure } = this.#options
+    if (this.failure !== undefined) {
+      if (onFailure === undefined) throw this.failure
+      return
+    }
     try {
       this.#write(block)
     } catch (error) {
-      if (onFailure === undefined) throw error
       this.failure = error as Error
+      if (onFailure === undefined) throw error
       onFailure(this.failure)
     }
   }
@@ -93,7 +107,15 @@ export class RecordingFile {
       ...(filter === undefined ? {} : { filter }),
       ...(redacted.length === 0 ? {} : { redacted }),
     }
-    this.#append(isBare ? Buffer.alloc(0) : encodeFileHeader(header))
+    try {
+      this.#append(isBare ? Buffer.alloc(0) : encodeFileHeader(header))
+    } catch (error) {
+      // Without its header it is not a recording, and it would block a second attempt.
+      this.close()
+      this.paths.pop()
+      cleanUp(() => rmSync(wanted))
+      throw error
+    }
     this.headerBytes = this.#bytes
   }
 
@@ -108,9 +130,23 @@ export class RecordingFile {
   #append(bytes: Buffer): void {
     // Concatenated gzip members are a valid gzip file.
     const written = this.#options.path.endsWith('.gz') ? gzipSync(bytes) : bytes
-    for (let at = 0; at < written.length;) at += writeSync(this.#file!, written, at)
+    try {
+      for (let at = 0; at < written.length;) at += writeSync(this.#file!, written, at)
+    } catch (error) {
+      cleanUp(() => ftruncateSync(this.#file!, this.#bytes))
+      throw error
+    }
     this.#bytes += written.length
     this.totalBytes += written.length
+  }
+}
+
+/** Runs a step after a failed write, whose error is the one to report. */
+function cleanUp(step: () => void): void {
+  try {
+    step()
+  } catch {
+    // The file stays as a kill would leave it, which readers report as truncated.
   }
 }
 

@@ -48,6 +48,7 @@ export async function replayPublishes(
     values.transform === '' ? undefined : await loadTransform(values.transform).catch(warnIfDryRun)
   using state =
     values.state === '' ? undefined : await openState(values, files, targets).catch(warnIfDryRun)
+  if (state !== undefined) state.warn = warn
   if (state?.isOld === true) input.useOldNumbering()
   await using run = new ReplayRun(values, input, warn)
   const replayer = new Replayer({

@@ -1,4 +1,6 @@
-import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
+
+import { putFile } from '@tsq/daemon'
 
 import { type Range, RangeSet } from './range-set.ts'
 
@@ -14,6 +16,9 @@ interface Content {
 export class StateFile implements Disposable {
   /** Whether the file has the old identity. It keeps that identity, since its numbers stay the old ones. */
   readonly isOld: boolean
+  /** Called when periodic saves begin to fail. */
+  warn: (text: string) => void = () => {}
+  #isFailing = false
   readonly #path: string
   readonly #replay: string
   readonly #done = new Map<string, RangeSet>()
@@ -55,22 +60,17 @@ export class StateFile implements Disposable {
   save(): void {
     const done = Object.fromEntries([...this.#done].map(([key, { ranges }]) => [key, ranges]))
     const content: Content = { replay: this.#replay, done }
-    const next = `${this.#path}.new`
-    const file = openSync(next, 'w', 0o600)
-    try {
-      writeSync(file, JSON.stringify(content))
-      fsyncSync(file)
-    } finally {
-      closeSync(file)
-    }
-    renameSync(next, this.#path)
+    putFile(this.#path, JSON.stringify(content), { draft: `${this.#path}.new` })
   }
 
   #trySaving(): void {
     try {
       this.save()
-    } catch {
-      // The next periodic save may succeed. Only the final one reports an error.
+      this.#isFailing = false
+    } catch (error) {
+      // The next periodic save may succeed. Only the final one fails the replay.
+      if (!this.#isFailing) this.warn(`cannot save ${this.#path}: ${(error as Error).message}`)
+      this.#isFailing = true
     }
   }
 
