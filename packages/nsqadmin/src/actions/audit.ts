@@ -1,4 +1,4 @@
-import { appendFile } from 'node:fs/promises'
+import { appendFile, open } from 'node:fs/promises'
 
 import type { Logger } from '@tsq/daemon'
 
@@ -69,11 +69,26 @@ export class Audit {
       this.#waiting = []
       try {
         // Lines are written in order.
-        await appendFile(this.#file, lines.join(''), { mode: 0o600 })
+        await appendWhole(this.#file, lines.join(''))
       } catch (error) {
         this.#lost += lines.length
         this.#logger.error(`cannot write audit log ${this.#file}`, { err: error })
       }
     }
+  }
+}
+
+/** A write that fails is removed, so that the next one does not continue a torn line. */
+async function appendWhole(file: string, text: string): Promise<void> {
+  const bytes = Buffer.from(text)
+  await using handle = await open(file, 'a', 0o600)
+  const { size } = await handle.stat()
+  let written = 0
+  try {
+    while (written < bytes.length) written += (await handle.write(bytes, written)).bytesWritten
+  } catch (error) {
+    // Another size means that another process has appended too, or that this is a pipe or device.
+    if (written > 0 && (await handle.stat()).size === size + written) await handle.truncate(size)
+    throw error
   }
 }

@@ -1,0 +1,26 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+
+import { silentLogger } from '@tsq/daemon'
+import { TempFolder } from '@tsq/testing'
+import { enumerate, FaultyFiles } from '@tsq/testing/file-faults'
+
+import { Audit } from '../src/actions/audit.ts'
+import type { AuditEntry } from '../src/api.ts'
+
+test('whichever call fails, each action is a whole line of the audit log, or is counted', async () => {
+  await enumerate(async (injector) => {
+    using folder = new TempFolder('audit-faults')
+    using _ = new FaultyFiles(folder.path, injector)
+    const audit = new Audit(folder.at('audit'), silentLogger())
+    for (const user of ['a', 'b', 'c']) {
+      if (user === 'c') injector.repair()
+      audit.add({ user, ok: true } as AuditEntry)
+      await audit.close()
+    }
+    const lines = readFileSync(folder.at('audit'), 'utf8').trimEnd().split('\n')
+    const users = lines.map((line) => (JSON.parse(line) as AuditEntry).user)
+    assert.deepEqual([users.length + audit.lost, users.at(-1)], [3, 'c'])
+  })
+})
