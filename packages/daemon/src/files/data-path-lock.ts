@@ -55,6 +55,8 @@ export class DataPathError extends StartupError {
   override readonly name = 'DataPathError'
   override readonly code = 'ERR_DATA_PATH'
   readonly path: string
+  /** Whether another process is known to hold the lock. */
+  isInUse = false
 
   constructor(path: string, problem: string, cause?: unknown) {
     super(`failed to lock data-path: ${path} ${problem}`, { cause })
@@ -219,8 +221,12 @@ class Lock implements DataPathLock {
     if (this.#retrying !== undefined) await this.#retrying
     if (this.#fileDescriptor !== undefined) this.#fs.closeSync(this.#fileDescriptor)
     // Unlink before closing the socket, so that a clean shutdown never exposes a stale lock.
-    if (this.#socketInode !== undefined && this.#inodeOf(LOCK_NAME) === this.#socketInode) {
-      tryUnlink(join(this.path, LOCK_NAME), this.#fs)
+    try {
+      if (this.#socketInode !== undefined && this.#inodeOf(LOCK_NAME) === this.#socketInode) {
+        this.#fs.unlinkSync(join(this.path, LOCK_NAME))
+      }
+    } catch {
+      // The name is stale once the socket is closed, and the next process replaces it.
     }
     await closeServers(this.#servers)
     this.#folder.close()
@@ -418,7 +424,9 @@ function sweep(folder: Folder, fs: LockFs): void {
 }
 
 function inUse(folder: Folder, pid: string): DataPathError {
-  return new DataPathError(folder.path, `is in use by another instance (process ${pid})`)
+  const error = new DataPathError(folder.path, `is in use by another instance (process ${pid})`)
+  error.isInUse = true
+  return error
 }
 
 function contended(folder: Folder): DataPathError {

@@ -2,10 +2,9 @@
 // them. The broker saves them as a configuration file, and nsqd names each one that it does not have. nsqd does not
 // apply the file by itself: its flags and configuration remain the only source of its options.
 
-import { existsSync } from 'node:fs'
 import path from 'node:path'
 
-import { type ConfigTable, type Logger, type Option, resolveOptions } from '@tsq/daemon'
+import { type ConfigTable, exists, type Logger, type Option, resolveOptions } from '@tsq/daemon'
 
 import { effectiveLimits } from '../options/time-limits.ts'
 import { type NsqdOptions, nsqdOptions } from '../options/options.ts'
@@ -85,7 +84,11 @@ export function saveOptions(dataPath: string, given: Partial<NsqdOptions>, logge
 export function warnOfLostOptions(given: NsqdOptions, logger: Logger): void {
   const options = { ...given, ...effectiveLimits(given) }
   const file = path.join(options.dataPath, FILE)
-  if (!existsSync(file)) return
+  try {
+    if (!exists(file)) return
+  } catch (error) {
+    return logger.warn(`cannot read openBroker()'s options: ${(error as Error).message}`)
+  }
   // With the current options as defaults, only what the file sets can differ.
   const table = Object.fromEntries(
     Object.entries(nsqdOptions).map(([name, option]) => [

@@ -1,11 +1,12 @@
 // Reading and writing backup files, and showing the progress.
 
-import { createReadStream, existsSync, statSync } from 'node:fs'
+import { createReadStream, statSync } from 'node:fs'
 import { type FileHandle, mkdtemp, open, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { pipeline } from 'node:stream/promises'
 
+import { exists } from '@tsq/daemon'
 import { UsageError } from '@tsq/daemon/command'
 import type { Progress } from '@tsq/nsqd'
 import { formatSize } from '@tsq/protocol'
@@ -25,7 +26,7 @@ export function writerOf(file: string): WriteChunks {
     return (chunks) => pipeline(chunks, process.stdout, { end: false })
   }
   refuseDirectory(file)
-  if (existsSync(file)) throw new Error(`${file} already exists`)
+  if (exists(file)) throw new Error(`${file} already exists`)
   return (chunks) => writeAtomically(file, chunks)
 }
 

@@ -1,17 +1,9 @@
 // The private folder of a cluster. A file in it is either created once, or derived from those.
 
-import {
-  existsSync,
-  linkSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { mkdirSync, readFileSync, renameSync } from 'node:fs'
 import path from 'node:path'
 
-import { readTextFile } from '@tsq/daemon'
+import { exists, putFile, readTextFile } from '@tsq/daemon'
 
 import { type Machine, NATS_SERVERS, parseHost, type Plan } from './plan.ts'
 
@@ -29,7 +21,7 @@ export class ClusterFolder {
   }
 
   has(name: string): boolean {
-    return existsSync(this.at(name))
+    return exists(this.at(name))
   }
 
   read(name: string): Buffer {
@@ -37,12 +29,12 @@ export class ClusterFolder {
   }
 
   write(name: string, content: string | Buffer): void {
-    this.#put(name, content, renameSync)
+    this.#put(name, content, false)
   }
 
   /** Never replaces the file, even if another process creates it meanwhile. */
   createOnce(name: string, make: () => string): void {
-    if (!this.has(name)) this.#put(name, make(), linkSync)
+    if (!this.has(name)) this.#put(name, make(), true)
   }
 
   /** Moves a machine's folder out of `machines/`, so that it is not installed again. */
@@ -73,18 +65,9 @@ export class ClusterFolder {
     this.write(PLAN_FILE, `${JSON.stringify(plan, undefined, 2)}\n`)
   }
 
-  #put(name: string, content: string | Buffer, place: (from: string, to: string) => void): void {
+  #put(name: string, content: string | Buffer, isNew: boolean): void {
     const file = this.at(name)
-    const partial = `${file}.${process.pid}.partial`
     mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 })
-    try {
-      writeFileSync(partial, content, {
-        mode: name.endsWith('.sh') ? 0o700 : 0o600,
-        flush: place === linkSync,
-      })
-      place(partial, file)
-    } finally {
-      rmSync(partial, { force: true })
-    }
+    putFile(file, content, { mode: name.endsWith('.sh') ? 0o700 : 0o600, isNew })
   }
 }

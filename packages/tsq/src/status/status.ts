@@ -76,7 +76,13 @@ async function inspect(call: Invocation<typeof options>): Promise<Report> {
     ignore(['nsqds'], 'with --lookupd-http-address')
   const folder = path.resolve(data || upOptions.data.default)
   const isAddressed = data === '' && ['lookupds', 'nsqds', 'connectionFile'].some(isGiven)
-  const state = isAddressed ? undefined : await readState(folder)
+  const unreadable = (error: Error): undefined => {
+    if (data !== '') throw error
+    // The default folder may be in a working directory that this user cannot read.
+    call.warn(`cannot tell whether "tsq up" runs on ${folder}: ${error.message}`)
+    return undefined
+  }
+  const state = isAddressed ? undefined : await readState(folder).catch(unreadable)
   const isRemote = state === undefined && lookupds.length + given.nsqds.length > 0
   const nsqds = lookupds.length === 0 || isGiven('nsqds') ? given.nsqds : []
   const daemons = await checkDaemons(state?.daemons ?? [])

@@ -1,4 +1,3 @@
-import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
 import {
@@ -31,6 +30,7 @@ import {
   type UpOptions,
 } from './options.ts'
 import { checkPorts, isListening } from './port-conflicts.ts'
+import { StateWriter } from './state-writer.ts'
 import { type ProcessEvents, SupervisedProcess } from './supervised.ts'
 
 const STATE_FILE = 'tsq-up.json'
@@ -91,6 +91,7 @@ export class Cluster {
   readonly #lock: DataPathLock
   readonly #options: ClusterOptions
   readonly #events: ProcessEvents
+  readonly #stateWriter: StateWriter
   #alias: Disposable | undefined
   #closing: Promise<void> | undefined
 
@@ -115,6 +116,8 @@ export class Cluster {
     until.stop.addEventListener('abort', () => void cluster.close(), { once: true })
     until.kill.addEventListener('abort', () => cluster.#kill(), { once: true })
     try {
+      // Without a state file, `tsq down` could not find this process.
+      cluster.#stateWriter.write()
       await cluster.#startAll(until.stop)
     } catch (error) {
       await cluster.close()
@@ -134,10 +137,11 @@ export class Cluster {
     this.dataFolder = dataFolder
     this.host = options.bind
     this.#lock = lock
+    this.#stateWriter = new StateWriter(stateFile(dataFolder), () => this.state)
     this.#events = {
       onLine: (process, line) => events.onLine(process, line),
       onState: (process) => {
-        this.#writeState()
+        this.#stateWriter.update((text) => events.onLine(process, text))
         events.onState(process)
       },
     }
@@ -189,7 +193,6 @@ export class Cluster {
     if (isDemo) this.#demoUsers.push(this.#makeDemo())
     await startTogether(this.#demoUsers)
     stop.throwIfAborted()
-    this.#writeState()
   }
 
   async #gossipAddresses(): Promise<string[]> {
@@ -337,13 +340,6 @@ export class Cluster {
     }
   }
 
-  #writeState(): void {
-    // Write and rename, so that readers never see a partial file.
-    const file = stateFile(this.dataFolder)
-    writeFileSync(`${file}.tmp`, `${JSON.stringify(this.state, undefined, 2)}\n`)
-    renameSync(`${file}.tmp`, file)
-  }
-
   /** Stops the processes in the reverse order of startup. */
   close(): Promise<void> {
     this.#closing ??= this.#shutDown()
@@ -357,7 +353,7 @@ export class Cluster {
     const used = [...this.#lookupds, ...this.#natsServers]
     await Promise.all(used.map((process) => process.stop()))
     this.#alias?.[Symbol.dispose]()
-    rmSync(stateFile(this.dataFolder), { force: true })
+    this.#stateWriter.remove()
     await this.#lock.release()
   }
 

@@ -1,9 +1,8 @@
 // What `tsq up --demo feeds` adds to a cluster: the feeds service and its simulated users.
 
-import { existsSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { makeFolder } from '@tsq/daemon'
+import { exists, makeFolder, putFile } from '@tsq/daemon'
 
 const CONFIGURATION = `# Read at each start. "tsq feeds --help" and the guide to activity feeds describe the options.
 
@@ -22,7 +21,7 @@ export function feedsFlags(dataFolder: string, address: string, nsqd: readonly s
   const folder = path.join(dataFolder, 'feeds')
   const file = path.join(folder, 'feeds.toml')
   makeFolder(folder)
-  if (!existsSync(file)) writeFileSync(file, CONFIGURATION)
+  if (!exists(file)) putFile(file, CONFIGURATION, { mode: 0o666 })
   return [
     'feeds',
     `--config=${file}`,

@@ -1,20 +1,20 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { DataPathError, lockDataPath } from '@tsq/daemon'
+import { DataPathError, exists, lockDataPath } from '@tsq/daemon'
 
 import { type ClusterState, stateFile } from './cluster.ts'
 
 /** The state of the cluster that has the folder locked. A state file left by a killed cluster is ignored. */
 export async function readState(given: string): Promise<ClusterState | undefined> {
   const dataFolder = path.resolve(given)
-  if (!existsSync(stateFile(dataFolder))) return undefined
+  if (!exists(stateFile(dataFolder))) return undefined
   try {
     const lock = await lockDataPath(dataFolder)
     await lock.release()
     return undefined
   } catch (error) {
-    if (!(error instanceof DataPathError)) throw error
+    if (!(error instanceof DataPathError) || !error.isInUse) throw error
     const state = parseState(readFileSync(stateFile(dataFolder), 'utf8'))
     // Another program may have locked the folder, with a state file left by a cluster that was killed.
     return state !== undefined && error.message.includes(`(process ${state.pid})`)

@@ -3,7 +3,7 @@ import path from 'node:path'
 
 import { CREATING_PREFIX, type LogFiles, TopicFolders } from '@tsq/broker'
 import type { OnProgress } from '@tsq/cluster'
-import { DataPathError, type DataPathLock, lockDataPath } from '@tsq/daemon'
+import { DataPathError, type DataPathLock, exists, lockDataPath } from '@tsq/daemon'
 import { isEphemeralName, parseTopicName, type TopicName } from '@tsq/protocol'
 
 import { NodeFiles } from '../../system/node-files.ts'
@@ -40,7 +40,7 @@ export interface ImportReport {
 export function importState(dataPath: string): 'nothing' | 'wanted' | 'done' | 'changed' {
   if (!hasNsqFiles(dataPath)) return 'nothing'
   const marker = path.join(dataPath, MARKER_FILE)
-  if (!fs.existsSync(marker)) return 'wanted'
+  if (!exists(marker)) return 'wanted'
   const content = fs.readFileSync(marker, 'utf8')
   try {
     const { metadataTimeMs } = JSON.parse(content) as ImportReport

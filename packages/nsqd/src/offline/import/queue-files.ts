@@ -9,6 +9,8 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
+import { exists } from '@tsq/daemon'
+
 import { isValidName } from '@tsq/protocol'
 
 export const METADATA_FILE = 'nsqd.dat'
@@ -60,9 +62,10 @@ export function hasNsqFiles(dataPath: string): boolean {
  */
 export function readMetadata(dataPath: string): NsqTopic[] {
   const file = path.join(dataPath, METADATA_FILE)
-  if (!fs.existsSync(file)) return []
+  if (!exists(file)) return []
+  const content = fs.readFileSync(file, 'utf8')
   try {
-    const { topics } = JSON.parse(fs.readFileSync(file, 'utf8')) as {
+    const { topics } = JSON.parse(content) as {
       topics: NsqTopicEntry[] | null
     }
     return (topics ?? []).map(({ name, paused, channels }) => ({
@@ -138,7 +141,7 @@ function queueFile(dataPath: string, name: string, fromByte: number): QueueFile 
 
 /** The read position. If the file is missing or damaged, everything counts as unread. */
 function readMeta(file: string): { file: number; position: number } {
-  const match = fs.existsSync(file) ? QUEUE_META.exec(fs.readFileSync(file, 'latin1')) : null
+  const match = exists(file) ? QUEUE_META.exec(fs.readFileSync(file, 'latin1')) : null
   return match === null
     ? { file: 0, position: 0 }
     : { file: Number(match[2]), position: Number(match[3]) }
