@@ -80,7 +80,7 @@ export class Metrics {
       read: () => processStats().heapBytes,
     })
     this.counter({
-      name: 'log_lines_lost_total',
+      name: 'process_log_lines_lost_total',
       help: 'log lines that could not be written',
       read: () => logLosses().lostLines,
     })

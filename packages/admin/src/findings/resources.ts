@@ -1,6 +1,15 @@
-// Findings about what runs out: disk space and certificates. The alert rules have the same limits.
+// Findings about what runs out: disk space, log output and certificates. The alert rules have the same limits.
 
-import { DAY_MS, type Finding, groupBy, HOUR_MS, listed, notChecked, waitText } from './finding.ts'
+import {
+  countText,
+  DAY_MS,
+  type Finding,
+  groupBy,
+  HOUR_MS,
+  listed,
+  notChecked,
+  waitText,
+} from './finding.ts'
 import type { NodeReport } from './report.ts'
 
 const MIN_FREE_SHARE = 0.1
@@ -27,6 +36,7 @@ export function resourceFindings(nodes: readonly NodeReport[]): Finding[] {
   return [
     ...fillingFindings(nodes),
     ...unknownSpaceFindings(nodes),
+    ...nodes.flatMap(logFindings),
     ...[...groupBy(certificates, ({ flag }) => flag)].flatMap(([flag, all]) =>
       certificateFindings(
         `The certificate in --${flag}`,
@@ -65,6 +75,20 @@ function unknownSpaceFindings(nodes: readonly NodeReport[]): Finding[] {
       'Check it there with df.',
     ),
   ]
+}
+
+function logFindings({ address, node }: NodeReport): Finding[] {
+  const count = node?.log_lost_line_count ?? 0
+  const lost = `has lost ${countText(count)} log ${count === 1 ? 'line' : 'lines'} since its start`
+  if (node?.log_error !== undefined) {
+    const cause = `${address} cannot write its log (${node.log_error})${count > 0 ? `, and ${lost}` : ''}.`
+    const next =
+      "Free the log's disk, or check the program that reads nsqd's standard error. Messages are not affected."
+    return [{ code: 'LOG_FAILING', level: 'warning', cause, next }]
+  }
+  if (count === 0) return []
+  const cause = `${address} ${lost}. Its log works again.`
+  return [{ code: 'LOG_LINES_LOST', level: 'notice', cause, next: '' }]
 }
 
 export function isAlmostFull(freeBytes = Infinity, sizeBytes = 0): boolean {

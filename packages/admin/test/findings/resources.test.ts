@@ -41,3 +41,12 @@ test('nodes share the finding about a certificate', () => {
     'CERTIFICATE_EXPIRING The certificate in --tls-cert expires on n2 in 3 days and on n1 in 13 days.',
   ])
 })
+
+test('a log that cannot be written is named, and its losses are still named afterwards', () => {
+  const lost = { log_lost_line_count: 1_200 }
+  assert.deepEqual(found({ log_error: 'stuck' }, { log_error: 'ENOSPC', ...lost }, lost), [
+    'LOG_FAILING n0 cannot write its log (stuck).',
+    'LOG_FAILING n1 cannot write its log (ENOSPC), and has lost 1,200 log lines since its start.',
+    'LOG_LINES_LOST n2 has lost 1,200 log lines since its start. Its log works again.',
+  ])
+})

@@ -15,7 +15,7 @@ import type {
   StatsSnapshot,
   TopicSnapshot,
 } from '@tsq/admin/stats'
-import { processStats } from '@tsq/daemon'
+import { logLosses, processStats } from '@tsq/daemon'
 
 import { isRestoring, partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
 import type { Lag, Lags } from './lag.ts'
@@ -209,6 +209,7 @@ function nodeSnapshot({
   const fullInMs = disk.fullInMs(broker.reserve.bytes)
   const denials = flow?.refusals.denials
   const { lostMessages } = broker.logContext.metrics
+  const { lostLines, problem } = logLosses()
   return {
     memory_bytes: processStats().residentBytes,
     disk_bytes: topics
@@ -221,6 +222,8 @@ function nodeSnapshot({
     ...(ageMs !== undefined && { disk_age_ms: ageMs }),
     ...(fullInMs !== undefined && { disk_full_in_ms: fullInMs }),
     ...(isAuthUnavailable === true && { auth_unavailable: true }),
+    ...(lostLines > 0 && { log_lost_line_count: lostLines }),
+    ...(problem !== undefined && { log_error: problem }),
     ...(denials && { denied_clients: denials }),
     ...(certificates.length > 0 && { certificates }),
     time_ms: Math.round(broker.clock.wallMs()),

@@ -94,6 +94,8 @@ const NODE = object(
     auth_unavailable: boolean(
       'True if the latest authorization query was within the last minute and no auth server could answer it. Otherwise absent.',
     ),
+    log_lost_line_count: integer('Log lines that could not be written since the start, if any.'),
+    log_error: text('Why the log cannot be written. Present while that lasts.'),
     denied_clients: DENIALS,
     certificates: list(
       object({ flag: text(), expires_in_ms: integer() }),
