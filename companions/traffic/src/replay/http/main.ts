@@ -213,7 +213,10 @@ async function play(replay: Replay): Promise<boolean> {
 /** `--html` is a switch in `tsq sniff`, so here it easily takes the next word. */
 async function refuseOverwriting(html: string, files: readonly string[]): Promise<void> {
   if (html === '' || /\.html?$/i.test(html)) return
-  const existing = await stat(html).catch(() => undefined)
+  const existing = await stat(html).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return undefined
+    throw error
+  })
   if (files.includes(html) || (existing?.isFile() === true && existing.size > 0))
     throw new UsageError(`--html would overwrite ${html}; give a name such as report.html`)
 }
