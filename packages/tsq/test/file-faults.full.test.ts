@@ -35,6 +35,9 @@ async function succeeds(
   return isDone
 }
 
+const backUp = (file: string): Promise<void> =>
+  writerOf(file)(Readable.from([Buffer.from('first '), Buffer.from('second')]))
+
 const textIn = (file: string): string | undefined =>
   existsSync(file) ? readFileSync(file, 'utf8') : undefined
 
@@ -58,8 +61,6 @@ test("a cluster's folder keeps its plan and its keys", async () => {
 })
 
 test('a backup has its name only when it is whole, and never replaces another', async () => {
-  const backUp = (file: string): Promise<void> =>
-    writerOf(file)(Readable.from([Buffer.from('first '), Buffer.from('second')]))
   await enumerate(async (injector) => {
     using folder = new TempFolder('backup-faults')
     writeFileSync(folder.at('old'), 'older')

@@ -10,7 +10,6 @@ const STDOUT = 1
  */
 export function checkShortWrites(): void {
   if (!fstatSync(STDOUT).isFile()) return
-  // oxlint-disable-next-line no-underscore-dangle
   process.stdout._write = (chunk: Buffer, _encoding, done) => {
     try {
       for (let at = 0; at < chunk.length;) at += writeSync(STDOUT, chunk, at)

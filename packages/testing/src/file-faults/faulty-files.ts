@@ -8,7 +8,9 @@ import path from 'node:path'
 
 import type { CallKind, Injector } from './outcomes.ts'
 
-type AnyFunction = (...args: any[]) => any
+type AnyFunction = (...args: never[]) => unknown
+/** `run` makes the real call. */
+type Replacement = (run: () => unknown, ...args: never[]) => unknown
 type WriteOptions = { flag?: string; mode?: number; flush?: boolean } | string | undefined
 
 const real = { ...fs }
@@ -153,7 +155,7 @@ export class FaultyFiles implements Disposable {
 
   #wrapHandle(handle: FileHandle, file: string): FileHandle {
     const { fd } = handle
-    const { close } = handle
+    const close = handle.close.bind(handle)
     const read: AnyFunction = handle.read.bind(handle)
     this.#paths.set(fd, file)
     const methods: Record<string, AnyFunction> = {
@@ -168,7 +170,7 @@ export class FaultyFiles implements Disposable {
       close: () => (this.#paths.delete(handle.fd), close()),
     }
     for (const [name, method] of Object.entries(methods)) {
-      Object.assign(handle, { [name]: async (...args: unknown[]) => method(...args) })
+      Object.assign(handle, { [name]: async (...args: never[]) => method(...args) })
     }
     return handle
   }
@@ -215,19 +217,15 @@ export class FaultyFiles implements Disposable {
     return this.#injector.call(kind, path.relative(this.#folder, file) || '.')
   }
 
-  #patchBoth(name: string, replacement: (run: () => unknown, ...args: any[]) => unknown): void {
+  #patchBoth(name: string, replacement: Replacement): void {
     this.#patch(fs, `${name}Sync`, replacement)
     this.#patch(fs.promises, name, async (run, ...args) => replacement(run, ...args))
   }
 
-  /** @param replacement is called for a path or descriptor in the folder. `run` makes the real call. */
-  #patch(
-    module: object,
-    name: string,
-    replacement: (run: () => unknown, ...args: any[]) => unknown,
-  ): void {
+  /** @param replacement is called for a path or descriptor in the folder. */
+  #patch(module: object, name: string, replacement: Replacement): void {
     const original = (module as Record<string, AnyFunction>)[name]!
-    const patched = (...args: unknown[]): unknown =>
+    const patched = (...args: never[]): unknown =>
       this.#isAffected(args[0])
         ? replacement(() => this.unaffected(() => original(...args)), ...args)
         : original(...args)
