@@ -1,6 +1,5 @@
 import { type ApiOptions, Api } from './http/api.ts'
 import type { Params } from './api/transport.ts'
-import { type PartialResult, gather, type Gathered, warningsOf } from './http/gather.ts'
 import {
   compareText,
   httpAddressOf,
@@ -8,14 +7,14 @@ import {
   mergeNodes,
   type NodeInfo,
   ownInfoIn,
-  type RegisteredNodes,
-  registeredNodesIn,
 } from './node-info.ts'
 import { readAs } from './responses/fields.ts'
 import { CHANNELS, TOPICS } from './responses/nodes.ts'
+import { statsIn, type StatsSnapshot } from './responses/stats/index.ts'
 import type { Json } from './shapes.ts'
-import { topicNamesIn, topicStatsIn } from './stats/parse-stats.ts'
+import { topicStatsIn } from './stats/parse-stats.ts'
 import type { TopicStats } from './stats/stats.ts'
+import { type Answer, Survey, type SurveyResult, valuesOf } from './survey.ts'
 import { SourceError } from './http/upstream-error.ts'
 
 export interface ClusterInfoOptions extends ApiOptions {
@@ -41,7 +40,7 @@ interface StatsFilter {
  * Queries the nsqlookupds and nsqds of a cluster over HTTP and merges their responses. A server that fails or sends an
  * invalid response is named in a warning. If all fail, an {@link UpstreamError} is thrown.
  *
- * Changes to the cluster are in `admin/`.
+ * Changes to the cluster are in `api/`.
  */
 export class ClusterInfo {
   /** For nsqds. Only this one sends the secret. */
@@ -76,22 +75,29 @@ export class ClusterInfo {
   }
 
   /** The names of all topics, sorted. @throws {UpstreamError} */
-  async topics(): Promise<PartialResult<string[]>> {
-    const gathered = this.hasLookupds
-      ? await this.#queryLookupds('/topics', {}, (json) => readAs(TOPICS, json).topics)
-      : await gather(this.nsqds, (address) => this.#topicNames(address))
-    const warnings = warningsOf(this.hasLookupds ? 'nsqlookupd' : 'nsqd', gathered)
-    return { value: namesOf(gathered), warnings }
+  async topics(): Promise<SurveyResult<string[]>> {
+    const survey = this.survey()
+    const answers = this.hasLookupds
+      ? await survey.askLookupds(
+          this.#lookupds,
+          '/topics',
+          {},
+          (json) => readAs(TOPICS, json).topics,
+        )
+      : await survey.stats(this.nsqds, statsParams({}), topicNamesOf)
+    return survey.result(this.hasLookupds ? 'nsqlookupd' : 'nsqd', namesOf(answers))
   }
 
   /** A topic's channels according to nsqlookupd, sorted, including those on no node. @throws {UpstreamError} */
-  async channels(topic: string): Promise<PartialResult<string[]>> {
-    const gathered = await this.#queryLookupds(
+  async channels(topic: string): Promise<SurveyResult<string[]>> {
+    const survey = this.survey()
+    const answers = await survey.askLookupds(
+      this.#lookupds,
       '/channels',
       { topic },
       (json) => readAs(CHANNELS, json).channels,
     )
-    return { value: namesOf(gathered), warnings: warningsOf('nsqlookupd', gathered) }
+    return survey.result('nsqlookupd', namesOf(answers))
   }
 
   /**
@@ -99,24 +105,23 @@ export class ClusterInfo {
    *
    * @throws {UpstreamError} with `isNotFound` when every nsqlookupd says that there is no such topic.
    */
-  async topicNodes(topic: string): Promise<PartialResult<NodeInfo[]>> {
-    return this.hasLookupds ? this.#lookUp(topic) : this.#findAmongNsqds(topic)
+  async topicNodes(topic: string): Promise<SurveyResult<NodeInfo[]>> {
+    if (!this.hasLookupds) return this.#configuredNodes(topic)
+    const survey = this.survey()
+    const lists = await this.#registered(survey, topic)
+    const byAddress = new Map<string, NodeInfo>()
+    for (const node of [...lists.flat(), ...(this.#unlistedNodes?.(topic) ?? [])]) {
+      const address = httpAddressOf(node)
+      if (!byAddress.has(address)) byAddress.set(address, node)
+    }
+    return survey.result('nsqlookupd', inOrder([...byAddress.values()]))
   }
 
   /** Every node of the cluster. @throws {UpstreamError} */
-  async nodes(): Promise<PartialResult<NodeInfo[]>> {
-    if (!this.hasLookupds) {
-      const gathered = await gather(this.nsqds, async (address) => {
-        const [info, topics] = await Promise.all([
-          this.api.get(address, '/info', {}, (json) => json),
-          this.#topicNames(address),
-        ])
-        return ownInfo(address, info, topics)
-      })
-      return { value: inOrder(valuesOf(gathered)), warnings: warningsOf('nsqd', gathered) }
-    }
-    const gathered = await this.#registered('/nodes', {})
-    return { value: mergeNodes(valuesOf(gathered)), warnings: warningsOf('nsqlookupd', gathered) }
+  async nodes(): Promise<SurveyResult<NodeInfo[]>> {
+    if (!this.hasLookupds) return this.#configuredNodes()
+    const survey = this.survey()
+    return survey.result('nsqlookupd', mergeNodes(await this.#registered(survey)))
   }
 
   /**
@@ -127,11 +132,11 @@ export class ClusterInfo {
   async stats(
     nodes: readonly NodeInfo[],
     filter: StatsFilter = {},
-  ): Promise<PartialResult<TopicStats[]>> {
-    const { value, warnings } = await this.queryStats(nodes, filter, (json, node) =>
+  ): Promise<SurveyResult<TopicStats[]>> {
+    const result = await this.queryStats(nodes, filter, (json, node) =>
       topicStatsIn(json, node, this.#now()),
     )
-    return { value: value.flat(), warnings }
+    return { ...result, value: result.value.flat() }
   }
 
   /**
@@ -143,12 +148,18 @@ export class ClusterInfo {
     nodes: readonly NodeInfo[],
     filter: StatsFilter,
     read: (json: Json, node: NodeInfo) => T,
-  ): Promise<PartialResult<T[]>> {
+  ): Promise<SurveyResult<T[]>> {
     const params = statsParams(filter)
-    const gathered = await gather(nodes, (node) =>
+    const survey = this.survey()
+    const answers = await survey.ask('nsqd', nodes, (node) =>
       this.api.get(httpAddressOf(node), '/stats', params, (json) => read(json, node)),
     )
-    return { value: valuesOf(gathered), warnings: warningsOf('nsqd', gathered) }
+    return survey.result('nsqd', valuesOf(answers))
+  }
+
+  /** Begins a query that is not among the methods above. */
+  survey(): Survey {
+    return new Survey(this.api, this.lookupApi)
   }
 
   /** Drops every connection. */
@@ -157,69 +168,30 @@ export class ClusterInfo {
     this.lookupApi.close()
   }
 
-  async #lookUp(topic: string): Promise<PartialResult<NodeInfo[]>> {
-    const gathered = await this.#registered('/lookup', { topic })
-    // nsqlookupds do not share state, so it is normal for some not to know a topic.
-    const isKnown = gathered.responses.length > 0
-    const errors = gathered.errors.filter(({ status }) => !(isKnown && status === 404))
-    const warnings = warningsOf('nsqlookupd', { ...gathered, errors })
-    const byAddress = new Map<string, NodeInfo>()
-    for (const node of [...valuesOf(gathered).flat(), ...(this.#unlistedNodes?.(topic) ?? [])]) {
-      const address = httpAddressOf(node)
-      if (!byAddress.has(address)) byAddress.set(address, node)
-    }
-    return { value: inOrder([...byAddress.values()]), warnings }
-  }
-
-  async #findAmongNsqds(topic: string): Promise<PartialResult<NodeInfo[]>> {
-    const params = statsParams({ topic })
-    const gathered = await gather(this.nsqds, async (address) => {
-      const names = await this.api.get(address, '/stats', params, topicNamesIn)
-      if (!names.includes(topic)) return []
-      const info = await this.api.get(address, '/info', {}, (json) => json)
-      return [ownInfo(address, info, [topic])]
+  /** Without nsqlookupd: the configured nsqds, or those that have a topic, as each describes itself. */
+  async #configuredNodes(topic?: string): Promise<SurveyResult<NodeInfo[]>> {
+    const survey = this.survey()
+    const params = statsParams(topic === undefined ? {} : { topic })
+    const answers = await survey.ask('nsqd', this.nsqds, async (address) => {
+      const info = (): Promise<NodeInfo> => this.api.get(address, '/info', {}, ownInfoIn)
+      const names = (): Promise<string[]> =>
+        this.api.get(address, '/stats', params, (json) => topicNamesOf(statsIn(json)))
+      if (topic === undefined) return [withTopics(...(await Promise.all([info(), names()])))]
+      return (await names()).includes(topic) ? [withTopics(await info(), [topic])] : []
     })
-    const nodes = inOrder(valuesOf(gathered).flat())
-    return { value: nodes, warnings: warningsOf('nsqd', gathered) }
+    return survey.result('nsqd', inOrder(valuesOf(answers).flat()))
   }
 
-  #topicNames(address: string): Promise<string[]> {
-    return this.api.get(address, '/stats', statsParams({}), topicNamesIn)
-  }
-
-  #queryLookupds<T>(
-    path: string,
-    params: Params,
-    read: (json: Json, address: string) => T,
-  ): Promise<Gathered<string, T>> {
-    return gather(this.#lookupds, (address) =>
-      this.lookupApi.get(address, path, params, (json) => read(json, address)),
-    )
-  }
-
-  /**
-   * The nodes that each nsqlookupd lists. Entries that aren't a valid nsqd are left out and reported as an error.
-   */
-  async #registered(path: string, params: Params): Promise<Gathered<string, readonly NodeInfo[]>> {
-    const { responses, errors } = await this.#queryLookupds(path, params, registeredNodesIn)
-    const invalid = responses.flatMap(({ source, value }) =>
-      registrationErrors(source, path, value),
-    )
-    return {
-      responses: responses.map(({ source, value }) => ({ source, value: value.nodes })),
-      errors: [...errors, ...invalid],
+  /** The nodes that each nsqlookupd lists. Invalid entries count as a failure of that server. */
+  async #registered(survey: Survey, topic?: string): Promise<(readonly NodeInfo[])[]> {
+    const answers = await survey.registered(this.#lookupds, topic)
+    for (const { source, value } of answers.filter((one) => one.value.leftOut > 0)) {
+      const url = `http://${source}${topic === undefined ? '/nodes' : '/lookup'}`
+      const text = `Get "${url}": ${value.leftOut} invalid nsqd registrations ignored`
+      survey.fail('nsqlookupd', new SourceError(text, source, 200))
     }
+    return answers.map(({ value }) => value.nodes)
   }
-}
-
-function registrationErrors(
-  lookupd: string,
-  path: string,
-  { leftOut }: RegisteredNodes,
-): SourceError[] {
-  if (leftOut === 0) return []
-  const text = `Get "http://${lookupd}${path}": ${leftOut} invalid nsqd registrations ignored`
-  return [new SourceError(text, lookupd, 200)]
 }
 
 function statsParams({ topic, channel, clients = false }: StatsFilter): Params {
@@ -231,24 +203,15 @@ function statsParams({ topic, channel, clients = false }: StatsFilter): Params {
   }
 }
 
-function ownInfo(address: string, info: Json, topics: readonly string[]): NodeInfo {
-  try {
-    return ownInfoIn(info, topics)
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error)
-    throw new SourceError(
-      `Get "http://${address}/info": invalid response: ${reason}`,
-      address,
-      200,
-      error,
-    )
-  }
+function withTopics(node: NodeInfo, names: readonly string[]): NodeInfo {
+  const topics = names.map((topic) => ({ topic, tombstoned: false }))
+  return { ...node, topics: topics.length === 0 ? null : topics }
 }
 
-function valuesOf<T>({ responses }: Gathered<unknown, T>): T[] {
-  return responses.map(({ value }) => value)
+function topicNamesOf({ topics }: StatsSnapshot): string[] {
+  return (topics ?? []).map((topic) => topic.topic_name)
 }
 
-function namesOf(gathered: Gathered<unknown, readonly string[]>): string[] {
-  return [...new Set(valuesOf(gathered).flat())].toSorted(compareText)
+function namesOf(answers: readonly Answer<readonly string[]>[]): string[] {
+  return [...new Set(valuesOf(answers).flat())].toSorted(compareText)
 }

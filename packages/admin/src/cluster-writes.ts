@@ -1,10 +1,10 @@
 // The two actions of NSQ's nsqadmin that work on nsqlookupd's registrations. All other changes go through Admin.
 
 import type { ClusterInfo } from './cluster-info.ts'
-import { type PartialResult, gather } from './http/gather.ts'
+import type { PartialResult } from './http/gather.ts'
 import { compareText, httpAddressOf, type NodeInfo } from './node-info.ts'
 import type { Params } from './api/transport.ts'
-import { linesOf, SourceError, type UpstreamKind } from './http/upstream-error.ts'
+import type { UpstreamKind } from './http/upstream-error.ts'
 
 /** The result of a write at one server. */
 export interface NodeResult {
@@ -87,21 +87,14 @@ class Steps {
     params: Params,
   ): Promise<void> {
     const api = kind === 'nsqd' ? cluster.api : cluster.lookupApi
-    const failures = new Map<string, SourceError>()
-    await gather(addresses, async (address) => {
-      try {
-        await api.post(address, path, params)
-      } catch (error) {
-        if (!(error instanceof SourceError)) throw error
-        failures.set(address, error)
-      }
-    })
+    const survey = cluster.survey()
+    await survey.ask(kind, addresses, (address) => api.post(address, path, params))
+    const failures = new Map(survey.failed.map((one) => [one.node, one]))
     for (const node of addresses) {
       const failure = failures.get(node)
       const outcome = failure === undefined ? { ok: true } : { ok: false, error: failure.message }
       this.#results.push({ node, kind, ...outcome })
     }
-    const errors = addresses.flatMap((address) => failures.get(address) ?? [])
-    if (errors.length > 0) this.#warnings.push(linesOf(errors))
+    this.#warnings.push(...survey.warnings)
   }
 }

@@ -1,7 +1,7 @@
 // Features that tsq's nsqd has and NSQ's lacks.
 
 import type { ClusterInfo } from './cluster-info.ts'
-import { gather, type PartialResult, warningsOf } from './http/gather.ts'
+import type { PartialResult } from './http/gather.ts'
 import { httpAddressOf } from './node-info.ts'
 import { readAs } from './responses/fields.ts'
 import { INFO } from './responses/nodes.ts'
@@ -32,14 +32,15 @@ export async function featuresOf(
 ): Promise<PartialResult<NodeFeatures[]>> {
   const { value: nodes, warnings } = await cluster.topicNodes(topic)
   if (nodes.length === 0) return { value: [], warnings }
-  const gathered = await gather(nodes.map(httpAddressOf), (address) =>
+  const survey = cluster.survey()
+  const answers = await survey.ask('nsqd', nodes.map(httpAddressOf), (address) =>
     cluster.api.get(address, '/info', {}, featuresIn),
   )
-  const value = gathered.responses.map(({ source, value: features }) => ({
-    node: source,
-    features,
-  }))
-  return { value, warnings: [...warnings, ...warningsOf('nsqd', gathered)] }
+  const found = survey.result(
+    'nsqd',
+    answers.map(({ source, value }) => ({ node: source, features: value })),
+  )
+  return { value: found.value, warnings: [...warnings, ...found.warnings] }
 }
 
 function featuresIn(info: Json): Feature[] {

@@ -77,8 +77,8 @@ function registeredNode(node: RegisteredNodeBody, lookupd: string): NodeInfo {
   }
 }
 
-/** Reads a node's own `/info`. @throws {ShapeError} */
-export function ownInfoIn(json: Json, topics: readonly string[]): NodeInfo {
+/** Reads a node's own `/info`, which does not name its topics. @throws {ShapeError} */
+export function ownInfoIn(json: Json): NodeInfo {
   const info = readAs(INFO, json)
   const problem = addressProblem(info)
   if (problem !== undefined) throw new ShapeError(problem)
@@ -86,7 +86,7 @@ export function ownInfoIn(json: Json, topics: readonly string[]): NodeInfo {
     ...identityOf(info),
     remote_addresses: null,
     remote_address: '',
-    topics: topics.length === 0 ? null : topics.map((topic) => ({ topic, tombstoned: false })),
+    topics: null,
   }
 }
 

@@ -1,21 +1,18 @@
 // Asks every node of a cluster once, for `tsq status`.
 
 import type { Servers } from './api/arguments.ts'
-import { registeredNodes } from './api/connect.ts'
-import { AdminError } from './api/error.ts'
 import { missedNodes } from './api/missed-nodes.ts'
 import { summaryOf, totalsOf } from './api/operations/stats.ts'
-import { failureOf } from './api/transport.ts'
 import type { NodeFailure, TopicSummary } from './api/types.ts'
 import { type Finding, listed } from './findings/finding.ts'
 import { clusterFindings } from './findings/index.ts'
 import { type NodeReport, reportOf } from './findings/report.ts'
 import { Api, type ApiOptions } from './http/api.ts'
-import { gather } from './http/gather.ts'
 import { localCluster } from './local-cluster.ts'
 import { lookupdTraces } from './lookupd-traces.ts'
+import { httpAddressOf } from './node-info.ts'
 import { otherNodes } from './other-nodes.ts'
-import { statsIn } from './responses/stats/index.ts'
+import { Survey } from './survey.ts'
 
 const REQUEST_TIMEOUT_MS = 5_000
 const STATS_PARAMS = { format: 'json', include_clients: 'false' }
@@ -52,21 +49,24 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
   })
   try {
     const { lookupds, nsqds } = servers ?? (await localCluster(api))
-    const [found, traces] = await Promise.all([
-      lookupds.length > 0 ? discover(api, lookupds) : { addresses: [], failed: [] },
+    const survey = new Survey(api)
+    const [lists, traces] = await Promise.all([
+      survey.registered(lookupds),
       lookupdTraces(api, lookupds),
     ])
-    const survey = new Survey(api, found.failed)
-    const registered = [...new Set([...found.addresses, ...traces.connected])]
+    const isListComplete = survey.failed.length === 0
+    const found = lists.flatMap(({ value }) => value.nodes.map(httpAddressOf))
+    const registered = [...new Set([...found, ...traces.connected])]
     const { others, unlisted } =
       lookupds.length > 0
         ? await otherNodes(api, registered, nsqds)
         : { others: [...new Set(nsqds)], unlisted: [] }
-    await survey.ask([...registered, ...others])
+    const reports = new Reports(survey)
+    await reports.ask([...registered, ...others])
     if (isWholeCluster || servers === undefined || lookupds.length > 0)
-      await survey.ask(survey.unaskedPeers)
-    const status = survey.result(lookupds, traces.topics, maxUnconsumedMs)
-    if (found.failed.length > 0 || unlisted.length === 0) return status
+      await reports.ask(reports.unaskedPeers)
+    const status = reports.result(lookupds, traces.topics, maxUnconsumedMs)
+    if (!isListComplete || unlisted.length === 0) return status
     return { ...status, findings: [...status.findings, unlistedFinding(unlisted)] }
   } finally {
     api.close()
@@ -82,40 +82,21 @@ function unlistedFinding(addresses: readonly string[]): Finding {
   }
 }
 
-async function discover(
-  api: Api,
-  lookupds: readonly string[],
-): Promise<{ readonly addresses: readonly string[]; readonly failed: readonly NodeFailure[] }> {
-  try {
-    return await registeredNodes(api, lookupds, undefined)
-  } catch (error) {
-    if (!(error instanceof AdminError) || error.result === undefined) throw error
-    return { addresses: [], failed: error.result.failed }
-  }
-}
-
-class Survey {
-  readonly #api: Api
+/** What the nodes that have been asked so far report of themselves and of others. */
+class Reports {
+  readonly #survey: Survey
   readonly #nodes = new Map<string, { report: NodeReport; topics: TopicSummary[] }>()
-  readonly #failed: NodeFailure[]
 
-  constructor(api: Api, failed: readonly NodeFailure[]) {
-    this.#api = api
-    this.#failed = [...failed]
+  constructor(survey: Survey) {
+    this.#survey = survey
   }
 
   async ask(addresses: readonly string[]): Promise<void> {
-    const { errors } = await gather(addresses, (address) => {
-      const sentMs = Date.now()
-      return this.#api.get(address, '/stats', STATS_PARAMS, (json) => {
-        const times = { sentMs, receivedMs: Date.now() }
-        const stats = statsIn(json)
-        // Other nodes refer to it by this address.
-        const report = reportOf(stats.replication?.address || address, stats, times)
-        this.#nodes.set(report.address, { report, topics: (stats.topics ?? []).map(summaryOf) })
-      })
+    await this.#survey.stats(addresses, STATS_PARAMS, (stats, address, times) => {
+      // A replicated node is named by the address that the other nodes use for it.
+      const report = reportOf(stats.replication?.address || address, stats, times)
+      this.#nodes.set(report.address, { report, topics: (stats.topics ?? []).map(summaryOf) })
     })
-    this.#failed.push(...errors.map((error) => failureOf(error)))
   }
 
   get #reports(): NodeReport[] {
@@ -134,7 +115,7 @@ class Survey {
   }
 
   #isAsked(address: string): boolean {
-    return this.#nodes.has(address) || this.#failed.some(({ node }) => node === address)
+    return this.#nodes.has(address) || this.#survey.failed.some(({ node }) => node === address)
   }
 
   /** Nodes that own a replica stream and have not been missed yet. nsqlookupd forgets a node as soon as it stops. */
@@ -152,7 +133,7 @@ class Survey {
     maxUnconsumedMs: number,
   ): ClusterStatus {
     const nodes = this.#reports
-    const unreachable = this.#failed
+    const unreachable = this.#survey.failed
     const topics = totalsOf([...this.#nodes.values()].flatMap((node) => node.topics))
     const findings = clusterFindings(
       nodes,

@@ -18,7 +18,11 @@ void suite('queries to several nsqlookupds', () => {
     const a = await upstream(t, { '/topics': { topics: ['b', 'a', 'Z'] } })
     const b = await upstream(t, { '/topics': { topics: ['c', 'a'] } })
     const cluster = clusterOf(t, { lookupds: [a.address, b.address] })
-    assert.deepEqual(await cluster.topics(), { value: ['Z', 'a', 'b', 'c'], warnings: [] })
+    assert.deepEqual(await cluster.topics(), {
+      value: ['Z', 'a', 'b', 'c'],
+      warnings: [],
+      failed: [],
+    })
   })
 
   void test('an empty or null list of topics is an empty list', async (t) => {

@@ -1,4 +1,4 @@
-import { linesOf, SourceError, UpstreamError, type UpstreamKind } from './upstream-error.ts'
+import { SourceError } from './upstream-error.ts'
 
 /** A result merged from many servers, with a warning for each step in which some failed. */
 export interface PartialResult<T> {
@@ -51,16 +51,6 @@ async function outcomeOf<S, T>(
     if (error instanceof SourceError) return { source, error }
     throw error
   }
-}
-
-/**
- * The warnings of a step: none if all servers responded, otherwise one that names each failure.
- *
- * @throws {UpstreamError} if no server responded, or there was none to query.
- */
-export function warningsOf(kind: UpstreamKind, { responses, errors }: Gathered<unknown, unknown>) {
-  if (responses.length === 0) throw new UpstreamError(kind, errors)
-  return errors.length === 0 ? [] : [linesOf(errors)]
 }
 
 /** The `message` field of a response: empty, or `WARNING: ` followed by the warnings. */

@@ -32,11 +32,6 @@ export function topicStatsIn(json: Json, node: NodeInfo, now: number): TopicStat
   return (statsIn(json).topics ?? []).map((topic) => oneTopic(topic, from))
 }
 
-/** The names of the topics of an nsqd. @throws {ShapeError} */
-export function topicNamesIn(json: Json): string[] {
-  return (statsIn(json).topics ?? []).map((topic) => topic.topic_name)
-}
-
 function oneTopic(json: TopicSnapshot, from: From): TopicStats {
   const name = json.topic_name
   const depth = json.depth

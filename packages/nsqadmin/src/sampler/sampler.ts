@@ -8,8 +8,10 @@ import {
   httpAddressOf,
   type NodeInfo,
   SourceError,
+  type SurveyResult,
   UpstreamError,
 } from '@tsq/admin'
+import type { NodeFailure } from '@tsq/admin/api'
 import { backoffMs, type Logger } from '@tsq/daemon'
 
 import type { NodeProblem } from '../api.ts'
@@ -208,7 +210,7 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     // The last known nodes are better than none.
     else if (!(nodes.reason instanceof UpstreamError)) throw nodes.reason
     if (topics.status === 'fulfilled') this.#registered = topics.value.value
-    this.#recordLookupErrors(results.flatMap(textsOf))
+    this.#recordLookupErrors(results.flatMap(failuresOf))
   }
 
   #updateNodes(found: readonly NodeInfo[]): void {
@@ -233,17 +235,14 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     }
   }
 
-  /**
-   * Nodes are found through nsqlookupd, or else by querying the nsqds. Either way the texts name the servers that
-   * failed.
-   */
-  #recordLookupErrors(texts: readonly string[]): void {
+  /** Nodes are found through nsqlookupd, or else by querying the configured nsqds. */
+  #recordLookupErrors(failures: readonly Failure[]): void {
     const { cluster } = this.#options
     const kind = cluster.hasLookupds ? 'nsqlookupd' : 'nsqd'
     const addresses = cluster.hasLookupds ? cluster.lookupds : cluster.nsqds
     const before = new Map(this.#lookupProblems.map((problem) => [problem.node, problem.since]))
     this.#lookupProblems = addresses.flatMap((node) => {
-      const error = texts.find((text) => text.includes(`//${node}/`))
+      const error = failures.find((one) => one.node === node)?.message
       if (error === undefined) return []
       return [{ node, kind, error, since: before.get(node) ?? Date.now() } as const]
     })
@@ -315,10 +314,11 @@ export class Sampler extends EventEmitter<SamplerEvents> {
 
 const STATS_PARAMS = { format: 'json', include_clients: 'false' }
 
-function textsOf(
-  result: PromiseSettledResult<{ readonly warnings: readonly string[] }>,
-): readonly string[] {
-  if (result.status === 'fulfilled') return result.value.warnings.flatMap((one) => one.split('\n'))
+type Failure = Pick<NodeFailure, 'node' | 'message'>
+
+function failuresOf(result: PromiseSettledResult<SurveyResult<unknown>>): readonly Failure[] {
+  if (result.status === 'fulfilled') return result.value.failed
   const reason: unknown = result.reason
-  return reason instanceof Error ? reason.message.split('\n') : []
+  if (!(reason instanceof UpstreamError)) return []
+  return reason.errors.map(({ address, message }) => ({ node: address, message }))
 }

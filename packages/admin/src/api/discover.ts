@@ -1,0 +1,78 @@
+// Finds the nodes that an operation of Admin must reach.
+
+import { httpAddressOf, type NodeInfo } from '../node-info.ts'
+import { type Getter, Survey, valuesOf } from '../survey.ts'
+import type { Servers } from './arguments.ts'
+import { AdminError } from './error.ts'
+import { missedNodes } from './missed-nodes.ts'
+import { describeFailures, type Discovered, statsParams } from './transport.ts'
+
+/** A name that no topic can have. With it, `/stats` reports on the node alone. */
+const NO_TOPIC = '*'
+
+/** The nsqds that have the topic, or all of them. @throws {AdminError} `UNREACHABLE` */
+export async function discover(
+  api: Getter,
+  { lookupds, nsqds }: Servers,
+  topic: string | undefined,
+): Promise<Discovered> {
+  const survey = new Survey(api)
+  const hasLookupds = lookupds.length > 0
+  const { nodes, warnings } = hasLookupds
+    ? await registeredNodes(survey, lookupds)
+    : { nodes: [], warnings: [] }
+  const asked = hasLookupds ? [...new Set(nodes.map(httpAddressOf))] : nsqds
+  // Each node is asked, because nsqlookupd hides tombstoned nodes and learns of new topics late.
+  const answers = await survey.stats(asked, statsParams(topic ?? NO_TOPIC), (stats) => ({
+    found: stats.topics?.find((one) => one.topic_name === topic),
+    replication: stats.replication,
+    down: hasLookupds ? (stats.gossip?.absent ?? []) : [],
+  }))
+
+  // The failure of an nsqd that has not registered the topic does not affect the operation.
+  const registering = new Set(
+    nodes.filter(({ topics }) => topics?.some((one) => one.topic === topic)).map(httpAddressOf),
+  )
+  const failed = survey.failed.filter(
+    ({ node, kind }) =>
+      kind === 'nsqlookupd' || topic === undefined || !hasLookupds || registering.has(node),
+  )
+  const missed = missedNodes(answers.map(({ value }) => value.replication)).filter(
+    ({ node }) => !failed.some((one) => one.node === node),
+  )
+  for (const { down, replication } of valuesOf(answers)) {
+    for (const { node } of down.filter((one) => !asked.includes(one.node))) {
+      if (replication === undefined) {
+        const message = 'gossip reports this node as down'
+        failed.push({ node, kind: 'nsqd', code: 'UNREACHABLE', message })
+      } else if (!missed.some((one) => one.node === node)) {
+        // With replication another node takes over a failed node's messages, and the failed one
+        // may never return.
+        warnings.push(`${node} is down and was not contacted`)
+      }
+    }
+  }
+
+  const wanted = answers.filter(({ value }) => topic === undefined || value.found !== undefined)
+  const addresses = wanted.map(({ source }) => source)
+  const unlisted = wanted.filter(({ value }) => value.found?.unlisted).map(({ source }) => source)
+  return { addresses, failed, warnings, missed, unlisted }
+}
+
+/** @throws {AdminError} `UNREACHABLE` if no nsqlookupd responds. */
+async function registeredNodes(
+  survey: Survey,
+  lookupds: readonly string[],
+): Promise<{ nodes: NodeInfo[]; warnings: string[] }> {
+  const answers = await survey.registered(lookupds)
+  if (answers.length === 0) {
+    const { failed } = survey
+    const result = { ok: false, nodes: [], failed, absent: [], warnings: [] }
+    const message = `failed to query any nsqlookupd: ${describeFailures(failed)}`
+    throw new AdminError('UNREACHABLE', message, result)
+  }
+  const warnings = answers
+    .filter(({ value }) => value.leftOut > 0)
+    .map(({ source, value }) => `${source}: ignored ${value.leftOut} invalid nsqd registrations`)
+  return { nodes: answers.flatMap(({ value }) => value.nodes), warnings }
+}
