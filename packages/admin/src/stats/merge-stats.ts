@@ -3,7 +3,13 @@
 import { mergeLatencies } from './latency.ts'
 import { compareText } from '../node-info.ts'
 import { deliveryCounts } from './parse-stats.ts'
-import type { ChannelStats, ClientStats, TopicStats } from './stats.ts'
+import {
+  CHANNEL_COUNTS,
+  type ChannelStats,
+  type ClientStats,
+  DEPTHS,
+  type TopicStats,
+} from './stats.ts'
 
 /** Merges a topic over the nodes that have it; all zeros and nulls when none has. */
 export function mergeTopic(name: string, nodes: readonly TopicStats[]): TopicStats {
@@ -13,9 +19,7 @@ export function mergeTopic(name: string, nodes: readonly TopicStats[]): TopicSta
     node: nodes.length === 0 ? '' : '*',
     hostname: '',
     topic_name: name,
-    depth: sum(nodes, (node) => node.depth),
-    memory_depth: sum(nodes, (node) => node.memory_depth),
-    backend_depth: sum(nodes, (node) => node.backend_depth),
+    ...sums(nodes, DEPTHS),
     message_count: sum(nodes, (node) => node.message_count),
     nodes: nodes.length === 0 ? null : byHost(nodes),
     channels: channels.length === 0 ? null : channels,
@@ -47,14 +51,8 @@ export function mergeChannel(nodes: readonly ChannelStats[]): ChannelStats {
     hostname: '',
     topic_name: topic,
     channel_name: name,
-    depth: sum(nodes, (node) => node.depth),
-    memory_depth: sum(nodes, (node) => node.memory_depth),
-    backend_depth: sum(nodes, (node) => node.backend_depth),
-    in_flight_count: sum(nodes, (node) => node.in_flight_count),
-    deferred_count: sum(nodes, (node) => node.deferred_count),
-    requeue_count: sum(nodes, (node) => node.requeue_count),
-    timeout_count: sum(nodes, (node) => node.timeout_count),
-    message_count: sum(nodes, (node) => node.message_count),
+    ...sums(nodes, DEPTHS),
+    ...sums(nodes, CHANNEL_COUNTS),
     ...deliveryCounts(
       sum(nodes, (node) => node.zone_local_msg_count ?? 0),
       sum(nodes, (node) => node.region_local_msg_count ?? 0),
@@ -74,6 +72,14 @@ export function mergeChannel(nodes: readonly ChannelStats[]): ChannelStats {
 
 function sum<T>(items: readonly T[], value: (item: T) => number): number {
   return items.reduce((total, item) => total + value(item), 0)
+}
+
+function sums<K extends string>(
+  items: readonly Readonly<Record<NoInfer<K>, number>>[],
+  fields: readonly K[],
+): Record<K, number> {
+  const totals = fields.map((field) => [field, sum(items, (item) => item[field])])
+  return Object.fromEntries(totals) as Record<K, number>
 }
 
 function byHost<T extends { readonly hostname: string; readonly node: string }>(

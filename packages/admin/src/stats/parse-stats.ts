@@ -9,7 +9,17 @@ import {
   statsIn,
   type TopicSnapshot,
 } from '../responses/stats/index.ts'
-import type { ChannelStats, ClientStats, DeliveryCounts, TopicStats } from './stats.ts'
+import {
+  CHANNEL_COUNTS,
+  type ChannelStats,
+  CLIENT_IDENTITY,
+  CLIENT_TLS,
+  CLIENT_TRAFFIC,
+  type ClientStats,
+  type DeliveryCounts,
+  type Depths,
+  type TopicStats,
+} from './stats.ts'
 
 const NANOS_PER_SECOND = 1e9
 
@@ -34,15 +44,11 @@ export function topicStatsIn(json: Json, node: NodeInfo, now: number): TopicStat
 
 function oneTopic(json: TopicSnapshot, from: From): TopicStats {
   const name = json.topic_name
-  const depth = json.depth
-  const backendDepth = json.backend_depth
   return {
     node: from.address,
     hostname: from.node.hostname,
     topic_name: name,
-    depth,
-    memory_depth: depth - backendDepth,
-    backend_depth: backendDepth,
+    ...depthsOf(json),
     message_count: json.message_count,
     nodes: null,
     channels: json.channels.map((channel) => oneChannel(channel, name, from)),
@@ -53,21 +59,13 @@ function oneTopic(json: TopicSnapshot, from: From): TopicStats {
 }
 
 function oneChannel(json: ChannelSnapshot, topic: string, from: From): ChannelStats {
-  const depth = json.depth
-  const backendDepth = json.backend_depth
   return {
     node: from.address,
     hostname: from.node.hostname,
     topic_name: topic,
     channel_name: json.channel_name,
-    depth,
-    memory_depth: depth - backendDepth,
-    backend_depth: backendDepth,
-    in_flight_count: json.in_flight_count,
-    deferred_count: json.deferred_count,
-    requeue_count: json.requeue_count,
-    timeout_count: json.timeout_count,
-    message_count: json.message_count,
+    ...depthsOf(json),
+    ...pick(json, CHANNEL_COUNTS),
     ...deliveryCounts(
       json.zone_local_msg_count ?? 0,
       json.region_local_msg_count ?? 0,
@@ -93,24 +91,11 @@ export function deliveryCounts(zone: number, region: number, global: number): De
 }
 
 function oneClient(json: ClientSnapshot, { node, address, now }: From): ClientStats {
-  const connectedAt = json.connect_ts
   return {
     node: address,
-    remote_address: json.remote_address,
-    version: json.version,
-    client_id: json.client_id,
-    hostname: json.hostname,
-    user_agent: json.user_agent,
-    connect_ts: connectedAt,
-    connected: (now - connectedAt) * NANOS_PER_SECOND,
-    in_flight_count: json.in_flight_count,
-    ready_count: json.ready_count,
-    finish_count: json.finish_count,
-    requeue_count: json.requeue_count,
-    message_count: json.message_count,
-    sample_rate: json.sample_rate,
-    deflate: json.deflate,
-    snappy: json.snappy,
+    ...pick(json, CLIENT_IDENTITY),
+    connected: (now - json.connect_ts) * NANOS_PER_SECOND,
+    ...pick(json, CLIENT_TRAFFIC),
     authed: json.authed ?? false,
     auth_identity: json.auth_identity ?? '',
     auth_identity_url: json.auth_identity_url ?? '',
@@ -118,12 +103,19 @@ function oneClient(json: ClientSnapshot, { node, address, now }: From): ClientSt
     ...named('node_topology_zone', node.topology_zone),
     ...named('topology_region', json.topology_region),
     ...named('topology_zone', json.topology_zone),
-    tls: json.tls,
-    tls_cipher_suite: json.tls_cipher_suite,
-    tls_version: json.tls_version,
-    tls_negotiated_protocol: json.tls_negotiated_protocol,
-    tls_negotiated_protocol_is_mutual: json.tls_negotiated_protocol_is_mutual,
+    ...pick(json, CLIENT_TLS),
   }
+}
+
+function depthsOf({ depth, backend_depth: onDisk }: TopicSnapshot | ChannelSnapshot): Depths {
+  return { depth, memory_depth: depth - onDisk, backend_depth: onDisk }
+}
+
+/** A snapshot keeps the unknown fields that a node has sent, so only named fields are copied. */
+function pick<S, K extends keyof S>(snapshot: S, fields: readonly K[]): Pick<S, K> {
+  const picked = {} as Pick<S, K>
+  for (const field of fields) picked[field] = snapshot[field]
+  return picked
 }
 
 function named<N extends string>(
