@@ -1,3 +1,4 @@
+import type { ResponseBody } from '@tsq/admin/responses'
 import type { StrandedCopies, StrandedCopy } from '@tsq/cluster'
 import { HttpError, type Route } from '@tsq/daemon'
 
@@ -14,12 +15,14 @@ export function strandedRoutes(host: StrandedHost): Route[] {
     {
       method: 'GET',
       path: '/stranded',
-      handle: () => ({ copies: copiesOf(host)?.list().map(viewOf) ?? [] }),
+      handle: (): ResponseBody<'StrandedCopies'> => ({
+        copies: copiesOf(host)?.list().map(viewOf) ?? [],
+      }),
     },
     {
       method: 'POST',
       path: '/stranded/deliver',
-      handle: async (request) => {
+      handle: async (request): Promise<ResponseBody<'StrandedDelivery'>> => {
         const pairs = deliver.skip(request)?.split(',') ?? []
         const skipped = new Map(pairs.map((one) => one.split(':').map(Number) as [number, number]))
         const isDryRun = deliver.dry_run(request)
@@ -61,7 +64,7 @@ function busy(): HttpError {
   return new HttpError(409, 'COPY_IN_USE', {}, 'a delivery or a dry run is reading it')
 }
 
-function viewOf({ name, folder, isLost, position }: StrandedCopy): object {
+function viewOf({ name, folder, isLost, position }: StrandedCopy): ResponseBody<'StrandedCopy'> {
   const { term, writer, isStandby = false } = position ?? {}
   return { name, folder, lost: isLost, standby: isStandby, term, term_id: writer }
 }

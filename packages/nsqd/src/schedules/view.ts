@@ -1,3 +1,4 @@
+import type { ResponseBody } from '@tsq/admin/responses'
 import type { ScheduleEntry } from '@tsq/cluster/catalog'
 import { formatDuration } from '@tsq/protocol'
 
@@ -10,27 +11,7 @@ import { dueTimes } from './timetable.ts'
 const NEXT_COUNT = 5
 
 /** A schedule in HTTP responses. Times are ISO 8601. */
-export interface ScheduleView {
-  readonly name: string
-  readonly topic: string
-  readonly body: string | undefined
-  readonly key: string | undefined
-  readonly cron: string | undefined
-  readonly zone: string | undefined
-  readonly every: string | undefined
-  readonly missed: string
-  readonly max_missed: number | undefined
-  readonly paused: boolean
-  readonly configured: boolean
-  readonly owner: string | null
-  readonly next: readonly string[]
-  readonly last: string | null
-  readonly runs: number
-  readonly requested: number
-  readonly skipped: { readonly from: string; readonly to: string } | null
-  readonly error: string | null
-  readonly warnings: readonly string[] | undefined
-}
+export type ScheduleView = ResponseBody<'Schedule'>
 
 const iso = (ms: number): string => new Date(ms).toISOString()
 

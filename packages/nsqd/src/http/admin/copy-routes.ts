@@ -1,3 +1,4 @@
+import type { ResponseBody } from '@tsq/admin/responses'
 import { compareCopies, settingsCopyIn, type Topic } from '@tsq/broker'
 import { HttpError, type Route } from '@tsq/daemon'
 import { isEphemeralName } from '@tsq/protocol'
@@ -13,7 +14,11 @@ const writing = paramsOf('PUT /topic/settings/copy')
 /** `/topic/settings/copy`: passes all of a topic's overrides to a node that has had none of its messages. */
 export function copyRoutes(nsqd: AdminHost): Route[] {
   const path = '/topic/settings/copy'
-  const view = ({ settings, isUnlisted, isReplicated }: Topic): object => ({
+  const view = ({
+    settings,
+    isUnlisted,
+    isReplicated,
+  }: Topic): ResponseBody<'SettingsCopyState'> => ({
     ...settings.copy(),
     unlisted: isUnlisted,
     replicated: isReplicated,

@@ -1,3 +1,4 @@
+import type { ResponseBody } from '@tsq/admin/responses'
 import {
   cancelMessage,
   countUnstored,
@@ -44,7 +45,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
     {
       method: 'POST',
       path: '/dead/return',
-      handle: async (request) => {
+      handle: async (request): Promise<ResponseBody<'Returned'>> => {
         const { topic, channelName } = queueOf(request, returning)
         const { name } = channelOf(topic, channelName)
         try {
@@ -69,7 +70,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
     {
       method: 'POST',
       path: '/dead/drop',
-      handle: async (request) => {
+      handle: async (request): Promise<ResponseBody<'Dropped'>> => {
         const { count, ...rest } = await settle(
           request,
           dropping,
@@ -82,7 +83,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
     {
       method: 'POST',
       path: '/message/cancel',
-      handle: async (request) => {
+      handle: async (request): Promise<ResponseBody<'Cancelled'>> => {
         const topic = topicOf(nsqd, cancelling.topic(request))
         const isDryRun = cancelling.dry_run(request)
         const ids = messageIdsOf(topic, cancelling.id(request), cancelling.publish_id(request))

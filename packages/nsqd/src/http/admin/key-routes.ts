@@ -1,3 +1,4 @@
+import type { ResponseBody } from '@tsq/admin/responses'
 import { type Channel, type Clock, largestKeys } from '@tsq/broker'
 import type { Route } from '@tsq/daemon'
 
@@ -14,7 +15,7 @@ export function keyRoutes(nsqd: AdminHost): Route[] {
     {
       method: 'GET',
       path: '/channel/keys',
-      handle: async (request) => {
+      handle: async (request): Promise<ResponseBody<'Keys'>> => {
         const topicName = params.topic(request)
         const channelName = params.channel(request)
         const limit = params.limit(request)

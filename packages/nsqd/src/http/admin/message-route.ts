@@ -1,3 +1,4 @@
+import type { ResponseBody } from '@tsq/admin/responses'
 import {
   DeadLetterQueue,
   type DeadLetterSelector,
@@ -14,6 +15,8 @@ import { channelOf, paramsOf, topicOf } from '../params.ts'
 import { clientName } from '../peek-routes.ts'
 
 type MessageHost = Pick<HttpHost, 'broker' | 'slicer' | 'statsSource'>
+type InChannel = ResponseBody<'MessageStatus'>['channels'][number]
+type ChannelView = Omit<InChannel, 'channel'>
 
 interface Message {
   readonly id: string | undefined
@@ -27,7 +30,7 @@ export function messageRoute(host: MessageHost): Route {
   return {
     method: 'GET',
     path: '/message',
-    handle: async (request) => {
+    handle: async (request): Promise<ResponseBody<'MessageStatus'>> => {
       const topic = topicOf(host, params.topic(request))
       const publishId = params.publish_id(request)
       const maxBytes = params.max_bytes(request)
@@ -42,7 +45,7 @@ export function messageRoute(host: MessageHost): Route {
         maxBytes !== undefined && located?.isStored === true ? readBody(topic, id!) : undefined
       let message: Message = { id, body: body?.subarray(0, maxBytes), bodyBytes: body?.length }
       const selector = id === undefined ? { publishId } : { ids: new Set([id]) }
-      const channels: object[] = []
+      const channels: InChannel[] = []
       for (const channel of names) {
         const found = located?.channels.get(channel)
         const mayBeDead = found === undefined || found.state === 'finished'
@@ -70,7 +73,10 @@ export function messageRoute(host: MessageHost): Route {
   }
 }
 
-function viewOf(host: MessageHost, { state, attempts, dueMs, owner = 0 }: Whereabouts): object {
+function viewOf(
+  host: MessageHost,
+  { state, attempts, dueMs, owner = 0 }: Whereabouts,
+): ChannelView {
   return { state, attempts, due: dueMs, client: clientName(host, owner) }
 }
 
@@ -80,7 +86,7 @@ async function deadLetterOf(
   channel: string,
   selector: DeadLetterSelector,
   maxBytes = 1,
-): Promise<{ view: object; message: Message } | undefined> {
+): Promise<{ view: ChannelView; message: Message } | undefined> {
   const dead = broker.find(deadTopicName(topic, channel) ?? '')
   if (dead === undefined) return undefined
   const queue = new DeadLetterQueue(dead, (steps) => slicer.run(steps))

@@ -1,3 +1,4 @@
+import type { ResponseBody } from '@tsq/admin/responses'
 import {
   checkRoomFrom,
   exceptIds,
@@ -5,7 +6,6 @@ import {
   type Position,
   replayedIds,
   type ResolvedPosition,
-  type SeekPreview,
   type Topic,
   TopicFull,
   previewSeek,
@@ -64,7 +64,7 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     name: ChannelName,
     param: 'from' | 'to',
     position: Position,
-  ): Promise<(SeekPreview & { replayed?: string[] }) | undefined> {
+  ): Promise<ResponseBody<'Position'> | undefined> {
     const params = param === 'to' ? seeking : creating
     const isDryRun = params.dry_run(request)
     const keepsUnread = param === 'to' && seeking.keep_unread(request)

@@ -1,3 +1,4 @@
+import type { ResponseBody } from '@tsq/admin/responses'
 import {
   checkSettings,
   DECLARED,
@@ -213,7 +214,7 @@ function change(
   }
 }
 
-function settingsView(topic: Topic, channel: ChannelName | undefined): { warnings: string[] } {
+function settingsView(topic: Topic, channel: ChannelName | undefined): ResponseBody<'Settings'> {
   const { settings } = topic
   const { damageReport } = settings
   const state =

@@ -1,3 +1,4 @@
+import type { ResponseBody } from '@tsq/admin/responses'
 import {
   checkSettings,
   maxDeferMs,
@@ -54,7 +55,7 @@ export function declareRoute(host: DeclareHost): Route {
   }
 }
 
-async function declare(host: DeclareHost, request: HttpRequest): Promise<object> {
+async function declare(host: DeclareHost, request: HttpRequest): Promise<ResponseBody<'Declared'>> {
   const flags = host.broker.topicRules.limits
   const topic = params.topic(request)
   const channel = params.channel(request)

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 
+import type { ResponseBody } from '@tsq/admin/responses'
 import { PublishFailure, type Topic, TopicFull, whenStored } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import { isObject, MAX_HEADERS_BYTES } from '@tsq/protocol'
@@ -26,7 +27,7 @@ export function replaceRoute(host: ReplaceHost): Route {
     quiet: true,
     maxBodyBytes: Math.min(ESCAPE_FACTOR * limits.maxMsgSize, 2 * limits.maxBodySize),
     bodyTooBig: { status: 413, message: 'MSG_TOO_BIG' },
-    handle: async (request) => {
+    handle: async (request): Promise<ResponseBody<'Replaced'>> => {
       const topic = topicOf(host, params.topic(request))
       const own = {
         '##id': params.publish_id(request),
