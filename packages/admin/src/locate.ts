@@ -48,7 +48,7 @@ async function ask(api: Api, address: string, all: readonly string[]): Promise<L
   return { nsqdHttp: address, nsqdTcp: hostPort(host, port), hasPeers: peers.length > 0 }
 }
 
-/** Not so a wrong protocol, certificate or secret. */
+/** Whether a retry may succeed. It cannot after a wrong protocol, certificate or secret. */
 function isTemporary(error: Error): boolean {
   if (!(error instanceof SourceError)) return false
   if (error.status !== 0) return error.status >= 500

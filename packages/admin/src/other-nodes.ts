@@ -11,7 +11,7 @@ const IDENTITY = ['hostname', 'broadcast_address', 'tcp_port', 'http_port', 'sta
 export interface OtherNodes {
   /** The given addresses, except those that lead to a registered node. */
   readonly others: readonly string[]
-  /** Those of them that certainly do not. */
+  /** The addresses in `others` whose node is certainly not registered. */
   readonly unlisted: readonly string[]
 }
 

@@ -1,6 +1,4 @@
-// Parses responses from other servers. Every field is validated before it is used.
-
-import { isValidName } from '@tsq/protocol'
+// The basics of checking another server's JSON. Responses are declared and read in `responses/`.
 
 export type Json = Readonly<Record<string, unknown>>
 
@@ -33,32 +31,12 @@ export function listIn(object: Json, name: string): readonly unknown[] {
   throw new ShapeError(`${name} is not a list`)
 }
 
-/** The names of topics or channels in a list. Invalid ones are left out. @throws {ShapeError} */
-export function namesIn(object: Json, name: string): string[] {
-  return listIn(object, name).filter(
-    (value): value is string => typeof value === 'string' && isValidName(value),
-  )
-}
-
-/** The name of a topic or channel. @throws {ShapeError} */
-export function nameIn(object: Json, name: string): string {
-  const value = object[name]
-  if (typeof value === 'string' && isValidName(value)) return value
-  throw new ShapeError(`${name} is not a name`)
-}
-
 /** Text, empty where it is absent. @throws {ShapeError} */
 export function textIn(object: Json, name: string): string {
   const value = object[name]
   if (typeof value === 'string') return displayText(value)
   if (value === null || value === undefined) return ''
   throw new ShapeError(`${name} is not text`)
-}
-
-/** A string if it matches the pattern; otherwise empty. @throws {ShapeError} */
-export function textLike(object: Json, name: string, pattern: RegExp): string {
-  const value = textIn(object, name)
-  return pattern.test(value) ? value : ''
 }
 
 /** A number, 0 where it is absent. @throws {ShapeError} */

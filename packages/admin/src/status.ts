@@ -29,7 +29,7 @@ export interface StatusOptions extends Pick<ApiOptions, 'tls'> {
 
 export interface ClusterStatus {
   readonly lookupds: readonly string[]
-  /** Those that responded, sorted by address. */
+  /** The nodes that responded, sorted by address. */
   readonly nodes: readonly NodeReport[]
   readonly unreachable: readonly NodeFailure[]
   /** Nodes that were not asked, because they are known to be stopped or down. */

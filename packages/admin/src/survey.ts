@@ -6,7 +6,12 @@ import type { NodeFailure } from './api/types.ts'
 import type { RequestTimes } from './findings/report.ts'
 import type { Api } from './http/api.ts'
 import { gather, type PartialResult } from './http/gather.ts'
-import { linesOf, SourceError, UpstreamError, type UpstreamKind } from './http/upstream-error.ts'
+import {
+  linesOf,
+  type SourceError,
+  UpstreamError,
+  type UpstreamKind,
+} from './http/upstream-error.ts'
 import { type RegisteredNodes, registeredNodesIn } from './node-info.ts'
 import { statsIn, type StatsSnapshot } from './responses/stats/index.ts'
 import type { Json } from './shapes.ts'

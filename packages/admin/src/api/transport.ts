@@ -22,7 +22,7 @@ export interface Discovered {
   readonly warnings: readonly string[]
   /** Nodes of a replicated cluster that are not among the others, and may have messages. */
   readonly missed?: readonly NodeFailure[]
-  /** Those of the addresses that only keep the topic's settings. */
+  /** The nodes among `addresses` that only keep the topic's settings. */
   readonly unlisted?: readonly string[]
 }
 

@@ -1,5 +1,6 @@
 import os from 'node:os'
 
+import type { ResponseBody } from '@tsq/admin/responses'
 import { HttpError, HttpReply, JSON_TYPE, probeRoutes, type Route, TEXT_TYPE } from '@tsq/daemon'
 
 import { jsonInSteps } from '../stats/long-text.ts'
@@ -45,7 +46,7 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
     {
       method: 'GET',
       path: '/info',
-      handle: () => ({
+      handle: (): ResponseBody<'Info'> => ({
         version: NSQ_VERSION,
         broadcast_address: options.broadcastAddress,
         hostname: os.hostname(),

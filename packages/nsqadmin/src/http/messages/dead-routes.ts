@@ -15,7 +15,7 @@ import type { WriteContext } from '../context.ts'
 
 const BODY_BYTES = 16 * 1024
 const MAX_SELECTED = 100
-/** So that the web UI can show progress. */
+/** A request starts no batch after this time, so that the web UI can show progress. */
 const MAX_MS = 10_000
 
 export function deadRoutes(context: WriteContext): Route[] {
