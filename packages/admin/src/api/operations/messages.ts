@@ -36,6 +36,8 @@ import type {
 
 /** Dead letters per request: few enough for a response within the timeout. */
 const BATCH = 5_000
+/** A request also ends after this much, for the same reason. Older nodes ignore it. */
+const BATCH_BYTES = 64 * 1024 * 1024
 const MAX_LISTED = 100
 
 export async function cancel(
@@ -285,7 +287,11 @@ async function settleOnNode(
     throw new SourceError(message, node, error.status, error, error.serverCode)
   }
   for (;;) {
-    const batch = { ...params, ...after, limit: String(Math.min(BATCH, goal - count)) }
+    const limits = {
+      limit: String(Math.min(BATCH, goal - count)),
+      limit_bytes: String(BATCH_BYTES),
+    }
+    const batch = { ...params, ...after, ...limits }
     const json = await operation.post(node, `/dead/${verb}`, batch).catch(addProgress)
     const { taken, left: reported, last, full, unstored = 0 } = settledIn(json, verb)
     left = after !== undefined && reported > 0 ? Math.max(left - taken, reported) : reported
