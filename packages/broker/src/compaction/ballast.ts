@@ -7,8 +7,8 @@ import type { LogFiles } from '../log/files.ts'
 export const BALLAST_BYTES = 1024 * 1024
 
 /**
- * A file that holds room for compaction, since another program can take the reserve. XFS neither creates nor renames a file
- * without a few hundred KiB.
+ * A file that holds room for compaction, since another program can take the reserve. XFS neither
+ * creates nor renames a file without a few hundred KiB of free space.
  */
 export class Ballast {
   bytes = 0
@@ -21,7 +21,7 @@ export class Ballast {
     try {
       this.bytes = files.readWhole(this.#file)?.length ?? 0
     } catch {
-      // `fill` finds the size.
+      // The ballast counts as empty until `fill` has found its size.
     }
   }
 
@@ -30,11 +30,11 @@ export class Ballast {
     try {
       this.#resize(BALLAST_BYTES)
     } catch {
-      // The next call tries again. The logs' writers report a failing disk.
+      // The next call of `fill` tries again. The logs' writers report a failing disk.
     }
   }
 
-  /** Truncates the file, since XFS frees a removed one only later. @throws file system errors. */
+  /** Truncates the ballast, since XFS frees a removed file late. @throws file system errors. */
   release(): void {
     if (this.bytes > 0) this.#resize(0)
   }

@@ -13,13 +13,16 @@ const MAX_RECLAIM_MS = 1_000
 
 interface Running {
   readonly topic: CompactedPart
-  /** Undefined once it is cancelled. */
+  /** Undefined once the pass is cancelled. */
   task: Task<void> | undefined
 }
 
-/** Compacts the logs of a broker and of its adopted topics: in rounds, one topic at a time, and only those that changed. */
+/**
+ * Compacts the logs of a broker and of its adopted topics. Each round visits the topics that have
+ * changed, one at a time.
+ */
 export class Compactor {
-  /** Set by the disk reserve. */
+  /** Undefined until the disk reserve has measured the volume. */
   ballast: Ballast | undefined
   readonly #clock: Clock
   readonly #onDefect: OnDefect
@@ -46,14 +49,14 @@ export class Compactor {
     this.changed(topic)
   }
 
-  /** The topic may need fewer messages than before. */
+  /** Schedules a pass over a topic that may need fewer messages than before. */
   changed(topic: CompactedPart): void {
     if (this.#topics.get(topic)?.isWorthAPass !== true) return
     this.#due.add(topic)
     this.#schedule()
   }
 
-  /** Must be called before the topic's log is closed. */
+  /** Stops compacting a topic. Must be called before its log is closed. */
   remove(topic: CompactedPart): void {
     this.#topics.delete(topic)
     this.#due.delete(topic)
@@ -79,12 +82,12 @@ export class Compactor {
     }
   }
 
-  /** Closes the files of sealed segments. XFS keeps the space that it has allocated beyond a file's end until then. */
+  /** Closes the sealed segments' files. XFS keeps space allocated beyond an open file's end. */
   closeSealed(): void {
     for (const compaction of this.#topics.values()) compaction.closeSealed()
   }
 
-  /** Whether a pass is running, whose files {@link reclaim} would free. */
+  /** Whether a pass is running. {@link reclaim} cancels it, which frees its draft. */
   get hasTask(): boolean {
     return this.#running?.task !== undefined
   }

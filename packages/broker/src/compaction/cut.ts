@@ -10,50 +10,61 @@ import { visitBatch } from './live-runs.ts'
 export const BLOCK_BYTES = 4_096
 /** A write within one sector is atomic, even in a power cut. */
 const SECTOR_BYTES = 512
-/** The start of a batch header, with all that changes when the batch is shortened: CRC, length and count. */
+/** Shortening a batch changes only this much of its header: the CRC, the length and the count. */
 const CHANGED_BYTES = 16
-/** Fewer bytes than a rewrite buffers. Each run takes a sync. */
+/**
+ * The most that a move in place copies. The copies must fit into the write buffer of `Rewrite`,
+ * and each run of live messages takes a sync.
+ */
 const MAX_IN_PLACE = { bytes: 128 * 1024, runs: 32 }
-/** Each run takes two syncs. With a fifth of the messages live, that frees enough for XFS to create files again. */
+/**
+ * The most that a move via the end copies. Each run takes two syncs. With a fifth of the messages
+ * live, this many runs free enough for XFS to create files again.
+ */
 const MAX_VIA_END = { ...MAX_IN_PLACE, runs: 256 }
 
-/** A place at which a segment can be truncated, once the live messages after it are in another file. */
+/** A place at which a segment can be truncated, once the live messages after it are copied. */
 export interface Cut {
   /** The first message that is cut off, and its offset in the file. */
   readonly sequence: number
   readonly offset: number
-  /** The size of the other file. */
+  /** The size of the copies of the live messages after the cut. */
   readonly liveBytes: number
-  /** How many batches it has. */
+  /** How many batches the copies take: one for each run of consecutive live messages. */
   readonly runs: number
-  /** Set if the cut is within a batch: where that begins. */
+  /** The offset of the batch that the cut divides. Undefined for a cut between two batches. */
   readonly batchOffset?: number
 }
 
+/** A segment, as the searches for a cut see it. */
+export interface SegmentCuts {
+  readonly bytes: number
+  /** The possible cuts, last first. A search stops as early as it can, since each takes a read. */
+  fromEnd(): Iterable<Cut>
+}
+
 /**
- * Finds the next cut on the way to freeing the most space, copying at most `roomBytes`. It removes either whole batches or a
- * part of the last one, since each of these takes one atomic write.
+ * Finds the next cut on the way to freeing the most space, copying at most `roomBytes` to a new
+ * segment. The cut removes either whole batches or a part of the last batch, since each of these
+ * takes one atomic write.
  *
  * @param mayShorten whether a batch's header may be overwritten.
- * @throws file system errors, and for damage.
  */
 export function findCut(
-  open: OpenFiles,
-  segment: Segment,
-  live: LiveMessages,
+  segment: SegmentCuts,
   roomBytes: number,
   mayShorten: boolean,
 ): Cut | undefined {
   let best: Cut | undefined
   let bestGain = 0
   let betweenBatches: Cut | undefined
-  for (const cut of cutsFromEnd(open, segment, live)) {
+  for (const cut of segment.fromEnd()) {
     const { offset, liveBytes, batchOffset } = cut
     if (liveBytes > roomBytes || offset === 0) break
     if (batchOffset === undefined) betweenBatches = cut
     else if (!mayShorten || !canShorten(batchOffset)) continue
     const gain = gainOf(segment, cut)
-    // As for a rewrite, at most three times as much is copied as is freed.
+    // A cut may copy at most three times as much as it frees, like an urgent rewrite.
     if (gain <= bestGain || 3 * gain < blocksOf(liveBytes)) continue
     best = betweenBatches ?? cut
     bestGain = gain
@@ -62,23 +73,19 @@ export function findCut(
 }
 
 /**
- * Finds a cut that needs no room at all: the finished batches that follow it can be overwritten with all later live messages.
- *
- * @throws as {@link findCut}.
+ * Finds a cut that needs no free space: the finished batches that follow the cut are large enough
+ * to be overwritten with copies of all later live messages.
  */
-export function findCutInPlace(
-  open: OpenFiles,
-  segment: Segment,
-  live: LiveMessages,
-): Cut | undefined {
+export function findCutInPlace(segment: SegmentCuts): Cut | undefined {
   let best: Cut | undefined
   /** The start of the nearest batch with a live message. */
   let nextLive = { offset: segment.bytes, liveBytes: 0, runs: 0 }
-  for (const cut of cutsFromEnd(open, segment, live)) {
+  for (const cut of segment.fromEnd()) {
     if (cut.liveBytes > MAX_IN_PLACE.bytes || cut.runs > MAX_IN_PLACE.runs || cut.offset === 0)
       break
     if (cut.batchOffset !== undefined) continue
-    // The copy of a batch's first run would hide the original, which has the others.
+    // A scan ignores an original batch once a copy of its first run precedes it. So a batch with
+    // several runs would lose the others in a crash.
     if (cut.runs > nextLive.runs + 1) break
     if (cut.liveBytes > nextLive.liveBytes) nextLive = cut
     else if (cut.offset + cut.liveBytes <= nextLive.offset) best = cut
@@ -87,19 +94,12 @@ export function findCutInPlace(
 }
 
 /**
- * Finds the cut that frees the most if its live messages, at most `roomBytes`, are first copied to the end of the same file. It may be
- * within any batch.
- *
- * @throws as {@link findCut}.
+ * Finds the cut that frees the most if its live messages, at most `roomBytes`, are first copied to
+ * the end of the same file. The cut may be within any batch.
  */
-export function findCutViaEnd(
-  open: OpenFiles,
-  segment: Segment,
-  live: LiveMessages,
-  roomBytes: number,
-): Cut | undefined {
+export function findCutViaEnd(segment: SegmentCuts, roomBytes: number): Cut | undefined {
   let best: Cut | undefined
-  for (const cut of cutsFromEnd(open, segment, live)) {
+  for (const cut of segment.fromEnd()) {
     const { offset, liveBytes, runs, batchOffset } = cut
     if (
       liveBytes > Math.min(roomBytes, MAX_VIA_END.bytes) ||
@@ -113,8 +113,8 @@ export function findCutViaEnd(
   return best
 }
 
-/** In blocks. */
-function gainOf(segment: Segment, { offset, liveBytes }: Cut): number {
+/** How many blocks a cut frees, less those that the copies take. */
+function gainOf(segment: SegmentCuts, { offset, liveBytes }: Cut): number {
   return blocksOf(segment.bytes) - blocksOf(offset) - blocksOf(liveBytes)
 }
 
@@ -126,8 +126,12 @@ export function blocksOf(bytes: number): number {
   return Math.ceil(bytes / BLOCK_BYTES)
 }
 
-/** The start of each batch and the end of each run of live messages, last first. */
-function* cutsFromEnd(open: OpenFiles, segment: Segment, live: LiveMessages): Iterable<Cut> {
+/**
+ * The start of each batch and the end of each run of live messages, last first.
+ *
+ * @throws file system errors, and for damage.
+ */
+export function* cutsFromEnd(open: OpenFiles, segment: Segment, live: LiveMessages): Iterable<Cut> {
   let bytesAfter = 0
   let runsAfter = 0
   for (let index = segment.indexEntryCount - 1; index >= 0; index--) {
@@ -170,7 +174,11 @@ function* cutsFromEnd(open: OpenFiles, segment: Segment, live: LiveMessages): It
   }
 }
 
-/** Overwrites the header of a batch, so that it ends before `sequence`. @throws file system errors. */
+/**
+ * Overwrites the header of a batch, so that the batch ends before `sequence`.
+ *
+ * @throws file system errors.
+ */
 export function shortenBatch(
   open: OpenFiles,
   segment: Segment,

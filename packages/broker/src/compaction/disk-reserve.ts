@@ -12,33 +12,42 @@ const MIB = 1024 * 1024
 /** The default reserve is this share of the capacity, which is the free space plus the size of the logs. */
 const DEFAULT_SHARE = 1 / 16
 const MAX_DEFAULT_BYTES = 128 * MIB
-/** A segment is sealed at this share of the capacity, so that its dead letters fit into half the reserve until it is deleted. */
+/**
+ * A segment is sealed at this share of the capacity, so that dead letters for all its messages fit
+ * into half the reserve.
+ */
 const SEGMENT_SHARE = 1 / 64
 const MIN_SEGMENT_BYTES = MIB / 4
-/** Free space is measured after this share of the reserve has been admitted. A full disk must regain as much to recover. */
+/**
+ * Free space is measured whenever this share of the reserve has been admitted. A full disk must
+ * regain the same amount before it accepts publishes again.
+ */
 const MARGIN_SHARE = 1 / 8
 const MAX_MARGIN_BYTES = 16 * MIB
 /** The ballast is written once both the logs and the space outside the reserve have this size. */
 const BALLAST_FROM_BYTES = 4 * BALLAST_BYTES
 const POLL_MS = 1_000
 
-/** The share of the reserve that each kind of write leaves free. Checkpoints and compaction may use all of it. */
+/**
+ * The share of the reserve that each kind of write leaves free. Checkpoints and compaction may use
+ * the whole reserve.
+ */
 export const FOR_PUBLISH = 1
 export const FOR_DEAD_LETTERS = 1 / 2
-/** A returned message replaces its larger dead letter, so it must fit when dead letters no longer do. */
+/** A return frees a larger dead letter, so it must still fit when dead letters do not. */
 export const FOR_RETURN = 1 / 4
 
 /** Refuses writes before the disk is full, since consumers need space in order to free any. */
 export class DiskReserve {
-  /** Set from a refusal until there is room again. Its code is `ENOSPC`. */
+  /** An `ENOSPC` error from the first refusal until there is room again. */
   failure: Error | undefined
-  /** The size of the reserve; 0 if it is off, or the file system does not report its free space. */
+  /** The size of the reserve; 0 if it is off, or if the file system reports no free space figure. */
   bytes = 0
   readonly #options: BrokerOptions
   readonly #context: LogContext
   readonly #compactor: Compactor
   readonly #logger: Logger
-  /** As last measured, less what has been admitted. */
+  /** The free space at the last measurement, less what has been admitted since. */
   #freeBytes = Infinity
   #bytesUntilMeasured = 0
   /** The part of the reserve that is for another program. */
@@ -55,7 +64,7 @@ export class DiskReserve {
     this.#logger = logger
   }
 
-  /** Must be called once the logs are open. */
+  /** Takes the first measurement. Must be called once the logs are open. */
   start(): void {
     this.#measure()
     if (this.bytes > 0 && this.bytes < this.#options.diskReserve) {
@@ -67,14 +76,15 @@ export class DiskReserve {
   }
 
   /**
-   * Accounts for a message that is about to be appended to a log. Compacts and deletes history if that makes it fit.
+   * Accounts for a message that is about to be appended to a log. Compacts logs and deletes history
+   * if that makes the message fit.
    *
    * @param share of the reserve that must stay free.
    * @throws {PublishFailure}
    */
   admit(bytes: number, share: number): void {
     if (bytes > this.#bytesUntilMeasured || this.#freeBytes - bytes < this.bytes * share) {
-      // A return is in the middle of reading a segment, which compaction would replace.
+      // A return frees no space: it is reading a segment that compaction could replace.
       const mayFree = this.failure === undefined && share !== FOR_RETURN
       if (!this.#hasRoom(bytes, share, mayFree)) {
         this.#refusedBytes = Math.max(this.#refusedBytes, bytes)
@@ -91,12 +101,12 @@ export class DiskReserve {
     this.#bytesUntilMeasured -= bytes
   }
 
-  /** Notices the space taken without {@link admit}: by partitions, adopted logs and other programs. */
+  /** Measures again, since partitions, adopted logs and other programs bypass {@link admit}. */
   check(): void {
     if (this.failure === undefined && !this.#hasRoom(0, FOR_PUBLISH, true)) this.#fail()
   }
 
-  /** Enlarges the reserve by the space that another program on the volume needs, and notices what that has written. */
+  /** Enlarges the reserve by the space that another program on the volume needs, and measures. */
   leaveFree(bytes: number): void {
     this.#sharedBytes = bytes
     if (this.#isClosed) return
@@ -134,7 +144,7 @@ export class DiskReserve {
       const hasFreed = disk.makeRoom()
       this.#measure()
       if (!hasFreed) return this.#freeBytes - bytes >= this.bytes * share
-      // Some file systems report freed blocks late, which must not cost more history.
+      // Some file systems report freed blocks late. Count them now, or more history would go.
       this.#freeBytes = Math.max(this.#freeBytes, capacity - this.#logBytes)
     }
     return true
@@ -149,7 +159,7 @@ export class DiskReserve {
       this.#bytesUntilMeasured = MAX_MARGIN_BYTES
       return
     }
-    // The other program may not have root's blocks.
+    // The program that shares the reserve may be unable to use the blocks reserved for root.
     if (this.#sharedBytes > 0) this.#freeBytes = space.freeBytes
     const capacity = this.#freeBytes + this.#logBytes
     this.bytes = Math.floor(

@@ -10,21 +10,24 @@ import type { CompactedPart } from './compacted-part.ts'
 const STEP = 4_096
 
 /**
- * A snapshot of the messages that a topic's channels still need. Channels need fewer as they go on, so it stays a superset
- * until one of them moves back ({@link isValidFor}).
+ * A snapshot of the messages that a topic's channels still need. Channels need fewer as they go on,
+ * so the snapshot stays a superset until a channel moves back ({@link isValidFor}).
  */
 export class LiveMessages {
-  /** The lowest cursor. */
+  /** The lowest cursor of all channels. */
   cursor = Infinity
-  /** The lowest cursor or held message. */
+  /** The lowest cursor or held message of all channels. */
   firstUndelivered = Infinity
   readonly #topic: CompactedPart
   readonly #epochs = new Map<CompactedChannel, number>()
-  /** In flight, requeued, deferred, held or being dead-lettered in some channel. */
+  /** The messages that some channel has in flight, requeued, deferred, held or is dead-lettering. */
   readonly #unsettled = new SequenceSet()
-  /** Ahead of some cursor and not dropped there. */
+  /** The messages that are ahead of some channel's cursor, and that it has not dropped. */
   readonly #unread = new Holes()
-  /** Deferred and single-channel messages below are live only while they are unsettled, wherever the cursors are. */
+  /**
+   * A deferred or single-channel message below this sequence number is live only while it is
+   * unsettled, wherever the cursors are.
+   */
   #absorbed = Infinity
 
   private constructor(topic: CompactedPart) {
@@ -32,10 +35,10 @@ export class LiveMessages {
   }
 
   /**
-   * Covers the messages below `end`, which all channels must have received.
+   * Takes a snapshot of the messages below `end`, which all channels must have received.
    *
-   * @param keepsLast whether the last message on disk counts as live. It shows recovery where the log ended, which
-   * otherwise has to be inferred from the checkpoints.
+   * @param keepsLast whether the last message on disk counts as live. That message shows recovery
+   * where the log ended, which otherwise has to be inferred from the checkpoints.
    */
   static *of(topic: CompactedPart, end: number, keepsLast = true): Steps<LiveMessages> {
     const live = new LiveMessages(topic)
@@ -55,7 +58,10 @@ export class LiveMessages {
     return live
   }
 
-  /** The window keeps changing, but whatever enters it meanwhile was held or unread at the start. */
+  /**
+   * Adds a channel's unsettled messages. The window changes between steps, but a message that enters
+   * it was held or unread at the start, and so is in the snapshot too.
+   */
   *#addUnsettled(window: WindowView, held: SequenceSet): Steps<void> {
     const end = Math.max(window.cursor, window.stragglers.end)
     for (
@@ -75,7 +81,10 @@ export class LiveMessages {
     }
   }
 
-  /** Whether every message of the range that is needed now is in the snapshot. A seek or copy changes a channel's epoch. */
+  /**
+   * Whether every message of the range that is needed now is in the snapshot. Only a channel whose
+   * epoch has changed, by a seek or a copy, can need more than before.
+   */
   isValidFor(from: number, to: number): boolean {
     if (to > this.#topic.cleaner.compactableEnd) return false
     for (const channel of this.#topic.channels.values()) {
@@ -85,7 +94,11 @@ export class LiveMessages {
     return true
   }
 
-  /** The first live message at or after `sequence`, or Infinity. @param isDeferred whether its batch has a due time. */
+  /**
+   * The first live message at or after `sequence`, or Infinity.
+   *
+   * @param isDeferred whether the batch that is searched has a due time.
+   */
   next(sequence: number, isDeferred = false): number {
     const from = isDeferred ? Math.max(sequence, this.#absorbed) : sequence
     return Math.min(this.#unsettled.next(sequence), this.#unread.nextFrom(from))
@@ -104,7 +117,10 @@ export class LiveMessages {
     return this.#unsettled.countIn(from, to)
   }
 
-  /** Includes deferred messages that are already settled, since only their batch headers identify them. */
+  /**
+   * Counts the unread messages of a range. The count includes deferred messages that are already
+   * settled, since only their batch headers identify them.
+   */
   unreadIn(from: number, to: number): number {
     return this.#unread.countIn(from, to)
   }

@@ -12,16 +12,17 @@ import type { LiveMessages } from './live-messages.ts'
 export interface RunVisitor {
   /** Consecutive live messages of one batch. `frames` is borrowed for the call. */
   live(run: Batched, frames: Buffer): void
-  /** Deferred or single-channel messages that are not live. Complete only from the lowest cursor on. */
+  /** Deferred or single-channel messages that are not live. Some below all cursors are omitted. */
   deadDeferred?(from: number, to: number): void
 }
 
 /**
- * Visits the live messages of a segment, reading only the index blocks that have some. Ends early if the segment is deleted.
+ * Visits the live messages of a segment, reading only the index blocks that have some. Ends early
+ * if the segment is deleted.
  *
  * @param from earlier messages are skipped.
- * @throws file system errors, and for damage near a live message: delivery reports the loss, and compaction must not
- * hide it.
+ * @throws file system errors, and for damage near a live message. Delivery reports that loss, and
+ * compaction must not hide it.
  */
 export function* visitLiveRuns(
   open: OpenFiles,
@@ -33,7 +34,7 @@ export function* visitLiveRuns(
   for (let index = 0; index < segment.indexEntryCount && !segment.isRemoved; index++) {
     const { firstSequence, endSequence, fromByte, toByte } = segment.blockAt(index)
     if (live.next(Math.max(firstSequence, from)) >= endSequence) continue
-    // Opened again after each pause, in which the file may have been closed.
+    // The file is opened for each block, since it may have been closed during a pause.
     const { descriptor } = open.use(segment.file, 'read')
     const range = { fromByte, fileBytes: toByte, lowestSequence: firstSequence }
     const scanner = new BatchScanner(open.files, descriptor, { checkFrames: true, ...range })
@@ -69,11 +70,11 @@ export function visitBatch(
 export interface LiveSize {
   /** The size of the segment after compaction. */
   bytes: number
-  /** The most that one message contributes to it. */
+  /** The most that one message contributes to `bytes`. */
   largestBytes: number
 }
 
-/** Measures the live messages. Their count is not enough, since a few large ones may fill the segment. */
+/** Measures a segment's live messages. A count is not enough: a few large ones may fill it. */
 export function* measureLive(
   open: OpenFiles,
   segment: Segment,
@@ -94,7 +95,10 @@ export function* measureLive(
   return size
 }
 
-/** An upper bound for the size of a segment after compaction, without reading it. A block without a directory counts whole. */
+/**
+ * An upper bound for the size of a segment after compaction, found without reading the segment. A
+ * block without a frame directory counts with its whole size.
+ */
 export function* boundLive(
   directories: FrameDirectories,
   segment: Segment,

@@ -1,16 +1,5 @@
-// Replaces adjacent sealed segments by one that has only their live messages:
-//
-//   1. write <first>.log.compacting and sync it       after a crash: the draft is removed
-//   2. remove <first>.index                           the index is rebuilt
-//   3. rename the draft to <first>.log                either file has all live messages of the first segment
-//   4. sync the folder, then delete the other files   they are recognised as superseded (log/disk/superseded.ts)
-//
-// Without room for that, it splits a segment at a cut (cut.ts) and rewrites only the end:
-//
-//   1. write <cut>.log.compacting and sync it         the draft is removed
-//   2. rename it to <cut>.log, sync the folder        it is recognised as superseded
-//   3. shorten the last batch, if the cut is in it    the next start completes the split
-//   4. truncate the source and sync it                likewise
+// Carries out the steps of compaction: a rewrite of adjacent sealed segments, and the cuts that
+// shrink one segment on a full disk. docs/dev/storage.md lists what a crash leaves of each step.
 
 import path from 'node:path'
 
@@ -32,9 +21,16 @@ import type { SpareIndexes } from './spare-indexes.ts'
 import type { Task } from './task.ts'
 import { appendCopies, invalidateOriginals } from './via-end.ts'
 
-/** How much is buffered per write. */
+/** A draft is written whenever this much is buffered. */
 const WRITE_BYTES = 256 * 1024
 
+/**
+ * Both parts of each split whose outcome could not be read. Their files may overlap, so neither is
+ * compacted until recovery has sorted them out at the next start.
+ */
+export const UNVERIFIED = new WeakSet<Segment>()
+
+/** One step of compaction. An instance is used once. */
 export class Rewrite {
   readonly #topic: CompactedPart
   readonly #context: LogContext
@@ -77,7 +73,8 @@ export class Rewrite {
   }
 
   /**
-   * Changes nothing if a source is deleted meanwhile, if more of its messages become live, or if a checkpoint must come first.
+   * Replaces the sources by one segment with only their live messages. Changes nothing if a source
+   * is deleted meanwhile, if more of its messages become live, or if a checkpoint must come first.
    *
    * @throws file system errors.
    */
@@ -100,28 +97,31 @@ export class Rewrite {
     else for (const source of this.#sources) this.#segments.removeFiles(source, this.#isUrgent)
   }
 
-  /** An empty result leaves no file to show that the sources were compacted, so they go by the rule for deletions. */
+  /**
+   * An empty result leaves no file to show that the sources were compacted. So, as for any deletion,
+   * no checkpoint may list their messages, which recovery would report as lost.
+   */
   #awaitsCheckpoints(): boolean {
     const { listed } = this.#topic.cleaner
     return !this.#isUrgent && this.#sources.filter((source) => listed.isListed(source)).length > 0
   }
 
   /**
-   * Truncates the only source, after moving the live messages beyond the cut to a new segment. Must run without pauses.
+   * Truncates the only source, after moving the live messages beyond the cut to a new segment. Must
+   * run without pauses.
    *
    * @returns what is left of the source.
    * @throws file system errors.
    */
-  *split({ sequence, offset, liveBytes, batchOffset }: Cut, spare: SpareIndexes): Task<Segment> {
-    const { openFiles, retryQueue } = this.#context
+  *split(cut: Cut, spare: SpareIndexes): Task<Segment> {
+    const { sequence, offset, liveBytes, batchOffset } = cut
+    const { openFiles } = this.#context
     const files = this.#files
     const source = this.#sources[0]!
-    const { file } = this.#result
     const head = new Segment(this.#folder, source.firstSequence)
-    head.isDoubtful = source.isDoubtful
     const descriptor = files.open(source.file, 'append')
     try {
-      // The head is no longer among the segments that await a sync.
+      // The log's next sync may skip the head, which ends earlier than the source did.
       files.sync(descriptor)
       this.#scanHead(head, descriptor, sequence, offset)
       const headerAtCut = (): Buffer => {
@@ -132,19 +132,18 @@ export class Rewrite {
       const uncut = headerAtCut()
       try {
         if (liveBytes > 0) yield* this.#writeEnd(spare)
-        // An index that stays would name another length, which looks like damage.
+        // The source's index names its old length, which recovery would report as damage.
         spare.remove(source.indexFile)
         files.syncFolder(this.#folder)
+      } catch (error) {
+        this.#removeEnd()
+        throw error
+      }
+      try {
         if (batchOffset === undefined) files.truncate(descriptor, offset)
         else shortenBatch(openFiles, source, batchOffset, sequence)
       } catch (error) {
-        // A cut that reports an error may have taken effect, and then the new segment is the only copy.
-        if (headerAtCut().equals(uncut)) {
-          for (const left of [file + DRAFT_SUFFIX, file])
-            retryQueue.attempt(left, () => files.remove(left))
-        } else {
-          this.#switchOver(head)
-        }
+        this.#afterFailedCut(head, cut, () => !headerAtCut().equals(uncut))
         throw error
       }
       this.#switchOver(head)
@@ -160,10 +159,37 @@ export class Rewrite {
   }
 
   /**
-   * Like {@link split}, for a cut from `findCutInPlace`. The live messages stay where they were until their copies are synced,
-   * so a crash damages only finished ones.
+   * A cut that reports an error may have taken effect. The new segment is then the only copy of its
+   * messages, so it is removed only if the source is known to be whole.
+   */
+  #afterFailedCut(head: Segment, { batchOffset }: Cut, isCut: () => boolean): void {
+    let isWhole = false
+    try {
+      isWhole = !isCut()
+    } catch {
+      // The last batch may still have its full length, so readers must get all of its bytes.
+      if (batchOffset !== undefined) head.bytes = this.#sources[0]!.bytes
+      UNVERIFIED.add(head).add(this.#result)
+    }
+    if (isWhole) this.#removeEnd()
+    else this.#switchOver(head)
+  }
+
+  /** Removes the new segment of a split that has failed, and its draft. */
+  #removeEnd(): void {
+    const { file } = this.#result
+    for (const left of [file + DRAFT_SUFFIX, file])
+      this.#context.retryQueue.attempt(left, () => this.#files.remove(left))
+  }
+
+  /**
+   * Moves the live messages beyond a cut to the cut itself, and truncates the only source after
+   * them. Each live message has a synced copy or its original at all times, so a crash damages only
+   * finished messages. Must run without pauses.
    *
-   * @param isViaEnd for a cut from `findCutViaEnd` instead (via-end.ts).
+   * @param isViaEnd whether the messages are first copied to the end of the file (via-end.ts).
+   * @returns the shortened source.
+   * @throws file system errors.
    */
   *moveInPlace(cut: Cut, spare: SpareIndexes, isViaEnd = false): Task<Segment> {
     const { sequence, offset, liveBytes } = cut
@@ -172,7 +198,9 @@ export class Rewrite {
     const descriptor = files.open(source.file, 'update')
     try {
       this.#scanHead(this.#result, descriptor, sequence, offset)
-      this.#result.isDoubtful = source.isDoubtful
+      const whole = new Segment(this.#folder, source.firstSequence)
+      this.#scanHead(whole, descriptor, sequence, offset)
+      whole.deferredBatches = source.deferredBatches
       this.#writtenBytes = offset
       const visitor: RunVisitor = { live: (run, frames) => this.#add(run, frames) }
       yield* visitLiveRuns(this.#context.openFiles, source, this.#live, visitor, sequence)
@@ -180,7 +208,7 @@ export class Rewrite {
       spare.remove(source.indexFile)
       files.syncFolder(this.#folder)
       if (isViaEnd) appendCopies(files, descriptor, source, Buffer.concat(this.#pending))
-      this.#overwrite(source, descriptor, cut, isViaEnd)
+      this.#overwrite(whole, descriptor, cut, isViaEnd)
       this.#switchOver()
       files.truncate(descriptor, this.#result.bytes)
       files.sync(descriptor)
@@ -190,32 +218,35 @@ export class Rewrite {
     }
   }
 
-  #overwrite(source: Segment, descriptor: number, cut: Cut, isViaEnd: boolean): void {
+  /** Copies the live messages to the cut. @param whole the source, as indexed up to the cut. */
+  #overwrite(whole: Segment, descriptor: number, cut: Cut, isViaEnd: boolean): void {
     const files = this.#files
+    const source = this.#sources[0]!
     let position = cut.offset
     try {
       if (isViaEnd)
         invalidateOriginals(this.#context.openFiles, descriptor, source, this.#live, cut)
-      // One at a time: recovery ignores every original that a copy with a higher sequence number precedes.
+      // A scan ignores every batch that follows one with a higher sequence number. So each copy
+      // must be durable before the next is written, which hides the original of the previous one.
       for (const batch of this.#pending) {
         writeFully(files, descriptor, [batch], batch.length, position)
         files.sync(descriptor)
         position += batch.length
       }
     } catch (error) {
-      if (position === cut.offset && !isViaEnd) throw error
-      // So does a reader, which an old index entry may send past the first copies.
-      const rescanned = new Segment(this.#folder, source.firstSequence)
-      rescanned.isDoubtful = source.isDoubtful
-      rescanned.scan(files, descriptor, true)
-      this.#segments.replace([source], rescanned)
-      this.#topic.log.holes.addSorted(rescanned.gaps)
+      // The old index could make a reader skip some copies, while later ones hide their originals.
+      // With a single index block after the cut, readers scan that part as recovery would.
+      const bytes = source.bytes + (isViaEnd ? cut.liveBytes : 0) - cut.offset
+      const rest = { firstSequence: cut.sequence, count: this.#end - cut.sequence, dueMs: 0 }
+      whole.addBatch(bytes, rest, cut.sequence - whole.endSequence)
+      this.#segments.replace([source], whole)
       throw error
     }
   }
 
-  /** Indexes the source up to a cut. This comes first, so that nothing can fail between the cut and the switch. */
+  /** Indexes the source up to a cut. It must precede the cut, after which no read may be needed. */
   #scanHead(head: Segment, descriptor: number, sequence: number, offset: number): void {
+    head.isDoubtful = this.#sources[0]!.isDoubtful
     const scanner = new BatchScanner(this.#files, descriptor, { checkFrames: false })
     while (head.bytes < offset) {
       if (!scanner.next() || !scanner.isUnbroken)
@@ -296,20 +327,37 @@ export class Rewrite {
     const files = this.#files
     const { file, indexFile, bytes } = this.#sources[0]!
     files.remove(indexFile)
-    // A stale index is recognised only by the file length that it names.
+    // Recovery recognises a stale index only by the file length that it names. If the length stays
+    // the same, the removal of the index must be durable before the rename.
     if (bytes === this.#result.bytes) files.syncFolder(this.#folder)
     this.#context.openFiles.forget(file)
     // While the old file is open, the rename does not have to free its blocks.
     const old = files.open(file, 'read')
     try {
       files.rename(this.#draft, file)
+    } catch (error) {
+      // A rename that reports an error may have taken effect, and the old index would then not fit.
+      if (files.list(this.#folder).includes(path.basename(this.#draft))) throw error
     } finally {
-      if (this.#isUrgent || files.closeLater === undefined) files.close(old)
-      else files.closeLater(old)
+      this.#closeReplaced(old)
     }
   }
 
-  /** Makes the log and its channels use the result. @param head what a split leaves of the source. */
+  #closeReplaced(descriptor: number): void {
+    const files = this.#files
+    try {
+      if (this.#isUrgent || files.closeLater === undefined) files.close(descriptor)
+      else files.closeLater(descriptor)
+    } catch {
+      // Nothing was written through this descriptor, and the log must switch to the new file.
+    }
+  }
+
+  /**
+   * Makes the log and its channels use the result.
+   *
+   * @param head what a split leaves of the source.
+   */
   #switchOver(head?: Segment): void {
     const { log, channels, saver } = this.#topic
     const result = this.#result
@@ -323,7 +371,8 @@ export class Rewrite {
     for (const channel of channels.values()) {
       if (channel.cursor < this.#end) dropped.addSorted(channel.usage.compacted(this.#deadDeferred))
     }
-    // Checkpoints no longer list these as dropped, but a replica or a file left by a crash may still hold them.
+    // Checkpoints stop listing the removed messages as dropped. A replica or a file left by a crash
+    // may still hold those messages, so `topic.json` records them as holes.
     if (dropped.nextFrom(0) < Infinity) {
       log.holes.recorded.addSorted(dropped.ranges())
       saver.saveState()
@@ -347,7 +396,7 @@ export class Rewrite {
         isSynced = true
       }
     } finally {
-      // Also when the task is cancelled, which happens if the space is needed at once.
+      // The sources are also removed if the task is cancelled, since their space is then needed.
       this.#removeSuperseded(isSynced)
     }
   }

@@ -6,18 +6,20 @@ import type { Segment } from '../log/disk/segment.ts'
 import { writableBytesOf } from '../log/files.ts'
 import type { Ballast } from './ballast.ts'
 import type { CompactedPart } from './compacted-part.ts'
-import { findCut, findCutInPlace, findCutViaEnd } from './cut.ts'
+import { type Cut, cutsFromEnd } from './cut.ts'
 import type { LiveMessages } from './live-messages.ts'
+import { nextStep, type Situation, type Step } from './next-step.ts'
 import { Rewrite } from './rewrite.ts'
 import { ENOUGH_BYTES, SpareIndexes } from './spare-indexes.ts'
 import type { Task } from './task.ts'
 
-/** With more room, moving messages in place gains nothing that a split could not. */
-const NO_ROOM_BYTES = 32 * 1024
-/** The size of the next attempt after a copy that did not fit. */
+/** After a copy that did not fit, the next may have this share of its size. */
 const RETRY_SHARE = 2 / 3
 
-/** Frees a segment's space at once. Without room for a rewrite it cuts off the end, which makes room to cut off more. */
+/**
+ * Frees a segment's space at once. Without room for a rewrite, each step cuts off the end of the
+ * segment, which makes room for the next step.
+ */
 export class Shrink {
   readonly #topic: CompactedPart
   readonly #context: LogContext
@@ -28,9 +30,9 @@ export class Shrink {
   /** What is left of the segment, and about how much of that is live. */
   #head: Segment
   #liveBytes: number
-  /** The size of the last copy that was tried. */
+  /** The free space that the current step needs for its copies. */
   #triedBytes = 0
-  /** Lowered when a copy does not fit, since the reported space is not exact and ignores quotas. */
+  /** Limits the next copy after one did not fit. Reported space is inexact and ignores quotas. */
   #maxBytes = Infinity
   /** Whether the last step failed because the disk creates no file. */
   #lacksFile = false
@@ -59,18 +61,22 @@ export class Shrink {
   }
 
   /**
-   * Must run without pauses.
+   * Takes steps until none frees more. Must run without pauses.
    *
-   * @param isSteady whether consumers have stopped finishing its messages.
+   * @param isSteady whether consumers have stopped finishing the segment's messages.
    * @throws file system errors.
    */
   *run(isSteady: boolean): Task<void> {
-    // Each split uses up an index file, and frees more once fewer messages are live.
+    // Each split uses up a spare index file. Waiting until fewer messages are live frees more.
     if (!isSteady && this.#spare.hasFiles) this.#mayMove = false
     try {
       while (!this.#head.isRemoved) {
         try {
-          if (!(yield* this.#step())) return
+          this.#triedBytes = 0
+          const step = nextStep(this.#situation)
+          if (step === undefined) return
+          yield* this.take(step)
+          if (step.name === 'rewrite') return
         } catch (error) {
           if (!isFull(error as Error) || this.#triedBytes === 0) throw error
           const isCreation = (error as NodeJS.ErrnoException).syscall === 'open'
@@ -82,48 +88,45 @@ export class Shrink {
         }
       }
     } finally {
-      // Otherwise the next attempt needs them.
+      // While the segment remains, the next attempt needs the emptied index files for its drafts.
       if (this.#head.isRemoved) this.#spare.close()
     }
   }
 
-  /** Returns whether another step may free more. */
-  *#step(): Task<boolean> {
-    const { openFiles } = this.#context
-    const [head, live, spare] = [this.#head, this.#live, this.#spare]
-    const roomBytes = Math.min(this.#roomBytes, this.#maxBytes)
-    if (this.#liveBytes <= roomBytes && !this.#lacksFile) {
+  get #situation(): Situation {
+    const [head, live] = [this.#head, this.#live]
+    const fromEnd = (): Iterable<Cut> => cutsFromEnd(this.#context.openFiles, head, live)
+    return {
+      segment: { bytes: head.bytes, fromEnd },
+      liveBytes: this.#liveBytes,
+      roomBytes: Math.min(this.#roomBytes, this.#maxBytes),
+      // Channels count the deferred messages ahead of them. Only a rewrite reports which are gone.
+      mayCut: head.endSequence <= live.cursor || head.deferredBatches === 0,
+      mayMove: this.#mayMove,
+      mayOverwrite: this.#mayOverwrite,
+      lacksFile: this.#lacksFile,
+    }
+  }
+
+  /** Carries out one step. @throws file system errors. */
+  *take(step: Step): Task<void> {
+    const spare = this.#spare
+    if (step.name === 'rewrite') {
       this.#triedBytes = this.#liveBytes
       spare.release()
       yield* this.#rewrite().run()
-      return false
+      return
     }
-    this.#triedBytes = 0
-    // Channels count the deferred messages ahead of them, which a cut does not read.
-    if (head.endSequence > live.cursor && head.deferredBatches > 0) return false
-    const mayOverwrite = this.#mayOverwrite
-    const mayCopy = this.#mayMove && !this.#lacksFile
-    const cut = findCut(openFiles, head, live, mayCopy ? roomBytes : 0, mayOverwrite)
-    const viaEnd =
-      cut === undefined && this.#lacksFile
-        ? findCutViaEnd(openFiles, head, live, roomBytes)
-        : undefined
-    if (viaEnd !== undefined) {
-      this.#triedBytes = viaEnd.liveBytes
-      this.#head = yield* this.#rewrite().moveInPlace(viaEnd, spare, true)
-    } else if (cut === undefined) {
-      const isLastResort = mayOverwrite && (roomBytes < NO_ROOM_BYTES || this.#lacksFile)
-      const inPlace = isLastResort ? findCutInPlace(openFiles, head, live) : undefined
-      if (inPlace === undefined) return false
-      this.#head = yield* this.#rewrite().moveInPlace(inPlace, spare)
-    } else {
-      this.#triedBytes = cut.liveBytes
+    const { name, cut } = step
+    if (name !== 'move in place') this.#triedBytes = cut.liveBytes
+    if (name === 'truncate' || name === 'split') {
       this.#head = yield* this.#rewrite(cut.sequence).split(cut, spare)
       this.#liveBytes = Math.max(this.#liveBytes - cut.liveBytes, 0)
+    } else {
+      this.#head = yield* this.#rewrite().moveInPlace(cut, spare, name === 'move via end')
     }
     this.#maxBytes = Infinity
     this.#lacksFile = false
-    return true
   }
 
   get #mayOverwrite(): boolean {

@@ -3,15 +3,18 @@ import type { LogFiles } from '../log/files.ts'
 import type { Ballast } from './ballast.ts'
 import { BLOCK_BYTES, blocksOf } from './cut.ts'
 
-/** With this much free space, compaction can do without them. */
+/** With this much free space, compaction needs neither index files nor the ballast. */
 export const ENOUGH_BYTES = 1024 * 1024
 
-/** Index files and the ballast as room for compaction, on a disk that has no other. A start rebuilds a missing index from its segment. */
+/**
+ * Turns index files and the ballast into room for compaction, on a disk that has no other. Recovery
+ * rebuilds a missing index from its segment.
+ */
 export class SpareIndexes {
   #indexBytes = 0
   readonly #ballast: Ballast | undefined
   readonly #files: LogFiles
-  /** With their sizes. */
+  /** The index files that have not been emptied, with their sizes. */
   readonly #whole = new Map<string, number>()
   readonly #emptied = new Set<string>()
 
@@ -21,7 +24,7 @@ export class SpareIndexes {
     this.#files = files
     for (const { indexFile, isDoubtful } of segments) {
       if (this.#indexBytes >= ENOUGH_BYTES) return
-      // Only its index records that a segment is doubtful.
+      // The index of a doubtful segment is kept, since nothing else records its failed sync.
       const content = isDoubtful ? undefined : files.readWhole(indexFile)
       if (content === undefined) continue
       const bytes = blocksOf(content.length) * BLOCK_BYTES
@@ -45,14 +48,15 @@ export class SpareIndexes {
     return this.#whole.size + this.#emptied.size > 0
   }
 
-  /** Empties the files. @throws file system errors. */
+  /** Empties the index files and the ballast. @throws file system errors. */
   release(): void {
     this.#ballast?.release()
     for (const file of this.#whole.keys()) this.#empty(file)
   }
 
   /**
-   * Releases the files, and returns one of them to write a draft in. XFS creates no file on a disk that still takes some writes.
+   * Releases the space, and returns an emptied index file to write a draft in. A nearly full XFS
+   * volume creates no file, but still writes to existing ones.
    *
    * @throws file system errors.
    */
@@ -63,13 +67,13 @@ export class SpareIndexes {
     return file
   }
 
-  /** Takes back a file that is no longer needed. @throws file system errors. */
+  /** Empties and takes back a file from {@link take}. @throws file system errors. */
   giveBack(file: string): void {
     this.#whole.set(file, 0)
     this.#empty(file)
   }
 
-  /** Removes an outdated index, unless it is empty and may yet become a draft. @throws file system errors. */
+  /** Removes an outdated index, or empties it if it may become a draft. @throws file system errors. */
   remove(file: string): void {
     if (this.#whole.has(file)) this.#empty(file)
     else if (!this.#emptied.has(file)) this.#files.remove(file)
@@ -89,7 +93,7 @@ export class SpareIndexes {
     }
   }
 
-  /** Removes the files that are still empty. @throws file system errors. */
+  /** Removes the index files that are still empty. @throws file system errors. */
   close(): void {
     for (const file of this.#emptied) {
       if (this.#files.readWhole(file)?.length === 0) this.#files.remove(file)

@@ -8,8 +8,8 @@ export interface SlowCall {
 }
 
 /**
- * Work that yields to pause, or to have a slow call made; the call's error is thrown at the `yield`. So the same code runs
- * in the background, and at once when a write needs the space.
+ * Work that yields either to pause or to have a slow call made. The call's error is thrown at the
+ * `yield`. So the same code can run in the background, or at once when a write needs the space.
  */
 export type Task<T> = Generator<SlowCall | undefined, T>
 

@@ -12,27 +12,28 @@ import type { Ballast } from './ballast.ts'
 import type { CompactedPart } from './compacted-part.ts'
 import { LiveMessages } from './live-messages.ts'
 import { boundLive, type LiveSize, measureLive } from './live-runs.ts'
-import { Rewrite } from './rewrite.ts'
+import { Rewrite, UNVERIFIED } from './rewrite.ts'
 import { Shrink } from './shrink.ts'
 import type { Task } from './task.ts'
 
-/** A segment is rewritten once at most this share of it is live. So no more is copied than is freed. */
+/** A segment is rewritten once at most this share is live, so no more is copied than is freed. */
 const LIVE_SHARE = 1 / 2
 const LIVE_SHARE_UNDER_PRESSURE = 3 / 4
 /**
- * The share of its messages for a segment that is being drained out of log order. Each rewrite reads the segment and discards its
- * frame directories, so one at each halving would read several times what is delivered.
+ * A segment that is being drained out of log order is rewritten once at most this share of its
+ * messages is live. Each rewrite reads the segment and discards its frame directories, so a rewrite
+ * at each halving would read several times what is delivered.
  */
 const LIVE_SHARE_OUT_OF_ORDER = 1 / 8
-/** Smaller segments are merged with their neighbours, and are not sealed for being idle. */
+/** A segment below this size is merged with its neighbours, and is not sealed for being idle. */
 const SMALL_BYTES = 1024 * 1024
-/** A smaller segment is not worth a rewrite of its own. */
+/** A segment below this size is not worth a rewrite of its own. */
 const TINY_BYTES = 16 * 1024
 /** How many small segments in a row are merged even though nothing is freed. */
 const MERGE_COUNT = 4
-/** Most segments are fully settled within this time after the last cursor has left them, and need no rewrite. */
+/** Most segments are fully settled this long after the last cursor left, and need no rewrite. */
 const GRACE_MS = 1_000
-/** A segment that is being written or consumed is left alone until that has stopped for this long. */
+/** A segment that is being written or consumed is compacted only after this long without use. */
 const IDLE_MS = 10_000
 const RETRY_MS = 60_000
 
@@ -42,7 +43,7 @@ interface SegmentState {
   cursor: number
   sinceMs: number
   retryAtMs: number
-  /** `count` is how many messages may have been live then. */
+  /** The last measurement. `count` is how many messages may have been live at `atMs`. */
   measured: (LiveSize & { readonly count: number; readonly atMs: number }) | undefined
 }
 
@@ -83,7 +84,7 @@ export class TopicCompaction {
     for (const segment of list) if (segment !== active) this.#context.openFiles.forget(segment.file)
   }
 
-  /** The routine pass. */
+  /** Rewrites sparse segments and merges small ones, once they are no longer in use. */
   *pass(): Task<void> {
     this.isWaiting = this.#topic.cleaner.hasHolds
     const end = this.#topic.cleaner.compactableEnd
@@ -109,12 +110,15 @@ export class TopicCompaction {
     if (group !== undefined) yield* this.#compact(group, live)
   }
 
-  /** Frees space without waiting, one segment at a time, since that needs the least room. Must run without pauses. */
+  /**
+   * Frees space at once. It shrinks one segment at a time, since that needs the least room. Must run
+   * without pauses.
+   */
   *reclaim(isEnough: () => boolean, ballast: Ballast | undefined): Task<void> {
     const end = this.#topic.cleaner.compactableEnd
     const candidates = this.#candidates(end, this.#tinyBytes)
     if (candidates.length === 0) return
-    // On a full disk the last message would prevent truncation.
+    // Keeping the log's last message would prevent truncation, so a full disk does without it.
     const live = yield* LiveMessages.of(this.#topic, end, !this.#context.disk.isRoomWanted)
     for (const segment of candidates) {
       if (isEnough()) return
@@ -141,7 +145,8 @@ export class TopicCompaction {
     return list.filter(
       (segment, i) =>
         segment.endSequence <= end &&
-        // Damage can leave an overlap. A start would then take the next segment for a source of the result, and remove it.
+        // Damage can leave a segment that overlaps the next. If it were compacted, recovery would
+        // take the next segment for a leftover source, and remove it.
         segment.endSequence <= (list[i + 1]?.firstSequence ?? Infinity) &&
         segment.endSequence - segment.firstSequence <= MAX_SKIPPED &&
         (segment !== active || segment.bytes >= minActiveBytes) &&
@@ -151,6 +156,7 @@ export class TopicCompaction {
 
   #isUsable(segment: Segment): boolean {
     if (segment.isRemoved || segment.hasUnreadable || segment.indexEntryCount === 0) return false
+    if (UNVERIFIED.has(segment)) return false
     return this.#isDueElseReschedule(this.#stateOf(segment).retryAtMs)
   }
 
@@ -166,7 +172,7 @@ export class TopicCompaction {
     return this.#isDueElseReschedule(state.sinceMs + (isInUse ? IDLE_MS : GRACE_MS))
   }
 
-  /** Whether it is `atMs` yet. If not, asks for another pass. */
+  /** Whether the time `atMs` has come. If not, requests another pass. */
   #isDueElseReschedule(atMs: number): boolean {
     if (this.#context.clock.now() >= atMs) return true
     this.isWaiting = true
@@ -183,7 +189,7 @@ export class TopicCompaction {
     return state
   }
 
-  /** The live bytes of a segment if it is worth a rewrite, in which case it is also sealed. */
+  /** The live bytes of a segment that is worth a rewrite, else undefined. Seals such a segment. */
   *#sizeIfSparse(
     segment: Segment,
     live: LiveMessages,
@@ -250,7 +256,7 @@ export class TopicCompaction {
   *#compact({ sources, liveBytes, freesSpace }: Group, live: LiveMessages): Task<void> {
     const isConsumed = sources.at(-1)!.endSequence <= live.cursor
     if (!freesSpace && !(isConsumed && sources.length >= MERGE_COUNT)) return
-    // The draft must not take the room that publishes need. `reclaim` deals with such a disk.
+    // The draft must not take the room that publishes need. `reclaim` handles a nearly full disk.
     if (this.#freeBytes(sources[0]!) < 2 * liveBytes) return
     this.isWaiting = true
     try {

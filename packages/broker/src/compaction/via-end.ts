@@ -1,11 +1,12 @@
-// Moves the live messages after a cut within their file, for a disk that creates none but still appends, as a full XFS volume does.
-// A scan skips damage, and ignores every batch that one with a higher sequence number precedes. So at each step it finds every live
-// message once:
+// Moves the live messages after a cut within their file, for a disk that creates no file but still
+// appends, as a full XFS volume does. A scan skips damage, and ignores every batch that follows one
+// with a higher sequence number. So in each phase it finds every live message once:
 //
-//   1. append copies of them, and sync                      the originals hide the copies
-//   2. invalidate the batches after the cut, last first     each uncovers the copies of its messages
-//   3. shorten the batch that the cut is in, if any         likewise
-//   4. write the copies at the cut, then truncate           each hides its appended copy (rewrite.ts)
+//   1. append copies of the messages, and sync            the originals hide the copies
+//   2. invalidate the batches after the cut, last first   each uncovers the copies of its messages
+//   3. shorten the batch that the cut is in, if any       this uncovers the copies of its end
+//   4. write the copies at the cut (rewrite.ts)           each hides its appended copy
+//   5. truncate the file after them
 
 import type { OpenFiles } from '../log/disk/open-files.ts'
 import type { Segment } from '../log/disk/segment.ts'
@@ -18,14 +19,18 @@ import type { LiveMessages } from './live-messages.ts'
 /** Replaces the first byte of a batch's magic number. */
 const INVALID = Buffer.from('-')
 
-/** Step 1. @throws file system errors. The segment is then unchanged. */
+/**
+ * Appends the copies of the live messages to a segment, and syncs them.
+ *
+ * @throws file system errors. The segment's own batches are then unchanged.
+ */
 export function appendCopies(
   files: LogFiles,
   descriptor: number,
   source: Segment,
   copies: Buffer,
 ): void {
-  // The batches of an earlier attempt must not follow these.
+  // A failed attempt may have left copies, which must not follow the new ones.
   if (files.size(descriptor) > source.bytes) files.truncate(descriptor, source.bytes)
   try {
     writeFully(files, descriptor, [copies], copies.length, source.bytes)
@@ -36,7 +41,11 @@ export function appendCopies(
   }
 }
 
-/** Steps 2 and 3. @throws file system errors. The segment must then be scanned again. */
+/**
+ * Makes a scan find the appended copies instead of the messages after a cut.
+ *
+ * @throws file system errors. The segment's index is then invalid after the cut.
+ */
 export function invalidateOriginals(
   open: OpenFiles,
   descriptor: number,
@@ -55,7 +64,8 @@ export function invalidateOriginals(
   }
   if (!scanner.isUnbroken) throw new Error(`corrupt data after byte ${range.fromByte}`)
   for (const { at, hasLive } of batches.toReversed()) {
-    // A later batch that a power cut brought back would hide the copies of this one.
+    // The later batches must be durably invalid first. If a power cut brought one back, it would
+    // hide the copies of this batch.
     if (hasLive) files.sync(descriptor)
     writeFully(files, descriptor, [INVALID], INVALID.length, at)
   }
