@@ -6,6 +6,7 @@ import { BACKUP_MUTANTS } from './backups.ts'
 import { CHANNEL_MUTANTS } from './channel.ts'
 import { CHECKPOINT_MUTANTS } from './checkpoints.ts'
 import { CLIENT_MUTANTS } from './client.ts'
+import { COMPACTION_MUTANTS } from './compaction.ts'
 import { FAILOVER_MUTANTS } from './failover.ts'
 import { HTTP_MUTANTS } from './http.ts'
 import { ID_MUTANTS } from './ids.ts'
@@ -37,6 +38,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...BACKUP_MUTANTS,
   ...OPERATION_MUTANTS,
   ...CHECKPOINT_MUTANTS,
+  ...COMPACTION_MUTANTS,
   ...CHANNEL_MUTANTS,
   ...ID_MUTANTS,
   ...LIMIT_MUTANTS,

@@ -1,9 +1,11 @@
 import { test } from 'node:test'
 
+import { SEED } from '@tsq/testing'
+
 import { runScenario } from './scenario.ts'
 
 const SEEDS = 12
 
 test('consumers empty a full disk, whatever filled it, and nothing is lost', async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) await runScenario(seed)
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) await runScenario(seed)
 })

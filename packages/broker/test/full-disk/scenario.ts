@@ -4,6 +4,8 @@
 // 2. A key's messages are finished in order.
 // 3. With the reserve and no other program, the file system refuses no write.
 // 4. A crash at any change to a segment loses no message.
+//
+// steps.ts looks closer at each step of compaction, also on disks that need outside help.
 
 import assert from 'node:assert/strict'
 
@@ -21,9 +23,9 @@ const DEAD = `${TOPIC}.${CHANNEL}.dead`
 const MAX_IDLE_SECONDS = 30
 const MAX_CRASHES = 6
 
-/** Returns how many messages were published. */
-export async function runScenario(seed: number): Promise<number> {
-  const scenario = new Scenario(new Random(seed))
+/** Returns how many messages were published. @param diskKib the size of the disk, or else random. */
+export async function runScenario(seed: number, diskKib?: number): Promise<number> {
+  const scenario = new Scenario(new Random(seed), diskKib)
   try {
     return await scenario.run()
   } catch (cause) {
@@ -41,8 +43,8 @@ interface Plan {
   readonly options: Partial<BrokerOptions>
 }
 
-function planOf(random: Random): Plan {
-  const diskBytes = random.pick([2_048, 3_072]) * KIB
+function planOf(random: Random, diskKib = random.pick([2_048, 3_072])): Plan {
+  const diskBytes = diskKib * KIB
   const filledBy = random.pick([
     'publishers',
     'a release without a reserve',
@@ -79,8 +81,8 @@ class Scenario {
   #published = 0
   #broker: ManualBroker
 
-  constructor(random: Random) {
-    this.plan = planOf(random)
+  constructor(random: Random, diskKib: number | undefined) {
+    this.plan = planOf(random, diskKib)
     this.#random = random
     this.#disk = new FiniteDisk(this.plan.diskBytes)
     this.#broker = this.#start(this.plan.filledBy === 'a release without a reserve' ? 0 : -1)
