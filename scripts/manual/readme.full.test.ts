@@ -13,7 +13,7 @@ import { codeBlocks, read, repository } from './markdown.ts'
 /** The PID namespace ends every daemon together with the shell. */
 const UNSHARE = ['--map-root-user', '--net', '--pid', '--fork', '--kill-child', '--mount-proc']
 /** `.ci/run` runs the tests, and `interop/install` the install lines. */
-const RUN_ELSEWHERE = /^npm (?:test|install)\b.*$/gm
+const RUN_ELSEWHERE = /^npm (?:test|pack|install)\b.*$/gm
 const START = `npm start > up.log &
 until grep -q 'tsq pub' up.log; do kill -0 $!; sleep 0.1; done`
 const INSPECT = `curl -sf http://127.0.0.1:4171/ping
