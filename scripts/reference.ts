@@ -66,10 +66,10 @@ function settingsText(): string {
         'It reaches every node, also one that is down or joins later, and replaces earlier overrides of the same setting. ' +
         'The HTTP routes, and `tsq` with `--nsqd-http-address`, change single nodes unless given `cluster=true` or `--whole-cluster`. ' +
         'nsqadmin and `tsq status` report nodes that disagree.',
-      'Without replication, a change for the whole cluster goes to every running node. A node that lacks the topic creates it **unlisted**: ' +
-        'it has the settings of the topic and its channels, but consumers are not sent there. Its first message lists it, and so do ' +
-        '`tsq topic create` and a declaration. As for any new topic, consumers find it at their next query of nsqlookupd. ' +
-        '`tsq channel create` lists a topic on all nodes if none has it, so run `tsq topic set` first.',
+      'Without replication, a change for the whole cluster goes to every running node. A new topic is created and listed on all of them. ' +
+        'If only some nodes have the topic, the others create it **unlisted**: they have the settings of the topic and its channels, but ' +
+        'consumers are not sent there. A node lists it at its first message or durable subscription, for `tsq topic create` and for a declaration. ' +
+        'If no node is listed for it, a change of settings or `tsq channel create` lists them all.',
       'A node that creates or lists a topic also asks up to 8 other nodes, found through any nsqlookupd or gossip, and takes the settings ' +
         'that have had the most changes. It delivers nothing meanwhile, but does not wait for one slow node that is not listed ' +
         'if the others have no settings. Ephemeral topics are left out.',

@@ -59,6 +59,11 @@ export class Operation {
     return addresses.filter((address) => !hasFailed(address)).toSorted()
   }
 
+  /** Whether all these nodes, as `discover` found them, keep consumers of the topic away. */
+  areUnlisted(nodes: readonly string[]): boolean {
+    return nodes.every((node) => this.#unlisted.has(node))
+  }
+
   /** @throws {AdminError} `NO_CLUSTER` */
   async allNodes(): Promise<string[]> {
     const nodes = await this.discover()

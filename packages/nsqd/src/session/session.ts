@@ -18,6 +18,7 @@ import {
   type ChannelName,
   encodeError,
   encodeResponse,
+  isEphemeralName,
   withLimitHint,
   ProtocolError,
   RESPONSE_HEARTBEAT,
@@ -360,7 +361,10 @@ export class Session
    * @throws {ChannelFull | TopicFull}
    */
   subscribe(topicName: TopicName, channelName: ChannelName, from?: Position): boolean {
-    const topic = this.#openTopic(topicName, subscribesEverywhere(this.identity.userAgent))
+    const isWatching = subscribesEverywhere(this.identity.userAgent)
+    const topic = this.#openTopic(topicName, isWatching)
+    // Other consumers must find the topic too, or this channel alone would get its first messages.
+    if (!isWatching && !isEphemeralName(channelName)) topic.list()
     const creating = topic.router?.ensureChannel(channelName, from)
     if (creating !== undefined) {
       creating.then(

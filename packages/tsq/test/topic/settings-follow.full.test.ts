@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { suite, test, type TestContext } from 'node:test'
 
 import { Admin } from '@tsq/admin/api'
+import { Consumer } from '@tsq/client'
 import { Nsqadmin } from '@tsq/nsqadmin'
 import type { Nsqd, NsqdOptions } from '@tsq/nsqd'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
@@ -80,23 +81,44 @@ async function publish({ httpAddress, broker }: Nsqd) {
   return { own, channels }
 }
 
+const channelsOn = ({ broker }: Nsqd): string[] => [
+  ...(broker.find('orders')?.channels.keys() ?? []),
+]
+const unlistedOn = (nodes: readonly Nsqd[]): boolean[] =>
+  nodes.map(({ broker }) => broker.find('orders')!.isUnlisted)
+
 for (const discovery of ['nsqlookupd', 'gossip']) {
   void suite(`with ${discovery}`, () => {
-    void test('a new topic is listed only where it has had a message', async (t) => {
-      const { nodes, run, get, listed } = await startCluster(t, discovery, 3)
+    for (const lines of [
+      ['topic set orders max_attempts=5', 'channel create orders billing'],
+      ['channel create orders billing', 'topic set orders max_attempts=5'],
+    ]) {
+      void test(`a new topic is listed on all nodes after ${lines[0]}`, async (t) => {
+        const { nodes, run, listed } = await startCluster(t, discovery, 2)
+        for (const line of lines) {
+          const { out, err } = await run(line)
+          assert.doesNotMatch(out + err, /unlisted|warning/)
+          await until('all are listed', async () => (await listed()).length === 2)
+        }
+        for (const node of nodes) {
+          assert.deepEqual(node.broker.find('orders')!.settings.copy().topic, { max_attempts: 5 })
+          assert.deepEqual(channelsOn(node), ['billing'])
+        }
+      })
+    }
+
+    void test('an existing topic is listed only where it has had a message', async (t) => {
+      const { nodes, run, listed } = await startCluster(t, discovery, 3)
+      await publish(nodes[0]!)
       const { out, err } = await run('topic set orders max_attempts=5')
-      assert.equal(out.match(/: OK, unlisted until its first message\n/g)?.length, 3)
+      assert.equal(out.match(/: OK, unlisted until its first message\n/g)?.length, 2)
       assert.match(out, /\nnot covered: any node that has the topic and is down now\n$/)
       assert.equal(err, '')
       await run('channel create orders billing')
-      await until(
-        'the name',
-        async () => (await get('/channels?topic=orders')).channels!.length > 0,
-      )
-      await until('no node is listed', async () => (await listed()).length === 0)
+      assert.deepEqual(unlistedOn(nodes), [false, true, true])
       assert.deepEqual((await publish(nodes[1]!)).own, { max_attempts: 5 })
-      await until('it is listed', async () => (await listed()).length > 0)
-      assert.deepEqual(await listed(), [nodes[1]!.httpPort])
+      await until('it is listed', async () => (await listed()).includes(nodes[1]!.httpPort))
+      await until('the third is not', async () => (await listed()).length === 2)
       assert.equal(nodes[1]!.broker.find('orders')!.channel(BILLING).stats().depth, 1)
       await run('topic create orders')
       await until('all are listed', async () => (await listed()).length === 3)
@@ -119,7 +141,8 @@ for (const discovery of ['nsqlookupd', 'gossip']) {
 
     void test('an unlisted node that missed a change stays unlisted, and catches up', async (t) => {
       const folder = new TempFolder('tsq')
-      const { run, add, stop, listed } = await startCluster(t, discovery, 1)
+      const { nodes, run, add, stop, listed } = await startCluster(t, discovery, 1)
+      await publish(nodes[0]!)
       const down = await add({ dataPath: folder.path })
       await run('topic set orders max_attempts=5 ttl=1h')
       await stop(down)
@@ -127,15 +150,61 @@ for (const discovery of ['nsqlookupd', 'gossip']) {
       const back = await add({ dataPath: folder.path })
       t.after(() => folder[Symbol.dispose]())
       assert.equal(back.broker.find('orders')!.isUnlisted, true)
-      await until('no node is listed', async () => (await listed()).length === 0)
+      await until('one node is listed', async () => (await listed()).length === 1)
       assert.deepEqual((await publish(back)).own, { max_attempts: 5 })
     })
   })
 }
 
-const channelsOn = ({ broker }: Nsqd): string[] => [
-  ...(broker.find('orders')?.channels.keys() ?? []),
-]
+void test('a topic that is unlisted everywhere is listed by whatever prepares it', async (t) => {
+  const { nodes, run } = await startCluster(t, 'nsqlookupd', 2)
+  const hide = async (): Promise<void> => {
+    for (const { broker } of nodes) broker.delete('orders')
+    for (const { httpAddress } of nodes) {
+      const url = `http://${httpAddress}/topic/settings?topic=orders&unlisted=true`
+      await fetch(url, { method: 'PUT', body: '{"max_attempts":3}' })
+    }
+    assert.deepEqual(unlistedOn(nodes), [true, true])
+  }
+  for (const line of [
+    'topic set orders rate=5',
+    'channel create orders billing',
+    'channel create orders audit 1h',
+  ]) {
+    await hide()
+    assert.doesNotMatch((await run(line)).out, /unlisted/)
+    assert.deepEqual(unlistedOn(nodes), [false, false], line)
+  }
+
+  await hide()
+  const consumer = new Consumer({ topic: 'orders', channel: 'sms', nsqd: nodes[0]!.tcpAddress })
+  consumer.run(() => {})
+  await until('it has subscribed', () => channelsOn(nodes[0]!).includes('sms'))
+  await consumer.close()
+  assert.deepEqual(unlistedOn(nodes), [false, true])
+})
+
+void test('two services that wait for a new topic both get its first messages', async (t) => {
+  const { nodes, lookupd, run } = await startCluster(t, 'nsqlookupd', 2)
+  await run('topic set orders max_attempts=5')
+  const received: string[] = []
+  const consumers = ['billing', 'sms'].map((channel) => {
+    const consumer = new Consumer({
+      topic: 'orders',
+      channel,
+      lookupd: lookupd.httpAddress,
+      maxInFlight: 2,
+    })
+    consumer.run(() => void received.push(channel))
+    return consumer
+  })
+  await until('both have subscribed', () => nodes.every((node) => channelsOn(node).length === 2))
+  for (const { httpAddress } of nodes)
+    await fetch(`http://${httpAddress}/pub?topic=orders`, { method: 'POST', body: 'x' })
+  await until('all have arrived', () => received.length === 4)
+  await Promise.all(consumers.map((consumer) => consumer.close()))
+  assert.deepEqual(received.toSorted(), ['billing', 'billing', 'sms', 'sms'])
+})
 
 void test('tsq tail lists a topic only where it has had a message', async (t) => {
   const folder = new TempFolder('tsq')
@@ -181,6 +250,7 @@ void test('a deleted channel or topic starts without settings', async (t) => {
 
 void test('nsqadmin deletes a topic on its unlisted nodes too', async (t) => {
   const { nodes, run, lookupd } = await startCluster(t, 'nsqlookupd', 2)
+  await publish(nodes[0]!)
   await run('topic set orders max_attempts=5')
   const ui = await Nsqadmin.start({
     httpAddress: LOCAL,

@@ -3,6 +3,7 @@
 import { type Params, statsParams } from '../transport.ts'
 import { readAs } from '../../responses/fields.ts'
 import { MESSAGE_ID, POSITION } from '../../responses/messages.ts'
+import { statsIn } from '../../responses/stats/index.ts'
 import type { Json } from '../../shapes.ts'
 import { formatPosition, invalid } from '../arguments.ts'
 import { AdminError } from '../error.ts'
@@ -18,6 +19,7 @@ import type {
 import { copySettings, settingsToCopy, splitAtMove, undoSettings } from './copy-settings.ts'
 import { refuseAmbiguous } from './messages.ts'
 import { moveOnNodes, type NodeState, readStates } from './moving.ts'
+import { listIfHidden } from './spread-settings.ts'
 import { channelsIn, topicsIn, unfinished } from './stats.ts'
 
 type Started = TotalResult<ChannelStart>
@@ -58,6 +60,7 @@ export async function createChannel(
   )
   if (!dryRun) await recordChannel(operation, states, nodes, topic, channel)
   operation.expectTarget(nodes, topic, sourceOf(position))
+  if (!dryRun) await listIfHidden(operation, topic, addresses)
   return total(operation, nodes)
 }
 
@@ -69,12 +72,16 @@ async function ensureChannel(
 ): Promise<Started> {
   // Only nsqlookupd passes a channel on to nodes that get the topic later.
   const having = operation.transport.lookupds.length > 0 ? await operation.discover(topic) : []
-  const addresses = having.length > 0 ? having : await operation.allNodes()
+  // If no node is listed for the topic, all must be, or consumers would not find the channel.
+  const isEverywhere = operation.areUnlisted(having)
+  const addresses = isEverywhere ? await operation.allNodes() : having
   const nodes = await operation.each(addresses, async (node) => {
     const request = { method: 'GET', path: '/stats', params: statsParams(topic) } as const
-    const [before] = topicsIn(await operation.transport.request(node, request))
+    const stats = await operation.transport.request(node, request)
+    const [before] = topicsIn(stats)
+    const mustList = isEverywhere && statsIn(stats).topics?.[0]?.unlisted === true
     if (!dryRun) {
-      if (before === undefined) await operation.post(node, '/topic/create', { topic })
+      if (before === undefined || mustList) await operation.post(node, '/topic/create', { topic })
       await operation.post(node, '/channel/create', {
         topic,
         channel,

@@ -13,7 +13,7 @@ import type {
   SettingsResult,
   TopicSettingsOptions,
 } from '../types.ts'
-import { COPIES, spreadSettings } from './spread-settings.ts'
+import { listIfHidden, spreadSettings } from './spread-settings.ts'
 
 const PATH = '/topic/settings'
 const SETTING_NAME = /^[a-z_]{1,64}$/
@@ -39,15 +39,12 @@ export async function changeSettings(
   { maxPauseMs }: TopicSettingsOptions = {},
 ): Promise<SettingsResult> {
   checkNumbers(change)
-  let addresses = await operation.discover(topic)
+  const having = await operation.discover(topic)
   // A producer may publish to any node, so a new topic is created on all of them.
-  const isNew = addresses.length === 0 && channel === undefined
-  if (isNew) addresses = await operation.allNodes()
+  const isNew = having.length === 0 && channel === undefined
+  const addresses = isNew ? await operation.allNodes() : having
   operation.expectTarget(addresses, topic)
   const able = await operation.supporting(addresses, 'settings', 'settings')
-  const hides = isNew && operation.isWholeCluster && addresses.length > 1
-  const features = await operation.features(hides ? able : [])
-  const hiding = able.filter((node) => features.get(node)?.includes(COPIES))
   const pause = maxPauseMs === undefined ? {} : { max_pause: `${maxPauseMs}ms` }
   const params = { ...targetParams(topic, channel), ...operation.scope('settings'), ...pause }
   const body = JSON.stringify(change)
@@ -55,28 +52,25 @@ export async function changeSettings(
     const json = await operation.transport.request(node, {
       method: 'PUT',
       path: PATH,
-      params: hiding.includes(node) ? { ...params, unlisted: 'true' } : params,
+      params,
       body,
     })
     return settingsIn(json, operation)
   })
   operation.expectTarget(nodes, topic, channel)
   const changed = nodes.map(({ node }) => node)
-  const unlisted = await spreadSettings(operation, {
+  const copies = await spreadSettings(operation, {
     topic,
     having: addresses,
     changed,
     creates: true,
   })
-  const listed = hides ? changed.filter((node) => !hiding.includes(node)) : []
-  if (listed.length > 0) {
-    operation.warnings.push(
-      `${listed.join(', ')} will get consumers of ${topic} even without messages: give go-nsq and pynsq a max_in_flight of at least the number of nodes, or upgrade`,
-    )
-  }
+  const current = [...new Set([...changed, ...(copies ?? [])])]
+  const listed = await listIfHidden(operation, topic, having, current)
+  const unlisted = copies?.filter((node) => !listed.includes(node))
   // A listed node that gets the channel later would run it without these settings.
   const absent = operation.absent.splice(0)
-  operation.failed.push(...absent.filter(({ node }) => unlisted?.includes(node) !== true))
+  operation.failed.push(...absent.filter(({ node }) => copies?.includes(node) !== true))
   return { ...operation.result(nodes), ...(unlisted && { unlisted }) }
 }
 

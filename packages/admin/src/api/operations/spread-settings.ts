@@ -5,7 +5,7 @@ import { isEphemeralName } from '@tsq/protocol'
 import { flagIn, type Json, listIn, numberIn, textIn } from '../../shapes.ts'
 import { type OnNode, Operation } from '../operation.ts'
 
-export const COPIES = 'settings_copy'
+const COPIES = 'settings_copy'
 const PATH = '/topic/settings/copy'
 
 export interface Change {
@@ -73,6 +73,22 @@ export async function spreadSettings(
   }
   const current = [...unlisted.filter(isCurrent), ...written].map(({ node }) => node).toSorted()
   return hasLookupd || current.length > 0 ? current : undefined
+}
+
+/**
+ * Lists a topic on these nodes if it is unlisted on all that have it, because no consumer could find
+ * it. That happens after `tsq tail`, when its listed nodes are gone, and for new topics of 0.4.0.
+ *
+ * @returns the nodes that it has listed.
+ */
+export async function listIfHidden(
+  operation: Operation,
+  topic: string,
+  having: readonly string[],
+  nodes: readonly string[] = having,
+): Promise<string[]> {
+  if (having.length === 0 || !operation.areUnlisted(having)) return []
+  return (await operation.postAll(nodes, '/topic/create', { topic })).map(({ node }) => node)
 }
 
 interface Copy {
