@@ -17,7 +17,7 @@ import {
   type Declaration,
   type Declared,
 } from '@tsq/admin/api'
-import { systemTimers, withTimeout } from '@tsq/daemon'
+import { backoffMs, systemTimers, withTimeout } from '@tsq/daemon'
 import { canRetryHelp, type HttpErrorCode } from '@tsq/daemon/error-codes'
 import { asError } from '@tsq/protocol'
 
@@ -28,8 +28,7 @@ import type { QueueOptions } from './types.ts'
 const DEFAULT_ADDRESS = '127.0.0.1:4161'
 const DEFAULT_TIMEOUT_MS = 30_000
 const DEFAULT_MAX_MESSAGE_BYTES = 1_048_576
-const FIRST_PAUSE_MS = 100
-const MAX_PAUSE_MS = 2_000
+const BACKOFF = { firstMs: 100, maxMs: 2_000 }
 /**
  * The pause after nsqd has refused the declaration for good. It is long because someone must act
  * first, and because nsqd limits the rate of logins with a wrong secret.
@@ -170,12 +169,13 @@ export class QueueConnector {
   async request<T>(send: (admin: Admin) => Promise<T>, delayMs?: number): Promise<T> {
     const endMs = performance.now() + this.#timeoutMs
     const { admin } = await this.ready()
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    for (let retries = 0; ; retries++) {
       try {
         return await this.#whileDeclared(() => send(admin), delayMs)
       } catch (error) {
         const isUnsettled = error instanceof Unsettled
         if (!isUnsettled && !isTemporary(error)) throw error
+        const pauseMs = backoffMs(BACKOFF, retries)
         if (performance.now() + pauseMs > endMs) throw isUnsettled ? this.#timedOut(error) : error
         if (!(await this.#pause(pauseMs))) throw isUnsettled ? this.closedError() : error
       }
@@ -247,7 +247,7 @@ export class QueueConnector {
     if (this.#isDeclaring) return
     this.#isDeclaring = true
     const { signal } = this.#closing
-    for (let pauseMs = FIRST_PAUSE_MS; this.#isOutdated && !signal.aborted;) {
+    for (let retries = 0; this.#isOutdated && !signal.aborted;) {
       this.#isOutdated = false
       try {
         await (this.#attempt = this.#declare())
@@ -257,8 +257,8 @@ export class QueueConnector {
         this.#events.onError(error)
         this.#isOutdated = true
         if (!isTemporary(error)) for (const waiter of this.#waiters) waiter.reject(error)
-        await this.#pause(isTemporary(error) ? pauseMs : REFUSED_PAUSE_MS)
-        pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
+        await this.#pause(isTemporary(error) ? backoffMs(BACKOFF, retries) : REFUSED_PAUSE_MS)
+        retries += 1
       }
     }
     this.#isDeclaring = false
