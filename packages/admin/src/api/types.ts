@@ -15,7 +15,7 @@ export interface StrandedCopy {
   readonly name: string
   /** Its path on that node. */
   readonly folder: string
-  /** False if the copy is unverified: a loss could only not be ruled out. */
+  /** True if NATS has lost messages of this copy; false if tsq could not check. */
   readonly isLost: boolean
   /** Whether a standby wrote it. */
   readonly isStandby: boolean

@@ -54,7 +54,7 @@ export const topicTable = {
     max: MAX_DURATION_MS,
     zero: 'no history',
     default: 0,
-    doc: 'how long after publishing finished messages are kept for replay',
+    doc: 'how long a finished message is kept for replay, counted from its publish',
   }),
   retainBytes: size({
     name: 'retain_bytes',
@@ -75,12 +75,12 @@ export const topicTable = {
     max: MAX_PARTITIONS,
     zero: 'none',
     default: 0,
-    doc: 'makes order_by and dedupe_by hold across the cluster; requires --replicate-to, and fixes those two settings and dedupe_count until the topic is deleted; changing the count pauses publishes',
+    doc: 'number of partitions, with which order_by and dedupe_by hold across the cluster. Requires --replicate-to. order_by, dedupe_by and dedupe_count then cannot change until the topic is deleted. Changing the count pauses publishes',
   }),
   trackIds: yesOrNo({
     name: 'track_ids',
     default: false,
-    doc: 'also remember an id for as long as its message is pending, so that it can be found, cancelled and replaced; requires dedupe_by, and turning it on blocks nsqd while it reads the backlog',
+    doc: 'remember each id for as long as its message is pending, even beyond dedupe_for, so that the message can be found, cancelled and replaced. Requires dedupe_by. Turning it on blocks nsqd while it reads the backlog',
   }),
   maxTrackedIds: number({
     name: 'max_tracked_ids',
@@ -88,7 +88,7 @@ export const topicTable = {
     min: 1_000,
     max: 100_000_000,
     default: 10_000_000,
-    doc: 'maximum number of pending ids on a node or partition, at up to 36 bytes each; further ids are refused as by a full topic',
+    doc: 'maximum number of pending ids on a node or partition, at up to 36 bytes each; a publish with a further id is refused as if the topic were full',
   }),
   maxDelayMs: span({
     name: 'max_delay',
@@ -131,7 +131,7 @@ const ttl: Setting<number | 'unset' | 'off'> = {
   default: 'unset',
   isDuration: true,
   allowed: `off, or a duration from 10ms to ${formatSpan(MAX_DURATION_MS)}`,
-  doc: 'messages expire undelivered this long after they were published or became due; off also disables per-message TTLs',
+  doc: 'time after which an undelivered message expires, counted from its publish or due time; off also disables per-message TTLs',
   read: (raw) => {
     if (isOff(raw)) return 'off'
     const ms = millisecondsOf(raw)
@@ -155,7 +155,7 @@ const maxDepth: Setting<MaxDepth> = {
   name: 'max_depth',
   default: ANY_DEPTH,
   allowed: 'a number of messages such as 1000000, a size such as 20GB, or 0 for unlimited',
-  doc: 'maximum backlog of a channel, in messages or bytes; requeued messages count, and so do deferred ones with when_full=refuse',
+  doc: 'maximum backlog of a channel, in messages or bytes; requeued messages count towards it, and so do deferred ones with when_full=refuse',
   read: (raw) => {
     const messages = numberOf(raw)
     if (messages === 0) return ANY_DEPTH
@@ -188,7 +188,7 @@ export const channelTable = {
     max: 65_535,
     zero: 'unlimited',
     default: 0,
-    doc: 'dead-letter a message after this many failed deliveries; go-nsq and pynsq discard it after 5, unless max_reported_attempts is 5',
+    doc: 'dead-letter a message after this many failed deliveries; go-nsq and pynsq discard a message after 5 attempts, unless max_reported_attempts is 5',
   }),
   retry,
   countRequeues: yesOrNo({
@@ -233,7 +233,7 @@ export const channelTable = {
     min: 0,
     max: 1,
     default: 0,
-    doc: 'shortens each delay of retry by a random fraction up to this, so that messages that failed together return apart',
+    doc: 'maximum random fraction by which each delay of retry is shortened, so that messages that failed together are not retried together',
   }),
   maxRunTimeMs: span({
     name: 'max_run_time',
@@ -246,12 +246,12 @@ export const channelTable = {
   finishOnShutdown: yesOrNo({
     name: 'finish_on_shutdown',
     default: false,
-    doc: 'a graceful shutdown waits up to --shutdown-grace for the messages in flight, as it always does with order_by or replication',
+    doc: 'whether a graceful shutdown waits up to --shutdown-grace for the messages in flight, as it always does with order_by or replication',
   }),
   forceRetry: yesOrNo({
     name: 'force_retry',
     default: false,
-    doc: 'the backoff of retry also replaces the delay that a client requests, such as the 90 s of go-nsq and pynsq',
+    doc: 'whether the backoff of retry also replaces the delay that a client requests, such as the 90 s of go-nsq and pynsq',
   }),
   maxReportedAttempts: number({
     name: 'max_reported_attempts',
@@ -260,7 +260,7 @@ export const channelTable = {
     max: 65_535,
     zero: 'unlimited',
     default: 0,
-    doc: 'highest attempt count that consumers are shown, except those on tsq, nsqjs and nsq-j; 5 keeps go-nsq and pynsq from discarding a message',
+    doc: 'highest attempt count that is sent to consumers; clients of tsq, nsqjs and nsq-j always get the true count. 5 keeps go-nsq and pynsq from discarding a message',
   }),
 }
 

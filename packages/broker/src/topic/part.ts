@@ -30,7 +30,10 @@ import type { PartState } from './part-state.ts'
 import { restorePart } from './restore.ts'
 import { type Logger, PrefixedLogger } from '../logger.ts'
 
-/** The topic of a node's own part. Channel changes that start in the part go through it, so that they reach all parts. */
+/**
+ * The topic that a node's own part belongs to. The part creates and deletes channels through it, so
+ * that the change reaches all parts.
+ */
 export interface PartOwner {
   channel(name: ChannelName): Channel
   deleteChannel(name: ChannelName): boolean
@@ -40,15 +43,18 @@ export interface PartOwner {
 }
 
 /**
- * One log of a topic, with each channel's position in it. The log of an ephemeral topic is in memory only.
- * `Topic` documents the operations and applies them to all parts.
+ * One log of a topic, with each channel's position in it. The log of an ephemeral topic is in
+ * memory only. `Topic` documents the operations and applies them to all parts.
  */
 export class TopicPart implements PartState, ChannelHost<Channel> {
   readonly name: TopicName
   readonly kind: PartKind
   readonly traits: PartTraits
   readonly isEphemeral: boolean
-  /** Distinguishes it from every other topic of its data path, deleted ones of the same name too. */
+  /**
+   * Distinguishes this topic from every other in its data path, including deleted topics of the
+   * same name.
+   */
   readonly epoch: number
   readonly logger: Logger
   readonly log: TopicLog
@@ -60,9 +66,14 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   readonly cleaner = new LogCleaner(this)
   readonly marks = new Marks()
   readonly idPrefixes: number[]
-  /** Dead letters in this log that are being returned. */
+  /**
+   * The sequence numbers of the dead letters in this log that are being returned to their channel.
+   */
   readonly returning = new Set<number>()
-  /** While it has members, the channels deliver nothing. */
+  /**
+   * One token for each operation that has suspended delivery. The channels deliver nothing until
+   * {@link resume} has removed every token.
+   */
   readonly suspensions = new Set<object>()
   /** Dead letters and replacements in this log that must not be deleted yet. */
   readonly deadLetterHolds = new Set<Hold>()
@@ -72,9 +83,9 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   hasMaxDepth = false
   /** Whether HTTP publishes keep the trace context of their request. */
   keepsTraces = false
-  /** `max_delay`. */
+  /** The topic's `max_delay` setting. */
   maxDelayMs = 0
-  /** Undefined if the topic is not replicated. */
+  /** The log's replica; undefined if the topic is not replicated. */
   readonly replica: TopicReplica | undefined
   /** The term in which this node leads a partition; undefined for the other kinds. */
   readonly leadership: Leadership | undefined
@@ -84,7 +95,10 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   readonly #files: TopicFiles | undefined
   readonly #idPrefix: number
   readonly #owner: PartOwner | undefined
-  /** While messages are kept for late channels: the channels that have had them. */
+  /**
+   * While {@link keepForLateChannels} is on: the channels that existed at its start or were created
+   * since. They are not moved back to the oldest message again.
+   */
   #earlyChannels: Set<ChannelName> | undefined
   #isDisconnecting = false
   #isHandingOver = false
@@ -115,7 +129,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.#idPrefix = keptPrefix ?? ownIdPrefix(host.nodeId, epoch)
     this.idPrefixes = [this.#idPrefix]
     this.intake = new Intake(this, host, this.#idPrefix)
-    /** Publish results from the log and its replica. */
+    /** The callbacks by which the log and its replica report the results of publishes. */
     const outcomes = {
       onAcked: (): void => this.#acked(),
       onFailed: (from: number, to: number): void => this.#failed(from, to),
@@ -183,7 +197,10 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   // ---- Publishing -----------------------------------------------------------------------------------------------
 
-  /** Runs at the end of each turn in which something was published. */
+  /**
+   * Writes the turn's publishes to the log and passes them to the fanout. Runs at the end of each
+   * turn in which something was published.
+   */
   commit(): void {
     this.intake.isDirty = false
     if (this.isExiting) return
@@ -197,7 +214,10 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.intake.tracked?.committed()
   }
 
-  /** With few active connections, the responses are sent at once instead of in another callback. */
+  /**
+   * Called when the log has acknowledged more messages. With few active connections the turn runs
+   * at once, which saves the publishers' responses a callback of the event loop.
+   */
   #synced(): void {
     const { turn } = this.#host
     const isQuiet = turn.beginIfQuiet()
@@ -216,7 +236,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   #failed(from: number, to: number): void {
     this.intake.failed(from, to)
-    // What a replica has not acknowledged may still reach it, and then needs its mark.
+    // A replicated topic keeps the marks of failed messages: such a message may still reach the
+    // replica, and its publisher must then find the mark.
     if (!this.isReplicated && this.marks.revoke(from, to)) this.saver.saveState()
     if (this.traits.releasesAfterReplication) this.fanout.failed(from)
     this.leadership?.onStorageFailure()
@@ -242,14 +263,18 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.#owner?.channelCreated(channel)
     this.logger.info(`new channel(${name})`)
     this.fanout.releaseAll()
-    // Before it is saved: nothing would repeat the seek after a crash.
+    // Move the channel before its first save, because nothing would repeat the seek after a crash.
     if (start !== undefined) this.#move(channel, start, createdAt)
     else if (isLate) moveTo(new ResolvedPosition(new Map([[this, 0]])), this, channel)
     this.saver.addChannel(channel)
     return channel
   }
 
-  /** While set, no message is deleted, and a durable channel that is created for the first time begins with the oldest one. */
+  /**
+   * Turns on or off the keeping of messages for channels that do not exist yet. While it is on, no
+   * message is deleted, and a durable channel that is created for the first time begins with the
+   * oldest message.
+   */
   keepForLateChannels(keeps: boolean): void {
     if (keeps === this.cleaner.keepsAll) return
     this.cleaner.keepsAll = keeps
@@ -281,7 +306,9 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     const channel = this.channels.get(name)
     if (channel === undefined) return false
     this.channels.delete(name)
-    // Without another durable channel the saved state says where a channel created later begins: with new messages.
+    // Save the topic's state if it lists this channel, or if no durable channel is left. In that
+    // case the saved released sequence makes a channel that is created later begin with new
+    // messages.
     if (!channel.isEphemeral || !this.hasDurableChannel()) this.saver.saveState()
     channel.exit()
     if (this.settings.forget(name)) this.saver.saveSettings()
@@ -295,7 +322,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     return true
   }
 
-  /** Whether one of its channels survives a restart. */
+  /** Whether the part has a channel that survives a restart. */
   hasDurableChannel(): boolean {
     for (const channel of this.channels.values()) if (!channel.isEphemeral) return true
     return false
@@ -318,7 +345,11 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     owner.deleteChannel(channel.name)
   }
 
-  /** Where the dead letters of a channel go. @throws {PublishFailure} */
+  /**
+   * Returns the topic that stores a channel's dead letters.
+   *
+   * @throws {PublishFailure} if that topic cannot be opened or created.
+   */
   deadTopic(channel: Channel): DeadLetterTopic {
     return this.#host.deadTopic(deadTopicName(this.name, channel.name)!, this.#idPrefix)
   }
@@ -339,14 +370,14 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     for (const channel of this.channels.values()) this.channelChanged(channel)
   }
 
-  /** While set, the channels that a handover waits for deliver nothing. */
+  /** Starts or ends a handover. During one, the channels that it waits for deliver nothing. */
   setHandingOver(isHandingOver: boolean): void {
     if (isHandingOver === this.#isHandingOver) return
     this.#isHandingOver = isHandingOver
     if (!isHandingOver) for (const channel of this.channels.values()) this.channelChanged(channel)
   }
 
-  /** The messages in flight that a handover waits for. */
+  /** The number of messages in flight that a handover waits for. */
   get awaitedCount(): number {
     let count = 0
     for (const channel of this.channels.values()) {
@@ -356,7 +387,11 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     return count
   }
 
-  /** Nothing ephemeral is redelivered, and a plain channel stops at once, as in NSQ. */
+  /**
+   * Whether a handover waits for the channel's messages in flight. It never waits for an ephemeral
+   * topic or channel, whose messages are not redelivered. A channel that is not replicated or
+   * ordered stops at once, as in NSQ, unless it has `finish_on_shutdown`.
+   */
   #delaysHandover(channel: Channel): boolean {
     if (this.isEphemeral || channel.isEphemeral) return false
     return this.isReplicated || channel.order !== undefined || channel.settings.finishOnShutdown
@@ -404,7 +439,10 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.fanout.dropOldest()
   }
 
-  /** Copies the settings of the node's own part. Channels get theirs from the channels they are joined to. */
+  /**
+   * Copies the topic settings from the node's own part. This part's channels get their settings
+   * from the channels that they are joined to.
+   */
   followSettings(own: TopicPart): void {
     if (this.settings.takeFrom(own.settings)) this.saver.saveSettings()
     this.#reapply()
@@ -412,7 +450,10 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.fanout.dropOldest()
   }
 
-  /** Records that the part has applied this version of its catalog entry, after the changes that it caused. */
+  /**
+   * Records that the part has applied this version of its catalog entry. Call it only after the
+   * changes that the version requires have been made.
+   */
   setCatalogVersion(version: number): void {
     if (version === this.catalogVersion) return
     this.catalogVersion = version
@@ -429,10 +470,14 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
       doAll(intake.tracked.pending.restore(Infinity))
   }
 
-  /** Applies the effective settings. Nothing reads settings while messages flow. */
+  /**
+   * Applies the topic's effective settings. They are cached in fields, so that the hot path never
+   * resolves them.
+   */
   #apply(values: TopicValues): void {
     if (!this.traits.appliesTopicSettings) {
-      // Its messages can still be found, cancelled and replaced.
+      // An adopted part takes no publishes, but must track ids so that its messages can still be
+      // found, cancelled and replaced.
       if (values.trackIds) this.intake.apply(values)
       return
     }
@@ -456,7 +501,11 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.deleteUnneeded()
   }
 
-  /** Drops one unreleased message. @param saved called once that is persisted. */
+  /**
+   * Drops one message that has not been released to the channels.
+   *
+   * @param saved called once the drop is persisted.
+   */
   dropUnreleased(sequence: number, saved: () => void): void {
     this.log.holes.add(sequence, sequence + 1)
     this.saver.saveState(saved)
@@ -475,7 +524,11 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.deleteUnneeded()
   }
 
-  /** The caller must save the checkpoint. @param unreadFrom the channel has read no message from here on. */
+  /**
+   * The caller must save the checkpoint.
+   *
+   * @param unreadFrom the channel has read no message from here on.
+   */
   #move(channel: Channel, start: ResolvedPosition, unreadFrom: number): void {
     const { history } = channel.admin
     const source = start.sourceChannel && this.channels.get(start.sourceChannel)
@@ -485,7 +538,9 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     if (history.sequences.nextFrom(channel.usage.floor) < Infinity) this.saver.saveState()
   }
 
-  /** Schedules expiry by the shortest `ttl` of the channels, or by the topic's if there are none. */
+  /**
+   * Schedules expiry by the shortest `ttl` of the channels, or by the topic's if there are none.
+   */
   applyTtl(): void {
     const { ttl } = this.settings.forChannel()
     let ttlMs = this.channels.size === 0 && typeof ttl === 'number' ? ttl : Infinity
@@ -508,8 +563,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   }
 
   /**
-   * Whether a message of the range, end exclusive, is pending in a durable channel or kept for the first one. In a
-   * shard, history counts too.
+   * Whether a message of the range, end exclusive, is pending in a durable channel or is kept for
+   * the topic's first channel. In a partition, a message that is retained as history counts too.
    */
   hasPending(from: number, to: number): boolean {
     return (
@@ -537,7 +592,10 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   // ---- Lifecycle ------------------------------------------------------------------------------------------------
 
-  /** The topic is deleted: closes the subscribers of its channels and fails open publishes. */
+  /**
+   * Shuts down a deleted topic: closes the subscribers of its channels, and fails the publishes
+   * that await an acknowledgement.
+   */
   exit(): void {
     this.isExiting = true
     this.#host.compactor.remove(this)
@@ -555,13 +613,13 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   /** Disconnects the subscribers of all channels and requeues their messages in flight. */
   disconnect(): void {
     this.#isDisconnecting = true
-    // An ephemeral channel is deleted when its last subscriber leaves.
+    // Iterate over copies, because an ephemeral channel is deleted when its last subscriber leaves.
     for (const { subscribers } of Array.from(this.channels.values())) {
       for (const subscriber of subscribers.slice()) subscriber.close()
     }
   }
 
-  /** Persists everything and closes. */
+  /** Commits the last publishes, closes the log, and saves the topic's state and checkpoints. */
   async close(): Promise<void> {
     if (this.intake.isDirty) this.commit()
     this.isExiting = true

@@ -6,36 +6,50 @@ import type { LastRetention } from '../history/last-retention.ts'
 import { refuseNewer } from '../newer-format.ts'
 import { isMark, type Mark } from '../publishing/marks.ts'
 
-/** The format versions in `topic.json`. A release must not open a topic with a higher version than it supports. */
+/**
+ * The format versions in `topic.json`. A release must not open a topic with a higher version than
+ * it supports.
+ */
 export const PLAIN_FORMAT = 1
 
-/** Some messages may have headers, which an older release would deliver as part of the body. */
+/**
+ * The format of a topic whose messages may have headers, which an older release would deliver as
+ * part of the body.
+ */
 export const HEADERS_FORMAT = 2
 
 /** The persistent state of a topic, apart from its messages. */
 export interface TopicState {
-  /** Never decreases. */
+  /** The topic's format version, which never decreases. */
   readonly version: number
   readonly isPaused: boolean
-  /** Messages from here on have not been released to channels. Only used while the topic is paused or has no channel. */
+  /**
+   * Messages from here on have not been released to channels. Only used while the topic is paused
+   * or has no channel.
+   */
   readonly releasedSequence: number
   /** Ranges without messages, end exclusive. */
   readonly holes: readonly (readonly [number, number])[]
-  /** The id prefixes that messages of this topic may have: one for each `--node-id` it ran under. */
+  /**
+   * The id prefixes that messages of this topic may have: one for each `--node-id` it ran under.
+   */
   readonly idPrefixes: readonly number[]
   /**
-   * Channels that have a checkpoint, so that a lost one is noticed. A name is added some time after the first
-   * checkpoint is written and removed before the file is. A crash in between leaves a checkpoint without a name, which
-   * is restored like any other.
+   * Channels that have a checkpoint, so that a lost one is noticed. A name is added some time after
+   * the first checkpoint is written and removed before the file is. A crash in between leaves a
+   * checkpoint without a name, which is restored like any other.
    */
   readonly channels: readonly string[]
-  /** The version of the topic's catalog entry that was last applied. Older versions ignore and drop it. */
+  /**
+   * The version of the topic's catalog entry that was last applied. Older releases ignore and drop
+   * this field and the optional ones after it.
+   */
   readonly catalogVersion?: number | undefined
-  /** Likewise optional. */
+  /** A copy of the retention settings, in case `settings.json` is lost. */
   readonly retention?: LastRetention | undefined
-  /** Likewise optional. */
+  /** The marks by which publishers find out whether their last message was stored. */
   readonly marks?: readonly Mark[] | undefined
-  /** Likewise optional. */
+  /** How much of its `rate` quota each channel has used. */
   readonly quotas?: readonly StoredQuota[] | undefined
   /** Optional: the history of each channel that has been moved. */
   readonly replays?: readonly StoredReplay[] | undefined

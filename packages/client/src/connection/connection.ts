@@ -1,4 +1,5 @@
-// Hot: one connection to an nsqd, from the socket to complete frames. Shared by producers and consumers.
+// Hot: one connection to an nsqd, from the socket to complete frames. Shared by producers and
+// consumers.
 //
 //   open ─► IDENTIFY ─► TLS? ─► deflate or snappy? ─► AUTH? ─► ready ─► closed
 //
@@ -44,7 +45,10 @@ import { SocketTransport, upgradeToTls } from '../transport/socket.ts'
 import type { Transport, TransportSink } from '../transport/transport.ts'
 import { maxIdleMs, Watchdog } from './watchdog.ts'
 
-/** Receives what a connection reads once it is ready. Called from socket events, so it must not throw. */
+/**
+ * Receives what a connection reads once it is ready. Called from socket events, so it must not
+ * throw.
+ */
 export interface ConnectionHandler {
   onOk(): void
   /** An `OK` that carries the id of the published message. */
@@ -62,7 +66,10 @@ export interface ConnectionHandler {
    * @param isStale whether it was idle for so long that nsqd or a proxy may have dropped it.
    */
   onPause?(isStale: boolean): void
-  /** Called before buffered commands are written. If it returns false, they stay in the command buffer until the next flush. */
+  /**
+   * Called before buffered commands are written. If it returns false, they stay in the command
+   * buffer until the next flush.
+   */
   mayFlush?(): boolean
   /** @param error why it closed; undefined when this side closed it. */
   onClose(error: NsqError | undefined): void
@@ -82,7 +89,10 @@ export class Connection implements TransportSink {
   readonly commandBuffer: CommandBuffer
   server: ServerInfo | undefined
   auth: AuthInfo | undefined
-  /** The shortest response time so far, which approximates one round trip. Longer ones include processing time. */
+  /**
+   * The shortest response time so far, which approximates one round trip. Longer ones include
+   * processing time.
+   */
   roundTripMs = Infinity
   /** Local `ip:port`; empty on a unix socket. */
   localKey = ''
@@ -116,7 +126,8 @@ export class Connection implements TransportSink {
   /**
    * Connects and completes the handshake.
    *
-   * @throws {ConnectionError | HandshakeError | PeerError} on failure, or the signal's reason on abort.
+   * @throws {ConnectionError | HandshakeError | PeerError} on failure, or the signal's reason on
+   *   abort.
    */
   static open(
     address: Address,
@@ -169,7 +180,10 @@ export class Connection implements TransportSink {
     return this.#isClosed
   }
 
-  /** Whether a pause of this process has just ended. If so, a disconnect does not mean that nsqd is down. */
+  /**
+   * Whether a pause of this process has just ended. If so, a disconnect does not mean that nsqd is
+   * down.
+   */
   get followsPause(): boolean {
     this.#watchdog?.checkForPause()
     return this.#watchdog?.followsPause === true
@@ -186,7 +200,8 @@ export class Connection implements TransportSink {
   }
 
   /**
-   * From now on frames go to `handler`. Call it in the turn of the event loop in which `open` resolved.
+   * From now on frames go to `handler`. Call it in the turn of the event loop in which `open`
+   * resolved.
    *
    * @param timeoutMs the shortest timeout that the handler counts in `onWatch`.
    */
@@ -202,8 +217,8 @@ export class Connection implements TransportSink {
       onPause: (isStale) => {
         if (this.#isClosed) return
         handler.onPause?.(isStale)
-        // Probe with a NOP: a peer that dropped the connection sends a reset. Deferred, because a command may be half
-        // written.
+        // Probe with a NOP: a peer that dropped the connection sends a reset. Deferred, because a
+        // command may be half written.
         if (isStale) queueMicrotask(() => this.commandBuffer.bytes(NOP))
       },
     })
@@ -237,7 +252,10 @@ export class Connection implements TransportSink {
     }, 5)
   }
 
-  /** Also discards what the kernel has not delivered, which would otherwise reach nsqd when the network recovers. */
+  /**
+   * Also discards what the kernel has not delivered, which would otherwise reach nsqd when the
+   * network recovers.
+   */
   reset(error: NsqError): void {
     if (this.localKey !== '' && this.#dialled instanceof Socket) this.#dialled.resetAndDestroy()
     this.destroy(error)
@@ -370,7 +388,10 @@ export class Connection implements TransportSink {
     if (this.auth === undefined) throw this.#unexpected('AUTH', reply)
   }
 
-  /** Reads the next frame and returns its text; throws for an error frame. The reader stops after that frame. */
+  /**
+   * Reads the next frame and returns its text; throws for an error frame. The reader stops after
+   * that frame.
+   */
   async #response(code: HandshakeErrorCode, textBefore: string, textAfter = ''): Promise<string> {
     if (this.#isClosed) throw this.#failure ?? this.#lost()
     const frame = new Promise<string>((resolve, reject) => {

@@ -16,7 +16,10 @@ import { guardedCheck } from '../transport/socket.ts'
 
 const MAX_RESPONSE_BYTES = 16_777_216
 
-/** Node abandons each address of a name but the last after this time; its default of 250 ms is too short for a distant server. */
+/**
+ * Node abandons each address of a name but the last after this time; its default of 250 ms is too
+ * short for a distant server.
+ */
 const ADDRESS_TIMEOUT_MS = 2_000
 
 // No idle connections: one would outlive its client, and may be dead by the next poll.
@@ -85,7 +88,8 @@ async function queryNodes(
 ): Promise<string[]> {
   const url = new URL(lookupd.url)
   if (url.pathname === '' || url.pathname === '/') url.pathname = path
-  // A consumer that is given this route wants every node, and nsqlookupd warns of a parameter that it ignores.
+  // A consumer that is given this route wants every node, and nsqlookupd warns of a parameter that
+  // it ignores.
   if (topic !== undefined && url.pathname !== '/nodes') url.searchParams.set('topic', topic)
   const { status, text } = await retryAfterPause(() => get(url, lookupd.ip, request))
   const address = lookupd.ip === undefined ? url.host : `${url.host} (${lookupd.ip})`
@@ -151,7 +155,8 @@ async function get(
   const stopListening = onAbort(options.signal, () => aborter.abort(options.signal?.reason))
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      // A request that waits for one of the agent's sockets would report the abort only when it gets one.
+      // A request that waits for one of the agent's sockets would report the abort only when it
+      // gets one.
       onAbort(signal, () => reject(asError(signal.reason)))
       const request = isSecure ? requestHttps : requestHttp
       request(url, settings, resolve).on('error', reject).end()
@@ -169,7 +174,10 @@ async function get(
   }
 }
 
-/** Connects to one IP address of a name. The request and certificate verification still use the name. */
+/**
+ * Connects to one IP address of a name. The request and certificate verification still use the
+ * name.
+ */
 function dialInstead(
   url: URL,
   ip: string,

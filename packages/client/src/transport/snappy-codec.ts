@@ -1,5 +1,5 @@
-// The codec for the snappy framing in @tsq/protocol: the native snappy package if it is installed, otherwise
-// JavaScript.
+// The codec for the snappy framing in @tsq/protocol: the native snappy package if it is installed,
+// otherwise JavaScript.
 
 import { crc32c, isObject, type SnappyCodec } from '@tsq/protocol'
 import { compressBlock, uncompressBlock } from './snappy-block.ts'

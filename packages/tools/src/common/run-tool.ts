@@ -23,7 +23,9 @@ export interface ToolContext {
   readonly end: () => void
   /** A fatal error: prints it as one line and exits immediately with code 1. */
   readonly fail: (error: unknown) => never
-  /** The same without printing anything, for a tool that has logged the reason itself. */
+  /**
+   * Exits immediately with `code` and prints nothing, for a tool that has logged the reason itself.
+   */
   readonly exit: (code: number) => never
 }
 
@@ -44,7 +46,7 @@ interface ToolSpec<T extends OptionTable, R extends Running> extends Pick<
   readonly env?: NodeJS.ProcessEnv
   /** Returns the first problem with the values, which ends the process with exit code 1. */
   readonly check: (values: OptionsOf<T>, positional: readonly string[]) => string | undefined
-  /** The same, but checked even before `--version`. */
+  /** Returns a problem with the values that must end the process even if `--version` was given. */
   readonly checkFirst?: (values: OptionsOf<T>, positional: readonly string[]) => string | undefined
   /** Completes the values. Runs before signal handlers are installed, so Ctrl-C interrupts it. An error is fatal. */
   readonly prepare?: (values: OptionsOf<T>, positional: readonly string[]) => Promise<OptionsOf<T>>

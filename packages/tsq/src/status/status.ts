@@ -37,7 +37,7 @@ const options = defineOptions({
   strict: boolean({
     flag: 'strict',
     default: false,
-    doc: 'without an address: exit with 1 for any error or warning, not only by the processes of "tsq up"',
+    doc: 'exit with code 1 for any error or warning even if no address is given; by default only the processes of "tsq up" then decide the exit code',
   }),
   maxUnconsumedMs: duration({
     flag: 'max-unconsumed',
