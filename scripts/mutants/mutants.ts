@@ -8,6 +8,7 @@ import { CHECKPOINT_MUTANTS } from './checkpoints.ts'
 import { CLIENT_MUTANTS } from './client.ts'
 import { COMPACTION_MUTANTS } from './compaction.ts'
 import { FAILOVER_MUTANTS } from './failover.ts'
+import { FILE_FAULT_MUTANTS } from './file-faults.ts'
 import { HTTP_MUTANTS } from './http.ts'
 import { ID_MUTANTS } from './ids.ts'
 import { LIMIT_MUTANTS } from './limits.ts'
@@ -44,6 +45,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LIMIT_MUTANTS,
   ...PADDING_MUTANTS,
   ...STORAGE_MUTANTS,
+  ...FILE_FAULT_MUTANTS,
   {
     name: 'does not check the CRC of a batch',
     file: 'broker/dist/src/log/batch.js',
