@@ -57,7 +57,11 @@ export class Sockets implements Network {
       } catch (cause) {
         server.close()
         packets?.close()
-        if (port === 0 && tries < MAX_TRIES && (cause as Error).message.includes('EADDRINUSE')) {
+        if (
+          port === 0 &&
+          tries < MAX_TRIES &&
+          (cause as NodeJS.ErrnoException).code === 'EADDRINUSE'
+        ) {
           continue
         }
         const text = `cannot listen on ${formatEndpoint(address, port)}: ${(cause as Error).message}`
