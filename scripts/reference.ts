@@ -68,7 +68,7 @@ function settingsText(): string {
         'nsqadmin and `tsq status` report nodes that disagree.',
       'Without replication, a change for the whole cluster goes to every running node. A new topic is created and listed on all of them. ' +
         'If only some nodes have the topic, the others create it **unlisted**: they have the settings of the topic and its channels, but ' +
-        'consumers are not sent there. A node lists it at its first message or durable subscription, for `tsq topic create` and for a declaration. ' +
+        'consumers are not sent there. A node lists it at its first message or durable subscription, for `tsq topic create`, for a declaration, and for a `PUT` of settings without `cluster`. ' +
         'If no node is listed for it, a change of settings or `tsq channel create` lists them all.',
       'A node that creates or lists a topic also asks up to 8 other nodes, found through any nsqlookupd or gossip, and takes the settings ' +
         'that have had the most changes. It delivers nothing meanwhile, but does not wait for one slow node that is not listed ' +

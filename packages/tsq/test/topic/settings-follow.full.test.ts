@@ -177,6 +177,11 @@ void test('a topic that is unlisted everywhere is listed by whatever prepares it
   }
 
   await hide()
+  const url = `http://${nodes[1]!.httpAddress}/topic/settings?topic=orders`
+  await fetch(url, { method: 'PUT', body: '{"rate":5}' })
+  assert.deepEqual(unlistedOn(nodes), [true, false])
+
+  await hide()
   const consumer = new Consumer({ topic: 'orders', channel: 'sms', nsqd: nodes[0]!.tcpAddress })
   consumer.run(() => {})
   await until('it has subscribed', () => channelsOn(nodes[0]!).includes('sms'))

@@ -63,6 +63,8 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const topic = isForChannel
           ? topicOf(nsqd, name)
           : openTopic(nsqd, name, changing.unlisted(request))
+        // Admin always gives `cluster`, and decides for all nodes which of them are listed.
+        if (changing.cluster(request) === undefined && !changing.unlisted(request)) topic.list()
         const pending = nsqd.lookupds?.pendingSettings?.(topic)
         if (pending !== undefined) await pending
         if (topic.isExiting) throw new HttpError(404, 'TOPIC_NOT_FOUND')
