@@ -4,8 +4,8 @@ import type { Mutant } from './mutant.ts'
 export const CHANNEL_MUTANTS: readonly Mutant[] = [
   {
     name: 'channel: does not sync periodic changes',
-    file: 'broker/dist/src/checkpoint/channel-writer.js',
-    text: 'options.onLargeWrite();',
+    file: 'broker/dist/src/topic-folder.js',
+    text: 'this.#replaced?.changed(file);',
     replacement: '',
     caughtBy: 'packages/broker/test/checkpoint/changes.full.test.ts',
   },

@@ -37,8 +37,8 @@ export const ID_MUTANTS: readonly Mutant[] = [
   {
     name: 'track_ids: delivers a replaced message after a failover',
     file: 'broker/dist/src/dedupe/pending-ids.js',
-    text: 'this.drop(left, from);',
-    replacement: '',
+    text: 'this.drop(left, log, [from, next]);',
+    replacement: ';',
     caughtBy: FAILOVER,
   },
   {

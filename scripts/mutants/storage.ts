@@ -11,6 +11,8 @@ const caughtBy =
   })
 const lifecycle = caughtBy('broker/test/crash-states/lifecycle.full')
 const crashStates = caughtBy('broker/test/crash-states/crash-states.full')
+const powerCuts = caughtBy('broker/test/file-faults/power-cuts.full')
+const failedCalls = caughtBy('broker/test/file-faults/failed-calls.full')
 const simulation = caughtBy('nsqd/test/simulation/simulation')
 
 /** Bugs in the log's files and syncs. Random models must catch them all. */
@@ -70,4 +72,40 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     'options.syncTimeoutMs + 1_000',
   ),
   crashStates('ignores --sync-timeout', 'log/disk/log-writer', 'options.syncTimeoutMs', '60_000'),
+  powerCuts(
+    'a checkpoint does not wait for the successors of moved messages',
+    'checkpoint/channel-writer',
+    'yield* options.beforeWrite();',
+    '',
+  ),
+  powerCuts(
+    'deletes a segment before the successors of its messages are synced',
+    'history/log-cleaner',
+    'this.#topic.moves.keeps(from, to)',
+    'false',
+  ),
+  powerCuts(
+    'replaces the only synced version of a file',
+    'log/sync/replaced-files',
+    'state.isKept = this.#renameIfPresent(file, file + SYNCED);',
+    '',
+  ),
+  powerCuts(
+    'a restart infers what a replacement has superseded',
+    'dedupe/pending-ids',
+    'superseded ?? (this.#returned.has(holder) ? 0 : holder)',
+    'holder',
+  ),
+  failedCalls(
+    'skips a segment that it cannot read',
+    'log/reading/read-failures',
+    '(isMissing(error) || this.#events.isCopy)',
+    'true',
+  ),
+  failedCalls(
+    'trusts a second sync of moved messages after a failed one',
+    'log/sync/range-syncs',
+    'this.#rewrite(segment, range);',
+    ';',
+  ),
 ]

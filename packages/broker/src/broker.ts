@@ -26,6 +26,9 @@ import { LogMetrics } from './log/metrics.ts'
 import type { LogFiles } from './log/files.ts'
 import { DiskRetryQueue } from './log/disk/disk-retry-queue.ts'
 import { OpenFiles } from './log/disk/open-files.ts'
+import { Limiter } from './log/disk/limiter.ts'
+import type { UnreadableSegment } from './log/reading/read-failures.ts'
+import { PacedSyncs } from './log/sync/paced-syncs.ts'
 import type { LogContext } from './log/context.ts'
 import type { Logger } from './logger.ts'
 import { BROKER_DEFAULTS, type BrokerOptions } from './options.ts'
@@ -160,13 +163,11 @@ export class Broker implements TopicHost {
     this.memoryLimits = new MemoryLimits(options, memoryBytes, this.logger)
     this.topicRules = new TopicRules(options.topics, options)
     for (const text of this.topicRules.warnings) this.logger.warn(text)
+    const maxOpenFiles = options.maxOpenFiles || BROKER_DEFAULTS.maxOpenFiles
+    const openFiles = new OpenFiles(files, maxOpenFiles, onDefect, clock)
     this.logContext = {
       pool: context.pool ?? new ChunkPool(options.tailBytes),
-      openFiles: new OpenFiles(
-        files,
-        options.maxOpenFiles || BROKER_DEFAULTS.maxOpenFiles,
-        onDefect,
-      ),
+      openFiles,
       clock,
       metrics: new LogMetrics(),
       disk: new DiskHealth(
@@ -175,6 +176,8 @@ export class Broker implements TopicHost {
         onDefect,
       ),
       retryQueue: new DiskRetryQueue(clock),
+      fileSyncs: new PacedSyncs(clock, openFiles.backgroundSyncs),
+      successorSyncs: new PacedSyncs(clock, new Limiter(1)),
       blockingSyncs: options.blockingSync ? new BlockingSyncs(this.turn) : undefined,
       options: {
         ackAfter: options.ackAfter,
@@ -193,6 +196,7 @@ export class Broker implements TopicHost {
       options.ackAfter === 'fsync' || replicator !== undefined,
       (name, last) =>
         replicator?.isReplicated(name) === true ? replicator.nextEpoch(last) : last + 1,
+      this.logContext.fileSyncs,
     )
     this.#uncleanStops = this.#folders.begin((label) => replicator?.keepsRunLabel?.(label) === true)
     if (this.#uncleanStops > 0) this.logger.warn('unclean shutdown detected on this data path')
@@ -448,6 +452,11 @@ export class Broker implements TopicHost {
     return this.logContext.disk.failure ?? this.reserve.failure
   }
 
+  /** The segments that readers are waiting for, because reading them has failed. */
+  unreadableSegments(): UnreadableSegment[] {
+    return this.#sorted.flatMap(({ parts }) => parts.flatMap(({ log }) => log.unreadable))
+  }
+
   /** Why all publishes are refused; undefined while they are not. */
   get refusal(): string | undefined {
     return this.isDraining ? 'draining' : this.ownRefusal
@@ -488,6 +497,7 @@ export class Broker implements TopicHost {
     const topics = this.list()
     await this.#closeAll(topics.filter(isDeadLetter))
     await this.#closeAll(topics.filter((topic) => !isDeadLetter(topic)))
+    await this.#folders.flush()
     // Messages that could not be written are lost, though some may have been delivered. The next start must know.
     const isPersisted = [...this.#topics.values()].every((topic) => topic.own.saver.isPersisted)
     if (!isPersisted) return
@@ -505,6 +515,7 @@ export class Broker implements TopicHost {
     for (let at = 0; at < topics.length; at += CLOSED_AT_ONCE) {
       const some = topics.slice(at, at + CLOSED_AT_ONCE)
       await Promise.all(some.map((topic) => this.#close(topic)))
+      await Promise.all(some.map(({ own }) => own.saver.flush()))
     }
   }
 

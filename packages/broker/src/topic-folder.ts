@@ -8,6 +8,8 @@
 //   <topic>/<channel>.channel a checkpoint
 //   <topic>/<sequence>.log    a segment, and its .index; <sequence>.log.compacting while it is rewritten
 //
+// `.epoch`, `topic.json` and checkpoints may have earlier versions beside them (log/sync/replaced-files.ts).
+//
 // In file names upper-case letters are percent-encoded, since some file systems ignore case, and so is a leading dot.
 
 import path from 'node:path'
@@ -16,11 +18,20 @@ import { isValidName, type TopicName, parseTopicName } from '@tsq/protocol'
 
 import { decodeChecked, encodeChecked } from './checked-json.ts'
 import type { TopicReplica } from './replicator.ts'
-import { isMissing, type LogFiles } from './log/files.ts'
+import { readCheckpoint } from './checkpoint/format/reading.ts'
+import type { LogFiles } from './log/files.ts'
+import type { PacedSyncs } from './log/sync/paced-syncs.ts'
+import {
+  hasEarlierVersions,
+  isBeingReplaced,
+  originalOf,
+  readReplaced,
+  ReplacedFiles,
+} from './log/sync/replaced-files.ts'
 import type { LogContext } from './log/context.ts'
 import { TopicFiles } from './log/topic-files.ts'
 import { SETTINGS_FILE } from './settings/topic-settings.ts'
-import type { Steps } from './steps.ts'
+import { doAll, type Steps } from './steps.ts'
 import {
   decodeState,
   FRESH_STATE,
@@ -59,6 +70,8 @@ export class TopicFolder {
   /** Shared with the views that {@link open} returns. */
   #saved: { state: TopicState }
   #handle: TopicFiles | undefined
+  /** Set in a view from {@link open}, unless the folder is a copy that is rebuilt after a crash. */
+  #replaced: ReplacedFiles | undefined
 
   constructor(
     files: LogFiles,
@@ -84,7 +97,35 @@ export class TopicFolder {
     const folder = new TopicFolder(files, this.path, this.name, this.epoch, this.state, this.#sync)
     folder.#saved = this.#saved
     folder.replica = this.replica
+    if (shared.options.isRebuilt !== true) {
+      const replaced = new ReplacedFiles(files, shared.fileSyncs)
+      files.onRevoked = (): void => replaced.stop()
+      folder.#replaced = replaced
+      folder.#recover(replaced)
+    }
     return { files, folder }
+  }
+
+  /** Restores the files of which a crash has left earlier versions. */
+  #recover(replaced: ReplacedFiles): void {
+    const names = new Set(this.#files.list(this.path))
+    for (const name of new Set([...names].flatMap((one) => originalOf(one) ?? []))) {
+      const file = path.join(this.path, name)
+      if (name === STATE_FILE) replaced.recover(file, readState(this.#files, this.path))
+      else replaced.recover(file, this.#readChannel(name, names))
+    }
+  }
+
+  /** @param listener called when a sync in the background has failed. The file must then be written again. */
+  onSyncFailure(listener: (channel: string | undefined, error: Error) => void): void {
+    if (this.#replaced === undefined) return
+    this.#replaced.onSyncFailure = (file, error): void =>
+      listener(channelOf(path.basename(file)), error)
+  }
+
+  /** Syncs the files that have changed, for a shutdown. */
+  async flush(): Promise<void> {
+    await this.#replaced?.flush()
   }
 
   /** Revokes the latest handle. A topic that failed to open has not done that itself. */
@@ -101,8 +142,7 @@ export class TopicFolder {
   writeState(state: TopicState): void {
     const content = this.encode(state)
     const sync = this.#sync || state.version > this.#saved.state.version
-    const file = path.join(this.path, STATE_FILE)
-    if (sync || !this.#isUnchanged(file, [content])) this.#files.replace(file, content, sync)
+    doAll(this.#replace(path.join(this.path, STATE_FILE), [content], sync))
     this.#saved.state = state
     this.replica?.takeState(content)
   }
@@ -115,7 +155,7 @@ export class TopicFolder {
 
   /** Undefined if there are none. */
   readSettings(): Buffer | undefined {
-    return readIfPossible(this.#files, path.join(this.path, SETTINGS_FILE))
+    return this.#files.readWhole(path.join(this.path, SETTINGS_FILE))
   }
 
   writeSettings(content: Buffer): void {
@@ -128,18 +168,31 @@ export class TopicFolder {
   readChannels(): Map<string, Buffer | undefined> {
     const channels = new Map<string, Buffer | undefined>()
     for (const name of this.#saved.state.channels) channels.set(name, undefined)
-    for (const file of this.#files.list(this.path)) {
-      if (!file.endsWith(CHANNEL_SUFFIX)) continue
-      const name = decodeName(file.slice(0, -CHANNEL_SUFFIX.length))
-      const content = readIfPossible(this.#files, path.join(this.path, file))
-      if (content !== undefined && isValidName(name)) channels.set(name, content)
+    const names = new Set(this.#files.list(this.path))
+    for (const file of checkpointsIn(names)) {
+      const name = channelOf(file)
+      if (name === undefined || !isValidName(name)) continue
+      const content = this.#readChannel(file, names)
+      if (content !== undefined) channels.set(name, content)
     }
     return channels
   }
 
+  /** Reads the newest intact version of a checkpoint. @param names all names in the folder. */
+  #readChannel(name: string, names: ReadonlySet<string>): Buffer | undefined {
+    const file = path.join(this.path, name)
+    if (!hasEarlierVersions(name, names)) return this.#files.readWhole(file)
+    // An earlier release leaves the earlier versions behind when it deletes a channel.
+    const exists =
+      names.has(name) ||
+      isBeingReplaced(name, names) ||
+      this.state.channels.includes(channelOf(name) ?? '')
+    return exists ? readCheckpointFile(this.#files, file) : undefined
+  }
+
   /**
    * Writes a channel's checkpoint. That a channel exists, and whether it is paused, must be as durable as its
-   * messages. Otherwise the write is not synced: a stale checkpoint only causes finished messages to be redelivered.
+   * messages. Other checkpoints are synced in the background: a stale one only causes finished messages to be redelivered.
    *
    * @param mustBeDurable whether this checkpoint must survive a power cut, with `--ack-after=fsync`.
    */
@@ -148,11 +201,18 @@ export class TopicFolder {
     checkpoint: readonly Uint8Array[],
     mustBeDurable: boolean,
   ): Steps<void> {
-    const file = this.#channelFile(name)
-    const sync = this.#sync && mustBeDurable
-    if (sync || !this.#isUnchanged(file, checkpoint)) {
-      yield* this.#files.replaceInSteps(file, checkpoint, sync)
-    }
+    yield* this.#replace(this.#channelFile(name), checkpoint, this.#sync && mustBeDurable)
+  }
+
+  *#replace(file: string, parts: readonly Uint8Array[], sync: boolean): Steps<void> {
+    if (!sync && this.#isUnchanged(file, parts)) return
+    if (this.#replaced === undefined) yield* this.#files.replaceInSteps(file, parts, sync)
+    else yield* this.#replaced.replace(file, parts, sync)
+  }
+
+  /** Whether changes may be appended to a checkpoint. After a failed sync only a new file can be trusted. */
+  canAppendToChannel(name: string): boolean {
+    return this.#replaced?.isDoubtful(this.#channelFile(name)) !== true
   }
 
   /**
@@ -174,48 +234,31 @@ export class TopicFolder {
         throw new Error(`${file} was changed by another program`)
       const content = Buffer.concat(frame)
       for (let at = 0; at < content.length;) at += files.writev(descriptor, [content.subarray(at)])
-      if (!this.#sync || !mustBeDurable) return
-      files.sync(descriptor)
-      // The rename that put the file there may not have been synced.
-      files.syncFolder(this.path)
+      if (this.#sync && mustBeDurable) {
+        files.sync(descriptor)
+        // The rename that put the file there may not have been synced.
+        files.syncFolder(this.path)
+      }
     } finally {
       files.close(descriptor)
     }
-  }
-
-  /** Syncs a channel's checkpoint and its name without blocking. A checkpoint that has been removed is no error. */
-  syncChannelLater(name: string, done: (error: Error | null) => void): void {
-    const files = this.#files
-    const end = (error: Error | null): void =>
-      done(error !== null && isMissing(error) ? null : error)
-    let descriptor: number
-    try {
-      descriptor = files.open(this.#channelFile(name), 'read')
-    } catch (error) {
-      end(error as Error)
-      return
-    }
-    files.syncLater(descriptor, (syncError) => {
-      try {
-        files.close(descriptor)
-        if (syncError !== null) throw syncError
-        if (files.syncFolderLater !== undefined) return files.syncFolderLater(this.path, end)
-        files.syncFolder(this.path)
-      } catch (error) {
-        return end(error as Error)
-      }
-      return end(null)
-    })
+    this.#replaced?.changed(file)
   }
 
   /** An unchanged file is not necessarily synced. */
   #isUnchanged(file: string, content: readonly Uint8Array[]): boolean {
-    if (!this.skipsUnchanged) return false
-    return readIfPossible(this.#files, file)?.equals(Buffer.concat(content)) === true
+    if (!this.skipsUnchanged || this.#replaced?.isDoubtful(file) === true) return false
+    try {
+      return this.#files.readWhole(file)?.equals(Buffer.concat(content)) === true
+    } catch {
+      // The file is written instead.
+      return false
+    }
   }
 
   removeChannel(name: string): void {
-    this.#files.remove(this.#channelFile(name))
+    const files = this.#replaced ?? this.#files
+    files.remove(this.#channelFile(name))
     // Otherwise a power cut could restore the channel, which would then accumulate a backlog without consumers.
     if (this.#sync) this.#files.syncFolder(this.path)
     this.replica?.channelDeleted(name)
@@ -237,6 +280,7 @@ export class TopicFolders {
   #storedEpoch = 0
   #ephemeralCount = 0
   readonly #isEpochLost: boolean
+  readonly #replaced: ReplacedFiles | undefined
   /** The folders whose removal has got as far as renaming them. */
   readonly #renamed = new WeakSet<TopicFolder>()
   #uncleanStops = 0
@@ -247,12 +291,14 @@ export class TopicFolders {
   /**
    * @param sync whether a write must be durable when the call returns.
    * @param epochAfter the epoch for a new topic, larger than the last one given to any.
+   * @param syncs syncs `.epoch` in the background. Needed if topics are created without `sync` and outlive a crash.
    */
   constructor(
     files: LogFiles,
     dataPath: string,
     sync: boolean,
     epochAfter = (_name: TopicName, last: number): number => last + 1,
+    syncs?: PacedSyncs,
   ) {
     this.#files = files
     this.#sync = sync
@@ -260,7 +306,10 @@ export class TopicFolders {
     this.root = path.join(dataPath, 'topics')
     files.makeFolder(this.root)
     if (sync) files.syncFolder(dataPath)
-    const last = readIfPossible(files, this.#epochFile)
+    const last = readEpochFile(files, this.#epochFile)
+    this.#replaced = syncs && new ReplacedFiles(files, syncs)
+    if (syncs !== undefined && hasEarlierVersions('.epoch', new Set(files.list(this.root))))
+      this.#replaced?.recover(this.#epochFile, last)
     const known = last === undefined ? 0 : decodeEpoch(last)
     this.#epoch = known ?? 0
     this.#isEpochLost = known === undefined
@@ -306,6 +355,11 @@ export class TopicFolders {
     this.isMarked = true
   }
 
+  /** Syncs `.epoch` if it has changed, for a shutdown. */
+  async flush(): Promise<void> {
+    await this.#replaced?.flush()
+  }
+
   /** Records a clean shutdown. */
   end(): void {
     this.#files.remove(this.#runningFile)
@@ -348,7 +402,7 @@ export class TopicFolders {
       }
       const name = parseTopicName(decodeName(entry))
       if (name === undefined) continue
-      const state = decodeState(readIfPossible(this.#files, path.join(folder, STATE_FILE)))
+      const state = decodeState(readState(this.#files, folder))
       found.push({ folder, name, state })
     }
     return found
@@ -453,23 +507,67 @@ export class TopicFolders {
     this.#epoch = epoch
     // A write that fails may still have lowered the stored epoch.
     this.#storedEpoch = 0
-    this.#files.replace(this.#epochFile, encodeChecked({ epoch: epoch + reserved }), this.#sync)
+    const content = encodeChecked({ epoch: epoch + reserved })
+    if (this.#replaced === undefined) this.#files.replace(this.#epochFile, content, this.#sync)
+    else doAll(this.#replaced.replace(this.#epochFile, [content], this.#sync))
     this.#storedEpoch = epoch + reserved
     return epoch
   }
 }
 
+/** Reads the newest intact version of the `topic.json` in a folder. @throws file system errors, and `NewerFormat`. */
+export function readState(files: Pick<LogFiles, 'readWhole'>, folder: string): Buffer | undefined {
+  return readReplaced(files, path.join(folder, STATE_FILE), isState)
+}
+
+/** Reads the newest intact version of a checkpoint. @throws file system errors. */
+export function readCheckpointFile(
+  files: Pick<LogFiles, 'readWhole'>,
+  file: string,
+): Buffer | undefined {
+  return readReplaced(files, file, isIntactCheckpoint)
+}
+
 /**
- * The content of a file; undefined if there is none. Empty if the device cannot read it, which is handled like other
- * damage.
+ * Reads `.epoch`. If only an earlier version is intact, returns that with a higher epoch, since topics may
+ * have been created after it.
+ *
+ * @throws file system errors.
  */
-function readIfPossible(files: LogFiles, file: string): Buffer | undefined {
-  try {
-    return files.readWhole(file)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EIO') throw error
-    return Buffer.alloc(0)
-  }
+export function readEpochFile(
+  files: Pick<LogFiles, 'readWhole'>,
+  file: string,
+): Buffer | undefined {
+  const newest = files.readWhole(file)
+  if (newest !== undefined && isEpoch(newest)) return newest
+  const earlier = readReplaced(files, file, isEpoch)
+  const epoch = earlier && decodeEpoch(earlier)
+  return epoch === undefined ? earlier : encodeChecked({ epoch: epoch + LOST_EPOCHS })
+}
+
+/** The checkpoint files of which a folder with these names has some version. */
+export function checkpointsIn(names: Iterable<string>): string[] {
+  const originals = new Set(Array.from(names, (name) => originalOf(name) ?? name))
+  return [...originals].filter((name) => name.endsWith(CHANNEL_SUFFIX))
+}
+
+function isState(content: Buffer): boolean {
+  return decodeState(content) !== undefined
+}
+
+function isIntactCheckpoint(content: Buffer): boolean {
+  return readCheckpoint(content) !== undefined
+}
+
+function isEpoch(content: Buffer): boolean {
+  return decodeEpoch(content) !== undefined
+}
+
+/** The channel whose checkpoint has this file name, or undefined. */
+function channelOf(file: string): string | undefined {
+  return file.endsWith(CHANNEL_SUFFIX)
+    ? decodeName(file.slice(0, -CHANNEL_SUFFIX.length))
+    : undefined
 }
 
 function decodeEpoch(content: Buffer): number | undefined {

@@ -19,7 +19,7 @@ export const HEADERS_LENGTH_BYTES = 2
 export const HEADERS_AT = HEADERS_KIND_BYTES + HEADERS_LENGTH_BYTES
 
 export const MAX_HEADERS_BYTES = 32 * 1024
-const MAX_HEADERS = 64
+export const MAX_HEADERS = 64
 const MAX_KEY_BYTES = 256
 const MIN_TTL_MS = 10
 const MAX_TTL_MS = 3_650 * 24 * 3_600_000

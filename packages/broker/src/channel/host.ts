@@ -4,6 +4,7 @@ import type { Alarms } from '../alarms.ts'
 import type { Clock } from '../clock.ts'
 import type { DeadLetterTopic } from '../dead/dead-letters.ts'
 import type { TopicLog } from '../log/topic-log.ts'
+import type { Moves } from '../topic/moves.ts'
 import type { PartTraits } from '../topic/part-kind.ts'
 import type { Logger } from '../logger.ts'
 import type { IndexMemory } from './order/index-memory.ts'
@@ -12,6 +13,7 @@ import type { IndexMemory } from './order/index-memory.ts'
 export interface ChannelHost<C> {
   readonly name: TopicName
   readonly log: TopicLog
+  readonly moves: Moves
   /** The possible prefixes of its message ids, starting with the prefix of new messages. Fixed once it has a channel. */
   readonly idPrefixes: readonly number[]
   /** Messages below may be delivered; fixed while the topic is paused. */

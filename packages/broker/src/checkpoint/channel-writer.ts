@@ -8,20 +8,20 @@ import { encodeWhole, type Store } from './chain.ts'
 
 /** A channel with more listed messages than this saves only its changes. */
 const MAX_SMALL = 1_024
-/** At shutdown, a checkpoint of up to this many is written in format 1, which an older release can open. */
+/** At shutdown, a checkpoint that lists up to this many messages is written in format 1, which an older release can open. */
 const MAX_PLAIN_AT_CLOSE = 250_000
-/** The changes in a file may take this much more than twice its whole checkpoint. Then it is rewritten. */
+/** A file is rewritten once its changes take this much more than twice the size of its whole checkpoint. */
 const SLACK_BYTES = 64 * 1024
 
 export interface WriteOptions {
-  /** Whether it must survive a power cut, with `--ack-after=fsync`. */
+  /** Whether the checkpoint must survive a power cut, with `--ack-after=fsync`. */
   readonly isDurable: boolean
-  /** Whether it is a periodic checkpoint. */
+  /** Whether the checkpoint is a periodic one, which no operation waits for. */
   readonly isRoutine: boolean
   readonly isClosing: boolean
   onFailure(error: Error): void
-  /** Called when a large checkpoint, or a frame of changes, is in the file. */
-  onLargeWrite(): void
+  /** Runs between the snapshot of the channel and its write. @throws file system errors. */
+  beforeWrite(): Steps<void>
 }
 
 /** `unreplicated` means that only the file was written, and the save must be repeated before it is confirmed. */
@@ -42,6 +42,7 @@ export function* writeChannel(
   // Only the write is guarded, because an exception from encoding is not a disk failure.
   function* attempt(write: Steps<unknown>): Steps<boolean> {
     try {
+      yield* options.beforeWrite()
       yield* write
       return true
     } catch (error) {
@@ -70,11 +71,11 @@ export function* writeChannel(
   const hasRoom = file.added.bytes < file.whole.bytes * 2 + SLACK_BYTES
   const isAppended =
     hasRoom &&
+    folder.canAppendToChannel(name) &&
     file.canContinue(channel.checkpoints) &&
     (yield* file.writeChanges(channel.checkpoints, append))
   if (!isAppended && !(yield* file.writeWhole(channel.checkpoints, 'compact', replace)))
     return 'failed'
-  options.onLargeWrite()
   if (folder.replica === undefined) return 'written'
   // The checkpoint that is being encoded is older, and would replace these changes in the replica.
   if (isRoutine && saves.replicaEncodings > 0) return 'unreplicated'
@@ -93,7 +94,7 @@ function* replicate(
   if (isRoutine && chain.canContinue(channel.checkpoints)) {
     const add: Store = (parts) => inOneStep(() => replica.takeChannelChanges(name, parts))
     if (yield* chain.writeChanges(channel.checkpoints, add)) {
-      // This limits what an older release would deliver again, and what a reader of the stream has to merge.
+      // A whole checkpoint limits what an older release would deliver again, and what a reader of the stream has to merge.
       if (chain.added.messages > Math.max(chain.whole.messages, MAX_SMALL)) {
         chain.added.messages = 0
         replica.rewriteChannel(name)
@@ -104,7 +105,7 @@ function* replicate(
   yield* chain.writeWhole(channel.checkpoints, 'plain', (parts) =>
     inOneStep(() => {
       saves.wholeCount += 1
-      // It may not wait, because the next changes refer to it.
+      // The replica must store this checkpoint at once, because the next changes refer to it.
       replica.takeChannel(name, parts, false)
     }),
   )

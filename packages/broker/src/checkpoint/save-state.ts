@@ -8,7 +8,7 @@ export class SaveState {
   nextMs = 0
   /** How many checkpoints have been written. */
   count = 0
-  /** How many of them were given to the replica as a whole. */
+  /** How many checkpoints were given to the replica as a whole. */
   wholeCount = 0
   /** How many whole checkpoints the replica is having encoded. It gets no changes meanwhile. */
   replicaEncodings = 0
@@ -16,15 +16,15 @@ export class SaveState {
   readonly replica = new CheckpointChain()
   /** Neither the checkpoint on disk nor one that is being written lists a message from here on as pending. */
   listedEnd = Infinity
-  /** How many callers have handed a checkpoint to the background. It must then be durable, and is not routine. */
+  /** How many callers have handed a checkpoint to the background. Such a checkpoint must be durable. */
   awaitedCount = 0
   /**
-   * The end of the log at the last operation that was confirmed as durable. Checkpoints are synced as long as the log has
-   * older messages: a power cut can destroy one that is not, which would bring back what the operation removed.
+   * The end of the log at the last operation that was confirmed as durable. With `--ack-after=fsync`,
+   * checkpoints are synced before they count as written as long as the log has older messages.
    */
   confirmedEnd = 0
-  /** Whether a background sync of the file is waiting to start. */
-  isSyncQueued = false
+  /** Set while the checkpoint that is being written waits for the successors of moved messages. */
+  pause: { onEnd: (() => void) | undefined } | undefined
   /** The paused flag in the last checkpoint. */
   isPaused = false
   /** The checkpoint that is being written. */

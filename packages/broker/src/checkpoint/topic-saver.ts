@@ -3,11 +3,14 @@ import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 import type { CheckpointedChannel } from '../channel/interfaces.ts'
 import type { LastRetention } from '../history/last-retention.ts'
 import type { LogContext } from '../log/context.ts'
+import { Holes } from '../log/holes.ts'
 import { PublishFailure } from '../publishing/outcomes.ts'
 import { doAll, type Steps } from '../steps.ts'
 import { PLAIN_FORMAT, type TopicState } from '../topic/stored-state.ts'
 import { isSmall, writeChannel } from './channel-writer.ts'
+import type { SaveState } from './save-state.ts'
 import { SaveWaiters } from './save-waiters.ts'
+import type { Moves } from '../topic/moves.ts'
 import type { PartKind } from '../topic/part-kind.ts'
 import type { PartState } from '../topic/part-state.ts'
 import type { TopicFolder } from '../topic-folder.ts'
@@ -16,11 +19,15 @@ interface SavedPart extends PartState<CheckpointedChannel> {
   readonly kind: PartKind
   readonly isReplicated: boolean
   readonly isExiting: boolean
+  readonly moves: Moves
   readonly lastRetention: LastRetention | undefined
   hasDurableChannel(): boolean
   channelUnsaved(channel: CheckpointedChannel): void
   channelAwaitsSave(channel: CheckpointedChannel): void
 }
+
+/** `routine` is a periodic checkpoint. One that is needed `soon` may pause, unlike one that is needed `at once`. */
+type Urgency = 'routine' | 'soon' | 'at once'
 
 /** A checkpoint that needs more steps, each a fraction of a millisecond of work, is written in the background. */
 const STEPS_AT_ONCE = 8
@@ -36,7 +43,7 @@ export class TopicSaver {
   settingsError: Error | undefined
   readonly #topic: SavedPart
   readonly #folder: TopicFolder | undefined
-  readonly #context: Pick<LogContext, 'disk' | 'retryQueue' | 'openFiles'>
+  readonly #context: Pick<LogContext, 'disk' | 'retryQueue'>
   /** Whether channels were created that `topic.json` does not list yet. */
   #hasUnlistedChannel = false
   /** Waiters of deleted channels whose checkpoint files have not been removed yet. */
@@ -47,17 +54,39 @@ export class TopicSaver {
   constructor(
     topic: SavedPart,
     folder: TopicFolder | undefined,
-    context: Pick<LogContext, 'disk' | 'retryQueue' | 'openFiles'>,
+    context: Pick<LogContext, 'disk' | 'retryQueue'>,
   ) {
     this.#topic = topic
     this.#folder = folder
     this.#context = context
+    folder?.onSyncFailure((channel, error) => this.#syncFailed(channel, error))
+  }
+
+  /**
+   * Schedules another write of a file whose sync has failed, since the kernel may have dropped its pages.
+   *
+   * @param name the channel of a checkpoint; undefined for `topic.json`.
+   */
+  #syncFailed(name: string | undefined, error: Error): void {
+    this.#failed(
+      name === undefined ? 'sync of topic.json' : `checkpoint of channel(${name})`,
+      error,
+    )
+    if (this.#topic.isExiting) return
+    if (name === undefined) this.#context.retryQueue.add('save state', () => this.#writeState())
+    else this.#topic.channels.get(name as ChannelName)?.checkpoints.markChanged()
+  }
+
+  /** Syncs what {@link saveAll} has written. */
+  async flush(): Promise<void> {
+    await this.#folder?.flush()
   }
 
   /** Saves the state and all checkpoints, because the topic closes. */
   saveAll(): void {
     if (this.#folder === undefined) return
     this.#folder.skipsUnchanged = true
+    this.syncMoves()
     for (const name of this.#removals.keys()) {
       if (!this.#topic.channels.has(name)) this.#removeCheckpoint(name)
     }
@@ -68,13 +97,22 @@ export class TopicSaver {
     this.#folder.skipsUnchanged = false
   }
 
+  /** Blocks until the successors of moved messages are durable. After a failure the messages are still kept. */
+  syncMoves(): void {
+    try {
+      this.#topic.moves.syncNow()
+    } catch (error) {
+      this.#failed('sync of moved messages', error as Error)
+    }
+  }
+
   // ---- Channels -------------------------------------------------------------------------------------------------
 
   /** Saves a new channel, so that it survives a restart. */
   addChannel(channel: CheckpointedChannel): void {
     this.saveMoved(channel)
     if (channel.isEphemeral) return
-    // Its name is written in the next round of checkpoints: thousands of channels may be created at once.
+    // The channel is listed in `topic.json` in the next round of checkpoints: thousands of channels may be created at once.
     this.#hasUnlistedChannel = true
     this.#topic.channelUnsaved(channel)
   }
@@ -98,7 +136,7 @@ export class TopicSaver {
 
   /** @param mustBeDurable whether this checkpoint must survive a power cut. */
   saveChannel(channel: CheckpointedChannel, mustBeDurable = false): void {
-    doAll(this.saveChannelInSteps(channel, mustBeDurable, false))
+    doAll(this.saveChannelInSteps(channel, mustBeDurable, 'at once'))
   }
 
   /**
@@ -112,7 +150,7 @@ export class TopicSaver {
       this.#saveInBackground(channel, saved)
       return
     }
-    const steps = this.saveChannelInSteps(channel, true, false)
+    const steps = this.saveChannelInSteps(channel, true, 'soon')
     for (let step = 0; step < STEPS_AT_ONCE; step++) {
       if (steps.next().done !== true) continue
       saved()
@@ -134,15 +172,13 @@ export class TopicSaver {
 
   /**
    * Saves a channel in steps. Stops early if another save of the channel starts in between.
-   *
-   * @param isRoutine whether this is a periodic checkpoint.
    */
   *saveChannelInSteps(
     channel: CheckpointedChannel,
     mustBeDurable = false,
-    isRoutine = true,
+    urgency: Urgency = 'routine',
   ): Steps<void> {
-    const steps = this.#saveChannel(channel, mustBeDurable, isRoutine)
+    const steps = this.#saveChannel(channel, mustBeDurable, urgency)
     channel.saves.current = steps
     try {
       while (steps.next().done !== true) {
@@ -157,12 +193,13 @@ export class TopicSaver {
   *#saveChannel(
     channel: CheckpointedChannel,
     mustBeDurable: boolean,
-    isRoutine: boolean,
+    urgency: Urgency,
   ): Steps<void> {
     channel.checkpoints.isUnsaved = false
     if (channel.isExiting || this.#folder === undefined) return
     if (channel.isEphemeral) {
-      // It has no checkpoint. But after a crash, a channel created later must not receive this one's messages again.
+      // An ephemeral channel has no checkpoint. But after a crash, a channel created later must not
+      // receive its messages again, so `topic.json` records how far they were released.
       const isMoved = this.#folder.state.releasedSequence !== this.#topic.releasedSequence
       if (isMoved && !this.#topic.hasDurableChannel()) this.saveState()
       return
@@ -177,10 +214,10 @@ export class TopicSaver {
     const outcome = yield* writeChannel(channel, this.#folder, {
       // Whether a channel is paused must survive a power cut.
       isDurable: mustBeDurable || isConfirmed || isPaused || saves.isPaused,
-      isRoutine: isRoutine && saves.awaitedCount === 0 && isPaused === saves.isPaused,
+      isRoutine: urgency === 'routine' && saves.awaitedCount === 0 && isPaused === saves.isPaused,
       isClosing: this.#folder.skipsUnchanged,
       onFailure: (error) => this.#failed(`checkpoint of channel(${channel.name})`, error),
-      onLargeWrite: () => this.#syncInBackground(channel),
+      beforeWrite: () => this.#awaitMoves(channel, urgency),
     })
     if (outcome === 'written') {
       saves.count += 1
@@ -198,26 +235,31 @@ export class TopicSaver {
   }
 
   /**
-   * File systems write a file that replaces another within seconds, but may keep appended data in memory for half a minute.
-   * Without a sync, a power cut would undo far more in a large channel than in a small one.
+   * Waits until the successors of moved messages are durable, because the checkpoint that is about
+   * to be written no longer lists those messages.
+   *
+   * @throws file system errors.
    */
-  #syncInBackground(channel: CheckpointedChannel): void {
-    const { saves, name } = channel
-    const folder = this.#folder!
-    if (saves.isSyncQueued) return
-    saves.isSyncQueued = true
-    const { backgroundSyncs } = this.#context.openFiles
-    backgroundSyncs.run(() => {
-      saves.isSyncQueued = false
-      folder.syncChannelLater(name, (error) => {
-        backgroundSyncs.release()
-        if (error === null || channel.isExiting || this.#topic.isExiting) return
-        // The kernel may have dropped the pages, so only a new file can be trusted.
-        saves.file.end()
-        channel.checkpoints.markChanged()
-        this.#failed(`checkpoint of channel(${name})`, error)
-      })
+  *#awaitMoves({ saves }: CheckpointedChannel, urgency: Urgency): Steps<void> {
+    const { moves } = this.#topic
+    if (moves.isEmpty) return
+    if (urgency === 'at once') {
+      moves.syncNow()
+      return
+    }
+    const pause: NonNullable<SaveState['pause']> = { onEnd: undefined }
+    const wait = { isOver: false }
+    saves.pause = pause
+    moves.whenSynced(() => {
+      wait.isOver = true
+      if (saves.pause === pause) saves.pause = undefined
+      pause.onEnd?.()
     })
+    try {
+      while (!wait.isOver) yield
+    } finally {
+      if (saves.pause === pause) saves.pause = undefined
+    }
   }
 
   /** Removes the checkpoint of a deleted channel, retrying until it succeeds. Then releases the channel's waiters. */
@@ -318,7 +360,7 @@ export class TopicSaver {
 
   #state(): TopicState {
     const { isPaused, releasedSequence, log, idPrefixes, channels, catalogVersion } = this.#topic
-    const holes = log.holes.recorded.ranges()
+    const holes = this.#durableHoles()
     const marks = this.#topic.marks.all
     const quotas = [...channels].flatMap(([channel, { quota }]) =>
       quota === undefined ? [] : [{ channel, usage: quota.usage }],
@@ -341,6 +383,17 @@ export class TopicSaver {
       ...(quotas.length > 0 && { quotas }),
       ...(replays.length > 0 && { replays }),
     }
+  }
+
+  /** The log's recorded holes, except for moved messages whose successors are not durable yet. */
+  #durableHoles(): [number, number][] {
+    const { log, moves } = this.#topic
+    if (moves.isEmpty) return log.holes.recorded.ranges()
+    const [holes, kept] = [new Holes(), new Holes()]
+    holes.addAll(log.holes.recorded)
+    kept.addSorted(moves.kept().toSorted(([a], [b]) => a - b))
+    holes.subtract(kept)
+    return holes.ranges()
   }
 
   #failed(what: string, error: Error): void {

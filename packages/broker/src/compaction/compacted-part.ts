@@ -1,11 +1,13 @@
 import type { CompactedChannel } from '../channel/interfaces.ts'
 import type { TopicSaver } from '../checkpoint/topic-saver.ts'
 import type { LogCleaner } from '../history/log-cleaner.ts'
+import type { Moves } from '../topic/moves.ts'
 import type { PartState } from '../topic/part-state.ts'
 
 /** What compaction needs of a topic part. */
 export interface CompactedPart extends PartState<CompactedChannel> {
   readonly cleaner: LogCleaner
+  readonly moves: Moves
   readonly saver: TopicSaver
   deleteUnneeded(): void
 }

@@ -54,6 +54,8 @@ export class LiveMessages {
       live.#unread.addSorted([...window.droppedAhead.outside(cursor, end)])
       yield* live.#addUnsettled(window, held)
     }
+    // Last, so that it includes the messages that were moved during the steps above.
+    for (const [from, to] of topic.moves.kept()) live.#unsettled.addRange(from, to)
     live.#unread.subtract(topic.log.holes)
     return live
   }

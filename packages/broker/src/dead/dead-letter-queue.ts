@@ -49,6 +49,8 @@ interface Claimed {
 
 /** The message of a dead letter, published again. */
 interface Returned {
+  /** The log that has the message; undefined if it was routed to a partition's leader. */
+  readonly part: TopicPart | undefined
   readonly letter: Claimed
   readonly intake: Publisher['intake']
   readonly sequence: number
@@ -155,7 +157,7 @@ export class DeadLetterQueue {
         // For a routed message the partition's leader checks this.
         if (part !== undefined) checkRoomToReturn(part, channel, message.bytes.length)
         const sequence = intake.publishFor(channel, message.bytes, message.hasHeaders, true)
-        unconfirmed.push({ letter, intake, sequence })
+        unconfirmed.push({ letter, intake, sequence, part })
         takenBytes += frameBytesAt(bytes, start)
       } catch (error) {
         if (!(error instanceof PublishFailure)) throw error
@@ -169,10 +171,13 @@ export class DeadLetterQueue {
     const confirm = async (): Promise<void> => {
       const last = new Map(unconfirmed.map((one) => [one.intake, one]))
       await Promise.all(Array.from(last.values(), settled))
-      for (const { letter, intake, sequence } of unconfirmed.splice(0)) {
+      for (const { letter, intake, sequence, part } of unconfirmed.splice(0)) {
         const outcome = intake.outcomeOf(sequence, sequence + 1)
         if (outcome instanceof PublishFailure) refused(intake, outcome)
-        else if (outcome === 'acknowledged') stored.push(letter)
+        if (outcome !== 'acknowledged') continue
+        stored.push(letter)
+        // A routed message is acknowledged only once it is replicated.
+        if (part !== undefined) letter.dead.moves.add(letter.sequence, part.log, sequence)
       }
       confirmedBytes = takenBytes
     }

@@ -11,6 +11,7 @@ import { isFull } from '../log/disk/disk-health.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from '../publishing/outcomes.ts'
 import type { Subscriber } from '../subscriber.ts'
+import type { Moves, SuccessorLog } from '../topic/moves.ts'
 import type { PartTraits } from '../topic/part-kind.ts'
 import { type ErrorText, ErrorTexts } from './error-texts.ts'
 import { encodeDeadLetter } from './format.ts'
@@ -36,6 +37,7 @@ export interface Hold {
 /** The topic part that stores a channel's dead letters. */
 export interface DeadLetterTopic {
   readonly endSequence: number
+  readonly log: SuccessorLog
   readonly deadLetterHolds: Set<Hold>
   readonly intake: {
     publishDeadLetter(letter: Buffer): void
@@ -57,6 +59,7 @@ export interface DeadLetterHost<C> {
   readonly name: TopicName
   readonly traits: PartTraits
   readonly log: TopicLog
+  readonly moves: Moves
   /** The channel's dead-letter topic. @throws {PublishFailure} */
   deadTopic(channel: C): DeadLetterTopic
   /** Requests a checkpoint soon. No more dead letters are written until then. */
@@ -268,6 +271,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
       sent.shift()
       if (outcome === 'acknowledged') {
         this.#errors.delete(sent.peek())
+        this.#host.moves.add(sent.peek(), this.#topic!.log, letter)
         this.#channel.settler.settleDead(sent.shift(), false)
         for (let i = 1; i < FIELDS; i++) sent.shift()
         this.#fullSinceMs = Infinity

@@ -22,10 +22,14 @@ const ID = new HeaderFinder('##dead_id')
  */
 export function recoverDeadLetters(topics: readonly TopicPart[], ackAfter: AckAfter): void {
   const byFrom = new Map<string, string[]>()
+  /** For each channel, the log of its dead letters, and their sequence numbers in the order of `byFrom`. */
+  const letters = new Map<string, { log: TopicLog; sequences: number[] }>()
   for (const dead of topics) {
     if (!isDeadLetterTopic(dead.name)) continue
     try {
-      forEachDeadLetter(dead.log, ackAfter === 'fsync', (from, id) => {
+      forEachDeadLetter(dead.log, ackAfter === 'fsync', (from, id, sequence) => {
+        if (!letters.has(from)) letters.set(from, { log: dead.log, sequences: [] })
+        letters.get(from)!.sequences.push(sequence)
         const ids = byFrom.get(from)
         if (ids === undefined) byFrom.set(from, [id])
         else ids.push(id)
@@ -45,13 +49,22 @@ export function recoverDeadLetters(topics: readonly TopicPart[], ackAfter: AckAf
     topic.log.resumeAfter(last + 1, 0)
     for (const channel of topic.channels.values()) {
       const ofChannel = `/${channel.epoch}`
-      const ids = byFrom.get(`${topic.name}/${channel.name}`) ?? []
+      const from = `${topic.name}/${channel.name}`
+      const ids = byFrom.get(from) ?? []
       const deadLettered = numbersOf(ids.filter((id) => id.endsWith(ofChannel)))
       restoreReleased(topic, (deadLettered.findLast((one) => topic.log.exists(one)) ?? 0) + 1)
-      const isChanged = channel.admin.settleDeadLettered(
+      const settled = channel.admin.settleDeadLettered(
         deadLettered.filter((one) => topic.log.exists(one)),
       )
-      if (isChanged) topic.saver.saveChannel(channel, true)
+      if (settled.length === 0) continue
+      // The process that wrote the dead letters may not have synced them.
+      const { log, sequences } = letters.get(from)!
+      const moved = new Set(settled)
+      for (const [i, id] of ids.entries()) {
+        const [one = 0] = id.endsWith(ofChannel) ? numbersOf([id]) : []
+        if (moved.has(one)) topic.moves.add(one, log, sequences[i]!)
+      }
+      topic.saver.saveChannel(channel, true)
     }
   }
 }
@@ -78,7 +91,7 @@ function sequencesIn({ log, idPrefixes }: TopicPart, ids: readonly string[]): nu
 function forEachDeadLetter(
   log: TopicLog,
   mustBeDurable: boolean,
-  visit: (from: string, id: string) => void,
+  visit: (from: string, id: string, sequence: number) => void,
 ): void {
   const start = log.countBack(log.committedSequence, MAX_LETTERS)
   const header = emptyBatchHeader()
@@ -89,10 +102,12 @@ function forEachDeadLetter(
     for (const batch of batchesBetween(log, Math.max(start, firstSequence), endSequence)) {
       readBatchHeader(batch, 0, header)
       if (!header.hasHeaders) continue
+      let sequence = header.firstSequence
       for (let at = BATCH_HEADER_BYTES; at < batch.length; at += frameBytesAt(batch, at)) {
         const from = valueIn(batch, at, FROM)
         const id = valueIn(batch, at, ID)
-        if (from !== undefined && id !== undefined) visit(from, id)
+        if (from !== undefined && id !== undefined) visit(from, id, sequence)
+        sequence += 1
       }
     }
   }

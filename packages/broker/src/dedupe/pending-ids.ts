@@ -2,23 +2,27 @@
 
 import { extensionBytesAt, frameBytesAt, HEADERS_AT, MESSAGE_BODY_OFFSET } from '@tsq/protocol'
 
+import { SequenceSet } from '../channel/window/sequence-set.ts'
 import type { TopicSaver } from '../checkpoint/topic-saver.ts'
 import type { Hold } from '../dead/dead-letters.ts'
-import { Holes } from '../log/holes.ts'
+import { Holes, type Range } from '../log/holes.ts'
 import type { SegmentView } from '../log/readable-log.ts'
 import { publishedMsAt } from '../log/reading/frame-time.ts'
 import type { TopicReplica } from '../replicator.ts'
 import type { Steps } from '../steps.ts'
+import type { Moves, SuccessorLog } from '../topic/moves.ts'
 import type { PartState } from '../topic/part-state.ts'
 import { ValueFinder } from '../value-finder.ts'
 import { cancelledBy, directiveIn, REPLACE, CANCELLATION_MARKER } from './directives.ts'
 import { IdTable } from './id-table.ts'
+import { readSuperseded } from './superseded-id.ts'
 
 /** How much of the log one step of {@link PendingIds.restore} reads. */
 const STEP_BYTES = 1024 * 1024
 
 export interface TrackedPart extends PartState {
   readonly saver: TopicSaver
+  readonly moves: Moves
   readonly replica: TopicReplica | undefined
   readonly isExiting: boolean
   readonly deadLetterHolds: Set<Hold>
@@ -36,14 +40,13 @@ export class PendingIds {
   /** Why some ids may be missing. */
   error: Error | undefined
   readonly #id: ValueFinder
-  readonly #mustSync: boolean
+  /** While the log is being read: the returned dead letters that have taken an id. */
+  readonly #returned = new SequenceSet()
 
-  /** @param mustSync whether acknowledged messages must survive a power cut. */
-  constructor(part: TrackedPart, dedupeBy: string, seed: number, mustSync: boolean) {
+  constructor(part: TrackedPart, dedupeBy: string, seed: number) {
     this.part = part
     this.table = new IdTable(seed, (sequence) => this.#isPending(sequence))
     this.#id = new ValueFinder(dedupeBy, '##id')
-    this.#mustSync = mustSync
   }
 
   /** The pending message with an id in canonical form, or 0. `table.set` may follow. */
@@ -93,25 +96,20 @@ export class PendingIds {
     if (this.find(value.bytes, value.start, value.end) === 0) this.table.set(sequence)
   }
 
-  /** Must precede {@link drop}, since a checkpoint could otherwise outlast the successors. @throws file system errors. */
-  syncFrom(sequence: number): void {
-    if (!this.#mustSync) return
-    for (const segment of this.part.log.segmentsBelow(Infinity)) {
-      if (segment.endSequence > sequence) segment.sync()
-    }
-  }
-
   /**
    * Removes superseded messages from all channels.
    *
-   * @param from their first successor. Until the removal is saved, the log from there on is its only record.
+   * @param range includes their successors, which are in `successors`.
    */
-  drop(sequences: readonly number[], from: number): void {
-    const { log, channels, releasedSequence, saver, deadLetterHolds } = this.part
+  drop(sequences: readonly number[], successors: SuccessorLog, range: Range): void {
+    const { log, channels, releasedSequence, saver, moves, deadLetterHolds } = this.part
+    // Until the removal is saved, the successors in this log are its only record.
+    const from = successors === log ? range[0] : Infinity
     const all = sequences
       .filter((one) => one >= log.firstSequence && log.exists(one))
       .toSorted((a, b) => a - b)
     const released = all.filter((one) => one < releasedSequence)
+    for (const one of all) moves.add(one, successors, range[0], range[1])
     const hold = (): (() => void) => {
       const one = { from }
       deadLetterHolds.add(one)
@@ -122,7 +120,8 @@ export class PendingIds {
     }
     if (released.length === all.length) return
     for (const one of all.slice(released.length)) log.holes.add(one, one + 1)
-    saver.saveState(hold())
+    const release = hold()
+    moves.whenSynced(() => saver.saveState(release))
   }
 
   // ---- Opening --------------------------------------------------------------------------------------------------
@@ -165,6 +164,7 @@ export class PendingIds {
       if (chunk !== undefined)
         this.#restoreFrame(next, chunk.bytes, chunk.offsetOf(next), chunk.hasHeaders(next), 0)
     }
+    this.#returned.clear()
   }
 
   /** Returns where to continue. */
@@ -195,10 +195,7 @@ export class PendingIds {
     // Only now, since it reads the log too.
     this.#scanBelow(next)
     const left = superseded.filter((sequence) => this.#isPending(sequence))
-    if (left.length > 0) {
-      this.syncFrom(from)
-      this.drop(left, from)
-    }
+    if (left.length > 0) this.drop(left, log, [from, next])
     return next
   }
 
@@ -218,11 +215,17 @@ export class PendingIds {
     if (cancelled > 0 || !this.#id.find(frames, headers, body, at + frameBytesAt(frames, at)))
       return cancelled
     const { value } = this.#id
-    const earlier = this.table.find(value.bytes, value.start, value.end)
-    if (isCancellation) return earlier
+    const holder = this.table.find(value.bytes, value.start, value.end)
     // A returned dead letter keeps its headers, but supersedes nothing.
-    const isTaken = dueMs < 0 && this.#isPending(earlier)
-    if (!isTaken && this.#isPending(sequence)) this.table.set(sequence)
-    return earlier > 0 && dueMs >= 0 && directiveIn(frames, headers, body) === REPLACE ? earlier : 0
+    const isReturned = dueMs < 0 && !isCancellation
+    if (!isCancellation && !(isReturned && this.#isPending(holder)) && this.#isPending(sequence)) {
+      this.table.set(sequence)
+      if (isReturned) this.#returned.add(sequence)
+    }
+    if (isReturned || (!isCancellation && directiveIn(frames, headers, body) !== REPLACE)) return 0
+    const superseded = readSuperseded(frames, headers, body, this.part.idPrefixes, sequence)
+    // Release 0.4.0 did not record it. The latest message with the id is then taken for it, unless
+    // that is a returned dead letter, whose id another message may have held.
+    return superseded ?? (this.#returned.has(holder) ? 0 : holder)
   }
 }

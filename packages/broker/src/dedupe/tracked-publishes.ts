@@ -7,6 +7,7 @@ import type { ReplaceResult } from '../publishing/outcomes.ts'
 import { CANCEL, directiveIn, REPLACE } from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
 import type { PendingIds } from './pending-ids.ts'
+import { NO_MESSAGE, withSupersededId } from './superseded-id.ts'
 
 // The flags of a publish.
 export const HAS_HEADERS = 1
@@ -27,6 +28,7 @@ interface Appender {
   store(source: Buffer, start: number, end: number, delayMs: number, flags: number): number
   storeCancellation(source: Buffer, start: number, end: number, flags: number): number
   repeated(first: number): number
+  idOf(sequence: number): string
 }
 
 /** A message that replaces or cancels an earlier one. */
@@ -100,9 +102,16 @@ export class TrackedPublishes {
     const cancels = directive === CANCEL
     if (earlier === 0 && !cancels) this.#checkRoom()
 
-    const sequence = cancels
-      ? this.#intake.storeCancellation(source, start, end, flags)
-      : this.#intake.store(source, start, end, delayMs, flags)
+    let sequence: number
+    if (cancels || directive === REPLACE) {
+      const superseded = earlier > 0 && owner === pending ? this.#intake.idOf(earlier) : NO_MESSAGE
+      const message = withSupersededId(source, start, end, superseded)
+      sequence = cancels
+        ? this.#intake.storeCancellation(message, 0, message.length, flags)
+        : this.#intake.store(message, 0, message.length, delayMs, flags)
+    } else {
+      sequence = this.#intake.store(source, start, end, delayMs, flags)
+    }
     if (cancels) duplicates.release(recent)
     else duplicates.stored(sequence)
     if (directive !== undefined) duplicates.storedToken(sequence)
@@ -148,15 +157,10 @@ export class TrackedPublishes {
       one.owner.part.suspensions.add(one)
       this.#unreplicated.push(one)
     }
-    try {
-      pending.syncFrom(first)
-    } catch (error) {
-      // The successors are delivered like any message whose sync has failed, and their publishers retry.
-      pending.part.log.syncFailed(error as Error)
-    }
     pending.drop(
       all.filter(({ owner }) => owner === pending).map(({ earlier }) => earlier),
-      first,
+      pending.part.log,
+      [first, all.at(-1)!.sequence + 1],
     )
     this.acked()
   }
@@ -166,7 +170,7 @@ export class TrackedPublishes {
     while (this.#unreplicated.length > 0 && this.#unreplicated[0]!.sequence < end) {
       const one = this.#unreplicated.shift()!
       if (one.owner.part.isExiting) continue
-      one.owner.drop([one.earlier], Infinity)
+      one.owner.drop([one.earlier], this.pending.part.log, [one.sequence, one.sequence + 1])
       one.owner.part.resume(one)
     }
   }

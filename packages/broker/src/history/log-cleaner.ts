@@ -4,6 +4,7 @@ import type { Hold } from '../dead/dead-letters.ts'
 import type { SegmentView } from '../log/readable-log.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Retention } from './retention.ts'
+import type { Moves } from '../topic/moves.ts'
 import type { PartTraits } from '../topic/part-kind.ts'
 
 interface CleanerHost {
@@ -11,6 +12,7 @@ interface CleanerHost {
   readonly traits: PartTraits
   readonly log: TopicLog
   readonly retention: Retention
+  readonly moves: Moves
   readonly channels: ReadonlyMap<string, Channel>
   /** Dead letters in this log that must not be deleted yet. */
   readonly deadLetterHolds: Iterable<Hold>
@@ -57,6 +59,7 @@ export class LogCleaner {
     this.#retainedSequence = isPartlyPast ? current.firstSequence : end
     for (const { from } of deadLetterHolds) end = Math.min(end, from)
     const isNeeded = (from: number, to: number, isLast: boolean): boolean => {
+      if (this.#topic.moves.keeps(from, to)) return true
       for (const channel of channels.values()) {
         // If a crash left no segment at all, the messages in the channel's stale checkpoint would be reported as lost.
         const isNamed = isLast && channel.checkpoints.isUnsaved && !channel.isEphemeral

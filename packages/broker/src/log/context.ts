@@ -5,6 +5,7 @@ import type { DiskHealth } from './disk/disk-health.ts'
 import type { LogMetrics } from './metrics.ts'
 import type { DiskRetryQueue } from './disk/disk-retry-queue.ts'
 import type { OpenFiles } from './disk/open-files.ts'
+import type { PacedSyncs } from './sync/paced-syncs.ts'
 import type { Logger } from '../logger.ts'
 
 export type AckAfter = 'memory' | 'write' | 'fsync'
@@ -18,6 +19,8 @@ export interface LogOptions {
   readonly syncTimeoutMs: number
   /** How much memory the tail of one topic may hold. */
   readonly tailBytes: number
+  /** Whether the logs are copies that are rebuilt after a crash, so that nothing has to be synced. */
+  readonly isRebuilt?: boolean
   readonly padding?: PaddingOptions | undefined
 }
 
@@ -36,6 +39,10 @@ export interface LogContext {
   readonly metrics: LogMetrics
   readonly disk: DiskHealth
   readonly retryQueue: DiskRetryQueue
+  /** Syncs checkpoints and other replaced files. */
+  readonly fileSyncs: PacedSyncs
+  /** Syncs the successors of moved messages. Checkpoints wait for these, so they have their own queue. */
+  readonly successorSyncs: PacedSyncs
   /** Only with `--blocking-sync`. */
   readonly blockingSyncs?: BlockingSyncs | undefined
   readonly options: LogOptions

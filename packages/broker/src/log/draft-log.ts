@@ -5,6 +5,8 @@ import { DiskHealth } from './disk/disk-health.ts'
 import { LogMetrics } from './metrics.ts'
 import type { LogFiles } from './files.ts'
 import { DiskRetryQueue } from './disk/disk-retry-queue.ts'
+import { Limiter } from './disk/limiter.ts'
+import { PacedSyncs } from './sync/paced-syncs.ts'
 import { OpenFiles } from './disk/open-files.ts'
 import { TopicLog } from './topic-log.ts'
 import { SILENT_LOGGER } from '../logger.ts'
@@ -45,6 +47,8 @@ export function draftContext(shared: {
     // The caller stops at the first failure, so the disk is never probed.
     disk: new DiskHealth(clock, () => undefined),
     retryQueue: new DiskRetryQueue(clock),
+    fileSyncs: new PacedSyncs(clock, new Limiter(1)),
+    successorSyncs: new PacedSyncs(clock, new Limiter(1)),
     options: {
       ackAfter: 'write',
       maxBytesPerFile,

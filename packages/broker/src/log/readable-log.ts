@@ -9,8 +9,8 @@ import { LogTimes } from './reading/log-times.ts'
 import { EXACT_TO_MS, publishedMsAt } from './reading/frame-time.ts'
 import { readPublishedMs } from './reading/publish-time.ts'
 import { RandomReads } from './reading/random-reads.ts'
-import { ReadFailures } from './reading/read-failures.ts'
-import { describeNote, recoverSegments } from './disk/recovery.ts'
+import { ReadFailures, type UnreadableSegment } from './reading/read-failures.ts'
+import { describeNote, type Recovered, recoverSegments } from './disk/recovery.ts'
 import type { BatchScanner } from './reading/scan.ts'
 import type { IndexBlock, Segment } from './disk/segment.ts'
 import { SegmentReader } from './reading/segment-reader.ts'
@@ -44,9 +44,8 @@ export abstract class ReadableLog {
   readonly segments: Segments | undefined
   protected readonly tail: Tail
   protected readonly blocks: Blocks | undefined
+  protected readonly readFailures: ReadFailures | undefined
   protected readonly context: LogContext
-  /** Whether recovery could not read the end of the log. */
-  protected readonly isEndLost: boolean = false
   readonly #reader: SegmentReader | undefined
   readonly #times: LogTimes | undefined
   readonly #random: RandomReads | undefined
@@ -64,9 +63,8 @@ export abstract class ReadableLog {
     this.#events = events
     let next = 1
     if (folder !== undefined) {
-      const { openFiles, clock } = context
-      const recovered = recoverSegments(openFiles.files, clock, folder, this.holes)
-      this.isEndLost = recovered.isEndLost
+      const { openFiles } = context
+      const recovered = this.#recover(folder)
       for (const note of recovered.notes) {
         if (events.onDamagedCopy) events.onDamagedCopy(note.file)
         else events.logger[note.what === 'cut' ? 'warn' : 'error'](describeNote(note))
@@ -76,8 +74,10 @@ export abstract class ReadableLog {
       next = Math.max(next, this.segments.endSequence)
       const failures = new ReadFailures(context, {
         logger: events.logger,
+        isCopy: events.onDamagedCopy !== undefined,
         onRetry: () => events.onDiskRead(),
       })
+      this.readFailures = failures
       this.#reader = new SegmentReader(this.segments, openFiles, failures)
       this.blocks = new Blocks(this.segments, context, this.holes, this.#reader, failures, {
         onLoaded: () => events.onDiskRead(),
@@ -102,7 +102,21 @@ export abstract class ReadableLog {
     this.committedSequence = next
   }
 
+  #recover(folder: string): Recovered {
+    try {
+      return recoverSegments(this.context.openFiles.files, folder, this.holes)
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'EIO') this.#events.onDamagedCopy?.(folder)
+      throw error
+    }
+  }
+
   abstract get isClosed(): boolean
+
+  /** The segments that readers are waiting for, because reading them has failed. */
+  get unreadable(): UnreadableSegment[] {
+    return this.readFailures?.unreadable ?? []
+  }
 
   get isEphemeral(): boolean {
     return this.segments === undefined

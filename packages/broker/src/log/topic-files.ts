@@ -15,6 +15,8 @@ export class TopicFiles implements LogFiles {
   /** These two exist if the file system has them. */
   readonly writevAt?: NonNullable<LogFiles['writevAt']>
   readonly syncFolderLater?: NonNullable<LogFiles['syncFolderLater']>
+  /** Cancels other work that is pending for this handle. */
+  onRevoked: () => void = () => undefined
   readonly #files: LogFiles
   readonly #replacements = new Set<Steps<void>>()
   #isRevoked = false
@@ -42,6 +44,7 @@ export class TopicFiles implements LogFiles {
   /** Closes the open files, and cancels retries and unfinished replacements. */
   revoke(): void {
     this.#isRevoked = true
+    this.onRevoked()
     this.context.retryQueue.revoke()
     this.context.openFiles.forgetAll()
     for (const steps of this.#replacements) {

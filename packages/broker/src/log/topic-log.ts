@@ -25,7 +25,10 @@ import type { LogContext, LogEvents } from './context.ts'
 import { LogWriter } from './disk/log-writer.ts'
 import { firstSafeSequence } from './disk/recovery.ts'
 import type { Segment } from './disk/segment.ts'
+import type { Range } from './holes.ts'
 import { ReadableLog } from './readable-log.ts'
+import { RangeSyncs, type WriteProgress } from './sync/range-syncs.ts'
+import type { Done } from './sync/sync-later.ts'
 
 /**
  * The durable log of one topic; for an ephemeral topic, only its tail in memory. This class
@@ -34,6 +37,8 @@ import { ReadableLog } from './readable-log.ts'
 export class TopicLog extends ReadableLog {
   readonly #writer: LogWriter | undefined
   readonly #replica: TopicReplica | undefined
+  /** Undefined if no message of this log has to be durable: it is ephemeral, a copy, or deleted. */
+  #ranges: RangeSyncs | undefined
   #closed: Promise<void> | undefined
 
   /**
@@ -48,9 +53,17 @@ export class TopicLog extends ReadableLog {
   ) {
     super(folder, context, events, replica !== undefined)
     this.#replica = replica
-    if (this.segments !== undefined) {
-      this.#writer = new LogWriter(this.tail, this.segments, this.holes, context, events, replica)
+    if (folder === undefined || this.segments === undefined) return
+    const writer = new LogWriter(this.tail, this.segments, this.holes, context, events, replica)
+    this.#writer = writer
+    if (context.options.isRebuilt === true) return
+    const progress: WriteProgress = {
+      writtenSequence: () => this.tail.writtenSequence,
+      syncedSequence: () => writer.syncs.syncedSequence,
+      syncFailed: (segment, error) => writer.syncFailed(segment, error),
     }
+    const hasDurableName = context.options.ackAfter === 'fsync' || replica !== undefined
+    this.#ranges = new RangeSyncs(folder, this.segments, context, progress, hasDurableName)
   }
 
   get isClosed(): boolean {
@@ -89,8 +102,7 @@ export class TopicLog extends ReadableLog {
    */
   resumeAfter(end: number, uncleanStops: number): void {
     const known = Math.max(end, this.tail.endSequence)
-    const stops = this.isEndLost ? Math.max(uncleanStops, 1) : uncleanStops
-    this.#jumpTo(stops === 0 ? known : firstSafeSequence(known, stops))
+    this.#jumpTo(uncleanStops === 0 ? known : firstSafeSequence(known, uncleanStops))
     if (uncleanStops > 0 && this.context.options.ackAfter !== 'fsync')
       this.#writer?.syncs.syncRecovered()
   }
@@ -188,12 +200,25 @@ export class TopicLog extends ReadableLog {
     return this.#writer?.failureOf(from, to) ?? this.#replica?.failureOf(from, to)
   }
 
-  /**
-   * Fails the unacknowledged messages after another caller's sync of the log has failed. The kernel
-   * reports an error only once, so the log's own sync could wrongly succeed.
-   */
-  syncFailed(error: Error): void {
-    this.#writer?.syncFailed(error)
+  /** False if the log is ephemeral, deleted, or a copy that is rebuilt after a crash. */
+  get needsSyncs(): boolean {
+    return this.#ranges !== undefined
+  }
+
+  /** Whether the messages of a range are known to be durable, or need not be. */
+  isSynced(range: Range): boolean {
+    return this.#ranges?.isSynced(range) ?? true
+  }
+
+  /** Blocks until the messages of a range are durable, whatever `--ack-after` says. @throws file system errors. */
+  syncRange(range: Range): void {
+    this.#ranges?.sync(range)
+  }
+
+  /** Like {@link syncRange}, without blocking. */
+  syncRangeLater(range: Range, done: Done): void {
+    if (this.#ranges === undefined) done(null)
+    else this.#ranges.syncLater(range, (error) => done(this.#ranges === undefined ? null : error))
   }
 
   /** Ends the segment that is being written, so that it can be deleted. */
@@ -264,12 +289,18 @@ export class TopicLog extends ReadableLog {
 
   async #close(): Promise<void> {
     await this.#writer?.finish()
-    this.discard()
+    this.#release()
   }
 
   /** Closes without writing anything, because the topic is deleted. */
   discard(): void {
     this.#closed ??= Promise.resolve()
+    this.#ranges = undefined
+    this.#release()
+  }
+
+  #release(): void {
+    this.readFailures?.close()
     this.#writer?.discard()
     this.blocks?.close()
     this.segments?.close()

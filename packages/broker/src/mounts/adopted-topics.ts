@@ -133,7 +133,9 @@ export class AdoptedTopics extends MountedDataPath {
 
   #isSettled(): boolean {
     if (this.openParts.size < this.folders.size) return false
-    for (const topic of this.openParts.values()) if (unsettledIn(topic) > 0) return false
+    // The adopted data is deleted next, so the successors of its moved messages must be durable.
+    for (const topic of this.openParts.values())
+      if (unsettledIn(topic) > 0 || !topic.moves.isEmpty) return false
     return true
   }
 

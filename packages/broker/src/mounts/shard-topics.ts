@@ -20,6 +20,7 @@ const UNSYNCED = {
   ackAfter: 'write',
   syncEvery: Number.MAX_SAFE_INTEGER,
   syncTimeoutMs: 60_000,
+  isRebuilt: true,
 } as const
 
 export interface ShardTopicsOptions {

@@ -105,7 +105,7 @@ export class Intake {
 
   /** Applies new effective settings. */
   apply(values: TopicValues): void {
-    const { clock, random, logContext, kind } = this.#host
+    const { clock, random } = this.#host
     const isKept = this.#duplicates?.change(values) === true
     if (!isKept)
       this.#duplicates =
@@ -116,14 +116,8 @@ export class Intake {
     }
     if (!values.trackIds || this.#duplicates === undefined) return
     if (this.tracked === undefined) {
-      // Adopted logs and partitions need no sync: after a crash they are restored from NATS.
-      const mustSync = kind === 'own' && logContext.options.ackAfter === 'fsync'
-      const pending = new PendingIds(
-        this.#topic,
-        values.dedupeBy,
-        Math.floor(random() * 2 ** 32),
-        mustSync,
-      )
+      const seed = Math.floor(random() * 2 ** 32)
+      const pending = new PendingIds(this.#topic, values.dedupeBy, seed)
       this.tracked = new TrackedPublishes(pending, this.#duplicates, this)
     }
     this.tracked.maxIds = values.maxTrackedIds

@@ -170,8 +170,7 @@ export class RestoredLog {
    */
   async moveInto(folder: string, slicer: TimeSlicer): Promise<readonly string[]> {
     await this.join(slicer)
-    const { clock } = this.#context
-    const { segments, notes } = recoverSegments(this.#files, clock, folder, new Holes())
+    const { segments, notes } = recoverSegments(this.#files, folder, new Holes())
     const backfill = this.#backfill(folder, segments, true, slicer)
     for (const segment of this.#series[0]!.segments) await backfill.add(segment)
     return notes.map((note) => describeNote(note))

@@ -11,7 +11,7 @@ import { BatchScanner } from '../log/reading/scan.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
 import { countUpTo } from '../sorted.ts'
 import type { Steps } from '../steps.ts'
-import { decodeName, STATE_FILE, TopicFolder } from '../topic-folder.ts'
+import { decodeName, readState, TopicFolder } from '../topic-folder.ts'
 import { decodeState, FRESH_STATE, type TopicState } from '../topic/stored-state.ts'
 
 export interface StoredMessage {
@@ -57,7 +57,7 @@ export class StoredLog {
   }
 
   private constructor(files: LogFiles, folder: string, name: TopicName) {
-    const state = decodeState(files.readWhole(path.join(folder, STATE_FILE)))
+    const state = decodeState(readState(files, folder))
     this.name = name
     this.epoch = state?.epoch
     this.state = state ?? FRESH_STATE

@@ -46,9 +46,9 @@ export class ClosedTopic {
   }
 
   #readEnd(): number {
-    const { openFiles, clock } = this.#host.logContext
+    const { openFiles } = this.#host.logContext
     const { name, path, state } = this.folder
-    const { segments, notes } = recoverSegments(openFiles.files, clock, path, new Holes())
+    const { segments, notes } = recoverSegments(openFiles.files, path, new Holes())
     for (const note of notes) {
       // Report only truncations. Other damage stays in the file, and is reported when the topic
       // opens.

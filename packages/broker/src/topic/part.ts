@@ -24,6 +24,7 @@ import { doAll, type Steps } from '../steps.ts'
 import type { TopicFolder } from '../topic-folder.ts'
 import { Fanout } from './fanout.ts'
 import type { Leadership } from './leadership.ts'
+import { Moves } from './moves.ts'
 import type { PartHost } from './part-host.ts'
 import { PART_TRAITS, type PartKind, type PartTraits } from './part-kind.ts'
 import type { PartState } from './part-state.ts'
@@ -64,6 +65,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   readonly settings: TopicSettings
   readonly retention: Retention
   readonly cleaner = new LogCleaner(this)
+  readonly moves: Moves
   readonly marks = new Marks()
   readonly idPrefixes: number[]
   /**
@@ -143,6 +145,9 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     const opened = folder?.open(host.logContext)
     this.#files = opened?.files
     const context = this.#files?.context ?? host.logContext
+    this.moves = new Moves(context, this.logger, () => {
+      if (!this.isExiting) this.deleteUnneeded()
+    })
     this.saver = new TopicSaver(this, opened?.folder, context)
     this.lastRetention = this.traits.recordsRetention ? folder?.state.retention : undefined
     const warning = keepLostRetention(name, this.settings, this.lastRetention)
@@ -241,6 +246,12 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     if (!this.isReplicated && this.marks.revoke(from, to)) this.saver.saveState()
     if (this.traits.releasesAfterReplication) this.fanout.failed(from)
     this.leadership?.onStorageFailure()
+  }
+
+  /** Resolves once a publisher's marked message is durable. The publisher may then record that it is stored. @throws file system errors. */
+  async syncMarked(publisher: string): Promise<void> {
+    const mark = this.marks.all.find((one) => one.publisher === publisher)
+    if (mark !== undefined) await this.moves.syncSuccessor(this.log, mark.sequence)
   }
 
   #onDiskRead(): void {
@@ -497,6 +508,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     const { endSequence } = this.fanout
     this.log.holes.add(this.releasedSequence, endSequence)
     this.fanout.releasedSequence = endSequence
+    this.saver.syncMoves()
     this.saver.saveState()
     this.deleteUnneeded()
   }
@@ -508,7 +520,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
    */
   dropUnreleased(sequence: number, saved: () => void): void {
     this.log.holes.add(sequence, sequence + 1)
-    this.saver.saveState(saved)
+    // The message may be the only record of a replacement, until the replaced one is saved as a hole too.
+    this.moves.whenSynced(() => this.saver.saveState(saved))
   }
 
   emptyChannel(channel: Channel): void {
@@ -558,6 +571,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   /** Deletes the messages that all channels are past and that are not kept as history. */
   deleteUnneeded(): void {
+    if (this.#host.logContext.disk.isRoomWanted) this.saver.syncMoves()
     this.cleaner.deleteUnneeded()
     if (!this.isEphemeral) this.#host.compactor.changed(this)
   }
@@ -601,6 +615,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.#host.compactor.remove(this)
     this.retention.stop()
     this.#files?.revoke()
+    this.moves.stop()
     this.saver.releaseWaiters()
     for (const channel of this.channels.values()) {
       channel.exit()
@@ -628,6 +643,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     await this.log.close()
     this.saver.isPersisted = this.log.failure === undefined
     this.saver.saveAll()
+    this.moves.stop()
     this.intake.tracked?.acked(Infinity)
     this.intake.wakeWaiters()
   }

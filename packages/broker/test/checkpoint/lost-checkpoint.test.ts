@@ -18,10 +18,10 @@ const STATE_FILE = `${TOPIC_FOLDER}/topic.json`
 
 /** Keeps a copy, as a kill would leave it, after each change of a file's name. */
 class SnapshottingFiles extends MemoryFiles {
-  readonly snapshots: MemoryFiles[] = [];
+  readonly snapshots: MemoryFiles[] = []
 
-  override *replaceInSteps(...args: Parameters<MemoryFiles['replaceInSteps']>) {
-    yield* super.replaceInSteps(...args)
+  override rename(from: string, to: string): void {
+    super.rename(from, to)
     this.snapshots.push(this.clone())
   }
 

@@ -14,7 +14,10 @@ export class ObservedChannel {
   synced = 0
   /** The same for the content that a sync of the folder would leave in the file. Appended changes need their own sync. */
   stable = 0
-  /** The same for the changes that are being appended, if any. */
+  /** Whether this process has synced the content of some checkpoint, and whether its name too. */
+  hasStableFile = false
+  hasSyncedFile = false
+  /** The same as `written` for the changes that are being appended, if any. */
   appending: number | undefined
 
   constructor(name: string) {

@@ -80,11 +80,10 @@ export class RecoveryCheck {
     const damageWarnings = isIntact
       ? / (?:is|are) (?:damaged|missing)|skipped/
       : / is (?:damaged|missing)/
-    const mayLoseCheckpoints = !isKill && !this.#files.disk.writesBeforeReplacing
-    const unexpected = newWarnings.filter(
-      (note) => damageWarnings.test(note) && !(mayLoseCheckpoints && note.includes('checkpoint')),
+    assert.deepEqual(
+      newWarnings.filter((note) => damageWarnings.test(note)),
+      [],
     )
-    assert.deepEqual(unexpected, [])
   }
 
   #checkMetadata(): void {
@@ -157,7 +156,10 @@ export class RecoveryCheck {
     for (const body of channel.pending) {
       if (isKept(body)) assert.ok(bodies.has(body), `${at}: lost ${abbreviate(body)}`)
     }
-    if (isCheckpointLost(this.#broker, topic.name, channel.name)) return
+    if (isCheckpointLost(this.#broker, topic.name, channel.name)) {
+      assert.ok(!channel.hasSyncedFile, `${at}: lost its synced checkpoint`)
+      return
+    }
     const checkpointed = this.#crash === 'kill' ? channel.written : channel.synced
     for (const body of channel.settled.slice(0, checkpointed)) {
       assert.ok(!bodies.has(body), `${at}: ${abbreviate(body)} was finished before the checkpoint`)

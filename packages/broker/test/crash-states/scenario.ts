@@ -163,7 +163,7 @@ class Scenario {
     if (this.#failure !== undefined) throw this.#failure
   }
 
-  #recordCheckpoints({ kind, file, isOutdated }: Change): void {
+  #recordCheckpoints({ kind, file, isOutdated, isSynced }: Change): void {
     const folder = kind === 'sync folder' ? file : path.dirname(file)
     const topic = this.#observed.topics.get(path.basename(folder))
     if (topic === undefined) return
@@ -172,8 +172,14 @@ class Scenario {
       if (kind === 'write' && isOwn) channel.appending = channel.settled.length
       else channel.endAppend()
       if (kind === 'rename' && isOwn) channel.written = channel.settled.length
-      if ((kind === 'rename' || kind === 'sync') && isOwn) channel.stable = channel.written
-      if (kind === 'sync folder') channel.synced = channel.stable
+      if ((isSynced === true || kind === 'sync') && isOwn) {
+        channel.stable = channel.written
+        channel.hasStableFile = true
+      }
+      if (kind === 'sync folder') {
+        channel.synced = channel.stable
+        channel.hasSyncedFile = channel.hasStableFile
+      }
     }
   }
 
@@ -221,6 +227,7 @@ class Scenario {
         const channel = topic.channels.get(name) ?? topic.add(name)
         channel.isPaused = isPaused
         const isLost = isCheckpointLost(broker, topic.name, name)
+        channel.hasStableFile = channel.hasSyncedFile = false
         channel.restart(isLost ? 0 : crash === 'kill' ? channel.written : channel.synced, isKept)
       }
     }

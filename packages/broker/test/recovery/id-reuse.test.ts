@@ -175,8 +175,11 @@ test('topics whose state files are damaged in turn never share ids', () => {
   const first = new ManualBroker(files)
   first.topic('a')
   first.topic('b')
+  first.run()
   files.put('/data/topics/b/topic.json', Buffer.alloc(100))
-  const epoch = new ManualBroker(files).topic('b').own.epoch
+  const second = new ManualBroker(files)
+  const { epoch } = second.topic('b').own
+  second.run()
   files.put('/data/topics/a/topic.json', Buffer.alloc(100))
   const third = new ManualBroker(files)
   assert.notEqual(third.topic('a').own.epoch, third.topic('b').own.epoch)

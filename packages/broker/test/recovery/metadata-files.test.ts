@@ -209,7 +209,7 @@ test('a deleted topic stays deleted, and a recreated one has different ids', () 
   assert.ok(!after.some((id) => before.includes(id)))
 })
 
-test('an edited or unreadable topic.json or checkpoint causes no deletion', async () => {
+test('an edited topic.json or checkpoint causes no deletion', async () => {
   const files = freshFiles()
   const first = new ManualBroker(files, SMALL)
   first.channel(TOPIC, CHANNEL)
@@ -225,20 +225,18 @@ test('an edited or unreadable topic.json or checkpoint causes no deletion', asyn
     ...[[[1, '99']], [[1]], [1, 99], 'none'].map((holes) => ({ holes, crc: undefined })),
     { channels: 5, crc: undefined },
   ]
-  const faults: ((copy: MemoryFiles, faulty: FaultyFiles) => void)[] = [
+  const faults: ((copy: MemoryFiles) => void)[] = [
     ...edits.map(
       (edit) => (copy: MemoryFiles) =>
         copy.put(STATE, Buffer.from(JSON.stringify({ ...state, ...edit }))),
     ),
     (copy) => copy.remove(CHECKPOINT),
     (copy) => copy.put(CHECKPOINT, Buffer.from('edited')),
-    (_, faulty) => faulty.fail('readWhole', inputOutput, /^topic\.json$|\.channel$/),
   ]
   for (const [i, fault] of faults.entries()) {
     const copy = files.clone()
-    const faulty = new FaultyFiles(copy)
-    fault(copy, faulty)
-    const broker = new ManualBroker(faulty, SMALL)
+    fault(copy)
+    const broker = new ManualBroker(copy, SMALL)
     assert.match(broker.notes.join(), /is (damaged|missing)/, `case ${i}`)
     broker.channel(TOPIC, 'new')
     broker.advance(60_000)

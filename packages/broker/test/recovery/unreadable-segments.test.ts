@@ -9,7 +9,13 @@ import {
   freshFiles,
   TOPIC,
 } from '../support/manual-broker.ts'
-import { FaultyFiles, inputOutput, tooManyOpenFiles } from '../support/faulty-files.ts'
+import {
+  FaultyFiles,
+  inputOutput,
+  readOnly,
+  systemError,
+  tooManyOpenFiles,
+} from '../support/faulty-files.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 import type { Consumer, Delivery } from '../support/consumer.ts'
 
@@ -73,32 +79,27 @@ function advanceInSteps(broker: ManualBroker, ms: number): void {
 
 describe('a segment that cannot be read', () => {
   for (const at of [0, 1, 3]) {
-    test(`is skipped after a few retries, and all others are delivered (number ${at})`, () => {
-      const { faulty, segments, bodies } = writeBacklog()
-      const broker = new ManualBroker(faulty, SMALL)
-      for (const call of ['read', 'readLater'] as const) {
-        faulty.fail(call, inputOutput, patternOf(segments[at]!))
+    test(`is waited for and reported, however long that takes (number ${at})`, () => {
+      for (const error of [inputOutput, (): Error => systemError('EACCES', 'permission denied')]) {
+        const { faulty, segments, bodies } = writeBacklog()
+        const broker = new ManualBroker(faulty, SMALL)
+        for (const call of ['open', 'read', 'readLater'] as const) {
+          faulty.fail(call, error, patternOf(segments[at]!))
+        }
+        const consumer = read(broker)
+        advanceInSteps(broker, 120_000)
+        assert.deepEqual(namesOf(consumer.deliveries), bodies.slice(0, at).flat().toSorted())
+        assert.deepEqual(broker.unreadableSegments(), [
+          { file: segments[at], error: error().message },
+        ])
+        assert.equal(broker.notes.filter((note) => note.includes('cannot read')).length, 1)
+
+        faulty.heal()
+        advanceInSteps(broker, ALL_RETRIES_MS)
+        assert.deepEqual([...new Set(namesOf(consumer.deliveries))], bodies.flat().toSorted())
+        assert.deepEqual(broker.unreadableSegments(), [])
+        assert.equal(broker.logContext.metrics.lostMessages, 0)
       }
-      const consumer = read(broker)
-      assert.deepEqual(namesOf(consumer.deliveries), bodies.slice(0, at).flat().toSorted())
-      advanceInSteps(broker, 3_000)
-      assert.equal(consumer.deliveries.length, bodies.slice(0, at).flat().length)
-      advanceInSteps(broker, ALL_RETRIES_MS)
-      const rest = bodies.filter((_, i) => i !== at).flat()
-      assert.deepEqual(namesOf(consumer.deliveries), rest.toSorted())
-
-      const warnings = broker.notes.filter((note) => note.includes('are lost'))
-      assert.equal(warnings.length, 1)
-      assert.match(
-        warnings[0]!,
-        /bytes 0-\d+ of .*[.]log cannot be read, messages \d+-\d+ are lost/,
-      )
-      assert.equal(broker.logContext.metrics.lostMessages, bodies[at]!.length)
-
-      // Another channel skips it at once, and new messages are delivered.
-      broker.publish(TOPIC, 'new')
-      broker.run()
-      assert.equal(consumer.newest.body, 'new')
     })
   }
 
@@ -126,14 +127,20 @@ describe('a segment that cannot be read', () => {
     assert.deepEqual(namesOf(consumer.deliveries), bodies.flat().toSorted())
   })
 
-  test('because of one bad page loses only the messages on that page', () => {
-    const { faulty, segments, bodies } = writeBacklog()
+  test('because of a bad page is read from the copy that an operator puts in its place', () => {
+    const { files, faulty, segments, bodies } = writeBacklog()
     const broker = new ManualBroker(faulty, SMALL)
     faulty.badPage = { file: segments[1]!, fromByte: 0, toByte: 100 }
     const consumer = read(broker)
     advanceInSteps(broker, ALL_RETRIES_MS)
+    assert.deepEqual(namesOf(consumer.deliveries), bodies[0])
+
+    files.put(segments[1]!, files.readWhole(segments[1]!)!.fill(0, 0, 100))
+    faulty.badPage = undefined
+    advanceInSteps(broker, ALL_RETRIES_MS)
     const lost = bodies.flat().filter((body) => !namesOf(consumer.deliveries).includes(body))
-    assert.deepEqual(lost, bodies[1])
+    assert.deepEqual(lost, bodies[1]!.slice(0, 1))
+    assert.equal(broker.logContext.metrics.lostMessages, 1)
   })
 
   test('because its file is missing is skipped', () => {
@@ -187,9 +194,10 @@ describe('without a descriptor left', () => {
     const before = new ManualBroker(files, SMALL)
     before.publish(TOPIC, 'deferred', 20_000)
     before.run()
-    const faulty = new FaultyFiles(files.clone())
+    const copy = files.clone()
+    const faulty = new FaultyFiles(copy)
     const broker = new ManualBroker(faulty, SMALL)
-    faulty.fail('readLater', inputOutput, patternOf(segments[1]!))
+    copy.remove(segments[1]!)
     const consumer = read(broker)
     faulty.fail('open', tooManyOpenFiles, /^0{9}[1-9].*log$/)
     advanceInSteps(broker, ALL_RETRIES_MS)
@@ -201,45 +209,38 @@ describe('without a descriptor left', () => {
   })
 })
 
-describe('nsqd starts', () => {
-  for (const at of [0, 1, 3]) {
-    for (const withIndex of [true, false]) {
-      test(`with segment ${at} unreadable, ${withIndex ? 'with' : 'without'} its index`, () => {
-        const { files, faulty, segments, bodies } = writeBacklog()
-        if (!withIndex) for (const file of filesOf(files, '.index')) files.remove(file)
-        for (const call of ['read', 'readLater'] as const) {
-          faulty.fail(call, inputOutput, patternOf(segments[at]!))
-        }
-        const broker = new ManualBroker(faulty, SMALL)
-        const consumer = read(broker)
-        advanceInSteps(broker, ALL_RETRIES_MS)
-        const rest = bodies.filter((_, i) => i !== at).flat()
-        assert.deepEqual(namesOf(consumer.deliveries), rest.toSorted())
-        assert.match(broker.notes.join('\n'), /skipped damaged data/)
-        assert.equal(broker.publishAndRun(TOPIC, 'new'), 'acknowledged')
-        assert.equal(consumer.newest.body, 'new')
-      })
-    }
+describe('a start', () => {
+  const FAULTS = [
+    ['read', /[.]log$/],
+    ['open', /[.]log$/],
+    ['readWhole', /channel$/],
+    ['readWhole', /topic[.]json$/],
+    ['readWhole', /settings[.]json$/],
+    ['readWhole', /[.]epoch$/],
+  ] as const
+  for (const [call, file] of FAULTS) {
+    test(`fails with the error of ${call} on ${file.source}, and the next one loses nothing`, () => {
+      const { faulty, bodies } = writeBacklog()
+      faulty.fail(call, inputOutput, file)
+      assert.throws(() => new ManualBroker(faulty, SMALL), { code: 'EIO' })
+      faulty.heal()
+      const received = drain(new ManualBroker(faulty, SMALL), TOPIC, CHANNEL)
+      assert.deepEqual(namesOf(received), bodies.flat().toSorted())
+    })
   }
 
-  test('with a segment that cannot be opened', () => {
-    for (const at of [0, 1, 3]) {
-      const { faulty, segments, bodies } = writeBacklog()
-      faulty.fail('open', inputOutput, patternOf(segments[at]!))
-      const broker = new ManualBroker(faulty, SMALL)
-      const consumer = read(broker)
-      advanceInSteps(broker, ALL_RETRIES_MS)
-      const rest = bodies.filter((_, i) => i !== at).flat()
-      assert.deepEqual(namesOf(consumer.deliveries), rest.toSorted())
-    }
+  test('does without an index that cannot be read', () => {
+    const { faulty, bodies } = writeBacklog()
+    faulty.fail('readWhole', inputOutput, /index$/)
+    const received = drain(new ManualBroker(faulty, SMALL), TOPIC, CHANNEL)
+    assert.deepEqual(namesOf(received), bodies.flat().toSorted())
   })
 
-  test('with an index, a checkpoint or a state that cannot be read, and loses nothing', () => {
-    for (const file of [/index$/, /channel$/, /topic[.]json$/]) {
-      const { faulty, bodies } = writeBacklog()
-      faulty.fail('readWhole', inputOutput, file)
-      const received = drain(new ManualBroker(faulty, SMALL), TOPIC, CHANNEL)
-      assert.deepEqual(namesOf(received), bodies.flat().toSorted(), String(file))
-    }
+  test('on a read-only disk delivers the last segment too', () => {
+    const { faulty, bodies } = writeBacklog()
+    faulty.makeReadOnly()
+    const broker = new ManualBroker(faulty, SMALL)
+    assert.equal(broker.failure()?.message, readOnly().message)
+    assert.deepEqual(namesOf(drain(broker, TOPIC, CHANNEL)), bodies.flat().toSorted())
   })
 })

@@ -79,7 +79,7 @@ class RestoreFixture {
   /** The messages of a log opened on the folder. */
   check(): void {
     const holes = new Holes()
-    const { segments, notes } = recoverSegments(this.files, this.clock, FOLDER, holes)
+    const { segments, notes } = recoverSegments(this.files, FOLDER, holes)
     assert.deepEqual(notes, [])
     const found: number[] = []
     for (const segment of segments) {

@@ -8,6 +8,7 @@ import { doAll, type Steps } from '../../src/steps.ts'
 import { systemError } from './faulty-files.ts'
 import {
   type Entries,
+  type Fate,
   type PowerCut,
   type StoredNode,
   StoredFile,
@@ -20,6 +21,8 @@ export interface Change {
   readonly file: string
   /** For a sync: whether the file has grown or been replaced since it began. */
   readonly isOutdated?: boolean
+  /** For a rename: whether the file's content is on the device. */
+  readonly isSynced?: boolean
 }
 
 export interface Disk {
@@ -86,17 +89,38 @@ export class RecordingFiles implements LogFiles {
     )
   }
 
-  #copy(
-    entriesOf: (folder: StoredFolder) => Entries,
-    contentOf: (file: StoredFile) => Buffer,
+  /**
+   * The files after one particular power cut.
+   *
+   * @param keepsNames whether a folder keeps the changes of names since its last sync.
+   */
+  afterChosenCut(
+    fateOf: (file: string) => Fate,
+    keepsNames: (folder: string) => boolean,
   ): RecordingFiles {
-    const copy = (node: StoredNode): StoredNode => {
-      if (node instanceof StoredFile) return StoredFile.of(contentOf(node))
+    return this.#copy(
+      (folder, at) => (keepsNames(at) ? folder.entries : folder.syncedEntries),
+      (file, at) => file.afterPowerCut(fateOf(at)),
+    )
+  }
+
+  /** Makes a file lose its unsynced content at the next power cut, as a failed sync does. */
+  dropUnsynced(descriptor: number): void {
+    this.#opened(descriptor).node.dropUnsynced()
+  }
+
+  #copy(
+    entriesOf: (folder: StoredFolder, at: string) => Entries,
+    contentOf: (file: StoredFile, at: string) => Buffer,
+  ): RecordingFiles {
+    const copy = (node: StoredNode, at: string): StoredNode => {
+      if (node instanceof StoredFile) return StoredFile.of(contentOf(node, at))
+      const entries = [...entriesOf(node, at)]
       return new StoredFolder(
-        new Map([...entriesOf(node)].map(([name, entry]) => [name, copy(entry)])),
+        new Map(entries.map(([name, entry]) => [name, copy(entry, `${at}/${name}`)])),
       )
     }
-    return new RecordingFiles(this.clock, this.disk, copy(this.#root) as StoredFolder)
+    return new RecordingFiles(this.clock, this.disk, copy(this.#root, '') as StoredFolder)
   }
 
   // ---- Files ----------------------------------------------------------------------------------------------------
@@ -279,7 +303,11 @@ export class RecordingFiles implements LogFiles {
     if (fromFolder !== toFolder) this.#folder(fromFolder).set(names, this.#changes)
     const others = fromFolder === toFolder ? names : {}
     this.#folder(toFolder).set({ ...others, [path.basename(to)]: node }, this.#changes)
-    this.onChange({ kind: 'rename', file: to })
+    this.onChange({
+      kind: 'rename',
+      file: to,
+      isSynced: node instanceof StoredFile && node.isSynced,
+    })
   }
 
   remove(file: string): void {

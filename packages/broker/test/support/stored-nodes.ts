@@ -4,11 +4,14 @@
 //   that precedes a sync.
 // - Each block written since the last sync of its file may or may not be on the device, regardless of its offset. A
 //   missing block reads as it was at that sync, or as zeros if it is new. The file has one of the lengths that it has had
-//   since the sync.
+//   since the sync. That holds for a file that has replaced another too, so it may be empty or zero-filled.
+// - What a failed sync should have written never reaches the device, unless it is written again.
 
 import assert from 'node:assert/strict'
 
 import type { Random } from '@tsq/testing'
+
+import { Holes } from '../../src/log/holes.ts'
 
 /** The parameters of a power cut. */
 export interface PowerCut {
@@ -17,6 +20,9 @@ export interface PowerCut {
   /** The last change of names that survives; undefined if each folder has its own. */
   readonly lastChange: number | undefined
 }
+
+/** What a power cut leaves of a file with unsynced content, where that is not left to chance. */
+export type Fate = 'written' | 'lost' | 'zero-filled'
 
 export class StoredFile {
   /** Nothing below `#length` is ever changed in place, so that copies can share it. */
@@ -30,6 +36,9 @@ export class StoredFile {
   #lengths: number[] = []
   /** The syncs in progress, oldest first, each with the lowest offset that was overwritten or truncated since it began. */
   readonly #syncs: { changedFrom: number; isTruncated: boolean }[] = []
+
+  /** The bytes of failed syncs. They can be read until the power fails. */
+  readonly #dropped = new Holes()
 
   /** Creates a file that is already synced. */
   static of(content: Buffer): StoredFile {
@@ -61,6 +70,10 @@ export class StoredFile {
     return this.#lengths.length > 0
   }
 
+  get isSynced(): boolean {
+    return !this.isResized && this.#unchangedBytes === this.#length
+  }
+
   writeAt(part: Uint8Array, position: number): void {
     assert.ok(position <= this.#length, 'a write leaves no hole')
     const inside = Math.min(part.length, this.#length - position)
@@ -68,6 +81,7 @@ export class StoredFile {
       this.#bytes = Buffer.from(this.content)
       this.#bytes.set(part.subarray(0, inside), position)
       this.#changed(position)
+      this.#keep(position, position + inside)
     }
     if (inside < part.length) this.append(part.subarray(inside))
   }
@@ -77,6 +91,7 @@ export class StoredFile {
     this.#bytes = Buffer.from(this.#bytes.subarray(0, length))
     this.#length = length
     this.#changed(length)
+    this.#keep(length, Number.MAX_SAFE_INTEGER)
     this.#lengths = [length]
     for (const sync of this.#syncs) sync.isTruncated = true
   }
@@ -84,6 +99,17 @@ export class StoredFile {
   #changed(offset: number): void {
     this.#unchangedBytes = Math.min(this.#unchangedBytes, offset)
     for (const sync of this.#syncs) sync.changedFrom = Math.min(sync.changedFrom, offset)
+  }
+
+  #keep(from: number, to: number): void {
+    const rewritten = new Holes()
+    rewritten.add(from, to)
+    this.#dropped.subtract(rewritten)
+  }
+
+  /** A sync has failed, after which Linux marks the pages as clean. */
+  dropUnsynced(): void {
+    this.#dropped.add(this.#unchangedBytes, this.#length)
   }
 
   /** Starts a sync. The returned function must run when it completes. */
@@ -103,9 +129,24 @@ export class StoredFile {
     }
   }
 
-  afterPowerCut({ random, blockBytes }: PowerCut): Buffer {
-    const isSynced = !this.isResized && this.#unchangedBytes === this.#length
-    if (isSynced || random.chance(0.2)) return this.#synced
+  afterPowerCut(cut: PowerCut | Fate): Buffer {
+    const content = typeof cut === 'string' ? this.#contentBy(cut) : this.#randomContent(cut)
+    if (this.#dropped.nextFrom(0) === Infinity) return content
+    const damaged = Buffer.from(content)
+    for (const [from, to] of this.#dropped.ranges()) damaged.subarray(from, to).fill(0)
+    return damaged
+  }
+
+  #contentBy(fate: Fate): Buffer {
+    if (fate === 'written') return this.content
+    if (fate === 'lost') return this.#synced
+    const zeros = Buffer.alloc(this.#length)
+    this.#synced.copy(zeros)
+    return zeros
+  }
+
+  #randomContent({ random, blockBytes }: PowerCut): Buffer {
+    if (this.isSynced || random.chance(0.2)) return this.#synced
     const length = random.pick([this.#synced.length, ...this.#lengths])
     const surviving = Buffer.alloc(length)
     this.#synced.copy(surviving)
@@ -156,6 +197,11 @@ export class StoredFolder {
 
   sync(): void {
     this.#versions = this.#versions.slice(-1)
+  }
+
+  /** The names as of its last sync. */
+  get syncedEntries(): Entries {
+    return this.#versions[0]!.entries
   }
 
   afterPowerCut({ random, lastChange }: PowerCut): Entries {

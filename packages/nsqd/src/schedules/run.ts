@@ -123,8 +123,11 @@ async function settle(
 ): Promise<void> {
   // A deposed leader's log lacks what its successor has stored.
   if (run.key === access.key && run.term > access.term) return
-  const marks = access.find(run.topic)?.marks
+  const part = access.find(run.topic)
+  const marks = part?.marks
   const isStored = marks?.has(name, run.id) === true
+  // The entry is synced, so a power cut could otherwise keep the run's end and lose its message.
+  if (isStored) await part!.syncMarked(name)
   await catalog.updateKnown(name as TopicName, (entry) => {
     if (entry.run?.id !== run.id) return false
     const nowMs = clock.wallMs()

@@ -127,9 +127,9 @@ export class Administration {
     return length > 0
   }
 
-  /** Settles messages whose dead letters were stored before a crash. Returns whether there were any. */
-  settleDeadLettered(sequences: readonly number[]): boolean {
-    return this.#drop(sequences, 'recovered').length > 0
+  /** Settles messages whose dead letters were stored before a crash. Returns those that were pending. */
+  settleDeadLettered(sequences: readonly number[]): readonly number[] {
+    return this.#drop(sequences, 'recovered')
   }
 
   #drop(sequences: readonly number[], outcome: Outcome): number[] {

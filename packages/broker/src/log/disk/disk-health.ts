@@ -143,11 +143,6 @@ export function isFull(error: Error | undefined): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT'
 }
 
-/** Whether the disk can still be read. */
-export function isReadable(error: Error | undefined): boolean {
-  return isFull(error) || codeOf(error) === 'EROFS'
-}
-
 /** Whether the error is a temporary lack of descriptors or memory. */
 export function isShortage(error: Error): boolean {
   return ['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN'].includes(codeOf(error) ?? '')

@@ -5,6 +5,7 @@ import type { TopicReplica } from '../../replicator.ts'
 import { PublishFailure } from '../../publishing/outcomes.ts'
 import type { AckAfter, LogContext, LogEvents } from '../context.ts'
 import { Holes } from '../holes.ts'
+import type { Segment } from './segment.ts'
 import { Padder } from './padder.ts'
 import type { Segments } from './segments.ts'
 import type { Tail } from '../memory/tail.ts'
@@ -165,12 +166,16 @@ export class LogWriter {
     if (!this.syncs.isSyncing) this.ackedSequence = end
   }
 
-  syncFailed(error: Error): void {
+  /**
+   * Records a failed sync that was not the log's own. The kernel reports an error once, so the log's
+   * next sync could succeed although the messages are not on the device.
+   */
+  syncFailed(segment: Segment, error: Error): void {
+    if (this.syncs.isClosed) return
     this.#context.metrics.syncFailures += 1
-    if (this.#context.disk.failed(error))
-      this.#events.logger.error(`sync failed - ${error.message}`)
-    this.#segments.abandonFrom(this.ackedSequence)
-    this.#addFailed(this.ackedSequence, this.#tail.writtenSequence, error)
+    this.#segments.abandonFrom(Math.min(segment.firstSequence, this.syncs.syncedSequence))
+    if (this.#ackAfter === 'fsync' && this.ackedSequence < this.#tail.writtenSequence)
+      this.#addFailed(this.ackedSequence, this.#tail.writtenSequence, error)
   }
 
   #addFailed(from: number, to: number, error: Error): void {

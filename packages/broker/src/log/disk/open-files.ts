@@ -1,4 +1,5 @@
 import { guarded, type OnDefect, rethrow } from '../../assert.ts'
+import type { Clock } from '../../clock.ts'
 import type { LogFiles, OpenMode } from '../files.ts'
 import { Limiter } from './limiter.ts'
 
@@ -32,8 +33,18 @@ export class OpenFiles {
   #all = new Map<OpenFile, { readonly view: OpenFiles; readonly key: string }>()
   /** Also shared by all views. */
   #shared = { limit: 0, uses: 0 }
+  /** The reads and syncs in progress on all views, oldest first. */
+  #pending = new Set<{ readonly sinceMs: number }>()
+  readonly #clock: Pick<Clock, 'now'> | undefined
 
-  constructor(files: LogFiles, limit: number, onDefect: OnDefect = rethrow) {
+  /** @param clock needed for {@link stalledMs}. */
+  constructor(
+    files: LogFiles,
+    limit: number,
+    onDefect: OnDefect = rethrow,
+    clock?: Pick<Clock, 'now'>,
+  ) {
+    this.#clock = clock
     this.files = files
     this.#onDefect = onDefect
     this.setLimit(limit)
@@ -47,12 +58,19 @@ export class OpenFiles {
 
   /** A view that opens files through `files`. It shares the limit, but no open file. */
   through(files: LogFiles): OpenFiles {
-    const view = new OpenFiles(files, this.#shared.limit, this.#onDefect)
+    const view = new OpenFiles(files, this.#shared.limit, this.#onDefect, this.#clock)
+    view.#pending = this.#pending
     view.#all = this.#all
     view.#shared = this.#shared
     view.blockReads = this.blockReads
     view.backgroundSyncs = this.backgroundSyncs
     return view
+  }
+
+  /** For how long the oldest read or sync in progress has had no answer; 0 if there is none. */
+  get stalledMs(): number {
+    const [oldest] = this.#pending
+    return oldest === undefined ? 0 : (this.#clock?.now() ?? 0) - oldest.sinceMs
   }
 
   get count(): number {
@@ -108,8 +126,11 @@ export class OpenFiles {
     open: OpenFile,
     done: (...args: Args) => void,
   ): (...args: Args) => void {
+    const call = { sinceMs: this.#clock?.now() ?? 0 }
+    this.#pending.add(call)
     open.pins += 1
     return guarded((...args: Args) => {
+      this.#pending.delete(call)
       open.pins -= 1
       if (open.pins === 0 && !open.isOpen) this.#close(open)
       done(...args)

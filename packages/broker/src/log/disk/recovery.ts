@@ -1,14 +1,10 @@
 import path from 'node:path'
 
-import type { Clock } from '../../clock.ts'
-import { isShortage } from './disk-health.ts'
 import type { LogFiles } from '../files.ts'
 import type { Holes } from '../holes.ts'
-import type { Damage } from '../reading/scan.ts'
 import { findPadding } from './padding.ts'
 import { DRAFT_SUFFIX, GONE_SUFFIX, parseSegmentName, Segment } from './segment.ts'
 import { findUnfinishedCut, isSuperseded } from './superseded.ts'
-import { findUnreadable } from '../reading/unreadable.ts'
 
 /** An upper bound on the sequence numbers that a process assigns ahead of its writes, and so on those lost in a crash. */
 const MAX_LOST = 2 ** 22
@@ -30,8 +26,6 @@ export interface Recovered {
   /** Ascending. */
   readonly segments: Segment[]
   readonly notes: readonly RecoveryNote[]
-  /** The end cannot be read, so there may be more messages than are known. Nothing may be written there. */
-  readonly isEndLost: boolean
 }
 
 /**
@@ -39,15 +33,12 @@ export interface Recovered {
  * enough, or the headers of their batches if there is no index. Sequence numbers without a message are added to
  * `holes`.
  *
- * A torn tail and padding are truncated. Unreadable bytes, and damage followed by valid batches, are skipped. The files of an
+ * A torn tail and padding are truncated. Damage that is followed by valid batches is skipped. The files of an
  * interrupted compaction are removed, or its split is completed. Nothing else is changed.
+ *
+ * @throws file system errors. An error says nothing about a file's content, so no segment is skipped for one.
  */
-export function recoverSegments(
-  files: LogFiles,
-  clock: Clock,
-  folder: string,
-  holes: Holes,
-): Recovered {
+export function recoverSegments(files: LogFiles, folder: string, holes: Holes): Recovered {
   const firsts: number[] = []
   for (const name of files.list(folder)) {
     const first = parseSegmentName(name)
@@ -58,7 +49,6 @@ export function recoverSegments(
   firsts.sort((a, b) => a - b)
   const segments: Segment[] = []
   const notes: RecoveryNote[] = []
-  let isEndLost = false
   for (const [i, first] of firsts.entries()) {
     const segment = new Segment(folder, first)
     const previous = segments.at(-1)
@@ -70,29 +60,24 @@ export function recoverSegments(
       })
       continue
     }
-    openSegment(files, clock, segment, firsts[i + 1], notes)
-    if (i === firsts.length - 1) isEndLost = segment.hasUnreadable
+    openSegment(files, segment, firsts[i + 1], notes)
     if (segment.bytes === 0) {
-      if (!segment.hasUnreadable) tidyUp(() => removeFiles(files, segment))
+      tidyUp(() => removeFiles(files, segment))
       continue
     }
-    if (previous !== undefined && !segment.hasUnreadable)
-      completeSplit(files, previous, segment, notes)
+    if (previous !== undefined) completeSplit(files, previous, segment, notes)
     if (previous !== undefined) holes.add(previous.endSequence, first)
     holes.addSorted(segment.gaps)
     segments.push(segment)
   }
-  return { segments, notes, isEndLost }
+  return { segments, notes }
 }
 
 /** Segments must not overlap: once the first is compacted, the second would count as superseded. */
 function completeSplit(files: LogFiles, head: Segment, end: Segment, notes: RecoveryNote[]): void {
   const file = path.basename(head.file)
   if (head.endSequence <= end.firstSequence && !notes.some((note) => note.file === file)) return
-  let fromByte: number | undefined
-  tidyUp(() => {
-    fromByte = findUnfinishedCut(files, head, end)
-  })
+  const fromByte = findUnfinishedCut(files, head, end)
   if (fromByte === undefined) return
   const descriptor = files.open(head.file, 'append')
   try {
@@ -107,30 +92,18 @@ function completeSplit(files: LogFiles, head: Segment, end: Segment, notes: Reco
   }
 }
 
-/** @throws if the process lacks descriptors or permissions: an operator can fix that, so nothing is skipped. */
 function openSegment(
   files: LogFiles,
-  clock: Clock,
   segment: Segment,
   next: number | undefined,
   notes: RecoveryNote[],
 ): void {
   const isLast = next === undefined
-  let descriptor: number
-  try {
-    descriptor = files.open(segment.file, isLast ? 'append' : 'read')
-  } catch (error) {
-    if (isShortage(error as Error) || isForbidden(error)) throw error
-    // The file's length is unknown, so one byte represents all of it.
-    segment.unreadable.add(0, 1)
-    if (!isLast) segment.coverUnreadable(1, next)
-    notes.push({ file: path.basename(segment.file), fromByte: 0, toByte: 1, what: 'skipped' })
-    return
-  }
+  const descriptor = isLast ? openLast(files, segment) : files.open(segment.file, 'read')
   try {
     const fileBytes = files.size(descriptor)
     if (!isLast && hasIndex(files, segment, fileBytes)) return
-    const isPadded = scanSegment(files, clock, segment, descriptor, isLast, notes)
+    const isPadded = scanSegment(files, segment, descriptor, isLast, notes)
     const dataBytes = isPadded ? segment.bytes : fileBytes
     const found = indexedBytesOf(files, segment)
     const indexedBytes = isLast ? 0 : (found ?? 0)
@@ -141,6 +114,16 @@ function openSegment(
     if (!isLast && segment.bytes === 0) segment.coverUnreadable(fileBytes, next)
   } finally {
     files.close(descriptor)
+  }
+}
+
+/** Opens the segment that may need truncating. On a read-only disk its messages can still be delivered. */
+function openLast(files: LogFiles, { file }: Segment): number {
+  try {
+    return files.open(file, 'append')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EROFS') throw error
+    return files.open(file, 'read')
   }
 }
 
@@ -164,18 +147,16 @@ function indexedBytesOf(files: LogFiles, segment: Segment): number | undefined {
 /** Returns whether padding follows the last batch. */
 function scanSegment(
   files: LogFiles,
-  clock: Clock,
   segment: Segment,
   descriptor: number,
   isLast: boolean,
   notes: RecoveryNote[],
 ): boolean {
-  const damages = scanAround(files, clock, segment, descriptor, isLast)
-  const isCuttable = isLast && !segment.hasUnreadable
-  for (const { fromByte, toByte, isTail } of damages) {
-    const isCut = isTail && isCuttable
-    const isPadding = isTail && isPaddedFrom(files, segment, descriptor, fromByte)
-    if (isCut) files.truncate(descriptor, fromByte)
+  for (const { fromByte, toByte, isTail } of segment.scan(files, descriptor, isLast)) {
+    const isCut = isTail && isLast
+    const isPadding = isTail && isPaddedFrom(files, descriptor, fromByte)
+    // If this fails, the next write to the segment truncates it.
+    if (isCut) tidyUp(() => files.truncate(descriptor, fromByte))
     if (isPadding) {
       if (!isCut) tidyUp(() => trimSealed(files, segment))
       return true
@@ -186,19 +167,9 @@ function scanSegment(
   return false
 }
 
-/** Whether there is only padding from `offset` on. If that cannot be read, it counts as damage. */
-function isPaddedFrom(
-  files: LogFiles,
-  segment: Segment,
-  descriptor: number,
-  offset: number,
-): boolean {
-  if (offset === 0 || segment.hasUnreadable) return false
-  try {
-    return findPadding(files, descriptor, files.size(descriptor)) <= offset
-  } catch {
-    return false
-  }
+/** Whether there is only padding from `offset` on. */
+function isPaddedFrom(files: LogFiles, descriptor: number, offset: number): boolean {
+  return offset > 0 && findPadding(files, descriptor, files.size(descriptor)) <= offset
 }
 
 /** Lets the segment's index apply again, which names the length without padding. */
@@ -208,28 +179,6 @@ function trimSealed(files: LogFiles, segment: Segment): void {
     files.truncate(descriptor, segment.bytes)
   } finally {
     files.close(descriptor)
-  }
-}
-
-/** Scans a segment, treating unreadable bytes as damage. If a second scan hits new read errors, the whole segment is unreadable. */
-function scanAround(
-  files: LogFiles,
-  clock: Clock,
-  segment: Segment,
-  descriptor: number,
-  isLast: boolean,
-): readonly Damage[] {
-  const fileBytes = files.size(descriptor)
-  try {
-    return segment.scan(files, descriptor, isLast)
-  } catch {
-    segment.unreadable.addAll(findUnreadable(files, clock, descriptor, fileBytes))
-  }
-  try {
-    return segment.scan(files, descriptor, isLast)
-  } catch {
-    segment.unreadable.add(0, fileBytes)
-    return segment.scan(files, descriptor, isLast)
   }
 }
 
@@ -244,10 +193,6 @@ function tidyUp(remove: () => void): void {
   } catch {
     // The next start tries again.
   }
-}
-
-function isForbidden(error: unknown): boolean {
-  return ['EACCES', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '')
 }
 
 /**

@@ -50,9 +50,9 @@ export class Segment {
   paddedBytes = 0
   /** How many batches are deferred. A segment without any need not be searched for deferred messages. */
   deferredBatches = 0
-  /** Bytes that the device cannot read. */
+  /** Bytes that readers skip, because the file is gone. */
   readonly unreadable = new Holes()
-  /** Whether the file's name is durable. Only used with `--ack-after=fsync`. */
+  /** Whether the file's name is durable.  */
   isNameSynced = false
   /** When its first message was published, in Unix ms; 0 while that is not known (see `LogTimes`). */
   oldestMs = 0
@@ -107,7 +107,7 @@ export class Segment {
     else this.newestMs = publishedMs
   }
 
-  /** For a file that is entirely unreadable. The segment represents the lost messages until all channels have passed them. */
+  /** For a file without a valid batch. The segment represents the lost messages until all channels have passed them. */
   coverUnreadable(bytes: number, endSequence: number): void {
     this.bytes = bytes
     this.endSequence = endSequence

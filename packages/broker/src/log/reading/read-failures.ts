@@ -1,32 +1,47 @@
 import type { Clock } from '../../clock.ts'
-import { type DiskHealth, isReadable, isShortage } from '../disk/disk-health.ts'
-import type { Holes } from '../holes.ts'
+import type { Logger } from '../../logger.ts'
+import { type DiskHealth, isShortage } from '../disk/disk-health.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
 import type { Segment } from '../disk/segment.ts'
-import { findUnreadableLater } from './unreadable.ts'
-import type { Logger } from '../../logger.ts'
+import { isMissing } from '../files.ts'
 
-/** The delay before each retry. After the last one, the unreadable bytes are declared lost. */
+/** The delay before each retry. The last one is repeated. */
 const PAUSES_MS = [1_000, 2_000, 4_000]
+/** A segment counts as readable again if no read has failed for this long after a retry. */
+const QUIET_MS = 5_000
 
 export interface ReadFailureEvents {
   readonly logger: Logger
+  /** Whether the log is a copy that can be made again, so that giving up on a segment loses nothing. */
+  readonly isCopy: boolean
   /** Segments that could not be read may be tried again. */
   onRetry(): void
 }
 
+/** A segment whose last read has failed. */
+export interface UnreadableSegment {
+  readonly file: string
+  /** The message of the last error. */
+  readonly error: string
+}
+
+interface Failure {
+  tries: number
+  error: Error
+  isWaiting: boolean
+  cancelTimer: (() => void) | undefined
+}
+
 /**
- * Retries failed segment reads. After a few attempts it locates the unreadable bytes, so that readers can skip them.
- * Nothing is declared lost while descriptors are exhausted or the whole disk is unavailable.
+ * Retries failed segment reads until they succeed. An error says nothing about a file's content, so
+ * the readers wait. Only a file that no longer exists is skipped.
  */
 export class ReadFailures {
   readonly #open: OpenFiles
   readonly #clock: Clock
   readonly #disk: DiskHealth
   readonly #events: ReadFailureEvents
-  /** How often each segment has been tried. */
-  readonly #tries = new WeakMap<Segment, number>()
-  readonly #waiting = new Set<Segment>()
+  readonly #failures = new Map<Segment, Failure>()
 
   constructor(
     shared: { openFiles: OpenFiles; clock: Clock; disk: DiskHealth },
@@ -38,49 +53,52 @@ export class ReadFailures {
     this.#events = events
   }
 
+  get unreadable(): UnreadableSegment[] {
+    return Array.from(this.#failures, ([{ file }, { error }]) => ({ file, error: error.message }))
+  }
+
   /** Whether the segment should not be read before `onRetry`. */
   isWaiting(segment: Segment): boolean {
-    return this.#waiting.has(segment)
+    return this.#failures.get(segment)?.isWaiting === true
   }
 
   failed(segment: Segment, error: Error): void {
-    if (this.#waiting.has(segment)) return
-    this.#waiting.add(segment)
-    const tries = this.#tries.get(segment) ?? 0
-    if (tries === 0) {
-      const { message } = error
-      this.#events.logger.error(`cannot read ${segment.file}, will retry - ${message}`)
-    }
-    // Probe now, so that the health of the whole disk is known before the last retry.
+    const failure = this.#failures.get(segment) ?? this.#firstFailure(segment, error)
+    if (failure.isWaiting) return
+    failure.cancelTimer?.()
+    failure.isWaiting = true
+    failure.error = error
+    // The whole disk may have failed, which only a probe can report.
     this.#disk.suspect()
-    const { failure } = this.#disk
-    const isAway = isShortage(error) || (failure !== undefined && !isReadable(failure))
-    const pause = isAway ? PAUSES_MS[0] : PAUSES_MS[tries]
-    this.#tries.set(segment, isAway ? Math.max(tries, 1) : tries + 1)
-    if (pause === undefined) this.#giveUp(segment)
-    else this.#clock.after(pause, () => this.#retry(segment))
+    const pauseMs = PAUSES_MS[isShortage(error) ? 0 : failure.tries++]
+    if (pauseMs === undefined && (isMissing(error) || this.#events.isCopy)) {
+      segment.unreadable.add(0, segment.bytes)
+      this.#failures.delete(segment)
+      this.#clock.after(0, () => this.#events.onRetry())
+      return
+    }
+    failure.cancelTimer = this.#clock.after(pauseMs ?? PAUSES_MS.at(-1)!, () =>
+      this.#retry(segment, failure),
+    )
   }
 
-  #retry(segment: Segment): void {
-    this.#waiting.delete(segment)
+  #firstFailure(segment: Segment, error: Error): Failure {
+    this.#events.logger.error(`cannot read ${segment.file}, will retry - ${error.message}`)
+    const failure = { tries: 0, error, isWaiting: false, cancelTimer: undefined }
+    this.#failures.set(segment, failure)
+    return failure
+  }
+
+  #retry(segment: Segment, failure: Failure): void {
+    failure.isWaiting = false
+    failure.cancelTimer = this.#clock.after(QUIET_MS, () => this.#failures.delete(segment))
+    // An operator may have replaced the file with a repaired copy, or removed it.
+    if (!segment.isRemoved) this.#open.forget(segment.file)
     this.#events.onRetry()
   }
 
-  #giveUp(segment: Segment): void {
-    this.#tries.delete(segment)
-    const { files } = this.#open
-    let file: ReturnType<OpenFiles['use']>
-    try {
-      file = this.#open.use(segment.file, 'read')
-    } catch (error) {
-      if (!isShortage(error as Error)) segment.unreadable.add(0, segment.bytes)
-      this.#clock.after(0, () => this.#retry(segment))
-      return
-    }
-    const found = this.#open.pinUntil(file, (unreadable: Holes) => {
-      segment.unreadable.addAll(unreadable)
-      this.#retry(segment)
-    })
-    findUnreadableLater(files, this.#clock, file.descriptor, segment.bytes, found)
+  close(): void {
+    for (const { cancelTimer } of this.#failures.values()) cancelTimer?.()
+    this.#failures.clear()
   }
 }

@@ -73,6 +73,10 @@ export class SyncCycle {
     return this.#waitingCount
   }
 
+  get isClosed(): boolean {
+    return this.#state === CLOSED
+  }
+
   get isSyncing(): boolean {
     const state = this.#state
     return state === SYNCING || state === SYNCING_DIRTY || state === SYNCING_DUE

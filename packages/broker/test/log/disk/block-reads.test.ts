@@ -7,6 +7,7 @@ import { MemoryBroker } from '../../support/memory-broker.ts'
 test('topics that all read from disk at once stay within the limits on descriptors and memory', async () => {
   const topics = Array.from({ length: 100 }, (_, i) => `t${i}`)
   const before = new MemoryBroker({ maxOpenFiles: 20, tailBytes: 32 * CHUNK_BYTES })
+  for (const topic of topics) before.channel(topic, 'c')
   for (const topic of topics) before.publishAndRun(topic, 'm')
   const broker = await before.reopen()
   const consumers = topics.map((topic) => broker.subscribe(topic, 'c'))

@@ -151,7 +151,7 @@ export class AdoptedStream implements AdoptedView {
       this.#term!.writer.writeOwnerRecord()
     }
     const owner = encodeOwnerRecord(this.#owner)
-    this.#context.files.replace(path.join(this.#folder, OWNER_FILE), owner, false)
+    this.#context.files.replace(path.join(this.#folder, OWNER_FILE), owner, true)
     return streamIndex
   }
 

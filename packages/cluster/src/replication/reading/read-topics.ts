@@ -10,7 +10,7 @@ import {
   readCheckpoint,
   type SavedChannel,
   type TimeSlicer,
-  STATE_FILE,
+  readState,
   TopicFolder,
 } from '@tsq/broker'
 import { parseTopicName, type TopicName } from '@tsq/protocol'
@@ -100,7 +100,7 @@ function foldersIn(root: string, files: LogFiles): TopicFolder[] {
     const name = entry.startsWith('.') ? undefined : parseTopicName(decodeName(entry))
     if (name === undefined) continue
     const folder = path.join(root, entry)
-    const state = decodeState(files.readWhole(path.join(folder, STATE_FILE)))
+    const state = decodeState(readState(files, folder))
     if (state === undefined) continue
     folders.push(new TopicFolder(files, folder, name, state.epoch, state, true))
   }

@@ -14,12 +14,16 @@ import fs from 'node:fs'
 import path from 'node:path'
 
 import {
+  checkpointsIn,
   decodeName,
   decodeState,
   findPadding,
   isCompacted,
   isMissing,
   parseSegmentName,
+  readCheckpointFile,
+  readEpochFile,
+  readState,
   SCHEDULES_FOLDER,
   SETTINGS_FILE,
   STATE_FILE,
@@ -31,6 +35,11 @@ import { NodeFiles } from '../../system/node-files.ts'
 
 const MAX_ATTEMPTS = 50
 const OWNER_FILE = 'owner.json'
+
+/** Reads a small file. One that nsqd replaces is briefly under another name. */
+type ReadFile = (files: NodeFiles, file: string) => Buffer | undefined
+
+const readStateFile: ReadFile = (files, file) => readState(files, path.dirname(file))
 
 /** Small files are held in memory, and segments are held open. */
 export type SnapshotFile =
@@ -95,12 +104,14 @@ export class Snapshot implements Disposable {
     }
     const roots = this.#roots()
     const topics = this.#topicsIn(roots)
-    const shapes = topics.map((topic) => shapeOf(this.#copy(`${topic}/${STATE_FILE}`)))
+    const shapes = topics.map((topic) =>
+      shapeOf(this.#copy(`${topic}/${STATE_FILE}`, readStateFile)),
+    )
     for (const topic of topics) this.#openSegments(topic)
     for (const topic of topics) {
-      for (const name of this.#list(topic)) {
-        if (name === SETTINGS_FILE || name.endsWith('.channel')) this.#copy(`${topic}/${name}`)
-      }
+      const names = this.#list(topic)
+      for (const name of checkpointsIn(names)) this.#copy(`${topic}/${name}`, readCheckpointFile)
+      if (names.includes(SETTINGS_FILE)) this.#copy(`${topic}/${SETTINGS_FILE}`)
     }
     for (const topic of topics) this.#openSegments(topic)
     for (const [file, descriptor] of this.#descriptors) this.#addSegment(file, descriptor)
@@ -109,7 +120,9 @@ export class Snapshot implements Disposable {
       this.#topicsIn(this.#roots()).join() === topics.join() &&
       this.files.every((file) => file.bytes >= (this.#openedBytes.get(file.path) ?? 0)) &&
       !topics.some((topic) => this.#hasMissedSplit(topic)) &&
-      topics.every((topic, i) => shapeOf(this.#read(`${topic}/${STATE_FILE}`)) === shapes[i])
+      topics.every(
+        (topic, i) => shapeOf(this.#read(`${topic}/${STATE_FILE}`, readStateFile)) === shapes[i],
+      )
     )
   }
 
@@ -144,7 +157,7 @@ export class Snapshot implements Disposable {
 
   /** Leaves out `.home`, with which a restored node would claim the replica stream of the original. */
   #copyRootFiles(root: string): void {
-    this.#copy(`${root}/.epoch`)
+    this.#copy(`${root}/.epoch`, readEpochFile)
     if (root !== 'topics') {
       this.#copy(`${path.posix.dirname(root)}/${OWNER_FILE}`)
       return
@@ -186,8 +199,8 @@ export class Snapshot implements Disposable {
     })
   }
 
-  #copy(file: string): Buffer | undefined {
-    const content = this.#read(file)
+  #copy(file: string, read?: ReadFile): Buffer | undefined {
+    const content = this.#read(file, read)
     if (content !== undefined) this.#add(file, content)
     return content
   }
@@ -196,8 +209,8 @@ export class Snapshot implements Disposable {
     this.files.push({ path: file, bytes: content.length, content })
   }
 
-  #read(file: string): Buffer | undefined {
-    return this.#system.readWhole(path.join(this.#dataPath, file))
+  #read(file: string, read: ReadFile = (files, at) => files.readWhole(at)): Buffer | undefined {
+    return read(this.#system, path.join(this.#dataPath, file))
   }
 
   #list(folder: string): string[] {

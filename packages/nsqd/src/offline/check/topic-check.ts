@@ -13,6 +13,7 @@ import {
   type LogFiles,
   NewerFormat,
   parseSegmentName,
+  readState,
   Segment,
   SETTINGS_FILE,
   STATE_FILE,
@@ -120,8 +121,8 @@ export class TopicCheck {
   }
 
   #readState(): TopicState | undefined {
-    const content = this.#files.readWhole(path.join(this.#folder, STATE_FILE))
     return this.#unlessNewer(STATE_FILE, () => {
+      const content = readState(this.#files, this.#folder)
       const state = decodeState(content)
       const text = content === undefined ? 'is missing' : 'is damaged'
       if (state === undefined) this.#problem(STATE_FILE, text, 'leaves the topic unpaused')

@@ -1,0 +1,84 @@
+import type { Clock } from '../../clock.ts'
+import type { Limiter } from '../disk/limiter.ts'
+
+/** A sync costs about 0.2 ms of CPU time, so this many take about 2 % of a core. */
+const SYNCS_PER_SECOND = 100
+
+/** Work that ends with exactly one call of `done`, which says whether it had to sync. */
+export type SyncTask = (done: (hasSynced: boolean) => void) => void
+
+/**
+ * Runs syncs that no publisher waits for: in order, one at a time and at a limited rate. Their cost
+ * therefore does not grow with the number of topics.
+ */
+export class PacedSyncs {
+  readonly #clock: Clock
+  readonly #limiter: Limiter
+  readonly #waiting = new Set<SyncTask>()
+  /** Whether a task is running, or the next one waits for the current second to end. */
+  #isBusy = false
+  #isStarting = false
+  #secondEndMs = -Infinity
+  #syncsLeft = 0
+  #cancelPause: (() => void) | undefined
+
+  constructor(clock: Clock, limiter: Limiter) {
+    this.#clock = clock
+    this.#limiter = limiter
+  }
+
+  /** Does nothing if the task is already waiting. */
+  add(task: SyncTask): void {
+    this.#waiting.add(task)
+    this.#startWaiting()
+  }
+
+  /** Removes a task that has not started. */
+  drop(task: SyncTask): void {
+    this.#waiting.delete(task)
+    if (this.#waiting.size > 0 || this.#cancelPause === undefined) return
+    this.#cancelPause()
+    this.#endPause()
+  }
+
+  #startWaiting(): void {
+    // Tasks that end at once would otherwise recurse as deep as the queue is long.
+    if (this.#isStarting) return
+    this.#isStarting = true
+    try {
+      for (const task of this.#waiting) {
+        if (this.#isBusy) return
+        this.#isBusy = true
+        if (this.#pauseIfSpent()) return
+        this.#waiting.delete(task)
+        this.#limiter.run(() => task((hasSynced) => this.#ended(hasSynced)))
+      }
+    } finally {
+      this.#isStarting = false
+    }
+  }
+
+  #pauseIfSpent(): boolean {
+    const now = this.#clock.now()
+    if (now >= this.#secondEndMs) {
+      this.#secondEndMs = now + 1_000
+      this.#syncsLeft = SYNCS_PER_SECOND
+    }
+    if (this.#syncsLeft > 0) return false
+    this.#cancelPause = this.#clock.after(this.#secondEndMs - now, () => this.#endPause())
+    return true
+  }
+
+  #endPause(): void {
+    this.#cancelPause = undefined
+    this.#isBusy = false
+    this.#startWaiting()
+  }
+
+  #ended(hasSynced: boolean): void {
+    if (hasSynced) this.#syncsLeft -= 1
+    this.#isBusy = false
+    this.#limiter.release()
+    this.#startWaiting()
+  }
+}

@@ -1,0 +1,30 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { Random, SEED } from '@tsq/testing'
+
+import { type Case, listCases, runCases } from './failed-calls.ts'
+import { LEVELS } from './workload.ts'
+
+/** One random case of each kind. */
+function sample(cases: readonly Case[], kindOf: (one: Case) => string): Case[] {
+  const random = new Random(SEED)
+  const kinds = [...new Set(cases.map(kindOf))]
+  return kinds.map((kind) => random.pick(cases.filter((one) => kindOf(one) === kind)))
+}
+
+for (const level of LEVELS) {
+  test(`each outcome and extent of a failed call loses nothing (--ack-after=${level})`, async () => {
+    await runCases(sample(await listCases(level), ({ outcome, extent }) => outcome + extent))
+  })
+}
+
+test('a segment that stays unreadable or unsyncable loses nothing', async () => {
+  const cases = (await listCases('write')).filter(
+    ({ site, outcome, extent }) =>
+      /^(readLater|syncLater) .*[.]log$/.test(site) && outcome === 'EIO' && extent === 'that file',
+  )
+  const first = cases.filter(({ site }, i) => cases.findIndex((one) => one.site === site) === i)
+  assert.ok(first.length >= 6)
+  await runCases(first)
+})

@@ -1,0 +1,220 @@
+// The scenario of both enumerations. It moves old, synced messages in every way that the broker can, in topics that have
+// history, ids, a schedule and segments to compact. Any operation may fail, and then promises nothing.
+
+import { setImmediate as turn } from 'node:timers/promises'
+
+import type { ChannelName } from '@tsq/protocol'
+
+import { DeadLetterQueue } from '../../src/dead/dead-letter-queue.ts'
+import { ManualClock } from '../../src/in-memory/manual-clock.ts'
+import type { AckAfter } from '../../src/log/context.ts'
+import type { LogFiles } from '../../src/log/files.ts'
+import { ChunkPool } from '../../src/log/memory/chunk-pool.ts'
+import type { BrokerOptions } from '../../src/options.ts'
+import { PublishFailure } from '../../src/publishing/outcomes.ts'
+import { doAll } from '../../src/steps.ts'
+import type { Consumer } from '../support/consumer.ts'
+import { DATA_PATH, ManualBroker } from '../support/manual-broker.ts'
+import { RecordingFiles } from '../support/recording-files.ts'
+import { bodyOf, CHANNEL, Ledger, nameIn, SCHEDULE, SYNCED_MS } from './ledger.ts'
+
+export const LEVELS = ['write', 'fsync'] as const satisfies readonly AckAfter[]
+export type Level = (typeof LEVELS)[number]
+
+const LATER_MS = 1_800_000
+const TRACKED = { dedupe_by: 'id', dedupe_for: '1s', track_ids: true, max_attempts: 1 }
+const TOPICS = [
+  { match: 'jobs', ...TRACKED },
+  { match: 'paused', ...TRACKED },
+  { match: 'failing', max_attempts: 1 },
+  { match: 'events', retain_for: '7d' },
+]
+
+/** Shared, since the first touch of fresh memory would take most of the time. */
+const pool = new ChunkPool(64 * 1024 * 1024)
+
+type Files = LogFiles & Pick<RecordingFiles, 'clock'>
+
+export function startBroker(files: Files, level: Level, wallMs: number): ManualBroker {
+  const options: Partial<BrokerOptions> = {
+    ackAfter: level,
+    maxBytesPerFile: 1_500,
+    maxMsgTimeoutMs: Number.MAX_SAFE_INTEGER,
+    topics: TOPICS,
+  }
+  return new ManualBroker(files, options, new ManualClock(wallMs), undefined, pool)
+}
+
+/** Frees the memory of a broker that is not used any more. */
+export function discard(broker: ManualBroker): void {
+  for (const { own } of broker.list()) own.exit()
+}
+
+/** Publishers, consumers and an operator, who record in a ledger what they were told. */
+export class Clients {
+  readonly broker: ManualBroker
+  readonly #ledger: Ledger
+  #unanswered: (() => boolean)[] = []
+
+  constructor(broker: ManualBroker, ledger: Ledger) {
+    this.broker = broker
+    this.#ledger = ledger
+  }
+
+  /** Lets time pass, and promises settle. */
+  async pass(ms: number): Promise<void> {
+    await turn()
+    this.broker.pass(ms, () => {
+      if (this.#unanswered.length > 0) this.#unanswered = this.#unanswered.filter((ask) => !ask())
+      return false
+    })
+  }
+
+  /** Publishes a message in a turn of its own. A version above 1 replaces the message with its id. */
+  publish(topic: string, name: string, { id = name, version = 1, delayMs = 0 } = {}): void {
+    const body = bodyOf(name, version)
+    const headers = { '##id': id, ...(version > 1 && { '##replace': `${name}-${version}` }) }
+    this.#send(topic, name, version, () => this.broker.publish(topic, body, delayMs, headers).from)
+  }
+
+  /** The broker's part of a schedule's run. */
+  async runSchedule(topic: string, name: string, id: string): Promise<void> {
+    const headers = JSON.stringify({ '##id': id })
+    const message = Buffer.from(`\0${String.fromCharCode(headers.length)}${headers}${bodyOf(name)}`)
+    const { own } = this.broker.topic(topic)
+    this.#send(topic, name, 1, () => own.intake.publishMarked(SCHEDULE, name, message, true))
+    await this.pass(10)
+    if (own.marks.has(SCHEDULE, name))
+      void own.syncMarked(SCHEDULE).then(() => this.#ledger.synced(name), expectDiskError)
+    await this.pass(10)
+  }
+
+  #send(topic: string, name: string, version: number, append: () => number): void {
+    const { broker } = this
+    try {
+      const from = append()
+      const { intake, endSequence } = broker.topic(topic).own
+      this.#unanswered.push(() => {
+        const outcome = intake.outcomeOf(from, endSequence)
+        if (outcome === 'acknowledged')
+          this.#ledger.acknowledged(name, version, broker.clock.wallMs())
+        return outcome !== 'pending'
+      })
+    } catch (error) {
+      if (!(error instanceof PublishFailure)) throw error
+    }
+    broker.turn.run()
+  }
+
+  /** Finishes or fails the messages whose names match, and postpones the others. */
+  async consume(topic: string, answers: { finish?: RegExp; fail?: RegExp }): Promise<void> {
+    const consumer: Consumer = this.broker.subscribe(topic, CHANNEL)
+    await this.pass(10)
+    consumer.setReady(0)
+    for (const delivery of consumer.take()) {
+      const name = nameIn(delivery.body)
+      if (answers.finish?.test(name) === true) {
+        this.#ledger.finished(name, this.broker.clock.wallMs())
+        consumer.finish(delivery)
+      } else if (answers.fail?.test(name) === true) {
+        consumer.requeue(delivery, 0)
+      } else {
+        consumer.requeue(delivery, LATER_MS, false)
+      }
+    }
+    consumer.leave()
+    await this.pass(10)
+  }
+
+  /** Starts to return a topic's dead letters. */
+  async returnDeadLetters(topic: string): Promise<void> {
+    const { broker } = this
+    const dead = broker.find(`${topic}.${CHANNEL}.dead`)!
+    const queue = new DeadLetterQueue(dead, (steps) => Promise.resolve(doAll(steps)))
+    void queue.return(broker.topic(topic), CHANNEL as ChannelName, {}, 100).catch(expectDiskError)
+    await this.pass(10)
+    await this.pass(10)
+  }
+}
+
+function expectDiskError(error: Error): void {
+  if (!(error instanceof PublishFailure) && !('code' in error)) throw error
+}
+
+export interface Prepared {
+  readonly files: RecordingFiles
+  readonly ledger: Ledger
+  readonly wallMs: number
+}
+
+const prepared = new Map<Level, Prepared>()
+
+/** The data path on which the workload starts: synced, and closed cleanly. */
+export async function prepare(level: Level): Promise<Prepared> {
+  const known = prepared.get(level) ?? (await fill(level))
+  prepared.set(level, known)
+  return { files: known.files.afterKill(), ledger: known.ledger.copy(), wallMs: known.wallMs }
+}
+
+async function fill(level: Level): Promise<Prepared> {
+  const clock = new ManualClock()
+  const files = new RecordingFiles(clock, { writesBeforeReplacing: false, blockBytes: 4096 })
+  files.makeFolder(DATA_PATH)
+  const broker = startBroker(files, level, clock.wallMs())
+  const ledger = new Ledger()
+  const clients = new Clients(broker, ledger)
+  for (const { match } of TOPICS) broker.channel(match, CHANNEL)
+  broker.topic('paused').setPaused(true)
+  clients.publish('paused', 'withheld')
+  for (let i = 0; i < 6; i++) clients.publish('events', `history-${i}`)
+  await clients.consume('events', { finish: /./ })
+  for (let i = 0; i < 6; i++) clients.publish('events', `backlog-${i}`)
+  for (let i = 0; i < 6; i++) clients.publish('failing', `doomed-${i}`)
+  for (let i = 0; i < 5; i++) clients.publish('jobs', `returned-${i}`)
+  await clients.consume('jobs', { fail: /./ })
+  for (let i = 0; i < 12; i++) {
+    if (i % 4 === 0) clients.publish('jobs', `straggler-${i}`)
+    else if (i % 4 === 1) clients.publish('jobs', `replaced-${i}`, { delayMs: LATER_MS })
+    else clients.publish('jobs', `done-${i}`)
+  }
+  await clients.pass(2 * SYNCED_MS)
+  await broker.close()
+  return { files, ledger, wallMs: broker.clock.wallMs() + 2 * SYNCED_MS }
+}
+
+/** What the clients do with each of two consecutive processes. */
+export const PROCESSES: readonly ((clients: Clients) => Promise<void>)[] = [
+  async (clients) => {
+    await clients.consume('jobs', { finish: /^done/ })
+    await clients.consume('events', { finish: /^backlog-[0-2]/ })
+    // The first dead letters of a channel, which create its dead-letter topic.
+    await clients.consume('failing', { fail: /./ })
+    await clients.pass(1_200)
+    // A new message takes the id of a dead letter, which is then returned, and a schedule uses that id too. Neither is replaced.
+    const rival = { id: 'returned-0', delayMs: LATER_MS }
+    clients.publish('jobs', 'rival', { ...rival, version: 2 })
+    await clients.pass(2_100)
+    await clients.returnDeadLetters('jobs')
+    await clients.pass(1_200)
+    await clients.runSchedule('jobs', 'scheduled', rival.id)
+    clients.publish('jobs', 'rival', { ...rival, version: 3 })
+    await clients.pass(2_100)
+    for (const i of [1, 5])
+      clients.publish('jobs', `replaced-${i}`, { version: 2, delayMs: LATER_MS })
+    clients.publish('paused', 'withheld', { version: 2 })
+    clients.publish('events', 'fresh')
+    await clients.pass(4_000)
+  },
+  async (clients) => {
+    clients.publish('jobs', 'replaced-9', { version: 2, delayMs: LATER_MS })
+    // An operation that saves the channel at once.
+    const { broker } = clients
+    for (const isPaused of [true, false])
+      broker.topic('jobs').setChannelPaused(broker.channel('jobs', CHANNEL), isPaused)
+    clients.publish('jobs', 'replaced-1', { version: 3, delayMs: LATER_MS })
+    broker.compactor.reclaim(Infinity)
+    clients.publish('failing', 'doomed-last')
+    await clients.consume('failing', { fail: /./ })
+    await clients.pass(3_000)
+  },
+]
