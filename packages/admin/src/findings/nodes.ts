@@ -8,6 +8,8 @@ import { FREE_SPACE, fullDiskSteps, isAlmostFull, isOutOfSpace } from './resourc
 
 /** As in the alert rules. */
 const MAX_CLOCK_DIFFERENCE_MS = 2_000
+/** A disk that is merely busy answers sooner. */
+const MAX_STALL_MS = 30_000
 /** A loss is an error for this long, and then a notice until the node restarts. */
 const RECENT_LOSS_MS = 3_600_000
 
@@ -57,6 +59,23 @@ export function nodeFindings({ address, health, node, replication, flow }: NodeR
       'notice',
       `${address} has only ${formatSize(free)} of disk space left.`,
       'Let consumers catch up, retain less, or enlarge the disk.',
+    )
+  }
+  for (const { file, error } of node?.unreadable_segments ?? []) {
+    add(
+      'SEGMENT_UNREADABLE',
+      'error',
+      `${address} cannot read ${file}, so the channels that need it are waiting: ${error}.`,
+      "Correct the file's owner and mode, or repair the disk; nsqd then continues by itself.",
+    )
+  }
+  const stalledMs = node?.disk_stalled_ms ?? 0
+  if (stalledMs >= MAX_STALL_MS) {
+    add(
+      'DISK_STALLED',
+      'error',
+      `The disk of ${address} has not answered a read or sync for ${waitText(stalledMs)}.`,
+      'Check the volume and the kernel log; nsqd continues by itself once the disk answers.',
     )
   }
   const isLossNamed = flow?.some(({ discards }) =>

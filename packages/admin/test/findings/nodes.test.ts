@@ -34,6 +34,16 @@ test('a loss is an error for an hour, unless the messages were still on the node
   )
 })
 
+test('an unreadable segment and a disk that does not answer are errors', () => {
+  const causesOf = (node: object): string[] =>
+    nodeFindings(report('a:1', { node })).map(({ code, cause }) => `${code}: ${cause}`)
+  assert.deepEqual(causesOf({ unreadable_segments: [{ file: '/d/1.log', error: 'EACCES' }] }), [
+    'SEGMENT_UNREADABLE: a:1 cannot read /d/1.log, so the channels that need it are waiting: EACCES.',
+  ])
+  assert.deepEqual(causesOf({ disk_stalled_ms: 29_000 }), [])
+  assert.match(causesOf({ disk_stalled_ms: 30_000 }).join(), /^DISK_STALLED: The disk of a:1/)
+})
+
 test('a disk that fails or has lost messages is an error', () => {
   const stats = { health: 'NOK - no space left', node: { lost_message_count: 3 } }
   assert.deepEqual(

@@ -25,6 +25,11 @@ import type { DiskSpace } from './disk-space.ts'
 import { latencySnapshot } from './latency.ts'
 import { memoryStats } from './memory.ts'
 
+/** How many unreadable segments `/stats` lists. */
+const MAX_UNREADABLE = 10
+/** A read or sync that takes less is not reported. */
+const MIN_STALL_MS = 1_000
+
 /** What `/stats` should leave out. */
 interface StatsFilter {
   /** Only this topic, or all. */
@@ -210,6 +215,8 @@ function nodeSnapshot({
   const denials = flow?.refusals.denials
   const { lostMessages } = broker.logContext.metrics
   const { lostLines, problem } = logLosses()
+  const stalledMs = Math.round(broker.logContext.openFiles.stalledMs)
+  const unreadable = broker.unreadableSegments().slice(0, MAX_UNREADABLE)
   return {
     memory_bytes: processStats().residentBytes,
     disk_bytes: topics
@@ -229,6 +236,8 @@ function nodeSnapshot({
     time_ms: Math.round(broker.clock.wallMs()),
     up_ms: Math.round(upMs),
     ...(lostMessages > 0 && { lost_message_count: lostMessages }),
+    ...(unreadable.length > 0 && { unreadable_segments: unreadable }),
+    ...(stalledMs >= MIN_STALL_MS && { disk_stalled_ms: stalledMs }),
     ...(broker.isDraining && { draining: true }),
   }
 }

@@ -107,6 +107,14 @@ const NODE = object(
     lost_message_count: integer(
       'How many messages could not be read from disk since the node started.',
     ),
+    unreadable_segments: list(
+      object({ file: text(), error: text() }),
+      'Up to ten segments that channels are waiting for, each with its `file` and the `error` of its last read.',
+      MAX_ITEMS,
+    ),
+    disk_stalled_ms: integer(
+      'For how long the oldest read or sync in progress has had no answer. Present from one second on.',
+    ),
     draining: boolean(
       'True if the node is draining: it refuses publishes and delivers its backlog.',
     ),

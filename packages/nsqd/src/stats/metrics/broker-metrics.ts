@@ -109,6 +109,16 @@ function logMetrics(metrics: Metrics, nsqd: MetricsHost): void {
     help: 'messages skipped because they could not be read from disk',
     read: () => totals.lostMessages,
   })
+  metrics.gauge({
+    name: 'nsqd_log_unreadable_segments',
+    help: 'segments that channels are waiting for, because reading them fails',
+    read: () => nsqd.broker.unreadableSegments().length,
+  })
+  metrics.gauge({
+    name: 'nsqd_log_stalled_seconds',
+    help: 'for how long the oldest read or sync in progress has had no answer',
+    read: () => nsqd.broker.logContext.openFiles.stalledMs / 1_000,
+  })
   metrics.counter({
     name: 'nsqd_log_compactions_total',
     help: 'segment rewrites by log compaction',
