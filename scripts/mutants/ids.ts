@@ -22,10 +22,10 @@ export const ID_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'track_ids: drops a message before its successor is synced',
-    file: PUBLISHES,
-    text: 'pending.syncFrom(first);',
-    replacement: '',
-    caughtBy: MODEL,
+    file: 'broker/dist/src/dedupe/pending-ids.js',
+    text: 'moves.add(one, successors, range[0], range[1]);',
+    replacement: ';',
+    caughtBy: 'packages/broker/test/file-faults/power-cuts.full.test.ts',
   },
   {
     name: 'track_ids: forgets a cancellation in a restart',

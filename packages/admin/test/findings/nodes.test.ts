@@ -34,9 +34,10 @@ test('a loss is an error for an hour, unless the messages were still on the node
   )
 })
 
+const causesOf = (node: object): string[] =>
+  nodeFindings(report('a:1', { node })).map(({ code, cause }) => `${code}: ${cause}`)
+
 test('an unreadable segment and a disk that does not answer are errors', () => {
-  const causesOf = (node: object): string[] =>
-    nodeFindings(report('a:1', { node })).map(({ code, cause }) => `${code}: ${cause}`)
   assert.deepEqual(causesOf({ unreadable_segments: [{ file: '/d/1.log', error: 'EACCES' }] }), [
     'SEGMENT_UNREADABLE: a:1 cannot read /d/1.log, so the channels that need it are waiting: EACCES.',
   ])

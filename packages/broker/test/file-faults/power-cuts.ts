@@ -17,6 +17,8 @@ interface Cut {
 
 const isSegment = (file: string): boolean => file.endsWith('.log')
 const isDead = (at: string): boolean => at.includes('.dead')
+/** The dead-letter topic of `failing` is new, so its files may never have been synced. */
+const isNew = (note: string): boolean => note.includes('failing.c.dead')
 const all = (): boolean => true
 
 /** Each is tried after every change. */
@@ -59,8 +61,6 @@ export function checkCut(
   )
   const broker = startBroker(left, level, wallMs)
   try {
-    // The dead-letter topic of `failing` is new, so its files may never have been synced.
-    const isNew = (note: string): boolean => note.includes('failing.c.dead')
     const lost = broker.notes.find((note) => / is (damaged|missing)/.test(note) && !isNew(note))
     if (lost !== undefined) throw new Error(lost)
     assert.ok(broker.topic('paused').isPaused, 'a topic is no longer paused')
