@@ -21,6 +21,8 @@ const SYNCED = '.synced'
 const SYNCING = '.syncing'
 const FOUND = '.found'
 const NEW = '.new'
+/** A file of this size is written without a pause, in which a sync could begin. */
+const AT_ONCE_BYTES = 64 * 1024
 /** The newest first. */
 const EARLIER = [SYNCING, FOUND, SYNCED] as const
 
@@ -119,6 +121,15 @@ export class ReplacedFiles {
     if (sync) {
       yield* files.replaceInSteps(file, parts, true)
       if (this.#unsynced.has(file)) this.#forget(file)
+      return
+    }
+    const known = this.#unsynced.get(file)
+    const isSmall = parts.reduce((sum, { length }) => sum + length, 0) <= AT_ONCE_BYTES
+    // The present version need not be kept, which saves a rename. With many topics this is the usual case.
+    if (isSmall && known?.isKept === true && known.syncing !== 'in place') {
+      doAll(files.replaceInSteps(file, parts, false))
+      known.isDoubtful = false
+      this.changed(file)
       return
     }
     yield* files.replaceInSteps(file + NEW, parts, false)
