@@ -8,7 +8,7 @@
 // - A checkpoint waits between its snapshot and its write.
 // - `topic.json` leaves the message out of its holes.
 // - The log cleaner and compaction keep the message.
-// - An adopted log is not deleted, and a schedule does not record the end of its run.
+// - An adopted log is not deleted, and neither a schedule nor a stranded copy records its progress.
 
 import { SequenceSet } from '../channel/window/sequence-set.ts'
 import type { LogContext } from '../log/context.ts'
@@ -85,12 +85,11 @@ export class Moves {
   }
 
   /**
-   * Syncs a successor of something that its caller removes elsewhere, such as a schedule's run.
+   * Syncs the successors of something that its caller removes elsewhere, such as a schedule's run.
    *
    * @throws file system errors. The caller must then keep what it was about to remove.
    */
-  syncSuccessor(log: SuccessorLog, sequence: number): Promise<void> {
-    const range = [sequence, sequence + 1] as const
+  syncSuccessors(log: SuccessorLog, range: Range): Promise<void> {
     if (log.isSynced(range)) return Promise.resolve()
     return new Promise((resolve, reject) =>
       this.#context.successorSyncs.add((done) =>

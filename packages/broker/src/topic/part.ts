@@ -251,7 +251,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   /** Resolves once a publisher's marked message is durable. The publisher may then record that it is stored. @throws file system errors. */
   async syncMarked(publisher: string): Promise<void> {
     const mark = this.marks.all.find((one) => one.publisher === publisher)
-    if (mark !== undefined) await this.moves.syncSuccessor(this.log, mark.sequence)
+    if (mark === undefined) return
+    await this.moves.syncSuccessors(this.log, [mark.sequence, mark.sequence + 1])
   }
 
   #onDiskRead(): void {

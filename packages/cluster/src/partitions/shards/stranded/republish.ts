@@ -66,7 +66,7 @@ export async function republish(compared: ComparedLog, context: Republishing): P
         publisher ??= topic.openPublisher()
         sent.push({
           sequence,
-          stored: publish(publisher, message, channels, broker.clock.wallMs()),
+          stored: publish(topic, publisher, message, channels, broker.clock.wallMs()),
         })
       }
       bytes += frame.length
@@ -87,8 +87,9 @@ function targetOf(broker: Broker, name: TopicName, channels: readonly string[]):
   throw new Error(`channel ${missing} does not exist; create it, or drop the copy`)
 }
 
-/** Returns the function that waits for the acknowledgement. */
+/** Returns the function that waits until the message is replicated, or else synced. */
 function publish(
+  { own }: Topic,
   publisher: Publisher,
   { frame, dueMs, hasHeaders }: StoredMessage,
   channels: 'all' | readonly string[],
@@ -103,5 +104,9 @@ function publish(
   else if (hasHeaders) from = intake.publishWithHeaders(body, 0, body.length, delayMs)
   else from = intake.publish(body, 0, body.length, delayMs)
   const to = publisher.endSequence
-  return () => whenStored(intake, from, to)
+  return async () => {
+    await whenStored(intake, from, to)
+    if (intake === own.intake && !own.isReplicated && from < to)
+      await own.moves.syncSuccessors(own.log, [from, to])
+  }
 }
