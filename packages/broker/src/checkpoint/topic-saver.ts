@@ -26,9 +26,6 @@ interface SavedPart extends PartState<CheckpointedChannel> {
   channelAwaitsSave(channel: CheckpointedChannel): void
 }
 
-/** `routine` is a periodic checkpoint. One that is needed `soon` may pause, unlike one that is needed `at once`. */
-type Urgency = 'routine' | 'soon' | 'at once'
-
 /** A checkpoint that needs more steps, each a fraction of a millisecond of work, is written in the background. */
 const STEPS_AT_ONCE = 8
 
@@ -136,7 +133,7 @@ export class TopicSaver {
 
   /** @param mustBeDurable whether this checkpoint must survive a power cut. */
   saveChannel(channel: CheckpointedChannel, mustBeDurable = false): void {
-    doAll(this.saveChannelInSteps(channel, mustBeDurable, 'at once'))
+    doAll(this.saveChannelInSteps(channel, mustBeDurable, false))
   }
 
   /**
@@ -150,7 +147,7 @@ export class TopicSaver {
       this.#saveInBackground(channel, saved)
       return
     }
-    const steps = this.saveChannelInSteps(channel, true, 'soon')
+    const steps = this.saveChannelInSteps(channel, true, false)
     for (let step = 0; step < STEPS_AT_ONCE; step++) {
       if (steps.next().done !== true) continue
       saved()
@@ -172,13 +169,15 @@ export class TopicSaver {
 
   /**
    * Saves a channel in steps. Stops early if another save of the channel starts in between.
+   *
+   * @param isRoutine whether the `Checkpointer` runs the steps. Only then may they pause.
    */
   *saveChannelInSteps(
     channel: CheckpointedChannel,
     mustBeDurable = false,
-    urgency: Urgency = 'routine',
+    isRoutine = true,
   ): Steps<void> {
-    const steps = this.#saveChannel(channel, mustBeDurable, urgency)
+    const steps = this.#saveChannel(channel, mustBeDurable, isRoutine)
     channel.saves.current = steps
     try {
       while (steps.next().done !== true) {
@@ -193,7 +192,7 @@ export class TopicSaver {
   *#saveChannel(
     channel: CheckpointedChannel,
     mustBeDurable: boolean,
-    urgency: Urgency,
+    isRoutine: boolean,
   ): Steps<void> {
     channel.checkpoints.isUnsaved = false
     if (channel.isExiting || this.#folder === undefined) return
@@ -214,10 +213,10 @@ export class TopicSaver {
     const outcome = yield* writeChannel(channel, this.#folder, {
       // Whether a channel is paused must survive a power cut.
       isDurable: mustBeDurable || isConfirmed || isPaused || saves.isPaused,
-      isRoutine: urgency === 'routine' && saves.awaitedCount === 0 && isPaused === saves.isPaused,
+      isRoutine: isRoutine && saves.awaitedCount === 0 && isPaused === saves.isPaused,
       isClosing: this.#folder.skipsUnchanged,
       onFailure: (error) => this.#failed(`checkpoint of channel(${channel.name})`, error),
-      beforeWrite: () => this.#awaitMoves(channel, urgency),
+      beforeWrite: () => this.#awaitMoves(channel, isRoutine),
     })
     if (outcome === 'written') {
       saves.count += 1
@@ -240,10 +239,10 @@ export class TopicSaver {
    *
    * @throws file system errors.
    */
-  *#awaitMoves({ saves }: CheckpointedChannel, urgency: Urgency): Steps<void> {
+  *#awaitMoves({ saves }: CheckpointedChannel, mayPause: boolean): Steps<void> {
     const { moves } = this.#topic
     if (moves.isEmpty) return
-    if (urgency === 'at once') {
+    if (!mayPause) {
       moves.syncNow()
       return
     }
