@@ -13,9 +13,10 @@ const lifecycle = caughtBy('broker/test/crash-states/lifecycle.full')
 const crashStates = caughtBy('broker/test/crash-states/crash-states.full')
 const powerCuts = caughtBy('broker/test/file-faults/power-cuts.full')
 const failedCalls = caughtBy('broker/test/file-faults/failed-calls.full')
+const staged = caughtBy('broker/test/checkpoint/background-syncs')
 const simulation = caughtBy('nsqd/test/simulation/simulation')
 
-/** Bugs in the log's files and syncs. Random models must catch them all. */
+/** Bugs in the log's files and syncs. Enumerations or random models catch all but the `staged` one. */
 export const STORAGE_MUTANTS: readonly Mutant[] = [
   lifecycle(
     'a deleted topic starts another sync',
@@ -78,7 +79,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     'yield* options.beforeWrite();',
     '',
   ),
-  powerCuts(
+  staged(
     'deletes a segment before the successors of its messages are synced',
     'history/log-cleaner',
     'this.#topic.moves.keeps(from, to)',

@@ -56,3 +56,19 @@ test('a checkpoint that waits for a dead letter delays no other topic, and then 
   broker.run()
   assert.equal(failing.channel.saves.count, waiting + 1)
 })
+
+test('a segment stays until the dead letters of its messages are synced', () => {
+  const broker = withSettings({ max_attempts: 1 }, { maxBytesPerFile: 100 })
+  broker.channel('t', 'c')
+  for (const body of ['a', 'b', 'c']) broker.pub(body.repeat(100))
+  broker.pass(5_000)
+  const segmentsOf = (): number => broker.t.own.log.segmentCount
+  const consumer = broker.consume()
+  broker.run()
+  for (const delivery of consumer.take()) consumer.requeue(delivery, 0)
+  broker.run()
+  broker.t.own.deleteUnneeded()
+  assert.equal(segmentsOf(), 3)
+  broker.pass(1_000)
+  assert.equal(segmentsOf(), 1)
+})

@@ -18,7 +18,7 @@ import { Clients, discard, type Level, prepare, PROCESSES, startBroker } from '.
 const FAULT_MS = 20_000
 /** Longer than any pause between retries, except compaction's. */
 const REPAIR_MS = 12_000
-/** The limit on file calls while the fault lasts and no client does anything. */
+/** The limit on file calls while the fault lasts and consumers only wait. */
 const MAX_CALLS_PER_SECOND = 100
 
 export interface Case extends Fault {
@@ -114,7 +114,7 @@ async function stop(failing: FailingFiles, broker: ManualBroker): Promise<void> 
 /** Waits while the fault lasts. The broker must do little meanwhile, and report the segments that it cannot read. */
 async function outlast(failing: FailingFiles, clients: Clients): Promise<void> {
   const before = failing.calls.length
-  await clients.pass(FAULT_MS)
+  await clients.keepReading(FAULT_MS)
   const perSecond = (failing.calls.length - before) / (FAULT_MS / 1_000)
   assert.ok(perSecond <= MAX_CALLS_PER_SECOND, 'the work during the fault is not bounded')
   const { broker } = clients

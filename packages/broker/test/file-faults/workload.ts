@@ -126,6 +126,17 @@ export class Clients {
     await this.pass(10)
   }
 
+  /** Takes deliveries from all topics for a while, and then gives them back. */
+  async keepReading(ms: number): Promise<void> {
+    const consumers = TOPICS.map(({ match }) => this.broker.subscribe(match, CHANNEL))
+    await this.pass(ms)
+    for (const consumer of consumers) {
+      consumer.setReady(0)
+      for (const delivery of consumer.take()) consumer.requeue(delivery, 0, false)
+      consumer.leave()
+    }
+  }
+
   /** Starts to return a topic's dead letters. */
   async returnDeadLetters(topic: string): Promise<void> {
     const { broker } = this
