@@ -32,7 +32,7 @@ import { PacedSyncs } from './log/sync/paced-syncs.ts'
 import type { LogContext } from './log/context.ts'
 import type { Logger } from './logger.ts'
 import { BROKER_DEFAULTS, type BrokerOptions } from './options.ts'
-import { PublishFailure } from './publishing/outcomes.ts'
+import { diskFailure, PublishFailure } from './publishing/outcomes.ts'
 import { TopicRules } from './settings/rules.ts'
 import { TopicSettings } from './settings/topic-settings.ts'
 import { type TopicFolder, TopicFolders } from './topic-folder.ts'
@@ -272,9 +272,10 @@ export class Broker implements TopicHost {
     return this.internalTopic(name).own
   }
 
-  #create(name: TopicName, hostRefusal: string | undefined, isUnlisted = false): Topic {
-    const refusal = hostRefusal ?? this.#whyClosed(name)
-    if (refusal !== undefined) throw new PublishFailure(refusal)
+  #create(name: TopicName, hostRefusal: PublishFailure | undefined, isUnlisted = false): Topic {
+    if (hostRefusal !== undefined) throw hostRefusal
+    const refusal = this.#whyClosed(name)
+    if (refusal !== undefined) throw new PublishFailure('replication', refusal)
     this.logger.info(`TOPIC(${name}): created`)
     try {
       const topic = isEphemeralName(name)
@@ -289,7 +290,8 @@ export class Broker implements TopicHost {
       return topic
     } catch (error) {
       this.logger.error(`TOPIC(${name}): failed to create topic - ${(error as Error).message}`)
-      throw new PublishFailure((error as Error).message, { cause: error })
+      const reason = error instanceof PublishFailure ? error.reason : 'disk'
+      throw new PublishFailure(reason, (error as Error).message, { cause: error })
     }
   }
 
@@ -458,12 +460,13 @@ export class Broker implements TopicHost {
   }
 
   /** Why all publishes are refused; undefined while they are not. */
-  get refusal(): string | undefined {
-    return this.isDraining ? 'draining' : this.ownRefusal
+  get refusal(): PublishFailure | undefined {
+    return this.isDraining ? new PublishFailure('stopping', 'draining') : this.ownRefusal
   }
 
-  get ownRefusal(): string | undefined {
-    return this.#folders.isMarked ? undefined : this.failure()?.message
+  get ownRefusal(): PublishFailure | undefined {
+    const failure = this.#folders.isMarked ? undefined : this.failure()
+    return failure && diskFailure(failure)
   }
 
   #watchDisk(dataPath: string): void {

@@ -126,13 +126,14 @@ test('deeper channels that have just lost their consumers do not hide one beyond
   )
 })
 
-test('the advice for a refusal follows its error', () => {
+test('the advice for a refusal follows its code, or the text of an nsqd that sends none', () => {
   for (const [reason, error, expected] of [
     ['disk', 'ENOSPC', /abandoned channels.*dead letters/],
     ['disk', 'EIO', /repair/],
     ['unauthorized', 'E_AUTH_FAILED', /auth server/],
     ['unauthorized', 'E_UNAUTHORIZED', /permissions/],
   ] as const) {
+    assert.match(nextOf({ refusals: [{ reason, error: 'ENOSPC', code: error }] }), expected)
     assert.match(nextOf({ refusals: [{ reason, error }] }), expected)
   }
 })

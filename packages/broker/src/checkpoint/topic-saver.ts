@@ -4,7 +4,7 @@ import type { CheckpointedChannel } from '../channel/interfaces.ts'
 import type { LastRetention } from '../history/last-retention.ts'
 import type { LogContext } from '../log/context.ts'
 import { Holes } from '../log/holes.ts'
-import { PublishFailure } from '../publishing/outcomes.ts'
+import { diskFailure } from '../publishing/outcomes.ts'
 import { doAll, type Steps } from '../steps.ts'
 import { PLAIN_FORMAT, type TopicState } from '../topic/stored-state.ts'
 import { isSmall, writeChannel } from './channel-writer.ts'
@@ -323,7 +323,7 @@ export class TopicSaver {
       this.#folder?.writeState({ ...this.#state(), ...change })
     } catch (error) {
       this.#failed('writing topic.json', error as Error)
-      throw new PublishFailure((error as Error).message, { cause: error })
+      throw diskFailure(error as Error)
     }
   }
 

@@ -89,7 +89,7 @@ export class DiskReserve {
       if (!this.#hasRoom(bytes, share, mayFree)) {
         this.#refusedBytes = Math.max(this.#refusedBytes, bytes)
         const cause = this.#fail()
-        throw new PublishFailure(cause.message, { cause })
+        throw new PublishFailure('disk', cause.message, { cause })
       }
     }
     this.charge(bytes)

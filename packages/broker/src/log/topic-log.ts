@@ -165,7 +165,7 @@ export class TopicLog extends ReadableLog {
 
   #refuseWhenFull(bytes: number): void {
     if (this.tail.pendingBytes + bytes <= this.context.options.tailBytes) return
-    throw new PublishFailure(this.failure?.message ?? 'full', { cause: this.failure })
+    throw new PublishFailure('disk', this.failure?.message ?? 'full', { cause: this.failure })
   }
 
   /**

@@ -1,6 +1,7 @@
 import type { TopicName } from '@tsq/protocol'
 
 import type { Broker } from '../broker.ts'
+import { PublishFailure } from '../publishing/outcomes.ts'
 import type { Replicator } from '../replicator.ts'
 import { TimeSlicer } from '../time-slicer.ts'
 import type { Steps } from '../steps.ts'
@@ -28,7 +29,7 @@ export class AdoptedTopics extends MountedDataPath {
   readonly kind = 'adopted'
   readonly nodeId: number
   readonly replicator: Replicator | undefined
-  readonly refusal = 'adopted topics take no publishes'
+  readonly refusal = new PublishFailure('other', 'adopted topics take no publishes')
   readonly ownRefusal = this.refusal
   /** Resolves once all topics are open, or when this is closed. */
   readonly opened: Promise<void>

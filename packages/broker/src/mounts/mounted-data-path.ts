@@ -17,14 +17,15 @@ import { TopicPart } from '../topic/part.ts'
 import type { Replicator } from '../replicator.ts'
 import type { Turn } from '../turn.ts'
 import { type Logger, PrefixedLogger } from '../logger.ts'
+import type { PublishFailure } from '../publishing/outcomes.ts'
 
 /** Hosts the logs of an additional data path, sharing a broker's memory, open files, timers and turn. */
 export abstract class MountedDataPath implements PartHost {
   abstract readonly kind: PartKind
   abstract readonly nodeId: number
   abstract readonly replicator: Replicator | undefined
-  abstract readonly refusal: string | undefined
-  abstract readonly ownRefusal: string | undefined
+  abstract readonly refusal: PublishFailure | undefined
+  abstract readonly ownRefusal: PublishFailure | undefined
   readonly clock: Clock
   readonly random: () => number
   readonly turn: Turn

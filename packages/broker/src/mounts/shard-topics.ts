@@ -7,7 +7,7 @@ import { recoverDeadLetters } from '../dead/recovery.ts'
 import { isDeadLetterTopic, KEPT } from '../dead/format.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import type { LogFiles } from '../log/files.ts'
-import { PublishFailure } from '../publishing/outcomes.ts'
+import { diskFailure, PublishFailure } from '../publishing/outcomes.ts'
 import type { Steps } from '../steps.ts'
 import { TopicFolders } from '../topic-folder.ts'
 import type { Leadership } from '../topic/leadership.ts'
@@ -148,7 +148,7 @@ export class ShardTopics extends MountedDataPath {
         part.setCatalogVersion(this.#catalogVersionOf(name))
       }
     } catch (error) {
-      throw new PublishFailure((error as Error).message, { cause: error })
+      throw diskFailure(error as Error)
     }
     if (this.isJoined(part)) this.own.find(name)!.channel(KEPT)
     else part.channel(KEPT)
@@ -156,11 +156,12 @@ export class ShardTopics extends MountedDataPath {
     return part
   }
 
-  get refusal(): string | undefined {
-    return this.own.failure()?.message
+  get refusal(): PublishFailure | undefined {
+    const failure = this.own.failure()
+    return failure && diskFailure(failure)
   }
 
-  get ownRefusal(): string | undefined {
+  get ownRefusal(): PublishFailure | undefined {
     const { refusal } = this
     return refusal === undefined || this.leadership.takesDeadLetters ? undefined : refusal
   }

@@ -230,7 +230,7 @@ export class Intake {
    * @throws {PublishFailure}
    */
   replace(message: Buffer, delayMs: number, isProbe = false): Replacement {
-    if (this.tracked === undefined) throw new PublishFailure('track_ids is off')
+    if (this.tracked === undefined) throw new PublishFailure('other', 'track_ids is off')
     const flags = HAS_HEADERS | WANTS_RESULT | (isProbe ? IS_PROBE : 0)
     const from = this.tracked.publish(message, 0, message.length, delayMs, flags)
     const { result } = this.tracked
@@ -462,11 +462,12 @@ export class Intake {
    *
    * @param count how many of the messages are subject to `max_depth`, which is checked once a turn.
    */
-  #open(count: number, hostRefusal: string | undefined, isDeadLetter = false): void {
-    if (this.#topic.isExiting) throw new PublishFailure('exiting')
+  #open(count: number, hostRefusal: PublishFailure | undefined, isDeadLetter = false): void {
+    if (this.#topic.isExiting) throw new PublishFailure('maintenance', 'exiting')
+    if (hostRefusal !== undefined) throw hostRefusal
     const { replica } = this.#topic
-    const refusal = hostRefusal ?? (isDeadLetter ? replica?.deadLetterRefusal : replica?.refusal)
-    if (refusal !== undefined) throw new PublishFailure(refusal)
+    const refusal = isDeadLetter ? replica?.deadLetterRefusal : replica?.refusal
+    if (refusal !== undefined) throw new PublishFailure('replication', refusal)
     this.#host.clock.stamp(this.#stamp)
     if (this.isDirty && (count === 0 || !this.#isUnchecked)) return
     if ((this.#topic.hasMaxDepth || this.#topic.isEphemeral) && count > 0)
@@ -522,8 +523,8 @@ export class Intake {
   outcomeOf(from: number, to: number): PublishOutcome {
     if (to <= this.#topic.log.ackedSequence)
       return this.#topic.log.failureOf(from, to) ?? 'acknowledged'
-    if (this.#topic.isExiting) return new PublishFailure('exiting')
-    return from < this.#brokenSequence ? new PublishFailure('internal error') : 'pending'
+    if (this.#topic.isExiting) return new PublishFailure('maintenance', 'exiting')
+    return from < this.#brokenSequence ? new PublishFailure('other', 'internal error') : 'pending'
   }
 
   /** Calls `waiter.acked()` once, the next time that publishes may have succeeded or failed. */

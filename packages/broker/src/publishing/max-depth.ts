@@ -15,7 +15,11 @@ import type { PartSet, PartState } from '../topic/part-state.ts'
 import { PublishFailure } from './outcomes.ts'
 
 /** A publish was refused because a backlog has reached `max_depth` or a limit on memory. */
-export class TopicFull extends PublishFailure {}
+export class TopicFull extends PublishFailure {
+  constructor(message: string) {
+    super('full', message)
+  }
+}
 
 /**
  * Checks that a channel would not be full if it began at `start`. A full channel would drop the

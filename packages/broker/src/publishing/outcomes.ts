@@ -45,13 +45,38 @@ export function whenStored(intake: Outcomes, from: number, to: number): Promise<
   })
 }
 
+/** The kind of cause for which a publish was refused or has failed. */
+export type FailureReason =
+  /** A backlog has reached `max_depth` or a limit on memory. The failure is a `TopicFull`. */
+  | 'full'
+  /** The node is draining. */
+  | 'stopping'
+  /** The topic is being closed, deleted, resized or restored. */
+  | 'maintenance'
+  /** The node's disk is full or failing. The failure's `cause` is the system's error. */
+  | 'disk'
+  /** NATS or a partition's leader has not confirmed the publish, or is unavailable. */
+  | 'replication'
+  | 'other'
+
 /**
- * A publish was refused or has failed. `message` is for the client: `exiting`, or what the disk
- * reported.
+ * A publish was refused or has failed. Code decides by `reason`. The message is for the client,
+ * such as `exiting` or what the disk reported.
  */
 export class PublishFailure extends Error {
   override readonly name = 'PublishFailure'
   readonly code = 'E_PUB_FAILED'
+  readonly reason: FailureReason
+
+  constructor(reason: FailureReason, message: string, options?: ErrorOptions) {
+    super(message, options)
+    this.reason = reason
+  }
+}
+
+/** The failure of a publish that an error of the disk has caused. */
+export function diskFailure(cause: Error): PublishFailure {
+  return new PublishFailure('disk', cause.message, { cause })
 }
 
 /** A topic's entry in `/stats`, without its channels. */

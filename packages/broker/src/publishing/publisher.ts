@@ -37,8 +37,6 @@ export interface Receipt {
 
 /** The cluster's side of a partitioned topic. */
 export interface TopicRouter {
-  /** Whether publishes are refused because an operator is resizing or restoring the topic. */
-  readonly isPaused?: boolean
   /**
    * Opens a publisher for one connection or HTTP request. The publisher keeps its messages in
    * order, and forwards no more of them after one has failed.

@@ -14,6 +14,7 @@ import type { TopicRules } from '../settings/rules.ts'
 import type { Turn } from '../turn.ts'
 import type { Leadership } from './leadership.ts'
 import type { Logger } from '../logger.ts'
+import type { PublishFailure } from '../publishing/outcomes.ts'
 import type { PartKind } from './part-kind.ts'
 
 /**
@@ -45,12 +46,12 @@ export interface PartHost {
    */
   readonly reserve?: DiskReserve
   /** Why all publishes are refused; undefined while they are not. */
-  readonly refusal: string | undefined
+  readonly refusal: PublishFailure | undefined
   /**
    * Why nsqd's internal publishes are refused; undefined while they are not. Unlike clients'
    * publishes, they are accepted while the node drains.
    */
-  readonly ownRefusal: string | undefined
+  readonly ownRefusal: PublishFailure | undefined
   /** Whether the host is shutting down. Disconnects then do not count as failed deliveries. */
   readonly isStopping: boolean
   /**

@@ -129,7 +129,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
   openPublisher(): Publisher {
     if (this.router !== undefined) return this.router.openPublisher()
     const refusal = this.settings.isPartitioned ? this.#host.refusalOf(this) : undefined
-    if (refusal !== undefined) throw new PublishFailure(refusal)
+    if (refusal !== undefined) throw new PublishFailure('replication', refusal)
     return this
   }
 

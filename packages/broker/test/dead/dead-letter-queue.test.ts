@@ -266,7 +266,7 @@ test('a dead letter that cannot be republished stays in the queue', async () => 
   const broker = withDeadLetters(['m'])
   const publish = broker.t.intake.publishFor.bind(broker.t.intake)
   broker.t.intake.publishFor = () => {
-    throw new PublishFailure('no space')
+    throw new PublishFailure('disk', 'no space')
   }
   await assert.rejects(returnDeadLetters(broker), PublishFailure)
   broker.t.intake.publishFor = publish

@@ -148,7 +148,7 @@ test('a message stays pending until its dead letter can be stored', () => {
   let attempts = 0
   broker.deadTopic = (name) => {
     attempts += 1
-    if (attempts <= 2) throw new PublishFailure('full')
+    if (attempts <= 2) throw new PublishFailure('disk', 'full')
     return deadTopic(name)
   }
   requeueAll(broker, consumer)

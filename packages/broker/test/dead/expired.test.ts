@@ -15,7 +15,7 @@ for (const keys of [{}, { order_by: 'key' }, { fair_by: 'key' }]) {
       const broker = withSettings({ ...SETTINGS, ...keys })
       const consumer = broker.consume('c', { readyCount: 0 })
       const failing = mock.method(broker.topic('t.c.dead').intake, 'publishDeadLetter', () => {
-        throw new PublishFailure('unavailable')
+        throw new PublishFailure('replication', 'unavailable')
       })
       broker.mpub(MANY)
       broker.advance(10_001)

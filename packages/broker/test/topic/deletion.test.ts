@@ -88,7 +88,10 @@ test('a deleted topic closes its subscribers and fails its pending publishes', (
   assert.ok(broker.delete('t'))
   assert.equal(broker.delete('t'), false)
   assert.ok(consumer.isClosed)
-  assert.deepEqual(topic.intake.outcomeOf(end - 1, end), new PublishFailure('exiting'))
+  assert.deepEqual(
+    topic.intake.outcomeOf(end - 1, end),
+    new PublishFailure('maintenance', 'exiting'),
+  )
   assert.throws(() => topic.intake.publish(Buffer.from('x'), 0, 1, 0), { message: 'exiting' })
   broker.run()
   assert.deepEqual(consumer.takeBodies(), [])

@@ -344,8 +344,9 @@ export class Coordinator implements RouterHost {
     return this.#routers.get(name)
   }
 
-  refusal(): string | undefined {
-    return this.#context.broker.isDraining ? 'draining' : undefined
+  refusal(): PublishFailure | undefined {
+    const { broker } = this.#context
+    return broker.isDraining ? broker.refusal : undefined
   }
 
   forwarderOf(shard: number): Forwarder {
@@ -386,13 +387,13 @@ export class Coordinator implements RouterHost {
     if (creating !== undefined) return creating
     const start = place && seekOf(this.#context.broker.find(topic)!, channel, place, false)
     if (place !== undefined && start === undefined) {
-      throw new PublishFailure(`from: ${place.kind} not found on this node`)
+      throw new PublishFailure('other', `from: ${place.kind} not found on this node`)
     }
     const change: Change = { kind: 'create', channel, start }
     creating = this.operations
       .change(topic, change)
       .catch((cause: unknown) => {
-        throw new PublishFailure((cause as Error).message, { cause })
+        throw new PublishFailure('replication', (cause as Error).message, { cause })
       })
       .finally(() => this.#creating.delete(key))
     this.#creating.set(key, creating)

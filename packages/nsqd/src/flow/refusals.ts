@@ -1,8 +1,9 @@
-// Refused publishes and logins are recorded where the client is answered, so that every cause is covered.
+// Refused publishes and logins are recorded where the client is answered, so that every cause is
+// covered.
 
-import { type Broker, type PublishFailure, TopicFull } from '@tsq/broker'
+import { type Broker, PublishFailure } from '@tsq/broker'
 import type { DenialsSnapshot, RefusalReason, RefusalSnapshot } from '@tsq/admin/stats'
-import type { TopicName } from '@tsq/protocol'
+import type { ErrorCode, TopicName } from '@tsq/protocol'
 
 import { Run } from './run.ts'
 
@@ -18,11 +19,28 @@ const EXPECTED: ReadonlySet<RefusalReason> = new Set([
   'unauthorized',
 ])
 
+type DenialCode = ErrorCode | 'TLS_REQUIRED' | 'TLS_HANDSHAKE_FAILED'
+
+interface Cause {
+  readonly reason: RefusalReason
+  /**
+   * The system's error code for `disk`, and the one that the client received for `unauthorized`.
+   */
+  readonly code?: string | undefined
+}
+
+/** The latest run of refusals for one topic and reason, with the last one's text and code. */
+interface Entry {
+  readonly run: Run
+  error: string
+  code: string
+}
+
 /** A node's recent refusals, by topic and reason. */
 export class Refusals {
   readonly #broker: Broker
-  readonly #topics = new Map<string, Map<RefusalReason, { readonly run: Run; error: string }>>()
-  readonly #denials = { run: new Run(), error: '', host: '' }
+  readonly #topics = new Map<string, Map<RefusalReason, Entry>>()
+  readonly #denials = { run: new Run(), error: '', code: '', host: '' }
 
   constructor(broker: Broker) {
     this.#broker = broker
@@ -34,48 +52,60 @@ export class Refusals {
       this.#topics.size < MAX_NAMES ||
       this.#topics.has(topic) ||
       this.#broker.find(topic) !== undefined
-    this.#add(isNamed ? topic : OTHER, this.#reasonOf(topic, failure), failure.message)
+    this.#add(isNamed ? topic : OTHER, this.#causeOf(failure), failure.message)
   }
 
-  /** The request did not reach its topic. @param topic as the client sent it. */
+  /**
+   * A publish was refused before it reached its topic.
+   *
+   * @param topic as the client sent it.
+   * @param error for `unauthorized`, the bare code that the client received.
+   */
   rejected(topic: string, reason: 'invalid' | 'unauthorized' | 'other', error: string): void {
-    this.#add(this.#broker.find(topic)?.name ?? OTHER, reason, error)
+    const code = reason === 'unauthorized' ? error : undefined
+    this.#add(this.#broker.find(topic)?.name ?? OTHER, { reason, code }, error)
   }
 
-  /** A client could not connect, log in or subscribe. A producer then never gets as far as a publish. */
-  denied(error: string, host: string): void {
+  /**
+   * A client could not connect, log in or subscribe. A producer then never gets as far as a
+   * publish.
+   */
+  denied(code: DenialCode, error: string, host: string): void {
     this.#denials.run.add(1, this.#broker.clock.now())
     this.#denials.error = error.slice(0, MAX_ERROR_LENGTH)
+    this.#denials.code = code
     this.#denials.host = host
   }
 
   /** Undefined if there was none within the last hour. */
   get denials(): DenialsSnapshot | undefined {
-    const { run, error, host } = this.#denials
+    const { run, error, code, host } = this.#denials
     const nowMs = this.#broker.clock.now()
-    return run.isRecent(nowMs) ? { ...run.snapshot(nowMs), error, host } : undefined
+    return run.isRecent(nowMs) ? { ...run.snapshot(nowMs), error, code, host } : undefined
   }
 
-  #reasonOf(name: TopicName, failure: PublishFailure): RefusalReason {
+  /**
+   * The reason that operators see. It is the failure's own, unless a state of the whole node is
+   * behind it: a node that stops interrupts any publish, and one whose disk fails cannot replicate.
+   */
+  #causeOf(failure: PublishFailure): Cause {
     const broker = this.#broker
-    const topic = broker.find(name)
-    if (failure instanceof TopicFull) return 'max_depth'
-    if (broker.isDraining || broker.isStopping) return 'stopping'
-    if (failure.message === 'exiting' || topic?.router?.isPaused === true) return 'maintenance'
-    const isSystemError = failure.cause instanceof Error && 'syscall' in failure.cause
-    if (isSystemError || broker.failure() !== undefined) return 'disk'
-    const isReplicated =
-      topic?.settings.isPartitioned === true || broker.replicator?.isReplicated(name) === true
-    return isReplicated ? 'replication' : 'other'
+    const { reason } = failure
+    if (reason === 'full') return { reason: 'max_depth' }
+    if (broker.isDraining || broker.isStopping) return { reason: 'stopping' }
+    if (reason === 'disk') return { reason, code: systemCodeOf(failure) }
+    const diskError = reason === 'replication' ? broker.failure() : undefined
+    return diskError ? { reason: 'disk', code: systemCodeOf(diskError) } : { reason }
   }
 
-  #add(topic: string, reason: RefusalReason, error: string): void {
+  #add(topic: string, { reason, code = '' }: Cause, error: string): void {
     const { clock, logger } = this.#broker
     let reasons = this.#topics.get(topic)
     if (reasons === undefined) this.#topics.set(topic, (reasons = new Map()))
     let entry = reasons.get(reason)
-    if (entry === undefined) reasons.set(reason, (entry = { run: new Run(), error }))
+    if (entry === undefined) reasons.set(reason, (entry = { run: new Run(), error, code }))
     entry.error = error.slice(0, MAX_ERROR_LENGTH)
+    entry.code = code
     if (!entry.run.add(1, clock.now())) return
     logger[EXPECTED.has(reason) ? 'info' : 'warn'](
       `TOPIC(${topic}): refusing publishes (${reason}): ${entry.error}`,
@@ -90,10 +120,11 @@ export class Refusals {
     const reasons = this.#topics.get(topic)
     if (reasons === undefined) return []
     const nowMs = this.#broker.clock.now()
-    return Array.from(reasons, ([reason, { run, error }]) => ({
+    return Array.from(reasons, ([reason, { run, error, code }]) => ({
       reason,
       ...run.snapshot(nowMs),
       error,
+      code,
     }))
   }
 
@@ -108,4 +139,11 @@ export class Refusals {
       if (reasons.size === 0) this.#topics.delete(topic)
     }
   }
+}
+
+/** The code of the system's error behind an error, such as `ENOSPC`. */
+function systemCodeOf(error: Error): string | undefined {
+  const deeper = error.cause instanceof Error ? systemCodeOf(error.cause) : undefined
+  if (deeper !== undefined || error instanceof PublishFailure) return deeper
+  return (error as NodeJS.ErrnoException).code
 }

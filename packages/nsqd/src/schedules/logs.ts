@@ -80,7 +80,8 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
     const leader = shards.led.get(shard)
     if (leader?.isServing !== true) return undefined
     const find = (topic: TopicName): TopicPart | undefined => {
-      if (!leader.isServing) throw new PublishFailure(`this node no longer leads shard ${shard}`)
+      if (!leader.isServing)
+        throw new PublishFailure('replication', `this node no longer leads shard ${shard}`)
       return leader.find(topic)
     }
     async function open(name: TopicName, message: ScheduledMessage): Promise<TopicPart> {
@@ -90,11 +91,11 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
       }
       const entry = catalog.get(name)
       const restoring = entry && unfinishedRestore(entry)
-      if (restoring !== undefined) throw new PublishFailure(restoring)
+      if (restoring !== undefined) throw new PublishFailure('maintenance', restoring)
       const part = find(name)
       const isResizing = entry?.layout?.resize !== undefined
       if (part === undefined || isResizing || shardOf(name, message) !== shard) {
-        throw new PublishFailure(`the partitions of topic ${name} are changing`)
+        throw new PublishFailure('maintenance', `the partitions of topic ${name} are changing`)
       }
       broker.internalTopic(name).openPublisher()
       return part

@@ -497,7 +497,11 @@ export class Session
       },
       failed: (why) => {
         const error = new ProtocolError('E_IDENTIFY_FAILED', `IDENTIFY failed ${why}`)
-        this.#host.refusals?.denied(`TLS handshake failed (${why})`, this.#transport.remoteHost)
+        this.#host.refusals?.denied(
+          'TLS_HANDSHAKE_FAILED',
+          `TLS handshake failed (${why})`,
+          this.#transport.remoteHost,
+        )
         this.#log('info', error.message)
         this.#fail(encodeError(error.message))
       },

@@ -59,12 +59,13 @@ test('refusals over both protocols are in /stats and the metrics, by reason', as
 
 test('a denied login is reported for an hour', () => {
   const { flow, broker } = monitored()
-  flow.refusals.denied('E_AUTH_FAILED for AUTH', '10.0.0.7')
+  flow.refusals.denied('E_AUTH_FAILED', 'E_AUTH_FAILED for AUTH', '10.0.0.7')
   assert.deepEqual(flow.refusals.denials, {
     count: 1,
     first_age_ms: 0,
     last_age_ms: 0,
     error: 'E_AUTH_FAILED for AUTH',
+    code: 'E_AUTH_FAILED',
     host: '10.0.0.7',
   })
   broker.advance(3_600_000)
@@ -87,10 +88,21 @@ test('a run of refusals is logged once, an error for a minute, and a notice for 
 
 test('a disk that refuses any number of new topics is one finding, and takes bounded memory', () => {
   const { flow, status } = monitored()
-  const failure = new PublishFailure('ENOSPC', {
-    cause: Object.assign(new Error('ENOSPC'), { syscall: 'mkdir' }),
+  const failure = new PublishFailure('disk', 'cannot create it', {
+    cause: Object.assign(new Error('cannot create it'), { code: 'ENOSPC' }),
   })
   for (let i = 0; i < 1_000; i++) flow.refusals.failed(`t${i}` as TopicName, failure)
   assert.equal(flow.refusals.topics.length, 101)
   assert.match(status(), /^error PUBLISHES_REFUSED a refused 1,000 .*enlarge the disk.$/)
+})
+
+test("a refusal is listed under its failure's reason, whatever its text", () => {
+  const { broker, flow } = monitored()
+  const reasons = ['maintenance', 'disk', 'replication', 'stopping', 'other'] as const
+  for (const reason of reasons)
+    flow.refusals.failed(broker.t.name, new PublishFailure(reason, 'exiting'))
+  assert.deepEqual(
+    flow.refusals.of('t').map(({ reason, code }) => [reason, code]),
+    reasons.map((reason) => [reason, '']),
+  )
 })

@@ -15,7 +15,10 @@ import {
 
 /** A refusal is an error for this long, and then a notice. */
 const RECENT_MS = 60_000
-/** A failover or an election in NATS refuses publishes for up to this long, and producers retry them. */
+/**
+ * A failover or an election in NATS refuses publishes for up to this long, and producers retry
+ * them.
+ */
 const FAILOVER_MS = 15_000
 
 const USE_TLS = 'That node requires TLS. Turn it on in the client.'
@@ -25,7 +28,7 @@ interface Kind {
   readonly isExpected?: boolean
   /** Whether one cause affects many topics, which then share a finding. */
   readonly isShared?: boolean
-  next(topic: string, error: string): string
+  next(topic: string, code: string): string
 }
 
 const KINDS: Readonly<Record<RefusalReason, Kind>> = {
@@ -35,8 +38,8 @@ const KINDS: Readonly<Record<RefusalReason, Kind>> = {
   },
   disk: {
     isShared: true,
-    next: (_, error) =>
-      /\bENOSPC\b/.test(error) ? `${FREE_SPACE}.` : 'Free disk space or repair the disk.',
+    next: (_, code) =>
+      code === 'ENOSPC' ? `${FREE_SPACE}.` : 'Free disk space or repair the disk.',
   },
   replication: {
     isShared: true,
@@ -54,13 +57,25 @@ const KINDS: Readonly<Record<RefusalReason, Kind>> = {
   },
   unauthorized: {
     isExpected: true,
-    next: (_, error) => {
-      if (error.startsWith('TLS_REQUIRED')) return USE_TLS
-      return /^(E_)?AUTH_FAILED/.test(error)
+    next: (_, code) => {
+      if (code === 'TLS_REQUIRED') return USE_TLS
+      return code === 'AUTH_FAILED' || code === 'E_AUTH_FAILED'
         ? "Check the producer's secret, and that the auth server responds, if there is one."
         : "Check the producer's secret and permissions."
     },
   },
+}
+
+function codeOf({ code, error }: { code?: string | undefined; error: string }): string {
+  return code ?? codeInLegacyText(error)
+}
+
+/**
+ * An nsqd up to 0.4.0 reports only the text of a refusal or denial, so its code is read from that.
+ */
+function codeInLegacyText(error: string): string {
+  if (/\bENOSPC\b/.test(error)) return 'ENOSPC'
+  return error.startsWith('TLS ') ? 'TLS_HANDSHAKE_FAILED' : error.split(' ', 1)[0]!
 }
 
 function kindOf({ reason }: RefusalSnapshot): Kind {
@@ -96,15 +111,14 @@ export function denialFindings(nodes: readonly NodeReport[]): Finding[] {
       code: 'CLIENTS_DENIED',
       level: 'notice',
       cause: `${nodesOf(all)} denied access to ${totalOf(all, 'connection')}, the last ${waitText(lastMs)} ago${from}: ${last.error}`,
-      next: denialAdvice(last.error),
+      next: denialAdvice(codeOf(last)),
     },
   ]
 }
 
-function denialAdvice(error: string): string {
-  const [code = ''] = error.split(' ')
+function denialAdvice(code: string): string {
   if (code === 'TLS_REQUIRED') return USE_TLS
-  if (code === 'TLS')
+  if (code === 'TLS_HANDSHAKE_FAILED')
     return "Check that the client trusts nsqd's certificate, and sends its own if nsqd requires one."
   if (code === 'E_AUTH_DISABLED')
     return 'That node has no users. Add them, or let the client send no secret.'
@@ -126,7 +140,7 @@ function findingOf(group: readonly Observed<RefusalSnapshot>[]): TopicFinding {
     code: 'PUBLISHES_REFUSED',
     level: isError(last) ? 'error' : 'notice',
     cause: `${nodesOf(group)} refused ${totalOf(group, 'publish request')} to ${names}, the last ${waitText(lastMs)} ago: ${error}`,
-    next: kindOf(last).next(topic, error),
+    next: kindOf(last).next(topic, codeOf(last)),
     ...(topics.length === 1 && node.topics.has(topic) && { link: topicLink(topic) }),
   }
 }

@@ -48,11 +48,18 @@ const run = {
   last_age_ms: integer('The time since the last occurrence.'),
 }
 
-const REFUSAL = object({
-  reason: oneOf(REFUSAL_REASONS),
-  ...run,
-  error: text('The error of the last refused publish.'),
-})
+const REFUSAL = object(
+  {
+    reason: oneOf(REFUSAL_REASONS),
+    ...run,
+    error: text('The error of the last refused publish.'),
+  },
+  {
+    code: text(
+      "The code of that error: the system's for `disk`, such as `ENOSPC`, and the one that the client received for `unauthorized`. Empty for other reasons.",
+    ),
+  },
+)
 const DISCARD = object({ channel, reason: oneOf(DISCARD_REASONS), ...run })
 const RISK = object({ channel: text(), reason: oneOf(RISK_REASONS), ...run })
 const STALL = object({
@@ -98,7 +105,11 @@ export const DENIALS = object(
     error: text('The error of the last denial, with the command that failed.'),
     host: text('The host of the client that was denied last. Empty on a Unix socket.'),
   },
-  {},
+  {
+    code: text(
+      'The code of the last denial: that of an error frame, `TLS_REQUIRED` or `TLS_HANDSHAKE_FAILED`.',
+    ),
+  },
   {
     description:
       "The latest series of failed TLS handshakes and failed IDENTIFY, AUTH, SUB or RDY commands, with the last `error` and that client's `host`. Present for an hour after the last failure.",

@@ -181,7 +181,7 @@ export class LogWriter {
   #addFailed(from: number, to: number, error: Error): void {
     this.#events.onFailed(from, to)
     this.#failed.add(from, to)
-    this.#failure = new PublishFailure(error.message, { cause: error })
+    this.#failure = new PublishFailure('disk', error.message, { cause: error })
     const ranges = this.#failed.ranges()
     if (ranges.length > MAX_FAILED_RANGES) this.#failed.dropBelow(ranges[0]![1])
   }

@@ -1,12 +1,6 @@
 // Hot: the leader's side of forwarding.
 
-import {
-  checkRoomToReturn,
-  PublishFailure,
-  TopicFull,
-  type TopicPart,
-  whenStored,
-} from '@tsq/broker'
+import { checkRoomToReturn, PublishFailure, type TopicPart, whenStored } from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
 import { type Refusal, REFUSALS, type Target } from '../peers/messages.ts'
@@ -50,7 +44,7 @@ export async function appendBatch(
     const { target, part } = targets[index]!
     try {
       if (result === DUPLICATE && reader.kind !== KIND.withdrawn) {
-        if (part === undefined) throw new PublishFailure(OUTDATED)
+        if (part === undefined) throw new PublishFailure('maintenance', OUTDATED)
         const next = part.endSequence
         const from = publish(part, target, batch, reader)
         if (from === undefined) result = NOT_FOUND
@@ -65,7 +59,7 @@ export async function appendBatch(
       if (!(error instanceof PublishFailure)) throw error
       // Senders share equal refusals, so that the response stays smaller than the batch.
       const known = refusals.findIndex(({ reason }) => reason === error.message)
-      if (known < 0) refusals.push({ reason: error.message, isFull: error instanceof TopicFull })
+      if (known < 0) refusals.push(refusalOf(error))
       result = known < 0 ? -refusals.length : -(known + 1)
       refused.set(reader.sender, result)
     }
@@ -106,4 +100,9 @@ function publish(
   return hasHeaders
     ? intake.publishWithHeaders(batch, start, end, delayMs)
     : intake.publish(batch, start, end, delayMs)
+}
+
+function refusalOf({ message, reason }: PublishFailure): Refusal {
+  const isMaintenance = reason === 'maintenance' || undefined
+  return { reason: message, isFull: reason === 'full', isMaintenance }
 }

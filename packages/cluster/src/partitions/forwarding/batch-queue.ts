@@ -74,7 +74,10 @@ export class BatchQueue {
         ? this.bytes > MAX_WAITING_BYTES + SPARE_BYTES
         : this.bytes > MAX_WAITING_BYTES || this.#isOverdue(own, nowMs)
     if (isFull)
-      throw new PublishFailure(`too many bytes are waiting for the leader of shard ${this.#shard}`)
+      throw new PublishFailure(
+        'replication',
+        `too many bytes are waiting for the leader of shard ${this.#shard}`,
+      )
     const round = (own?.round ?? this.#round) + 1
     let at = this.#batches.length
     while (at > 0 && this.#batches[at - 1]!.round > round) at -= 1

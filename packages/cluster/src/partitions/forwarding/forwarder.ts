@@ -3,7 +3,7 @@
 import { type Clock, PublishFailure, TopicFull } from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
-import { REFUSALS } from '../peers/messages.ts'
+import { type Refusal, REFUSALS } from '../peers/messages.ts'
 import type { Leader, Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { NotDelivered } from '../../replication/transport.ts'
@@ -158,7 +158,7 @@ export class Forwarder implements ShardQueue {
         report(batch, await this.#deliver(batch))
         this.#unconfirmed = undefined
       } catch (cause) {
-        const failure = new PublishFailure((cause as Error).message, { cause })
+        const failure = new PublishFailure('replication', (cause as Error).message, { cause })
         if (this.#unconfirmed !== undefined) {
           this.#unconfirmed.failure = { atMs: this.#context.clock.now(), reason: failure.message }
         }
@@ -234,11 +234,15 @@ export class Forwarder implements ShardQueue {
   }
 }
 
+/** Any other problem of the leader, such as its disk, is for this node a problem of replication. */
+function failureOf({ reason, isFull, isMaintenance = false }: Refusal): PublishFailure {
+  if (isFull) return new TopicFull(reason)
+  return new PublishFailure(isMaintenance ? 'maintenance' : 'replication', reason)
+}
+
 function report({ senders, numbers, probes }: Batch, response: Buffer): void {
   const end = senders.length * RESULT_BYTES
-  const failures = json
-    .parse(REFUSALS, response.toString('utf8', end))
-    .map(({ reason, isFull }) => (isFull ? new TopicFull(reason) : new PublishFailure(reason)))
+  const failures = json.parse(REFUSALS, response.toString('utf8', end)).map(failureOf)
   for (let i = 0; i < senders.length; i++) {
     const at = i * RESULT_BYTES
     const result = response.readDoubleBE(at)

@@ -3,7 +3,7 @@
 import {
   type AckWaiter,
   type Publisher,
-  PublishFailure,
+  type PublishFailure,
   type PublishOutcome,
   type Receipt,
   type Replacement,
@@ -36,7 +36,7 @@ export interface Routes {
   readonly name: TopicName
   readonly generation: number
   readonly isClosed: boolean
-  readonly refusal: string | undefined
+  readonly refusal: PublishFailure | undefined
   readonly target: Buffer
   targetFor(channel: ChannelName, isReturn?: boolean): Buffer
   /** Undefined for a message with neither a key nor an id. */
@@ -134,7 +134,7 @@ export class RoutedPublisher implements Publisher, Sender {
   ): number {
     if (this.#failure !== undefined) throw this.#failure
     const { refusal } = this.#routes
-    if (refusal !== undefined) throw new PublishFailure(refusal)
+    if (refusal !== undefined) throw refusal
     const headers = kind === KIND.plain ? start : start + HEADERS_LENGTH_BYTES
     const body = kind === KIND.plain ? start : headers + source.readUInt16BE(start)
     let forwarder = this.#routes.forwarderFor(source, headers, body, end)

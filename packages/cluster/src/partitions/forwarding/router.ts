@@ -1,6 +1,12 @@
 // Hot: chooses the partition of every message.
 
-import { Partitioner, type Position, type Publisher, type TopicRouter } from '@tsq/broker'
+import {
+  Partitioner,
+  type Position,
+  type Publisher,
+  PublishFailure,
+  type TopicRouter,
+} from '@tsq/broker'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import {
@@ -22,7 +28,7 @@ interface FormerRouting {
 
 export interface RouterHost {
   /** Why this node refuses all publishes; undefined while it does not. */
-  refusal(): string | undefined
+  refusal(): PublishFailure | undefined
   forwarderOf(shard: number): Forwarder
   proberOf(shard: number): Forwarder
   leads(shard: number): boolean
@@ -71,12 +77,9 @@ export class Router implements TopicRouter, Routes {
     this.#probed = this.#former
   }
 
-  get refusal(): string | undefined {
-    return this.#pause ?? this.#host.refusal()
-  }
-
-  get isPaused(): boolean {
-    return this.#pause !== undefined
+  get refusal(): PublishFailure | undefined {
+    if (this.#pause !== undefined) return new PublishFailure('maintenance', this.#pause)
+    return this.#host.refusal()
   }
 
   /** Stops probing for the other former counts. */

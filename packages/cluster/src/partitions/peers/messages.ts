@@ -94,10 +94,16 @@ export const TARGET = json.object<Target>({
 export interface Refusal {
   readonly reason: string
   readonly isFull: boolean
+  /** Whether the topic is being deleted or resized. Nodes up to 0.4.0 never say so. */
+  readonly isMaintenance?: boolean | undefined
 }
 
 export const REFUSALS = json.array(
-  json.object<Refusal>({ reason: ['reason', json.string], isFull: ['isFull', json.boolean] }),
+  json.object<Refusal>({
+    reason: ['reason', json.string],
+    isFull: ['isFull', json.boolean],
+    isMaintenance: ['isMaintenance', json.optional(json.boolean)],
+  }),
 )
 
 export interface Backlog {

@@ -38,7 +38,8 @@ export class Epochs {
   next(last: number): number {
     const next = Math.max(last, this.#last) + 1
     if (this.#reserved - next < LOW) void this.#reserveMore(next)
-    if (next > this.#reserved) throw new PublishFailure('no quorum to create a topic')
+    if (next > this.#reserved)
+      throw new PublishFailure('replication', 'no quorum to create a topic')
     return next
   }
 

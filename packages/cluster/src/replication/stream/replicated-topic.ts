@@ -88,7 +88,7 @@ export class ReplicatedTopic implements TopicReplica, Acknowledged {
     this.#events.onFailed(this.ackedSequence, this.#takenSequence)
     const ranges = this.#failed.ranges()
     if (ranges.length > MAX_FAILED_RANGES) this.#failed.dropBelow(ranges[0]![1])
-    this.#failure = new PublishFailure(reason)
+    this.#failure = new PublishFailure('replication', reason)
     this.ackedSequence = Infinity
     this.#events.onAcked()
     return count

@@ -26,8 +26,9 @@ export function recordRefusal(
   }
   // Except for IDENTIFY, the text of an error may quote the client's bytes.
   const code = client.lacksTls ? 'TLS_REQUIRED' : error.code
-  if (OPENING_COMMANDS.includes(command))
-    refusals.denied(command === 'IDENTIFY' ? error.message : `${code} for ${command}`, client.host)
+  if (command === 'IDENTIFY') refusals.denied(error.code, error.message, client.host)
+  else if (OPENING_COMMANDS.includes(command))
+    refusals.denied(code, `${code} for ${command}`, client.host)
   // The client keeps that publish until the topic is declared.
   if (!isPublish || code === 'E_UNDECLARED') return
   const topic = input.text(1)

@@ -85,7 +85,7 @@ void test('a return that the topic refuses says why, and keeps the dead letters'
   const nsqd = await runNsqd(t)
   await deadLetterAll(nsqd, ['{"id":1}'])
   t.mock.method(nsqd.broker.find('orders')!, 'openPublisher', () => {
-    throw new PublishFailure('topic orders is being restored')
+    throw new PublishFailure('maintenance', 'topic orders is being restored')
   })
   const { status, body } = await call(nsqd.httpAddress, 'POST', `/dead/return?${BILLING}`)
   assert.equal(status, 503)

@@ -27,7 +27,7 @@ async function respond({ handle }: Route, topic: string): Promise<unknown> {
 }
 
 function refuse(): never {
-  throw new PublishFailure('refused')
+  throw new PublishFailure('replication', 'refused')
 }
 
 function keepsTraces(): boolean {
