@@ -11,6 +11,7 @@ const caughtBy =
   })
 const steps = caughtBy('broker/test/full-disk/steps.full')
 const backups = caughtBy('nsqd/test/offline/backup/compaction.full')
+const earlyDeletion = caughtBy('broker/test/full-disk/early-deletion')
 const batchSizes = caughtBy('broker/test/dead/batch-sizes')
 const expiry = caughtBy('broker/test/history/expiry.model')
 
@@ -72,6 +73,12 @@ export const COMPACTION_MUTANTS: readonly Mutant[] = [
     'nsqd/offline/backup/backup',
     'if (isOverwritten(file))',
     'if (false)',
+  ),
+  earlyDeletion(
+    'a restart forgets that ids were deleted early',
+    'broker/topic/part',
+    'folder.state.deletedUntilMs ?? 0',
+    '0',
   ),
   batchSizes(
     'a return publishes all its dead letters at once',

@@ -8,6 +8,7 @@ export type TopicReport = Pick<
   | 'unlisted'
   | 'partitions'
   | 'resize'
+  | 'deleted_early'
   | 'restoring'
   | 'missing_partitions'
 >
@@ -55,6 +56,7 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
     setting_hashes: hashes,
     partitions,
     resize,
+    deleted_early: deletedEarly,
     restoring,
     missing_partitions: missing,
   } = topic
@@ -65,6 +67,7 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
     ...(topic.unlisted === true && { unlisted: true }),
     ...(partitions && { partitions }),
     ...(resize && { resize }),
+    ...(deletedEarly && { deleted_early: deletedEarly }),
     ...(restoring === true && { restoring }),
     ...(missing !== undefined && { missing_partitions: missing }),
   }

@@ -37,6 +37,7 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
     resizeFindings(reports),
     restoring.map(restoreFinding),
     namesWith('missing_partitions').map((topic) => missingFinding(nodes, topic)),
+    namesWith('deleted_early').map((topic) => deletedEarlyFinding(nodes, topic)),
   ].flatMap(limited)
 }
 
@@ -201,6 +202,27 @@ function missingFinding(nodes: readonly NodeReport[], topic: string): Finding {
     level: 'error',
     cause: `topic ${topic} lacks its partitions on ${listed(affected.map(({ address }) => address))}: ${reasonOf(affected[0]!)}`,
     next: 'If NATS is reachable, restore the topic from a backup, partition it again, or delete it there.',
+    link: topicLink(topic),
+  }
+}
+
+function deletedEarlyFinding(nodes: readonly NodeReport[], topic: string): Finding {
+  const affected = nodes.flatMap(({ address, topics }) => {
+    const deleted = topics.get(topic)?.deleted_early
+    return deleted === undefined ? [] : [{ address, ...deleted }]
+  })
+  const until = new Date(Math.max(...affected.map((one) => one.until_ms))).toISOString()
+  const losesIds = affected.some(({ ids }) => ids)
+  const effects = [
+    ...(affected.some(({ history }) => history) ? ['a replay lacks them despite retain_for'] : []),
+    ...(losesIds ? ['after a restart their duplicates are stored again despite dedupe_for'] : []),
+  ]
+  const restart = losesIds ? ' If possible, do not restart nsqd until dedupe_for has passed.' : ''
+  return {
+    code: 'DELETED_EARLY',
+    level: losesIds ? 'warning' : 'notice',
+    cause: `a full disk on ${listed(affected.map(({ address }) => address))} has deleted the finished messages of topic ${topic} up to ${until}: ${effects.join(', and ')}`,
+    next: `Enlarge the disk, or set max_depth on the topic that filled it.${restart}`,
     link: topicLink(topic),
   }
 }

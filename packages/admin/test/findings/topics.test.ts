@@ -72,3 +72,17 @@ test('a node that has long heard nothing of a leader that others know is stalled
     'partition 0 of orders has been stalled on n1:4151 for 9 s: it does not hear from the leader n0:4151',
   ])
 })
+
+function findingsFor(history: boolean, ids: boolean) {
+  const topic = { topic_name: 'payments', deleted_early: { until_ms: 1_000, history, ids } }
+  return topicFindings([report('a:4151', { topics: [topic] }), report('b:4151')])
+}
+
+test('history and ids that a full disk has deleted are reported with their topic', () => {
+  const [both, ...others] = findingsFor(true, true)
+  assert.deepEqual([both?.code, both?.level, others], ['DELETED_EARLY', 'warning', []])
+  assert.match(both!.cause, /on a:4151 has .* payments up to 1970-.*retain_for.*dedupe_for/)
+  const [history] = findingsFor(true, false)
+  assert.equal(history?.level, 'notice')
+  assert.doesNotMatch(history.cause + history.next, /dedupe_for/)
+})

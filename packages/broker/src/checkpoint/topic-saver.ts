@@ -21,6 +21,7 @@ interface SavedPart extends PartState<CheckpointedChannel> {
   readonly isExiting: boolean
   readonly moves: Moves
   readonly lastRetention: LastRetention | undefined
+  readonly retention: { readonly deletedUntilMs: number }
   hasDurableChannel(): boolean
   channelUnsaved(channel: CheckpointedChannel): void
   channelAwaitsSave(channel: CheckpointedChannel): void
@@ -307,6 +308,14 @@ export class TopicSaver {
   }
 
   /**
+   * Writes `topic.json` on a disk that is known to be full, and returns whether it fitted. A failure
+   * is retried, but does not mark the disk as failed.
+   */
+  trySaveState(): boolean {
+    return this.#context.retryQueue.attempt('save state', () => this.#writeState()) === undefined
+  }
+
+  /**
    * Raises the topic's format version, so that releases that do not support it refuse to open the topic. Must be called
    * before anything is written in that format.
    *
@@ -361,6 +370,7 @@ export class TopicSaver {
     const { isPaused, releasedSequence, log, idPrefixes, channels, catalogVersion } = this.#topic
     const holes = this.#durableHoles()
     const marks = this.#topic.marks.all
+    const deletedUntilMs = Math.ceil(this.#topic.retention.deletedUntilMs)
     const quotas = [...channels].flatMap(([channel, { quota }]) =>
       quota === undefined ? [] : [{ channel, usage: quota.usage }],
     )
@@ -380,6 +390,7 @@ export class TopicSaver {
       ...(this.#topic.lastRetention && { retention: this.#topic.lastRetention }),
       ...(marks.length > 0 && { marks }),
       ...(quotas.length > 0 && { quotas }),
+      ...(deletedUntilMs > 0 && { deletedUntilMs }),
       ...(replays.length > 0 && { replays }),
     }
   }

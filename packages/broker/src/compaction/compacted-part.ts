@@ -2,12 +2,14 @@ import type { CompactedChannel } from '../channel/interfaces.ts'
 import type { TopicSaver } from '../checkpoint/topic-saver.ts'
 import type { LogCleaner } from '../history/log-cleaner.ts'
 import type { Moves } from '../topic/moves.ts'
+import type { Retention } from '../history/retention.ts'
 import type { PartState } from '../topic/part-state.ts'
 
 /** What compaction needs of a topic part. */
 export interface CompactedPart extends PartState<CompactedChannel> {
   readonly cleaner: LogCleaner
   readonly moves: Moves
+  readonly retention: Retention
   readonly saver: TopicSaver
   deleteUnneeded(): void
 }

@@ -8,9 +8,11 @@ import type { DiskReserve } from './disk-reserve.ts'
 /** Free space is checked after a quarter of it has been written, within these limits. */
 const MIN_CHECK_BYTES = 64 * 1024
 const MAX_CHECK_BYTES = 16 * 1024 * 1024
-/** After an attempt that freed nothing, the next waits this many times as long as it took. */
+/** After an attempt that freed nothing, the next waits this multiple of that attempt's time. */
 const BACKOFF_FACTOR = 20
 const WARN_INTERVAL_MS = 60_000
+const LOST_IDS =
+  'A restart will forget the ids of these messages, although dedupe_for has not passed'
 
 interface PressureHost {
   readonly logContext: LogContext
@@ -28,7 +30,8 @@ export class DiskPressure {
   readonly #logger: Logger
   #bytesUntilCheck = 0
   #nextAttemptMs = 0
-  #nextWarningMs = 0
+  /** When each topic may be named in the log again. */
+  readonly #nextWarningMs = new WeakMap<CompactedPart, number>()
 
   constructor(dataPath: string, { logContext, compactor, reserve, logger }: PressureHost) {
     this.#dataPath = dataPath
@@ -55,7 +58,7 @@ export class DiskPressure {
     if (freeBytes < this.#reserve.bytes) this.#reserve.check()
   }
 
-  /** A write does not fit. Returns whether any was freed. History goes only if nothing else can. */
+  /** Frees space for a write, and returns whether it did. History is deleted only as a last resort. */
   makeRoom(): boolean {
     const hadDraft = this.#compactor.hasTask
     return (
@@ -81,7 +84,7 @@ export class DiskPressure {
     let oldestMs = Infinity
     let kept: CompactedPart | undefined
     for (const topic of this.#compactor.topics) {
-      // Its retention settings are unknown.
+      // A topic with damaged settings keeps everything, since its retention is unknown.
       if (topic.settings.isDamaged) continue
       if (topic.cleaner.isNeededForDedupe) {
         kept = topic
@@ -95,20 +98,30 @@ export class DiskPressure {
     if (oldest === undefined) {
       if (kept === undefined) return false
       this.#warn(
+        kept,
         `DISK: full, but partitioned topic ${kept.name} keeps its finished messages for dedupe_for. Add space or lower that setting`,
       )
       return false
     }
-    oldest.cleaner.discardOldest()
+    const { cleaner, retention, saver } = oldest
+    // The record of the loss precedes the deletion if it fits, so that a crash does not hide it.
+    retention.recordEarlyDeletion(oldestMs)
+    const isSaved = saver.trySaveState()
+    cleaner.discardOldest()
+    if (!isSaved) saver.trySaveState()
     const until = new Date(oldestMs).toISOString()
-    this.#warn(`DISK: full, deleting the history of topic ${oldest.name} up to ${until}`)
+    const effect = retention.earlyDeletion?.losesIds === true ? `. ${LOST_IDS}` : ''
+    this.#warn(
+      oldest,
+      `DISK: full, deleting the history of topic ${oldest.name} up to ${until}${effect}`,
+    )
     return true
   }
 
-  #warn(text: string): void {
+  #warn(topic: CompactedPart, text: string): void {
     const now = this.#context.clock.now()
-    if (now < this.#nextWarningMs) return
-    this.#nextWarningMs = now + WARN_INTERVAL_MS
+    if (now < (this.#nextWarningMs.get(topic) ?? 0)) return
+    this.#nextWarningMs.set(topic, now + WARN_INTERVAL_MS)
     this.#logger.warn(text)
   }
 }

@@ -2,6 +2,7 @@ import type { Alarms, AlarmTarget } from '../alarms.ts'
 import type { Clock } from '../clock.ts'
 import type { SegmentView } from '../log/readable-log.ts'
 import type { TopicLog } from '../log/topic-log.ts'
+import type { Logger } from '../logger.ts'
 import type { TopicValues } from '../settings/table.ts'
 
 // Only whole segments are deleted, so history outlasts `retain_for`. A segment covers 1/16 of that time, and sealing
@@ -16,12 +17,24 @@ const MIN_TTL_INTERVAL_MS = 20_000
 /** Capped, because the wall clock may be changed in the meantime. */
 const MAX_INTERVAL_MS = 3_600_000
 
+/** Finished messages that a full disk has deleted, and that the topic's settings would still keep. */
+export interface EarlyDeletion {
+  /** When the newest of them was published, in Unix ms. */
+  readonly untilMs: number
+  /** Whether `retain_for` covers some of them, which a replay then lacks. */
+  readonly losesHistory: boolean
+  /** Whether `dedupe_for` covers some of them. Their ids do not survive a restart. */
+  readonly losesIds: boolean
+}
+
 /** Decides how long fully consumed segments are retained. */
 export class Retention implements AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
   /** Whether a segment behind all cursors still waits for a channel's keys, so that its size is not history. */
   isBacklog: (segment: SegmentView) => boolean = () => false
+  /** The publish time of the newest message that a full disk has deleted, in Unix ms; 0 if none. */
+  deletedUntilMs = 0
   readonly #log: TopicLog
   readonly #clock: Clock
   readonly #alarms: Alarms
@@ -122,6 +135,29 @@ export class Retention implements AlarmTarget {
   /** Whether the id of a message published at this time, in Unix ms, is still remembered. */
   dedupes(publishedMs: number): boolean {
     return this.#dedupeMs > 0 && this.#clock.wallMs() - publishedMs <= this.#dedupeMs
+  }
+
+  /** Notes that history up to this publish time is about to be deleted to free space. */
+  recordEarlyDeletion(untilMs: number): void {
+    this.deletedUntilMs = Math.max(this.deletedUntilMs, Math.min(untilMs, this.#clock.wallMs()))
+  }
+
+  /** Undefined once the deleted messages would have gone anyway. */
+  get earlyDeletion(): EarlyDeletion | undefined {
+    const untilMs = this.deletedUntilMs
+    if (untilMs === 0) return undefined
+    const losesHistory = this.keepsHistory && this.#clock.wallMs() - untilMs <= this.#forMs
+    const losesIds = this.dedupes(untilMs)
+    return losesHistory || losesIds ? { untilMs, losesHistory, losesIds } : undefined
+  }
+
+  /** Logs an early deletion from before the topic was opened, if it still matters. */
+  warnOfEarlyDeletion(logger: Logger): void {
+    const deletion = this.earlyDeletion
+    if (deletion === undefined) return
+    const until = new Date(deletion.untilMs).toISOString()
+    const effect = deletion.losesIds ? ', so their duplicates are stored again' : ''
+    logger.warn(`a full disk has deleted the finished messages up to ${until} early${effect}`)
   }
 
   /** Stops retaining the oldest segment. On a full disk, accepting publishes matters more than history. */

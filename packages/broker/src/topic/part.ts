@@ -168,12 +168,14 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.retention.isBacklog = this.cleaner.isBacklog
     if (folder !== undefined) {
       this.fanout.isPaused = folder.state.isPaused
+      this.retention.deletedUntilMs = folder.state.deletedUntilMs ?? 0
       const make = (channel: ChannelName): Channel => this.#makeChannel(channel, 0)
       restorePart(this, folder, uncleanStops, make)
     }
     this.#apply(this.settings.forTopic())
     this.applyTtl()
     if (folder === undefined) return
+    this.retention.warnOfEarlyDeletion(this.logger)
     if (!this.traits.restoresIdsInSlices) doAll(this.restoreIds())
     host.compactor.add(this, context)
   }

@@ -51,6 +51,8 @@ export interface TopicState {
   readonly marks?: readonly Mark[] | undefined
   /** How much of its `rate` quota each channel has used. */
   readonly quotas?: readonly StoredQuota[] | undefined
+  /** Optional: the publish time of the newest message that a full disk has deleted early. */
+  readonly deletedUntilMs?: number | undefined
   /** Optional: the history of each channel that has been moved. */
   readonly replays?: readonly StoredReplay[] | undefined
 }
@@ -107,6 +109,7 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(typeof known?.retention?.retainFor === 'string' ? { retention: known.retention } : {}),
     ...(known?.marks && isListOf(known.marks, isMark) ? { marks: known.marks } : {}),
     ...(known?.quotas && isListOf(known.quotas, isQuota) ? { quotas: known.quotas } : {}),
+    ...(isCount(known?.deletedUntilMs) ? { deletedUntilMs: known.deletedUntilMs } : {}),
     ...(known?.replays && isListOf(known.replays, isReplay) ? { replays: known.replays } : {}),
   }
 }

@@ -188,8 +188,21 @@ function topicSnapshot(
     ...(stale && { stale_depth: stale.topic }),
     ...(partitions === undefined ? {} : { partitions }),
     ...(resize && { resize }),
+    ...deletedEarlyOf(topic),
     ...(isRestoring(replication?.coordinator, topic) && { restoring: true }),
     ...(missing !== undefined && { missing_partitions: missing }),
+  }
+}
+
+function deletedEarlyOf({ parts }: Topic): Pick<TopicSnapshot, 'deleted_early'> {
+  const deletions = parts.flatMap(({ retention }) => retention.earlyDeletion ?? [])
+  if (deletions.length === 0) return {}
+  return {
+    deleted_early: {
+      until_ms: Math.ceil(Math.max(...deletions.map(({ untilMs }) => untilMs))),
+      history: deletions.some(({ losesHistory }) => losesHistory),
+      ids: deletions.some(({ losesIds }) => losesIds),
+    },
   }
 }
 

@@ -174,6 +174,19 @@ export const PARTITION = object(
   },
 )
 
+const DELETED_EARLY = object(
+  {
+    until_ms: integer('When the newest of these messages was published, in Unix ms.'),
+    history: boolean('True while `retain_for` covers some of them, which a replay then lacks.'),
+    ids: boolean('True while `dedupe_for` covers some of them. A restart forgets their ids.'),
+  },
+  {},
+  {
+    description:
+      "Finished messages that a full disk has deleted, and that the topic's settings would still keep.",
+  },
+)
+
 export const RESIZE = object(
   {
     from: integer(
@@ -214,6 +227,7 @@ export const TOPIC = object(
     ...staleDepth,
     partitions: list(ref('PartitionStats', PARTITION)),
     resize: ref('ResizeStats', RESIZE),
+    deleted_early: ref('DeletedEarlyStats', DELETED_EARLY),
     restoring: boolean(
       'True while the topic refuses publishes because `tsq restore` has not finished.',
     ),

@@ -62,6 +62,18 @@ const topicGauges: readonly MetricDefinition<Topic, TopicStats>[] = [
     (topic) => topic.own.retention.keepsHistory,
   ],
   [
+    'nsqd_topic_history_deleted_early',
+    '1 while history within retain_for is missing because the disk was full',
+    (_, { parts }) => Number(parts.some((one) => one.retention.earlyDeletion?.losesHistory)),
+    (topic) => topic.own.retention.keepsHistory,
+  ],
+  [
+    'nsqd_topic_ids_deleted_early',
+    '1 while ids within dedupe_for are missing on disk because the disk was full',
+    (_, { parts }) => Number(parts.some((one) => one.retention.earlyDeletion?.losesIds)),
+    (topic) => topic.intake.deduplicates,
+  ],
+  [
     'nsqd_topic_settings_damaged',
     '1 while settings.json is damaged and nothing is deleted',
     (_, topic) => Number(topic.settings.isDamaged),
