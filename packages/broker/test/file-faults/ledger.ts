@@ -44,6 +44,10 @@ export class Ledger {
     this.#pending.set(name, { sinceMs: this.#pending.get(name)?.sinceMs ?? atMs, version })
   }
 
+  isPending(name: string): boolean {
+    return this.#pending.has(name)
+  }
+
   /** The message has been reported as durable. */
   synced(name: string): void {
     this.#pending.set(name, { sinceMs: -Infinity, version: 1 })

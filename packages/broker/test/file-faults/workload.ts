@@ -61,6 +61,10 @@ export class Clients {
     this.#ledger = ledger
   }
 
+  isStored(name: string): boolean {
+    return this.#ledger.isPending(name)
+  }
+
   /** Lets time pass, and promises settle. */
   async pass(ms: number): Promise<void> {
     await turn()
@@ -208,7 +212,8 @@ export const PROCESSES: readonly ((clients: Clients) => Promise<void>)[] = [
     await clients.returnDeadLetters('jobs')
     await clients.pass(1_200)
     await clients.runSchedule('jobs', 'scheduled', rival.id)
-    clients.publish('jobs', 'rival', { ...rival, version: 3 })
+    // Unless the rival was stored, the returned message holds the id, and would rightly be replaced.
+    if (clients.isStored('rival')) clients.publish('jobs', 'rival', { ...rival, version: 3 })
     await clients.pass(2_100)
     for (const i of [1, 5])
       clients.publish('jobs', `replaced-${i}`, { version: 2, delayMs: LATER_MS })
