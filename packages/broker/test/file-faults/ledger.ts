@@ -82,6 +82,7 @@ export class Ledger {
 function deliverAll(broker: ManualBroker): Map<string, number> {
   const consumers = broker.list().flatMap((topic) => {
     topic.setPaused(false)
+    for (const one of topic.channels.values()) if (one.isPaused) topic.setChannelPaused(one, false)
     const channel = topic.name.endsWith('.dead') ? 'kept' : CHANNEL
     return broker.subscribe(topic.name, channel, { msgTimeoutMs: 10 * DRAIN_MS })
   })
