@@ -26,6 +26,7 @@ const VALUES: Record<string, string> = {
   binary: 'false',
   state: 'waiting',
   limit: '1',
+  limit_bytes: '1',
   max_bytes: '1',
   where: 'json:/a=1',
   why: 'rejected',
