@@ -2,7 +2,9 @@
 
 import { isEphemeralName } from '@tsq/protocol'
 
-import { flagIn, type Json, listIn, numberIn, textIn } from '../../shapes.ts'
+import { readAs } from '../../responses/fields.ts'
+import { SETTINGS_COPY_STATE } from '../../responses/settings.ts'
+import type { Json } from '../../shapes.ts'
 import { type OnNode, Operation } from '../operation.ts'
 
 const COPIES = 'settings_copy'
@@ -47,10 +49,9 @@ export async function spreadSettings(
   ]
   const written = await step.each(targets, async (node) => {
     const request = { method: 'PUT', path: PATH, params: { topic }, body: source.body } as const
-    const json = await step.transport.request(node, request)
-    for (const text of listIn(json, 'warnings'))
-      operation.warnings.push(`${node}: ${textIn({ text }, 'text')}`)
-    return copyIn(json)
+    const copy = copyIn(await step.transport.request(node, request))
+    operation.warnings.push(...copy.warnings.map((text) => `${node}: ${text}`))
+    return copy
   })
 
   for (const { node, message } of step.failed) {
@@ -98,16 +99,19 @@ interface Copy {
   readonly isReplicated: boolean
   readonly isDamaged: boolean
   readonly asksPeers: boolean
+  readonly warnings: readonly string[]
 }
 
 function copyIn(json: Json): Copy {
-  const revision = numberIn(json, 'revision')
+  const state = readAs(SETTINGS_COPY_STATE, json)
+  const { revision } = state
   return {
     revision,
     body: JSON.stringify({ revision, topic: json['topic'], channels: json['channels'] }),
-    isUnlisted: flagIn(json, 'unlisted'),
-    isReplicated: flagIn(json, 'replicated'),
-    isDamaged: flagIn(json, 'damaged'),
-    asksPeers: flagIn(json, 'asks_peers'),
+    isUnlisted: state.unlisted,
+    isReplicated: state.replicated,
+    isDamaged: state.damaged,
+    asksPeers: state.asks_peers,
+    warnings: state.warnings ?? [],
   }
 }
