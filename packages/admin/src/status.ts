@@ -137,7 +137,7 @@ class Reports {
     const topics = totalsOf([...this.#nodes.values()].flatMap((node) => node.topics))
     const findings = clusterFindings(
       nodes,
-      unreachable.map(({ node, kind, message }) => ({ node, kind, error: message })),
+      unreachable.map(({ message, ...failure }) => ({ ...failure, error: message })),
       topics,
       maxUnconsumedMs,
     )

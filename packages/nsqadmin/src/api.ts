@@ -147,6 +147,8 @@ export interface NodeProblem {
   readonly node: string
   readonly kind: 'nsqd' | 'nsqlookupd'
   readonly error: string
+  /** Set if the server wants other credentials. */
+  readonly isDenied?: boolean
   readonly since: number
 }
 

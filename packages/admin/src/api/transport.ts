@@ -40,7 +40,8 @@ export interface Transport {
 
 export function failureOf(error: SourceError, kind: NodeFailure['kind'] = 'nsqd'): NodeFailure {
   const code = error.serverCode ?? (error.status === 0 ? 'UNREACHABLE' : 'BAD_RESPONSE')
-  return { node: error.address, kind, code, message: error.message }
+  const failure = { node: error.address, kind, code, message: error.message }
+  return error.isDenied ? { ...failure, isDenied: true } : failure
 }
 
 export function describeFailures(failures: readonly NodeFailure[]): string {

@@ -61,6 +61,8 @@ export interface NodeFailure {
   /** The server's error code, or `UNREACHABLE`, `BAD_RESPONSE`, `NOT_SUPPORTED` or `CHANNEL_EXISTS`. */
   readonly code: string
   readonly message: string
+  /** Set if the server, or a proxy before it, wants other credentials. */
+  readonly isDenied?: boolean
 }
 
 /** The outcome of an operation, node by node. Lists are sorted by address. */

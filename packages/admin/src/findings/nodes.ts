@@ -17,15 +17,16 @@ export interface Unreachable {
   readonly node: string
   readonly kind: 'nsqd' | 'nsqlookupd'
   readonly error: string
+  /** Whether the server wants other credentials. */
+  readonly isDenied?: boolean
 }
 
-export function unreachableFinding({ node, kind, error }: Unreachable): Finding {
-  const needsSecret = /response 40[13]\b|AUTH_|UNAUTHORIZED/.test(error)
+export function unreachableFinding({ node, kind, error, isDenied = false }: Unreachable): Finding {
   return {
-    code: needsSecret ? 'UNAUTHORIZED' : 'UNREACHABLE',
+    code: isDenied ? 'UNAUTHORIZED' : 'UNREACHABLE',
     level: 'error',
     cause: `${kind} ${node} can't be read: ${error}`,
-    next: needsSecret
+    next: isDenied
       ? 'Give a secret that may read statistics, with --nsqd-secret-file.'
       : `Check that it is running, and that ${node} can be reached from here.`,
     ...(kind === 'nsqd' && { link: nodeLink(node) }),

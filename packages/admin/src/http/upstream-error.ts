@@ -24,6 +24,12 @@ export class SourceError extends Error {
     this.status = status
     this.serverCode = serverCode
   }
+
+  /** Whether the server, or a proxy before it, wants other credentials. */
+  get isDenied(): boolean {
+    if (this.serverCode === 'AUTH_FAILED') return true
+    return this.status === 401 || (this.status === 403 && this.serverCode !== 'TLS_REQUIRED')
+  }
 }
 
 /** No server responded: `failed to query any nsqd: …`, with a line for each. */

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { clockFindings, nodeFindings } from '../../src/findings/nodes.ts'
+import { failureOf } from '../../src/api/transport.ts'
+import { clockFindings, nodeFindings, unreachableFinding } from '../../src/findings/nodes.ts'
+import { SourceError } from '../../src/http/upstream-error.ts'
 import { report } from './support.ts'
 
 const ahead = (address: string, ms: number, tookMs = 0) =>
@@ -83,4 +85,23 @@ test('a full disk whose reserve is gone asks for as much outside space as the re
 test('an outage of the auth servers is an error', () => {
   const [found] = nodeFindings(report('a:1', { health: 'OK', node: { auth_unavailable: true } }))
   assert.deepEqual([found?.code, found?.level], ['AUTH_UNAVAILABLE', 'error'])
+})
+
+function codeOf(status: number, serverCode?: string): string {
+  const error = new SourceError(
+    'Get "http://AUTH_1/stats"',
+    'a:4151',
+    status,
+    undefined,
+    serverCode,
+  )
+  const { message, ...failure } = failureOf(error)
+  return unreachableFinding({ ...failure, error: message }).code
+}
+
+test('a node that cannot be read is reported as unauthorized by its status, not by its text', () => {
+  assert.equal(codeOf(401), 'UNAUTHORIZED')
+  assert.equal(codeOf(403, 'UNAUTHORIZED'), 'UNAUTHORIZED')
+  assert.equal(codeOf(403, 'TLS_REQUIRED'), 'UNREACHABLE')
+  assert.equal(codeOf(0), 'UNREACHABLE')
 })

@@ -55,8 +55,8 @@ export class DataPathError extends StartupError {
   override readonly name = 'DataPathError'
   override readonly code = 'ERR_DATA_PATH'
   readonly path: string
-  /** Whether another process is known to hold the lock. */
-  isInUse = false
+  /** The id of the process that holds the lock, as it reported it. Undefined for any other cause. */
+  holderPid: string | undefined
 
   constructor(path: string, problem: string, cause?: unknown) {
     super(`failed to lock data-path: ${path} ${problem}`, { cause })
@@ -425,7 +425,7 @@ function sweep(folder: Folder, fs: LockFs): void {
 
 function inUse(folder: Folder, pid: string): DataPathError {
   const error = new DataPathError(folder.path, `is in use by another instance (process ${pid})`)
-  error.isInUse = true
+  error.holderPid = pid
   return error
 }
 

@@ -45,6 +45,7 @@ interface SampledNode {
 interface Failing {
   readonly since: number
   readonly error: string
+  readonly isDenied: boolean
   readonly failures: number
   readonly retryAt: number
 }
@@ -118,10 +119,11 @@ export class Sampler extends EventEmitter<SamplerEvents> {
 
   /** The servers that could not be queried. */
   get problems(): NodeProblem[] {
-    const nodes = [...this.#failing].map(([node, { since, error }]): NodeProblem => ({
+    const nodes = [...this.#failing].map(([node, { since, error, isDenied }]): NodeProblem => ({
       node,
       kind: 'nsqd',
       error,
+      ...(isDenied && { isDenied }),
       since,
     }))
     return [...this.#lookupProblems, ...nodes]
@@ -242,9 +244,11 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     const addresses = cluster.hasLookupds ? cluster.lookupds : cluster.nsqds
     const before = new Map(this.#lookupProblems.map((problem) => [problem.node, problem.since]))
     this.#lookupProblems = addresses.flatMap((node) => {
-      const error = failures.find((one) => one.node === node)?.message
-      if (error === undefined) return []
-      return [{ node, kind, error, since: before.get(node) ?? Date.now() } as const]
+      const failure = failures.find((one) => one.node === node)
+      if (failure === undefined) return []
+      const { message: error, isDenied } = failure
+      const since = before.get(node) ?? Date.now()
+      return [{ node, kind, error, ...(isDenied === true && { isDenied }), since } as const]
     })
   }
 
@@ -284,19 +288,19 @@ export class Sampler extends EventEmitter<SamplerEvents> {
       )
       this.#failing.delete(address)
     } catch (error) {
-      if (error instanceof SourceError) this.#recordFailure(address, error.message)
+      if (error instanceof SourceError) this.#recordFailure(address, error)
       throw error
     }
   }
 
-  #recordFailure(address: string, error: string): void {
+  #recordFailure(address: string, { message: error, isDenied }: SourceError): void {
     const before = this.#failing.get(address)
     const failures = (before?.failures ?? 0) + 1
     const now = Date.now()
     const backoff = { firstMs: this.#options.intervalMs, maxMs: MAX_BACKOFF_MS }
     const retryAt = now + backoffMs(backoff, failures - 1)
     const since = before?.since ?? now
-    this.#failing.set(address, { since, error, failures, retryAt })
+    this.#failing.set(address, { since, error, isDenied, failures, retryAt })
   }
 
   *#subjects(responded: readonly SampledNode[]): Generator<Subject> {
@@ -314,11 +318,15 @@ export class Sampler extends EventEmitter<SamplerEvents> {
 
 const STATS_PARAMS = { format: 'json', include_clients: 'false' }
 
-type Failure = Pick<NodeFailure, 'node' | 'message'>
+type Failure = Pick<NodeFailure, 'node' | 'message' | 'isDenied'>
 
 function failuresOf(result: PromiseSettledResult<SurveyResult<unknown>>): readonly Failure[] {
   if (result.status === 'fulfilled') return result.value.failed
   const reason: unknown = result.reason
   if (!(reason instanceof UpstreamError)) return []
-  return reason.errors.map(({ address, message }) => ({ node: address, message }))
+  return reason.errors.map(({ address, message, isDenied }) => ({
+    node: address,
+    message,
+    isDenied,
+  }))
 }

@@ -61,6 +61,9 @@ export function makeConsumer(
       ...overrides,
     })
   } catch (error) {
+    if (error instanceof ArgumentError && error.code === 'ERR_ADDRESS') {
+      source.lookupdHttpAddresses.forEach(checkPort)
+    }
     throw asFatal(error)
   }
 }
@@ -127,6 +130,12 @@ export function makeProducer(
   }
 }
 
+/** Consumers accept any URL. @throws {FatalError} for an address that is not a URL and has no port. */
+export function checkPort(address: string): void {
+  if (!/^https?:\/\//.test(address) && !/:\d+\/*$/.test(address))
+    throw new FatalError('missing port')
+}
+
 /** Converts an error about a name or address to NSQ's wording. */
 function asFatal(error: unknown): Error {
   if (error instanceof FatalError) return error
@@ -137,6 +146,5 @@ function asFatal(error: unknown): Error {
   if (error.code === 'ERR_CHANNEL_NAME') {
     return new FatalError('invalid channel name', { cause: error })
   }
-  const text = error.message.endsWith('missing port') ? 'missing port' : error.message
-  return new FatalError(text, { cause: error })
+  return new FatalError(error.message, { cause: error })
 }

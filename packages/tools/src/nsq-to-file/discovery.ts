@@ -5,6 +5,7 @@ import type { ConnectionOptions } from 'node:tls'
 import { ClusterInfo, UpstreamError } from '@tsq/admin'
 import { type Logger, MAX_TIMER_MS } from '@tsq/daemon'
 
+import { checkPort } from '../common/clients.ts'
 import { FatalError } from '../common/fatal-error.ts'
 
 interface DiscoverySettings {
@@ -60,12 +61,6 @@ export class Discovery {
     }
     this.#timer = setTimeout(() => void this.#poll(), Math.min(refreshMs, MAX_TIMER_MS))
   }
-}
-
-/** Consumers accept any URL. @throws {FatalError} for an address that is not a URL and has no port. */
-export function checkPort(address: string): void {
-  if (!/^https?:\/\//.test(address) && !/:\d+\/*$/.test(address))
-    throw new FatalError('missing port')
 }
 
 /** The address to query for topics. @throws {FatalError} for anything but `host:port`, with or without a scheme. */

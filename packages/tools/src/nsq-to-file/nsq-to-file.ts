@@ -1,10 +1,10 @@
 import { createLogger, type Logger, MAX_TIMER_MS } from '@tsq/daemon'
 
-import { makeConsumer } from '../common/clients.ts'
+import { checkPort, makeConsumer } from '../common/clients.ts'
 import type { ToolContext } from '../common/run-tool.ts'
 import { failWithoutReplay } from '../common/since.ts'
 import { ArchiveFolder } from './archive-folder.ts'
-import { checkPort, Discovery, hostAndPort } from './discovery.ts'
+import { Discovery, hostAndPort } from './discovery.ts'
 import { FileNames, workDirOf } from './file-name.ts'
 import { compressionOf, levelOf, type NsqToFileOptions, topicFilter } from './options.ts'
 import { TopicArchiver } from './topic-archiver.ts'

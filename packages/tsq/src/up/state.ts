@@ -14,12 +14,10 @@ export async function readState(given: string): Promise<ClusterState | undefined
     await lock.release()
     return undefined
   } catch (error) {
-    if (!(error instanceof DataPathError) || !error.isInUse) throw error
+    if (!(error instanceof DataPathError) || error.holderPid === undefined) throw error
     const state = parseState(readFileSync(stateFile(dataFolder), 'utf8'))
     // Another program may have locked the folder, with a state file left by a cluster that was killed.
-    return state !== undefined && error.message.includes(`(process ${state.pid})`)
-      ? state
-      : undefined
+    return state !== undefined && error.holderPid === String(state.pid) ? state : undefined
   }
 }
 
