@@ -1,7 +1,7 @@
 // Cuts off real file systems under an nsqd that is moving messages, and opens what is left. Each round is one cut for each
 // file system, `--ack-after` and load. Requires root and xfsprogs.
 //
-// unshare --mount node e2e/dist/crash/power-cuts.js [--rounds 10] [--seed 1] [--only xfs,fsync,heavy]
+// unshare --mount node e2e/dist/crash/power-cuts.js [--rounds 10] [--seed N] [--only xfs,fsync,heavy]
 //   [--previous <a built checkout of an earlier release>]
 
 import assert from 'node:assert/strict'
@@ -11,7 +11,7 @@ import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs, promisify } from 'node:util'
 
-import { NsqdProcess, Random, TempFolder, until } from '@tsq/testing'
+import { longRunSeed, NsqdProcess, Random, TempFolder, until } from '@tsq/testing'
 
 import { LoopDisk } from './loop-disk.ts'
 import {
@@ -37,11 +37,12 @@ type Level = (typeof LEVELS)[number]
 const { values: given } = parseArgs({
   options: {
     rounds: { type: 'string', default: '10' },
-    seed: { type: 'string', default: '1' },
+    seed: { type: 'string', default: String(longRunSeed()) },
     only: { type: 'string', default: '' },
     previous: { type: 'string' },
   },
 })
+console.log(`seed ${given.seed}`)
 const random = new Random(Number(given.seed))
 const only = given.only.split(',').filter((word) => word !== '')
 const known: readonly string[] = [...FILE_SYSTEMS, ...LEVELS, ...LOADS]
