@@ -527,3 +527,19 @@ tests:
         values: 0+60x60
     promql_expr_test:
       - { expr: *firing, eval_time: 30m }
+
+  - name: a disk that half works
+    interval: 1m
+    input_series:
+      - series: nsqd_log_unreadable_segments{instance="a"}
+        values: 0 1 0 1x3 0x5
+      - series: nsqd_log_stalled_seconds{instance="b"}
+        values: 0 5 0 40 100 160 0x5
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="NsqdCannotRead",instance="a"}', value: 1 }
+          - { labels: '{alertname="NsqdDiskStalled",instance="b"}', value: 1 }
+      - { expr: *firing, eval_time: 9m }

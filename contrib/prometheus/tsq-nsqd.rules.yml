@@ -58,6 +58,25 @@ groups:
           finding: DISK_FILLING
           runbook_url: docs/guides/run/troubleshooting.md#the-disk-is-full
 
+      - alert: NsqdCannotRead
+        expr: nsqd_log_unreadable_segments > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: nsqd {{ $labels.instance }} cannot read a segment, so the channels that need it are waiting
+          next: Correct the owner and mode of the file that `tsq status` names, or repair the disk.
+          finding: SEGMENT_UNREADABLE
+          runbook_url: docs/guides/run/troubleshooting.md#read-errors
+
+      - alert: NsqdDiskStalled
+        expr: nsqd_log_stalled_seconds >= 30
+        labels: { severity: critical }
+        annotations:
+          summary: the disk of nsqd {{ $labels.instance }} has not answered for {{ $value | humanizeDuration }}
+          next: Check the volume and the kernel log.
+          finding: DISK_STALLED
+          runbook_url: docs/guides/run/troubleshooting.md#read-errors
+
       - alert: NsqdMessagesLost
         expr: >-
           count by (job, instance) (increase(nsqd_log_lost_messages_total[1h]) > 0

@@ -286,6 +286,26 @@ export const ROWS: readonly Row[] = [
         },
       },
       {
+        id: 58,
+        title: 'Unreadable segments',
+        unit: 'none',
+        series: { '{{instance}}': `max by (instance) (nsqd_log_unreadable_segments{${NODE}})` },
+      },
+      {
+        id: 59,
+        title: 'Wait for the disk',
+        unit: 's',
+        series: { '{{instance}}': `max by (instance) (nsqd_log_stalled_seconds{${NODE}})` },
+      },
+      {
+        id: 60,
+        title: 'Lost log lines',
+        unit: 'ops',
+        series: {
+          '{{instance}}': `sum by (instance) (rate(process_log_lines_lost_total{${NODE}}[$__rate_interval]))`,
+        },
+      },
+      {
         id: 34,
         title: 'Bytes on disk',
         unit: 'bytes',

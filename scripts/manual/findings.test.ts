@@ -5,8 +5,11 @@ import { test } from 'node:test'
 
 const root = path.join(import.meta.dirname, '../../..')
 const FOLDERS = ['admin/src', 'tsq/src/status', 'nsqadmin/src/sampler']
-/** Codes are built in many ways, so every upper-case string in the files that make findings counts. */
-const CODE = /(?<=')[A-Z][A-Z_]{4,}(?=')/g
+/**
+ * Codes are built in many ways, so every upper-case string in the files that make findings counts,
+ * except one that is only compared with.
+ */
+const CODE = /(?<=(?<!=== )')[A-Z][A-Z_]{4,}(?=')/g
 
 test('every finding has an entry on the troubleshooting page', () => {
   const sources = FOLDERS.map((name) => path.join(root, 'packages', name))

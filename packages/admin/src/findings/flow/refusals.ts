@@ -12,6 +12,7 @@ import {
   type TopicFinding,
   totalOf,
 } from './observed.ts'
+import { codeOf } from './cause-code.ts'
 
 /** A refusal is an error for this long, and then a notice. */
 const RECENT_MS = 60_000
@@ -64,18 +65,6 @@ const KINDS: Readonly<Record<RefusalReason, Kind>> = {
         : "Check the producer's secret and permissions."
     },
   },
-}
-
-function codeOf({ code, error }: { code?: string | undefined; error: string }): string {
-  return code ?? codeInLegacyText(error)
-}
-
-/**
- * An nsqd up to 0.4.0 reports only the text of a refusal or denial, so its code is read from that.
- */
-function codeInLegacyText(error: string): string {
-  if (/\bENOSPC\b/.test(error)) return 'ENOSPC'
-  return error.startsWith('TLS ') ? 'TLS_HANDSHAKE_FAILED' : error.split(' ', 1)[0]!
 }
 
 function kindOf({ reason }: RefusalSnapshot): Kind {

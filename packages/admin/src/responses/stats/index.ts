@@ -17,7 +17,7 @@ import {
   type TypeOf,
 } from '../fields.ts'
 import { DENIALS, FLOW } from './flow.ts'
-import { CHANNEL, CLIENT, LAG, PARTITION, RESIZE, TOPIC } from './queues.ts'
+import { CHANNEL, CLIENT, DELETED_EARLY, LAG, PARTITION, RESIZE, TOPIC } from './queues.ts'
 import {
   ADOPTED_STREAM,
   LOSS,
@@ -192,6 +192,7 @@ export const STATS_SHAPES = {
   TopicStats: TOPIC,
   PartitionStats: PARTITION,
   ResizeStats: RESIZE,
+  DeletedEarlyStats: DELETED_EARLY,
   ChannelStats: CHANNEL,
   ClientStats: CLIENT,
   FlowStats: FLOW,

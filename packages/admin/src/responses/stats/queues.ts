@@ -174,7 +174,7 @@ export const PARTITION = object(
   },
 )
 
-const DELETED_EARLY = object(
+export const DELETED_EARLY = object(
   {
     until_ms: integer('When the newest of these messages was published, in Unix ms.'),
     history: boolean('True while `retain_for` covers some of them, which a replay then lacks.'),
