@@ -473,7 +473,7 @@ export class Broker implements TopicHost {
     const { disk } = this.logContext
     const pressure = new DiskPressure(dataPath, this)
     disk.beforeWrite = (bytes): void => pressure.beforeWrite(bytes)
-    disk.onFull = (): boolean => pressure.makeRoom()
+    disk.onFull = (refused): boolean => pressure.makeRoom(refused)
     disk.onRecovered = (): void => {
       this.#folders.mark()
       this.logger.info('DISK: writable again')

@@ -1,5 +1,6 @@
 import type { Logger } from '../logger.ts'
 import type { LogContext } from '../log/context.ts'
+import type { RefusedWrite } from '../log/disk/disk-health.ts'
 import { writableBytesOf } from '../log/files.ts'
 import type { CompactedPart } from './compacted-part.ts'
 import type { Compactor } from './compactor.ts'
@@ -10,6 +11,8 @@ const MIN_CHECK_BYTES = 64 * 1024
 const MAX_CHECK_BYTES = 16 * 1024 * 1024
 /** After an attempt that freed nothing, the next waits this multiple of that attempt's time. */
 const BACKOFF_FACTOR = 20
+/** A file system may refuse writes with this much free space. XFS keeps a few hundred KiB. */
+const UNUSABLE_BYTES = 1024 * 1024
 const WARN_INTERVAL_MS = 60_000
 const LOST_IDS =
   'A restart will forget the ids of these messages, although dedupe_for has not passed'
@@ -59,13 +62,24 @@ export class DiskPressure {
   }
 
   /** Frees space for a write, and returns whether it did. History is deleted only as a last resort. */
-  makeRoom(): boolean {
+  makeRoom(refused?: RefusedWrite): boolean {
     const hadDraft = this.#compactor.hasTask
     return (
       this.#reclaim(this.#context.options.maxBytesPerFile) ||
       hadDraft ||
-      this.#deleteOldestHistory()
+      ((refused === undefined || this.#lacksBlocks(refused)) && this.#deleteOldestHistory())
     )
+  }
+
+  /**
+   * `ENOSPC` alone does not show that blocks are short: a volume without inodes and a thin volume
+   * whose pool is full report it too. A quota does not appear in the free space, so `EDQUOT` is
+   * its only measure. Root's reserved blocks do not count, since they may be what was refused.
+   */
+  #lacksBlocks({ error, bytes }: RefusedWrite): boolean {
+    if ((error as NodeJS.ErrnoException).code === 'EDQUOT') return true
+    const space = this.#context.openFiles.files.space?.(this.#dataPath)
+    return space !== undefined && space.freeBytes < bytes + UNUSABLE_BYTES
   }
 
   #reclaim(wantedBytes: number): boolean {

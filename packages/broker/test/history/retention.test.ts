@@ -126,6 +126,7 @@ test('on a full disk history is deleted, oldest first, until publishes succeed',
   const files = new FaultyFiles(memory)
   const broker = new ManualBroker(files, {
     maxBytesPerFile: 2_000,
+    diskReserve: 0,
     topics: [{ match: '*', retain_for: '10d' }],
   })
   for (const topic of ['t', 'other']) {
@@ -140,6 +141,14 @@ test('on a full disk history is deleted, oldest first, until publishes succeed',
   const segmentCounts = () => ['t', 'other'].map((topic) => broker.topic(topic).log.segmentCount)
   const before = segmentCounts()
   const deleted = () => segmentCounts().map((count, i) => before[i]! - count)
+  files.fail('writev', noSpace)
+  broker.publish('t', BODY)
+  broker.run()
+  broker.advance(1_500)
+  assert.deepEqual(deleted(), [0, 0], 'nothing is deleted while the free space is unknown')
+  files.heal()
+  broker.advance(1_000)
+  Object.assign(files, { space: () => ({ freeBytes: 0, totalBytes: 1_000_000 }) })
   files.fail('writev', noSpace)
   broker.publish('t', BODY)
   broker.run()

@@ -8,12 +8,19 @@ const PROBE = Buffer.alloc(64 * 1024, 1)
 /** Tests whether the disk is writable. */
 export type Probe = (done: (error: Error | null) => void) => void
 
+/** A write that failed for lack of space. */
+export interface RefusedWrite {
+  readonly error: Error
+  /** 0 if its size is unknown. */
+  readonly bytes: number
+}
+
 /** Tracks whether the data path is writable. After a failed write is reported, it probes the disk once a second until it recovers. */
 export class DiskHealth {
   /** The last disk error; undefined while the disk is healthy. */
   failure: Error | undefined
   /** Frees space on a full disk. Returns whether any was freed. */
-  onFull: () => boolean = () => false
+  onFull: (refused?: RefusedWrite) => boolean = () => false
   /** Runs before a log writes `bytes`, so that space can be reclaimed while compaction still has room to work. */
   beforeWrite: (bytes: number) => void = () => undefined
   /** Runs when the disk recovers. If it throws, the disk still counts as failed. */
@@ -23,6 +30,8 @@ export class DiskHealth {
   readonly #onDefect: OnDefect
   /** False once an attempt has freed nothing, until the next probe. */
   #canFreeSpace = true
+  /** The largest write that was refused since the last probe. */
+  #refusedBytes = 0
   #isMakingRoom = false
   #isProbing = false
   #isClosed = false
@@ -54,17 +63,22 @@ export class DiskHealth {
   }
 
   /** Frees space if a write failed because the disk is full. Returns whether to retry the write. */
-  makeRoomAfter(error: Error | undefined): boolean {
-    if (!isFull(error) || !this.#canFreeSpace) return false
-    this.#canFreeSpace = this.makeRoom()
+  makeRoomAfter(error: Error | undefined, bytes = 0): boolean {
+    if (error === undefined || !isFull(error)) return false
+    if (this.#canFreeSpace) this.#canFreeSpace = this.makeRoom({ error, bytes })
+    if (!this.#canFreeSpace) this.#refusedBytes = Math.max(this.#refusedBytes, bytes)
     return this.#canFreeSpace
   }
 
-  /** Frees space at once. Returns whether any was freed. */
-  makeRoom(): boolean {
+  /**
+   * Frees space at once. Returns whether any was freed.
+   *
+   * @param refused undefined if the caller has measured that space is short.
+   */
+  makeRoom(refused?: RefusedWrite): boolean {
     this.#isMakingRoom = true
     try {
-      return this.onFull()
+      return this.onFull(refused)
     } finally {
       this.#isMakingRoom = false
     }
@@ -78,7 +92,8 @@ export class DiskHealth {
       if (this.#isClosed) return
       try {
         this.#canFreeSpace = true
-        this.makeRoomAfter(this.failure)
+        this.makeRoomAfter(this.failure, this.#refusedBytes)
+        this.#refusedBytes = 0
       } finally {
         this.#probe((error) => this.#probed(error))
       }
@@ -96,6 +111,7 @@ export class DiskHealth {
     try {
       this.onRecovered()
       this.failure = undefined
+      this.#canFreeSpace = true
     } catch (cause) {
       this.failed(cause as Error)
       this.suspect()

@@ -138,7 +138,8 @@ export class LogWriter {
         this.#segments.write(runs, runCount)
         return
       } catch (error) {
-        const isWorthATry = triesLeft > 1 && this.#context.disk.makeRoomAfter(error as Error)
+        const isWorthATry =
+          triesLeft > 1 && this.#context.disk.makeRoomAfter(error as Error, pendingBytes)
         if (!isWorthATry) throw error
       }
     }
