@@ -100,8 +100,14 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   failedCalls(
     'skips a segment that it cannot read',
     'log/reading/read-failures',
-    '(isMissing(error) || this.#events.isCopy)',
+    '(this.#events.isCopy || this.#isGone(segment, error))',
     'true',
+  ),
+  failedCalls(
+    'takes a detached volume for a missing segment',
+    'log/reading/read-failures',
+    'this.#isGone(segment, error)',
+    'isMissing(error)',
   ),
   failedCalls(
     'trusts a second sync of moved messages after a failed one',

@@ -19,6 +19,7 @@ import { isValidName, type TopicName, parseTopicName } from '@tsq/protocol'
 import { decodeChecked, encodeChecked } from './checked-json.ts'
 import type { TopicReplica } from './replicator.ts'
 import { readCheckpoint } from './checkpoint/format/reading.ts'
+import { listPresent } from './log/disk/absence.ts'
 import type { LogFiles } from './log/files.ts'
 import type { PacedSyncs } from './log/sync/paced-syncs.ts'
 import {
@@ -92,7 +93,10 @@ export class TopicFolder {
   /** Begins an incarnation of the topic, and revokes any earlier one. Returns its handle, and the folder as seen through it. */
   open(shared: LogContext): { files: TopicFiles; folder: TopicFolder } {
     this.revoke()
-    const files = new TopicFiles(shared)
+    // A detached volume may uncover a folder of the same name, which an earlier nsqd has left.
+    const identity = this.#files.identify?.(this.path)
+    const isOwnFolder = (): boolean => this.#files.identify?.(this.path) === identity
+    const files = new TopicFiles({ ...shared, isOwnFolder })
     this.#handle = files
     const folder = new TopicFolder(files, this.path, this.name, this.epoch, this.state, this.#sync)
     folder.#saved = this.#saved
@@ -106,9 +110,16 @@ export class TopicFolder {
     return { files, folder }
   }
 
+  /** A folder lists as empty while its volume is detached, which must not pass for a topic without files. */
+  #list(): string[] {
+    const names = this.#files.list(this.path)
+    if (names.length === 0) listPresent(this.#files, path.dirname(this.path))
+    return names
+  }
+
   /** Restores the files of which a crash has left earlier versions. */
   #recover(replaced: ReplacedFiles): void {
-    const names = new Set(this.#files.list(this.path))
+    const names = new Set(this.#list())
     for (const name of new Set([...names].flatMap((one) => originalOf(one) ?? []))) {
       const file = path.join(this.path, name)
       if (name === STATE_FILE) replaced.recover(file, readState(this.#files, this.path))
@@ -168,7 +179,7 @@ export class TopicFolder {
   readChannels(): Map<string, Buffer | undefined> {
     const channels = new Map<string, Buffer | undefined>()
     for (const name of this.#saved.state.channels) channels.set(name, undefined)
-    const names = new Set(this.#files.list(this.path))
+    const names = new Set(this.#list())
     for (const file of checkpointsIn(names)) {
       const name = channelOf(file)
       if (name === undefined || !isValidName(name)) continue
@@ -259,6 +270,8 @@ export class TopicFolder {
   removeChannel(name: string): void {
     const files = this.#replaced ?? this.#files
     files.remove(this.#channelFile(name))
+    // A removal also succeeds while the volume is detached.
+    this.#list()
     // Otherwise a power cut could restore the channel, which would then accumulate a backlog without consumers.
     if (this.#sync) this.#files.syncFolder(this.path)
     this.replica?.channelDeleted(name)
@@ -393,7 +406,9 @@ export class TopicFolders {
   /** Lists the topics on disk. `state` is undefined if it is damaged. */
   #read(): { folder: string; name: TopicName; state: NamedState | undefined }[] {
     const found = []
-    for (const entry of this.#files.list(this.root)) {
+    const isUsed = this.isMarked || this.#epoch > 0
+    const entries = isUsed ? listPresent(this.#files, this.root) : this.#files.list(this.root)
+    for (const entry of entries) {
       if (entry.startsWith('.')) continue
       const folder = path.join(this.root, entry)
       if (entry.startsWith(CREATING_PREFIX) || entry.startsWith(DELETING_PREFIX)) {
@@ -447,6 +462,8 @@ export class TopicFolders {
   /** A folder that is not a topic yet. The next start removes it unless it is adopted. */
   draft(name: TopicName): TopicFolder {
     const half = path.join(this.root, CREATING_PREFIX + encodeName(name))
+    // The topic must not be created beneath the mount point of a detached volume.
+    if (this.isMarked) listPresent(this.#files, this.root)
     this.#files.removeFolder(half)
     this.#files.makeFolder(half)
     const epoch = this.#useEpoch(this.#epochAfter(name, this.#epoch))

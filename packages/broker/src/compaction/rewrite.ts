@@ -10,6 +10,7 @@ import type { LogFiles } from '../log/files.ts'
 import { publishedMsAt } from '../log/reading/frame-time.ts'
 import { BatchScanner } from '../log/reading/scan.ts'
 import { Holes } from '../log/holes.ts'
+import { isAbsent } from '../log/disk/absence.ts'
 import { DRAFT_SUFFIX, Segment } from '../log/disk/segment.ts'
 import type { Segments } from '../log/disk/segments.ts'
 import { writeFully } from '../log/disk/write-batches.ts'
@@ -337,7 +338,7 @@ export class Rewrite {
       files.rename(this.#draft, file)
     } catch (error) {
       // A rename that reports an error may have taken effect, and the old index would then not fit.
-      if (files.list(this.#folder).includes(path.basename(this.#draft))) throw error
+      if (!isAbsent(files, this.#draft)) throw error
     } finally {
       this.#closeReplaced(old)
     }

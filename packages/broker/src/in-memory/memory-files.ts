@@ -244,6 +244,12 @@ export class MemoryFiles implements LogFiles {
     node.syncedEntries = new Map(node.entries)
   }
 
+  identify(folder: string): unknown {
+    const node = this.#find(folder)
+    if (node === undefined) throw fileError('ENOENT', folder)
+    return node
+  }
+
   readWhole(file: string): Buffer | undefined {
     const node = this.#find(file)
     if (node instanceof MemoryFolder) throw fileError('EISDIR', file)

@@ -33,6 +33,8 @@ export interface PaddingOptions {
 
 /** What all logs of a broker share. */
 export interface LogContext {
+  /** Whether the folder at a topic's path is still that topic's. @throws file system errors. */
+  readonly isOwnFolder?: () => boolean
   readonly pool: ChunkPool
   readonly openFiles: OpenFiles
   readonly clock: Clock

@@ -50,6 +50,8 @@ export interface LogFiles {
   syncFolderLater?(folder: string, done: (error: Error | null) => void): void
   /** Closes the last descriptor of a large removed file without blocking the event loop. Optional likewise. */
   closeLater?(descriptor: number): void
+  /** A value that differs once another folder has this path. @throws if there is none. */
+  identify?(folder: string): unknown
   /** The size of the volume that holds a folder; undefined if it is unknown. */
   space?(folder: string): DiskSpace | undefined
 }
@@ -66,6 +68,7 @@ export function writableBytesOf(space: DiskSpace | undefined): number {
   return space?.writableBytes ?? space?.freeBytes ?? Infinity
 }
 
+/** The error alone proves nothing, since a detached volume gives it too. See `disk/absence.ts`. */
 export function isMissing(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).code === 'ENOENT'
 }

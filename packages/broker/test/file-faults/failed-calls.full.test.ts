@@ -28,3 +28,12 @@ test('a segment that stays unreadable or unsyncable loses nothing', async () => 
   assert.ok(first.length >= 6)
   await runCases(first)
 })
+
+test('a volume that is away when a segment is opened loses nothing', async () => {
+  const cases = (await listCases('write')).filter(
+    ({ site, outcome }) => /^open .*[.]log$/.test(site) && outcome === 'ENOENT',
+  )
+  const last = cases.filter(({ site }, i) => cases.findLastIndex((one) => one.site === site) === i)
+  assert.ok(last.length >= 4)
+  await runCases(last)
+})

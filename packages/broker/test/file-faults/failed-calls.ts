@@ -34,8 +34,15 @@ export async function listCases(level: Level): Promise<Case[]> {
     const site = `${recorded.name} ${recorded.file.replace(/\d{16}/, 'N')}`
     return (Object.keys(OUTCOMES) as Outcome[])
       .filter((outcome) => canHave(recorded, outcome))
-      .flatMap((outcome) => EXTENTS.map((extent) => ({ level, site, call, outcome, extent })))
+      .flatMap((outcome) =>
+        extentsOf(outcome).map((extent) => ({ level, site, call, outcome, extent })),
+      )
   })
+}
+
+/** A volume is away as a whole. */
+function extentsOf(outcome: Outcome): readonly Fault['extent'][] {
+  return outcome === 'ENOENT' ? ['all files'] : EXTENTS
 }
 
 /** @throws a list of the violations, each with the first case that has it. */

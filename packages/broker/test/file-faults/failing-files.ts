@@ -10,8 +10,11 @@ import type { RecordingFiles } from '../support/recording-files.ts'
 /** `later` calls back when it is done. `descriptor` needs a new one. `grows` needs space. */
 type Trait = 'reads' | 'changes' | 'grows' | 'writes' | 'syncs' | 'named' | 'descriptor' | 'later'
 
-/** The replacements are made of the other calls. `space` and `closeLater` are optional, and report no errors. */
-type Call = Exclude<keyof LogFiles, 'replace' | 'replaceInSteps' | 'space' | 'closeLater'>
+/** The replacements are made of the other calls. The last three are optional. */
+type Call = Exclude<
+  keyof LogFiles,
+  'replace' | 'replaceInSteps' | 'space' | 'closeLater' | 'identify'
+>
 
 /** A new method of `LogFiles` does not compile until it is listed here. */
 const CALLS: Readonly<Record<Call, readonly Trait[]>> = {
@@ -46,6 +49,8 @@ export const OUTCOMES = {
   EMFILE: ['descriptor'],
   EIO: ['reads', 'changes', 'syncs'],
   'no answer': ['later'],
+  /** The volume is away. Files that are open still work. */
+  ENOENT: ['named'],
 } as const satisfies Record<string, readonly Trait[]>
 export type Outcome = keyof typeof OUTCOMES
 
@@ -132,6 +137,11 @@ export class FailingFiles {
     }
     this.#failed.push(this.calls.length - 1)
     if (outcome === 'no answer') return void this.unanswered.push({ name, perform })
+    // nsqd's file system does not report ENOENT for these.
+    if (outcome === 'ENOENT') {
+      if (name === 'list') return []
+      if (name === 'readWhole' || name === 'remove' || name === 'removeFolder') return undefined
+    }
     if (outcome === 'short write') {
       const whole = Buffer.concat(args[1] as Uint8Array[])
       args[1] = [whole.subarray(0, Math.ceil(whole.length / 2))]

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import path from 'node:path'
 import { describe, test } from 'node:test'
 
 import {
@@ -16,6 +17,8 @@ import {
   systemError,
   tooManyOpenFiles,
 } from '../support/faulty-files.ts'
+import { encodeChecked } from '../../src/checked-json.ts'
+import { FRESH_STATE } from '../../src/topic/stored-state.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 import type { Consumer, Delivery } from '../support/consumer.ts'
 
@@ -141,6 +144,38 @@ describe('a segment that cannot be read', () => {
     const lost = bodies.flat().filter((body) => !namesOf(consumer.deliveries).includes(body))
     assert.deepEqual(lost, bodies[1]!.slice(0, 1))
     assert.equal(broker.logContext.metrics.lostMessages, 1)
+  })
+
+  for (const uncovered of ['nothing', 'an empty folder', 'another topic']) {
+    test(`is waited for while its detached volume uncovers ${uncovered}`, () => {
+      const { files, segments, bodies } = writeBacklog()
+      const broker = new ManualBroker(files, SMALL)
+      const folder = path.dirname(segments[0]!)
+      const root = path.dirname(folder)
+      files.rename(root, '/away')
+      if (uncovered !== 'nothing') files.makeFolder(folder)
+      if (uncovered === 'another topic') {
+        const state = encodeChecked({ ...FRESH_STATE, name: TOPIC, epoch: 99 })
+        files.replace(`${folder}/topic.json`, state, false)
+      }
+      const consumer = read(broker)
+      advanceInSteps(broker, 60_000)
+      assert.notDeepEqual(broker.unreadableSegments(), [])
+      files.removeFolder(root)
+      files.rename('/away', root)
+      advanceInSteps(broker, ALL_RETRIES_MS)
+      assert.deepEqual([...new Set(namesOf(consumer.deliveries))], bodies.flat().toSorted())
+    })
+  }
+
+  test('because its volume is detached is not followed by one beneath the mount point', () => {
+    const { files, segments } = writeBacklog()
+    const broker = new ManualBroker(files, SMALL)
+    const root = path.dirname(path.dirname(segments[0]!))
+    files.rename(root, '/away')
+    assert.throws(() => broker.topic('new'), /volume may be detached/)
+    assert.match(broker.publishAndRun(TOPIC, 'hidden'), /ENOENT/)
+    assert.deepEqual(files.list(root), [])
   })
 
   test('because its file is missing is skipped', () => {

@@ -24,6 +24,11 @@ export class NodeFiles implements LogFiles {
     }
   }
 
+  identify(folder: string): string {
+    const { dev, ino } = fs.statSync(folder, { bigint: true })
+    return `${dev}:${ino}`
+  }
+
   open(file: string, mode: OpenMode): number {
     return fs.openSync(file, OPEN_FLAGS[mode], 0o600)
   }

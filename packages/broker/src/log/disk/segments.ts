@@ -1,3 +1,5 @@
+import path from 'node:path'
+
 import type { Clock } from '../../clock.ts'
 import { BATCH_HEADER_BYTES, MAX_SKIPPED } from '../batch.ts'
 import type { LogContext } from '../context.ts'
@@ -5,6 +7,7 @@ import { isFull, isShortage } from './disk-health.ts'
 import type { DiskRetryQueue } from './disk-retry-queue.ts'
 import type { OpenFile, OpenFiles } from './open-files.ts'
 import { isMissing } from '../files.ts'
+import { isAbsent, listPresent } from './absence.ts'
 import type { FrameDirectories } from '../memory/frame-directory.ts'
 import { paddingOf } from './padding.ts'
 import { publishedMsAt } from '../reading/frame-time.ts'
@@ -22,6 +25,7 @@ export class Segments {
   /** Ascending. */
   readonly list: Segment[]
   readonly #folder: string
+  readonly #isOfTopic: boolean
   readonly #open: OpenFiles
   readonly #directories: FrameDirectories
   readonly #clock: Clock
@@ -46,6 +50,7 @@ export class Segments {
    */
   constructor(folder: string, list: Segment[], context: LogContext, isReplicated = false) {
     this.#folder = folder
+    this.#isOfTopic = context.isOwnFolder !== undefined
     this.list = list
     this.#open = context.openFiles
     this.#directories = context.pool.directories
@@ -285,11 +290,21 @@ export class Segments {
       this.seal()
     }
     const segment = new Segment(this.#folder, firstSequence)
-    this.#open.files.makeFolder(this.#folder)
+    this.#makeFolder()
     this.#recordDoubtful()
     this.list.push(segment)
     this.#active = segment
     return segment
+  }
+
+  /** Replaces a folder that was removed, but never beneath the mount point of a detached volume. */
+  #makeFolder(): void {
+    const { files } = this.#open
+    if (this.#isOfTopic) {
+      if (files.list(this.#folder).length > 0) return
+      listPresent(files, path.dirname(this.#folder))
+    }
+    files.makeFolder(this.#folder)
   }
 
   /** Whether {@link syncActive} is enough to sync the messages from `sequence` on. */
@@ -395,7 +410,7 @@ export class Segments {
     try {
       files.rename(file, gone)
     } catch (error) {
-      if (isMissing(error)) return
+      if (isMissing(error) && isAbsent(files, file)) return
       throw error
     }
     files.removeLater(gone, (error) => {

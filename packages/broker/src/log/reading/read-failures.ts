@@ -1,5 +1,6 @@
 import type { Clock } from '../../clock.ts'
 import type { Logger } from '../../logger.ts'
+import { isAbsent } from '../disk/absence.ts'
 import { type DiskHealth, isShortage } from '../disk/disk-health.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
 import type { Segment } from '../disk/segment.ts'
@@ -34,22 +35,24 @@ interface Failure {
 
 /**
  * Retries failed segment reads until they succeed. An error says nothing about a file's content, so
- * the readers wait. Only a file that no longer exists is skipped.
+ * the readers wait. Only a file that is known not to exist is skipped.
  */
 export class ReadFailures {
   readonly #open: OpenFiles
   readonly #clock: Clock
   readonly #disk: DiskHealth
+  readonly #isOwnFolder: (() => boolean) | undefined
   readonly #events: ReadFailureEvents
   readonly #failures = new Map<Segment, Failure>()
 
   constructor(
-    shared: { openFiles: OpenFiles; clock: Clock; disk: DiskHealth },
+    shared: { openFiles: OpenFiles; clock: Clock; disk: DiskHealth; isOwnFolder?: () => boolean },
     events: ReadFailureEvents,
   ) {
     this.#open = shared.openFiles
     this.#clock = shared.clock
     this.#disk = shared.disk
+    this.#isOwnFolder = shared.isOwnFolder
     this.#events = events
   }
 
@@ -71,7 +74,7 @@ export class ReadFailures {
     // The whole disk may have failed, which only a probe can report.
     this.#disk.suspect()
     const pauseMs = PAUSES_MS[isShortage(error) ? 0 : failure.tries++]
-    if (pauseMs === undefined && (isMissing(error) || this.#events.isCopy)) {
+    if (pauseMs === undefined && (this.#events.isCopy || this.#isGone(segment, error))) {
       segment.unreadable.add(0, segment.bytes)
       this.#failures.delete(segment)
       this.#clock.after(0, () => this.#events.onRetry())
@@ -80,6 +83,15 @@ export class ReadFailures {
     failure.cancelTimer = this.#clock.after(pauseMs ?? PAUSES_MS.at(-1)!, () =>
       this.#retry(segment, failure),
     )
+  }
+
+  #isGone({ file }: Segment, error: Error): boolean {
+    try {
+      return isMissing(error) && this.#isOwnFolder?.() !== false && isAbsent(this.#open.files, file)
+    } catch {
+      // The next retry asks again.
+      return false
+    }
   }
 
   #firstFailure(segment: Segment, error: Error): Failure {

@@ -1,5 +1,6 @@
 import path from 'node:path'
 
+import { isAbsent } from '../disk/absence.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
 import type { Segment } from '../disk/segment.ts'
 import { isMissing } from '../files.ts'
@@ -19,13 +20,21 @@ export function syncRecovered(
   const folder = path.dirname(segments[0]!.file)
   const left = [...segments]
   const { files, backgroundSyncs } = open
+  const isDeleted = (file: string): boolean => {
+    try {
+      return isAbsent(files, file)
+    } catch (error) {
+      // The handle of a deleted topic refuses every name.
+      return isMissing(error)
+    }
+  }
   const syncNext = (): void => {
     const segment = left.pop()
     let done: Done = (error) => {
       if (segment !== undefined) backgroundSyncs.run(syncNext)
       backgroundSyncs.release()
-      // A segment or a topic may have been deleted meanwhile.
-      if (error !== null && !isMissing(error)) onFailure(error)
+      if (error !== null && !(isMissing(error) && isDeleted(segment?.file ?? folder)))
+        onFailure(error)
     }
     try {
       if (segment === undefined) {

@@ -13,6 +13,7 @@
 import path from 'node:path'
 
 import { doAll, type Steps } from '../../steps.ts'
+import { isAbsent } from '../disk/absence.ts'
 import { isMissing, type LogFiles } from '../files.ts'
 import type { PacedSyncs, SyncTask } from './paced-syncs.ts'
 import { type Done, syncFileLater, syncFolderLater } from './sync-later.ts'
@@ -203,7 +204,7 @@ export class ReplacedFiles {
       this.#files.rename(from, to)
       return true
     } catch (error) {
-      if (isMissing(error)) return false
+      if (isMissing(error) && isAbsent(this.#files, from)) return false
       throw error
     }
   }
