@@ -12,7 +12,7 @@ async function statementsFor(count: number, body: string): Promise<unknown[][]> 
   }
   const ids = Array.from({ length: count }, (_, i) => `job-${i}`)
   const jobs = ids.map((id) => ({ id, action: 'add', body }) as const)
-  await new OutboxJobs('t', { query } as never).write(undefined, jobs)
+  await new OutboxJobs('t', { query }).write(undefined, jobs)
   assert.deepEqual(statements.flat(), ids)
   return statements
 }
