@@ -57,6 +57,7 @@ for (const [code, processes] of [
   [`process.env['TSQ_RUNS'] = '5'`, 2],
   ['process.memoryUsage()', 2],
   ['mock.timers.enable()', 2],
+  ["FaultyFiles, '@tsq/testing/file-faults'", 2],
   ['after(close)', 2],
 ] as const) {
   test(`two files with ${code} run in ${processes} processes`, () => {

@@ -22,6 +22,8 @@ const NEEDS_OWN_PROCESS: readonly RegExp[] = [
   /(?<!\.)\bprocess\.(?!platform|execPath|pid|env\['TSQ_\w+'\] (\?\?|===))/,
   /(?<!\.)\bmock\.(?!fn\b)/,
   /'node:v8'/,
+  // It rebinds the exports of Node's modules, and with them any timers that are mocked meanwhile.
+  /\bFaultyFiles\b[^]*'@tsq\/testing\/file-faults'/,
 ]
 
 export function alone(file: TestFile): Group {

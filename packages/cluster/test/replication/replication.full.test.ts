@@ -264,18 +264,18 @@ test('a full disk only delays the replacement of a lost stream', async () => {
   await pass([first, second], 1_000)
   await pass([second], ADOPTED_MS)
   const { files, broker } = first
-  const replace = files.replace.bind(files)
+  const replace = files.replaceInSteps.bind(files)
   let epochs = 0
-  files.replace = (file, content, sync) => {
-    if (file.endsWith('.epoch')) epochs += 1
+  files.replaceInSteps = (file, parts, sync) => {
+    if (file.includes('/.epoch')) epochs += 1
     if (epochs > 1) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
-    replace(file, content, sync)
+    return replace(file, parts, sync)
   }
   await pass([first, second], 12_000)
   assert.ok(epochs > 1, first.notes.join('\n'))
   const names = [...replicaStreams.byName.keys()]
   assert.equal(names.filter((name) => name.startsWith('1_')).length, 1, names.join(' '))
-  files.replace = replace
+  files.replaceInSteps = replace
   await pass([first, second], 15_000)
   for (const topic of ['t', 'u']) {
     const ticket = broker.publish(topic, 'new')
