@@ -1,8 +1,10 @@
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
+import { isDefect } from '../assert.ts'
 import type { CheckpointedChannel } from '../channel/interfaces.ts'
 import type { LastRetention } from '../history/last-retention.ts'
 import type { LogContext } from '../log/context.ts'
+import { codeOf } from '../log/disk/disk-health.ts'
 import { Holes } from '../log/holes.ts'
 import { diskFailure } from '../publishing/outcomes.ts'
 import { doAll, type Steps } from '../steps.ts'
@@ -29,6 +31,8 @@ interface SavedPart extends PartState<CheckpointedChannel> {
 
 /** A checkpoint that needs more steps, each a fraction of a millisecond of work, is written in the background. */
 const STEPS_AT_ONCE = 8
+const STATE = 'topic.json'
+const SETTINGS = 'settings.json'
 
 /**
  * Saves the state of a topic and the checkpoints of its channels. Does nothing for an ephemeral topic, which has no
@@ -39,6 +43,8 @@ export class TopicSaver {
   isPersisted = true
   /** Why `settings.json` is out of date, until a retry succeeds. */
   settingsError: Error | undefined
+  /** The last error of each file that could not be written, until that file is written or removed. */
+  readonly unsaved = new Map<string, Error>()
   readonly #topic: SavedPart
   readonly #folder: TopicFolder | undefined
   readonly #context: Pick<LogContext, 'disk' | 'retryQueue'>
@@ -216,9 +222,10 @@ export class TopicSaver {
       isDurable: mustBeDurable || isConfirmed || isPaused || saves.isPaused,
       isRoutine: isRoutine && saves.awaitedCount === 0 && isPaused === saves.isPaused,
       isClosing: this.#folder.skipsUnchanged,
-      onFailure: (error) => this.#failed(`checkpoint of channel(${channel.name})`, error),
+      onFailure: (error) => this.#writeFailed(checkpointOf(channel.name), error),
       beforeWrite: () => this.#awaitMoves(channel, isRoutine),
     })
+    if (outcome !== 'failed') this.unsaved.delete(checkpointOf(channel.name))
     if (outcome === 'written') {
       saves.count += 1
       saves.listedEnd = listedEnd
@@ -264,6 +271,7 @@ export class TopicSaver {
 
   /** Removes the checkpoint of a deleted channel, retrying until it succeeds. Then releases the channel's waiters. */
   removeChannel({ name, saves }: CheckpointedChannel): void {
+    this.unsaved.delete(checkpointOf(name))
     const waiters = this.#removals.get(name) ?? new SaveWaiters()
     waiters.add(() => saves.waiters.end())
     this.#removals.set(name, waiters)
@@ -303,7 +311,7 @@ export class TopicSaver {
   saveState(saved?: () => void): void {
     if (saved !== undefined) this.#stateWaiters.add(saved)
     const error = this.#context.retryQueue.attempt('save state', () => this.#writeState())
-    if (error !== undefined) this.#failed('writing topic.json', error)
+    if (error !== undefined) this.#writeFailed(STATE, error)
     else if (this.#topic.isExiting) this.#stateWaiters.end()
   }
 
@@ -342,10 +350,11 @@ export class TopicSaver {
     const write = (): void => {
       this.#folder?.writeSettings(this.#topic.settings.encode())
       this.settingsError = undefined
+      this.unsaved.delete(SETTINGS)
     }
     const error = this.#context.retryQueue.attempt('save settings', write)
     this.settingsError = error
-    if (error !== undefined) this.#failed('writing settings.json', error)
+    if (error !== undefined) this.#writeFailed(SETTINGS, error)
   }
 
   /** The topic is deleted, so nothing more will be written. */
@@ -356,6 +365,7 @@ export class TopicSaver {
 
   #writeState(): void {
     this.#folder?.writeState(this.#state())
+    this.unsaved.delete(STATE)
     this.#hasUnlistedChannel = false
     for (const { quota } of this.#topic.channels.values()) if (quota) quota.isUnsaved = false
     this.#stateWaiters.end()
@@ -406,9 +416,23 @@ export class TopicSaver {
     return holes.ranges()
   }
 
+  /** Records a failed write that will be retried. */
+  #writeFailed(file: string, error: Error): void {
+    this.isPersisted = false
+    const isNew = codeOf(this.unsaved.get(file)) !== codeOf(error)
+    if (!isDefect(error)) this.unsaved.set(file, error)
+    if (!this.#context.disk.fileFailed(error) || !isNew) return
+    const what = file === STATE || file === SETTINGS ? `writing ${file}` : file
+    this.#topic.logger.error(`${what} failed - ${error.message}`)
+  }
+
   #failed(what: string, error: Error): void {
     this.isPersisted = false
     const shouldLog = this.#context.disk.failed(error)
     if (shouldLog) this.#topic.logger.error(`${what} failed - ${error.message}`)
   }
+}
+
+function checkpointOf(channel: string): string {
+  return `checkpoint of channel(${channel})`
 }

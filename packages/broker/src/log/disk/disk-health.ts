@@ -57,6 +57,18 @@ export class DiskHealth {
     return shouldLog
   }
 
+  /**
+   * Reports a failed write of a file whose owner retries it and keeps its error. The cause may be
+   * that file or its folder, so a probe decides whether the disk has failed. Returns whether to log
+   * it: at most once per probe, since a disk fails for all topics at once.
+   */
+  fileFailed(error: Error): boolean {
+    if (isDefect(error) || isFull(error)) return this.failed(error)
+    const shouldLog = !this.#isProbing
+    this.suspect()
+    return shouldLog
+  }
+
   /** Whether space matters more than how long it takes to free it. */
   get isRoomWanted(): boolean {
     return this.#isMakingRoom || isFull(this.failure)
@@ -164,6 +176,6 @@ export function isShortage(error: Error): boolean {
   return ['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN'].includes(codeOf(error) ?? '')
 }
 
-function codeOf(error: Error | undefined): string | undefined {
+export function codeOf(error: Error | undefined): string | undefined {
   return error === undefined ? undefined : ((error as NodeJS.ErrnoException).code ?? error.message)
 }
