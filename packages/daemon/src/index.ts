@@ -38,7 +38,7 @@ export type { Logger, LoggerOptions, LogLevel } from './log/logger.ts'
 export { logOptions } from './log/options.ts'
 export { maskSecrets } from './log/mask-secrets.ts'
 
-export { exchange } from './http/client/exchange.ts'
+export { exchange, NoAnswerError } from './http/client/exchange.ts'
 export { HttpServer } from './http/server/server.ts'
 export { assetReply, StaticFiles } from './http/routes/static-files.ts'
 export type { FastPathCounts, HttpServerOptions } from './http/server/server.ts'

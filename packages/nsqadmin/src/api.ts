@@ -149,6 +149,8 @@ export interface NodeProblem {
   readonly error: string
   /** Set if the server wants other credentials. */
   readonly isDenied?: boolean
+  /** Set if the server accepted the connection, but did not answer in time. */
+  readonly isSilent?: boolean
   readonly since: number
 }
 

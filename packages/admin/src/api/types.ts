@@ -63,6 +63,8 @@ export interface NodeFailure {
   readonly message: string
   /** Set if the server, or a proxy before it, wants other credentials. */
   readonly isDenied?: boolean
+  /** Set if the server accepted the connection, but did not answer in time. */
+  readonly isSilent?: boolean
 }
 
 /** The outcome of an operation, node by node. Lists are sorted by address. */

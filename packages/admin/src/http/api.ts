@@ -3,7 +3,7 @@
 import { STATUS_CODES } from 'node:http'
 import type { ConnectionOptions } from 'node:tls'
 
-import { formatGoDuration, HttpClient } from '@tsq/daemon'
+import { formatGoDuration, HttpClient, NoAnswerError } from '@tsq/daemon'
 import { secretHint } from '@tsq/protocol'
 
 import type { AdminRequest, Params } from '../api/transport.ts'
@@ -86,7 +86,8 @@ export class Api {
     const silentMs = skipsSilent ? this.#breaker.of(address) : undefined
     if (silentMs !== undefined) {
       const silence = formatGoDuration(Math.ceil(silentMs / 1_000) * 1_000)
-      throw new SourceError(`Get "${url}": no answer for ${silence}`, address, 0)
+      const cause = new NoAnswerError(`no answer for ${silence}`)
+      throw new SourceError(`Get "${url}": ${cause.message}`, address, 0, cause)
     }
     const text = await this.#request('Get', this.#reads, address, url, {}).catch(
       (error: unknown) => {

@@ -1,3 +1,5 @@
+import { NoAnswerError } from '@tsq/daemon'
+
 /** Which kind of server was queried. */
 export type UpstreamKind = 'nsqlookupd' | 'nsqd'
 
@@ -23,6 +25,11 @@ export class SourceError extends Error {
     this.address = address
     this.status = status
     this.serverCode = serverCode
+  }
+
+  /** Whether the server accepted the connection, but did not answer in time. */
+  get isSilent(): boolean {
+    return this.cause instanceof NoAnswerError
   }
 
   /** Whether the server, or a proxy before it, wants other credentials. */

@@ -46,6 +46,7 @@ interface Failing {
   readonly since: number
   readonly error: string
   readonly isDenied: boolean
+  readonly isSilent: boolean
   readonly failures: number
   readonly retryAt: number
 }
@@ -119,13 +120,16 @@ export class Sampler extends EventEmitter<SamplerEvents> {
 
   /** The servers that could not be queried. */
   get problems(): NodeProblem[] {
-    const nodes = [...this.#failing].map(([node, { since, error, isDenied }]): NodeProblem => ({
-      node,
-      kind: 'nsqd',
-      error,
-      ...(isDenied && { isDenied }),
-      since,
-    }))
+    const nodes = [...this.#failing].map(
+      ([node, { since, error, isDenied, isSilent }]): NodeProblem => ({
+        node,
+        kind: 'nsqd',
+        error,
+        ...(isDenied && { isDenied }),
+        ...(isSilent && { isSilent }),
+        since,
+      }),
+    )
     return [...this.#lookupProblems, ...nodes]
   }
 
@@ -246,9 +250,18 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     this.#lookupProblems = addresses.flatMap((node) => {
       const failure = failures.find((one) => one.node === node)
       if (failure === undefined) return []
-      const { message: error, isDenied } = failure
+      const { message: error, isDenied, isSilent } = failure
       const since = before.get(node) ?? Date.now()
-      return [{ node, kind, error, ...(isDenied === true && { isDenied }), since } as const]
+      return [
+        {
+          node,
+          kind,
+          error,
+          ...(isDenied === true && { isDenied }),
+          ...(isSilent === true && { isSilent }),
+          since,
+        } as const,
+      ]
     })
   }
 
@@ -293,14 +306,14 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     }
   }
 
-  #recordFailure(address: string, { message: error, isDenied }: SourceError): void {
+  #recordFailure(address: string, { message: error, isDenied, isSilent }: SourceError): void {
     const before = this.#failing.get(address)
     const failures = (before?.failures ?? 0) + 1
     const now = Date.now()
     const backoff = { firstMs: this.#options.intervalMs, maxMs: MAX_BACKOFF_MS }
     const retryAt = now + backoffMs(backoff, failures - 1)
     const since = before?.since ?? now
-    this.#failing.set(address, { since, error, isDenied, failures, retryAt })
+    this.#failing.set(address, { since, error, isDenied, isSilent, failures, retryAt })
   }
 
   *#subjects(responded: readonly SampledNode[]): Generator<Subject> {
@@ -318,15 +331,16 @@ export class Sampler extends EventEmitter<SamplerEvents> {
 
 const STATS_PARAMS = { format: 'json', include_clients: 'false' }
 
-type Failure = Pick<NodeFailure, 'node' | 'message' | 'isDenied'>
+type Failure = Pick<NodeFailure, 'node' | 'message' | 'isDenied' | 'isSilent'>
 
 function failuresOf(result: PromiseSettledResult<SurveyResult<unknown>>): readonly Failure[] {
   if (result.status === 'fulfilled') return result.value.failed
   const reason: unknown = result.reason
   if (!(reason instanceof UpstreamError)) return []
-  return reason.errors.map(({ address, message, isDenied }) => ({
+  return reason.errors.map(({ address, message, isDenied, isSilent }) => ({
     node: address,
     message,
     isDenied,
+    isSilent,
   }))
 }

@@ -18,7 +18,7 @@ interface ExchangeOptions {
   readonly agents: { readonly http: HttpAgent; readonly https: HttpsAgent }
   readonly tls: ConnectionOptions | undefined
   readonly connectTimeoutMs: number
-  /** Aborts at any point; the signal's reason is thrown. */
+  /** Aborts at any point; the signal's reason is thrown, or a {@link NoAnswerError}. */
   readonly signal: AbortSignal
   /**
    * Whether the request may be sent twice. If the server closes a keep-alive connection just as it is reused, the
@@ -45,6 +45,13 @@ export async function exchange<T>(
   }
 }
 
+/** The server accepted a new connection, but the request timed out. Named like any other timeout. */
+export class NoAnswerError extends DOMException {
+  constructor(message: string) {
+    super(message, 'TimeoutError')
+  }
+}
+
 class StaleConnectionError extends Error {
   override readonly name = 'StaleConnectionError'
 }
@@ -56,7 +63,12 @@ function exchangeOnce<T>(
 ): Promise<T> {
   const { method, headers, path, signal, agents, connectTimeoutMs } = options
   return new Promise((resolve, reject) => {
-    const fail = (error: unknown): void => reject(asError(signal.aborted ? signal.reason : error))
+    let isAccepted = false
+    const fail = (error: unknown): void => {
+      const cause = asError(signal.aborted ? signal.reason : error)
+      const isUnanswered = isAccepted && !hasResponse && cause.name === 'TimeoutError'
+      reject(isUnanswered ? new NoAnswerError(cause.message) : cause)
+    }
     let hasResponse = false
     const onResponse = (response: IncomingMessage): void => {
       hasResponse = true
@@ -81,6 +93,7 @@ function exchangeOnce<T>(
         () => request.destroy(new Error(`no connection within ${connectTimeoutMs} ms`)),
         Math.min(connectTimeoutMs, MAX_TIMER_MS),
       )
+      socket.once('connect', () => (isAccepted = true))
       socket.once('connect', () => clearTimeout(timer)).once('close', () => clearTimeout(timer))
     })
     request.end(options.body)
