@@ -2,9 +2,10 @@
 
 import { formatSize } from '@tsq/protocol'
 
-import { countText, type Finding, nodeLink, waitText } from './finding.ts'
+import { diskAdvice, NO_SPACE } from './disk-advice.ts'
+import { countText, type Finding, groupBy, listed, nodeLink, waitText } from './finding.ts'
 import type { NodeReport } from './report.ts'
-import { FREE_SPACE, fullDiskSteps, isAlmostFull, isOutOfSpace } from './resources.ts'
+import { FREE_SPACE, isAlmostFull, isOutOfSpace } from './resources.ts'
 
 /** As in the alert rules. */
 const MAX_CLOCK_DIFFERENCE_MS = 2_000
@@ -19,16 +20,21 @@ export interface Unreachable {
   readonly error: string
   /** Whether the server wants other credentials. */
   readonly isDenied?: boolean
+  /** Whether the server accepted the connection, but did not answer. */
+  readonly isSilent?: boolean
 }
 
-export function unreachableFinding({ node, kind, error, isDenied = false }: Unreachable): Finding {
+export function unreachableFinding(server: Unreachable): Finding {
+  const { node, kind, error, isDenied = false, isSilent = false } = server
+  const disk = kind === 'nsqd' ? 'a hung disk or frozen volume, ' : ''
+  const check = isSilent
+    ? `It accepts connections, but does not answer. Check for ${disk}a stopped or overloaded process, or no free file descriptors.`
+    : `Check that it is running, and that ${node} can be reached from here.`
   return {
     code: isDenied ? 'UNAUTHORIZED' : 'UNREACHABLE',
     level: 'error',
     cause: `${kind} ${node} can't be read: ${error}`,
-    next: isDenied
-      ? 'Give a secret that may read statistics, with --nsqd-secret-file.'
-      : `Check that it is running, and that ${node} can be reached from here.`,
+    next: isDenied ? 'Give a secret that may read statistics, with --nsqd-secret-file.' : check,
     ...(kind === 'nsqd' && { link: nodeLink(node) }),
   }
 }
@@ -38,14 +44,15 @@ export function nodeFindings({ address, health, node, replication, flow }: NodeR
   const add = (code: string, level: Finding['level'], cause: string, next: string): void =>
     void found.push({ code, level, cause, next, link: nodeLink(address) })
   const free = node?.disk_free_bytes ?? Infinity
-  if (health !== 'OK' && health !== '') {
+  const isFailing = health !== 'OK' && health !== ''
+  // An nsqd up to 0.4.0 reports only whether its disk is full.
+  const errorCode = node?.disk_error_code ?? (node?.disk_full === true ? NO_SPACE : '')
+  if (isFailing) {
     add(
       'DISK_FAILING',
       'error',
       `${address} refuses publishes: ${health.replace(/^NOK - /, '')}.`,
-      node?.disk_full === true
-        ? fullDiskSteps(node)
-        : 'Free disk space or repair the disk; nsqd then recovers by itself.',
+      diskAdvice(errorCode, node),
     )
   } else if (isOutOfSpace(node)) {
     add(
@@ -60,6 +67,16 @@ export function nodeFindings({ address, health, node, replication, flow }: NodeR
       'notice',
       `${address} has only ${formatSize(free)} of disk space left.`,
       'Let consumers catch up, retain less, or enlarge the disk.',
+    )
+  }
+  const unsaved = (node?.unsaved_files ?? []).filter(({ code }) => !isFailing || code !== errorCode)
+  for (const [code, files] of groupBy(unsaved, (file) => file.code)) {
+    const names = listed(files.map(({ topic, what }) => `${what} of topic ${topic}`))
+    add(
+      'STATE_UNSAVED',
+      'error',
+      `${address} cannot save ${names}, so a restart would lose the latest changes and deliver finished messages again: ${files[0]!.error}.`,
+      diskAdvice(code, node),
     )
   }
   for (const { file, error } of node?.unreadable_segments ?? []) {

@@ -3,7 +3,9 @@ import { test } from 'node:test'
 
 import { failureOf } from '../../src/api/transport.ts'
 import { clockFindings, nodeFindings, unreachableFinding } from '../../src/findings/nodes.ts'
+import { Api } from '../../src/http/api.ts'
 import { SourceError } from '../../src/http/upstream-error.ts'
+import { upstream } from '../support/upstream.ts'
 import { report } from './support.ts'
 
 const ahead = (address: string, ms: number, tookMs = 0) =>
@@ -80,6 +82,51 @@ test('a full disk whose reserve is gone asks for as much outside space as the re
   assert.match(nextOf(139_264, 1.5 * 1024 ** 2), /remove 2 MiB of other files/)
   assert.match(nextOf(0, 0), /remove 1 MiB of other files/)
   assert.match(nextOf(120e6, 128e6), /recovers by itself\.$/)
+})
+
+test('the advice for a failing disk follows its cause', () => {
+  const roomy = { disk_free_bytes: 9e7, disk_reserve_bytes: 6e6, disk_error_code: 'ENOSPC' }
+  for (const [node, expected] of [
+    [{ disk_error_code: 'EACCES' }, /owner/],
+    [{ disk_error_code: 'EPERM' }, /owner/],
+    [{ disk_error_code: 'EROFS' }, /read-only/],
+    [{ disk_error_code: 'EMFILE' }, /ulimit/],
+    [{ disk_error_code: 'EDQUOT', disk_full: true }, /quota/],
+    [{ disk_error_code: 'constructor' }, /^Free disk space or repair/],
+    [{}, /^Free disk space or repair/],
+    [{ ...roomy, disk_free_inodes: 0 }, /no free inodes/],
+    [{ ...roomy, disk_free_inodes: 5_000 }, /thin pool/],
+    [{ ...roomy, disk_free_inodes: 0, disk_free_bytes: 0 }, /^Let consumers/],
+  ] as const) {
+    assert.match(nodeFindings(report('a:1', { health: 'NOK - x', node }))[0]!.next, expected)
+  }
+})
+
+test('a checkpoint that cannot be saved is an error on a healthy node, and names its topic', () => {
+  const file = { topic: 't', what: 'checkpoint of channel(c)', error: 'denied', code: 'EACCES' }
+  const [found] = nodeFindings(report('a:1', { health: 'OK', node: { unsaved_files: [file] } }))
+  assert.deepEqual([found?.code, found?.level], ['STATE_UNSAVED', 'error'])
+  assert.match(found!.cause, /checkpoint of channel\(c\) of topic t/)
+  assert.match(found!.next, /owner/)
+})
+
+test('a node that accepts the connection but does not answer may have a hung disk', async (t) => {
+  const api = new Api({ requestTimeoutMs: 300 })
+  t.after(() => api.close())
+  const { address } = await upstream(t, {
+    '/silent': () => undefined,
+    '/reset': (request) => void request.socket.destroy(),
+  })
+  const findingFor = async (path: string) => {
+    const error = await api.getText(address, path).catch((cause: unknown) => cause)
+    assert.ok(error instanceof SourceError)
+    const { message, ...failure } = failureOf(error)
+    return unreachableFinding({ ...failure, error: message })
+  }
+  const silent = await findingFor('/silent')
+  assert.equal(silent.code, 'UNREACHABLE')
+  assert.match(silent.next, /does not answer.*hung disk.*stopped.*descriptors/)
+  assert.match((await findingFor('/reset')).next, /^Check that it is running/)
 })
 
 test('an outage of the auth servers is an error', () => {

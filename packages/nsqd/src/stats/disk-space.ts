@@ -13,6 +13,7 @@ const WATCH_MS = 2_000
  */
 export class DiskSpace {
   #space: VolumeSpace | undefined
+  #freeInodes: number | undefined
   readonly #folder: string
   readonly #trend = new DiskTrend()
   #readAtMs = Number.NEGATIVE_INFINITY
@@ -44,6 +45,12 @@ export class DiskSpace {
     return this.#space?.totalBytes
   }
 
+  /** Undefined on a file system without a limit on files. */
+  get freeInodes(): number | undefined {
+    this.#refresh()
+    return this.#freeInodes
+  }
+
   /** The age of these values. */
   get ageMs(): number | undefined {
     return this.#space && Math.round(performance.now() - this.#readAtMs)
@@ -67,6 +74,9 @@ export class DiskSpace {
       this.#isReading = false
       this.#readAtMs = performance.now()
       this.#space = error === null ? volumeSpace(this.#folder, stats) : undefined
+      // Some file systems report 2^64 - 1 for no limit.
+      const isLimited = error === null && stats.files > 0 && Number.isSafeInteger(stats.ffree)
+      this.#freeInodes = isLimited ? stats.ffree : undefined
       if (this.#space !== undefined) this.#trend.add(this.#readAtMs, this.#space.freeBytes)
     })
   }

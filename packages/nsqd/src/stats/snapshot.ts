@@ -25,7 +25,7 @@ import type { DiskSpace } from './disk-space.ts'
 import { latencySnapshot } from './latency.ts'
 import { memoryStats } from './memory.ts'
 
-/** How many unreadable segments `/stats` lists. */
+/** How many unreadable segments, and how many unsaved files, `/stats` lists. */
 const MAX_UNREADABLE = 10
 /** A read or sync that takes less is not reported. */
 const MIN_STALL_MS = 1_000
@@ -230,6 +230,9 @@ function nodeSnapshot({
   const { lostLines, problem } = logLosses()
   const stalledMs = Math.round(broker.logContext.openFiles.stalledMs)
   const unreadable = broker.unreadableSegments().slice(0, MAX_UNREADABLE)
+  const unsaved = unsavedFiles(broker)
+  const errorCode = codeOf(broker.failure())
+  const { freeInodes } = disk
   return {
     memory_bytes: processStats().residentBytes,
     disk_bytes: topics
@@ -239,6 +242,8 @@ function nodeSnapshot({
     disk_size_bytes: disk.size ?? null,
     disk_reserve_bytes: broker.reserve.bytes,
     disk_full: isFull(broker.failure()),
+    ...(errorCode !== '' && { disk_error_code: errorCode }),
+    ...(freeInodes !== undefined && { disk_free_inodes: freeInodes }),
     ...(ageMs !== undefined && { disk_age_ms: ageMs }),
     ...(fullInMs !== undefined && { disk_full_in_ms: fullInMs }),
     ...(isAuthUnavailable === true && { auth_unavailable: true }),
@@ -250,9 +255,27 @@ function nodeSnapshot({
     up_ms: Math.round(upMs),
     ...(lostMessages > 0 && { lost_message_count: lostMessages }),
     ...(unreadable.length > 0 && { unreadable_segments: unreadable }),
+    ...(unsaved.length > 0 && { unsaved_files: unsaved }),
     ...(stalledMs >= MIN_STALL_MS && { disk_stalled_ms: stalledMs }),
     ...(broker.isDraining && { draining: true }),
   }
+}
+
+function unsavedFiles(broker: StatsSource['broker']): NonNullable<NodeSnapshot['unsaved_files']> {
+  const files = []
+  for (const { name: topic, parts } of broker.list()) {
+    for (const { saver } of parts) {
+      for (const [what, error] of saver.unsaved) {
+        files.push({ topic, what, error: error.message, code: codeOf(error) })
+        if (files.length === MAX_UNREADABLE) return files
+      }
+    }
+  }
+  return files
+}
+
+function codeOf(error: NodeJS.ErrnoException | undefined): string {
+  return error?.code ?? ''
 }
 
 function producers(

@@ -8,5 +8,5 @@ export function codeOf({ code, error }: { code?: string | undefined; error: stri
  */
 function codeInLegacyText(error: string): string {
   if (/\bENOSPC\b/.test(error)) return 'ENOSPC'
-  return error.startsWith('TLS ') ? 'TLS_HANDSHAKE_FAILED' : error.split(' ', 1)[0]!
+  return error.startsWith('TLS ') ? 'TLS_HANDSHAKE_FAILED' : error.split(/:? /, 1)[0]!
 }

@@ -1,9 +1,9 @@
 // Are publishes accepted?
 
 import type { RefusalReason, RefusalSnapshot } from '../../responses/stats/flow.ts'
+import { diskAdvice } from '../disk-advice.ts'
 import { type Finding, groupBy, listed, topicLink, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
-import { FREE_SPACE } from '../resources.ts'
 import {
   lastAgeOf,
   nodesOf,
@@ -29,7 +29,7 @@ interface Kind {
   readonly isExpected?: boolean
   /** Whether one cause affects many topics, which then share a finding. */
   readonly isShared?: boolean
-  next(topic: string, code: string): string
+  next(topic: string, code: string, node: NodeReport): string
 }
 
 const KINDS: Readonly<Record<RefusalReason, Kind>> = {
@@ -39,8 +39,7 @@ const KINDS: Readonly<Record<RefusalReason, Kind>> = {
   },
   disk: {
     isShared: true,
-    next: (_, code) =>
-      code === 'ENOSPC' ? `${FREE_SPACE}.` : 'Free disk space or repair the disk.',
+    next: (_, code, { node }) => diskAdvice(code, node),
   },
   replication: {
     isShared: true,
@@ -111,6 +110,8 @@ function denialAdvice(code: string): string {
     return "Check that the client trusts nsqd's certificate, and sends its own if nsqd requires one."
   if (code === 'E_AUTH_DISABLED')
     return 'That node has no users. Add them, or let the client send no secret.'
+  if (code === 'E_SUB_FAILED')
+    return "nsqd could not serve the subscription. Resolve that node's other findings, and check --max-channel-consumers. nsqd's log has the reason."
   if (code.includes('AUTH'))
     return "Check that client's secret and permissions. Until then it cannot publish or consume."
   return "Correct that client's settings, or raise nsqd's limit. nsqd's log has the details."
@@ -129,7 +130,7 @@ function findingOf(group: readonly Observed<RefusalSnapshot>[]): TopicFinding {
     code: 'PUBLISHES_REFUSED',
     level: isError(last) ? 'error' : 'notice',
     cause: `${nodesOf(group)} refused ${totalOf(group, 'publish request')} to ${names}, the last ${waitText(lastMs)} ago: ${error}`,
-    next: kindOf(last).next(topic, codeOf(last)),
+    next: kindOf(last).next(topic, codeOf(last), node),
     ...(topics.length === 1 && node.topics.has(topic) && { link: topicLink(topic) }),
   }
 }

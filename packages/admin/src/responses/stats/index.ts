@@ -87,6 +87,10 @@ const NODE = object(
   {
     disk_reserve_bytes: integer('The free space below which publishes are refused.'),
     disk_full: boolean('True if publishes are refused for lack of disk space.'),
+    disk_error_code: text(
+      "The system's error code, such as `EROFS`, while the disk is not writable.",
+    ),
+    disk_free_inodes: integer('How many more files the file system can hold, if it has a limit.'),
     disk_age_ms: integer('The time since `disk_free_bytes` was measured.'),
     disk_full_in_ms: integer(
       'The time until the disk is full, if it has been filling over the last ten minutes.',
@@ -110,6 +114,11 @@ const NODE = object(
     unreadable_segments: list(
       object({ file: text(), error: text() }),
       'Up to ten segments that channels are waiting for, each with its `file` and the `error` of its last read.',
+      MAX_ITEMS,
+    ),
+    unsaved_files: list(
+      object({ topic: text(), what: text(), error: text(), code: text() }),
+      'Up to ten checkpoints and other files whose last write failed, each with its `topic`, `what` it is, the `error` and its `code`.',
       MAX_ITEMS,
     ),
     disk_stalled_ms: integer(

@@ -1,0 +1,46 @@
+// What to do about a failed write, by its cause.
+
+import { formatSize } from '@tsq/protocol'
+
+import type { NodeReport } from './report.ts'
+import { fullDiskSteps } from './resources.ts'
+
+export const NO_SPACE = 'ENOSPC'
+/** Temporary files come and go, so a volume without inodes may report a few. */
+const MIN_FREE_INODES = 16
+/** A file system may refuse writes with this much free space. */
+const UNUSABLE_BYTES = 1024 * 1024
+
+const OWNER =
+  "Correct the owner and permissions of the data path's files and folders, for nsqd's user"
+const BY_CODE: Readonly<Record<string, string>> = {
+  EACCES: OWNER,
+  EPERM: `${OWNER}, and check for an immutable flag or a security policy`,
+  EROFS: 'The volume is read-only. Check the kernel log for the reason, and mount it for writing',
+  EMFILE: 'nsqd has no free file descriptors. Close connections, or raise its limit (ulimit -n)',
+  ENFILE: 'The machine has no free file descriptors. Raise fs.file-max, or stop what uses them',
+  EDQUOT: "Raise the disk quota of nsqd's user, for blocks or inodes, or let consumers catch up",
+  ENOENT: 'Check that the volume is mounted, and that nothing has removed its folders',
+  EIO: 'Check the kernel log, and repair the disk',
+}
+
+/** @param code the system's error code; empty if the node reports none. */
+export function diskAdvice(code: string, node: NodeReport['node']): string {
+  if (code === NO_SPACE) return noSpaceAdvice(node)
+  const steps = Object.hasOwn(BY_CODE, code) ? BY_CODE[code] : 'Free disk space or repair the disk'
+  return `${steps}; nsqd then recovers by itself.`
+}
+
+function noSpaceAdvice(node: NodeReport['node']): string {
+  const free = node?.disk_free_bytes ?? 0
+  const hasBlocks = free > 2 * (node?.disk_reserve_bytes ?? 0) + UNUSABLE_BYTES
+  if (!hasBlocks) return fullDiskSteps(node)
+  if ((node?.disk_free_inodes ?? Infinity) < MIN_FREE_INODES) {
+    return 'The volume has no free inodes ("df -i"). Remove files of other programs or unused topics, or enlarge it; nsqd then recovers by itself.'
+  }
+  // The measurement may be older than the failure, so the usual steps still apply.
+  const isUnexplained = node?.disk_error_code === NO_SPACE
+  return isUnexplained
+    ? `${fullDiskSteps(node)} If the volume still has ${formatSize(free)} free, check the thin pool or the storage below it.`
+    : fullDiskSteps(node)
+}
