@@ -110,6 +110,12 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     'isMissing(error)',
   ),
   failedCalls(
+    'starts without the ids that it cannot read',
+    'dedupe/pending-ids',
+    'throw this.error;',
+    'this.error = undefined;',
+  ),
+  failedCalls(
     'trusts a second sync of moved messages after a failed one',
     'log/sync/range-syncs',
     'this.#rewrite(segment, range);',

@@ -37,7 +37,7 @@ export class PendingIds {
   readonly part: TrackedPart
   /** Messages that are delivered although they may not be durable. A publish must not count as their duplicate. */
   readonly doubtful = new Holes()
-  /** Why some ids may be missing. */
+  /** Why some ids may be missing. Publishes with an id are then refused. */
   error: Error | undefined
   readonly #id: ValueFinder
   /** While the log is being read: the returned dead letters that have taken an id. */
@@ -130,9 +130,10 @@ export class PendingIds {
    * Reads the log, and completes the replacements and cancellations that the checkpoints lack. Must end before any delivery.
    *
    * @param retriedMs publishes from this Unix ms on may still be retried.
+   * @throws file system errors. The table is then incomplete for good.
    */
   *restore(retriedMs: number): Steps<void> {
-    const { log, channels, logger } = this.part
+    const { log, channels } = this.part
     let next = log.tailSequence
     for (const segment of log.segmentsBelow(Infinity)) {
       const { firstSequence, endSequence } = segment
@@ -148,10 +149,8 @@ export class PendingIds {
           yield
         }
       } catch (error) {
-        this.error = error as Error
-        logger.error(
-          `track_ids: some ids are unknown until the next restart - ${this.error.message}`,
-        )
+        this.error = log.readFailure(firstSequence, error as Error)
+        throw this.error
       }
     }
     // These are in memory only.

@@ -28,6 +28,8 @@ export interface WantedIds {
 /**
  * Rebuilds the deduplication window from the log. That is the only record of the ids, so an id is never remembered for a
  * message that was lost.
+ *
+ * @throws file system errors.
  */
 export function* restoreIds(duplicates: Duplicates, log: TopicLog, wanted: WantedIds): Steps<void> {
   let oldest = Infinity
@@ -39,8 +41,8 @@ export function* restoreIds(duplicates: Duplicates, log: TopicLog, wanted: Wante
     try {
       const scanner = log.scanFrom(Math.max(segment.firstSequence, wanted.from))
       while (scanner?.next()) restoreBatch(duplicates, scanner, wanted)
-    } catch {
-      // Delivery reports the read error. A repeated publish is then stored twice, not lost.
+    } catch (error) {
+      throw log.readFailure(segment.firstSequence, error as Error)
     }
     yield
   }

@@ -3,7 +3,7 @@
 import { HEADERS_LENGTH_BYTES } from '@tsq/protocol'
 
 import { TopicFull } from '../publishing/max-depth.ts'
-import type { ReplaceResult } from '../publishing/outcomes.ts'
+import { diskFailure, type ReplaceResult } from '../publishing/outcomes.ts'
 import { CANCEL, directiveIn, REPLACE } from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
 import type { PendingIds } from './pending-ids.ts'
@@ -75,6 +75,7 @@ export class TrackedPublishes {
       duplicates.stored(sequence)
       return sequence
     }
+    if (pending.error !== undefined) throw diskFailure(pending.error)
     const headers = start + HEADERS_LENGTH_BYTES
     const directive = hasHeaders
       ? directiveIn(source, headers, headers + source.readUInt16BE(start))
@@ -87,6 +88,7 @@ export class TrackedPublishes {
     const { adopted } = this.#intake
     for (let i = 0; earlier === 0 && i < adopted.length; i++) {
       owner = adopted[i]!.tracked?.pending ?? pending
+      if (owner.error !== undefined) throw diskFailure(owner.error)
       earlier = owner.find(id.bytes, id.start, id.end)
     }
     if (directive !== REPLACE && directive !== CANCEL) {

@@ -281,6 +281,15 @@ export abstract class ReadableLog {
     return this.isClosed ? undefined : this.#reader?.scanFrom(sequence, end)
   }
 
+  /** Names the segment in the error of a scan, and has a copy made again if its device fails. */
+  readFailure(sequence: number, cause: NodeJS.ErrnoException): Error {
+    const file = this.segments?.find(sequence)?.file
+    if (file === undefined || cause.code === undefined) return cause
+    if (cause.code === 'EIO') this.#events.onDamagedCopy?.(file)
+    const error = new Error(`cannot read ${file} - ${cause.message}`, { cause })
+    return Object.assign(error, { code: cause.code })
+  }
+
   /** The end of the segment that contains a message, for skipping a partly unreadable segment. */
   nextSegmentAfter(sequence: number): number {
     return this.segments?.find(sequence)?.endSequence ?? sequence + 1

@@ -32,7 +32,7 @@ import {
 } from '../dedupe/tracked-publishes.ts'
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { TopicValues } from '../settings/table.ts'
-import type { Steps } from '../steps.ts'
+import { doAll, type Steps } from '../steps.ts'
 import type { PartHost } from '../topic/part-host.ts'
 import { HEADERS_FORMAT } from '../topic/stored-state.ts'
 import { type LimitedPart, refuseWhenFull } from './max-depth.ts'
@@ -45,6 +45,8 @@ import {
 
 /** Size of a message's length in an MPUB. */
 const SIZE_BYTES = 4
+/** The pause before the ids of an unreadable log are read again. */
+const REREAD_MS = 4_000
 
 interface IntakePart extends LimitedPart, TrackedPart {
   readonly hasMaxDepth: boolean
@@ -127,6 +129,7 @@ export class Intake {
    * Rebuilds the deduplication window from the log.
    *
    * @param prepared ids that were already read from the first part of this log.
+   * @throws file system errors.
    */
   *restoreIds(values: TopicValues, prepared?: PreparedIds): Steps<void> {
     if (this.#duplicates === undefined) return
@@ -149,6 +152,26 @@ export class Intake {
       yield* restoreIds(this.#duplicates, log, { sinceMs, from, prefix })
     if (replica !== undefined) this.#duplicates.forget(replica.endAtStart, Infinity)
     if (this.tracked !== undefined) yield* this.tracked.pending.restore(sinceMs)
+  }
+
+  /** For `track_ids` that was turned on at run time. Tries again, with a new table, until the log can be read. */
+  readPendingIds(isRetry = false): void {
+    const { tracked } = this
+    if (tracked === undefined) return
+    try {
+      doAll(tracked.pending.restore(Infinity))
+    } catch (error) {
+      if (error !== tracked.pending.error) throw error
+      const text = `track_ids: refusing publishes with an id, will retry - ${(error as Error).message}`
+      if (!isRetry) this.#topic.logger.error(text)
+      this.#host.clock.after(REREAD_MS, () => {
+        if (this.tracked !== tracked || this.#topic.isExiting) return
+        if (this.isDirty) this.#topic.commit()
+        this.tracked = undefined
+        this.apply(this.#topic.settings.forTopic())
+        this.readPendingIds(true)
+      })
+    }
   }
 
   /**

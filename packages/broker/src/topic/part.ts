@@ -480,8 +480,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     const before = intake.tracked
     if (intake.isDirty && (values.trackIds || before !== undefined)) this.commit()
     this.#apply(values)
-    if (intake.tracked !== undefined && intake.tracked !== before)
-      doAll(intake.tracked.pending.restore(Infinity))
+    if (intake.tracked !== before) intake.readPendingIds()
   }
 
   /**

@@ -37,3 +37,12 @@ test('a volume that is away when a segment is opened loses nothing', async () =>
   assert.ok(last.length >= 4)
   await runCases(last)
 })
+
+test('a read that fails once loses no id', async () => {
+  const cases = (await listCases('write')).filter(
+    ({ site, outcome, extent }) =>
+      /^read .*[/]jobs[/]N[.]log$/.test(site) && outcome === 'EIO' && extent === 'that call',
+  )
+  assert.ok(cases.length >= 4)
+  await runCases(cases)
+})

@@ -140,4 +140,16 @@ async function repair(failing: FailingFiles, clients: Clients): Promise<void> {
   assert.equal(clients.broker.failure(), undefined, 'the disk still counts as failed')
   assert.deepEqual(clients.broker.unreadableSegments(), [])
   assert.equal(clients.broker.logContext.openFiles.stalledMs, 0)
+  checkIds(clients)
+}
+
+/** A job that has been pending since before the fault still holds its id. */
+function checkIds(clients: Clients): void {
+  const { own } = clients.broker.topic('jobs')
+  const { endSequence } = own
+  for (const name of ['straggler-0', 'straggler-4', 'straggler-8']) {
+    clients.publish('jobs', name)
+    assert.equal(own.intake.tracked?.result, 'duplicate', `the id of ${name} is unknown`)
+  }
+  assert.equal(own.endSequence, endSequence)
 }
