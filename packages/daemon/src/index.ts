@@ -81,7 +81,7 @@ export { printLast } from './process/standard-output.ts'
 
 export { exists } from './files/exists.ts'
 export { putFile } from './files/put-file.ts'
-export { DataPathError, lockDataPath } from './files/data-path-lock.ts'
+export { DataPathError, lockDataPath, lockDataPathForReading } from './files/data-path-lock.ts'
 export type { DataPathLock } from './files/data-path-lock.ts'
 
 export { openFilesLimit } from './process/open-files-limit.ts'

@@ -78,7 +78,16 @@ export interface DataPathLock extends AsyncDisposable {
  * @param dir must exist; empty means the current directory.
  * @throws {DataPathError} when it is missing, not a folder, not writable, or locked by a living process.
  */
-export async function lockDataPath(dir: string, fs: LockFs = nodeFs): Promise<DataPathLock> {
+export function lockDataPath(dir: string, fs: LockFs = nodeFs): Promise<DataPathLock> {
+  return takeLock(dir, fs, false)
+}
+
+/** Like {@link lockDataPath}, for a process that changes nothing. It also accepts a read-only volume. */
+export function lockDataPathForReading(dir: string, fs: LockFs = nodeFs): Promise<DataPathLock> {
+  return takeLock(dir, fs, true)
+}
+
+async function takeLock(dir: string, fs: LockFs, onlyReads: boolean): Promise<DataPathLock> {
   if (process.platform === 'win32') {
     throw new StartupError(
       'storing messages on Windows is not supported, because the log needs POSIX file semantics: use WSL 2 or Docker',
@@ -88,7 +97,7 @@ export async function lockDataPath(dir: string, fs: LockFs = nodeFs): Promise<Da
   checkFolder(path, fs)
   const lock = new Lock(openFolder(path, fs), fs)
   try {
-    await lock.acquire()
+    await lock.acquire(onlyReads)
     // While the last stat was of a socket, Node's module loader does not resolve symbolic links, and loads a linked
     // package a second time.
     fs.statSync(path)
@@ -119,15 +128,18 @@ class Lock implements DataPathLock {
     return this.#folder.path
   }
 
-  async acquire(): Promise<void> {
+  async acquire(onlyReads: boolean): Promise<void> {
     if (process.platform === 'linux')
       this.#servers.push(...(await takeAbstractName(this.#folder, this.#fs)))
     this.#hasAbstractName = this.#servers.length > 0
     try {
       await this.#lockSocket()
     } catch (error) {
-      if (error instanceof DataPathError || codeOf(error) === 'EROFS') throw error
-      return this.#lockWithoutSocket(error)
+      if (error instanceof DataPathError) throw error
+      if (codeOf(error) !== 'EROFS') return this.#lockWithoutSocket(error)
+      if (!onlyReads) throw error
+      // No name can be installed, but an nsqd may have outlived the remount or use another mount.
+      await this.#refuseIfAlive()
     }
     if (this.#inodeOf(LOCK_FILE_NAME) !== undefined) this.#lockFile()
   }
@@ -151,10 +163,7 @@ class Lock implements DataPathLock {
     this.#fs.accessSync(this.path, nodeFs.constants.W_OK)
     const lacksRoom = isFull(socketError) && this.#inodeOf(LOCK_FILE_NAME) === undefined
     const isLocked = this.#lockFile(lacksRoom ? '.' : LOCK_FILE_NAME)
-    if (this.#inodeOf(LOCK_NAME) !== undefined) {
-      const owner = await this.#probe(LOCK_NAME)
-      if (owner.kind === 'alive') throw inUse(this.#folder, owner.pid)
-    }
+    await this.#refuseIfAlive()
     if (lacksRoom) this.#lockSocketLater()
     if (isLocked) return
     if (!this.#hasAbstractName) throw socketError
@@ -162,6 +171,12 @@ class Lock implements DataPathLock {
       `${this.path} is not locked against other containers or hosts: neither a Unix socket nor the flock command works there`,
       'TsqWarning',
     )
+  }
+
+  async #refuseIfAlive(): Promise<void> {
+    if (this.#inodeOf(LOCK_NAME) === undefined) return
+    const owner = await this.#probe(LOCK_NAME)
+    if (owner.kind === 'alive') throw inUse(this.#folder, owner.pid)
   }
 
   #lockSocketLater(): void {

@@ -40,7 +40,7 @@ function open(path: string): number {
     return openSync(path, flags | O_CREAT | O_RDWR)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
-    if ((code !== 'EACCES' && code !== 'EISDIR') || !existsSync(path)) throw error
+    if (!['EACCES', 'EISDIR', 'EROFS'].includes(code ?? '') || !existsSync(path)) throw error
     return openSync(path, flags | O_RDONLY)
   }
 }

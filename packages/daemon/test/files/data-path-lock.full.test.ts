@@ -6,7 +6,12 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { commandMissing, LINUX_ONLY, until } from '@tsq/testing'
-import { DataPathError, type LockFs, lockDataPath } from '../../src/files/data-path-lock.ts'
+import {
+  DataPathError,
+  type LockFs,
+  lockDataPath,
+  lockDataPathForReading,
+} from '../../src/files/data-path-lock.ts'
 import { Child } from '../support/child.ts'
 
 function folder(t: TestContext): string {
@@ -148,6 +153,21 @@ test('a missing, non-directory or read-only path is refused with a clear error',
     cause: error,
   })
   assert.deepEqual(fs.readdirSync(dir), ['file'])
+})
+
+test('a read-only folder can be locked for reading, unless a live process holds it', async (t) => {
+  const dir = folder(t)
+  const error = Object.assign(new Error('EROFS: read-only file system, link'), { code: 'EROFS' })
+  const readOnly = (): LockFs => ({ ...elsewhere(), linkSync: () => raise(error) })
+  const held = await lockDataPath(dir)
+  await assert.rejects(lockDataPathForReading(dir, readOnly()), inUse(dir, process.pid))
+  await held.release()
+  await (await lockDataPathForReading(dir, readOnly())).release()
+
+  // A name that refuses connections, as after a crash.
+  fs.writeFileSync(join(dir, '.tsq-lock'), '')
+  await (await lockDataPathForReading(dir, readOnly())).release()
+  assert.deepEqual(fs.readdirSync(dir), ['.tsq-lock'])
 })
 
 test("the refusal of another user's folder names both users", { skip: LINUX_ONLY }, async (t) => {

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 
 import { decodeName, DELETING_PREFIX, CREATING_PREFIX, parseSegmentName } from '@tsq/broker'
 import type { OnProgress } from '@tsq/cluster'
-import { lockDataPath, StartupError } from '@tsq/daemon'
+import { lockDataPathForReading, StartupError } from '@tsq/daemon'
 import { parseTopicName } from '@tsq/protocol'
 
 import { importState } from '../import/import-data-path.ts'
@@ -22,7 +22,7 @@ export async function checkDataPath(
   dataPath: string,
   onProgress?: OnProgress,
 ): Promise<DataPathReport> {
-  await using lock = await lockDataPath(dataPath)
+  await using lock = await lockDataPathForReading(dataPath)
   return await inspect(lock.path, true, onProgress)
 }
 
