@@ -408,6 +408,8 @@ export class TopicFolders {
     const found = []
     const isUsed = this.isMarked || this.#epoch > 0
     const entries = isUsed ? listPresent(this.#files, this.root) : this.#files.list(this.root)
+    // A new data path has at least this folder, unless its volume is detached.
+    if (entries.length === 0) listPresent(this.#files, path.dirname(this.root))
     for (const entry of entries) {
       if (entry.startsWith('.')) continue
       const folder = path.join(this.root, entry)

@@ -38,6 +38,11 @@ test('a volume that is away when a segment is opened loses nothing', async () =>
   await runCases(last)
 })
 
+test('a volume that goes away as a start begins is not taken for a new one', async () => {
+  const cases = await listCases('write')
+  await runCases(cases.filter(({ call, outcome }) => call < 4 && outcome === 'ENOENT'))
+})
+
 test('a read that fails once loses no id', async () => {
   const cases = (await listCases('write')).filter(
     ({ site, outcome, extent }) =>
