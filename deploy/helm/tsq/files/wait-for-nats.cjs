@@ -1,7 +1,7 @@
 // Waits until every NATS server is healthy. Arguments: the headless service, then each server's monitoring address.
 
 const { lookup } = require('node:dns/promises')
-const { once } = require('node:events')
+const events = require('node:events')
 const { get } = require('node:http')
 const { text: textOf } = require('node:stream/consumers')
 const { setTimeout: sleep } = require('node:timers/promises')
@@ -13,7 +13,7 @@ const [service, ...servers] = process.argv.slice(1)
 async function problemOf(server) {
   try {
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS)
-    const [response] = await once(
+    const [response] = await events.once(
       get(`http://${server}/healthz`, { signal }).on('error', () => {}),
       'response',
     )

@@ -67,7 +67,7 @@ function cluster(nsqd: number): SupervisedProcess[] {
 }
 
 function screenOn(terminal: Terminal): Screen {
-  return new Screen(terminal as unknown as NodeJS.WriteStream)
+  return new Screen(terminal)
 }
 
 const INSTRUCTIONS = ['see it: http://127.0.0.1:4171', `publish: ${'x'.repeat(100)}`]
