@@ -535,6 +535,8 @@ tests:
         values: 0 1 0 1x3 0x5
       - series: nsqd_log_stalled_seconds{instance="b"}
         values: 0 5 0 40 100 160 0x5
+      - series: nsqd_unsaved_files{instance="c"}
+        values: 0 1 0 1x3 0x5
     promql_expr_test:
       - { expr: *firing, eval_time: 1m }
       - expr: *firing
@@ -542,4 +544,5 @@ tests:
         exp_samples:
           - { labels: '{alertname="NsqdCannotRead",instance="a"}', value: 1 }
           - { labels: '{alertname="NsqdDiskStalled",instance="b"}', value: 1 }
+          - { labels: '{alertname="NsqdStateUnsaved",instance="c"}', value: 1 }
       - { expr: *firing, eval_time: 9m }

@@ -58,6 +58,16 @@ groups:
           finding: DISK_FILLING
           runbook_url: docs/guides/run/troubleshooting.md#the-disk-is-full
 
+      - alert: NsqdStateUnsaved
+        expr: nsqd_unsaved_files > 0 unless on (job, instance) nsqd_healthy == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: nsqd {{ $labels.instance }} cannot save the state of a topic, so a restart would redeliver messages
+          next: Correct the owner and mode of the folder of the topic that `tsq status` names.
+          finding: STATE_UNSAVED
+          runbook_url: docs/guides/run/troubleshooting.md#the-disk-refuses-writes
+
       - alert: NsqdCannotRead
         expr: nsqd_log_unreadable_segments > 0
         for: 1m

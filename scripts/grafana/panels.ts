@@ -287,9 +287,12 @@ export const ROWS: readonly Row[] = [
       },
       {
         id: 58,
-        title: 'Unreadable segments',
+        title: 'Failing files',
         unit: 'none',
-        series: { '{{instance}}': `max by (instance) (nsqd_log_unreadable_segments{${NODE}})` },
+        series: {
+          'unreadable {{instance}}': `max by (instance) (nsqd_log_unreadable_segments{${NODE}})`,
+          'unsaved {{instance}}': `max by (instance) (nsqd_unsaved_files{${NODE}})`,
+        },
       },
       {
         id: 59,

@@ -115,6 +115,17 @@ function logMetrics(metrics: Metrics, nsqd: MetricsHost): void {
     read: () => nsqd.broker.unreadableSegments().length,
   })
   metrics.gauge({
+    name: 'nsqd_unsaved_files',
+    help: 'checkpoints and other files of topics whose last write has failed',
+    read: () => {
+      let count = 0
+      for (const { parts } of nsqd.broker.list()) {
+        for (const { saver } of parts) count += saver.unsaved.size
+      }
+      return count
+    },
+  })
+  metrics.gauge({
     name: 'nsqd_log_stalled_seconds',
     help: 'for how long the oldest read or sync in progress has had no answer',
     read: () => nsqd.broker.logContext.openFiles.stalledMs / 1_000,
