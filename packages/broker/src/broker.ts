@@ -28,7 +28,11 @@ import { DiskRetryQueue } from './log/disk/disk-retry-queue.ts'
 import { OpenFiles } from './log/disk/open-files.ts'
 import { Limiter } from './log/disk/limiter.ts'
 import type { UnreadableSegment } from './log/reading/read-failures.ts'
-import { PacedSyncs } from './log/sync/paced-syncs.ts'
+import {
+  FILE_SYNCS_PER_SECOND,
+  PacedSyncs,
+  SUCCESSOR_SYNCS_PER_SECOND,
+} from './log/sync/paced-syncs.ts'
 import type { LogContext } from './log/context.ts'
 import type { Logger } from './logger.ts'
 import { BROKER_DEFAULTS, type BrokerOptions } from './options.ts'
@@ -176,8 +180,8 @@ export class Broker implements TopicHost {
         onDefect,
       ),
       retryQueue: new DiskRetryQueue(clock),
-      fileSyncs: new PacedSyncs(clock, openFiles.backgroundSyncs),
-      successorSyncs: new PacedSyncs(clock, new Limiter(1)),
+      fileSyncs: new PacedSyncs(clock, openFiles.backgroundSyncs, FILE_SYNCS_PER_SECOND),
+      successorSyncs: new PacedSyncs(clock, new Limiter(1), SUCCESSOR_SYNCS_PER_SECOND),
       blockingSyncs: options.blockingSync ? new BlockingSyncs(this.turn) : undefined,
       options: {
         ackAfter: options.ackAfter,

@@ -6,7 +6,11 @@ import { LogMetrics } from './metrics.ts'
 import type { LogFiles } from './files.ts'
 import { DiskRetryQueue } from './disk/disk-retry-queue.ts'
 import { Limiter } from './disk/limiter.ts'
-import { PacedSyncs } from './sync/paced-syncs.ts'
+import {
+  FILE_SYNCS_PER_SECOND,
+  PacedSyncs,
+  SUCCESSOR_SYNCS_PER_SECOND,
+} from './sync/paced-syncs.ts'
 import { OpenFiles } from './disk/open-files.ts'
 import { TopicLog } from './topic-log.ts'
 import { SILENT_LOGGER } from '../logger.ts'
@@ -47,8 +51,8 @@ export function draftContext(shared: {
     // The caller stops at the first failure, so the disk is never probed.
     disk: new DiskHealth(clock, () => undefined),
     retryQueue: new DiskRetryQueue(clock),
-    fileSyncs: new PacedSyncs(clock, new Limiter(1)),
-    successorSyncs: new PacedSyncs(clock, new Limiter(1)),
+    fileSyncs: new PacedSyncs(clock, new Limiter(1), FILE_SYNCS_PER_SECOND),
+    successorSyncs: new PacedSyncs(clock, new Limiter(1), SUCCESSOR_SYNCS_PER_SECOND),
     options: {
       ackAfter: 'write',
       maxBytesPerFile,

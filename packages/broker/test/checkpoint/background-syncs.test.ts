@@ -10,9 +10,9 @@ test('the checkpoints of many topics are synced off the event loop, at a limited
   const replacements = t.mock.method(files, 'replaceInSteps')
   const blocking = t.mock.method(files, 'sync')
   const background = t.mock.method(files, 'syncLater')
-  for (let i = 0; i < 150; i++) broker.channel(`t${i}`, 'c')
+  for (let i = 0; i < 30; i++) broker.channel(`t${i}`, 'c')
   broker.pass(999)
-  assert.equal(background.mock.callCount(), 100)
+  assert.equal(background.mock.callCount(), 20)
   broker.pass(5_000)
   assert.deepEqual(
     files.allFiles().filter((file) => /[.](new|synced|syncing)$/.test(file)),

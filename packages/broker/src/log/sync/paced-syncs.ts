@@ -1,8 +1,13 @@
 import type { Clock } from '../../clock.ts'
 import type { Limiter } from '../disk/limiter.ts'
 
-/** A sync costs about 0.2 ms of CPU time, so this many take about 2 % of a core. */
-const SYNCS_PER_SECOND = 100
+/**
+ * The limit for replaced files. Each takes about half a millisecond of CPU time, with the sync of
+ * its folder and the removal of its earlier version, so this many take about 1 % of a core.
+ */
+export const FILE_SYNCS_PER_SECOND = 20
+/** The limit for the successors of moved messages. It is higher, because checkpoints wait for them. */
+export const SUCCESSOR_SYNCS_PER_SECOND = 100
 
 /** Work that ends with exactly one call of `done`, which says whether it had to sync. */
 export type SyncTask = (done: (hasSynced: boolean) => void) => void
@@ -14,6 +19,7 @@ export type SyncTask = (done: (hasSynced: boolean) => void) => void
 export class PacedSyncs {
   readonly #clock: Clock
   readonly #limiter: Limiter
+  readonly #perSecond: number
   readonly #waiting = new Set<SyncTask>()
   /** Whether a task is running, or the next one waits for the current second to end. */
   #isBusy = false
@@ -22,9 +28,10 @@ export class PacedSyncs {
   #syncsLeft = 0
   #cancelPause: (() => void) | undefined
 
-  constructor(clock: Clock, limiter: Limiter) {
+  constructor(clock: Clock, limiter: Limiter, perSecond: number) {
     this.#clock = clock
     this.#limiter = limiter
+    this.#perSecond = perSecond
   }
 
   /** Does nothing if the task is already waiting. */
@@ -62,7 +69,7 @@ export class PacedSyncs {
     const now = this.#clock.now()
     if (now >= this.#secondEndMs) {
       this.#secondEndMs = now + 1_000
-      this.#syncsLeft = SYNCS_PER_SECOND
+      this.#syncsLeft = this.#perSecond
     }
     if (this.#syncsLeft > 0) return false
     this.#cancelPause = this.#clock.after(this.#secondEndMs - now, () => this.#endPause())
