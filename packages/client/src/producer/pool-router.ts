@@ -1,15 +1,16 @@
 // Hot: chooses the nsqd for each publish of a pool.
 //
-// A key belongs to the first node in its rendezvous order that is not down. It waits while that
-// node connects, and it moves only when none of its publishes is in flight, so that a later one
-// cannot overtake an earlier one. That includes its moves to and from the gateway of a partitioned
-// topic.
+// A key belongs to the first node in its rendezvous order that is neither down nor under a detour.
+// It waits while that node connects, and it moves only when none of its publishes is in flight, so
+// that a later one cannot overtake an earlier one. That includes its moves to and from the gateway
+// of a partitioned topic.
 
 import { homeOf } from '@tsq/protocol'
 import { publishChannel } from '../diagnostics.ts'
 import { NsqError, OutcomeUnknownError } from '../errors.ts'
 import type { Link, LinkChange } from './link.ts'
 import { overload } from './pending.ts'
+import { PoolDetours } from './pool-detours.ts'
 import { PoolGateway } from './pool-gateway.ts'
 import type { PoolNodes } from './pool-nodes.ts'
 import type { PoolSettings } from './pool-options.ts'
@@ -39,6 +40,7 @@ export class PoolRouter implements Router {
   readonly #nodes: PoolNodes
   readonly #wake: () => void
   readonly #gateway: PoolGateway
+  readonly #detours: PoolDetours
   readonly #inFlight = new Map<string, InFlight>()
   #next = 0
 
@@ -48,10 +50,12 @@ export class PoolRouter implements Router {
     this.#nodes = nodes
     this.#wake = wake
     this.#gateway = new PoolGateway(options)
+    this.#detours = new PoolDetours(wake)
   }
 
   route(publish: Publish): Link | undefined {
-    const links = this.#candidatesFor(publish)
+    const candidates = this.#candidatesFor(publish)
+    const links = this.#detours.around(publish, candidates) ?? candidates
     const { key } = publish
     const link =
       key === undefined ? this.#routeAny(links, publish) : this.#routeKey(links, publish, key)
@@ -93,13 +97,22 @@ export class PoolRouter implements Router {
 
   /**
    * A publish fails permanently when one node has failed it twice, or when it has no key and all
-   * nodes have refused it.
+   * nodes have refused it. A refusal that begins a detour does not count while another node is left.
    */
   mayRetry(publish: Publish, link: Link, error: Error): boolean {
-    if (!(error instanceof NsqError) || !error.retryable || hasFailedAt(publish, link)) return false
+    if (!(error instanceof NsqError) || !error.retryable) return false
+    if (this.#detours.onRefusal(publish, link, error) && this.#mayTakeDetour(publish)) return true
+    if (hasFailedAt(publish, link)) return false
     if (error instanceof OutcomeUnknownError) return this.#options.retryUnknown
     if (publish.key !== undefined) return true
     return this.#nodes.links.some((other) => other !== link && !hasFailedAt(publish, other))
+  }
+
+  /** Nodes that refuse slowly could otherwise pass a publish around for ever. */
+  #mayTakeDetour(publish: Publish): boolean {
+    const links = this.#candidatesFor(publish)
+    if ((publish.failures?.length ?? 0) >= 2 * links.length) return false
+    return this.#detours.around(publish, links) !== undefined
   }
 
   /**
@@ -123,6 +136,7 @@ export class PoolRouter implements Router {
 
   onClose(): void {
     this.#nodes.stop()
+    this.#detours.clear()
   }
 
   /**

@@ -51,8 +51,8 @@ export type ProducerPoolEvents = {
 /**
  * Publishes to several nsqd: those you list, and those discovered through nsqlookupd. Messages with
  * the same `key` (or, without a key, the same `id`) go to one nsqd in call order, unless that nsqd
- * is unreachable. Other messages go to any nsqd that accepts them. For a partitioned topic, a busy
- * pool sends them all through one nsqd, which is faster.
+ * is unreachable or draining. Other messages go to any nsqd that accepts them. For a partitioned
+ * topic, a busy pool sends them all through one nsqd, which is faster.
  *
  * ```ts
  * await using pool = new ProducerPool({ lookupd: ['127.0.0.1:4161'] })

@@ -124,6 +124,7 @@ export class PublishFactory {
     const publish = new Publish(topic, this.#head(verb, topic), extended)
     publish.hasHeaders = true
     publish.key = options?.key ?? options?.id
+    publish.hasKey = options?.key !== undefined
     return verb === 'MPUB_EXT' ? this.#checkedBatch(publish) : publish
   }
 

@@ -36,6 +36,8 @@ export class Publish {
   declare untraced?: Publish
   /** The key, or else the id: what a pool routes by. */
   key: string | undefined = undefined
+  /** Whether {@link key} is the caller's key, and not the id. */
+  hasKey = false
   /** Set while a pool sends it to another node than that of its key. */
   declare divertedTo?: Destination | undefined
 
