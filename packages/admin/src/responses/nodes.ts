@@ -48,6 +48,7 @@ export const INFO = object(
       text(),
       'The HTTP addresses of the other replicated nodes. Absent without replication.',
     ),
+    draining: boolean('True if the node is draining. Otherwise absent.'),
   },
 )
 

@@ -36,6 +36,15 @@ test('a job is found, replaced and cancelled on the node that has it', async (t)
   await assert.rejects(admin.replace('t', publishId, 'x'), { code: 'UNREACHABLE' })
 })
 
+test('a new job is not given to a node that drains', async (t) => {
+  const nodes = [await runNsqd(t), await runNsqd(t)]
+  const admin = adminOf(t, nodes)
+  await admin.declare('t', 'c', { settings })
+  await post(nodes[0]!, '/pub?topic=t', 'keeps the drain going')
+  nodes[0]!.drain()
+  for (let i = 0; i < 12; i++) assert.equal((await admin.replace('t', `${i}`, 'x')).result, 'added')
+})
+
 test('a job keeps its id while it runs, is dead and is returned', async (t) => {
   const { admin, nsqd } = await withAdmin(t)
   await admin.declare('t', 'c', { settings })

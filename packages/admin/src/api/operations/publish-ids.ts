@@ -16,10 +16,17 @@ import { describeFailures, type Params, statsParams } from '../transport.ts'
 import type { Cancellation, DryRunOptions, MessageStatus, TotalResult } from '../types.ts'
 import { type FindOptions, given, statusIn, totalStatus, unseenPartitions } from './messages.ts'
 
+interface Described {
+  /** Its TCP address. */
+  readonly address: string
+  readonly isDraining: boolean
+  /** The other replicated nodes that it hears. */
+  readonly peers: readonly string[] | undefined
+}
+
 /** Where a topic's ids can be. */
 interface Search {
-  /** With their TCP addresses. */
-  readonly nodes: readonly OnNode<{ readonly address: string }>[]
+  readonly nodes: readonly OnNode<Described>[]
   readonly addresses: readonly string[]
   readonly isPartitioned: boolean
   /** What cannot be searched now. */
@@ -119,9 +126,10 @@ async function nodeFor(
   const search = await searchOf(operation, topic)
   const { addresses } = search
   if (search.isPartitioned) {
-    // Any node forwards it.
     operation.failed.length = 0
-    return addresses[0]!
+    // Any node forwards it, unless it is cut off from the others.
+    const heardBy = ({ peers = [] }: Described): number => peers.length
+    return accepting(search.nodes).toSorted((a, b) => heardBy(b) - heardBy(a))[0]!.node
   }
   const lookUp = (): Promise<OnNode<Cancellation>[]> =>
     cancelOn(operation, addresses, { topic, publish_id: publishId, dry_run: 'true' })
@@ -140,7 +148,13 @@ async function nodeFor(
       !operation.absent.some((one) => one.node === node && one.code === 'TOPIC_NOT_FOUND'),
   )
   operation.expectTarget(having, topic)
-  return (holder ?? homeOf(key, having)!).node
+  return (holder ?? homeOf(key, accepting(having))!).node
+}
+
+/** Those that are not draining. If all are, one of them is to say so. */
+function accepting(nodes: Search['nodes']): Search['nodes'] {
+  const open = nodes.filter(({ isDraining }) => !isDraining)
+  return open.length > 0 ? open : nodes
 }
 
 /** @throws {AdminError} `MESSAGE_NOT_FOUND` only if every log was searched, and otherwise `UNREACHABLE`. */
@@ -184,6 +198,7 @@ async function searchOf(operation: Operation, topic: string): Promise<Search> {
         address: hostPort(info.broadcast_address, info.tcp_port),
         http: hostPort(info.broadcast_address, info.http_port),
         isAble: info.features.includes('jobs'),
+        isDraining: info.draining === true,
         peers: info.peers,
       }
     })
