@@ -12,6 +12,8 @@ import { withTimeout } from '@tsq/daemon'
 
 import { Coordinator } from './partitions/coordinator.ts'
 import type { Network } from './partitions/direct/network.ts'
+import { type AskNode, CUT_OFF, NO_REACH, type Reach } from './partitions/reach.ts'
+import { reachText } from './partitions/reach-probe.ts'
 import type { Cluster, LocalDisks } from './replication/transport.ts'
 import type { AdoptedStream } from './replication/adoption/adopted-stream.ts'
 import { Adoptions } from './replication/adoption/adoptions.ts'
@@ -29,6 +31,8 @@ export interface ReplicationContext {
   readonly logger: Logger
   /** Undefined without direct forwarding. */
   readonly network?: Network | undefined
+  /** Without it, this node never counts as cut off. */
+  readonly askNode?: AskNode
   /** Tests set smaller ones. */
   readonly limits?: Limits
   /** Resolves once connected. @throws {StartupError} if the server is unsuitable for replica streams. */
@@ -121,10 +125,12 @@ export class Replication implements ReplicationView {
         broker,
         transport,
         network,
+        askNode: this.#context.askNode,
         streams: context,
         own: this.#own,
         dataPath,
         isStandby: this.#settings.replicateStandby === true,
+        adoptAfterMs,
       })
     await coordinator?.readCatalog(signal)
     // The polls try again.
@@ -247,6 +253,23 @@ export class Replication implements ReplicationView {
   /** Whether publishes to replicated topics are refused now. */
   get isRefusing(): boolean {
     return (this.#own.closedBecause ?? this.#own.term?.writer.refusal) !== undefined
+  }
+
+  /** Why consumers should use another node. */
+  get whyNotDelivering(): string | undefined {
+    if (this.coordinator === undefined || this.#own.closedBecause !== undefined)
+      return 'replicated topics are closed'
+    return this.coordinator.reachWatch.isCutOff ? CUT_OFF : undefined
+  }
+
+  /** What this node tells the others that ask. */
+  get reach(): Reach {
+    return this.whyNotDelivering === undefined ? this.coordinator!.reach : NO_REACH
+  }
+
+  /** The body of `/delivering` while it passes. */
+  get reachText(): string {
+    return reachText(this.reach)
   }
 
   get replicas(): ReplicationView['replicas'] {

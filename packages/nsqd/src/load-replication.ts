@@ -29,7 +29,7 @@ export async function replicationFor(
   logger: Logger,
 ): Promise<Replication | undefined> {
   if (options.replicateTo === '') return undefined
-  const [{ Replication: Started, TlsNetwork }, { connectNats }] = await Promise.all([
+  const [{ askOverHttp, Replication: Started, TlsNetwork }, { connectNats }] = await Promise.all([
     import('@tsq/cluster/node'),
     import('@tsq/cluster/nats').catch(explainMissingLibrary),
   ])
@@ -43,6 +43,7 @@ export async function replicationFor(
     disks: files,
     logger,
     network: options.directForwarding ? new TlsNetwork() : undefined,
+    askNode: askOverHttp(),
     freeBytes: () => {
       const bytes = roomForAdoptions(disk)
       return bytes === undefined ? undefined : bytes - files.natsReserveBytes / 2

@@ -27,6 +27,7 @@ import { Backlogs } from './peers/backlogs.ts'
 import { ClockDifferences } from './peers/clock-differences.ts'
 import { FEATURES, Peers, type Status } from './peers/peers.ts'
 import { Requests } from './peers/requests.ts'
+import { type AskNode, CUT_OFF, type Reach, ReachWatch } from './reach.ts'
 import { RemoteDelivery } from './remote/remote-delivery.ts'
 import { Shards } from './shards/shards.ts'
 import { HANDOVER_MS, POLL_MS } from './shards/times.ts'
@@ -45,12 +46,14 @@ export interface CoordinatorContext {
   readonly transport: ClusterTransport
   /** Undefined without direct forwarding. */
   readonly network: Network | undefined
+  readonly askNode: AskNode | undefined
   /** The context of the nodes' own replica streams. */
   readonly streams: StreamContext
   readonly own: PrimaryStream
   readonly dataPath: string
   /** `--replicate-standby` */
   readonly isStandby: boolean
+  readonly adoptAfterMs: number
 }
 
 /** A node's part in the cluster's catalog and partitioned topics. */
@@ -60,6 +63,7 @@ export class Coordinator implements RouterHost {
   readonly departure: Departure
   readonly operations: Operations
   readonly peers: Peers
+  readonly reachWatch: ReachWatch
   readonly shards: Shards
   readonly #context: CoordinatorContext
   readonly #id: string
@@ -130,7 +134,11 @@ export class Coordinator implements RouterHost {
       signal,
     }
     this.operations = new Operations({ ...streams, ...shared })
-    this.#remote = new RemoteDelivery({ ...shared, broker, logger: streams.logger })
+    this.#remote = new RemoteDelivery({
+      ...shared,
+      logger: streams.logger,
+      adoptAfterMs: context.adoptAfterMs,
+    })
     const tombstones = new StoredTombstones(streams.files, context.dataPath, streams.logger)
     this.departure = new Departure({ ...streams, ...shared }, tombstones)
     this.shards.standsDown = () => this.departure.isStandingDown
@@ -142,6 +150,13 @@ export class Coordinator implements RouterHost {
     this.#direct = direct
     this.#topics = topics
     this.#lostChanges = new LostChanges(catalog, streams.logger, streams.metrics)
+    const { askNode } = context
+    this.reachWatch = new ReachWatch({
+      clock,
+      logger: streams.logger,
+      askNode,
+      own: () => this.reach,
+    })
   }
 
   /** Must finish before the replicated topics are opened. @throws the abort reason. */
@@ -166,6 +181,7 @@ export class Coordinator implements RouterHost {
     this.peers.onStatus = (status) => {
       const { catalog, upMs, startedAt = 0 } = status
       clocks.observe(status)
+      if (status.id !== this.#id) this.reachWatch.heard(status)
       // The other node's clock may be ahead, so its start time yields to the uptimes.
       if (upMs > this.#upMs + OLDER_MS) this.#startedAt = Math.max(this.#startedAt, startedAt + 1)
       if (catalog > this.catalog.position) void this.#refresh()
@@ -196,6 +212,14 @@ export class Coordinator implements RouterHost {
   /** Whether neither NATS nor another node responds. */
   get isCutOff(): boolean {
     return !this.#topics.isFollowing && this.peers.others.length === 0
+  }
+
+  get reach(): Reach {
+    const used = new Set(usedShards(this.catalog.entries))
+    return {
+      lacking: [...used].filter((shard) => !this.#remote.reaches(shard)).length,
+      hasQuorum: this.#context.own.term?.writer.isWaitingLong === false,
+    }
   }
 
   get #upMs(): number {
@@ -235,6 +259,8 @@ export class Coordinator implements RouterHost {
         if (tick % IDLE_TICKS === 0) void this.#refresh()
         if (this.#hasShards) this.#maintain()
         if (this.#hasShards) this.#remote.tick()
+        this.reachWatch.tick().catch((error: unknown) => this.onDefect(error))
+        if (this.reachWatch.isCutOff) this.#remote.relay.closeConsumers()
         this.#reportBacklogs()
         this.#lostChanges.check([...this.shards.led.values()].flatMap((led) => led.aheadOfCatalog))
         if (this.#hasShards || tick % IDLE_TICKS === 0) this.peers.announce()
@@ -346,7 +372,8 @@ export class Coordinator implements RouterHost {
 
   refusal(): PublishFailure | undefined {
     const { broker } = this.#context
-    return broker.isDraining ? broker.refusal : undefined
+    if (broker.isDraining) return broker.refusal
+    return this.reachWatch.isCutOff ? new PublishFailure('replication', CUT_OFF) : undefined
   }
 
   forwarderOf(shard: number): Forwarder {

@@ -45,6 +45,20 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
     ...probeRoutes(() => whyNotReady(nsqd)),
     {
       method: 'GET',
+      path: '/delivering',
+      plain: true,
+      quiet: true,
+      isProbe: true,
+      handle: () => {
+        const { isStopping, replication } = nsqd
+        // A full disk or a drain is no reason: only consumers can end those.
+        const reason = isStopping ? 'stopping' : replication?.whyNotDelivering
+        if (reason !== undefined) throw HttpError.withoutCode(503, `NOK - ${reason}`)
+        return replication?.reachText ?? 'OK'
+      },
+    },
+    {
+      method: 'GET',
       path: '/info',
       handle: (): ResponseBody<'Info'> => ({
         version: NSQ_VERSION,
@@ -61,6 +75,7 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
         topology_region: options.topologyRegion,
         features: FEATURES,
         peers: peersOf(nsqd),
+        ...(nsqd.isDraining && { draining: true }),
         ...(nsqd.gossip === undefined ? {} : { gossip_address: nsqd.gossip.address }),
       }),
     },

@@ -10,25 +10,25 @@ import { runNsqd } from '../support/nsqd.ts'
 
 async function probes(nsqd: Nsqd): Promise<string[]> {
   const responses = await Promise.all(
-    ['/ready', '/live'].map((path) => call(nsqd.httpAddress, 'GET', path)),
+    ['/ready', '/live', '/delivering'].map((path) => call(nsqd.httpAddress, 'GET', path)),
   )
   return responses.map(({ status, body }) => `${status} ${body}`)
 }
 
-void test('a node with a disk error or in a drain is live but not ready', async (t) => {
+void test('a node with a disk error or in a drain is live and delivering, but not ready', async (t) => {
   const nsqd = await runNsqd(t)
   await post(nsqd, '/pub?topic=orders', 'keeps the drain going')
-  assert.deepEqual(await probes(nsqd), ['200 OK', '200 OK'])
+  assert.deepEqual(await probes(nsqd), ['200 OK', '200 OK', '200 OK'])
   const failure = t.mock.method(nsqd.broker, 'failure', () => new Error('ENOSPC'))
-  assert.deepEqual(await probes(nsqd), ['503 NOK - disk not writable', '200 OK'])
+  assert.deepEqual(await probes(nsqd), ['503 NOK - disk not writable', '200 OK', '200 OK'])
   failure.mock.restore()
   nsqd.drain()
-  assert.deepEqual(await probes(nsqd), ['503 NOK - draining', '200 OK'])
+  assert.deepEqual(await probes(nsqd), ['503 NOK - draining', '200 OK', '200 OK'])
 })
 
 void test('probes need no secret under --http-auth', async (t) => {
   const nsqd = await runNsqd(t, { httpAuth: true, authHttpAddresses: ['127.0.0.1:1'] })
-  assert.deepEqual(await probes(nsqd), ['200 OK', '200 OK'])
+  assert.deepEqual(await probes(nsqd), ['200 OK', '200 OK', '200 OK'])
 })
 
 void test('a node that is down to its disk reserve says so, stays live and delivers', async (t) => {
@@ -40,7 +40,7 @@ void test('a node that is down to its disk reserve says so, stays live and deliv
   await post(nsqd, '/pub?topic=orders', 'fits')
   const refused = await call(nsqd.httpAddress, 'POST', '/pub?topic=orders', 'x'.repeat(600))
   assert.equal(refused.status, 503)
-  assert.deepEqual(await probes(nsqd), ['503 NOK - disk not writable', '200 OK'])
+  assert.deepEqual(await probes(nsqd), ['503 NOK - disk not writable', '200 OK', '200 OK'])
   assert.match(
     await get('/stats?format=json'),
     /NOK - ENOSPC.*"disk_reserve_bytes":8000,"disk_full":true/,

@@ -13,4 +13,6 @@ export interface RemoteContext {
   readonly requests: Requests
   readonly shards: Shards
   readonly signal: AbortSignal
+  /** `--adopt-after`: a node that is silent for this long counts as failed. */
+  readonly adoptAfterMs: number
 }

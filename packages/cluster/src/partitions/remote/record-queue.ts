@@ -2,10 +2,12 @@
 
 import { NotDelivered } from '../../replication/transport.ts'
 import type { RemoteContext } from './context.ts'
-import { type Bodies, encodeBatch, encodeHead, type Kind } from './records.ts'
+import { type Bodies, encodeBatch, encodeHead, FETCH_MS, type Kind } from './records.ts'
 
 const GIVE_UP_MS = 30_000
 const RETRY_MS = 500
+/** Fetches have expired by then. */
+const STALLED_MS = 2 * FETCH_MS
 /** How long a record that nothing waits for may wait for others. */
 const LINGER_MS = 20
 /** With this much queued, fetches wait. Their messages would otherwise expire in the queue. */
@@ -26,6 +28,8 @@ export class RecordQueue {
   #isDue = false
   #cancelLinger: (() => void) | undefined
   #sending: Promise<void> | undefined
+  /** When the batch that has no response yet was sent. */
+  #sentMs = Infinity
 
   /** @param onRoom called when the queue has been emptied. */
   constructor(context: RemoteContext, node: string, onRoom: () => void) {
@@ -40,6 +44,10 @@ export class RecordQueue {
 
   get isIdle(): boolean {
     return this.#sending === undefined && this.#bytes === 0
+  }
+
+  get isStalled(): boolean {
+    return this.#context.broker.clock.now() - this.#sentMs > STALLED_MS
   }
 
   /** Keeps the payload. */
@@ -88,8 +96,10 @@ export class RecordQueue {
       this.#pieces = []
       this.#bytes = this.#dropped = 0
       this.#isDue = false
+      this.#sentMs = broker.clock.now()
       await this.#transmit(batch)
     }
+    this.#sentMs = Infinity
     this.#sending = undefined
   }
 

@@ -51,6 +51,16 @@ export class Relay {
     }
   }
 
+  /** Disconnects the consumers of partitioned topics, so that they connect to another node. */
+  closeConsumers(): void {
+    const { broker, catalog } = this.#context
+    const topics = catalog.entries.flatMap(
+      ({ name, layout }) => (layout && broker.find(name)) ?? [],
+    )
+    const channels = topics.flatMap((topic) => [...topic.channels.values()])
+    for (const consumer of channels.flatMap(({ subscribers }) => subscribers)) consumer.close()
+  }
+
   #partitionsOf(topic: Topic, channels: readonly Channel[]): RemotePartition[] {
     const { catalog, peers } = this.#context
     if (channels.length === 0) return []

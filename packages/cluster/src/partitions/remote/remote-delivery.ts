@@ -71,6 +71,15 @@ export class RemoteDelivery {
     if (changed.length > 0) this.#context.broker.clock.soon(() => this.relay.update())
   }
 
+  /** Whether this node's consumers can get the messages of a shard. */
+  reaches(shard: number): boolean {
+    const { peers, shards } = this.#context
+    const leader = peers.leaderOf(shard)
+    if (leader?.isServing !== true) return false
+    if (leader.node.id === peers.self.id) return shards.led.get(shard)?.stall === undefined
+    return this.#queues.get(leader.node.id)?.isStalled !== true
+  }
+
   /** Call once a second. */
   tick(): void {
     this.relay.update()

@@ -1,3 +1,4 @@
+import { POLL_MS } from '../shards/times.ts'
 import { type Fetch, FETCH_MS, type RelayRecord } from './records.ts'
 import { ServedWatch, type WatchContext } from './served-watch.ts'
 
@@ -17,6 +18,8 @@ export class ServedRelay {
   readonly #node: string
   /** At most one for each watch and consumer, oldest first. */
   readonly #fetches = new Map<string, WaitingFetch>()
+  /** Counted in ticks, so that a pause of this process counts as one. */
+  #silentMs = 0
 
   constructor(context: WatchContext, node: string) {
     this.#context = context
@@ -61,9 +64,20 @@ export class ServedRelay {
 
   /** Call once a second. */
   update(): void {
+    const hasFailed = this.#countSilence() >= this.#context.adoptAfterMs
     for (const [id, watch] of this.watches) {
+      // As if its consumers had disconnected. Their keys would otherwise wait for the message timeout.
+      if (hasFailed) watch.detach()
       watch.update()
       if (watch.isOver) this.watches.delete(id)
     }
+  }
+
+  /** Silence proves nothing while NATS does not work for this node either. */
+  #countSilence(): number {
+    const { peers, shards } = this.#context
+    if (peers.find(this.#node) !== undefined) this.#silentMs = 0
+    else if ([...shards.led.values()].some((led) => led.leaseLeftMs > 0)) this.#silentMs += POLL_MS
+    return this.#silentMs
   }
 }

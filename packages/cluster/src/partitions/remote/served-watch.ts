@@ -78,7 +78,7 @@ export class ServedWatch implements OfferTaker {
     this.offers?.dispatched(0)
   }
 
-  /** Call once a second. However long the relay is silent, its messages stay in flight until they time out. */
+  /** Call once a second. The relay's messages stay in flight when its watch has expired. */
   update(): void {
     if (this.#context.broker.clock.now() >= this.#untilMs) this.#watch = undefined
     if (this.#watch !== undefined) {

@@ -23,18 +23,36 @@ test('a key stays in flight while its relay is cut off, until the response arriv
   assert.deepEqual([remote.seen(), local.seen()], [['1/1'], ['2/1']])
 })
 
-test('a relay that has lost its replica stream disconnects its consumer, and releases no key', async () => {
+test('the keys of a relay are released once it counts as failed, long before their timeout', async () => {
   const { leader, relay, publish, pass, isolate } = await stage({}, { msgTimeoutMs: 40_000 })
   await publish([0])
   const remote = consumerOn(relay)
   await pass(200)
   const local = consumerOn(leader)
   isolate(relay, 25_000)
-  await pass(39_000)
-  assert.ok(remote.connection.isClosed)
+  await pass(15_000)
   assert.deepEqual(local.seen(), [])
-  await pass(3_000)
+  await pass(4_000)
   assert.deepEqual(local.seen(), ['1/2'])
+  await pass(20_000)
+  assert.ok(remote.connection.isClosed)
+})
+
+test('a leader releases no key for a silence that it may have caused itself', async () => {
+  const { cluster, leader, relay, publish, pass, isolate } = await stage(
+    {},
+    { msgTimeoutMs: 60_000 },
+  )
+  await publish([0, 0])
+  const remote = consumerOn(relay)
+  await pass(200)
+  const local = consumerOn(leader)
+  for (const node of cluster.listening) isolate(node, 30_000)
+  await pass(40_000)
+  assert.deepEqual(local.seen(), [])
+  remote.respond('FIN')
+  await pass(3_000)
+  assert.deepEqual(local.seen(), ['2/1'])
 })
 
 test('a leader that has reopened its topics still prefers its own consumer', async () => {
