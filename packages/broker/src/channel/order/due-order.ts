@@ -4,7 +4,7 @@ import type { Clock } from '../../clock.ts'
 import { EXACT_TO_MS, publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { ChannelState } from '../state.ts'
 import { TimeHeap } from '../queues.ts'
-import { JOINING } from './index/entries.ts'
+import { JOINING } from './index/states.ts'
 import type { KeyIndex } from './index/key-index.ts'
 
 /** A timer may be this much later than its due time on the wall clock, which counts whole milliseconds. */

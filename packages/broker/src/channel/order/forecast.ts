@@ -1,6 +1,6 @@
 // Predicts the key scheduler's next choices, for `/peek`. It reads only the front of each queue, and changes nothing.
 
-import { ABSENT, BLOCKED } from './index/entries.ts'
+import { ABSENT, BLOCKED } from './index/states.ts'
 import type { KeyIndex } from './index/key-index.ts'
 import { strideOf } from './index/ready-lanes.ts'
 

@@ -3,7 +3,15 @@ import { test } from 'node:test'
 
 import { Random, SEED } from '@tsq/testing'
 
-import { ABSENT, Entries, FRESH } from '../../../src/channel/order/index/entries.ts'
+import { Entries, FRESH } from '../../../src/channel/order/index/entries.ts'
+import {
+  ABSENT,
+  ACTIVE,
+  AWAY,
+  JOINING,
+  QUEUED,
+  REMOVED,
+} from '../../../src/channel/order/index/states.ts'
 import { FIRST_FIELD, KeyRecords } from '../../../src/channel/order/index/key-records.ts'
 import { FrameCache } from '../../../src/log/memory/frame-cache.ts'
 
@@ -52,6 +60,23 @@ test('entries keep their fields, in whatever order they are added and deleted', 
     model.delete(sequence)
   }
   assert.equal(entries.count, model.size)
+})
+
+test('a change of state that the table forbids throws, and changes nothing', () => {
+  const entries = new Entries(false)
+  const broken = { code: 'E_BROKEN_INVARIANT' }
+  entries.add(1, 1, 0, 0, 0, JOINING)
+  entries.setState(1, QUEUED)
+  assert.throws(() => entries.setState(1, AWAY), broken, 'leaves its lane without being taken')
+  assert.throws(() => entries.delete(1), broken, 'is deleted while it is linked into its lane')
+  assert.throws(() => entries.add(1, 1, 0, 0, 0), broken, 'is added twice')
+  assert.throws(() => entries.add(2, 1, 0, 0, 0, QUEUED), broken, 'is queued without joining')
+  assert.throws(() => entries.setState(2, ACTIVE), broken, 'has no entry')
+  assert.deepEqual([entries.stateOf(1), entries.stateOf(2), entries.count], [QUEUED, ABSENT, 1])
+  entries.setState(1, REMOVED)
+  entries.delete(1)
+  assert.throws(() => entries.delete(1), broken, 'is deleted twice')
+  assert.equal(entries.count, 0)
 })
 
 test('a cache position is never mistaken for a later one', () => {

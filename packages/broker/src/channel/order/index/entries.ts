@@ -1,23 +1,10 @@
 // Hot: every message of a channel that schedules by key has an entry, from when it is indexed until it is settled.
 
+import { assert } from '../../../assert.ts'
 import { countBits, PAGE_SPAN, PAGE_WORDS, pageStartOf } from '../../window/sequence-set.ts'
+import { ABSENT, AWAY, isTransition } from './states.ts'
 
-/** There is no entry. */
-export const ABSENT = 0
-/** Waits for an earlier message with the same ordering key. */
-export const BEHIND = 1
-/** Waits for messages with the same ordering key in another log. */
-export const BLOCKED = 2
-/** Waits in its lane. */
-export const QUEUED = 3
-/** Counts as in flight for its lane. */
-export const ACTIVE = 4
-/** Deferred, being dead-lettered, or on its way back to its lane. */
-export const AWAY = 5
-/** Settled, but still linked into a queue. */
-export const REMOVED = 6
-/** A delayed publish that is due, and joins its key's queue when the index reaches its due time. */
-export const JOINING = 7
+const VALID_TRANSITION = "an entry changes its state as the key index's transition table says"
 
 /** The message is in `Window.held`. */
 export const FRESH = 8
@@ -79,6 +66,8 @@ interface Page {
 /**
  * The scheduler's record of each message, by sequence number. A page stores only the entries that exist, in order, and
  * finds one by counting bits. Memory therefore follows the number of messages, however they are spread over the log.
+ *
+ * Every change of an entry's state is checked against the table in `states.ts`.
  */
 export class Entries {
   count = 0
@@ -100,16 +89,25 @@ export class Entries {
     this.#stride = this.#usageStart + (hasUsage ? USAGE_WORDS : 0)
   }
 
-  /** Adds an entry in the state `AWAY`. */
-  add(sequence: number, key: number, secondKey: number, flags: number, frameBytes: number): void {
+  add(
+    sequence: number,
+    key: number,
+    secondKey: number,
+    flags: number,
+    frameBytes: number,
+    state = AWAY,
+  ): void {
+    assert(isTransition(ABSENT, state), VALID_TRANSITION)
     const page = this.#pageOf(sequence) ?? this.#addPage(sequence)
-    if (!this.#locate(sequence)) {
+    if (this.#locate(sequence)) {
+      assert(this.#words[this.#at + INFO] === ABSENT, VALID_TRANSITION)
+    } else {
       this.#insert(page, sequence - page.first)
       this.#locate(sequence)
     }
     const words = this.#words
     const at = this.#at
-    words[at + INFO] = (key << KEY_SHIFT) | flags | AWAY
+    words[at + INFO] = (key << KEY_SHIFT) | flags | state
     words[at + NEXT] = 0
     words[at + SIZE] = Math.min(frameBytes, MAX_SIZE) << 8
     words[at + PLACE] = 0
@@ -119,7 +117,8 @@ export class Entries {
   }
 
   delete(sequence: number): void {
-    this.#write(sequence, INFO, ABSENT)
+    assert(isTransition(this.stateOf(sequence), ABSENT), VALID_TRANSITION)
+    this.#words[this.#at + INFO] = ABSENT
     const page = this.#page!
     page.count -= 1
     this.count -= 1
@@ -142,7 +141,9 @@ export class Entries {
   }
 
   setState(sequence: number, state: number): void {
-    this.#write(sequence, INFO, (this.#read(sequence, INFO) & ~STATE_MASK) | state)
+    const info = this.#locate(sequence) ? this.#words[this.#at + INFO]! : ABSENT
+    assert(info !== ABSENT && isTransition(info & STATE_MASK, state), VALID_TRANSITION)
+    this.#words[this.#at + INFO] = (info & ~STATE_MASK) | state
   }
 
   has(sequence: number, flag: number): boolean {

@@ -7,20 +7,8 @@ import { type ChannelValues, keyUsageUnitOf } from '../../../settings/table.ts'
 import { HELD } from '../../window/cells.ts'
 import { SequenceSet } from '../../window/sequence-set.ts'
 import type { WindowView } from '../../window/window.ts'
-import {
-  ABSENT,
-  ACTIVE,
-  AWAY,
-  BEHIND,
-  BLOCKED,
-  Entries,
-  FRESH,
-  HAS_HEADERS,
-  IS_DELAYED,
-  JOINING,
-  QUEUED,
-  REMOVED,
-} from './entries.ts'
+import { Entries, FRESH, HAS_HEADERS, IS_DELAYED } from './entries.ts'
+import { ABSENT, ACTIVE, AWAY, BEHIND, BLOCKED, JOINING, QUEUED, REMOVED } from './states.ts'
 import { DirectKeys } from './direct-keys.ts'
 import { KeyReader, lanePolicyOf } from './key-reader.ts'
 import type { KeyHash, KeyRecords } from './key-records.ts'
@@ -63,8 +51,7 @@ export class KeyIndex {
   onKeyDone: ((key: KeyHash) => void) | undefined
   readonly #window: WindowView
   readonly #direct = new DirectKeys((sequence) => {
-    this.#giveEntry(sequence)
-    this.entries.setState(sequence, ACTIVE)
+    this.#giveEntry(sequence, ACTIVE)
     this.lanes.countInFlight(this.laneOf(sequence), 1)
   })
   readonly #inherited = new Map<
@@ -210,10 +197,10 @@ export class KeyIndex {
   }
 
   /** Turns a direct message into an indexed one. */
-  #giveEntry(sequence: number): void {
+  #giveEntry(sequence: number, state: number): void {
     this.#makeLanes()
     const flags = this.#direct.hasHeaders(sequence) ? HAS_HEADERS : 0
-    this.entries.add(sequence, this.#recordOfDirect(sequence), 0, flags, 0)
+    this.entries.add(sequence, this.#recordOfDirect(sequence), 0, flags, 0, state)
     this.#direct.delete(sequence)
   }
 
@@ -299,8 +286,7 @@ export class KeyIndex {
     if (chunk?.hasHeaders(sequence) === true) flags |= HAS_HEADERS
     if (!isFresh && chunk !== undefined && chunk.dueMsOf(sequence) > 0) flags |= IS_DELAYED
     const size = chunk === undefined ? 0 : frameBytesAt(chunk.bytes, offset)
-    this.entries.add(sequence, this.orderKey === undefined ? lane : key, lane, flags, size)
-    this.entries.setState(sequence, JOINING)
+    this.entries.add(sequence, this.orderKey === undefined ? lane : key, lane, flags, size, JOINING)
     if (isFresh) this.freshCount += 1
     if (this.usage !== undefined) {
       this.entries.initUsage(sequence, this.#isUsageInBytes ? size : 1)
@@ -350,7 +336,7 @@ export class KeyIndex {
 
   /** A message has left flight without being settled. With `order_by` it remains the first of its key. */
   returned(sequence: number): void {
-    if (this.#direct.has(sequence)) this.#giveEntry(sequence)
+    if (this.#direct.has(sequence)) this.#giveEntry(sequence, AWAY)
     if (this.#inherited.size > 0) this.#disinherit(sequence)
     if (this.entries.stateOf(sequence) !== ACTIVE) return
     this.entries.setState(sequence, AWAY)

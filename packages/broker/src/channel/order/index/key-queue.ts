@@ -1,6 +1,7 @@
 // Hot: every message passes through one or two of these queues.
 
-import { type Entries, REMOVED } from './entries.ts'
+import type { Entries } from './entries.ts'
+import { REMOVED } from './states.ts'
 import type { KeyRecords } from './key-records.ts'
 
 // The fields of a queue, from its first word.

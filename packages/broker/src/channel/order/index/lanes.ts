@@ -1,7 +1,8 @@
 // Hot: every message waits in a lane before it is delivered.
 
 import { MAX_AHEAD } from '../../delivery/redelivery.ts'
-import { type Entries, IN_FIRST, IN_RETRIES, QUEUED } from './entries.ts'
+import { type Entries, IN_FIRST, IN_RETRIES } from './entries.ts'
+import { QUEUED } from './states.ts'
 import { KeyQueue, QUEUE_WORDS } from './key-queue.ts'
 import { FIRST_FIELD, type KeyHash, KeyRecords } from './key-records.ts'
 import { READY_WORDS, ReadyLanes, type TurnsView } from './ready-lanes.ts'

@@ -1,6 +1,7 @@
 // Hot: runs for every message of a channel with `order_by`.
 
-import { BEHIND, type Entries } from './entries.ts'
+import type { Entries } from './entries.ts'
+import { BEHIND } from './states.ts'
 import { KeyQueue, QUEUE_WORDS } from './key-queue.ts'
 import { FIRST_FIELD, KeyRecords } from './key-records.ts'
 
