@@ -15,6 +15,8 @@ const caughtBy =
 const delivery = caughtBy('remote/delivery.full')
 const faults = caughtBy('remote/faults.full')
 const uneven = caughtBy('remote/uneven-consumers')
+const earlier = caughtBy('remote/earlier-logs.full')
+const earlierSimulation = caughtBy('simulation/earlier/earlier.full')
 const simulation = caughtBy('simulation/simulation.full')
 
 /** At least one for each rule of ADR 44, and one for each of the simulation's checks: order, RDY and progress. */
@@ -36,6 +38,24 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
     `${REMOTE}/subscription.js`,
     'this.#reserve(-this.#open.count);',
     'this.#reserve(-count);',
+  ),
+  earlierSimulation(
+    'does not announce the earlier messages of its own log',
+    `${REMOTE}/earlier-logs.js`,
+    '[OWN, ...',
+    '[...',
+  ),
+  earlierSimulation(
+    'does not announce earlier messages that it has adopted',
+    `${REMOTE}/earlier-logs.js`,
+    'mount instanceof AdoptedTopics',
+    'false',
+  ),
+  earlier(
+    'offers earlier messages only once a second',
+    `${BROKER}/joined/join.js`,
+    'channel.dispatchTarget === channel',
+    'false',
   ),
   delivery(
     'offers what its own consumer would take',

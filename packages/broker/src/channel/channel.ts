@@ -75,7 +75,7 @@ export class Channel
   readonly settler: Settler
   readonly subscribers: Subscriber[] = []
   /**
-   * The consumers on other nodes, if this is a partition's channel that has some. They are not
+   * The consumers on other nodes, if its topic is partitioned and has some. They are not
    * among {@link subscribers}.
    */
   remoteConsumers: RemoteConsumers | undefined
@@ -205,6 +205,7 @@ export class Channel
     if (this.subscribers.length > 0 || !this.isEphemeral || this.isExiting) return
     // A channel that follows the node's own channel is deleted together with that one.
     if (this.#joined === undefined && this.#dispatchTarget !== this) return
+    if (this.remoteConsumers !== undefined) return
     for (const other of this.#joined?.others ?? []) if (other.remoteConsumers !== undefined) return
     this.#host.channelAbandoned(this)
   }

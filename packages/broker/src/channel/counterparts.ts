@@ -11,6 +11,8 @@ export interface Counterparts<C> extends Dispatchable {
   remove(channel: C): void
   addRemote(source: RemoteSource): void
   removeRemote(source: RemoteSource): void
+  /** Lets the own channel dispatch by itself if it has no counterpart and no remote consumer. */
+  endIfAlone(): void
   /** The messages that the subscribers have from other nodes. */
   readonly remoteInFlightCount: number
   applySettings(): void

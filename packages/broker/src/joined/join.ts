@@ -4,7 +4,7 @@ import type { Channel } from '../channel/channel.ts'
 import type { ResolvedPosition } from '../history/positions.ts'
 import type { TopicPart } from '../topic/part.ts'
 import { JoinedChannel } from './joined-channel.ts'
-import type { RemoteSource } from './remote.ts'
+import type { RemoteConsumers, RemoteSource } from './remote.ts'
 
 /**
  * Creates the channel in the adopted part if it is missing, and joins the two.
@@ -29,6 +29,16 @@ export function joinChannel(
 export function joinRemote(channel: Channel, source: RemoteSource): void {
   const joined = channel.joined ?? new JoinedChannel(channel)
   joined.addRemote(source)
+}
+
+/**
+ * Sets or removes a channel's consumers on other nodes. A `JoinedChannel` tells them of each turn, so
+ * one of the node's own channels has one for as long as it has such consumers.
+ */
+export function setRemoteConsumers(channel: Channel, consumers: RemoteConsumers | undefined): void {
+  channel.remoteConsumers = consumers
+  if (consumers === undefined) channel.joined?.endIfAlone()
+  else if (channel.dispatchTarget === channel) channel.setJoined(new JoinedChannel(channel))
 }
 
 /** Undoes {@link joinChannel}. */

@@ -51,7 +51,12 @@ export class JoinedChannel implements Counterparts<Channel> {
   removeRemote(source: RemoteSource): void {
     this.#remotes.splice(this.#remotes.indexOf(source), 1)
     this.#order.splice(this.#order.indexOf(source), 1)
-    if (this.#order.length === 1) this.#own.setJoined(undefined)
+    this.endIfAlone()
+  }
+
+  endIfAlone(): void {
+    if (this.#order.length > 1 || this.#own.remoteConsumers !== undefined) return
+    this.#own.setJoined(undefined)
   }
 
   get remoteInFlightCount(): number {
@@ -88,7 +93,7 @@ export class JoinedChannel implements Counterparts<Channel> {
     this.#order.splice(this.#order.indexOf(channel), 1)
     this.#linkKeys()
     channel.unfollow(this.#own, proxies.values())
-    if (this.#order.length === 1) this.#own.setJoined(undefined)
+    this.endIfAlone()
   }
 
   subscribe(subscriber: Subscriber): void {

@@ -631,7 +631,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   disconnect(): void {
     this.#isDisconnecting = true
     // Iterate over copies, because an ephemeral channel is deleted when its last subscriber leaves.
-    for (const { subscribers } of Array.from(this.channels.values())) {
+    for (const { subscribers, remoteConsumers } of Array.from(this.channels.values())) {
+      remoteConsumers?.close()
       for (const subscriber of subscribers.slice()) subscriber.close()
     }
   }

@@ -240,6 +240,7 @@ export class Coordinator implements RouterHost {
       isMoving: this.shards.isMoving,
       shards: this.shards.status,
       standbys: this.shards.standbys,
+      earlierLogs: this.#remote.earlierLogs,
       startedAt: this.#startedAt,
       wallMs: Math.round(this.#context.broker.clock.wallMs()),
       features: FEATURES,

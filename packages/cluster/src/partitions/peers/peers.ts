@@ -38,6 +38,8 @@ export interface Status {
   readonly direct?: DirectEndpoint | undefined
   /** The shards that it follows. Undefined without `--replicate-standby`. */
   readonly standbys?: readonly StandbyStatus[] | undefined
+  /** Its own and adopted logs that have messages of partitioned topics. See `EarlierLogs`. */
+  readonly earlierLogs?: readonly number[] | undefined
 }
 
 export interface StandbyStatus {
@@ -104,6 +106,7 @@ export const STATUS = json.object<Status>({
   features: ['features', json.optional(json.array(json.string))],
   direct: ['direct', json.optional(DIRECT_ENDPOINT)],
   standbys: ['standbys', json.optional(json.array(STANDBY_STATUS))],
+  earlierLogs: ['earlierLogs', json.optional(json.array(json.number))],
 })
 
 export interface Leader extends ShardStatus {

@@ -1,6 +1,12 @@
 // Hot: `dispatched` runs in every turn of a partition's channel that has consumers on other nodes.
 
-import type { Channel, ConsumerSummary, RemoteConsumers, Subscriber } from '@tsq/broker'
+import {
+  type Channel,
+  type ConsumerSummary,
+  type RemoteConsumers,
+  setRemoteConsumers,
+  type Subscriber,
+} from '@tsq/broker'
 
 import { NO_OFFER, type Offer } from './records.ts'
 
@@ -20,7 +26,7 @@ export interface OfferTaker {
 const isReady = ({ readyCount = 0 }: Subscriber): boolean => readyCount > 0
 const hasRoom = (subscriber: Subscriber): boolean => subscriber.room() > 0
 
-/** On a leader: decides when one channel of a partition has messages for other nodes. */
+/** On a leader: decides when one channel of a partition or an earlier log has messages for other nodes. */
 export class Offers implements RemoteConsumers {
   readonly channel: Channel
   /** The node's own channel, which has its subscribers. It changes when the node reopens its replicated topics. */
@@ -34,7 +40,7 @@ export class Offers implements RemoteConsumers {
   constructor(own: Channel, channel: Channel) {
     this.own = own
     this.channel = channel
-    channel.remoteConsumers = this
+    setRemoteConsumers(channel, this)
   }
 
   add(taker: OfferTaker): void {
@@ -43,7 +49,7 @@ export class Offers implements RemoteConsumers {
 
   delete(taker: OfferTaker): void {
     this.#takers.delete(taker)
-    if (this.#takers.size === 0) this.channel.remoteConsumers = undefined
+    if (this.#takers.size === 0) setRemoteConsumers(this.channel, undefined)
   }
 
   get #isServedLocally(): boolean {

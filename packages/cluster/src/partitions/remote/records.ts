@@ -18,11 +18,17 @@ const JSON_SIZE_OFFSET = 5
 const PAYLOAD_SIZE_OFFSET = 9
 const HEADER_BYTES = 13
 
+/** Names one of a topic's logs on a node. It has exactly one of the two fields. */
+export interface Source {
+  readonly shard?: number | undefined
+  /** One of the node's `earlierLogs`. Nodes up to 0.4.0 announce none, so they never get this. */
+  readonly log?: number | undefined
+}
+
 /** Asks for offers. A `count` of 0 ends that. */
-export interface Watch extends ConsumerSummary {
+export interface Watch extends ConsumerSummary, Source {
   readonly topic: string
   readonly channel: ChannelName
-  readonly shard: number
   /** Where an ephemeral channel begins. */
   readonly from: string | undefined
 }
@@ -104,7 +110,8 @@ const ofFetch = { consumer, count, fetch: ['fetch', json.number] } as const
 const WATCH = json.object<Watch>({
   topic: ['topic', json.string],
   channel: ['channel', json.string as json.Codec<ChannelName>],
-  shard: ['shard', json.number],
+  shard: ['shard', json.optional(json.number)],
+  log: ['log', json.optional(json.number)],
   from: ['from', json.optional(json.string)],
   count,
   hasRoom: ['hasRoom', json.boolean],

@@ -3,10 +3,13 @@ import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import { allPartitions } from '../catalog/entry.ts'
 import type { RemoteContext } from './context.ts'
-import { RemotePartition } from './remote-partition.ts'
+import { type RemoteLog, RemotePartition } from './remote-partition.ts'
 import type { QueueOf } from './record-queue.ts'
 
-/** Keeps a watch on every remote partition of each channel that has consumers on this node. */
+/**
+ * Keeps a watch on every remote partition and earlier log of each channel that has consumers on this
+ * node.
+ */
 export class Relay {
   readonly #context: RemoteContext
   readonly #queueOf: QueueOf
@@ -62,22 +65,36 @@ export class Relay {
   }
 
   #partitionsOf(topic: Topic, channels: readonly Channel[]): RemotePartition[] {
-    const { catalog, peers } = this.#context
     if (channels.length === 0) return []
-    return allPartitions(catalog.get(topic.name)?.layout).flatMap(({ shard }) => {
+    return this.#logsOf(topic).flatMap((log) =>
+      channels.map((channel) => this.#partitionOf(topic, channel, log)),
+    )
+  }
+
+  #logsOf(topic: Topic): RemoteLog[] {
+    const { catalog, peers } = this.#context
+    const layout = catalog.get(topic.name)?.layout
+    if (layout === undefined) return []
+    const earlier = peers.others.flatMap(({ id, earlierLogs = [] }) =>
+      earlierLogs.map((log) => ({ node: id, log })),
+    )
+    const partitions = allPartitions(layout).flatMap(({ shard }) => {
       const leader = peers.leaderOf(shard)
       if (leader?.isServing !== true || leader.node.id === peers.self.id) return []
       if (leader.node.features?.includes('remote_delivery') !== true) return []
-      return channels.map((channel) => this.#partitionOf(topic, channel, shard, leader.node.id))
+      return { node: leader.node.id, shard }
     })
+    return [...earlier, ...partitions]
   }
 
-  #partitionOf(topic: Topic, channel: Channel, shard: number, node: string): RemotePartition {
+  #partitionOf(topic: Topic, channel: Channel, { node, shard, log }: RemoteLog): RemotePartition {
     const known = this.#byChannel.get(channel) ?? new Set()
-    for (const one of known)
-      if (one.watched.shard === shard && one.watched.node === node) return one
+    for (const one of known) {
+      if (one.watched.shard === shard && one.watched.log === log && one.watched.node === node)
+        return one
+    }
     const watch = (this.#lastWatch = (this.#lastWatch + 1) >>> 0)
-    const watched = { topic, channel, shard, node, from: this.#starts.get(channel) }
+    const watched = { topic, channel, shard, log, node, from: this.#starts.get(channel) }
     const partition = new RemotePartition(this.#context.broker, this.#queueOf, watch, watched)
     this.#byChannel.set(channel, known.add(partition))
     this.#byWatch.set(watch, partition)

@@ -1,7 +1,8 @@
-// Lets the consumers of any node receive every partition. See docs/dev/adr/0044-remote-delivery.md.
+// Lets the consumers of any node receive a whole partitioned topic. See docs/dev/adr/0044-remote-delivery.md.
 
 import type { Status } from '../peers/peers.ts'
 import type { RemoteContext } from './context.ts'
+import { EarlierLogs } from './earlier-logs.ts'
 import type { Offers } from './offers.ts'
 import { decodeBatch, type RelayRecord } from './records.ts'
 import { Relay } from './relay.ts'
@@ -27,11 +28,25 @@ export class RemoteDelivery {
     let subscribers = 0
     this.#context = {
       ...context,
+      earlierLogs: new EarlierLogs(context.broker, context.catalog),
       queueOf: (node) => this.#queueOf(node),
       nextSubscriberId: () => FIRST_SUBSCRIBER_ID - (subscribers++ % SUBSCRIBER_IDS),
     }
     this.relay = new Relay(context, this.#context.queueOf)
     context.requests.handle('relay', async (_, batch) => this.#receive(batch))
+    context.signal.addEventListener('abort', () => this.#stopServing())
+  }
+
+  /** For this node's announcement. */
+  get earlierLogs(): number[] | undefined {
+    return this.#context.earlierLogs.announced
+  }
+
+  /** Takes back what other nodes have in flight, before the logs are saved and closed. */
+  #stopServing(): void {
+    for (const { watches } of this.#served.values()) {
+      for (const watch of watches.values()) watch.detach()
+    }
   }
 
   #queueOf(node: string): RecordQueue {

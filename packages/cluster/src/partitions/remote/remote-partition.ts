@@ -12,20 +12,25 @@ import {
   totalInFlight,
 } from '@tsq/broker'
 
-import { type Messages, type Offer, REFRESH_MS } from './records.ts'
+import { type Messages, type Offer, REFRESH_MS, type Source } from './records.ts'
 import type { QueueOf, RecordQueue } from './record-queue.ts'
 import { Subscription, type SubscriptionHost } from './subscription.ts'
 
-export interface Watched {
+export interface RemoteLog extends Source {
+  /** The id of the node that serves it. */
+  readonly node: string
+}
+
+export interface Watched extends RemoteLog {
   readonly topic: Topic
   readonly channel: Channel
-  readonly shard: number
-  /** The leader's id. */
-  readonly node: string
   readonly from: string | undefined
 }
 
-/** On a relay: one channel of a partition on one leader. It lasts until that leader's messages are answered. */
+/**
+ * On a relay: one channel of a partition, or of an earlier log, on one other node. It lasts until
+ * that node's messages are answered.
+ */
 export class RemotePartition implements RemoteSource, SubscriptionHost {
   readonly broker: Broker
   readonly watch: number
@@ -72,12 +77,13 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
     this.#isWatching = isWatching
     // On a common schedule, so that all watches share a batch.
     this.#refreshAtMs = nowMs - (nowMs % REFRESH_MS) + REFRESH_MS
-    const { topic, channel, shard, from } = this.watched
+    const { topic, channel, shard, log, from } = this.watched
     const consumers = summarize(isWatching ? channel.subscribers : [])
     this.queue.send('watch', this.watch, {
       topic: topic.name,
       channel: channel.name,
       shard,
+      log,
       from,
       ...consumers,
     })

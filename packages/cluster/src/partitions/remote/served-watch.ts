@@ -7,13 +7,16 @@ import {
   parsePosition,
   resolvePosition,
   type Topic,
+  type TopicPart,
 } from '@tsq/broker'
 import { isEphemeralName, MESSAGE_ID_BYTES } from '@tsq/protocol'
 
 import type { RemoteContext } from './context.ts'
+import type { EarlierLogs } from './earlier-logs.ts'
 import { Offers, type OfferTaker } from './offers.ts'
 import {
   type Fetch,
+  FETCH_MS,
   type Messages,
   NO_OFFER,
   type Offer,
@@ -29,6 +32,7 @@ const EXPIRY_MS = 3 * REFRESH_MS
 const NO_CONSUMERS: ConsumerSummary = { count: 0, hasRoom: false, isWorking: false }
 
 export interface WatchContext extends RemoteContext {
+  readonly earlierLogs: EarlierLogs
   readonly queueOf: QueueOf
   nextSubscriberId(): number
 }
@@ -94,9 +98,9 @@ export class ServedWatch implements OfferTaker {
   }
 
   #attach(watch: Watch): void {
-    const { broker, shards } = this.#context
+    const { broker, signal } = this.#context
     const topic = broker.find(watch.topic)
-    const part = shards.led.get(watch.shard)?.find(watch.topic)
+    const part = signal.aborted ? undefined : this.#partOf(watch)
     if (part === undefined || topic?.parts.includes(part) !== true) return
     const own = topic.channels.get(watch.channel) ?? this.#createEphemeral(topic, watch)
     const channel = part.channels.get(watch.channel)
@@ -106,6 +110,18 @@ export class ServedWatch implements OfferTaker {
     this.offers = known instanceof Offers ? known : new Offers(own, channel)
     this.offers.own = own
     this.offers.add(this)
+  }
+
+  #partOf({ topic, shard, log }: Watch): TopicPart | undefined {
+    const { shards, earlierLogs } = this.#context
+    if (shard !== undefined) return shards.led.get(shard)?.find(topic)
+    return log === undefined ? undefined : earlierLogs.find(log, topic)
+  }
+
+  /** An earlier log has no lease, so only the time limit of a fetch applies. */
+  #leaseLeftMs({ shard }: Watch): number {
+    if (shard === undefined) return FETCH_MS
+    return Math.floor(this.#context.shards.led.get(shard)?.leaseLeftMs ?? 0)
   }
 
   /** Durable channels come from the catalog. */
@@ -146,7 +162,7 @@ export class ServedWatch implements OfferTaker {
       new RemoteSubscriber(context.nextSubscriberId(), offers.channel, fetch)
     this.#subscribers.set(fetch.consumer, subscriber)
     const { count, runs } = subscriber.fetch(fetch, context.broker.clock.now())
-    const leaseMs = Math.floor(context.shards.led.get(this.#watch.shard)?.leaseLeftMs ?? 0)
+    const leaseMs = this.#leaseLeftMs(this.#watch)
     const current = offers.offerFor(this)
     // Repeating an offer that came to nothing would make the relay spin. The channel's next turn renews it.
     const next = count > 0 || current.isSuspect !== fetch.takesSuspect ? current : NO_OFFER

@@ -1,10 +1,12 @@
 // Runs many scenarios of the partition simulation: main.js <first seed> [<count> [<action>...]].
 // Without actions, every tenth seed rolls streams back instead. With `rollBack` as the only one, all do.
+// Another tenth partitions a topic that has a backlog.
 // TSQ_TRACE=1 prints the nodes' logs.
 
 import { longRunSeed, parseNumber } from '@tsq/testing'
 
 import { ACTIONS } from './actions/index.ts'
+import { runEarlierMessages } from './earlier/scenario.ts'
 import { runRollback } from './rollback/scenario.ts'
 import { type Outcome, runScenario } from './scenario.ts'
 
@@ -17,6 +19,8 @@ if (!isRollback && actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
 }
 
 async function run(seed: number): Promise<Outcome> {
+  if (actions === undefined && seed % 10 === 5)
+    return { ...(await runEarlierMessages(seed)), judged: { refusals: 0, stalls: 0 } }
   const rollsBack = actions === undefined ? seed % 10 === 0 : isRollback
   if (!rollsBack) return runScenario(seed, actions)
   return { ...(await runRollback(seed)), judged: { refusals: 0, stalls: 0 } }

@@ -1,0 +1,54 @@
+// A node's own log and the adopted ones keep the messages from before their topic was partitioned.
+// Other nodes fetch those like a partition's.
+
+import { AdoptedTopics, type Broker, type TopicPart } from '@tsq/broker'
+
+import type { Catalog } from '../catalog/catalog.ts'
+
+const OWN = 0
+
+/**
+ * Numbers the data paths that this node serves outside the shards: its own, and one for each adopted
+ * node. A number stands for the logs of all topics there, which keeps announcements small.
+ */
+export class EarlierLogs {
+  readonly #broker: Broker
+  readonly #catalog: Catalog
+  readonly #numbers = new WeakMap<AdoptedTopics, number>()
+  #lastNumber = OWN
+
+  constructor(broker: Broker, catalog: Catalog) {
+    this.#broker = broker
+    this.#catalog = catalog
+  }
+
+  /** Those that have messages of a partitioned topic. Undefined if there are none. */
+  get announced(): number[] | undefined {
+    const partitioned = this.#catalog.entries.filter(({ layout }) => layout !== undefined)
+    const logs = [OWN, ...this.#adopted.map((one) => this.#numberOf(one))].filter((log) =>
+      partitioned.some(({ name }) => hasMessages(this.find(log, name))),
+    )
+    return logs.length > 0 ? logs : undefined
+  }
+
+  find(log: number, topic: string): TopicPart | undefined {
+    if (log === OWN) return this.#broker.find(topic)?.own
+    return this.#adopted.find((one) => this.#numbers.get(one) === log)?.find(topic)
+  }
+
+  get #adopted(): AdoptedTopics[] {
+    return [...this.#broker.mounts].filter((mount) => mount instanceof AdoptedTopics)
+  }
+
+  #numberOf(adopted: AdoptedTopics): number {
+    if (!this.#numbers.has(adopted)) this.#numbers.set(adopted, ++this.#lastNumber)
+    return this.#numbers.get(adopted)!
+  }
+}
+
+/** History counts too, because an ephemeral channel on another node may begin with it. */
+function hasMessages(part: TopicPart | undefined): boolean {
+  if (part === undefined) return false
+  if (part.stats().depth > 0 || part.cleaner.retains(0, part.log.committedSequence)) return true
+  return [...part.channels.values()].some(({ pendingCount }) => pendingCount > 0)
+}
