@@ -78,7 +78,7 @@ test('nodes read what the probe says, and nothing else', () => {
     assert.deepEqual(reachIn(200, reachText(reach)), reach)
   }
   assert.equal(reachText(works()), 'OK')
-  assert.equal(reachIn(503, 'NOK - stopping'), NO_REACH)
+  assert.equal(reachIn(503, 'NOK - cut off from the cluster'), NO_REACH)
   assert.equal(reachIn(404, '{"message":"NOT_FOUND"}'), undefined)
   assert.equal(reachIn(503, '<html>'), undefined)
   assert.equal(reachIn(200, 'OK, says a proxy'), undefined)

@@ -50,9 +50,10 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
       quiet: true,
       isProbe: true,
       handle: () => {
-        const { isStopping, replication } = nsqd
-        // A full disk or a drain is no reason: only consumers can end those.
-        const reason = isStopping ? 'stopping' : replication?.whyNotDelivering
+        // A full disk, a drain and a shutdown are no reasons. They wait for consumers, and many
+        // load balancers close the connections to a node that fails.
+        const { replication } = nsqd
+        const reason = replication?.whyNotDelivering
         if (reason !== undefined) throw HttpError.withoutCode(503, `NOK - ${reason}`)
         return replication?.reachText ?? 'OK'
       },
