@@ -175,7 +175,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'some data is on only {{ $value }} of 3 NATS servers: the next failure stops publishing'
-          next: Restart or replace the server that `tsq status` names.
+          next: Repair the server or link that `tsq status` names.
           finding: NATS_SERVER_MISSING
           runbook_url: docs/guides/run/troubleshooting.md#nats-is-unavailable
 

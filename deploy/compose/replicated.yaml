@@ -29,7 +29,7 @@ x-nsqd-environment: &nsqd-environment
   TSQ_NSQD_ADOPT_STOPPED_AFTER: 30s
 
 x-nats: &nats
-  image: nats:2.15.3-alpine
+  image: docker.io/library/nats:2.15.3-alpine
   # Three servers and the leader's and standby's logs share the host's disk, so each server may grow by a fifth of its free space.
   command:
     - sh
@@ -42,7 +42,8 @@ x-nats: &nats
   restart: unless-stopped
   stop_grace_period: 30s
   healthcheck:
-    test: [CMD, wget, -q, -O, /dev/null, 'http://127.0.0.1:8222/healthz']
+    # Docker passes the host's proxy settings to containers, and BusyBox ignores no_proxy.
+    test: [CMD, wget, -q, -Y, 'off', -O, /dev/null, 'http://127.0.0.1:8222/healthz']
     interval: 5s
     timeout: 5s
     start_period: 60s
@@ -102,9 +103,19 @@ services:
     restart: unless-stopped
     stop_grace_period: 10s
 
+  # Port 4450 is for producers, and 4550 for the consumers of partitioned topics. Start it with --profile balancer.
+  haproxy:
+    image: docker.io/library/haproxy:3.2-alpine
+    profiles: [balancer]
+    depends_on: [nsqd-1, nsqd-2, nsqd-3]
+    restart: unless-stopped
+    stop_grace_period: 10s
+    ports: ['127.0.0.1:4450:4150', '127.0.0.1:4550:4250']
+    volumes: ['./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro']
+
   # Evaluates the alert rules. Start it with --profile monitoring.
   prometheus:
-    image: prom/prometheus:v3.5.0
+    image: docker.io/prom/prometheus:v3.5.0
     profiles: [monitoring]
     restart: unless-stopped
     stop_grace_period: 10s

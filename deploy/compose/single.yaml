@@ -34,7 +34,7 @@ services:
 
   # Evaluates the alert rules. Start it with --profile monitoring.
   prometheus:
-    image: prom/prometheus:v3.5.0
+    image: docker.io/prom/prometheus:v3.5.0
     profiles: [monitoring]
     restart: unless-stopped
     stop_grace_period: 10s

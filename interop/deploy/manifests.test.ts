@@ -67,6 +67,17 @@ test("the chart keeps the image's entry point, and gives nsqd a writable TMPDIR"
   assert.equal(env!.find(({ name }) => name === 'TMPDIR')?.value, '/data')
 })
 
+test('the chart names the registry of each image, as CRI-O requires', withHelm, () => {
+  const yaml = renderYaml('tsq', REPLICATED, '--set=image.repository=registry.example/tsq')
+  const registries = yaml.match(/(?<=^ +image: ")[^/"]+/gm)
+  assert.deepEqual(new Set(registries), new Set(['registry.example', 'docker.io']))
+})
+
+test("the chart's readiness probe can be the one for consumers", withHelm, () => {
+  assert.match(renderYaml('tsq'), /readinessProbe:\s+httpGet: \{ path: \/ready, port: http/)
+  assert.match(renderYaml('tsq', '--set=nsqd.readiness=delivering'), /path: \/delivering,/)
+})
+
 test('the chart asks for standbys in a way that an image of 0.2.0 ignores', withHelm, () => {
   const yaml = renderYaml('tsq', REPLICATED)
   assert.match(yaml, /name: TSQ_NSQD_REPLICATE_STANDBY\s+value: 'true'/)
@@ -168,7 +179,7 @@ test("the chart's users get publish_only, unless they are to manage a topic", wi
 
 test('Compose accepts both files, and what they mount exists', { skip: composeMissing() }, () => {
   for (const file of ['single.yaml', 'replicated.yaml']) {
-    const services = composeServices(file, '--profile=monitoring')
+    const services = composeServices(file, '--profile=monitoring', '--profile=balancer')
     assert.ok('prometheus' in services)
     const binds = Object.values(services).flatMap(({ volumes = [] }) =>
       volumes.filter(({ type }) => type === 'bind'),

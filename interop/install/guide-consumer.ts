@@ -14,7 +14,7 @@ import { startNsqd } from '../daemons/nsqd.ts'
 import { repositoryFolder } from '../folders.ts'
 import { prepareOrSkip } from '../skip.ts'
 
-const { codeBlocks } = (await import(
+export const { codeBlocks } = (await import(
   join(repositoryFolder, 'scripts/dist/manual/markdown.js')
 )) as typeof Markdown
 

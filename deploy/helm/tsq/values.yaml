@@ -1,7 +1,7 @@
 # One nsqd and the web UI. For three replicated nodes, add --values replicated.yaml.
 
 image:
-  # Build it from the repository's Dockerfile and push it to your registry.
+  # Build it from the repository's Dockerfile and push it to your registry. CRI-O needs the registry's host in the name.
   repository: tsq
   # The chart's appVersion if empty. To pin a digest: 1.2@sha256:...
   tag: ''
@@ -27,6 +27,8 @@ nsqd:
     requests: { cpu: 250m, memory: 512Mi }
   nodeSelector: {}
   tolerations: []
+  # Which pods the Service of nsqd has: ready for producers, or delivering if consumers of partitioned topics use it too.
+  readiness: ready
   # The contents of nsqd's TOML configuration file. A change restarts the pods.
   config: ''
   # More flags, which override the chart's.
@@ -62,7 +64,7 @@ replication:
   servers: []
 
 nats:
-  image: nats:2.15.3-alpine
+  image: docker.io/library/nats:2.15.3-alpine
   storage: 20Gi
   storageClass: ''
   # JetStream's limit. Keep it below the size of the volume.

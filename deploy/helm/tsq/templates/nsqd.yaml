@@ -121,7 +121,7 @@ spec:
             failureThreshold: 6
           # Outlasts a NATS election.
           readinessProbe:
-            httpGet: { path: /ready, port: http }
+            httpGet: { path: /{{ .Values.nsqd.readiness | default "ready" }}, port: http }
             periodSeconds: 3
             timeoutSeconds: 3
             failureThreshold: 3

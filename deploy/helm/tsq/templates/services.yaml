@@ -1,5 +1,5 @@
 {{- $nsqd := list . "nsqd" -}}
-# For producers: only pods that accept publishes.
+# For producers: only pods that pass the probe in nsqd.readiness.
 apiVersion: v1
 kind: Service
 metadata:

@@ -117,6 +117,40 @@ scrape_configs:
 `
 }
 
+const CONSUMERS_PORT = 4250
+
+export function haproxyConfig(plan: Plan): string {
+  const servers = plan.machines
+    .map(({ host, nodeId }) => `  server nsqd-${nodeId} ${hostPort(host, PORTS.tcp)}`)
+    .join('\n')
+  return `${GENERATED}
+# For HAProxy on another machine. Give its name to "tsq cluster init --alias".
+
+defaults
+  mode tcp
+  balance leastconn
+  option redispatch
+  timeout connect 2s
+  # Longer than the longest heartbeat interval.
+  timeout client 5m
+  timeout server 5m
+  default-server check port ${PORTS.http} inter 2s fall 3 rise 1 init-addr libc,none
+
+listen producers
+  bind :${PORTS.tcp}
+  option httpchk GET /ready
+${servers}
+
+# Only for partitioned topics. Consumers of other topics must connect to every machine.
+listen consumers
+  bind :${CONSUMERS_PORT}
+  option httpchk GET /delivering
+  # A frozen nsqd cannot close its connections itself.
+  default-server on-marked-down shutdown-sessions
+${servers}
+`
+}
+
 /** The variables of the install and backup scripts. */
 export function machineVariables(plan: Plan, { host }: Machine, oldestNats: string): string {
   return `${GENERATED}

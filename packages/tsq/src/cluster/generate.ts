@@ -79,6 +79,7 @@ export function generate(
     folder.write(`${user}/ca.pem`, folder.read('ca.pem'))
   for (const user of ['admin', 'app'] as const)
     folder.write(`${user}/connection.toml`, configs.connectionFile(plan, user))
+  folder.write('haproxy.cfg', configs.haproxyConfig(plan))
   folder.write('prometheus/prometheus.yml', configs.prometheusConfig(plan))
   folder.write('prometheus/tsq-nsqd.rules.yml', contribFile('prometheus/tsq-nsqd.rules.yml'))
   for (const { host } of plan.machines)

@@ -71,7 +71,7 @@ export const init = defineVerb({
   args: { host: repeated(host, 0) },
   examples: ['--disk=100GB 10.0.0.11 10.0.0.12 10.0.0.13'],
   notes: [
-    'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
+    'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. `haproxy.cfg` is for an optional load balancer, which takes producers on port 4150 and the consumers of partitioned topics on 4250. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
     "NATS is limited to a fifth of `--disk`, and stored backups to another. Two fifths are for nsqd's copies and history, and the rest stays free.",
     'Repeat it, without hosts, after editing `users.toml` or `nsqd.extra.cfg`, or for another alias, disk size or version of tsq. Then install again. An older version than the last one needs `--package`, so that it does not downgrade the machines by accident.',
     'The install script restarts only what has changed, and then waits until it is ready. It refuses a machine that has another address, less than four fifths of `--disk` free at the first installation, or the configuration of another cluster.',

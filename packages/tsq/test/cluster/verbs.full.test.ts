@@ -40,6 +40,18 @@ test("every file is private, and no machine gets the authority's key", () => {
   assert.ok(new X509Certificate(read('machines/fd00::3/host.pem')).checkIP('fd00::3'))
 })
 
+test('the load balancer probes every machine, for producers and for consumers', () => {
+  const [, ...listeners] = read('haproxy.cfg').split(/^listen /m)
+  const hosts = ['10.0.0.1:4150', 'b.example:4150', '[fd00::3]:4150']
+  assert.deepEqual(
+    listeners.map((text) => text.match(/(?<=^ {2}(?:option httpchk GET|server \S+) )\S+/gm)),
+    [
+      ['/ready', ...hosts],
+      ['/delivering', ...hosts],
+    ],
+  )
+})
+
 test('invalid hosts and sizes are refused', async () => {
   for (const line of [
     'a b',
