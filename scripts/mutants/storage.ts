@@ -13,6 +13,7 @@ const lifecycle = caughtBy('broker/test/crash-states/lifecycle.full')
 const crashStates = caughtBy('broker/test/crash-states/crash-states.full')
 const powerCuts = caughtBy('broker/test/file-faults/power-cuts.full')
 const failedCalls = caughtBy('broker/test/file-faults/failed-calls.full')
+const crashedStarts = caughtBy('broker/test/file-faults/crashed-starts.full')
 const staged = caughtBy('broker/test/checkpoint/background-syncs')
 const simulation = caughtBy('nsqd/test/simulation/simulation')
 
@@ -114,6 +115,12 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     'dedupe/pending-ids',
     'throw this.error;',
     'this.error = undefined;',
+  ),
+  crashedStarts(
+    'starts without the dead letters that it cannot read',
+    'dead/recovery',
+    'throw log.readFailure(firstSequence, error);',
+    ';',
   ),
   failedCalls(
     'trusts a second sync of moved messages after a failed one',

@@ -63,7 +63,7 @@ export type { SettingsView } from './settings/topic-settings.ts'
 // The broker's injected dependencies.
 export type { Clock } from './clock.ts'
 export type { LogFiles, OpenMode } from './log/files.ts'
-export { isMissing } from './log/files.ts'
+export { isMissing, unreadable, UnreadableFile } from './log/files.ts'
 export { isFull } from './log/disk/disk-health.ts'
 export type { Lender } from './log/memory/chunk.ts'
 export type { Run } from './log/memory/tail.ts'

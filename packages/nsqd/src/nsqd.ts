@@ -31,6 +31,7 @@ import { importAtStart } from './offline/import/at-start.ts'
 import type { HttpHost } from './http/host.ts'
 import { memoryBytes } from './system/memory.ts'
 import { NodeFiles } from './system/node-files.ts'
+import { explainFailedStart } from './system/read-advice.ts'
 import type { Lookupds } from './lookup/lookupds.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from './options/options.ts'
 import { type NodeAddresses, replicationFor } from './load-replication.ts'
@@ -121,7 +122,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       nsqd = new Nsqd(resolved, logger, lock, tls, users, { replication, gossip, configured })
     } catch (error) {
       await lock.release()
-      throw new StartupError(`failed to open data-path: ${(error as Error).message}`, {
+      throw new StartupError(`failed to open data-path: ${explainFailedStart(error as Error)}`, {
         cause: error,
       })
     }

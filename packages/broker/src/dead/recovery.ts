@@ -1,9 +1,8 @@
 import { frameBytesAt, HeaderFinder, readSequence } from '@tsq/protocol'
 
-import { BATCH_HEADER_BYTES, emptyBatchHeader, readBatchHeader } from '../log/batch.ts'
-import { batchesBetween } from '../log/cut-batches.ts'
 import type { AckAfter } from '../log/context.ts'
 import { MAX_LOST_DISTANCE } from '../log/disk/recovery.ts'
+import type { BatchScanner } from '../log/reading/scan.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { TopicPart } from '../topic/part.ts'
 import { isDeadLetterTopic } from './format.ts'
@@ -18,7 +17,9 @@ const ID = new HeaderFinder('##dead_id')
  * Settles messages that were dead-lettered before a crash but are still listed in the last checkpoint, so that they are
  * not redelivered. Must be called before any delivery.
  *
- * With `--ack-after=fsync` only synced dead letters count, because the new checkpoints will survive a power cut.
+ * With `--ack-after=fsync`, a dead letter whose sync has failed was refused, and does not count.
+ *
+ * @throws file system errors. Delivering without the dead letters would store them twice.
  */
 export function recoverDeadLetters(topics: readonly TopicPart[], ackAfter: AckAfter): void {
   const byFrom = new Map<string, string[]>()
@@ -26,19 +27,13 @@ export function recoverDeadLetters(topics: readonly TopicPart[], ackAfter: AckAf
   const letters = new Map<string, { log: TopicLog; sequences: number[] }>()
   for (const dead of topics) {
     if (!isDeadLetterTopic(dead.name)) continue
-    try {
-      forEachDeadLetter(dead.log, ackAfter === 'fsync', (from, id, sequence) => {
-        if (!letters.has(from)) letters.set(from, { log: dead.log, sequences: [] })
-        letters.get(from)!.sequences.push(sequence)
-        const ids = byFrom.get(from)
-        if (ids === undefined) byFrom.set(from, [id])
-        else ids.push(id)
-      })
-    } catch (error) {
-      dead.logger.error(
-        `failed to read dead letters, some messages may be dead-lettered twice - ${(error as Error).message}`,
-      )
-    }
+    forEachDeadLetter(dead.log, ackAfter === 'fsync', (from, id, sequence) => {
+      if (!letters.has(from)) letters.set(from, { log: dead.log, sequences: [] })
+      letters.get(from)!.sequences.push(sequence)
+      const ids = byFrom.get(from)
+      if (ids === undefined) byFrom.set(from, [id])
+      else ids.push(id)
+    })
   }
   if (byFrom.size === 0) return
   for (const topic of topics) {
@@ -88,28 +83,32 @@ function sequencesIn({ log, idPrefixes }: TopicPart, ids: readonly string[]): nu
     .toSorted((a, b) => a - b)
 }
 
-function forEachDeadLetter(
-  log: TopicLog,
-  mustBeDurable: boolean,
-  visit: (from: string, id: string, sequence: number) => void,
-): void {
+type Visit = (from: string, id: string, sequence: number) => void
+
+/** @throws file system errors. */
+function forEachDeadLetter(log: TopicLog, skipsDoubtful: boolean, visit: Visit): void {
   const start = log.countBack(log.committedSequence, MAX_LETTERS)
-  const header = emptyBatchHeader()
-  for (const segment of log.segmentsBelow(Infinity)) {
-    const { firstSequence, endSequence, isDoubtful } = segment
-    if (endSequence <= start || (mustBeDurable && isDoubtful)) continue
-    if (mustBeDurable) segment.sync()
-    for (const batch of batchesBetween(log, Math.max(start, firstSequence), endSequence)) {
-      readBatchHeader(batch, 0, header)
-      if (!header.hasHeaders) continue
-      let sequence = header.firstSequence
-      for (let at = BATCH_HEADER_BYTES; at < batch.length; at += frameBytesAt(batch, at)) {
-        const from = valueIn(batch, at, FROM)
-        const id = valueIn(batch, at, ID)
-        if (from !== undefined && id !== undefined) visit(from, id, sequence)
-        sequence += 1
-      }
+  for (const { firstSequence, endSequence, isDoubtful } of log.segmentsBelow(Infinity)) {
+    if (endSequence <= start || (skipsDoubtful && isDoubtful)) continue
+    try {
+      const scanner = log.scanFrom(Math.max(start, firstSequence))
+      while (scanner?.next()) visitBatch(scanner, start, visit)
+    } catch (error) {
+      throw log.readFailure(firstSequence, error as Error)
     }
+  }
+}
+
+/** Visits the dead letters of the scanner's current batch, from the sequence number `start` on. */
+function visitBatch(scanner: BatchScanner, start: number, visit: Visit): void {
+  if (!scanner.header.hasHeaders) return
+  const frames = scanner.frames()
+  let sequence = scanner.header.firstSequence
+  for (let at = 0; at < frames.length; at += frameBytesAt(frames, at), sequence++) {
+    if (sequence < start) continue
+    const from = valueIn(frames, at, FROM)
+    const id = valueIn(frames, at, ID)
+    if (from !== undefined && id !== undefined) visit(from, id, sequence)
   }
 }
 

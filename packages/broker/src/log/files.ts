@@ -72,3 +72,22 @@ export function writableBytesOf(space: DiskSpace | undefined): number {
 export function isMissing(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).code === 'ENOENT'
 }
+
+/** A system error in reading a file. Node's own message names the file only if it cannot be opened. */
+export class UnreadableFile extends Error {
+  override readonly name = 'UnreadableFile'
+  readonly file: string
+  readonly code: string
+
+  constructor(file: string, code: string, cause: Error) {
+    super(`cannot read ${file} - ${cause.message}`, { cause })
+    this.file = file
+    this.code = code
+  }
+}
+
+/** Names the file in a system error. Any other error is returned as it is. */
+export function unreadable(file: string, cause: NodeJS.ErrnoException): Error {
+  if (cause.code === undefined || cause instanceof UnreadableFile) return cause
+  return new UnreadableFile(file, cause.code, cause)
+}

@@ -4,6 +4,7 @@ import { Blocks } from './reading/blocks.ts'
 import type { Chunk } from './memory/chunk.ts'
 import type { FrameCache } from './memory/frame-cache.ts'
 import type { LogContext, LogEvents } from './context.ts'
+import { unreadable } from './files.ts'
 import { LogHoles } from './holes.ts'
 import { LogTimes } from './reading/log-times.ts'
 import { EXACT_TO_MS, publishedMsAt } from './reading/frame-time.ts'
@@ -27,8 +28,6 @@ export interface SegmentView {
   readonly isDoubtful: boolean
   /** When its newest message was published, in Unix ms. May read from disk, and is Infinity if that fails. */
   newestMs(): number
-  /** Syncs it, for data that must be durable and that a crashed process may not have synced. */
-  sync(): void
 }
 
 /** How many messages that are only in memory one step of a scan covers. */
@@ -221,7 +220,11 @@ export abstract class ReadableLog {
     if (next < this.tail.firstSequence) this.blocks?.prefetch(next)
   }
 
-  /** The id prefixes of all messages on disk. Reads the whole log, for a topic whose state is lost. */
+  /**
+   * The id prefixes of all messages on disk. Reads the whole log, for a topic whose state is lost.
+   *
+   * @throws file system errors.
+   */
   readIdPrefixes(): number[] {
     return this.#reader?.readIdPrefixes() ?? []
   }
@@ -286,8 +289,7 @@ export abstract class ReadableLog {
     const file = this.segments?.find(sequence)?.file
     if (file === undefined || cause.code === undefined) return cause
     if (cause.code === 'EIO') this.#events.onDamagedCopy?.(file)
-    const error = new Error(`cannot read ${file} - ${cause.message}`, { cause })
-    return Object.assign(error, { code: cause.code })
+    return unreadable(file, cause)
   }
 
   /** The end of the segment that contains a message, for skipping a partly unreadable segment. */
@@ -333,8 +335,7 @@ export abstract class ReadableLog {
       if (segment.endSequence > sequence) return
       const { firstSequence, endSequence, bytes, isDoubtful } = segment
       const newestMs = (): number => times!.newestMs(segment)
-      const sync = (): void => this.segments!.sync(segment)
-      yield { firstSequence, endSequence, bytes, isDoubtful, newestMs, sync }
+      yield { firstSequence, endSequence, bytes, isDoubtful, newestMs }
     }
   }
 

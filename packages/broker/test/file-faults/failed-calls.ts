@@ -10,6 +10,7 @@ import {
   type Fault,
   type Outcome,
   OUTCOMES,
+  type Recorded,
 } from './failing-files.ts'
 import { checkCut, CUTS } from './power-cuts.ts'
 import { Clients, discard, type Level, prepare, PROCESSES, startBroker } from './workload.ts'
@@ -29,7 +30,10 @@ export interface Case extends Fault {
 
 /** Records a run without faults, and lists the faults that its calls can have. */
 export async function listCases(level: Level): Promise<Case[]> {
-  const { calls } = await run(level, undefined)
+  return casesOf(level, (await run(level, undefined)).calls)
+}
+
+export function casesOf(level: Level, calls: readonly Recorded[]): Case[] {
   return calls.flatMap((recorded, call) => {
     const site = `${recorded.name} ${recorded.file.replace(/\d{16}/, 'N')}`
     return (Object.keys(OUTCOMES) as Outcome[])
@@ -46,11 +50,14 @@ function extentsOf(outcome: Outcome): readonly Fault['extent'][] {
 }
 
 /** @throws a list of the violations, each with the first case that has it. */
-export async function runCases(cases: readonly Case[]): Promise<void> {
+export async function runCases(
+  cases: readonly Case[],
+  runCase = (one: Case): Promise<unknown> => run(one.level, one),
+): Promise<void> {
   const violations = new Map<string, string>()
   for (const one of cases) {
     try {
-      await run(one.level, one)
+      await runCase(one)
     } catch (error) {
       const { message } = error as Error
       const { level, call, site, outcome, extent } = one

@@ -264,6 +264,13 @@ describe('a start', () => {
     })
   }
 
+  test('that has lost topic.json fails if it cannot read the id prefixes of a segment', () => {
+    const { files, faulty, segments } = writeBacklog()
+    files.remove(`${path.dirname(segments[0]!)}/topic.json`)
+    faulty.fail('read', inputOutput, patternOf(segments[0]!))
+    assert.throws(() => new ManualBroker(faulty, SMALL), { code: 'EIO', file: segments[0] })
+  })
+
   test('does without an index that cannot be read', () => {
     const { faulty, bodies } = writeBacklog()
     faulty.fail('readWhole', inputOutput, /index$/)

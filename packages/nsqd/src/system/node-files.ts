@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
-import { doAll, isMissing, type LogFiles, type OpenMode, type Steps } from '@tsq/broker'
+import { doAll, isMissing, type LogFiles, type OpenMode, type Steps, unreadable } from '@tsq/broker'
 
 import { type VolumeSpace, volumeSpace } from './volume-space.ts'
 
@@ -114,7 +114,7 @@ export class NodeFiles implements LogFiles {
       return fs.readFileSync(file)
     } catch (error) {
       if (isMissing(error)) return undefined
-      throw error
+      throw unreadable(file, error as Error)
     }
   }
 

@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import type { LogFiles } from '../files.ts'
+import { type LogFiles, unreadable } from '../files.ts'
 import type { Holes } from '../holes.ts'
 import { findPadding } from './padding.ts'
 import { DRAFT_SUFFIX, GONE_SUFFIX, parseSegmentName, Segment } from './segment.ts'
@@ -52,7 +52,7 @@ export function recoverSegments(files: LogFiles, folder: string, holes: Holes): 
   for (const [i, first] of firsts.entries()) {
     const segment = new Segment(folder, first)
     const previous = segments.at(-1)
-    if (previous !== undefined && isSuperseded(files, first, previous)) {
+    if (previous !== undefined && reading(previous, () => isSuperseded(files, first, previous))) {
       tidyUp(() => {
         // A crashed process may not have synced the name of the file that replaces it.
         files.syncFolder(folder)
@@ -60,7 +60,7 @@ export function recoverSegments(files: LogFiles, folder: string, holes: Holes): 
       })
       continue
     }
-    openSegment(files, segment, firsts[i + 1], notes)
+    reading(segment, () => openSegment(files, segment, firsts[i + 1], notes))
     if (segment.bytes === 0) {
       tidyUp(() => removeFiles(files, segment))
       continue
@@ -73,11 +73,20 @@ export function recoverSegments(files: LogFiles, folder: string, holes: Holes): 
   return { segments, notes }
 }
 
+/** Names the segment in the errors of `read`. */
+function reading<T>({ file }: Segment, read: () => T): T {
+  try {
+    return read()
+  } catch (error) {
+    throw unreadable(file, error as Error)
+  }
+}
+
 /** Segments must not overlap: once the first is compacted, the second would count as superseded. */
 function completeSplit(files: LogFiles, head: Segment, end: Segment, notes: RecoveryNote[]): void {
   const file = path.basename(head.file)
   if (head.endSequence <= end.firstSequence && !notes.some((note) => note.file === file)) return
-  const fromByte = findUnfinishedCut(files, head, end)
+  const fromByte = reading(head, () => findUnfinishedCut(files, head, end))
   if (fromByte === undefined) return
   const descriptor = files.open(head.file, 'append')
   try {

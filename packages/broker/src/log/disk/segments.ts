@@ -268,13 +268,6 @@ export class Segments {
     }
   }
 
-  sync(segment: Segment): void {
-    const { files } = this.#open
-    files.sync(this.#open.use(segment.file, 'append').descriptor)
-    files.syncFolder(this.#folder)
-    segment.isNameSynced = true
-  }
-
   /** The segments that hold messages from `sequence` on. */
   #from(sequence: number): Segment[] {
     let at = this.list.length

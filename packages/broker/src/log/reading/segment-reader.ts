@@ -1,6 +1,7 @@
 import { MESSAGE_ID_OFFSET, readIdPrefix } from '@tsq/protocol'
 
 import type { OpenFiles } from '../disk/open-files.ts'
+import { unreadable } from '../files.ts'
 import type { ReadFailures } from './read-failures.ts'
 import { BatchScanner, deferredBatches } from './scan.ts'
 import type { Segment } from '../disk/segment.ts'
@@ -102,13 +103,13 @@ export class SegmentReader {
   /** The id prefixes of all messages. Reads the whole log, for a topic whose state is lost. */
   readIdPrefixes(): number[] {
     const prefixes = new Set<number>()
-    for (const { firstSequence } of this.#segments.list) {
+    for (const { file, firstSequence } of this.#segments.list) {
       try {
         const scanner = this.scanFrom(firstSequence)
         while (scanner?.next()) prefixes.add(readIdPrefix(scanner.frames(), MESSAGE_ID_OFFSET))
-      } catch {
-        // A segment that cannot be read is reported when its messages are delivered. Its ids most likely have the
-        // same prefixes.
+      } catch (error) {
+        // Without its prefix, no message of this segment could ever be finished.
+        throw unreadable(file, error as Error)
       }
     }
     return [...prefixes]
