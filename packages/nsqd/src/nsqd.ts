@@ -31,6 +31,7 @@ import { importAtStart } from './offline/import/at-start.ts'
 import type { HttpHost } from './http/host.ts'
 import { memoryBytes } from './system/memory.ts'
 import { NodeFiles } from './system/node-files.ts'
+import { PinnedVolume } from './system/pinned-volume.ts'
 import { explainFailedStart } from './system/read-advice.ts'
 import type { Lookupds } from './lookup/lookupds.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from './options/options.ts'
@@ -220,6 +221,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       options.maxOpenFiles,
       gossip !== undefined,
     )
+    const files = new NodeFiles(new PinnedVolume(options.dataPath))
     this.broker = new Broker(
       {
         ...options,
@@ -227,7 +229,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
         prefersNear: prefersNear(options),
       },
       {
-        files: new NodeFiles(),
+        files,
         clock: new SystemClock(),
         random: Math.random,
         logger,
@@ -238,7 +240,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.schedules = new ScheduleService({
       options,
       broker: this.broker,
-      files: new NodeFiles(),
+      files,
       configured,
       address: () => this.addresses.http,
       replication,

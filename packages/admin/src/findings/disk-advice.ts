@@ -21,6 +21,7 @@ const BY_CODE: Readonly<Record<string, string>> = {
   ENFILE: 'The machine has no free file descriptors. Raise fs.file-max, or stop what uses them',
   EDQUOT: "Raise the disk quota of nsqd's user, for blocks or inodes, or let consumers catch up",
   ENOENT: 'Check that the volume is mounted, and that nothing has removed its folders',
+  ESTALE: 'Mount the volume that nsqd started with at its data path again',
   EIO: 'Check the kernel log, and repair the disk',
 }
 

@@ -19,6 +19,7 @@ import { reportUnfinishedRestore } from '../offline/backup/staging.ts'
 import { importAtStart } from '../offline/import/at-start.ts'
 import { memoryBytes } from '../system/memory.ts'
 import { NodeFiles } from '../system/node-files.ts'
+import { PinnedVolume } from '../system/pinned-volume.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../options/options.ts'
 import { type Configured, readConfigured, ScheduleService } from '../schedules/service.ts'
 import { finishPublishes } from '../session/pending-publishes.ts'
@@ -213,7 +214,8 @@ export async function openDurable(given: Partial<NsqdOptions>): Promise<Embedded
     reportUnfinishedRestore(lock.path, logger)
     await importAtStart(lock, options, logger)
     saveOptions(lock.path, given, logger)
-    const context = { files: new NodeFiles(), clock: new SystemClock(), lock, configured }
+    const files = new NodeFiles(new PinnedVolume(lock.path))
+    const context = { files, clock: new SystemClock(), lock, configured }
     broker = new EmbeddedBroker({ ...options, dataPath: lock.path }, logger, context)
   } catch (error) {
     await lock.release()

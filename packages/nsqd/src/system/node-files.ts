@@ -3,6 +3,7 @@ import path from 'node:path'
 
 import { doAll, isMissing, type LogFiles, type OpenMode, type Steps, unreadable } from '@tsq/broker'
 
+import type { PinnedVolume } from './pinned-volume.ts'
 import { type VolumeSpace, volumeSpace } from './volume-space.ts'
 
 /** Bytes written between two pauses. Copying them into the page cache takes a fraction of a millisecond. */
@@ -11,11 +12,20 @@ const OPEN_FLAGS = { append: 'a+', read: 'r', update: 'r+' } as const
 
 /** The real file system. */
 export class NodeFiles implements LogFiles {
+  readonly #volume: PinnedVolume | undefined
+
+  /** @param volume with it, no name is read or changed while the data path is on another volume. */
+  constructor(volume?: PinnedVolume) {
+    this.#volume = volume
+  }
+
   makeFolder(folder: string): void {
+    this.#volume?.check()
     fs.mkdirSync(folder, { recursive: true })
   }
 
   list(folder: string): string[] {
+    this.#volume?.check()
     try {
       return fs.readdirSync(folder)
     } catch (error) {
@@ -30,6 +40,7 @@ export class NodeFiles implements LogFiles {
   }
 
   open(file: string, mode: OpenMode): number {
+    this.#volume?.check()
     return fs.openSync(file, OPEN_FLAGS[mode], 0o600)
   }
 
@@ -110,6 +121,7 @@ export class NodeFiles implements LogFiles {
   }
 
   readWhole(file: string): Buffer | undefined {
+    this.#volume?.check()
     try {
       return fs.readFileSync(file)
     } catch (error) {
@@ -123,6 +135,7 @@ export class NodeFiles implements LogFiles {
   }
 
   *replaceInSteps(file: string, parts: readonly Uint8Array[], sync: boolean): Steps<void> {
+    this.#volume?.check()
     const temporary = `${file}.tmp`
     const descriptor = fs.openSync(temporary, 'w', 0o600)
     let isWhole = false
@@ -150,23 +163,35 @@ export class NodeFiles implements LogFiles {
   }
 
   rename(from: string, to: string): void {
+    this.#volume?.check()
     fs.renameSync(from, to)
   }
 
   remove(file: string): void {
+    this.#volume?.check()
     fs.rmSync(file, { force: true })
   }
 
   removeLater(file: string, done: (error: Error | null) => void): void {
-    fs.rm(file, { force: true }, done)
+    this.#removeLater(file, false, done)
   }
 
   removeFolder(folder: string): void {
+    this.#volume?.check()
     fs.rmSync(folder, { recursive: true, force: true })
   }
 
   removeFolderLater(folder: string): void {
     // If this fails, the next start removes what is left.
-    fs.rm(folder, { recursive: true, force: true }, () => {})
+    this.#removeLater(folder, true, () => {})
+  }
+
+  #removeLater(target: string, recursive: boolean, done: (error: Error | null) => void): void {
+    try {
+      this.#volume?.check()
+      fs.rm(target, { recursive, force: true }, done)
+    } catch (error) {
+      setImmediate(done, error as Error)
+    }
   }
 }

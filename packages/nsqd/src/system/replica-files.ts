@@ -2,6 +2,7 @@ import { statSync } from 'node:fs'
 import path from 'node:path'
 
 import { NodeFiles } from './node-files.ts'
+import { PinnedVolume } from './pinned-volume.ts'
 import type { VolumeSpace } from './volume-space.ts'
 
 /** Free space is measured after this share of NATS's reserve has been written. */
@@ -18,7 +19,7 @@ export class ReplicaFiles extends NodeFiles {
   #bytesUntilMeasured = 0
 
   constructor(dataPath: string) {
-    super()
+    super(new PinnedVolume(dataPath))
     this.#dataPath = dataPath
   }
 
