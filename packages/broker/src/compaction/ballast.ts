@@ -1,5 +1,6 @@
 import path from 'node:path'
 
+import { codeOf } from '../log/disk/disk-health.ts'
 import { paddingOf } from '../log/disk/padding.ts'
 import { writeFully } from '../log/disk/write-batches.ts'
 import type { LogFiles } from '../log/files.ts'
@@ -37,6 +38,28 @@ export class Ballast {
   /** Truncates the ballast, since XFS frees a removed file late. @throws file system errors. */
   release(): void {
     if (this.bytes > 0) this.#resize(0)
+  }
+
+  /** Whether a quota refuses to let the ballast grow, which takes no inode. False if that is unknown. */
+  isOverQuota(): boolean {
+    const files = this.#files
+    if (files.writevAt === undefined) return false
+    try {
+      const descriptor = files.open(this.#file, 'update')
+      try {
+        const bytes = files.size(descriptor)
+        try {
+          writeFully(files, descriptor, [paddingOf(BALLAST_BYTES)], BALLAST_BYTES, bytes)
+        } finally {
+          files.truncate(descriptor, bytes)
+        }
+      } finally {
+        files.close(descriptor)
+      }
+      return false
+    } catch (error) {
+      return codeOf(error as Error) === 'EDQUOT'
+    }
   }
 
   #resize(bytes: number): void {

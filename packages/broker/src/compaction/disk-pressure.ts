@@ -13,6 +13,7 @@ const MAX_CHECK_BYTES = 16 * 1024 * 1024
 const BACKOFF_FACTOR = 20
 /** A file system may refuse writes with this much free space. XFS keeps a few hundred KiB. */
 const UNUSABLE_BYTES = 1024 * 1024
+const NAMING_CALLS: ReadonlySet<string> = new Set(['open', 'mkdir', 'rename'])
 const WARN_INTERVAL_MS = 60_000
 const LOST_IDS =
   'A restart will forget the ids of these messages, although dedupe_for has not passed'
@@ -73,11 +74,16 @@ export class DiskPressure {
 
   /**
    * `ENOSPC` alone does not show that blocks are short: a volume without inodes and a thin volume
-   * whose pool is full report it too. A quota does not appear in the free space, so `EDQUOT` is
-   * its only measure. Root's reserved blocks do not count, since they may be what was refused.
+   * whose pool is full report it too. Root's reserved blocks do not count, since they may be what
+   * was refused.
+   *
+   * A quota does not appear in the free space. If it has refused a new name, it may be a quota of
+   * inodes, so only a refused write to an existing file counts.
    */
   #lacksBlocks({ error, bytes }: RefusedWrite): boolean {
-    if ((error as NodeJS.ErrnoException).code === 'EDQUOT') return true
+    const { code, syscall = '' } = error as NodeJS.ErrnoException
+    if (code === 'EDQUOT')
+      return !NAMING_CALLS.has(syscall) || this.#compactor.ballast?.isOverQuota() === true
     const space = this.#context.openFiles.files.space?.(this.#dataPath)
     return space !== undefined && space.freeBytes < bytes + UNUSABLE_BYTES
   }
