@@ -123,6 +123,12 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     ';',
   ),
   failedCalls(
+    "counts as healthy while a topic's folder is not writable",
+    'log/disk/disk-health',
+    'probeFolder();',
+    ';',
+  ),
+  failedCalls(
     'trusts a second sync of moved messages after a failed one',
     'log/sync/range-syncs',
     'this.#rewrite(segment, range);',

@@ -96,7 +96,8 @@ export class TopicFolder {
     // A detached volume may uncover a folder of the same name, which an earlier nsqd has left.
     const identity = this.#files.identify?.(this.path)
     const isOwnFolder = (): boolean => this.#files.identify?.(this.path) === identity
-    const files = new TopicFiles({ ...shared, isOwnFolder })
+    const probeFolder = (): void => files.probe(this.path)
+    const files: TopicFiles = new TopicFiles({ ...shared, isOwnFolder, probeFolder })
     this.#handle = files
     const folder = new TopicFolder(files, this.path, this.name, this.epoch, this.state, this.#sync)
     folder.#saved = this.#saved

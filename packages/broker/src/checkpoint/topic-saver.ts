@@ -47,7 +47,7 @@ export class TopicSaver {
   readonly unsaved = new Map<string, Error>()
   readonly #topic: SavedPart
   readonly #folder: TopicFolder | undefined
-  readonly #context: Pick<LogContext, 'disk' | 'retryQueue'>
+  readonly #context: Pick<LogContext, 'disk' | 'probeFolder' | 'retryQueue'>
   /** Whether channels were created that `topic.json` does not list yet. */
   #hasUnlistedChannel = false
   /** Waiters of deleted channels whose checkpoint files have not been removed yet. */
@@ -58,7 +58,7 @@ export class TopicSaver {
   constructor(
     topic: SavedPart,
     folder: TopicFolder | undefined,
-    context: Pick<LogContext, 'disk' | 'retryQueue'>,
+    context: Pick<LogContext, 'disk' | 'probeFolder' | 'retryQueue'>,
   ) {
     this.#topic = topic
     this.#folder = folder
@@ -428,7 +428,7 @@ export class TopicSaver {
 
   #failed(what: string, error: Error): void {
     this.isPersisted = false
-    const shouldLog = this.#context.disk.failed(error)
+    const shouldLog = this.#context.disk.failed(error, this.#context.probeFolder)
     if (shouldLog) this.#topic.logger.error(`${what} failed - ${error.message}`)
   }
 }

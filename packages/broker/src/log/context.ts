@@ -1,7 +1,7 @@
 import type { Clock } from '../clock.ts'
 import type { ChunkPool } from './memory/chunk-pool.ts'
 import type { BlockingSyncs } from './disk/blocking-syncs.ts'
-import type { DiskHealth } from './disk/disk-health.ts'
+import type { DiskHealth, FolderProbe } from './disk/disk-health.ts'
 import type { LogMetrics } from './metrics.ts'
 import type { DiskRetryQueue } from './disk/disk-retry-queue.ts'
 import type { OpenFiles } from './disk/open-files.ts'
@@ -35,6 +35,8 @@ export interface PaddingOptions {
 export interface LogContext {
   /** Whether the folder at a topic's path is still that topic's. @throws file system errors. */
   readonly isOwnFolder?: () => boolean
+  /** For a topic's folder. Pass it to `disk.failed`. */
+  readonly probeFolder?: FolderProbe
   readonly pool: ChunkPool
   readonly openFiles: OpenFiles
   readonly clock: Clock

@@ -1,6 +1,14 @@
+import path from 'node:path'
+
 import type { Steps } from '../steps.ts'
 import type { LogContext } from './context.ts'
+import { isAbsent } from './disk/absence.ts'
+import { DRAFT_SUFFIX } from './disk/segment.ts'
 import type { DiskSpace, LogFiles, OpenMode } from './files.ts'
+
+/** Named like a draft, so that a start removes it and a backup omits it. */
+const PROBE_FILE = `probe${DRAFT_SUFFIX}`
+const PROBE = Buffer.alloc(1)
 
 type Done = (error: Error | null) => void
 type ReadDone = (error: Error | null, bytesRead: number) => void
@@ -53,6 +61,22 @@ export class TopicFiles implements LogFiles {
       } catch {
         // Its temporary file is removed with the folder, or overwritten by the next replacement.
       }
+    }
+  }
+
+  /** Writes and removes a file in the topic's folder, unless the topic is gone. @throws file system errors. */
+  probe(folder: string): void {
+    if (this.#isRevoked) return
+    const files = this.#files
+    const file = path.join(folder, PROBE_FILE)
+    // The next segment brings a removed folder back.
+    if (files.list(folder).length === 0 && isAbsent(files, file)) return
+    const descriptor = files.open(file, 'append')
+    try {
+      files.writev(descriptor, [PROBE])
+    } finally {
+      files.close(descriptor)
+      files.remove(file)
     }
   }
 

@@ -51,3 +51,14 @@ test('a read that fails once loses no id', async () => {
   assert.ok(cases.length >= 4)
   await runCases(cases)
 })
+
+test("the node is unhealthy for as long as a topic's folder refuses its segments", async () => {
+  const cases = (await listCases('write')).filter(
+    ({ site, extent }) => /^open .*[/]events[/]N[.]log$/.test(site) && extent === 'that folder',
+  )
+  const last = cases.filter(
+    ({ outcome }, i) => cases.findLastIndex((one) => one.outcome === outcome) === i,
+  )
+  assert.equal(last.length, 2)
+  await runCases(last)
+})

@@ -11,6 +11,7 @@ import {
   type Outcome,
   OUTCOMES,
   type Recorded,
+  topicOf,
 } from './failing-files.ts'
 import { checkCut, CUTS } from './power-cuts.ts'
 import { Clients, discard, type Level, prepare, PROCESSES, startBroker } from './workload.ts'
@@ -39,14 +40,16 @@ export function casesOf(level: Level, calls: readonly Recorded[]): Case[] {
     return (Object.keys(OUTCOMES) as Outcome[])
       .filter((outcome) => canHave(recorded, outcome))
       .flatMap((outcome) =>
-        extentsOf(outcome).map((extent) => ({ level, site, call, outcome, extent })),
+        extentsOf(recorded, outcome).map((extent) => ({ level, site, call, outcome, extent })),
       )
   })
 }
 
-/** A volume is away as a whole. */
-function extentsOf(outcome: Outcome): readonly Fault['extent'][] {
-  return outcome === 'ENOENT' ? ['all files'] : EXTENTS
+/** A volume is away as a whole. A topic's folder may have its own owner, or its own quota. */
+function extentsOf(call: Recorded, outcome: Outcome): readonly Fault['extent'][] {
+  if (outcome === 'ENOENT') return ['all files']
+  const isOfFolder = topicOf(call) !== undefined && (outcome === 'EACCES' || outcome === 'ENOSPC')
+  return EXTENTS.filter((extent) => extent !== 'that folder' || isOfFolder)
 }
 
 /** @throws a list of the violations, each with the first case that has it. */
@@ -82,6 +85,7 @@ async function run(level: Level, fault: Fault | undefined): Promise<Pick<Failing
     const isLast = i === PROCESSES.length - 1
     if (failing.failedCount > failedBefore || (isLast && failing.failedCount > 0)) {
       await outlast(failing, clients)
+      if (fault?.extent === 'that folder') await checkHealth(failing.calls[fault.call]!, clients)
       // The last process has its repair. The first one is stopped with the fault, unless that would hang.
       if (isLast || fault?.outcome === 'no answer') await repair(failing, clients)
     }
@@ -138,6 +142,18 @@ async function outlast(failing: FailingFiles, clients: Clients): Promise<void> {
   for (const { name, file } of failing.failedSince(before + (failing.calls.length - before) / 2)) {
     const isReported = broker.failure() !== undefined || unreadable.some((one) => one.file === file)
     assert.ok(name !== 'readLater' || isReported, 'an unreadable segment is not reported')
+  }
+}
+
+/** Once a topic's folder has refused a publish, the node must not pass for healthy while that lasts. */
+async function checkHealth(call: Recorded, clients: Clients): Promise<void> {
+  const topic = clients.broker.find(topicOf(call)!)
+  if (topic === undefined || topic.name.endsWith('.dead')) return
+  topic.log.seal()
+  clients.publish(topic.name, 'refused')
+  for (let i = 0; i < 6; i++) {
+    await clients.pass(500)
+    assert.notEqual(clients.broker.failure(), undefined, 'the health flaps')
   }
 }
 

@@ -55,7 +55,7 @@ export const OUTCOMES = {
 export type Outcome = keyof typeof OUTCOMES
 
 /** Which calls fail, from the chosen one until the repair. */
-export const EXTENTS = ['that call', 'that file', 'all files'] as const
+export const EXTENTS = ['that call', 'that file', 'that folder', 'all files'] as const
 
 export interface Fault {
   /** The number of the first call that fails. */
@@ -72,6 +72,11 @@ export interface Recorded {
 
 export function canHave({ traits }: Recorded, outcome: Outcome): boolean {
   return OUTCOMES[outcome].some((trait) => traits.includes(trait))
+}
+
+/** The topic whose folder a call uses; undefined for the files outside the topics' folders. */
+export function topicOf({ file }: Pick<Recorded, 'file'>): string | undefined {
+  return /[/]topics[/]([^./][^/]*)/.exec(file)?.[1]
 }
 
 export class FailingFiles {
@@ -162,6 +167,7 @@ export class FailingFiles {
     const isAffected =
       number === call ||
       extent === 'all files' ||
+      (extent === 'that folder' && topicOf(last) === topicOf(this.calls[call]!)) ||
       (extent === 'that file' && last.file === this.calls[call]!.file)
     return isAffected && canHave(last, outcome) ? outcome : undefined
   }

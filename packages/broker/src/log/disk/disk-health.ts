@@ -8,6 +8,9 @@ const PROBE = Buffer.alloc(64 * 1024, 1)
 /** Tests whether the disk is writable. */
 export type Probe = (done: (error: Error | null) => void) => void
 
+/** Tests whether one folder is writable. @throws file system errors. */
+export type FolderProbe = () => void
+
 /** A write that failed for lack of space. */
 export interface RefusedWrite {
   readonly error: Error
@@ -28,6 +31,8 @@ export class DiskHealth {
   readonly #clock: Clock
   readonly #probe: Probe
   readonly #onDefect: OnDefect
+  /** For the folders in which a write has failed, until they have passed. */
+  readonly #folderProbes = new Set<FolderProbe>()
   /** False once an attempt has freed nothing, until the next probe. */
   #canFreeSpace = true
   /** The largest write that was refused since the last probe. */
@@ -45,14 +50,18 @@ export class DiskHealth {
   /**
    * Reports a failed write. Returns whether to log it: not if the same error is already known, since a disk fails for
    * all topics at once, and not for a bug in the program.
+   *
+   * @param probeFolder must pass too before the disk counts as recovered, since the cause may be
+   * the folder alone.
    */
-  failed(error: Error): boolean {
+  failed(error: Error, probeFolder?: FolderProbe): boolean {
     if (isDefect(error)) {
       this.#onDefect(error)
       return false
     }
     const shouldLog = codeOf(this.failure) !== codeOf(error)
     this.failure = error
+    if (probeFolder !== undefined) this.#folderProbes.add(probeFolder)
     this.suspect()
     return shouldLog
   }
@@ -121,6 +130,10 @@ export class DiskHealth {
     }
     if (this.failure === undefined) return
     try {
+      for (const probeFolder of this.#folderProbes) {
+        probeFolder()
+        this.#folderProbes.delete(probeFolder)
+      }
       this.onRecovered()
       this.failure = undefined
       this.#canFreeSpace = true

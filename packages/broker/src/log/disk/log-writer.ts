@@ -150,7 +150,7 @@ export class LogWriter {
    * acknowledged, so they stay and the write is retried.
    */
   #writeFailed(error: Error): void {
-    if (this.#context.disk.failed(error)) {
+    if (this.#context.disk.failed(error, this.#context.probeFolder)) {
       this.#events.logger.error(`write failed - ${error.message}`)
     }
     if (this.#ackAfter === 'memory') {
