@@ -129,6 +129,12 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     ';',
   ),
   failedCalls(
+    'counts refused publishes as lost',
+    'log/disk/segments',
+    'segment.refuseFrom(refusedSequence);',
+    ';',
+  ),
+  failedCalls(
     'trusts a second sync of moved messages after a failed one',
     'log/sync/range-syncs',
     'this.#rewrite(segment, range);',

@@ -82,9 +82,11 @@ export abstract class ReadableLog {
         onLoaded: () => events.onDiskRead(),
         onDamage: (segment, fromByte, toByte, from, to) => {
           if (events.onDamagedCopy) return events.onDamagedCopy(segment.file)
-          this.lostCount += to - from
-          context.metrics.lostMessages += to - from
-          events.logger.error(describeDamage(segment, fromByte, toByte, from, to))
+          const lost = to - from - segment.countRefused(from, to)
+          this.lostCount += lost
+          context.metrics.lostMessages += lost
+          if (lost === 0) events.logger.warn(describeRefused(segment, from, to))
+          else events.logger.error(describeDamage(segment, fromByte, toByte, from, to))
         },
       })
       this.#random = new RandomReads(this.segments, this.blocks, context, () => {
@@ -352,6 +354,10 @@ export abstract class ReadableLog {
       end = segment.endSequence
     }
   }
+}
+
+function describeRefused({ file }: Segment, from: number, to: number): string {
+  return `skipped messages ${from}-${to - 1} of ${file}, whose publishes were refused after a failed sync`
 }
 
 function describeDamage(

@@ -62,3 +62,11 @@ test("the node is unhealthy for as long as a topic's folder refuses its segments
   assert.equal(last.length, 2)
   await runCases(last)
 })
+
+test('the publishes that a full pool has refused do not count as lost', async () => {
+  const cases = (await listCases('fsync')).filter(
+    ({ site, outcome, extent }) =>
+      /^syncLater .*[.]log$/.test(site) && outcome === 'full pool' && extent === 'all files',
+  )
+  await runCases([cases[0]!, cases.at(-4)!])
+})

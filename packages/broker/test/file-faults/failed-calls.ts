@@ -13,7 +13,7 @@ import {
   type Recorded,
   topicOf,
 } from './failing-files.ts'
-import { checkCut, CUTS } from './power-cuts.ts'
+import { checkCut, checkRemount, CUTS } from './power-cuts.ts'
 import { Clients, discard, type Level, prepare, PROCESSES, startBroker } from './workload.ts'
 
 /** Longer than any series of retries after which the broker could give up. */
@@ -94,6 +94,7 @@ async function run(level: Level, fault: Fault | undefined): Promise<Pick<Failing
       if (fault === undefined || failing.failedCount > 0) {
         const state = { level, ledger, wallMs: broker.clock.wallMs() }
         checkCut(files, CUTS['only names survive']!, state, startMs)
+        if (level === 'fsync' && fault?.outcome === 'full pool') checkRemount(files, state)
         ledger.check(broker, Infinity, startMs)
       }
       discard(broker)

@@ -48,6 +48,8 @@ export const OUTCOMES = {
   EROFS: ['changes'],
   EMFILE: ['descriptor'],
   EIO: ['reads', 'changes', 'syncs'],
+  /** The pool beneath a thin volume is full. Only syncs notice it, and report `ENOSPC`. */
+  'full pool': ['syncs'],
   'no answer': ['later'],
   /** The volume is away. Files that are open still work. */
   ENOENT: ['named'],
@@ -153,7 +155,7 @@ export class FailingFiles {
       return perform()
     }
     if (traits.includes('syncs') && typeof target === 'number') this.#inner.dropUnsynced(target)
-    const error = systemError(outcome, `${name} ${file}`)
+    const error = systemError(outcome === 'full pool' ? 'ENOSPC' : outcome, `${name} ${file}`)
     if (!traits.includes('later')) throw error
     const done = args.at(-1) as (error: Error, bytesRead: number) => void
     return this.#inner.clock.soon(() => done(error, 0))

@@ -70,6 +70,24 @@ export function checkCut(
   }
 }
 
+/** A new mount has lost only what failed syncs have dropped. With `fsync`, nothing of that was acknowledged. */
+export function checkRemount(
+  files: RecordingFiles,
+  { level, ledger, wallMs }: { level: Level; ledger: Ledger; wallMs: number },
+): void {
+  const broker = startBroker(
+    files.afterChosenCut(() => 'written', all),
+    level,
+    wallMs,
+  )
+  try {
+    ledger.check(broker, Infinity, 0)
+    assert.equal(broker.logContext.metrics.lostMessages, 0, 'refused publishes count as lost')
+  } finally {
+    discard(broker)
+  }
+}
+
 /**
  * Runs the workload once, and returns how many crash states were checked.
  *

@@ -60,6 +60,29 @@ test('messages written during a failed fsync are not acknowledged by a later syn
   assert.equal(broker.publishAndRun(TOPIC, 'third'), 'acknowledged')
 })
 
+for (const [ackAfter, zeroedFrom, lost] of [
+  ['fsync', 'refused', 0],
+  ['fsync', 'before', 1],
+  ['write', 'refused', 2],
+] as const) {
+  test(`damage from the message "${zeroedFrom}" on loses ${lost} with --ack-after=${ackAfter}`, () => {
+    const { files, faulty, broker } = faultyBroker({ ackAfter, syncEvery: 1 })
+    broker.publishAndRun(TOPIC, 'before')
+    faulty.fail('syncLater', inputOutput, /[.]log$/)
+    for (const body of ['refused', 'refused too']) broker.publishAndRun(TOPIC, body)
+    faulty.heal()
+    broker.publishAndRun(TOPIC, 'after')
+    const left = files.clone()
+    for (const file of filesOf(left, '.log').slice(0, -1)) {
+      const content = left.readWhole(file)!
+      left.put(file, content.fill(0, Math.max(content.indexOf(zeroedFrom), 0)))
+    }
+    const next = new ManualBroker(left, { ackAfter })
+    assert.equal(bodiesOf(drain(next, TOPIC, CHANNEL))[0], 'after')
+    assert.equal(next.logContext.metrics.lostMessages, lost)
+  })
+}
+
 test('a failed folder sync fails the publishes in a new segment', () => {
   const { faulty, broker } = faultyBroker(FSYNC)
   faulty.fail('syncFolder', inputOutput)

@@ -36,6 +36,8 @@ export class LogWriter {
   readonly #events: LogEvents
   readonly #replica: TopicReplica | undefined
   readonly #ackAfter: AckAfter
+  /** An earlier process may have acknowledged the messages below, even after {@link syncAgain}. */
+  readonly #openedSequence: number
   /** Only where publishers wait for nothing but the sync. */
   #padder: Padder | undefined
   readonly #failed = new Holes()
@@ -64,12 +66,19 @@ export class LogWriter {
     this.#events = events
     this.syncs = new SyncCycle(tail, segments, context, {
       onSyncEnd: (error, hasBlocked): void => this.#syncEnded(error, hasBlocked),
+      refusedSequence: (): number => this.#refusedSequence,
       logger: events.logger,
     })
     const canPad = context.openFiles.files.writevAt !== undefined
     if (canPad && ackAfter === 'fsync' && replica === undefined)
       this.#padder = new Padder(segments, context)
     this.ackedSequence = tail.endSequence
+    this.#openedSequence = tail.endSequence
+  }
+
+  get #refusedSequence(): number {
+    if (this.#ackAfter !== 'fsync') return Infinity
+    return Math.max(this.ackedSequence, this.#openedSequence)
   }
 
   /** The tail has moved on to `sequence`. */
@@ -174,7 +183,8 @@ export class LogWriter {
   syncFailed(segment: Segment, error: Error): void {
     if (this.syncs.isClosed) return
     this.#context.metrics.syncFailures += 1
-    this.#segments.abandonFrom(Math.min(segment.firstSequence, this.syncs.syncedSequence))
+    const from = Math.min(segment.firstSequence, this.syncs.syncedSequence)
+    this.#segments.abandonFrom(from, this.#refusedSequence)
     if (this.#ackAfter === 'fsync' && this.ackedSequence < this.#tail.writtenSequence)
       this.#addFailed(this.ackedSequence, this.#tail.writtenSequence, error)
   }

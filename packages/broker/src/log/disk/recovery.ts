@@ -115,6 +115,9 @@ function openSegment(
     const isPadded = scanSegment(files, segment, descriptor, isLast, notes)
     const dataBytes = isPadded ? segment.bytes : fileBytes
     const found = indexedBytesOf(files, segment)
+    // The last segment is continued, and the numbers of a truncated tail may be used again.
+    if (isLast && segment.refused !== undefined)
+      segment.refused = [segment.refused[0], Math.min(segment.refused[1], segment.endSequence)]
     const indexedBytes = isLast ? 0 : (found ?? 0)
     if (indexedBytes > dataBytes) {
       const file = path.basename(segment.file)
