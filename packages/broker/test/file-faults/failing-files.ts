@@ -117,6 +117,10 @@ export class FailingFiles {
     return this.#failed.length
   }
 
+  get isRepaired(): boolean {
+    return this.#fault === undefined
+  }
+
   /** The calls from this number on that have failed with an error. */
   failedSince(call: number): Recorded[] {
     if (this.#fault?.outcome === 'no answer') return []
