@@ -10,6 +10,7 @@ const caughtBy =
     caughtBy: `packages/${test}.test.ts`,
   })
 const steps = caughtBy('broker/test/full-disk/steps.full')
+const inPlace = caughtBy('broker/test/full-disk/in-place.full')
 const backups = caughtBy('nsqd/test/offline/backup/compaction.full')
 const earlyDeletion = caughtBy('broker/test/full-disk/early-deletion')
 const batchSizes = caughtBy('broker/test/dead/batch-sizes')
@@ -61,6 +62,18 @@ export const COMPACTION_MUTANTS: readonly Mutant[] = [
     'broker/compaction/via-end',
     'batches.toReversed()',
     'batches',
+  ),
+  inPlace(
+    'a move in place takes a batch with several live runs',
+    'broker/compaction/cut',
+    'cut.runs > nextLive.runs + 1',
+    'false',
+  ),
+  inPlace(
+    'a move in place overwrites a live message',
+    'broker/compaction/cut',
+    'cut.offset + cut.liveBytes <= nextLive.offset',
+    'true',
   ),
   backups(
     'a backup does not notice that a segment was cut',

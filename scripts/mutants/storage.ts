@@ -98,6 +98,12 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     'superseded ?? (this.#returned.has(holder) ? 0 : holder)',
     'holder',
   ),
+  powerCuts(
+    'an adoption ends before the successors of its messages are synced',
+    'mounts/adopted-topics',
+    '!topic.moves.isEmpty',
+    'false',
+  ),
   failedCalls(
     'skips a segment that it cannot read',
     'log/reading/read-failures',

@@ -35,8 +35,9 @@ const pool = new ChunkPool(64 * 1024 * 1024)
 
 type Files = LogFiles & Pick<RecordingFiles, 'clock'>
 
-export function startBroker(files: Files, level: Level, wallMs: number): ManualBroker {
+export function startBroker(files: Files, level: Level, wallMs: number, nodeId = 7): ManualBroker {
   const options: Partial<BrokerOptions> = {
+    nodeId,
     ackAfter: level,
     maxBytesPerFile: 1_500,
     maxMsgTimeoutMs: Number.MAX_SAFE_INTEGER,
