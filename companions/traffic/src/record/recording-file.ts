@@ -2,6 +2,7 @@ import {
   closeSync,
   existsSync,
   fchownSync,
+  fsyncSync,
   ftruncateSync,
   openSync,
   rmSync,
@@ -45,6 +46,7 @@ export class RecordingFile {
   #file: number | undefined
   #bytes = 0
   #beganMs = 0
+  #syncedCount = 0
 
   /** @throws if the file cannot be created, or already exists */
   constructor(options: RecordingFileOptions) {
@@ -77,19 +79,35 @@ export class RecordingFile {
     this.#append(block)
   }
 
+  /**
+   * Syncs all files. A rotation does not, since a live capture would drop packets meanwhile.
+   *
+   * @throws file system errors, unless a write has failed before.
+   */
   close(): void {
+    this.#closeFile()
+    for (; this.#syncedCount < this.paths.length; this.#syncedCount++) {
+      try {
+        syncIfPresent(this.paths[this.#syncedCount]!)
+      } catch (error) {
+        if (this.failure === undefined) throw error
+      }
+    }
+  }
+
+  #closeFile(): void {
     if (this.#file !== undefined) closeSync(this.#file)
     this.#file = undefined
   }
 
   /** After a failure, so that the command can be repeated with the same name. */
   removeIfEmpty(): void {
-    this.close()
+    this.#closeFile()
     if (this.totalBytes === this.headerBytes) rmSync(this.paths[0]!, { force: true })
   }
 
   #open(): void {
-    this.close()
+    this.#closeFile()
     const { path, source, protocol, isBare = false, filter, redacted = [] } = this.#options
     const started = new Date()
     const named = nameFor(path, started)
@@ -111,7 +129,7 @@ export class RecordingFile {
       this.#append(isBare ? Buffer.alloc(0) : encodeFileHeader(header))
     } catch (error) {
       // Without its header it is not a recording, and it would block a second attempt.
-      this.close()
+      this.#closeFile()
       this.paths.pop()
       cleanUp(() => rmSync(wanted))
       throw error
@@ -138,6 +156,22 @@ export class RecordingFile {
     }
     this.#bytes += written.length
     this.totalBytes += written.length
+  }
+}
+
+/** A rotated file may have been moved away. */
+function syncIfPresent(path: string): void {
+  let file: number
+  try {
+    file = openSync(path, 'r')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return
+    throw error
+  }
+  try {
+    fsyncSync(file)
+  } finally {
+    closeSync(file)
   }
 }
 

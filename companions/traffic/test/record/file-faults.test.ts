@@ -24,7 +24,7 @@ for (const name of ['a.gor', 'a.gor.gz']) {
         }
       }
       {
-        using _ = new FaultyFiles(folder.path, injector)
+        using files = new FaultyFiles(folder.path, injector)
         const options = { source: '', isBare: true, maxBytes: 60, maxAgeMs: 0 }
         attempt(() => {
           const file = new RecordingFile({ path: folder.at(name), ...options })
@@ -37,6 +37,10 @@ for (const name of ['a.gor', 'a.gor.gz']) {
           }
           file.close()
         })
+        for (const one of hasFailed ? [] : files.unaffected(() => readdirSync(folder.path))) {
+          const content = files.unaffected(() => readFileSync(folder.at(one)))
+          assert.deepEqual(files.unaffected(() => files.syncedContent(folder.at(one))), content)
+        }
       }
       const texts = readdirSync(folder.path)
         .toSorted((a, b) => a.length - b.length || a.localeCompare(b))
@@ -45,7 +49,7 @@ for (const name of ['a.gor', 'a.gor.gz']) {
         .map((bytes) => (name.endsWith('.gz') ? gunzipSync(bytes) : bytes).toString())
       assert.deepEqual(written, BLOCKS.slice(0, written.length))
       assert.equal(texts.join(''), written.join(''))
-      assert.equal(hasFailed, written.length < BLOCKS.length)
+      assert.equal(hasFailed, injector.hasStruck && !injector.isHarmless)
     })
   })
 }
