@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 
 import { silentLogger } from '@tsq/daemon'
-import { enumerate, type Injector } from '@tsq/testing/file-faults'
+import { type CallKind, enumerate, type Injector, NO_ANSWER, OUTCOMES } from '@tsq/testing/file-faults'
 
 import { RecoveringStore } from '../../src/store/recovering.ts'
 import type { Change, Store } from '../../src/store/store.ts'
@@ -24,13 +24,13 @@ class LevelModel {
   }
 
   async checkDisk(): Promise<void> {
-    this.#injector.call('create', 'probe')
+    await this.#later('create', 'probe')
   }
 
   async reopen(): Promise<Store> {
     if (this.isOpen) throw new Error('locked')
-    this.#injector.call('open', 'log')
-    this.#injector.call('create', 'table')
+    await this.#later('open', 'log')
+    await this.#later('create', 'table')
     this.isOpen = true
     const values = new Map(this.#log.flat())
     let isTorn = false
@@ -41,7 +41,7 @@ class LevelModel {
     }
     return {
       get: async (keys) => {
-        this.#injector.call('read', 'table')
+        await this.#later('read', 'table')
         await turn()
         if (isClosed) throw new Error('closed during a read')
         return keys.map((key) => values.get(key))
@@ -51,10 +51,10 @@ class LevelModel {
         if (changes.length === 0) return
         const wasTorn = isTorn
         isTorn = true
-        this.#call('write')
+        await this.#call('write')
         isTorn = wasTorn
         if (!isTorn) this.#log.push(changes)
-        this.#call('sync')
+        await this.#call('sync')
         for (const [key, value] of changes) values.set(key, value)
       },
       close,
@@ -62,8 +62,12 @@ class LevelModel {
     }
   }
 
-  #call(kind: 'write' | 'sync'): void {
-    while (this.#injector.call(kind, 'log') === 'short');
+  #later(kind: CallKind, file: string): Promise<'whole' | 'short'> {
+    return this.#injector.later(() => this.#injector.call(kind, file))
+  }
+
+  async #call(kind: 'write' | 'sync'): Promise<void> {
+    while ((await this.#later(kind, 'log')) === 'short');
     if (this.staged !== kind) return
     this.staged = undefined
     throw new Error('staged failure')
@@ -103,7 +107,7 @@ test('whichever call fails, the store has exactly the acknowledged writes, and r
         reads.push(read())
         await turn()
       }
-      await Promise.all(reads)
+      await Promise.all([...reads, injector.answered])
     }
 
     await write('a')
@@ -125,5 +129,5 @@ test('whichever call fails, the store has exactly the acknowledged writes, and r
     await read()
     await store.close()
     assert.deepEqual(await (await level.reopen()).get(keys), expected())
-  })
+  }, [...OUTCOMES, NO_ANSWER])
 })

@@ -1,3 +1,3 @@
 export { FaultyFiles } from './faulty-files.ts'
-export { enumerate, type Injector, OUTCOMES } from './outcomes.ts'
+export { enumerate, type Injector, NO_ANSWER, OUTCOMES } from './outcomes.ts'
 export type { CallKind, Outcome } from './outcomes.ts'

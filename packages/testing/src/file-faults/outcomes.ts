@@ -1,5 +1,7 @@
 // The ways in which a file call can fail. An outcome that is added here joins every enumeration.
 
+import { setImmediate as turn } from 'node:timers/promises'
+
 /** What a call does to the file system. `create` is an open that may create or change the file. */
 export type CallKind =
   | 'open'
@@ -44,6 +46,19 @@ export const OUTCOMES: readonly Outcome[] = [
   error('EIO', 'write', 'sync', 'truncate', ...READS, ...NAME_CHANGES),
 ]
 
+/**
+ * A hung volume, for code with asynchronous calls. The call takes effect late, and all other work
+ * goes on meanwhile. A synchronous call blocks everything, which is the same as a kill at that call.
+ */
+export const NO_ANSWER: Outcome = {
+  name: 'no answer',
+  code: '',
+  kinds: ['write', 'sync', 'truncate', ...READS, ...NAME_CHANGES],
+  failures: 0,
+}
+/** Turns of the event loop. Enough for any work that does not wait for the call. */
+const HUNG_TURNS = 50
+
 export interface Call {
   readonly kind: CallKind
   /** The file, for the name of a failed case. */
@@ -82,6 +97,8 @@ export class Injector {
   readonly calls: Call[] = []
   /** Whether the fault has affected a call. */
   hasStruck = false
+  /** Resolves when the call that hangs continues. */
+  answered: Promise<void> | undefined
   readonly #fault: Fault | undefined
   #failuresLeft: number
 
@@ -105,6 +122,16 @@ export class Injector {
     this.#failuresLeft = -1
   }
 
+  /** Makes an asynchronous call. `call` must report it to {@link call} before anything else. */
+  async later<T>(call: () => T): Promise<T> {
+    const hangs = this.#fault?.outcome === NO_ANSWER && this.#fault.at === this.calls.length
+    if (hangs && this.answered === undefined) {
+      this.answered = hang()
+      await this.answered
+    }
+    return call()
+  }
+
   /** @throws the fault's error if this call is to fail. */
   call(kind: CallKind, subject: string): 'whole' | 'short' {
     const number = this.calls.push({ kind, subject }) - 1
@@ -119,6 +146,10 @@ export class Injector {
     const { code } = outcome
     throw Object.assign(new Error(`${code}: injected, ${kind} '${subject}'`), { code })
   }
+}
+
+async function hang(): Promise<void> {
+  for (let i = 0; i < HUNG_TURNS; i++) await turn()
 }
 
 /**

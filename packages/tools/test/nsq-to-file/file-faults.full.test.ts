@@ -7,7 +7,7 @@ import { gunzipSync } from 'node:zlib'
 
 import { silentLogger, withDefaults } from '@tsq/daemon'
 import { TempFolder } from '@tsq/testing'
-import { enumerate, FaultyFiles } from '@tsq/testing/file-faults'
+import { enumerate, FaultyFiles, NO_ANSWER, OUTCOMES } from '@tsq/testing/file-faults'
 
 import { ArchiveFolder } from '../../src/nsq-to-file/archive-folder.ts'
 import { FileNames } from '../../src/nsq-to-file/file-name.ts'
@@ -110,6 +110,6 @@ for (const [name, setup] of Object.entries(SETUPS)) {
         assert.deepEqual(await archive(folder, setup, new FakeSource(), left), [])
       }
       assert.equal(new Set(linesIn(folder, readFileSync)).size, BODIES.length)
-    })
+    }, [...OUTCOMES, NO_ANSWER])
   })
 }
