@@ -17,7 +17,7 @@ const crashedStarts = caughtBy('broker/test/file-faults/crashed-starts.full')
 const staged = caughtBy('broker/test/checkpoint/background-syncs')
 const simulation = caughtBy('nsqd/test/simulation/simulation')
 
-/** Bugs in the log's files and syncs. Enumerations or random models catch all but the `staged` one. */
+/** Bugs in the log's files and syncs. Enumerations or random models catch all but the `staged` one and the last. */
 export const STORAGE_MUTANTS: readonly Mutant[] = [
   lifecycle(
     'a deleted topic starts another sync',
@@ -146,4 +146,11 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     'this.#rewrite(segment, range);',
     ';',
   ),
+  {
+    name: "storage: records a stranded copy's progress before its messages are synced",
+    file: 'cluster/dist/src/partitions/shards/stranded/republish.js',
+    text: 'await own.moves.syncSuccessors(own.log, [from, to]);',
+    replacement: ';',
+    caughtBy: 'packages/cluster/test/partitions/shards/republish.test.ts',
+  },
 ]
