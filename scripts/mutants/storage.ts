@@ -33,13 +33,13 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   ),
   lifecycle(
     'a failed creation makes the name unusable',
-    'topic-folder',
+    'topic-folders',
     'this.#files.removeFolder(final);',
     ';',
   ),
   lifecycle(
     'a failed deletion makes the name unusable',
-    'topic-folder',
+    'topic-folders',
     'this.#renamed.add(folder);',
     ';',
   ),

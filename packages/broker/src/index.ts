@@ -121,19 +121,16 @@ export { DRAFT_SUFFIX, parseSegmentName, Segment } from './log/disk/segment.ts'
 export { isCompacted, isCompactedAt, isSuperseded } from './log/disk/superseded.ts'
 export type { TopicLog } from './log/topic-log.ts'
 export {
-  CREATING_PREFIX,
   decodeName,
-  DELETING_PREFIX,
   encodeName,
   SCHEDULES_FOLDER,
   checkpointsIn,
   readCheckpointFile,
-  readEpochFile,
   readState,
   STATE_FILE,
   TopicFolder,
-  TopicFolders,
 } from './topic-folder.ts'
+export { CREATING_PREFIX, DELETING_PREFIX, readEpochFile, TopicFolders } from './topic-folders.ts'
 export { decodeState, FRESH_STATE } from './topic/stored-state.ts'
 export type { NamedState, TopicState } from './topic/stored-state.ts'
 export type { ClosedTopic } from './topic/closed-topic.ts'

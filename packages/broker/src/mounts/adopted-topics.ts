@@ -6,7 +6,8 @@ import type { Replicator } from '../replicator.ts'
 import { TimeSlicer } from '../time-slicer.ts'
 import type { Steps } from '../steps.ts'
 import type { TopicPart } from '../topic/part.ts'
-import { type TopicFolder, TopicFolders } from '../topic-folder.ts'
+import type { TopicFolder } from '../topic-folder.ts'
+import { TopicFolders } from '../topic-folders.ts'
 import { MountedDataPath } from './mounted-data-path.ts'
 
 /** How often to check whether all messages are settled. */
