@@ -55,7 +55,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'sends OK before the write',
-    file: 'broker/dist/src/publishing/intake.js',
+    file: 'broker/dist/src/publishing/appender.js',
     text: 'if (to <= this.#topic.log.ackedSequence)',
     replacement: 'if (true)',
     caughtBy: SIMULATION,
@@ -90,7 +90,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'accepts publishes while a channel is full',
-    file: 'broker/dist/src/publishing/intake.js',
+    file: 'broker/dist/src/publishing/appender.js',
     text: 'refuseWhenFull(this.#topic);',
     replacement: ';',
     caughtBy: SIMULATION,

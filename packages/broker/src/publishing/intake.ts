@@ -1,25 +1,11 @@
 // Hot: every publish goes through here.
 
-import {
-  type ChannelName,
-  HEADERS_LENGTH_BYTES,
-  MESSAGE_FRAME_HEADER_BYTES,
-  MESSAGE_ID_BYTES,
-  readUint32,
-  type TimestampNs,
-  writeMessageId,
-} from '@tsq/protocol'
+import { type ChannelName, HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protocol'
 
-import {
-  type DiskReserve,
-  FOR_DEAD_LETTERS,
-  FOR_PUBLISH,
-  FOR_RETURN,
-} from '../compaction/disk-reserve.ts'
-import { KEPT } from '../dead/format.ts'
-import { encodeCancellation, CANCELLATION_MARKER } from '../dedupe/directives.ts'
+import { FOR_PUBLISH, FOR_RETURN } from '../compaction/disk-reserve.ts'
+import { encodeCancellation } from '../dedupe/directives.ts'
 import { Duplicates } from '../dedupe/duplicates.ts'
-import { PendingIds, type TrackedPart } from '../dedupe/pending-ids.ts'
+import { PendingIds } from '../dedupe/pending-ids.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import { restoreIds } from '../dedupe/restore-ids.ts'
 import {
@@ -34,59 +20,31 @@ import { singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { TopicValues } from '../settings/table.ts'
 import { doAll, type Steps } from '../steps.ts'
 import type { PartHost } from '../topic/part-host.ts'
-import { HEADERS_FORMAT } from '../topic/stored-state.ts'
-import { type LimitedPart, refuseWhenFull } from './max-depth.ts'
-import {
-  type AckWaiter,
-  PublishFailure,
-  type PublishOutcome,
-  type Replacement,
-} from './outcomes.ts'
+import { Appender, type IntakePart } from './appender.ts'
+import { PublishFailure, type Replacement } from './outcomes.ts'
 
 /** Size of a message's length in an MPUB. */
 const SIZE_BYTES = 4
 /** The pause before the ids of an unreadable log are read again. */
 const REREAD_MS = 4_000
 
-interface IntakePart extends LimitedPart, TrackedPart {
-  readonly hasMaxDepth: boolean
-  ensureChannel(name: ChannelName): void
-  commit(): void
-}
-
-/** Appends publishes to a topic's log, and reports their outcomes to the publishers. */
-export class Intake {
-  /** Whether a message was appended in this turn and is not yet committed. */
-  isDirty = false
-  /** The messages, and the bytes of their bodies, published since nsqd started. */
-  messageCount = 0
-  messageBytes = 0
-  /** The messages refused because a backlog or a memory limit was reached. */
-  refusedCount = 0
+/** Takes the publishes to a topic's log. This class handles their ids; its base class appends them. */
+export class Intake extends Appender {
   /** Replaces and cancels messages by id. Undefined while `track_ids` is off. */
   tracked: TrackedPublishes | undefined
   /** The intakes of the topic's adopted logs. An id that is pending there is taken here too. */
   adopted: readonly Intake[] = []
   readonly #topic: IntakePart
   readonly #host: PartHost
-  readonly #reserve: DiskReserve | undefined
   readonly #idPrefix: number
-  readonly #stamp: TimestampNs = { high: 0, low: 0 }
-  readonly #waiters = new Set<AckWaiter>()
   /** The ids published within `dedupe_for`. Undefined while `dedupe_by` is off. */
   #duplicates: Duplicates | undefined
-  /** Whether `max_depth` is unchecked in this turn, because every publish so far was exempt. */
-  #isUnchecked = false
-  /** Whether `--max-deferred` has been checked since the last commit. */
-  #admitsDeferred = false
-  /** The log's end when a commit last threw. Unacknowledged messages before it have failed. */
-  #brokenSequence = 0
 
   /** @param idPrefix the id prefix of new messages. */
   constructor(topic: IntakePart, host: PartHost, idPrefix: number) {
+    super(topic, host, idPrefix)
     this.#topic = topic
     this.#host = host
-    this.#reserve = topic.isEphemeral ? undefined : host.reserve
     this.#idPrefix = idPrefix
   }
 
@@ -261,36 +219,6 @@ export class Intake {
   }
 
   /**
-   * Checks the topic's limits and appends a message that is known not to be a duplicate.
-   *
-   * @returns the message's sequence number.
-   * @throws {PublishFailure}
-   */
-  store(source: Buffer, start: number, end: number, delayMs: number, flags: number): number {
-    const isContinued = (flags & IS_CONTINUED) !== 0
-    if (delayMs > 0 && !isContinued) this.#admitDeferred()
-    this.#open(isContinued ? 0 : 1, this.#host.refusal)
-    this.#takeSpace(1, end - start, isContinued)
-    const dueMs = delayMs > 0 ? this.#host.clock.wallMs() + delayMs : 0
-    return (flags & HAS_HEADERS) === 0
-      ? this.#append(source, start, end, dueMs)
-      : this.#appendWithHeaders(source, start, end, dueMs)
-  }
-
-  /**
-   * Appends a publisher's `##cancel` message. No channel delivers it, so `max_depth` does not
-   * apply.
-   *
-   * @returns the cancellation's sequence number.
-   * @throws {PublishFailure}
-   */
-  storeCancellation(source: Buffer, start: number, end: number, flags: number): number {
-    this.#open(0, this.#host.refusal)
-    this.#takeSpace(1, end - start, (flags & IS_CONTINUED) !== 0)
-    return this.#appendCancellation(source, start, end)
-  }
-
-  /**
    * The sequence number of the latest message with this id within `dedupe_for`, or 0.
    *
    * @param id in canonical form.
@@ -311,17 +239,9 @@ export class Intake {
     if (!isKnown || this.#topic.isEphemeral || !this.#topic.traits.appliesTopicSettings)
       return undefined
     const cancellation = encodeCancellation(sequence)
-    this.#open(0, this.#host.ownRefusal)
-    this.#takeSpace(1, cancellation.length, false, FOR_RETURN)
-    return this.#appendCancellation(cancellation, 0, cancellation.length)
-  }
-
-  #appendCancellation(source: Buffer, start: number, end: number): number {
-    const { log, saver } = this.#topic
-    saver.raiseVersion(HEADERS_FORMAT)
-    log.forceWrite()
-    log.appendWithHeaders(source, start, end, this.#stamp, this.#idPrefix, CANCELLATION_MARKER)
-    return log.endSequence - 1
+    this.open(0, this.#host.ownRefusal)
+    this.takeSpace(1, cancellation.length, false, FOR_RETURN)
+    return this.appendCancellation(cancellation, 0, cancellation.length)
   }
 
   /** With `track_ids`, records the id of a message that was exempt from deduplication. */
@@ -329,37 +249,6 @@ export class Intake {
     const headers = hasHeaders ? HEADERS_LENGTH_BYTES : 0
     const body = hasHeaders ? headers + message.readUInt16BE(0) : 0
     this.tracked?.pending.remember(sequence, message, headers, body, message.length)
-  }
-
-  #append(source: Buffer, start: number, end: number, dueMs: number): number {
-    const sequence = this.#topic.log.endSequence
-    this.#topic.log.append(source, start, end, this.#stamp, this.#idPrefix, dueMs)
-    this.messageCount += 1
-    this.messageBytes += end - start
-    return sequence
-  }
-
-  #appendWithHeaders(source: Buffer, start: number, end: number, dueMs: number): number {
-    this.#topic.saver.raiseVersion(HEADERS_FORMAT)
-    const sequence = this.#topic.log.endSequence
-    this.#topic.log.appendWithHeaders(source, start, end, this.#stamp, this.#idPrefix, dueMs)
-    this.messageCount += 1
-    this.messageBytes += end - start - HEADERS_LENGTH_BYTES - source.readUInt16BE(start)
-    return sequence
-  }
-
-  /**
-   * Publishes a dead letter, with headers as in {@link publishWithHeaders}. Creates the `kept`
-   * channel, which retains the dead letter whatever other channels do with it.
-   *
-   * @throws {PublishFailure}
-   */
-  publishDeadLetter(letter: Buffer): void {
-    this.#takeSpace(1, letter.length, false, FOR_DEAD_LETTERS)
-    this.#topic.ensureChannel(KEPT)
-    this.#open(0, this.#host.ownRefusal, true)
-    this.#topic.log.forceWrite()
-    this.#appendWithHeaders(letter, 0, letter.length, 0)
   }
 
   /**
@@ -373,13 +262,13 @@ export class Intake {
    * @throws {PublishFailure}
    */
   publishFor(channel: ChannelName, message: Buffer, hasHeaders: boolean, isOwn = false): number {
-    this.#open(isOwn ? 0 : 1, isOwn ? this.#host.ownRefusal : this.#host.refusal, isOwn)
-    this.#takeSpace(1, message.length, false, isOwn ? FOR_RETURN : FOR_PUBLISH)
+    this.open(isOwn ? 0 : 1, isOwn ? this.#host.ownRefusal : this.#host.refusal, isOwn)
+    this.takeSpace(1, message.length, false, isOwn ? FOR_RETURN : FOR_PUBLISH)
     if (isOwn) this.#topic.log.forceWrite()
     const dueMs = singleChannelMarkerOf(channel)
     const sequence = hasHeaders
-      ? this.#appendWithHeaders(message, 0, message.length, dueMs)
-      : this.#append(message, 0, message.length, dueMs)
+      ? this.appendWithHeaders(message, 0, message.length, dueMs)
+      : this.append(message, 0, message.length, dueMs)
     this.#remember(sequence, message, hasHeaders)
     return sequence
   }
@@ -394,8 +283,8 @@ export class Intake {
    */
   publishMarked(publisher: string, id: string, message: Buffer, hasHeaders = false): number {
     const { log, marks, saver } = this.#topic
-    this.#open(1, this.#host.refusal)
-    this.#takeSpace(1, message.length, false)
+    this.open(1, this.#host.refusal)
+    this.takeSpace(1, message.length, false)
     const sequence = log.endSequence
     marks.add({ publisher, id, sequence })
     try {
@@ -403,8 +292,8 @@ export class Intake {
       // Write the message before it is delivered. Otherwise a kill could lose it after a consumer
       // has received it, and the publisher would publish it again under another id.
       log.forceWrite()
-      if (hasHeaders) this.#appendWithHeaders(message, 0, message.length, 0)
-      else this.#append(message, 0, message.length, 0)
+      if (hasHeaders) this.appendWithHeaders(message, 0, message.length, 0)
+      else this.append(message, 0, message.length, 0)
     } catch (error) {
       marks.forget(publisher, id)
       saver.saveState()
@@ -435,9 +324,9 @@ export class Intake {
   ): number {
     const next = this.#topic.log.endSequence
     if (this.#duplicates === undefined || this.#topic.isExiting) {
-      this.#open(isContinued ? 0 : count, this.#host.refusal)
-      this.#takeSpace(count, bodyBytes, isContinued)
-      this.#appendMany(source, start, count, bodyBytes)
+      this.open(isContinued ? 0 : count, this.#host.refusal)
+      this.takeSpace(count, bodyBytes, isContinued)
+      this.appendMany(source, start, count, bodyBytes)
       return next
     }
     if (this.tracked !== undefined) {
@@ -451,18 +340,12 @@ export class Intake {
       return lowest
     }
     const first = this.#duplicates.publishNew(source, start, count, next, (from, some, bytes) => {
-      this.#open(isContinued ? 0 : some, this.#host.refusal)
+      this.open(isContinued ? 0 : some, this.#host.refusal)
       // Take disk space for the whole batch at once, so that it is not refused halfway.
-      if (this.#topic.log.endSequence === next) this.#takeSpace(count, bodyBytes, isContinued)
-      this.#appendMany(source, from, some, bytes)
+      if (this.#topic.log.endSequence === next) this.takeSpace(count, bodyBytes, isContinued)
+      this.appendMany(source, from, some, bytes)
     })
     return Math.min(next, this.#pendingFrom(first))
-  }
-
-  #appendMany(source: Buffer, start: number, count: number, bodyBytes: number): void {
-    this.#topic.log.appendMany(source, start, count, this.#stamp, this.#idPrefix)
-    this.messageCount += count
-    this.messageBytes += bodyBytes
   }
 
   /**
@@ -480,111 +363,8 @@ export class Intake {
     return first < this.#topic.log.ackedSequence ? this.#topic.log.endSequence : first
   }
 
-  /**
-   * Checks that the topic accepts publishes, takes their timestamp, and schedules the commit.
-   *
-   * @param count how many of the messages are subject to `max_depth`, which is checked once a turn.
-   */
-  #open(count: number, hostRefusal: PublishFailure | undefined, isDeadLetter = false): void {
-    if (this.#topic.isExiting) throw new PublishFailure('maintenance', 'exiting')
-    if (hostRefusal !== undefined) throw hostRefusal
-    const { replica } = this.#topic
-    const refusal = isDeadLetter ? replica?.deadLetterRefusal : replica?.refusal
-    if (refusal !== undefined) throw new PublishFailure('replication', refusal)
-    this.#host.clock.stamp(this.#stamp)
-    if (this.isDirty && (count === 0 || !this.#isUnchecked)) return
-    if ((this.#topic.hasMaxDepth || this.#topic.isEphemeral) && count > 0)
-      this.#refuseWhenFull(count)
-    this.#isUnchecked = count === 0
-    if (this.isDirty) return
-    this.isDirty = true
-    this.#host.turn.addTopic(this.#topic)
-  }
-
-  /**
-   * Counts the messages against the free disk space.
-   *
-   * @throws {PublishFailure} if they begin a batch and would leave less than `share` of the
-   * reserve.
-   */
-  #takeSpace(count: number, bodyBytes: number, isContinued: boolean, share = FOR_PUBLISH): void {
-    const bytes = count * MESSAGE_FRAME_HEADER_BYTES + bodyBytes
-    if (isContinued) this.#reserve?.charge(bytes)
-    else this.#reserve?.admit(bytes, share)
-  }
-
-  #admitDeferred(): void {
-    if (this.#admitsDeferred) return
-    try {
-      this.#host.memoryLimits.checkDeferred(this.#topic)
-    } catch (error) {
-      this.refusedCount += 1
-      throw error
-    }
-    this.#admitsDeferred = true
-  }
-
-  #refuseWhenFull(count: number): void {
-    try {
-      const { logContext, memoryLimits } = this.#host
-      if (this.#topic.isEphemeral) memoryLimits.checkEphemeral(logContext.metrics)
-      else refuseWhenFull(this.#topic)
-    } catch (error) {
-      this.refusedCount += count
-      throw error
-    }
-  }
-
-  /** The message id, as 16 hex digits, of a sequence number that this intake has appended. */
-  idOf(sequence: number): string {
-    const id = Buffer.allocUnsafe(MESSAGE_ID_BYTES)
-    writeMessageId(id, 0, this.#idPrefix, sequence)
-    return id.toString('latin1')
-  }
-
-  /** The outcome of the messages `from`…`to` (exclusive), which one client published. */
-  outcomeOf(from: number, to: number): PublishOutcome {
-    if (to <= this.#topic.log.ackedSequence)
-      return this.#topic.log.failureOf(from, to) ?? 'acknowledged'
-    if (this.#topic.isExiting) return new PublishFailure('maintenance', 'exiting')
-    return from < this.#brokenSequence ? new PublishFailure('other', 'internal error') : 'pending'
-  }
-
-  /** Calls `waiter.acked()` once, the next time that publishes may have succeeded or failed. */
-  awaitAck(waiter: AckWaiter): void {
-    this.#waiters.add(waiter)
-  }
-
-  /** Whether a publisher waits for an outcome. */
-  get hasWaiters(): boolean {
-    return this.#waiters.size > 0
-  }
-
-  /** Tells every waiter to check the outcome of its publishes again. */
-  wakeWaiters(): void {
-    const waiters = [...this.#waiters]
-    this.#waiters.clear()
-    for (const waiter of waiters) {
-      try {
-        waiter.acked()
-      } catch (error) {
-        this.#host.onDefect(error)
-      }
-    }
-  }
-
-  /** Commits what was published in this turn. */
-  commit(): void {
-    this.#admitsDeferred = false
-    try {
-      this.#topic.log.commit()
-    } catch (error) {
-      // Fail the publishes, so that publishers do not wait for a response that may never come.
-      this.#brokenSequence = this.#topic.log.endSequence
-      this.wakeWaiters()
-      throw error
-    }
-    if (this.#waiters.size > 0) this.wakeWaiters()
+  override commit(): void {
+    super.commit()
     const warning = this.#duplicates?.takeWarning()
     if (warning !== undefined) this.#topic.logger.warn(warning)
   }
