@@ -297,4 +297,3 @@ function decodeEpoch(content: Buffer): number | undefined {
   const known = decodeChecked(content) as { epoch?: unknown } | null | undefined
   return typeof known?.epoch === 'number' ? known.epoch : undefined
 }
-

@@ -3,7 +3,13 @@ import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 
 import { silentLogger } from '@tsq/daemon'
-import { type CallKind, enumerate, type Injector, NO_ANSWER, OUTCOMES } from '@tsq/testing/file-faults'
+import {
+  type CallKind,
+  enumerate,
+  type Injector,
+  NO_ANSWER,
+  OUTCOMES,
+} from '@tsq/testing/file-faults'
 
 import { RecoveringStore } from '../../src/store/recovering.ts'
 import type { Change, Store } from '../../src/store/store.ts'
@@ -76,58 +82,61 @@ class LevelModel {
 
 test('whichever call fails, the store has exactly the acknowledged writes, and recovers', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] })
-  await enumerate(async (injector) => {
-    const level = new LevelModel(injector)
-    const opened = await level.reopen().catch(() => undefined)
-    if (opened === undefined) return
-    const store = new RecoveringStore(opened, level, silentLogger())
-    const keys = ['last', 'a', 'b', 'c', 'd', 'e', 'f', 'g']
-    const acknowledged = new Map<string, string>()
-    const expected = (): unknown[] => keys.map((key) => acknowledged.get(key))
-    const write = (key: string): Promise<unknown> =>
-      store
-        .write([
-          [key, key],
-          ['last', key],
-        ])
-        .then(
-          () => acknowledged.set(key, key).set('last', key),
-          () => assert.match(store.problem!, /^the store cannot be written: .*(injected|staged)/),
+  await enumerate(
+    async (injector) => {
+      const level = new LevelModel(injector)
+      const opened = await level.reopen().catch(() => undefined)
+      if (opened === undefined) return
+      const store = new RecoveringStore(opened, level, silentLogger())
+      const keys = ['last', 'a', 'b', 'c', 'd', 'e', 'f', 'g']
+      const acknowledged = new Map<string, string>()
+      const expected = (): unknown[] => keys.map((key) => acknowledged.get(key))
+      const write = (key: string): Promise<unknown> =>
+        store
+          .write([
+            [key, key],
+            ['last', key],
+          ])
+          .then(
+            () => acknowledged.set(key, key).set('last', key),
+            () => assert.match(store.problem!, /^the store cannot be written: .*(injected|staged)/),
+          )
+      const read = (): Promise<void> =>
+        store.get(keys).then(
+          (values) => assert.deepEqual(values, expected()),
+          ({ message }: Error) => assert.match(message, /injected|store is closed/),
         )
-    const read = (): Promise<void> =>
-      store.get(keys).then(
-        (values) => assert.deepEqual(values, expected()),
-        ({ message }: Error) => assert.match(message, /injected|store is closed/),
-      )
-    /** Lets a recovery run, with reads before and during it. */
-    const wait = async (): Promise<void> => {
-      t.mock.timers.tick(2_000)
-      const reads: Promise<void>[] = []
-      for (let i = 0; i < 5; i++) {
-        reads.push(read())
-        await turn()
+      /** Lets a recovery run, with reads before and during it. */
+      const wait = async (): Promise<void> => {
+        t.mock.timers.tick(2_000)
+        const reads: Promise<void>[] = []
+        for (let i = 0; i < 5; i++) {
+          reads.push(read())
+          await turn()
+        }
+        await Promise.all([...reads, injector.answered])
       }
-      await Promise.all([...reads, injector.answered])
-    }
 
-    await write('a')
-    level.staged = 'sync'
-    await write('b')
-    await wait()
-    level.staged = 'write'
-    await Promise.all([write('c'), write('d')])
-    await wait()
-    await write('e')
-    injector.repair()
-    level.staged = undefined
-    await wait()
-    await wait()
-    assert.equal(store.problem, undefined)
-    await write('f')
-    await write('g')
-    assert.equal(acknowledged.get('last'), 'g')
-    await read()
-    await store.close()
-    assert.deepEqual(await (await level.reopen()).get(keys), expected())
-  }, [...OUTCOMES, NO_ANSWER])
+      await write('a')
+      level.staged = 'sync'
+      await write('b')
+      await wait()
+      level.staged = 'write'
+      await Promise.all([write('c'), write('d')])
+      await wait()
+      await write('e')
+      injector.repair()
+      level.staged = undefined
+      await wait()
+      await wait()
+      assert.equal(store.problem, undefined)
+      await write('f')
+      await write('g')
+      assert.equal(acknowledged.get('last'), 'g')
+      await read()
+      await store.close()
+      assert.deepEqual(await (await level.reopen()).get(keys), expected())
+    },
+    [...OUTCOMES, NO_ANSWER],
+  )
 })

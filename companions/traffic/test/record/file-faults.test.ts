@@ -39,7 +39,10 @@ for (const name of ['a.gor', 'a.gor.gz']) {
         })
         for (const one of hasFailed ? [] : files.unaffected(() => readdirSync(folder.path))) {
           const content = files.unaffected(() => readFileSync(folder.at(one)))
-          assert.deepEqual(files.unaffected(() => files.syncedContent(folder.at(one))), content)
+          assert.deepEqual(
+            files.unaffected(() => files.syncedContent(folder.at(one))),
+            content,
+          )
         }
       }
       const texts = readdirSync(folder.path)

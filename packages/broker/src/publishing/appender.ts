@@ -135,7 +135,11 @@ export abstract class Appender {
    *
    * @param count how many of the messages are subject to `max_depth`, which is checked once a turn.
    */
-  protected open(count: number, hostRefusal: PublishFailure | undefined, isDeadLetter = false): void {
+  protected open(
+    count: number,
+    hostRefusal: PublishFailure | undefined,
+    isDeadLetter = false,
+  ): void {
     if (this.#topic.isExiting) throw new PublishFailure('maintenance', 'exiting')
     if (hostRefusal !== undefined) throw hostRefusal
     const { replica } = this.#topic
@@ -157,7 +161,12 @@ export abstract class Appender {
    * @throws {PublishFailure} if they begin a batch and would leave less than `share` of the
    * reserve.
    */
-  protected takeSpace(count: number, bodyBytes: number, isContinued: boolean, share = FOR_PUBLISH): void {
+  protected takeSpace(
+    count: number,
+    bodyBytes: number,
+    isContinued: boolean,
+    share = FOR_PUBLISH,
+  ): void {
     const bytes = count * MESSAGE_FRAME_HEADER_BYTES + bodyBytes
     if (isContinued) this.#reserve?.charge(bytes)
     else this.#reserve?.admit(bytes, share)

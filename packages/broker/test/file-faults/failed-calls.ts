@@ -85,7 +85,8 @@ async function run(level: Level, fault: Fault | undefined): Promise<Pick<Failing
     const isLast = i === PROCESSES.length - 1
     if (failing.failedCount > failedBefore || (isLast && failing.failedCount > 0)) {
       await outlast(failing, clients)
-      if (fault?.extent === 'that folder' && !failing.isRepaired) await checkHealth(failing.calls[fault.call]!, clients)
+      if (fault?.extent === 'that folder' && !failing.isRepaired)
+        await checkHealth(failing.calls[fault.call]!, clients)
       // The last process has its repair. The first one is stopped with the fault, unless that would hang.
       if (isLast || fault?.outcome === 'no answer') await repair(failing, clients)
     }

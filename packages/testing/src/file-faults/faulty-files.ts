@@ -170,7 +170,9 @@ export class FaultyFiles implements Disposable {
       close: () => (this.#paths.delete(handle.fd), close()),
     }
     for (const [name, method] of Object.entries(methods)) {
-      Object.assign(handle, { [name]: (...args: never[]) => this.#injector.later(() => method(...args)) })
+      Object.assign(handle, {
+        [name]: (...args: never[]) => this.#injector.later(() => method(...args)),
+      })
     }
     return handle
   }
@@ -219,7 +221,9 @@ export class FaultyFiles implements Disposable {
 
   #patchBoth(name: string, replacement: Replacement): void {
     this.#patch(fs, `${name}Sync`, replacement)
-    this.#patch(fs.promises, name, (run, ...args) => this.#injector.later(() => replacement(run, ...args)))
+    this.#patch(fs.promises, name, (run, ...args) =>
+      this.#injector.later(() => replacement(run, ...args)),
+    )
   }
 
   /** @param replacement is called for a path or descriptor in the folder. */

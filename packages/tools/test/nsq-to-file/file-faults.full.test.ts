@@ -70,46 +70,52 @@ function linesIn(folder: TempFolder, read: (file: string) => Buffer): string[] {
 
 for (const [name, setup] of Object.entries(SETUPS)) {
   test(`whichever call fails, ${name} keep what is finished, in whole lines`, async () => {
-    await enumerate(async (injector) => {
-      using folder = new TempFolder('archive-faults')
-      const source = new FakeSource()
-      const early: string[] = []
-      let failures: unknown[]
-      {
-        using files = new FaultyFiles(folder.path, injector)
-        source.onFinish = (body) => {
-          const synced = files.unaffected(() => linesIn(folder, (one) => files.syncedContent(one)))
-          if (!synced.includes(body)) early.push(body.slice(0, 6))
+    await enumerate(
+      async (injector) => {
+        using folder = new TempFolder('archive-faults')
+        const source = new FakeSource()
+        const early: string[] = []
+        let failures: unknown[]
+        {
+          using files = new FaultyFiles(folder.path, injector)
+          source.onFinish = (body) => {
+            const synced = files.unaffected(() =>
+              linesIn(folder, (one) => files.syncedContent(one)),
+            )
+            if (!synced.includes(body)) early.push(body.slice(0, 6))
+          }
+          failures = await archive(folder, setup, source, BODIES)
+          assert.deepEqual(files.placedUnsynced, [])
+          const isKnownToFail = injector.hasStruck && !injector.isHarmless
+          assert.equal(failures.length > 0, isKnownToFail, `reported: ${failures.join()}`)
+          const unsynced = files.unaffected(() =>
+            linesIn(folder, (one) => readFileSync(one).subarray(files.syncedContent(one).length)),
+          )
+          // Later lines would follow pages that the disk may not have.
+          if (!injector.refuses('truncate'))
+            assert.equal(unsynced.length, 0, 'unsynced lines remain')
         }
-        failures = await archive(folder, setup, source, BODIES)
-        assert.deepEqual(files.placedUnsynced, [])
-        const isKnownToFail = injector.hasStruck && !injector.isHarmless
-        assert.equal(failures.length > 0, isKnownToFail, `reported: ${failures.join()}`)
-        const unsynced = files.unaffected(() =>
-          linesIn(folder, (one) => readFileSync(one).subarray(files.syncedContent(one).length)),
+        assert.deepEqual(early, [], 'finished before they were synced')
+        const left = BODIES.filter((body) => !source.finished.includes(body))
+        assert.ok(
+          left.every((body) => source.returned.has(body)),
+          'the others are requeued',
         )
-        // Later lines would follow pages that the disk may not have.
-        if (!injector.refuses('truncate')) assert.equal(unsynced.length, 0, 'unsynced lines remain')
-      }
-      assert.deepEqual(early, [], 'finished before they were synced')
-      const left = BODIES.filter((body) => !source.finished.includes(body))
-      assert.ok(
-        left.every((body) => source.returned.has(body)),
-        'the others are requeued',
-      )
-      const files = readdirSync(folder.path, { recursive: true, encoding: 'utf8' })
-      const empty = files.filter(
-        (one) => one.endsWith('.gz') && readFileSync(folder.at(one)).length === 0,
-      )
-      if (!injector.refuses('remove'))
-        assert.deepEqual(empty, [], 'an empty file is not valid gzip')
+        const files = readdirSync(folder.path, { recursive: true, encoding: 'utf8' })
+        const empty = files.filter(
+          (one) => one.endsWith('.gz') && readFileSync(folder.at(one)).length === 0,
+        )
+        if (!injector.refuses('remove'))
+          assert.deepEqual(empty, [], 'an empty file is not valid gzip')
 
-      injector.repair()
-      {
-        using _ = new FaultyFiles(folder.path, injector)
-        assert.deepEqual(await archive(folder, setup, new FakeSource(), left), [])
-      }
-      assert.equal(new Set(linesIn(folder, readFileSync)).size, BODIES.length)
-    }, [...OUTCOMES, NO_ANSWER])
+        injector.repair()
+        {
+          using _ = new FaultyFiles(folder.path, injector)
+          assert.deepEqual(await archive(folder, setup, new FakeSource(), left), [])
+        }
+        assert.equal(new Set(linesIn(folder, readFileSync)).size, BODIES.length)
+      },
+      [...OUTCOMES, NO_ANSWER],
+    )
   })
 }
