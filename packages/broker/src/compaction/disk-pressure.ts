@@ -14,6 +14,7 @@ const BACKOFF_FACTOR = 20
 /** A file system may refuse writes with this much free space. XFS keeps a few hundred KiB. */
 const UNUSABLE_BYTES = 1024 * 1024
 const NAMING_CALLS: ReadonlySet<string> = new Set(['open', 'mkdir', 'rename'])
+const SYNCING_CALLS: ReadonlySet<string> = new Set(['fsync', 'fdatasync'])
 const WARN_INTERVAL_MS = 60_000
 const LOST_IDS =
   'A restart will forget the ids of these messages, although dedupe_for has not passed'
@@ -64,6 +65,7 @@ export class DiskPressure {
 
   /** Frees space for a write, and returns whether it did. History is deleted only as a last resort. */
   makeRoom(refused?: RefusedWrite): boolean {
+    if (refused !== undefined && this.#isPoolFull(refused)) return false
     const hadDraft = this.#compactor.hasTask
     return (
       this.#reclaim(this.#context.options.maxBytesPerFile) ||
@@ -86,6 +88,17 @@ export class DiskPressure {
       return !NAMING_CALLS.has(syscall) || this.#compactor.ballast?.isOverQuota() === true
     const space = this.#context.openFiles.files.space?.(this.#dataPath)
     return space !== undefined && space.freeBytes < bytes + UNUSABLE_BYTES
+  }
+
+  /**
+   * Whether a sync has failed although the volume has free blocks, as when the pool beneath a thin
+   * volume is full. Compaction would copy segments in every attempt, and fail to sync them too.
+   */
+  #isPoolFull(refused: RefusedWrite): boolean {
+    const { syscall = '' } = refused.error as NodeJS.ErrnoException
+    if (!SYNCING_CALLS.has(syscall)) return false
+    const isMeasured = this.#context.openFiles.files.space?.(this.#dataPath) !== undefined
+    return isMeasured && !this.#lacksBlocks(refused)
   }
 
   #reclaim(wantedBytes: number): boolean {

@@ -81,6 +81,12 @@ export function topicOf({ file }: Pick<Recorded, 'file'>): string | undefined {
   return /[/]topics[/]([^./][^/]*)/.exec(file)?.[1]
 }
 
+const ROOMY = { freeBytes: 2 ** 34, totalBytes: 2 ** 35 }
+
+function poolError(file: string): Error {
+  return Object.assign(systemError('ENOSPC', `sync ${file}`), { syscall: 'fdatasync' })
+}
+
 export class FailingFiles {
   /** For the broker. */
   readonly files: LogFiles & Pick<RecordingFiles, 'clock'>
@@ -104,6 +110,8 @@ export class FailingFiles {
       ...(Object.fromEntries(methods) as Pick<LogFiles, Call>),
       replace: (file, content, sync) => doAll(this.#replace(file, [content], sync)),
       replaceInSteps: (file, parts, sync) => this.#replace(file, parts, sync),
+      // Unknown at first, so that the calls before the fault are those of a run without one.
+      space: () => (fault?.outcome === 'full pool' && this.failedCount > 0 ? ROOMY : undefined),
       get clock() {
         return inner.clock
       },
@@ -159,7 +167,7 @@ export class FailingFiles {
       return perform()
     }
     if (traits.includes('syncs') && typeof target === 'number') this.#inner.dropUnsynced(target)
-    const error = systemError(outcome === 'full pool' ? 'ENOSPC' : outcome, `${name} ${file}`)
+    const error = outcome === 'full pool' ? poolError(file) : systemError(outcome, `${name} ${file}`)
     if (!traits.includes('later')) throw error
     const done = args.at(-1) as (error: Error, bytesRead: number) => void
     return this.#inner.clock.soon(() => done(error, 0))
