@@ -136,9 +136,9 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   ),
   failedCalls(
     'counts refused publishes as lost',
-    'log/disk/segments',
-    'segment.refuseFrom(refusedSequence);',
-    ';',
+    'log/readable-log',
+    'refused.countIn(from, to)',
+    '0',
   ),
   failedCalls(
     'trusts a second sync of moved messages after a failed one',

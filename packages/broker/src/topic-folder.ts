@@ -7,6 +7,7 @@
 //   <topic>/settings.json     the overrides of the topic and its channels; missing if there are none
 //   <topic>/<channel>.channel a checkpoint
 //   <topic>/<sequence>.log    a segment, and its .index; <sequence>.log.compacting while it is rewritten
+//   <topic>/<from>-<to>.refused  empty; names messages whose publishes a failed sync has refused
 //
 // `.epoch`, `topic.json` and checkpoints may have earlier versions beside them (log/sync/replaced-files.ts).
 //

@@ -12,6 +12,7 @@ import { readPublishedMs } from './reading/publish-time.ts'
 import { RandomReads } from './reading/random-reads.ts'
 import { ReadFailures, type UnreadableSegment } from './reading/read-failures.ts'
 import { describeNote, type Recovered, recoverSegments } from './disk/recovery.ts'
+import { RefusedRanges } from './disk/refused-ranges.ts'
 import type { BatchScanner } from './reading/scan.ts'
 import type { IndexBlock, Segment } from './disk/segment.ts'
 import { SegmentReader } from './reading/segment-reader.ts'
@@ -44,6 +45,7 @@ export abstract class ReadableLog {
   protected readonly tail: Tail
   protected readonly blocks: Blocks | undefined
   protected readonly readFailures: ReadFailures | undefined
+  protected readonly refused: RefusedRanges | undefined
   protected readonly context: LogContext
   readonly #reader: SegmentReader | undefined
   readonly #times: LogTimes | undefined
@@ -69,6 +71,8 @@ export abstract class ReadableLog {
         else events.logger[note.what === 'cut' ? 'warn' : 'error'](describeNote(note))
       }
       this.segments = new Segments(folder, recovered.segments, context, isReplicated)
+      const refused = new RefusedRanges(openFiles.files, folder, recovered.names)
+      this.refused = refused
       this.#times = new LogTimes(this.segments, openFiles)
       next = Math.max(next, this.segments.endSequence)
       const failures = new ReadFailures(context, {
@@ -82,7 +86,7 @@ export abstract class ReadableLog {
         onLoaded: () => events.onDiskRead(),
         onDamage: (segment, fromByte, toByte, from, to) => {
           if (events.onDamagedCopy) return events.onDamagedCopy(segment.file)
-          const lost = to - from - segment.countRefused(from, to)
+          const lost = to - from - refused.countIn(from, to)
           this.lostCount += lost
           context.metrics.lostMessages += lost
           if (lost === 0) events.logger.warn(describeRefused(segment, from, to))

@@ -55,6 +55,7 @@ export class TopicLog extends ReadableLog {
     this.#replica = replica
     if (folder === undefined || this.segments === undefined) return
     const writer = new LogWriter(this.tail, this.segments, this.holes, context, events, replica)
+    writer.onRefused = (from, to): void => this.refused!.add(from, to)
     this.#writer = writer
     if (context.options.isRebuilt === true) return
     const progress: WriteProgress = {
@@ -101,7 +102,7 @@ export class TopicLog extends ReadableLog {
    * acknowledged without a sync.
    */
   resumeAfter(end: number, uncleanStops: number): void {
-    const known = Math.max(end, this.tail.endSequence)
+    const known = Math.max(end, this.tail.endSequence, this.refused?.endSequence ?? 0)
     this.#jumpTo(uncleanStops === 0 ? known : firstSafeSequence(known, uncleanStops))
     if (uncleanStops > 0 && this.context.options.ackAfter !== 'fsync')
       this.#writer?.syncs.syncRecovered()
@@ -278,6 +279,7 @@ export class TopicLog extends ReadableLog {
       if (gaps.length > 0) this.holes.addSorted([[firstSequence, endSequence]])
       return false
     })
+    this.refused!.dropBelow(Math.min(sequence, this.firstSequence))
     this.holes.dropBelow(Math.min(sequence, this.firstSequence))
   }
 

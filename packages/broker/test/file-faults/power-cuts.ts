@@ -70,13 +70,13 @@ export function checkCut(
   }
 }
 
-/** A new mount has lost only what failed syncs have dropped. With `fsync`, nothing of that was acknowledged. */
+/** A full pool keeps names and lengths, but no unsynced content. With `fsync`, none of that was acknowledged. */
 export function checkRemount(
   files: RecordingFiles,
   { level, ledger, wallMs }: { level: Level; ledger: Ledger; wallMs: number },
 ): void {
   const broker = startBroker(
-    files.afterChosenCut(() => 'written', all),
+    files.afterChosenCut(() => 'zero-filled', all),
     level,
     wallMs,
   )

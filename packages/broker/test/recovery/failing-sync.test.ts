@@ -83,6 +83,20 @@ for (const [ackAfter, zeroedFrom, lost] of [
   })
 }
 
+test('consecutive failed syncs leave one record, which goes with their segments', () => {
+  const { files, faulty, broker } = faultyBroker(FSYNC)
+  faulty.fail('syncLater', inputOutput, /[.]log$/)
+  for (const body of ['one', 'two', 'three']) broker.publishAndRun(TOPIC, body)
+  assert.match(filesOf(files, '.refused').join(), /^[^,]*[/]1-4[.]refused$/)
+  faulty.heal()
+  broker.publishAndRun(TOPIC, 'after')
+  const consumer = broker.subscribe(TOPIC, CHANNEL)
+  broker.run()
+  for (const delivery of consumer.take()) consumer.finish(delivery)
+  broker.pass(10_000)
+  assert.deepEqual(filesOf(files, '.refused'), [])
+})
+
 test('a failed folder sync fails the publishes in a new segment', () => {
   const { faulty, broker } = faultyBroker(FSYNC)
   faulty.fail('syncFolder', inputOutput)

@@ -28,6 +28,8 @@ export class LogWriter {
   defect: Error | undefined
   /** Forces the next commit to write, even with `--ack-after=memory`. */
   isWriteForced = false
+  /** Called for written messages that were never acknowledged, and whose sync has failed. */
+  onRefused: (from: number, to: number) => void = () => undefined
   readonly syncs: SyncCycle
   readonly #tail: Tail
   readonly #segments: Segments
@@ -66,7 +68,6 @@ export class LogWriter {
     this.#events = events
     this.syncs = new SyncCycle(tail, segments, context, {
       onSyncEnd: (error, hasBlocked): void => this.#syncEnded(error, hasBlocked),
-      refusedSequence: (): number => this.#refusedSequence,
       logger: events.logger,
     })
     const canPad = context.openFiles.files.writevAt !== undefined
@@ -74,11 +75,6 @@ export class LogWriter {
       this.#padder = new Padder(segments, context)
     this.ackedSequence = tail.endSequence
     this.#openedSequence = tail.endSequence
-  }
-
-  get #refusedSequence(): number {
-    if (this.#ackAfter !== 'fsync') return Infinity
-    return Math.max(this.ackedSequence, this.#openedSequence)
   }
 
   /** The tail has moved on to `sequence`. */
@@ -183,10 +179,15 @@ export class LogWriter {
   syncFailed(segment: Segment, error: Error): void {
     if (this.syncs.isClosed) return
     this.#context.metrics.syncFailures += 1
-    const from = Math.min(segment.firstSequence, this.syncs.syncedSequence)
-    this.#segments.abandonFrom(from, this.#refusedSequence)
+    this.#segments.abandonFrom(Math.min(segment.firstSequence, this.syncs.syncedSequence))
     if (this.#ackAfter === 'fsync' && this.ackedSequence < this.#tail.writtenSequence)
-      this.#addFailed(this.ackedSequence, this.#tail.writtenSequence, error)
+      this.#refuseUnsynced(error)
+  }
+
+  #refuseUnsynced(error: Error): void {
+    const { writtenSequence } = this.#tail
+    this.#addFailed(this.ackedSequence, writtenSequence, error)
+    this.onRefused(Math.max(this.ackedSequence, this.#openedSequence), writtenSequence)
   }
 
   #addFailed(from: number, to: number, error: Error): void {
@@ -228,7 +229,7 @@ export class LogWriter {
     if (this.#ackAfter !== 'fsync') return
     const { syncs } = this
     const { writtenSequence } = this.#tail
-    if (error !== null) this.#addFailed(this.ackedSequence, writtenSequence, error)
+    if (error !== null) this.#refuseUnsynced(error)
     // Failed writes leave numbers that no sync will cover.
     const acked = syncs.isSyncing ? syncs.syncedSequence : writtenSequence
     assert(acked >= this.ackedSequence, 'no acknowledgement is taken back')

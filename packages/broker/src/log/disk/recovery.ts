@@ -26,6 +26,8 @@ export interface Recovered {
   /** Ascending. */
   readonly segments: Segment[]
   readonly notes: readonly RecoveryNote[]
+  /** All files that were in the folder. */
+  readonly names: readonly string[]
 }
 
 /**
@@ -40,7 +42,8 @@ export interface Recovered {
  */
 export function recoverSegments(files: LogFiles, folder: string, holes: Holes): Recovered {
   const firsts: number[] = []
-  for (const name of files.list(folder)) {
+  const names = files.list(folder)
+  for (const name of names) {
     const first = parseSegmentName(name)
     if (first !== undefined) firsts.push(first)
     else if (name.endsWith(DRAFT_SUFFIX)) tidyUp(() => files.remove(path.join(folder, name)))
@@ -70,7 +73,7 @@ export function recoverSegments(files: LogFiles, folder: string, holes: Holes): 
     holes.addSorted(segment.gaps)
     segments.push(segment)
   }
-  return { segments, notes }
+  return { segments, notes, names }
 }
 
 /** Names the segment in the errors of `read`. */
@@ -115,9 +118,6 @@ function openSegment(
     const isPadded = scanSegment(files, segment, descriptor, isLast, notes)
     const dataBytes = isPadded ? segment.bytes : fileBytes
     const found = indexedBytesOf(files, segment)
-    // The last segment is continued, and the numbers of a truncated tail may be used again.
-    if (isLast && segment.refused !== undefined)
-      segment.refused = [segment.refused[0], Math.min(segment.refused[1], segment.endSequence)]
     const indexedBytes = isLast ? 0 : (found ?? 0)
     if (indexedBytes > dataBytes) {
       const file = path.basename(segment.file)

@@ -5,7 +5,7 @@ import { crc32c } from '@node-rs/crc32'
 import { countUpTo } from '../../sorted.ts'
 import { type BatchHeader, readUint64, writeUint64 } from '../batch.ts'
 import { isMissing, type LogFiles } from '../files.ts'
-import { Holes, type Range } from '../holes.ts'
+import { Holes } from '../holes.ts'
 import { publishedMsAt } from '../reading/frame-time.ts'
 import { BatchScanner, type Damage, type ScanRange } from '../reading/scan.ts'
 
@@ -22,7 +22,6 @@ const NAME = /^(\d{16})\.log$/
 // index => magic("TSQI0001") crc(uint32) gaps(uint32) end-sequence bytes deferred-batches entries(uint64 each)
 //          (sequence(uint64) offset(uint64))*     entries
 //          (from(uint64) to(uint64))*             gaps: sequence numbers without a message
-//          (from(uint64) to(uint64))?             refused messages, only in a doubtful segment
 const INDEX_MAGIC = 'TSQI0001'
 const INDEX_GAPS_OFFSET = 12
 /** Added to the gap count if the segment is doubtful. Older versions treat such an index as damaged and rebuild it. */
@@ -63,8 +62,6 @@ export class Segment {
   isInOrder = true
   /** Whether a sync failed, so that data that is readable now may be lost in a power cut. Recorded in the index. */
   isDoubtful = false
-  /** The messages whose publishes a failed sync has refused, end exclusive. Recorded in the index. */
-  refused: Range | undefined
   /** Whether it was deleted, or replaced by compaction. Its file name may belong to another segment then. */
   isRemoved = false
   /** Sequence numbers that were skipped on purpose; ends are exclusive. */
@@ -114,17 +111,6 @@ export class Segment {
   coverUnreadable(bytes: number, endSequence: number): void {
     this.bytes = bytes
     this.endSequence = endSequence
-  }
-
-  /** Records that the publishes of its messages from `sequence` on were refused. */
-  refuseFrom(sequence: number): void {
-    if (sequence < this.endSequence) this.refused ??= [sequence, this.endSequence]
-  }
-
-  /** How many of the messages `from`…`to` (exclusive) were refused. */
-  countRefused(from: number, to: number): number {
-    const [first, end] = this.refused ?? [0, 0]
-    return Math.max(Math.min(to, end) - Math.max(from, first), 0)
   }
 
   get hasUnreadable(): boolean {
@@ -202,8 +188,7 @@ export class Segment {
 
   writeIndex(files: LogFiles, sync: boolean): void {
     const entries = this.#sequences.length
-    const ranges = this.refused === undefined ? this.gaps : [...this.gaps, this.refused]
-    const pairs = entries + ranges.length
+    const pairs = entries + this.gaps.length
     const content = Buffer.alloc(INDEX_HEADER_BYTES + pairs * INDEX_PAIR_BYTES)
     content.write(INDEX_MAGIC, 'latin1')
     content.writeUInt32BE(this.gaps.length + (this.isDoubtful ? DOUBTFUL : 0), INDEX_GAPS_OFFSET)
@@ -213,7 +198,7 @@ export class Segment {
     writeUint64(content, 40, entries)
     for (let i = 0; i < pairs; i++) {
       const at = INDEX_HEADER_BYTES + i * INDEX_PAIR_BYTES
-      const [first, second] = ranges[i - entries] ?? [this.#sequences[i]!, this.#offsets[i]!]
+      const [first, second] = this.gaps[i - entries] ?? [this.#sequences[i]!, this.#offsets[i]!]
       writeUint64(content, at, first)
       writeUint64(content, at + 8, second)
     }
@@ -248,12 +233,8 @@ export class Segment {
     const crc = crc32c(content.subarray(INDEX_CHECKED_OFFSET))
     if (crc !== content.readUInt32BE(INDEX_MAGIC.length)) return undefined
     const pairs = readUint64(content, 40) + gapsIn(content)
-    const end = INDEX_HEADER_BYTES + pairs * INDEX_PAIR_BYTES
-    const isDoubtful = content.readUInt32BE(INDEX_GAPS_OFFSET) >= DOUBTFUL
-    const hasRefused = isDoubtful && content.length === end + INDEX_PAIR_BYTES
-    if (content.length !== end && !hasRefused) return undefined
-    this.isDoubtful = isDoubtful
-    if (hasRefused) this.refused = [readUint64(content, end), readUint64(content, end + 8)]
+    if (content.length !== INDEX_HEADER_BYTES + pairs * INDEX_PAIR_BYTES) return undefined
+    this.isDoubtful = content.readUInt32BE(INDEX_GAPS_OFFSET) >= DOUBTFUL
     return content
   }
 

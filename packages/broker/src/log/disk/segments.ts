@@ -241,16 +241,10 @@ export class Segments {
     }
   }
 
-  /**
-   * After a failed sync: marks the segments with messages from `sequence` on as doubtful, and seals
-   * the active one.
-   *
-   * @param refusedSequence the publishes of the messages from here on fail.
-   */
-  abandonFrom(sequence: number, refusedSequence: number): void {
+  /** After a failed sync: marks the segments with messages from `sequence` on as doubtful, and seals the active one. */
+  abandonFrom(sequence: number): void {
     for (const segment of this.#from(sequence)) {
       segment.isDoubtful = true
-      segment.refuseFrom(refusedSequence)
       this.#unrecorded.add(segment)
     }
     this.seal()

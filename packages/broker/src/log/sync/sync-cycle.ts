@@ -29,8 +29,6 @@ export interface SyncEvents {
    * @param hasBlocked whether it ended within {@link SyncCycle.due}.
    */
   onSyncEnd(error: Error | null, hasBlocked: boolean): void
-  /** The first message whose publish would be refused if a sync failed now; Infinity for none. */
-  refusedSequence(): number
   readonly logger: Logger
 }
 
@@ -195,6 +193,6 @@ export class SyncCycle {
     this.#startedSequence = to
     this.#waitingCount = 0
     this.#waitingSinceMs = Infinity
-    this.#segments.abandonFrom(from, this.#events.refusedSequence())
+    this.#segments.abandonFrom(from)
   }
 }
