@@ -167,7 +167,8 @@ export class FailingFiles {
       return perform()
     }
     if (traits.includes('syncs') && typeof target === 'number') this.#inner.dropUnsynced(target)
-    const error = outcome === 'full pool' ? poolError(file) : systemError(outcome, `${name} ${file}`)
+    const error =
+      outcome === 'full pool' ? poolError(file) : systemError(outcome, `${name} ${file}`)
     if (!traits.includes('later')) throw error
     const done = args.at(-1) as (error: Error, bytesRead: number) => void
     return this.#inner.clock.soon(() => done(error, 0))
