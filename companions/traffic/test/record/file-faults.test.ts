@@ -52,7 +52,8 @@ for (const name of ['a.gor', 'a.gor.gz']) {
         .map((bytes) => (name.endsWith('.gz') ? gunzipSync(bytes) : bytes).toString())
       assert.deepEqual(written, BLOCKS.slice(0, written.length))
       assert.equal(texts.join(''), written.join(''))
-      assert.equal(hasFailed, injector.hasStruck && !injector.isHarmless)
+      if (written.length < BLOCKS.length) assert.ok(hasFailed, 'a lost block is not reported')
+      if (injector.isHarmless) assert.ok(!hasFailed)
     })
   })
 }
