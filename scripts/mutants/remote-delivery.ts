@@ -146,19 +146,31 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   faults(
     'delivers an expired fetch',
     `${REMOTE}/subscription.js`,
-    'Math.min(FETCH_MS, messages.leaseMs)',
+    'Math.min(open.limitMs, messages.leaseMs)',
     'messages.leaseMs',
   ),
   faults(
     'delivers after the lease',
     `${REMOTE}/subscription.js`,
-    'Math.min(FETCH_MS, messages.leaseMs)',
-    'FETCH_MS',
+    'Math.min(open.limitMs, messages.leaseMs)',
+    'open.limitMs',
+  ),
+  faults(
+    'lets every fetch on a slow link expire',
+    `${REMOTE}/record-queue.js`,
+    'ROUND_TRIPS_PER_FETCH = 4',
+    'ROUND_TRIPS_PER_FETCH = 0',
+  ),
+  faults(
+    'releases keys for a silence of its own making',
+    `${REMOTE}/served-relay.js`,
+    'led.leaseLeftMs > 0',
+    'true',
   ),
   faults(
     'waits for a frozen leader',
     `${REMOTE}/subscription.js`,
-    'broker.alarms.set(this, this.#open.sentMs + FETCH_MS);',
+    'broker.alarms.set(this, this.#fetchEndMs);',
     '',
   ),
   faults(

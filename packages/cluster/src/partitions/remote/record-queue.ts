@@ -2,12 +2,19 @@
 
 import { NotDelivered } from '../../replication/transport.ts'
 import type { RemoteContext } from './context.ts'
-import { type Bodies, encodeBatch, encodeHead, FETCH_MS, type Kind } from './records.ts'
+import {
+  type Bodies,
+  encodeBatch,
+  encodeHead,
+  FETCH_MS,
+  type Kind,
+  SLOW_FETCH_MS,
+} from './records.ts'
 
 const GIVE_UP_MS = 30_000
 const RETRY_MS = 500
-/** Fetches have expired by then. */
-const STALLED_MS = 2 * FETCH_MS
+/** A fetch and its messages may each wait for the batch before them. One more is to spare. */
+const ROUND_TRIPS_PER_FETCH = 4
 /** How long a record that nothing waits for may wait for others. */
 const LINGER_MS = 20
 /** With this much queued, fetches wait. Their messages would otherwise expire in the queue. */
@@ -30,6 +37,7 @@ export class RecordQueue {
   #sending: Promise<void> | undefined
   /** When the batch that has no response yet was sent. */
   #sentMs = Infinity
+  #roundTripMs = 0
 
   /** @param onRoom called when the queue has been emptied. */
   constructor(context: RemoteContext, node: string, onRoom: () => void) {
@@ -47,7 +55,13 @@ export class RecordQueue {
   }
 
   get isStalled(): boolean {
-    return this.#context.broker.clock.now() - this.#sentMs > STALLED_MS
+    return this.#context.broker.clock.now() - this.#sentMs > SLOW_FETCH_MS
+  }
+
+  /** The time limit for a fetch from that process. */
+  get fetchMs(): number {
+    const ms = Math.ceil(ROUND_TRIPS_PER_FETCH * this.#roundTripMs)
+    return Math.min(Math.max(ms, FETCH_MS), SLOW_FETCH_MS)
   }
 
   /** Keeps the payload. */
@@ -98,6 +112,7 @@ export class RecordQueue {
       this.#isDue = false
       this.#sentMs = broker.clock.now()
       await this.#transmit(batch)
+      this.#roundTripMs = broker.clock.now() - this.#sentMs
     }
     this.#sentMs = Infinity
     this.#sending = undefined

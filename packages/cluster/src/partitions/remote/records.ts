@@ -10,6 +10,8 @@ import * as json from '../../json-codec.ts'
 
 /** A relay delivers the messages of a fetch within this time of sending it, or not at all. */
 export const FETCH_MS = 1_000
+/** On a slow link it allows up to this time, and adds the difference to the message timeout that it asks for. */
+export const SLOW_FETCH_MS = 4_000
 /** A relay repeats its watches at this interval. */
 export const REFRESH_MS = 5_000
 

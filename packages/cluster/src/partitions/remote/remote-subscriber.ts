@@ -12,7 +12,7 @@ const FETCH_BYTES = 256 * 1024
 export class RemoteSubscriber implements Subscriber {
   readonly id: number
   readonly name: string | undefined
-  readonly msgTimeoutMs: number
+  msgTimeoutMs = 0
   readonly sampleRate: number
   readonly takesHeaders: boolean
   readonly mayDiscard: boolean
@@ -31,7 +31,6 @@ export class RemoteSubscriber implements Subscriber {
     this.id = id
     this.#channel = channel
     this.name = fetch.name
-    this.msgTimeoutMs = fetch.msgTimeoutMs + FETCH_MS
     this.sampleRate = fetch.sampleRate
     this.takesHeaders = fetch.takesHeaders
     this.mayDiscard = fetch.mayDiscard
@@ -65,6 +64,11 @@ export class RemoteSubscriber implements Subscriber {
     }
     this.#runs = []
     this.unconfirmedSinceMs = Infinity
+  }
+
+  /** Call before each fetch, since the timeout grows on a slow link. */
+  setTimeout(fetch: Fetch): void {
+    this.msgTimeoutMs = fetch.msgTimeoutMs + FETCH_MS
   }
 
   room(): number {

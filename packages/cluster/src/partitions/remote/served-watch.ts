@@ -16,12 +16,12 @@ import type { EarlierLogs } from './earlier-logs.ts'
 import { Offers, type OfferTaker } from './offers.ts'
 import {
   type Fetch,
-  FETCH_MS,
   type Messages,
   NO_OFFER,
   type Offer,
   REFRESH_MS,
   type RelayRecord,
+  SLOW_FETCH_MS,
   type Watch,
 } from './records.ts'
 import { RemoteSubscriber } from './remote-subscriber.ts'
@@ -120,7 +120,7 @@ export class ServedWatch implements OfferTaker {
 
   /** An earlier log has no lease, so only the time limit of a fetch applies. */
   #leaseLeftMs({ shard }: Watch): number {
-    if (shard === undefined) return FETCH_MS
+    if (shard === undefined) return SLOW_FETCH_MS
     return Math.floor(this.#context.shards.led.get(shard)?.leaseLeftMs ?? 0)
   }
 
@@ -161,6 +161,7 @@ export class ServedWatch implements OfferTaker {
       this.#subscribers.get(fetch.consumer) ??
       new RemoteSubscriber(context.nextSubscriberId(), offers.channel, fetch)
     this.#subscribers.set(fetch.consumer, subscriber)
+    subscriber.setTimeout(fetch)
     const { count, runs } = subscriber.fetch(fetch, context.broker.clock.now())
     const leaseMs = this.#leaseLeftMs(this.#watch)
     const current = offers.offerFor(this)

@@ -28,6 +28,7 @@ export interface SubscriptionHost {
 interface OpenFetch {
   readonly count: number
   readonly sentMs: number
+  readonly limitMs: number
   readonly takesSuspect: boolean
 }
 
@@ -59,9 +60,10 @@ export class Subscription implements AlarmTarget {
     const { id: consumer, name, msgTimeoutMs, sampleRate, takesHeaders = false } = this.#subscriber
     const { mayDiscard = false } = this.#subscriber
     const identity = { consumer, name, msgTimeoutMs, sampleRate, takesHeaders, mayDiscard }
-    this.#open = { count, takesSuspect, sentMs: broker.clock.now() }
+    this.#open = { count, takesSuspect, sentMs: broker.clock.now(), limitMs: queue.fetchMs }
     this.#reserve(count)
-    broker.alarms.set(this, this.#open.sentMs + FETCH_MS)
+    broker.alarms.set(this, this.#fetchEndMs)
+    identity.msgTimeoutMs += this.#open.limitMs - FETCH_MS
     queue.send('fetch', watch, { ...identity, fetch: ++this.#lastFetch, count, takesSuspect })
   }
 
@@ -76,7 +78,7 @@ export class Subscription implements AlarmTarget {
     const host = this.#host
     const subscriber = this.#subscriber
     const nowMs = host.broker.clock.now()
-    const isInTime = nowMs - open.sentMs < Math.min(FETCH_MS, messages.leaseMs)
+    const isInTime = nowMs - open.sentMs < Math.min(open.limitMs, messages.leaseMs)
     // Not `room()`: a full socket can queue one more fetch.
     const room = Math.max((subscriber.readyCount ?? 0) - totalInFlight(subscriber), 0)
     const mayDeliver = isInTime && host.mayDeliverTo(subscriber, open.takesSuspect)
@@ -123,7 +125,7 @@ export class Subscription implements AlarmTarget {
   }
 
   get #fetchEndMs(): number {
-    return (this.#open?.sentMs ?? Infinity) + FETCH_MS
+    return this.#open === undefined ? Infinity : this.#open.sentMs + this.#open.limitMs
   }
 
   /** {@link sendFinished} must follow in this turn. */

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import type { Scheduler } from '@tsq/testing/simulation'
+
 import { TOPIC } from '../simulation/clients.ts'
 import { MSG_TIMEOUT_MS } from '../simulation/node.ts'
 import { CHANNEL } from '../support.ts'
@@ -141,6 +143,18 @@ test("a relay delivers nothing after the leader's lease has ended", async () => 
   relay.clock.pauseFor(500)
   await pass(1_000)
   assert.deepEqual(remote.seen(), [])
+})
+
+test('messages cross a link on which a fetch takes over a second', async (t) => {
+  const { cluster, relay, publish, pass } = await stage({}, { directForwarding: false })
+  await publish([0, 0, 0])
+  // A round trip between two nodes has four such legs.
+  t.mock.method(cluster.nats.clientPaths, 'send', (receiver: Scheduler, arrive: () => void) => {
+    receiver.after(275, arrive)
+  })
+  const remote = consumerOn(relay, { finishes: true })
+  await pass(15_000)
+  assert.deepEqual(remote.seen(), ['1/1', '2/1', '3/1'])
 })
 
 test('a fetch from a frozen leader holds the RDY for only a second', async () => {
