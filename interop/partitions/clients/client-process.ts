@@ -1,10 +1,12 @@
 // Drives one client library through a small program. Retries and bookkeeping stay in load.ts, the same for all three.
 //
-// arguments => topic channel address ["--defaults"] ["--nsqd"]
+// arguments => topic channel address ["--defaults"] ["--nsqd"] ["--login"]
 // stdin     => "publish" token nsqd-address body | "finish" token | "fail" token
 // stdout    => "ready" | "ok" token | "failed" token reason | "message" token nsqd-address message-id body
 //
 // With --defaults, no option of the library is set. The address is an nsqlookupd's, or with --nsqd a TCP address.
+// go-nsq and pynsq also take several addresses with commas, and --login: TLS and the secret from the
+// folder `app` in the working directory, as in the guide for machines.
 
 import { createInterface } from 'node:readline'
 import { LoggedProcess } from './logged-process.ts'

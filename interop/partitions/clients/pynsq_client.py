@@ -7,12 +7,18 @@ import logging
 import sys
 
 import nsq
+import tornado.httpclient
 
 FLAGS = sys.argv[4:]
 READER_OPTIONS = {'lookupd_poll_interval': 1, 'heartbeat_interval': 10, 'max_in_flight': 200, 'max_tries': 0}
 WRITER_OPTIONS = {'reconnect_interval': 1, 'heartbeat_interval': 10}
 if '--defaults' in FLAGS:
     READER_OPTIONS = WRITER_OPTIONS = {}
+LOGIN = {}
+if '--login' in FLAGS:
+    with open('app/secret') as secret:
+        LOGIN = {'tls_v1': True, 'tls_options': {'ca_certs': 'app/ca.pem'}, 'auth_secret': secret.read()}
+    tornado.httpclient.AsyncHTTPClient.configure(None, defaults={'ca_certs': 'app/ca.pem'})
 
 
 def consume(topic: str, channel: str, source: str) -> dict[str, nsq.Message]:
@@ -31,8 +37,9 @@ def consume(topic: str, channel: str, source: str) -> dict[str, nsq.Message]:
         topic=topic,
         channel=channel,
         message_handler=handle,
-        **{'nsqd_tcp_addresses' if '--nsqd' in FLAGS else 'lookupd_http_addresses': [source]},
+        **{'nsqd_tcp_addresses' if '--nsqd' in FLAGS else 'lookupd_http_addresses': source.split(',')},
         **READER_OPTIONS,
+        **LOGIN,
     )
     return in_flight
 
@@ -63,7 +70,7 @@ async def main(topic: str, channel: str, source: str) -> None:
             continue
         address, body = rest
         if address not in writers:
-            writers[address] = nsq.Writer([address], **WRITER_OPTIONS)
+            writers[address] = nsq.Writer([address], **WRITER_OPTIONS, **LOGIN)
         writers[address].pub(topic, body.encode(), callback=functools.partial(report, token))
 
 

@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"fmt"
 	"log"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -21,6 +22,12 @@ func hasFlag(name string) bool {
 
 func newConfig() *nsq.Config {
 	config := nsq.NewConfig()
+	if hasFlag("--login") {
+		secret, err := os.ReadFile("app/secret")
+		must(err)
+		config.TlsV1, config.AuthSecret = true, string(secret)
+		must(config.Set("tls_root_ca_file", "app/ca.pem"))
+	}
 	if hasFlag("--defaults") {
 		return config
 	}
@@ -42,8 +49,13 @@ func must(err error) {
 func consume(topic, channel, source string) *sync.Map {
 	var inFlight sync.Map
 	var count atomic.Int64
-	consumer, err := nsq.NewConsumer(topic, channel, newConfig())
+	config := newConfig()
+	consumer, err := nsq.NewConsumer(topic, channel, config)
 	must(err)
+	if hasFlag("--login") {
+		transport := &http.Transport{TLSClientConfig: config.TlsConfig}
+		consumer.SetLookupdHttpClient(&http.Client{Transport: transport, Timeout: 10 * time.Second})
+	}
 	consumer.SetLoggerLevel(nsq.LogLevelWarning)
 	consumer.AddHandler(nsq.HandlerFunc(func(message *nsq.Message) error {
 		message.DisableAutoResponse()
@@ -55,7 +67,7 @@ func consume(topic, channel, source string) *sync.Map {
 	if hasFlag("--nsqd") {
 		must(consumer.ConnectToNSQD(source))
 	} else {
-		must(consumer.ConnectToNSQLookupd(source))
+		must(consumer.ConnectToNSQLookupds(strings.Split(source, ",")))
 	}
 	return &inFlight
 }
