@@ -244,8 +244,8 @@ export class Segments {
   /** After a failed sync: marks the segments with messages from `sequence` on as doubtful, and seals the active one. */
   abandonFrom(sequence: number): void {
     for (const segment of this.#from(sequence)) {
+      if (!segment.isDoubtful) this.#unrecorded.add(segment)
       segment.isDoubtful = true
-      this.#unrecorded.add(segment)
     }
     this.seal()
     try {
