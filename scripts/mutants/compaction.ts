@@ -16,7 +16,7 @@ const earlyDeletion = caughtBy('broker/test/full-disk/early-deletion')
 const batchSizes = caughtBy('broker/test/dead/batch-sizes')
 const expiry = caughtBy('broker/test/history/expiry.model')
 
-/** Bugs on a full disk, and in the handling of history. Random models must catch them all. */
+/** Bugs on a full disk, and in the handling of history. Random models catch all but the overwriting move in place. */
 export const COMPACTION_MUTANTS: readonly Mutant[] = [
   steps(
     'recovery does not complete a torn split',

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 
 import { Random, SEED } from '@tsq/testing'
 
+import { findCutInPlace } from '../../src/compaction/cut.ts'
 import { CHANNEL, ManualBroker, TOPIC } from '../support/manual-broker.ts'
 import type { RecordingFiles } from '../support/recording-files.ts'
 import { FiniteDisk } from './finite-disk.ts'
@@ -27,7 +28,10 @@ function run(seed: number): number {
   const consumer = broker.subscribe(TOPIC, CHANNEL)
   let count = 0
   for (const batch of [...Array.from({ length: 10 }, () => random.pick(BATCHES)), ['live']]) {
-    const bodies = batch.map((kind) => `${kind} ${count++}`.padEnd(random.between(300, 2_000)))
+    // A kill can tear only a copy that spans two blocks.
+    const bodies = batch.map((kind) =>
+      `${kind} ${count++}`.padEnd(random.between(300, kind === 'live' ? 6_000 : 2_000)),
+    )
     broker.publishMany(TOPIC, bodies)
     broker.advance(200)
   }
@@ -57,4 +61,12 @@ test('no kill during a move in place loses a message, whatever the batches are',
   let kills = 0
   for (let i = 0; i < 40; i++) kills += run(SEED + i)
   assert.ok(kills >= 40, `${kills} kills`)
+})
+
+test('the copies end before the first live message that they replace', () => {
+  const live = { sequence: 3, offset: 9_000, liveBytes: 1_000, runs: 1 }
+  const cutAt = (offset: number): number | undefined =>
+    findCutInPlace({ bytes: 10_000, fromEnd: () => [live, { ...live, sequence: 2, offset }] })
+      ?.offset
+  assert.deepEqual([cutAt(8_000), cutAt(8_001)], [8_000, undefined])
 })
