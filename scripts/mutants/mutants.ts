@@ -11,6 +11,7 @@ import { FAILOVER_MUTANTS } from './failover.ts'
 import { FILE_FAULT_MUTANTS } from './file-faults.ts'
 import { HTTP_MUTANTS } from './http.ts'
 import { ID_MUTANTS } from './ids.ts'
+import { LEASE_MUTANTS } from './leases.ts'
 import { LIMIT_MUTANTS } from './limits.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATION_MUTANTS } from './operations.ts'
@@ -42,6 +43,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...COMPACTION_MUTANTS,
   ...CHANNEL_MUTANTS,
   ...ID_MUTANTS,
+  ...LEASE_MUTANTS,
   ...LIMIT_MUTANTS,
   ...PADDING_MUTANTS,
   ...STORAGE_MUTANTS,

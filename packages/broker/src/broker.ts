@@ -12,6 +12,7 @@ import { ClosedTopic } from './topic/closed-topic.ts'
 import type { Replicator } from './replicator.ts'
 import type { Channel } from './channel/channel.ts'
 import type { ChannelLimits } from './channel/host.ts'
+import type { HoldingSender, LeaseRoute } from './joined/lease-route.ts'
 import { MemoryLimits } from './publishing/memory-limits.ts'
 import { INDEX_SHARE } from './channel/order/index-memory.ts'
 import { MAX_HELD } from './channel/order/indexer.ts'
@@ -102,6 +103,10 @@ export class Broker implements TopicHost {
   readonly mounts = new Set<Mount>()
   watcher: TopicWatcher | undefined
   catalog: CatalogHooks | undefined
+  /** Opens the route on which one holder's leases reach the logs that other nodes serve. */
+  leaseRoute:
+    | ((topic: Topic, channel: Channel, sender: HoldingSender) => LeaseRoute | undefined)
+    | undefined
   readonly #folders: TopicFolders
   readonly #topics = new Map<TopicName, Topic>()
   /** Kept sorted by name, because sorting thousands of topics for every request is too slow. */
@@ -116,6 +121,7 @@ export class Broker implements TopicHost {
   isDraining = false
   readonly kind = 'own'
   isStopping = false
+  isUnreachable = false
 
   /**
    * Opens the data at `options.dataPath`, which the caller has locked.
@@ -162,6 +168,7 @@ export class Broker implements TopicHost {
       maxHeld: MAX_HELD,
       indexMemory: { bytes: 0, users: 0, maxBytes: memoryBytes * INDEX_SHARE },
       prefersNear: options.prefersNear,
+      hasLocalHolders: options.hasLocalHolders,
       latencyWindowMs:
         options.e2eLatencyPercentiles.length > 0 ? options.e2eLatencyWindowMs : undefined,
     }
@@ -213,6 +220,15 @@ export class Broker implements TopicHost {
     }
     if (this.#uncleanStops > 0) this.#recoverDeadLetters()
     this.reserve.start()
+  }
+
+  /**
+   * Tells the broker whether clients can connect. No lease expires while they cannot, and each gets
+   * a whole period once they can.
+   */
+  setReachable(isReachable: boolean): void {
+    this.isUnreachable = !isReachable
+    if (isReachable) for (const { own } of this.#sorted) own.resumeLeases()
   }
 
   get size(): number {

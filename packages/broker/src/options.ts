@@ -34,6 +34,8 @@ export interface BrokerOptions {
   readonly e2eLatencyWindowMs: number
   /** Whether nearby consumers go first while no messages are waiting. */
   readonly prefersNear: boolean
+  /** Whether all holders of leases run in this process, as with an embedded broker. Has no flag. */
+  readonly hasLocalHolders?: boolean
   /** Settings by topic name pattern; later rules win. */
   readonly topics: readonly TopicRule[]
   /** Has no flag. Simulations use small values, so that short runs have padding. */

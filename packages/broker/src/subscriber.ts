@@ -1,9 +1,25 @@
 import type { Lender } from './log/memory/chunk.ts'
 import type { Locality } from './channel/delivery/locality.ts'
 
+/** Who holds a subscriber's messages as leases, which outlast the subscriber. */
+export interface LeaseHolder {
+  /** 16 random hex digits. */
+  readonly id: string
+  /** Rises each time that the holder connects. */
+  readonly connection: number
+  /**
+   * How long its leases last at most once the connection has closed. Infinity if it has no
+   * connection. 0 if it stands for a plain connection, whose messages are then requeued as such.
+   */
+  readonly graceMs: number
+}
+
+/** Has messages in flight: a subscriber, or the grant of some leases. */
+export type Owner = Pick<Subscriber, 'id' | 'name' | 'msgTimeoutMs' | 'inFlight'>
+
 /** Receives the messages of a channel: a TCP session, or a fake in tests. */
 export interface Subscriber {
-  /** Unique among the connections of this process; not 0. */
+  /** Unique among the connections of this process; above `FIRST_GRANT`, and neither 0 nor -1. */
   readonly id: number
   /** A display name for dead letters, if known. */
   readonly name?: string | undefined
@@ -17,6 +33,10 @@ export interface Subscriber {
   readonly mayDiscard?: boolean
   /** Absent unless topology-aware consumption applies. */
   readonly locality?: Locality
+  /** Set if its messages are leases. Their period is {@link msgTimeoutMs}. */
+  readonly holder?: LeaseHolder | undefined
+  /** Whether it is being disconnected because its peer has stopped sending; absent for no. */
+  readonly isSilent?: boolean
   /** Its messages in flight in this channel. Maintained by the channel. */
   inFlight: number
   /** Its messages in flight in joined channels. */
@@ -31,6 +51,8 @@ export interface Subscriber {
   isListed: boolean
   /** Its remaining capacity: the ready count minus all messages in flight or reserved, or 0 while its socket is full. */
   room(): number
+  /** Receives the token of the leases that are delivered next. It is often the same as before. */
+  leased?(token: number): void
   /**
    * Receives a run of whole message frames. The bytes are borrowed until `lender.release()`; without a lender the
    * subscriber owns them.

@@ -139,11 +139,13 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   async #serve(stopping: AbortSignal | undefined): Promise<void> {
     const { options, logger, broker, replication } = this
     // 3. Reach NATS, and reconcile the topics with the replica stream.
+    broker.setReachable(false)
     await replication?.start(broker, stopping)
     warnOfMissingPartitions(broker)
     warnOfLostOptions(options, logger)
     // 4. Accept clients.
     await this.#listeners.open(routesOf(this, this.access))
+    broker.setReachable(true)
     this.#statsd = pushStatistics(this, this.statsdPrefix, logger)
     // 5. Announce this node to consumers and to the other nodes.
     await this.#discovery.join()

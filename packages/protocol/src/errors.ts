@@ -20,8 +20,16 @@ export type ErrorCode =
   | 'E_FIN_FAILED'
   | 'E_REQ_FAILED'
   | 'E_TOUCH_FAILED'
+  | 'E_LEASE_LOST'
+  | 'E_LEASE_ELSEWHERE'
 
-const NON_FATAL: ReadonlySet<string> = new Set(['E_FIN_FAILED', 'E_REQ_FAILED', 'E_TOUCH_FAILED'])
+const NON_FATAL: ReadonlySet<string> = new Set([
+  'E_FIN_FAILED',
+  'E_REQ_FAILED',
+  'E_TOUCH_FAILED',
+  'E_LEASE_LOST',
+  'E_LEASE_ELSEWHERE',
+])
 
 /** Whether nsqd closes the connection after an error frame with this code. */
 export function isFatalErrorCode(code: string): boolean {

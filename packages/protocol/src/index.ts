@@ -45,6 +45,21 @@ export {
   writeMessageId,
 } from './ids.ts'
 export { encodeError, encodeFrame, encodeResponse, FrameError, readFrame } from './frames.ts'
+export {
+  DEFAULT_LEASE_GRACE_MS,
+  encodeLeaseToken,
+  encodeRenew,
+  formatToken,
+  isHolderId,
+  LEASE_BYTES,
+  MAX_RENEWED_LEASES,
+  readToken,
+  RESPONSE_LEASE,
+  RESPONSE_RENEWED,
+  RESPONSE_STOPPING,
+  TOKEN_BYTES,
+  TOKEN_LIMIT,
+} from './leases.ts'
 export { asError, isObject } from './unknown.ts'
 export { crc32c } from './crc32c.ts'
 export type { FrameView } from './frames.ts'

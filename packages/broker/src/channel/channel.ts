@@ -10,6 +10,7 @@ import type { Deferral } from './time/deferral.ts'
 import { Delivery } from './delivery/delivery.ts'
 import { Expiry } from './delivery/expiry.ts'
 import { CLIENT_MAX_ATTEMPTS } from './responses/failures.ts'
+import { Leases } from './leases/leases.ts'
 import type { Messages } from './messages.ts'
 import { Administration, EPOCHS } from './operations/administration.ts'
 import { Checkpoints } from './operations/checkpoints.ts'
@@ -17,7 +18,7 @@ import { LogUsage } from './operations/log-usage.ts'
 import type { Wakeups } from './wakeups.ts'
 import { Dispatcher } from './delivery/dispatcher.ts'
 import type { ConsumerChannel } from './consumer-channel.ts'
-import type { ChannelContext, ChannelHost, ChannelLimits } from './host.ts'
+import type { ChannelContext, ChannelHost } from './host.ts'
 import type { AdministeredChannel, CheckpointedChannel, CompactedChannel } from './interfaces.ts'
 import type { Quota } from './delivery/rate.ts'
 import { Scheduling } from './delivery/scheduling.ts'
@@ -84,8 +85,9 @@ export class Channel
   #joined: Counterparts<Channel> | undefined
   #dispatchTarget: Dispatchable = this
   #latency: LatencyWindow | undefined
+  #leases: Leases | undefined
   readonly #host: ChannelHost<Channel>
-  readonly #limits: ChannelLimits
+  readonly #shared: ChannelContext
   readonly #window: WindowView
   readonly #deferral: Deferral
   readonly #messages: Messages
@@ -106,7 +108,7 @@ export class Channel
     this.isEphemeral = isEphemeralName(name)
     this.epoch = Math.floor(shared.random() * EPOCHS)
     this.#host = host
-    this.#limits = shared.limits
+    this.#shared = shared
     const { latencyWindowMs } = shared.limits
     if (latencyWindowMs !== undefined) {
       this.#latency = new LatencyWindow(shared.clock, latencyWindowMs)
@@ -114,7 +116,7 @@ export class Channel
     const onChanged = (): void => this.checkpoints.markChanged()
     const warn = (text: string): void => host.logger.warn(`channel(${name}): ${text}`)
     const state = makeState(name, host, shared, from, {
-      timedOut: (sequence) => this.#responses.timedOut(sequence),
+      timedOut: (sequence) => this.#timedOut(sequence),
       cameDue: (sequence) => this.#cameDue(sequence),
       schedule: () => host.channelChanged(this),
       onChanged,
@@ -128,7 +130,7 @@ export class Channel
     this.#warnings = new ChannelWarnings(state.counts, warn)
     const isMemoryBound = this.isEphemeral || host.log.isEphemeral
     this.#state = state
-    this.checkpoints = new Checkpoints(this, state, shared.clock, () => host.channelUnsaved(this))
+    this.checkpoints = new Checkpoints(this, state, shared, () => host.channelUnsaved(this))
     this.#backlog = new Backlog(host, isMemoryBound ? shared.limits.memQueueSize : undefined, state)
     this.#retries = new Retries<Channel>(this, host, shared, state)
     this.#responses = new Responses(this, shared, state, this.#retries)
@@ -164,11 +166,14 @@ export class Channel
   // ---- Subscribers ----------------------------------------------------------------------------------------------
 
   subscribe(subscriber: Subscriber): void {
-    const limit = this.#limits.maxChannelConsumers
+    const limit = this.#shared.limits.maxChannelConsumers
     if (limit > 0 && this.subscribers.length >= limit) {
       throw new ChannelFull(`exceeds limit of ${limit}`)
     }
     this.subscribers.push(subscriber)
+    const { holder } = subscriber
+    // An earlier connection of the holder is half open, and its messages would reach nobody.
+    if (holder) for (const earlier of this.leases.subscribe(subscriber, holder)) earlier.close()
     this.#joined?.subscribe(subscriber)
   }
 
@@ -187,7 +192,7 @@ export class Channel
   }
 
   /**
-   * Requeues the messages of a subscriber that has left.
+   * Requeues the messages of a subscriber that has left, except for its leases.
    *
    * @param inFlight how many messages its connection had in flight, over all joined channels.
    * @param isInterrupted whether it left because an nsqd is stopping. Its deliveries then do not
@@ -196,6 +201,7 @@ export class Channel
   release(subscriber: Subscriber, inFlight: number, isInterrupted = this.#host.isStopping): void {
     this.#dispatcher.forget(subscriber)
     this.#scheduling.isolation.forget(subscriber)
+    this.#leases?.release(subscriber, inFlight, isInterrupted)
     if (subscriber.inFlight > 0) this.#requeueFrom(subscriber, inFlight === 1, isInterrupted)
     this.#messages.forgetOwner(subscriber)
   }
@@ -212,7 +218,8 @@ export class Channel
 
   #requeueFrom(subscriber: Subscriber, wasAlone: boolean, isInterrupted: boolean): void {
     if (!isInterrupted) this.#counts.abandoned += subscriber.inFlight
-    for (const sequence of this.#window.inFlightOf(subscriber.id, subscriber.inFlight)) {
+    const isOwn = (owner: number): boolean => owner === subscriber.id
+    for (const sequence of this.#window.inFlightOf(isOwn, subscriber.inFlight)) {
       if (isInterrupted) this.#retries.interrupted(sequence)
       else this.#retries.connectionLost(sequence, subscriber, wasAlone)
     }
@@ -254,6 +261,7 @@ export class Channel
 
   /** Dispatches now, with a consumer on another node among the ready subscribers. */
   dispatchTo(remote: Subscriber): void {
+    if (remote.holder !== undefined) this.leases.subscribe(remote, remote.holder)
     this.#dispatcher.list(remote)
     try {
       this.dispatch()
@@ -305,6 +313,7 @@ export class Channel
       this.checkpoints.markChanged()
       this.#wakeups.requestTurn()
     }
+    if (this.checkpoints.mustSaveNow(this.isolation.isActive)) this.#host.saveNow(this)
   }
 
   // ---- Responses ------------------------------------------------------------------------------------------------
@@ -339,6 +348,20 @@ export class Channel
   /** Undoes a delivery that never reached its consumer. */
   takeBack(subscriber: Subscriber, source: Buffer, offset: number): void {
     this.#responses.takeBack(subscriber, source, offset)
+  }
+
+  /** The leases of this channel's own log. A channel that has no holders never creates them. */
+  get leases(): Leases {
+    this.#leases ??= new Leases(this, this.#host, this.#shared, this.#state, {
+      responses: this.#responses,
+      retries: this.#retries,
+    })
+    return this.#leases
+  }
+
+  /** How many of the messages in flight are leased. */
+  get leasedCount(): number {
+    return this.#leases?.count ?? 0
   }
 
   // ---- Joining --------------------------------------------------------------------------------------------------
@@ -396,6 +419,11 @@ export class Channel
   }
 
   // ---- Time -----------------------------------------------------------------------------------------------------
+
+  #timedOut(sequence: number): void {
+    if (this.#messages.leaseOf(sequence) === undefined) this.#responses.timedOut(sequence)
+    else this.leases.expired(sequence)
+  }
 
   #cameDue(sequence: number): void {
     this.#retries.cameDue(sequence)
@@ -503,9 +531,9 @@ export class Channel
   /** Read-only access to the channel's internals. */
   view(): ChannelView {
     const { log, releasedSequence } = this.#host
-    const { window, redelivery, deferral, held, dueTimes } = this.#state
+    const { window, redelivery, deferral, held, dueTimes, messages } = this.#state
     const index = this.scheduler?.index
-    return { window, redelivery, deferral, held, index, log, releasedSequence, dueTimes }
+    return { window, redelivery, deferral, held, index, log, releasedSequence, dueTimes, messages }
   }
 
   /** Frees memory allocated for a burst. */

@@ -18,6 +18,8 @@ export interface Counterparts<C> extends Dispatchable {
   applySettings(): void
   subscribe(subscriber: Subscriber): void
   unsubscribe(subscriber: Subscriber, inFlight: number): void
+  /** What represents a subscriber in one of the {@link others}. */
+  proxyOf(channel: C, subscriber: Subscriber): Subscriber | undefined
   addStatsTo(own: ChannelStats): ChannelStats
   /** Like the other responses, returns undefined if none of them has the message in flight. */
   finish(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome | undefined

@@ -22,6 +22,8 @@ export interface ChannelHost<C> {
   readonly isWithholding: boolean
   /** Whether subscribers are being disconnected by a shutdown. */
   readonly isStopping: boolean
+  /** Whether responses to leases would reach a checkpoint that the log's next owner reads. */
+  readonly servesLeases: boolean
   readonly traits: PartTraits
   /** `max_delay`. */
   readonly maxDelayMs: number
@@ -33,6 +35,8 @@ export interface ChannelHost<C> {
   channelUnsaved(channel: C): void
   /** The channel waits for its next checkpoint. */
   channelAwaitsSave(channel: C): void
+  /** Writes the channel's checkpoint before returning. */
+  saveNow(channel: C): void
   /** The last subscriber of an ephemeral channel left. */
   channelAbandoned(channel: C): void
   /** The channel's dead-letter topic. @throws {PublishFailure} */
@@ -59,6 +63,8 @@ export interface ChannelLimits {
   readonly indexMemory: IndexMemory
   /** The window of the end-to-end latency statistics; absent if they are disabled. */
   readonly latencyWindowMs?: number | undefined
+  /** Whether all holders of leases run in this process, and so end with it. */
+  readonly hasLocalHolders?: boolean | undefined
   /** Whether nearby consumers go first while no messages are waiting. */
   readonly prefersNear?: boolean
 }

@@ -1,12 +1,22 @@
 // Hot: every delivery and every response goes through here.
 
 import { assert } from '../assert.ts'
-import type { Subscriber } from '../subscriber.ts'
+import type { Owner, Subscriber } from '../subscriber.ts'
+import type { Grant } from './leases/holder.ts'
+import type { LeaseTable } from './leases/table.ts'
 import type { ChannelTimes } from './time/channel-times.ts'
 import type { HeldMessages } from './order/held-messages.ts'
 import type { ChannelCounts } from './stats/stats.ts'
-import { isTransition, STATE_COUNT, UNREAD } from './transitions.ts'
-import { DEAD_LETTERING, DEFERRED, HELD, IN_FLIGHT, SETTLED, WAITING } from './window/cells.ts'
+import { isTransition, LEASED, STATE_COUNT, UNREAD } from './transitions.ts'
+import {
+  DEAD_LETTERING,
+  DEFERRED,
+  HELD,
+  IN_FLIGHT,
+  isGrantId,
+  SETTLED,
+  WAITING,
+} from './window/cells.ts'
 import type { Order } from './window/order.ts'
 import type { ResponseOutcome } from './window/outcomes.ts'
 import type { SequenceSet } from './window/sequence-set.ts'
@@ -42,7 +52,8 @@ export interface SizeObserver {
  * Every change is checked against `transitions.ts`, and leaves these invariants intact:
  *
  * 1. {@link countOf} is the number of messages with cells in that state.
- * 2. A subscriber's `inFlight` is the number of messages that are `IN_FLIGHT` with its id.
+ * 2. An owner's `inFlight` is the number of messages that are `IN_FLIGHT` with its id. That of a
+ *    subscriber also includes its holder's leases.
  * 3. A message that is `IN_FLIGHT` or `DEFERRED` has a timer.
  * 4. A message that is `HELD` is in exactly one of the sets of `HeldMessages`.
  * 5. A message is settled once, and is counted under one {@link Outcome}.
@@ -54,6 +65,8 @@ export class Messages {
   order: Order | undefined
   /** Measures the backlog in bytes; undefined unless `max_depth` is a size. */
   sizes: SizeObserver | undefined
+  /** Undefined until the channel has had a holder. */
+  leases: LeaseTable | undefined
   readonly #window: Window
   readonly #times: ChannelTimes
   readonly #held: HeldMessages
@@ -78,11 +91,24 @@ export class Messages {
     return this.#inState[IN_FLIGHT]!
   }
 
-  /** Returns the subscriber that has this message in flight. */
+  /** Returns the subscriber that has this message in flight. It must not be leased. */
   ownerOf(sequence: number): Subscriber {
     const owner = this.#owners.get(this.#window.ownerOf(sequence))
     assert(owner !== undefined, 'a message in flight has a subscriber')
     return owner
+  }
+
+  /** The grant of a leased message; undefined for any other message. */
+  leaseOf(sequence: number): Grant | undefined {
+    if (this.leases === undefined || this.#window.stateOf(sequence) !== IN_FLIGHT) return undefined
+    const owner = this.#window.ownerOf(sequence)
+    return isGrantId(owner) ? this.leases.grantOf(owner) : undefined
+  }
+
+  /** The id of the subscriber that a message in flight counts towards; 0 if it has none. */
+  subscriberIdOf(sequence: number): number {
+    const grant = this.leaseOf(sequence)
+    return grant === undefined ? this.#window.ownerOf(sequence) : (grant.holder.subscriber?.id ?? 0)
   }
 
   /** Forgets a subscriber that has left. Its messages must have been requeued already. */
@@ -97,8 +123,9 @@ export class Messages {
   /** Puts the `count` messages at the cursor in flight. */
   deliverNext(count: number, subscriber: Subscriber, now: number): void {
     const { cursor } = this.#window
-    this.#window.deliverFresh(count, subscriber.id, now, now + subscriber.msgTimeoutMs)
-    this.#enterFlight(cursor, count, subscriber, now)
+    const owner = this.#ownerFor(subscriber)
+    this.#window.deliverFresh(count, owner.id, now, now + owner.msgTimeoutMs)
+    this.#enterFlight(cursor, count, owner, now)
   }
 
   /** Holds the `count` messages at the cursor for the key scheduler. */
@@ -152,6 +179,18 @@ export class Messages {
     this.sizes?.changed(sequence, state)
   }
 
+  /** Puts a lease from a checkpoint in flight. The caller must give it a deadline next. */
+  addLeased(sequence: number, grant: Grant, attempts: number, deliveredAt: number): void {
+    const window = this.#window
+    assert(isTransition(UNREAD, LEASED) && window.stateOf(sequence) === SETTLED, VALID_TRANSITION)
+    window.addStraggler(sequence, WAITING, attempts - 1)
+    window.redeliver(sequence, grant.id, deliveredAt, Infinity)
+    // Reading the message for its publish time is not worth one sample of the latency.
+    if (window.tracksPublishTime) window.setPublishedAt(sequence, Number.NaN)
+    this.#inState[IN_FLIGHT]! += 1
+    grant.inFlight += 1
+  }
+
   /** Holds messages behind the cursor that a checkpoint or another channel lists as held. */
   addHeld(from: number, to: number): void {
     this.#window.held.addRange(from, to)
@@ -164,23 +203,34 @@ export class Messages {
   deliver(sequence: number, subscriber: Subscriber, now: number): number {
     const window = this.#window
     const from = window.stateOf(sequence)
-    assert(isTransition(from, IN_FLIGHT), VALID_TRANSITION)
+    const to = subscriber.holder === undefined ? IN_FLIGHT : LEASED
+    assert(from !== IN_FLIGHT && isTransition(from, to), VALID_TRANSITION)
+    const owner = this.#ownerFor(subscriber)
     const hadCells = this.#prepare(sequence, from)
-    const attempts = window.redeliver(sequence, subscriber.id, now, now + subscriber.msgTimeoutMs)
+    const attempts = window.redeliver(sequence, owner.id, now, now + owner.msgTimeoutMs)
     if (hadCells) this.#leave(sequence, from, IN_FLIGHT)
-    this.#enterFlight(sequence, 1, subscriber, now)
+    this.#enterFlight(sequence, 1, owner, now)
     return attempts
   }
 
+  /** Makes a message in flight a lease of this grant. It keeps its attempts and its deadline. */
+  transfer(sequence: number, to: Grant): void {
+    const from = this.#stateOf(sequence)
+    assert((from === IN_FLIGHT || from === LEASED) && isTransition(from, LEASED), VALID_TRANSITION)
+    to.inFlight += 1
+    this.#disown(sequence)
+    this.#window.setOwner(sequence, to.id)
+  }
+
   /**
-   * Settles a message if it is in flight with the subscriber. This is the hottest path, so it does
+   * Settles a message if it is in flight with the owner. This is the hottest path, so it does
    * not go through {@link settle}.
    */
-  finish(sequence: number, subscriber: Subscriber): ResponseOutcome {
-    const outcome = this.#window.finish(sequence, subscriber.id)
+  finish(sequence: number, owner: Owner): ResponseOutcome {
+    const outcome = this.#window.finish(sequence, owner.id)
     if (outcome !== 'done') return outcome
-    assert(subscriber.inFlight > 0, 'a subscriber responds only to its messages in flight')
-    subscriber.inFlight -= 1
+    assert(owner.inFlight > 0, 'a subscriber responds only to its messages in flight')
+    owner.inFlight -= 1
     this.#inState[IN_FLIGHT]! -= 1
     this.#counts.finished += 1
     if (this.order !== undefined) this.order.settled(sequence)
@@ -191,7 +241,8 @@ export class Messages {
   move(sequence: number, to: number): void {
     const window = this.#window
     const from = window.stateOf(sequence)
-    assert(to !== IN_FLIGHT && to !== SETTLED && isTransition(from, to), VALID_TRANSITION)
+    const isValid = isTransition(from === IN_FLIGHT ? this.#stateOf(sequence) : from, to)
+    assert(to !== IN_FLIGHT && to !== LEASED && to !== SETTLED && isValid, VALID_TRANSITION)
     if (this.#prepare(sequence, from)) {
       window.setState(sequence, to)
       this.#leave(sequence, from, to)
@@ -240,18 +291,42 @@ export class Messages {
   /** Updates the counts for a message with cells that leaves a state. */
   #leave(sequence: number, from: number, to: number): void {
     assert(this.#inState[from]! > 0, 'each state counts its messages')
-    if (from === IN_FLIGHT) this.ownerOf(sequence).inFlight -= 1
+    if (from === IN_FLIGHT) this.#disown(sequence)
     else if (from === HELD) this.#held.delete(sequence)
     this.#inState[from]! -= 1
     this.sizes?.changed(sequence, to)
   }
 
-  #enterFlight(first: number, count: number, subscriber: Subscriber, now: number): void {
+  /** The state of a message in the transition table, which tells leases from other deliveries. */
+  #stateOf(sequence: number): number {
+    return this.leaseOf(sequence) === undefined ? this.#window.stateOf(sequence) : LEASED
+  }
+
+  /** Takes a message from its owner's count, for any reason but a FIN. */
+  #disown(sequence: number): void {
+    const owner = this.#window.ownerOf(sequence)
+    if (!isGrantId(owner)) {
+      this.ownerOf(sequence).inFlight -= 1
+      return
+    }
+    const grant = this.leases!.grantOf(owner)
+    // The message may come to the same holder again, and must then have another token.
+    this.leases!.close(grant)
+    grant.inFlight -= 1
+  }
+
+  /** Who owns the messages that are delivered to a subscriber. */
+  #ownerFor(subscriber: Subscriber): Owner {
+    if (subscriber.holder !== undefined) return this.leases!.grantFor(subscriber)
     if (subscriber !== this.#lastOwner) this.#owners.set(subscriber.id, subscriber)
     this.#lastOwner = subscriber
+    return subscriber
+  }
+
+  #enterFlight(first: number, count: number, owner: Owner, now: number): void {
     this.#inState[IN_FLIGHT]! += count
-    subscriber.inFlight += count
-    const timeoutMs = subscriber.msgTimeoutMs
+    owner.inFlight += count
+    const timeoutMs = owner.msgTimeoutMs
     this.#times.expect(timeoutMs, now + timeoutMs, first, first + count)
   }
 
@@ -263,6 +338,7 @@ export class Messages {
     this.#held.clear()
     this.#times.clear()
     this.#inState.fill(0)
+    this.leases?.clear()
     for (const owner of this.#owners.values()) owner.inFlight = 0
     this.sizes?.clear()
     this.order?.restart()

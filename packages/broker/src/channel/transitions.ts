@@ -4,13 +4,16 @@ import { DEAD_LETTERING, DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from
 
 /** Ahead of the cursor, and without cells. The window does not store this state. */
 export const UNREAD = 5
+/** In flight as a lease. The window stores it as `IN_FLIGHT`, with a grant as the owner. */
+export const LEASED = 8
 
 const TRANSITIONS: readonly (readonly [from: number, to: readonly number[]])[] = [
-  [UNREAD, [IN_FLIGHT, HELD, DEFERRED, DUE, WAITING, SETTLED]],
-  [IN_FLIGHT, [SETTLED, WAITING, DEFERRED, DEAD_LETTERING]],
-  [WAITING, [IN_FLIGHT, HELD, DEAD_LETTERING, SETTLED]],
+  [UNREAD, [IN_FLIGHT, LEASED, HELD, DEFERRED, DUE, WAITING, SETTLED]],
+  [IN_FLIGHT, [LEASED, SETTLED, WAITING, DEFERRED, DEAD_LETTERING]],
+  [LEASED, [LEASED, SETTLED, WAITING, DEFERRED, DEAD_LETTERING]],
+  [WAITING, [IN_FLIGHT, LEASED, HELD, DEAD_LETTERING, SETTLED]],
   [DEFERRED, [WAITING, SETTLED]],
-  [HELD, [IN_FLIGHT, WAITING, DUE, DEAD_LETTERING, SETTLED]],
+  [HELD, [IN_FLIGHT, LEASED, WAITING, DUE, DEAD_LETTERING, SETTLED]],
   [DUE, [WAITING, SETTLED]],
   [DEAD_LETTERING, [WAITING, SETTLED]],
   [SETTLED, []],
@@ -19,7 +22,7 @@ const TRANSITIONS: readonly (readonly [from: number, to: readonly number[]])[] =
 export const STATE_COUNT = TRANSITIONS.length
 
 /** For each state, a bit for each state that may follow. */
-const ALLOWED = new Uint8Array(STATE_COUNT)
+const ALLOWED = new Uint16Array(STATE_COUNT)
 for (const [from, targets] of TRANSITIONS) for (const to of targets) ALLOWED[from]! |= 1 << to
 
 export function isTransition(from: number, to: number): boolean {

@@ -10,7 +10,7 @@ import type { Clock } from '../clock.ts'
 import { isFull } from '../log/disk/disk-health.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from '../publishing/outcomes.ts'
-import type { Subscriber } from '../subscriber.ts'
+import type { Owner } from '../subscriber.ts'
 import type { Moves, SuccessorLog } from '../topic/moves.ts'
 import type { PartTraits } from '../topic/part-kind.ts'
 import { type ErrorText, ErrorTexts } from './error-texts.ts'
@@ -127,7 +127,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   }
 
   /** Adds a message, whose state must be `DEAD_LETTERING`. @param consumer the subscriber of its last delivery. */
-  add(sequence: number, why: Failure, consumer: Subscriber | undefined, report?: ErrorText): void {
+  add(sequence: number, why: Failure, consumer: Owner | undefined, report?: ErrorText): void {
     if (this.count === 0) this.#consumers.clear()
     this.#errors.set(sequence, report)
     if (consumer?.name !== undefined && !this.#consumers.has(consumer.id)) {

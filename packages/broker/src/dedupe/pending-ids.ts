@@ -187,6 +187,7 @@ export class PendingIds {
           this.doubtful.add(sequence, sequence + 1)
         const earlier = this.#restoreFrame(sequence, frames, at, hasHeaders, dueMs)
         if (earlier > 0 && this.#isPending(earlier)) superseded.push(earlier)
+        if (earlier > 0) this.#endLeases(earlier, sequence)
       }
       next = Math.max(next, firstSequence + count)
       bytes += frames.length
@@ -196,6 +197,12 @@ export class PendingIds {
     const left = superseded.filter((sequence) => this.#isPending(sequence))
     if (left.length > 0) this.drop(left, log, [from, next])
     return next
+  }
+
+  #endLeases(earlier: number, successor: number): void {
+    for (const channel of this.part.channels.values()) {
+      if (channel.leasedCount > 0) channel.leases.superseded(earlier, successor)
+    }
   }
 
   /** Returns the message that it supersedes, or 0. */

@@ -109,6 +109,10 @@ export class JoinedChannel implements Counterparts<Channel> {
     for (const remote of this.#remotes) remote.unsubscribe(subscriber, inFlight)
   }
 
+  proxyOf(channel: Channel, subscriber: Subscriber): Subscriber | undefined {
+    return this.#adopted.get(channel)?.get(subscriber)
+  }
+
   addStatsTo(own: ChannelStats): ChannelStats {
     return [...this.others].reduce((sum, adopted) => addStats(sum, adopted.stats()), own)
   }

@@ -1,6 +1,6 @@
 import type { Lender } from '../log/memory/chunk.ts'
 import { ANYWHERE, type Locality } from '../channel/delivery/locality.ts'
-import { type Subscriber, totalInFlight } from '../subscriber.ts'
+import { type LeaseHolder, type Subscriber, totalInFlight } from '../subscriber.ts'
 
 /**
  * Represents a subscriber in a joined channel. It keeps its own in-flight count, which also uses up the subscriber's
@@ -8,6 +8,7 @@ import { type Subscriber, totalInFlight } from '../subscriber.ts'
  */
 export class SubscriberProxy implements Subscriber {
   readonly id: number
+  readonly holder: LeaseHolder | undefined
   isListed = false
   readonly deliverParts: Subscriber['deliverParts']
   readonly #subscriber: Subscriber
@@ -15,6 +16,7 @@ export class SubscriberProxy implements Subscriber {
 
   constructor(subscriber: Subscriber) {
     this.id = subscriber.id
+    this.holder = subscriber.holder
     this.#subscriber = subscriber
     this.deliverParts = subscriber.deliverParts?.bind(subscriber)
   }
@@ -54,6 +56,14 @@ export class SubscriberProxy implements Subscriber {
 
   get locality(): Locality {
     return this.#subscriber.locality ?? ANYWHERE
+  }
+
+  get isSilent(): boolean {
+    return this.#subscriber.isSilent === true
+  }
+
+  leased(token: number): void {
+    this.#subscriber.leased?.(token)
   }
 
   room(): number {

@@ -28,6 +28,7 @@ export interface ChannelView {
   /** Messages below may be delivered. */
   readonly releasedSequence: number
   readonly dueTimes: Pick<DueTimes, 'offsetMs'>
+  readonly messages: { subscriberIdOf(sequence: number): number }
 }
 
 /** A message without its content. */
@@ -90,6 +91,6 @@ export function* listUnsettled(
     state,
     attempts: window.attemptsOf(sequence),
     dueMs: state === 'waiting' ? undefined : Math.round(window.deadlineOf(sequence) + offset),
-    owner: state === 'in_flight' ? window.ownerOf(sequence) : 0,
+    owner: state === 'in_flight' ? view.messages.subscriberIdOf(sequence) : 0,
   }))
 }

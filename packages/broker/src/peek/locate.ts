@@ -53,7 +53,7 @@ export function locateMessage(topic: Topic, id: string, wallMs: number): Located
 
 /** @param laterMs the due time in the log, if it has not come yet. */
 function whereabouts(
-  { window, deferral, dueTimes }: ChannelView,
+  { window, deferral, dueTimes, messages }: ChannelView,
   sequence: number,
   laterMs: number | undefined,
 ): Whereabouts {
@@ -72,5 +72,5 @@ function whereabouts(
   const dueMs = Math.round(window.deadlineOf(sequence) + dueTimes.offsetMs())
   return code === DEFERRED
     ? { state: 'deferred', attempts, dueMs }
-    : { state: 'in_flight', attempts, dueMs, owner: window.ownerOf(sequence) }
+    : { state: 'in_flight', attempts, dueMs, owner: messages.subscriberIdOf(sequence) }
 }

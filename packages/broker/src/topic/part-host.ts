@@ -54,6 +54,8 @@ export interface PartHost {
   readonly ownRefusal: PublishFailure | undefined
   /** Whether the host is shutting down. Disconnects then do not count as failed deliveries. */
   readonly isStopping: boolean
+  /** Whether clients cannot connect yet. */
+  readonly isUnreachable?: boolean
   /**
    * Returns the topic for dead letters, and creates it if there is none.
    *

@@ -104,6 +104,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   #earlyChannels: Set<ChannelName> | undefined
   #isDisconnecting = false
   #isHandingOver = false
+  #areLeasesFrozen = false
 
   /**
    * @param folder where the topic is kept; undefined for an ephemeral one.
@@ -354,6 +355,10 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.#host.checkpointer.saveAtOnce(this, channel)
   }
 
+  saveNow(channel: Channel): void {
+    this.saver.saveChannel(channel)
+  }
+
   channelAbandoned(channel: Channel): void {
     const owner = this.#owner ?? this
     owner.deleteChannel(channel.name)
@@ -376,6 +381,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   mayDeliver(channel: Channel): boolean {
     if (this.leadership?.mayDeliver === false || this.suspensions.size > 0) return false
+    if (this.#areLeasesFrozen) return false
     return !this.#isHandingOver || !this.#delaysHandover(channel)
   }
 
@@ -391,14 +397,45 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     if (!isHandingOver) for (const channel of this.channels.values()) this.channelChanged(channel)
   }
 
-  /** The number of messages in flight that a handover waits for. */
+  /** The number of messages in flight that a handover waits for. Leases outlast it. */
   get awaitedCount(): number {
     let count = 0
     for (const channel of this.channels.values()) {
       if (!this.#delaysHandover(channel)) continue
-      count += channel.inFlightCount + (channel.joined?.remoteInFlightCount ?? 0)
+      count += channel.inFlightCount - channel.leasedCount
+      count += channel.joined?.remoteInFlightCount ?? 0
     }
     return count
+  }
+
+  /** The number of leases that a handover waits for too, if the successor knows no leases. */
+  get leasedCount(): number {
+    let count = 0
+    for (const one of this.channels.values())
+      if (this.#delaysHandover(one)) count += one.leasedCount
+    return count
+  }
+
+  get servesLeases(): boolean {
+    if (this.isExiting || this.#areLeasesFrozen || this.#host.isUnreachable === true) return false
+    return this.leadership?.mayDeliver !== false
+  }
+
+  /**
+   * Stops leases from beginning, ending or being answered. Call it before the last checkpoint, since
+   * the next owner would not learn of that.
+   */
+  freezeLeases(): void {
+    this.#areLeasesFrozen = true
+  }
+
+  /** Undoes {@link freezeLeases}, and gives every lease a whole period. */
+  resumeLeases(): void {
+    this.#areLeasesFrozen = false
+    for (const channel of this.channels.values()) {
+      if (channel.leasedCount > 0) channel.leases.resume()
+      this.channelChanged(channel)
+    }
   }
 
   /**

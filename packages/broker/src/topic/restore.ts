@@ -65,11 +65,12 @@ export function restorePart(
           `the latest changes in the checkpoint of channel(${name}) are damaged: the channel resumes from an earlier state, so expect duplicates`,
         )
       }
-      channel.checkpoints.restore(checkpoint)
+      channel.checkpoints.restore(checkpoint, uncleanStops > 0)
       // Everything below the channel's cursor was released, even if `topic.json` is older than the
       // checkpoint.
       released = Math.max(released, checkpoint.cursor, checkpoint.absorbed)
     }
+    if (uncleanStops > 0) channel.checkpoints.afterCrash()
     restored.push(channel)
   }
   for (const mark of state.marks ?? []) part.marks.add(mark)

@@ -149,6 +149,7 @@ export class ModelChannel {
         deadCount: 0,
         expiredCount: 0,
         heldCount: 0,
+        leasedCount: 0,
         missingKeyCount: 0,
         givenUpCount: 0,
       },

@@ -13,7 +13,7 @@ import {
 import type { ResponseOutcome } from '../../src/channel/window/outcomes.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
 import type { Channel } from '../../src/channel/channel.ts'
-import type { Subscriber } from '../../src/subscriber.ts'
+import type { LeaseHolder, Subscriber } from '../../src/subscriber.ts'
 
 let lastId = 0
 
@@ -33,6 +33,7 @@ export interface ConsumerSettings {
   readonly takesHeaders?: boolean
   readonly mayDiscard?: boolean
   readonly name?: string
+  readonly holder?: LeaseHolder | undefined
   /** Whether it releases borrowed bytes only on request, like a slow socket. */
   readonly isSlow?: boolean
 }
@@ -45,6 +46,7 @@ export class Consumer implements Subscriber {
   readonly takesHeaders: boolean
   readonly mayDiscard: boolean
   readonly name: string | undefined
+  readonly holder: LeaseHolder | undefined
   inFlight = 0
   inFlightElsewhere = 0
   isListed = false
@@ -68,6 +70,7 @@ export class Consumer implements Subscriber {
     this.takesHeaders = settings.takesHeaders ?? false
     this.mayDiscard = settings.mayDiscard ?? false
     this.name = settings.name
+    this.holder = settings.holder
     this.#isSlow = settings.isSlow ?? false
     channel.subscribe(this)
     channel.ready(this)

@@ -71,7 +71,7 @@ export class EmbeddedBroker implements AsyncDisposable {
     this.#options = options
     this.#graceMs = options.shutdownGraceMs
     this.#broker = new Broker(
-      { ...options, prefersNear: false },
+      { ...options, prefersNear: false, hasLocalHolders: true },
       { files, clock, random: Math.random, logger, memoryBytes: memoryBytes() },
     )
     // advance() would wait for each of a connection's 2,880 heartbeats a day. To them, a jump looks like a stall.

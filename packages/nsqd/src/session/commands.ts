@@ -11,6 +11,7 @@ import { nop } from './commands/nop.ts'
 import { pub } from './commands/pub.ts'
 import { pubExt } from './commands/pub-ext.ts'
 import { rdy } from './commands/rdy.ts'
+import { renew } from './commands/renew.ts'
 import { req } from './commands/req.ts'
 import { sub } from './commands/sub.ts'
 import { touch } from './commands/touch.ts'
@@ -34,6 +35,7 @@ const handlers: Readonly<Record<string, CommandHandler>> = {
   RDY: rdy,
   REQ: req,
   TOUCH: touch,
+  RENEW: renew,
   PUB: pub,
   MPUB: mpub,
   DPUB: dpub,

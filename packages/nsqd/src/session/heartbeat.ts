@@ -7,7 +7,7 @@ export interface HeartbeatPeer {
   /** Since when the peer has not read any of the bytes waiting for it; undefined while none wait. */
   readonly stuckSinceMs: number | undefined
   sendHeartbeat(): void
-  drop(why: string): void
+  dropSilent(why: string): void
 }
 
 /**
@@ -54,7 +54,7 @@ export class Heartbeat {
       stuckSinceMs !== undefined && now - Math.max(stuckSinceMs, this.#stallEndedMs) >= interval
     const deadlineMs = Math.max(lastCommandMs, this.#stallEndedMs) + 2 * interval
     if (isStuck || now >= deadlineMs) {
-      this.#peer.drop(isStuck ? 'stopped reading' : 'missed two heartbeats')
+      this.#peer.dropSilent(isStuck ? 'stopped reading' : 'missed two heartbeats')
       return
     }
     if (now >= this.#nextBeatMs) {

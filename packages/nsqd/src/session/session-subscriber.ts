@@ -2,14 +2,20 @@
 
 import {
   ANYWHERE,
+  type Channel,
   type Clock,
+  HeldLeases,
+  type HoldingSender,
+  type LeaseHolder,
+  type LeaseSender,
+  type LeaseRoute,
   type ResponseOutcome,
   type ConsumerChannel,
   type Lender,
   type Locality,
   type RequeueKind,
-  type Subscriber,
 } from '@tsq/broker'
+import { encodeError, encodeLeaseToken, encodeResponse, RESPONSE_RENEWED } from '@tsq/protocol'
 
 import type { Identity } from './identify/identity.ts'
 import { buffersResponses, mayDiscard } from './identify/libraries.ts'
@@ -30,15 +36,19 @@ export interface SubscriberConnection {
    * @param frames borrowed until `lender.release()`; owned if there is no lender.
    */
   send(frames: Uint8Array, lender: Lender | undefined): void
+  /** Queues a response after the earlier ones. */
+  reply(frame: Buffer): void
   sendHeartbeat(): void
   close(): void
 }
 
 /** The channel subscriber of a session, with its counters for `/stats`. */
-export class SessionSubscriber implements Subscriber, PromptedPeer {
+export class SessionSubscriber implements LeaseSender, PromptedPeer {
   readonly id: number
   locality: Locality = ANYWHERE
   mayDiscard = false
+  holder: LeaseHolder | undefined
+  isSilent = false
   inFlight = 0
   inFlightElsewhere = 0
   reserved = 0
@@ -51,6 +61,10 @@ export class SessionSubscriber implements Subscriber, PromptedPeer {
   readonly #clock: Clock
   #channel: ConsumerChannel | undefined
   #prompter: ResponsePrompter | undefined
+  /** Undefined for a plain connection. */
+  #leases: HeldLeases | undefined
+  /** The token that was sent last. */
+  #token = -1
 
   constructor(id: number, connection: SubscriberConnection, clock: Clock) {
     this.#clock = clock
@@ -83,10 +97,18 @@ export class SessionSubscriber implements Subscriber, PromptedPeer {
   /**
    * Subscribes to a channel.
    *
+   * @param sharesLeases whether other nodes may serve this node's logs.
    * @throws {ChannelFull} if the channel has reached its limit of consumers.
    */
-  join(channel: ConsumerChannel): void {
-    const { userAgent } = this.#connection.identity
+  join(
+    channel: Channel,
+    sharesLeases: boolean,
+    openRoute: (sender: HoldingSender) => LeaseRoute | undefined,
+  ): void {
+    const { userAgent, holder } = this.#connection.identity
+    this.holder = holder
+    if (isHolding(this))
+      this.#leases = new HeldLeases(channel, this, sharesLeases, openRoute.bind(undefined, this))
     this.mayDiscard = mayDiscard(userAgent)
     if (buffersResponses(userAgent)) this.#prompter = new ResponsePrompter(this.#clock, this)
     channel.subscribe(this)
@@ -95,13 +117,14 @@ export class SessionSubscriber implements Subscriber, PromptedPeer {
 
   /**
    * Unsubscribes from the channel, which redelivers this subscriber's messages in flight to other
-   * consumers.
+   * consumers. Its leases wait for its holder to come back.
    */
   leave(): void {
     const channel = this.#channel
     this.#channel = undefined
     this.#prompter?.stop()
     channel?.unsubscribe(this)
+    if (channel !== undefined) this.#leases?.close()
   }
 
   setReady(count: number): void {
@@ -117,6 +140,12 @@ export class SessionSubscriber implements Subscriber, PromptedPeer {
   room(): number {
     if (!this.#connection.takesMessages) return 0
     return this.readyCount - this.inFlight - this.inFlightElsewhere - this.reserved
+  }
+
+  leased(token: number): void {
+    if (token === this.#token) return
+    this.#token = token
+    this.#connection.send(encodeLeaseToken(token), undefined)
   }
 
   deliver(frames: Uint8Array, count: number, lender: Lender | undefined): void {
@@ -140,13 +169,22 @@ export class SessionSubscriber implements Subscriber, PromptedPeer {
     this.#connection.sendHeartbeat()
   }
 
+  /** A lease that is refused is reported by {@link refused}, and not by the result. */
   finish(source: Buffer, offset: number): ResponseOutcome {
+    if (this.#leases !== undefined) {
+      if (this.#leases.finish(source, offset)) this.finishCount += 1
+      return 'done'
+    }
     const outcome = this.#channel!.finish(this, source, offset)
     if (outcome === 'done') this.finishCount += 1
     return outcome
   }
 
   requeue(source: Buffer, offset: number, delayMs: number, kind: RequeueKind): ResponseOutcome {
+    if (this.#leases !== undefined) {
+      if (this.#leases.requeue(source, offset, delayMs, kind)) this.requeueCount += 1
+      return 'done'
+    }
     const outcome = this.#channel!.requeue(this, source, offset, delayMs, kind)
     if (outcome === 'done') this.requeueCount += 1
     return outcome
@@ -156,7 +194,24 @@ export class SessionSubscriber implements Subscriber, PromptedPeer {
     return this.#channel!.touch(this, source, offset)
   }
 
+  /** @param listed the holder's leases, one after another; borrowed for the call. */
+  renew(listed: Buffer): void {
+    const leases = this.#leases!
+    leases.renew(listed, () =>
+      this.#connection.reply(encodeResponse(RESPONSE_RENEWED + Math.floor(leases.longestMs))),
+    )
+  }
+
+  refused(lease: string, why: 'lost' | 'elsewhere'): void {
+    const code = why === 'lost' ? 'E_LEASE_LOST' : 'E_LEASE_ELSEWHERE'
+    this.#connection.reply(encodeError(Buffer.from(`${code} ${lease}`, 'latin1')))
+  }
+
   close(): void {
     this.#connection.close()
   }
+}
+
+function isHolding(sender: LeaseSender): sender is HoldingSender {
+  return sender.holder !== undefined
 }

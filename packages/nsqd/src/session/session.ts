@@ -2,6 +2,7 @@
 
 import {
   type AckWaiter,
+  type Broker,
   checkRoomFrom,
   type Clock,
   doAll,
@@ -22,6 +23,7 @@ import {
   withLimitHint,
   ProtocolError,
   RESPONSE_HEARTBEAT,
+  RESPONSE_STOPPING,
   type TopicName,
 } from '@tsq/protocol'
 
@@ -36,7 +38,7 @@ import { execute, executeWithoutTls } from './commands.ts'
 import { type PublishCommand, recordRefusal } from './commands/publishing.ts'
 import { EchoError } from './echo-error.ts'
 import { FastHeartbeat, Heartbeat } from './heartbeat.ts'
-import { defaultIdentity, type Identity } from './identify/identity.ts'
+import { defaultIdentity, type Identity, sharesLeases } from './identify/identity.ts'
 import { subscribesEverywhere } from './identify/libraries.ts'
 import type { Input } from './input.ts'
 import { MpubWalk } from './mpub-walk.ts'
@@ -47,6 +49,7 @@ import type { Transport, Upgrades } from './transport.ts'
 
 const STALLED = encodeError('E_STALLED nsqd was paused and has not read the later commands')
 const HEARTBEAT = encodeResponse(RESPONSE_HEARTBEAT)
+const STOPPING = encodeResponse(RESPONSE_STOPPING)
 const BAD_PROTOCOL = encodeError('E_BAD_PROTOCOL')
 const INTERNAL_ERROR = encodeError('E_INVALID internal error, see the nsqd log')
 const MAGIC_TIMEOUT_MS = 10_000
@@ -79,6 +82,8 @@ export interface SessionHost {
   acceptNode?(transport: Transport): boolean
   /** Returns a topic, and creates it if there is none. */
   topic(name: TopicName, isUnlisted?: boolean): Topic
+  /** See `Broker.leaseRoute`. */
+  readonly leaseRoute?: Broker['leaseRoute']
   maxDelayOf(topic: string): number
   /**
    * Whether a `Queue`'s declaration or an operator has set `track_ids` on the topic.
@@ -379,7 +384,10 @@ export class Session
     const isNew = !topic.channels.has(channelName)
     const start = isNew && from !== undefined ? this.#find(topic, from) : undefined
     if (start !== undefined) checkRoomFrom(topic, channelName, start)
-    this.subscriber.join(topic.channel(channelName, start))
+    const channel = topic.channel(channelName, start)
+    this.subscriber.join(channel, sharesLeases(this.options), (sender) =>
+      this.#host.leaseRoute?.(topic, channel, sender),
+    )
     topic.router?.subscribed(channelName, isNew ? from : undefined)
     this.state = 'subscribed'
     if (this.#phase === 'open') this.#phase = 'subscribing'
@@ -586,6 +594,11 @@ export class Session
     this.subscriber.leave()
   }
 
+  dropSilent(why: string): void {
+    this.subscriber.isSilent = true
+    this.drop(why)
+  }
+
   drop(why: string): void {
     this.#log('info', `closing, the client ${why}`)
     this.#transport.destroy()
@@ -599,6 +612,7 @@ export class Session
 
   /** Sends the outstanding responses and then closes, because nsqd is stopping. */
   end(): void {
+    if (this.#phase === 'open' && this.subscriber.holder) this.#sendBuffer.push(STOPPING, undefined)
     if (this.#phase !== 'failed') this.#phase = 'ending'
     this.subscriber.readyCount = 0
     // Stop reading from a publisher, because a further publish would be stored without a response.

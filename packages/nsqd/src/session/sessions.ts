@@ -18,6 +18,7 @@ export function sessionsFor(
     auth: undefined,
     isTlsRequired: false,
     topic: (name, isUnlisted) => broker.topic(name, isUnlisted),
+    leaseRoute: (topic, channel, sender) => broker.leaseRoute?.(topic, channel, sender),
     maxDelayOf: (name) => broker.maxDelayOf(name),
     isDeclared: (name, orConfigured) =>
       broker.find(name)?.settings.isDeclared === true ||

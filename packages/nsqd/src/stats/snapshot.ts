@@ -155,6 +155,7 @@ function topicSnapshot(
         ...(counts.globalCount > 0 ? { global_msg_count: counts.globalCount } : {}),
         requeue_count: counts.requeueCount,
         timeout_count: counts.timeoutCount,
+        ...(counts.leasedCount > 0 ? { leased_count: counts.leasedCount } : {}),
         ...(counts.heldCount > 0 ? { held_count: counts.heldCount } : {}),
         ...(counts.missingKeyCount > 0 ? { missing_key_count: counts.missingKeyCount } : {}),
         ...(counts.expiredCount > 0 ? { expired_count: counts.expiredCount } : {}),

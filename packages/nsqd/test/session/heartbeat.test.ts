@@ -28,7 +28,7 @@ class Peer implements HeartbeatPeer {
     this.beats += 1
   }
 
-  drop(why: string): void {
+  dropSilent(why: string): void {
     this.dropped = why
   }
 }

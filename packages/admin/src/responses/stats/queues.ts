@@ -102,6 +102,9 @@ export const CHANNEL = object(
     clients: nullable(list(ref('ClientStats', CLIENT))),
   },
   {
+    leased_count: integer(
+      'How many of the messages in flight are leases, which outlast their connection.',
+    ),
     held_count: integer(
       'How many messages are held back by an earlier message with the same key, or by `max_per_key`.',
     ),

@@ -1,13 +1,22 @@
 import type { SavedChannel } from '../../checkpoint/format/contents.ts'
+import type { SavedLeases } from '../../checkpoint/format/leases.ts'
 import type { SaveState } from '../../checkpoint/save-state.ts'
 import { Snapshot } from '../../checkpoint/snapshot.ts'
 import type { Clock } from '../../clock.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { ChannelValues } from '../../settings/table.ts'
+import type { ChannelLimits } from '../host.ts'
+import type { Leases } from '../leases/leases.ts'
 import { countsInterruptions } from '../responses/failures.ts'
 import type { ChannelState } from '../state.ts'
 import { DEFERRED, WAITING } from '../window/cells.ts'
 import { SequenceSet } from '../window/sequence-set.ts'
+
+/**
+ * How many turns are saved at once after a crash of a process that runs its own jobs. A job that
+ * caused the crash is among the first to run again.
+ */
+const SAVES_AFTER_CRASH = 1_000
 
 /** What a checkpoint stores of the channel itself, and whether it needs one. */
 interface SavingChannel {
@@ -17,6 +26,8 @@ interface SavingChannel {
   readonly isExiting: boolean
   readonly saves: SaveState
   readonly settings: ChannelValues
+  readonly leases: Leases
+  readonly leasedCount: number
 }
 
 /** Converts between a channel's state and its checkpoint, and knows whether the last one is current. */
@@ -26,13 +37,21 @@ export class Checkpoints {
   readonly #channel: SavingChannel
   readonly #state: ChannelState
   readonly #clock: Clock
+  readonly #hasLocalHolders: boolean
   readonly #onUnsaved: () => void
+  #savesAtOnce = 0
 
   /** @param onUnsaved called for the first change after each checkpoint. */
-  constructor(channel: SavingChannel, state: ChannelState, clock: Clock, onUnsaved: () => void) {
+  constructor(
+    channel: SavingChannel,
+    state: ChannelState,
+    { clock, limits }: { clock: Clock; limits: ChannelLimits },
+    onUnsaved: () => void,
+  ) {
     this.#channel = channel
     this.#state = state
     this.#clock = clock
+    this.#hasLocalHolders = limits.hasLocalHolders === true
     this.#onUnsaved = onUnsaved
   }
 
@@ -60,6 +79,24 @@ export class Checkpoints {
     this.onceSaved(saved)
   }
 
+  /** Called when the channel is opened after a crash. */
+  afterCrash(): void {
+    if (this.#hasLocalHolders) this.#savesAtOnce = SAVES_AFTER_CRASH
+  }
+
+  /**
+   * Whether the deliveries of this turn must be saved before they are sent. Otherwise a job that
+   * ends the process within a second would never be charged an attempt.
+   *
+   * @param hasSuspect whether a suspect is being isolated, which may take any number of turns.
+   */
+  mustSaveNow(hasSuspect: boolean): boolean {
+    if (this.#savesAtOnce === 0 || !this.isUnsaved || this.#state.messages.leases === undefined)
+      return false
+    if (!hasSuspect) this.#savesAtOnce -= 1
+    return true
+  }
+
   /** About how many entries a checkpoint has. Messages in flight do not count, since they are mostly consecutive. */
   get listedCount(): number {
     const { window, messages } = this.#state
@@ -74,16 +111,18 @@ export class Checkpoints {
 
   snapshot(): Snapshot {
     const { window, deferral } = this.#state
-    const { isPaused, epoch } = this.#channel
+    const { isPaused, epoch, leasedCount } = this.#channel
     const { cursor } = window
     const offsetMs = this.wallOffsetMs
     const writtenMs = Math.floor(this.#clock.now() + offsetMs)
-    const position = { cursor, absorbed: deferral.absorbedSequence, isPaused, epoch, writtenMs }
+    const leases = leasedCount > 0 && { leases: this.#channel.leases.save(this.#savesAtOnce > 0) }
+    const absorbed = deferral.absorbedSequence
+    const position = { cursor, absorbed, isPaused, epoch, writtenMs, ...leases }
     return new Snapshot(window, position, offsetMs, countsInterruptions(this.#channel.settings))
   }
 
-  /** Resumes from a checkpoint. Messages that were in flight are queued for redelivery. */
-  restore(saved: SavedChannel): void {
+  /** Resumes from a checkpoint. Messages that were in flight are queued again, unless leased. */
+  restore(saved: SavedChannel, hasCrashed = false): void {
     const { log, window, messages, deferral, dueTimes, redelivery } = this.#state
     this.#channel.isPaused = saved.isPaused
     this.#channel.saves.isPaused = saved.isPaused
@@ -101,15 +140,34 @@ export class Checkpoints {
     }
     const offsetMs = dueTimes.offsetFor(writtenMsOf(saved, log))
     const nowMs = this.#clock.now() + offsetMs
+    // Holders that ran in the last process are gone, and a clean stop is not their jobs' fault.
+    const leases = this.#hasLocalHolders && !hasCrashed ? undefined : saved.leases
+    const leased = leasedIn(leases)
+    const stillLeased = new SequenceSet()
     const waiting = new SequenceSet()
     saved.forEach((sequence, dueMs, attempts, wasDelivered) => {
       if (sequence < firstSequence || !log.exists(sequence)) return
+      if (leased.has(sequence)) {
+        stillLeased.add(sequence)
+        return
+      }
       messages.add(sequence, dueMs > nowMs ? DEFERRED : WAITING, attempts, wasDelivered)
       if (dueMs > nowMs) dueTimes.defer(sequence, dueMs, offsetMs)
       else waiting.add(sequence)
     })
     redelivery.pushAllFirst(waiting)
+    if (leases === undefined) return
+    this.#channel.leases.restore(leases, (sequence) => stillLeased.delete(sequence))
+    if (this.#hasLocalHolders) this.#channel.leases.failRestored(leases)
   }
+}
+
+function leasedIn(leases: SavedLeases | undefined): SequenceSet {
+  const leased = new SequenceSet()
+  for (const { runs } of leases?.holders ?? []) {
+    for (const { from, count } of runs) leased.addRange(from, from + count)
+  }
+  return leased
 }
 
 /** Earlier releases did not store the time. The publish time of the newest message is the best substitute. */

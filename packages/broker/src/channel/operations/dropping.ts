@@ -32,7 +32,8 @@ export function dropMessages(
       messages.discardAhead(sequence, outcome)
       return true
     }
-    if (state === IN_FLIGHT || state === DEAD_LETTERING) return false
+    // A lease from the last checkpoint has ended if its message has a dead letter.
+    if ((state === IN_FLIGHT && outcome !== 'recovered') || state === DEAD_LETTERING) return false
     messages.settle(sequence, outcome)
     if (state === WAITING) redelivery.drop()
     return true

@@ -3,7 +3,8 @@
 import type { Clock } from '../../clock.ts'
 import { maxInFlightMs } from '../../settings/time-limits.ts'
 import type { ChannelValues } from '../../settings/table.ts'
-import type { Subscriber } from '../../subscriber.ts'
+import type { Owner, Subscriber } from '../../subscriber.ts'
+import type { Grant } from '../leases/holder.ts'
 import type { ChannelLimits } from '../host.ts'
 import type { Messages } from '../messages.ts'
 import type { ChannelState } from '../state.ts'
@@ -26,7 +27,7 @@ interface Failures {
   failed(
     sequence: number,
     why: 'requeued' | 'timed out',
-    consumer: Subscriber | undefined,
+    consumer: Owner | undefined,
     delayMs?: number,
     counts?: boolean,
     report?: ReportedFailure,
@@ -70,10 +71,25 @@ export class Responses {
     const publishedAt = latency === undefined ? 0 : this.#window.publishedAtOf(sequence)
     if (this.#counts.hasExceededClientLimit) this.#countIfGivenUp(subscriber, sequence)
     const outcome = this.#messages.finish(sequence, subscriber)
-    if (outcome !== 'done') return outcome
+    if (outcome !== 'done') return this.#finishConverted(subscriber, sequence)
     latency?.record(publishedAt)
     this.#responded(subscriber)
     return 'done'
+  }
+
+  /** Finishes a message that has become a lease since its delivery, or tells why it cannot. */
+  #finishConverted(subscriber: Subscriber, sequence: number): ResponseOutcome {
+    const outcome = this.#checkOwner(subscriber, sequence)
+    if (outcome === 'done') this.finishLease(sequence, this.#messages.leaseOf(sequence)!)
+    return outcome
+  }
+
+  finishLease(sequence: number, grant: Grant): void {
+    const { latency } = this.#channel
+    const publishedAt = latency === undefined ? Number.NaN : this.#window.publishedAtOf(sequence)
+    this.#messages.finish(sequence, grant)
+    if (!Number.isNaN(publishedAt)) latency!.record(publishedAt)
+    this.#responded(grant.holder.subscriber)
   }
 
   /**
@@ -97,6 +113,17 @@ export class Responses {
     const sequence = this.#sequenceAt(source, offset)
     const outcome = this.#checkOwner(subscriber, sequence)
     if (outcome !== 'done') return outcome
+    this.#requeue(sequence, subscriber, delayMs, kind)
+    this.#responded(subscriber)
+    return 'done'
+  }
+
+  requeueLease(sequence: number, grant: Grant, delayMs: number, kind: RequeueKind): void {
+    this.#requeue(sequence, grant, delayMs, kind)
+    this.#responded(grant.holder.subscriber)
+  }
+
+  #requeue(sequence: number, owner: Owner, delayMs: number, kind: RequeueKind): void {
     this.#counts.requeued += 1
     if (kind === 'unread') {
       this.#window.uncount(sequence)
@@ -106,10 +133,8 @@ export class Responses {
       const isAttempt = kind !== 'postponed' && countRequeues
       const waitMs = kind !== 'postponed' && forceRetry && retry !== 'off' ? 0 : delayMs
       const report = typeof kind === 'string' ? undefined : kind
-      this.#retries.failed(sequence, 'requeued', subscriber, waitMs, isAttempt, report)
+      this.#retries.failed(sequence, 'requeued', owner, waitMs, isAttempt, report)
     }
-    this.#responded(subscriber)
-    return 'done'
   }
 
   touch(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome {
@@ -126,10 +151,14 @@ export class Responses {
 
   takeBack(subscriber: Subscriber, source: Buffer, offset: number): void {
     const sequence = this.#sequenceAt(source, offset)
-    if (this.#checkOwner(subscriber, sequence) === 'done') this.#undoDelivery(sequence, subscriber)
+    if (this.#checkOwner(subscriber, sequence) === 'done') this.undoDelivery(sequence)
   }
 
-  #undoDelivery(sequence: number, subscriber: Subscriber): void {
+  /** Requeues a message in flight that never reached its consumer. */
+  undoDelivery(sequence: number): void {
+    const grant = this.#messages.leaseOf(sequence)
+    const subscriber =
+      grant === undefined ? this.#messages.ownerOf(sequence) : grant.holder.subscriber
     this.#window.uncount(sequence)
     this.#retries.deliverSoon(sequence)
     this.#responded(subscriber)
@@ -138,7 +167,7 @@ export class Responses {
   timedOut(sequence: number): void {
     const subscriber = this.#messages.ownerOf(sequence)
     if (this.#window.deliveredAtOf(sequence) >= (subscriber.unconfirmedSinceMs ?? Infinity)) {
-      this.#undoDelivery(sequence, subscriber)
+      this.undoDelivery(sequence)
       return
     }
     this.#retries.failed(sequence, 'timed out', subscriber)
@@ -146,9 +175,9 @@ export class Responses {
     this.#responded(subscriber)
   }
 
-  #responded(subscriber: Subscriber): void {
+  #responded(subscriber: Subscriber | undefined): void {
     this.#channel.checkpoints.markChanged()
-    this.#channel.ready(subscriber)
+    if (subscriber !== undefined) this.#channel.ready(subscriber)
   }
 
   #sequenceAt(source: Buffer, offset: number): number {
@@ -157,6 +186,6 @@ export class Responses {
 
   #checkOwner(subscriber: Subscriber, sequence: number): ResponseOutcome {
     if (this.#window.stateOf(sequence) !== IN_FLIGHT) return 'not in flight'
-    return this.#window.ownerOf(sequence) === subscriber.id ? 'done' : 'not owned'
+    return this.#messages.subscriberIdOf(sequence) === subscriber.id ? 'done' : 'not owned'
   }
 }

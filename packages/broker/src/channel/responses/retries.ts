@@ -4,7 +4,7 @@ import type { Alarms } from '../../alarms.ts'
 import type { Clock } from '../../clock.ts'
 import { DeadLetters, type DeadLetterSource, type DeadLetterHost } from '../../dead/dead-letters.ts'
 import type { ChannelValues } from '../../settings/table.ts'
-import type { Subscriber } from '../../subscriber.ts'
+import type { Owner } from '../../subscriber.ts'
 import { DEAD_LETTERING, WAITING } from '../window/cells.ts'
 import type { Messages } from '../messages.ts'
 import type { Wakeups } from '../wakeups.ts'
@@ -67,7 +67,7 @@ export class Retries<C extends RetryingChannel> {
   failed(
     sequence: number,
     why: 'requeued' | 'timed out',
-    consumer: Subscriber | undefined,
+    consumer: Owner | undefined,
     delayMs = 0,
     counts = true,
     report?: ReportedFailure,
@@ -92,7 +92,7 @@ export class Retries<C extends RetryingChannel> {
    *
    * @param wasAlone whether the connection had no other message in flight. Otherwise any of them may have caused a crash.
    */
-  connectionLost(sequence: number, consumer: Subscriber, wasAlone: boolean): void {
+  connectionLost(sequence: number, consumer: Owner, wasAlone: boolean): void {
     const attempts = this.#window.attemptsOf(sequence)
     const { settings } = this.#channel
     const isExhausted = settings.maxAttempts > 0 && attempts >= settings.maxAttempts
@@ -111,6 +111,27 @@ export class Retries<C extends RetryingChannel> {
     else this.#messages.defer(sequence, due)
     // Last, because the mark replaces the owner.
     if (isSuspect) this.#window.markSuspect(sequence)
+  }
+
+  /**
+   * A worker has disconnected and has not come back for its lease. Its grace has spaced out a crash
+   * loop already. A suspect reserves a whole worker for as long as it runs, so a message becomes
+   * one only instead of being dead-lettered for a crash that another may have caused.
+   *
+   * @param sinceMs when it disconnected. The backoff counts from then.
+   */
+  workerLost(sequence: number, consumer: Owner, wasAlone: boolean, sinceMs: number): void {
+    const attempts = this.#window.attemptsOf(sequence)
+    const { maxAttempts } = this.#channel.settings
+    const isLast = maxAttempts > 0 && attempts >= maxAttempts
+    if (isLast && wasAlone) {
+      this.#deadLetter(sequence, 'connection lost', consumer)
+      return
+    }
+    const dueAt = isLast ? sinceMs : sinceMs + this.#backoffMs(attempts)
+    if (dueAt > this.#clock.now()) this.#messages.defer(sequence, dueAt)
+    else this.deliverSoon(sequence)
+    if (isLast) this.#window.markSuspect(sequence)
   }
 
   /** nsqd stops serving the log while the message is in flight. */
@@ -171,7 +192,7 @@ export class Retries<C extends RetryingChannel> {
   #deadLetter(
     sequence: number,
     why: Failure,
-    consumer: Subscriber | undefined,
+    consumer: Owner | undefined,
     report?: ReportedFailure,
   ): void {
     if (!this.storesDeadLetters) {

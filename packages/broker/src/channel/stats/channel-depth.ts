@@ -61,6 +61,7 @@ export class ChannelDepth {
       depth,
       backendDepth: Math.min(depth, fromDisk),
       inFlightCount: messages.inFlightCount,
+      leasedCount: messages.leases?.count ?? 0,
       deferredCount: messages.countOf(DEFERRED),
       messageCount: counts.received,
       zoneLocalCount: counts.handedOut.zone,

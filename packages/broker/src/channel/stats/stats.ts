@@ -43,6 +43,8 @@ export interface ChannelStats {
   readonly depth: number
   readonly backendDepth: number
   readonly inFlightCount: number
+  /** Part of `inFlightCount`. */
+  readonly leasedCount: number
   readonly deferredCount: number
   readonly messageCount: number
   /** Deliveries from memory by consumer locality, including redeliveries and messages dropped by sampling. */

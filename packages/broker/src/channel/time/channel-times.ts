@@ -53,6 +53,19 @@ export class ChannelTimes implements AlarmTarget {
     this.#alarms.set(this, queue.peekTime())
   }
 
+  /** Sets the deadline of a message in flight, and starts a timer for it. */
+  expectDeadline(sequence: number, deadline: number): void {
+    this.#window.setDeadline(sequence, deadline)
+    this.#touched.push(deadline, sequence)
+    this.#alarms.set(this, deadline)
+  }
+
+  /** Changes the deadline of a message in flight. A later one is found when its timer fires. */
+  moveDeadline(sequence: number, deadline: number): void {
+    if (deadline < this.#window.deadlineOf(sequence)) this.expectDeadline(sequence, deadline)
+    else this.#window.setDeadline(sequence, deadline)
+  }
+
   /** The earliest due time, or Infinity. Its message may have been removed. */
   get nextDue(): number {
     return this.#deferred.peekTime()

@@ -15,6 +15,20 @@ export const DUE = 6
 /** Has failed for the last time or has expired, and its dead letter is not stored yet. */
 export const DEAD_LETTERING = 7
 
+/**
+ * The mark of a suspect. It is stored in the owner cell, which is unused until the next delivery
+ * overwrites it.
+ */
+export const SUSPECT = -1
+
+/** The ids of grants count down from here. Those of subscribers are higher. */
+export const FIRST_GRANT = -(2 ** 30) - 2
+
+/** Whether the owner of a message in flight is a grant, so that the message is leased. */
+export function isGrantId(owner: number): boolean {
+  return owner <= FIRST_GRANT
+}
+
 const NO_TIMES = new Float64Array(0)
 
 /** The cells of many messages: one array for each property. */

@@ -83,13 +83,13 @@ export class Stragglers {
     return at
   }
 
-  /** Adds messages in flight with `owner` to `found`, in no order, until it has `count`. */
-  addInFlightOf(owner: number, count: number, found: number[]): void {
+  /** Adds messages in flight whose owner `isWanted` to `found`, in no order, until it has `count`. */
+  addInFlightOf(isWanted: (owner: number) => boolean, count: number, found: number[]): void {
     for (const page of this.#pages) {
       const { state, owner: owners } = page.cells
       let slot = state.indexOf(IN_FLIGHT)
       for (; slot !== -1 && found.length < count; slot = state.indexOf(IN_FLIGHT, slot + 1)) {
-        if (owners[slot] === owner) found.push(page.sequenceAt(slot))
+        if (isWanted(owners[slot]!)) found.push(page.sequenceAt(slot))
       }
       if (found.length >= count) return
     }

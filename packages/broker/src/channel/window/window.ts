@@ -5,7 +5,16 @@ import { MAX_ATTEMPTS } from '@tsq/protocol'
 import { assert } from '../../assert.ts'
 import type { ResponseOutcome } from './outcomes.ts'
 import { Holes } from '../../log/holes.ts'
-import { type Cells, HELD, IN_FLIGHT, makeCells, NO_CELLS, SETTLED, WAITING } from './cells.ts'
+import {
+  type Cells,
+  HELD,
+  IN_FLIGHT,
+  makeCells,
+  NO_CELLS,
+  SETTLED,
+  SUSPECT,
+  WAITING,
+} from './cells.ts'
 import { WindowChanges } from './changes.ts'
 import { SequenceSet } from './sequence-set.ts'
 import { Stragglers } from './stragglers.ts'
@@ -18,11 +27,6 @@ const MIN_RING = 64
 const MAX_RING = 1 << 17
 /** An idle ring that is larger than this is freed. */
 const MAX_IDLE_RING = 1 << 10
-/**
- * The mark of a suspect. It is stored in the owner cell, which is unused until the next delivery
- * overwrites it.
- */
-const SUSPECT = -1
 
 /**
  * A window without the methods that change a message's state or move the cursor. Only `Messages`
@@ -37,6 +41,7 @@ export type WindowView = Omit<
   | 'jumpTo'
   | 'dropAhead'
   | 'setState'
+  | 'setOwner'
   | 'redeliver'
   | 'settle'
   | 'addStraggler'
@@ -221,6 +226,10 @@ export class Window {
     this.#cellsOf(sequence).state[this.#slotOf(sequence)] = state
   }
 
+  setOwner(sequence: number, owner: number): void {
+    this.#cellsOf(sequence).owner[this.#slotOf(sequence)] = owner
+  }
+
   setDeadline(sequence: number, deadline: number): void {
     this.#willChange(sequence)
     this.#cellsOf(sequence).deadline[this.#slotOf(sequence)] = deadline
@@ -360,19 +369,19 @@ export class Window {
   }
 
   /**
-   * The sequence numbers of the messages in flight with `owner`, ascending. The search stops once
-   * `count` are found.
+   * The sequence numbers of the messages in flight whose owner `isWanted`, ascending. The search
+   * stops once `count` are found.
    */
-  inFlightOf(owner: number, count: number): number[] {
+  inFlightOf(isWanted: (owner: number) => boolean, count: number): number[] {
     const found: number[] = []
     const { state, owner: owners } = this.#ring
     if (this.#unsettled > 0) {
       for (let at = this.floor; at < this.cursor && found.length < count; at++) {
         const slot = at & this.#mask
-        if (state[slot] === IN_FLIGHT && owners[slot] === owner) found.push(at)
+        if (state[slot] === IN_FLIGHT && isWanted(owners[slot]!)) found.push(at)
       }
     }
-    this.stragglers.addInFlightOf(owner, count, found)
+    this.stragglers.addInFlightOf(isWanted, count, found)
     return found.toSorted((a, b) => a - b)
   }
 

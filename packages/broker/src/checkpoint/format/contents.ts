@@ -3,6 +3,7 @@
 import type { SequenceSet } from '../../channel/window/sequence-set.ts'
 import type { Range } from '../../log/holes.ts'
 import type { Steps } from '../../steps.ts'
+import type { SavedLeases } from './leases.ts'
 
 /** Where both formats keep their CRC, and the flags with which the checked bytes begin. */
 export const CRC_OFFSET = 8
@@ -21,6 +22,8 @@ export interface ChannelPosition {
   readonly epoch: number
   /** When the checkpoint was written, in Unix ms. Format 1 stores it only together with due times. */
   readonly writtenMs?: number
+  /** All of the channel's leases, also in a frame of changes. Absent if there are none. */
+  readonly leases?: SavedLeases
 }
 
 /**

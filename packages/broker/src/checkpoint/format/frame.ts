@@ -12,6 +12,8 @@
 // Bit 1 of the flags marks a frame of changes, and `previous` is then the CRC of the checkpoint or frame that it
 // follows. It replaces what earlier frames say about the `changed` messages; those that it does not list are settled.
 //
+// `dropped` may end in the numbers of leases.ts, each as the gap of an empty range. Versions that do not know this skip them.
+//
 // The CRC is CRC-32C over the rest of the frame.
 
 import { crc32c } from '@node-rs/crc32'
@@ -29,6 +31,7 @@ import {
   type MessageVisitor,
   readFlags,
 } from './contents.ts'
+import { decodeLeases, encodeLeases, type SavedLeases } from './leases.ts'
 
 const MAGIC = 'TSQC0002'
 const PREVIOUS_OFFSET = 40
@@ -79,9 +82,14 @@ export class FrameEncoder implements CheckpointEncoder {
 
   *finish(held: Iterable<Range>): Steps<readonly Uint8Array[]> {
     const changes = this.#changes
+    const dropped = yield* encodeRanges(this.#dropped)
+    for (const number of encodeLeases(this.#position.leases)) {
+      dropped.varint(number)
+      dropped.varint(0)
+    }
     const sections = [
       yield* encodeRanges(changes?.changed ?? []),
-      yield* encodeRanges(this.#dropped),
+      dropped,
       yield* encodeRanges(held),
       this.#messages,
     ]
@@ -104,6 +112,7 @@ function* encodeRanges(ranges: Iterable<Range>): Steps<PartWriter> {
   let end = 0
   let count = 0
   for (const [from, to] of ranges) {
+    if (to <= from) continue
     writer.varint(from - end)
     writer.varint(to - from)
     end = to
@@ -163,6 +172,15 @@ export class Frame {
     return { ...position, ...readFlags(bytes), ...(writtenMs === 0 ? {} : { writtenMs }) }
   }
 
+  get leases(): SavedLeases | undefined {
+    const numbers: number[] = []
+    for (const reader = this.#reader('dropped'); reader.hasMore;) {
+      const gap = reader.next()
+      if (reader.next() === 0) numbers.push(gap)
+    }
+    return decodeLeases(numbers)
+  }
+
   /** The size of each section in bytes. */
   get sectionBytes(): Record<string, number> {
     const lengthOf = (index: number): number => this.bytes.readUInt32BE(LENGTHS_OFFSET + index * 4)
@@ -176,8 +194,9 @@ export class Frame {
     const reader = this.#reader(section)
     for (let end = 0; reader.hasMore;) {
       const from = end + reader.next()
-      end = from + reader.next()
-      visit(from, end)
+      const length = reader.next()
+      end = from + length
+      if (length > 0) visit(from, end)
     }
   }
 

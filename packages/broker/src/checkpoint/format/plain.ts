@@ -12,6 +12,9 @@
 // If there are due times, the last range is empty: both its ends are the time of writing, in Unix ms. Versions that do not
 // know this skip it.
 //
+// The first ranges may hold the numbers of leases.ts, two each: (2^52 + first, 1 + second). They end before they begin, so
+// versions that do not know this skip them.
+//
 // The CRC is CRC-32C over everything that follows it.
 
 import { crc32c } from '@node-rs/crc32'
@@ -31,6 +34,7 @@ import {
   readFlags,
   type SavedChannel,
 } from './contents.ts'
+import { decodeLeases, encodeLeases } from './leases.ts'
 
 const MAGIC = 'TSQC0001'
 const HEADER_BYTES = 48
@@ -38,6 +42,7 @@ const RANGE_BYTES = 16
 const SPECIAL_BYTES = 20
 const DROPPED = 2 ** 31
 const DELIVERED = 2 ** 30
+const LEASE_MARK = 2 ** 52
 /** How many ranges or dropped messages are encoded per step. */
 const STEP = 8_192
 
@@ -57,6 +62,10 @@ export class PlainEncoder implements CheckpointEncoder {
     this.#position = position
     this.#dropped = sequencesIn(dropped)
     this.#nextDropped = this.#dropped.next().value ?? Infinity
+    const numbers = encodeLeases(position.leases)
+    for (let i = 0; i < numbers.length; i += 2) {
+      this.#writeRange(LEASE_MARK + numbers[i]!, 1 + (numbers[i + 1] ?? 0))
+    }
   }
 
   add(sequence: number, dueMs: number, attempts: number, wasDelivered: boolean): void {
@@ -144,12 +153,14 @@ export function readPlain(content: Buffer): SavedChannel {
   const specialsStart = HEADER_BYTES + readUint64(content, 32) * RANGE_BYTES
   const held = new SequenceSet()
   const dropped = new SequenceSet()
+  const leaseNumbers: number[] = []
   let heldStart = specialsStart
   let writtenMs: number | undefined
   for (let at = HEADER_BYTES; at < specialsStart; at += RANGE_BYTES) {
     const from = readUint64(content, at)
     const to = readUint64(content, at + 8)
     if (to === 0) heldStart = at
+    else if (from > to) leaseNumbers.push(from - LEASE_MARK, to - 1)
     else if (from === to) writtenMs = from
     else if (at > heldStart) held.addRange(from, to)
   }
@@ -170,11 +181,13 @@ export function readPlain(content: Buffer): SavedChannel {
       visit(readUint64(content, at), dueMs, attempts % DELIVERED, attempts >= DELIVERED)
     }
   }
+  const leases = decodeLeases(leaseNumbers)
   return {
     cursor: readUint64(content, 16),
     absorbed: readUint64(content, 24),
     ...readFlags(content),
     ...(writtenMs === undefined ? {} : { writtenMs }),
+    ...(leases && { leases }),
     held,
     dropped,
     forEach,

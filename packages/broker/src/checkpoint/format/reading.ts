@@ -41,7 +41,7 @@ export function readCheckpoint(content: Buffer): CheckpointFile | undefined {
 
 /** The newest frame that lists a message, or names it as changed, has its state. @param frames the newest first. */
 function merge(plain: SavedChannel | undefined, frames: readonly Frame[]): SavedChannel {
-  const position = frames[0]!.position
+  const { position, leases } = frames[0]!
   const held = new SequenceSet()
   const dropped = new SequenceSet()
   const replaced = new SequenceSet()
@@ -69,5 +69,5 @@ function merge(plain: SavedChannel | undefined, frames: readonly Frame[]): Saved
     }
     plain?.forEach(visitLatest)
   }
-  return { ...position, held, dropped, forEach }
+  return { ...position, ...(leases && { leases }), held, dropped, forEach }
 }

@@ -300,7 +300,10 @@ function assertSame(model: Model, window: Window): void {
       .filter(([, entry]) => entry.state === IN_FLIGHT && entry.owner === owner)
       .map(([sequence]) => sequence)
       .toSorted(byNumber)
-    assert.deepEqual(window.inFlightOf(owner, held.length), held)
+    assert.deepEqual(
+      window.inFlightOf((one) => one === owner, held.length),
+      held,
+    )
   }
   for (const [sequence, entry] of model.unsettled) {
     assert.deepEqual(visited.get(sequence), [entry.state, entry.owner])

@@ -1,5 +1,5 @@
 import type { ResponseOutcome } from '@tsq/broker'
-import { type ErrorCode, MESSAGE_ID_BYTES, ProtocolError } from '@tsq/protocol'
+import { type ErrorCode, LEASE_BYTES, MESSAGE_ID_BYTES, ProtocolError } from '@tsq/protocol'
 
 import type { CommandContext } from '../command-context.ts'
 import type { Input } from '../input.ts'
@@ -22,8 +22,13 @@ export function checkMessageCommand(
   if (input.params < params) {
     throw new ProtocolError('E_INVALID', `${command} insufficient number of params`)
   }
-  if (input.to(1) - input.from(1) !== MESSAGE_ID_BYTES) {
-    throw new ProtocolError('E_INVALID', 'invalid message ID')
+  const bytes = input.to(1) - input.from(1)
+  if (session.subscriber.holder === undefined) {
+    if (bytes !== MESSAGE_ID_BYTES) throw new ProtocolError('E_INVALID', 'invalid message ID')
+  } else if (command === 'TOUCH') {
+    throw new ProtocolError('E_INVALID', 'cannot TOUCH a lease, use RENEW')
+  } else if (bytes !== LEASE_BYTES) {
+    throw new ProtocolError('E_INVALID', `${command} needs a lease: the message ID and its token`)
   }
 }
 

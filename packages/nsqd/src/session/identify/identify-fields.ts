@@ -31,6 +31,10 @@ const TYPES: ReadonlyMap<string, (text: string) => boolean> = new Map([
   ['partition_tags', () => true],
   ['fast_heartbeats', () => true],
   ['declared_only', () => true],
+  // Only a client that wants leases sends these.
+  ['lease_holder', isText],
+  ['lease_connection', isInt32],
+  ['lease_grace', isInt64],
 ])
 
 /** The fields of a body. Those that are null or absent have Go's zero value. */

@@ -1,5 +1,5 @@
-import { maxInFlightMs, maxRequeueMs } from '@tsq/broker'
-import { ProtocolError } from '@tsq/protocol'
+import { type LeaseHolder, maxInFlightMs, maxRequeueMs } from '@tsq/broker'
+import { DEFAULT_LEASE_GRACE_MS, isHolderId, ProtocolError } from '@tsq/protocol'
 
 import { requiresAuth } from '../../auth/options.ts'
 import type { NsqdOptions } from '../../options/options.ts'
@@ -46,6 +46,8 @@ export interface Identity {
   readonly takesFastHeartbeats: boolean
   /** Which of its publishes are refused for a topic that no queue has declared. */
   readonly declaredOnly: 'all' | 'jobs' | undefined
+  /** Set if it gets its messages as leases. */
+  readonly holder: LeaseHolder | undefined
 }
 
 /** The identity of a client that has not sent IDENTIFY. */
@@ -65,6 +67,7 @@ export function defaultIdentity(remoteHost: string, options: NsqdOptions): Ident
     takesPartitionTags: false,
     takesFastHeartbeats: false,
     declaredOnly: undefined,
+    holder: undefined,
   }
 }
 
@@ -124,6 +127,7 @@ export function negotiate(
     takesFastHeartbeats:
       isNegotiating && options.replicateTo !== '' && fields.boolean('fast_heartbeats'),
     declaredOnly: isNegotiating ? fields.oneOf('declared_only', 'all', 'jobs') : undefined,
+    holder: isNegotiating ? holderIn(fields, options) : undefined,
   }
   const wanted = {
     tls: fields.boolean('tls_v1'),
@@ -143,8 +147,31 @@ export function negotiate(
     ...(identity.takesPartitionTags ? { partition_tags: true } : {}),
     ...(identity.takesFastHeartbeats ? { fast_heartbeats: true } : {}),
     ...(identity.declaredOnly ? { declared_only: identity.declaredOnly } : {}),
+    ...(identity.holder && { leases: true, lease_grace: identity.holder.graceMs }),
+    ...(identity.holder && sharesLeases(options) ? { shares_leases: true } : {}),
   }
   return { identity, response, upgrades }
+}
+
+/** Whether a lease from this nsqd may be valid on another, which can take over its logs. */
+export function sharesLeases({ replicateTo }: NsqdOptions): boolean {
+  return replicateTo !== ''
+}
+
+function holderIn(fields: IdentifyFields, options: NsqdOptions): LeaseHolder | undefined {
+  const id = fields.text('lease_holder')
+  if (id === '') return undefined
+  if (!isHolderId(id)) {
+    throw new ProtocolError('E_BAD_BODY', 'IDENTIFY lease holder is not 16 lower-case hex digits')
+  }
+  const connection = fields.integer('lease_connection')
+  if (connection < 1) invalid(fields, 'lease_connection')
+  const graceMs = readSetting(fields, 'lease_grace', {
+    current: DEFAULT_LEASE_GRACE_MS,
+    min: MIN_MSG_TIMEOUT_MS,
+    max: Math.max(maxInFlightMs(options), DEFAULT_LEASE_GRACE_MS),
+  })
+  return { id, connection, graceMs }
 }
 
 /** What a client cannot learn otherwise: a longer REQ delay is shortened silently, and a larger publish ends the connection. */

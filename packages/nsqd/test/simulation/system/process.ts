@@ -9,7 +9,7 @@ import { START_WALL_MS, SteppedClock, type Timeline } from '@tsq/testing/simulat
 import { FlowMonitor } from '../../../src/flow/monitor.ts'
 import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../../src/options/options.ts'
 import { type Sessions, sessionsFor } from '../../../src/session/sessions.ts'
-import type { Connection } from './connection.ts'
+import type { Transport } from '../../../src/session/transport.ts'
 import { Disk, type Volume } from './disk.ts'
 
 export const DATA_PATH = '/data'
@@ -109,7 +109,7 @@ export class Process {
     return !this.isDead && !this.clock.isPaused
   }
 
-  open(connection: Connection): void {
+  open(connection: Transport): void {
     this.#sessions.open(connection)
   }
 

@@ -1,0 +1,100 @@
+// Decides what a lease that ends without a response means for its message.
+
+import type { Clock } from '../../clock.ts'
+import type { Owner, Subscriber } from '../../subscriber.ts'
+import type { ChannelState } from '../state.ts'
+import type { ReportedFailure } from '../window/outcomes.ts'
+import type { Departure, Grant } from './holder.ts'
+
+const SILENT =
+  'the worker stopped renewing its lease but did not disconnect: its event loop was blocked, or its machine or network was down'
+const TOO_LONG = 'the handler ran longer than max_run_time'
+
+/** The part of `Retries` that leases use. */
+export interface LeaseFailures {
+  failed(
+    sequence: number,
+    why: 'timed out',
+    consumer: Owner,
+    delayMs: number,
+    counts: boolean,
+    report?: ReportedFailure,
+  ): void
+  connectionLost(sequence: number, consumer: Owner, wasAlone: boolean): void
+  workerLost(sequence: number, consumer: Owner, wasAlone: boolean, sinceMs: number): void
+  interrupted(sequence: number): void
+  deliverSoon(sequence: number): void
+}
+
+interface EndingChannel {
+  readonly checkpoints: { markChanged(): void }
+  ready(subscriber: Subscriber): void
+}
+
+export class LeaseEndings {
+  readonly #channel: EndingChannel
+  readonly #clock: Clock
+  readonly #state: ChannelState
+  readonly #retries: LeaseFailures
+
+  constructor(channel: EndingChannel, clock: Clock, state: ChannelState, retries: LeaseFailures) {
+    this.#channel = channel
+    this.#clock = clock
+    this.#state = state
+    this.#retries = retries
+  }
+
+  /** @param longestMs how long the lease could have lasted in all. */
+  expired(sequence: number, grant: Grant, longestMs: number): void {
+    const { window } = this.#state
+    const { subscriber, departure, isRestored } = grant.holder
+    if (departure !== undefined) {
+      this.departed(sequence, grant, departure)
+    } else if (isRestored && subscriber === undefined) {
+      // The holder may have responded after the checkpoint, and then have left.
+      this.interrupted(sequence)
+    } else if (window.deliveredAtOf(sequence) >= (subscriber?.unconfirmedSinceMs ?? Infinity)) {
+      window.uncount(sequence)
+      this.#retries.deliverSoon(sequence)
+      this.#channel.checkpoints.markChanged()
+    } else {
+      this.#timedOut(sequence, grant, this.#causeOf(sequence, grant, longestMs))
+    }
+    if (subscriber !== undefined) this.#channel.ready(subscriber)
+  }
+
+  /** Ends a lease whose holder has disconnected and has not come back. */
+  departed(sequence: number, grant: Grant, { atMs, wasAlone, wasSilent }: Departure): void {
+    const { isWorker } = grant.holder
+    if (isWorker && wasSilent) {
+      this.#timedOut(sequence, grant, SILENT)
+      return
+    }
+    this.#state.counts.abandoned += 1
+    if (isWorker) this.#retries.workerLost(sequence, grant, wasAlone, atMs)
+    else this.#retries.connectionLost(sequence, grant, wasAlone)
+    this.#channel.checkpoints.markChanged()
+  }
+
+  /** Ends a lease as a restart of nsqd ends a plain delivery. */
+  interrupted(sequence: number): void {
+    this.#retries.interrupted(sequence)
+    this.#channel.checkpoints.markChanged()
+  }
+
+  #timedOut(sequence: number, grant: Grant, error: string | undefined): void {
+    this.#retries.failed(sequence, 'timed out', grant, 0, true, { isRejected: false, error })
+    this.#state.counts.timedOut += 1
+    this.#channel.checkpoints.markChanged()
+  }
+
+  /** Why the lease of a connected holder has expired, for its dead letter. */
+  #causeOf(sequence: number, { holder }: Grant, longestMs: number): string | undefined {
+    const now = this.#clock.now()
+    const deliveredAtMs = this.#state.window.deliveredAtOf(sequence)
+    // A worker renews at least four times a period.
+    const isSilent = now - Math.max(holder.renewedAtMs, deliveredAtMs) > holder.periodMs / 2
+    if (holder.isWorker && isSilent) return SILENT
+    return now >= deliveredAtMs + longestMs ? TOO_LONG : undefined
+  }
+}

@@ -1,0 +1,312 @@
+// Hot: `finish` runs for every leased message. See docs/dev/adr/0053-leases.md.
+
+import { MESSAGE_ID_BYTES, readSequence, readToken } from '@tsq/protocol'
+
+import type { SavedLeases } from '../../checkpoint/format/leases.ts'
+import type { Clock } from '../../clock.ts'
+import type { ChannelValues } from '../../settings/table.ts'
+import { maxInFlightMs } from '../../settings/time-limits.ts'
+import { type LeaseHolder, type Subscriber, totalInFlight } from '../../subscriber.ts'
+import type { ChannelContext, ChannelLimits } from '../host.ts'
+import type { Responses } from '../responses/responses.ts'
+import type { ChannelState } from '../state.ts'
+import { isGrantId } from '../window/cells.ts'
+import type { LeaseOutcome, RequeueKind } from '../window/outcomes.ts'
+import { LeaseEndings, type LeaseFailures } from './endings.ts'
+import type { Grant, Holder } from './holder.ts'
+import { restoreLeases, saveLeases } from './saved.ts'
+import { LeaseTable } from './table.ts'
+
+/** The results of `#find` that are no sequence numbers. */
+const LOST = -1
+const ELSEWHERE = -2
+
+interface LeasingChannel {
+  readonly isExiting: boolean
+  readonly settings: ChannelValues
+  readonly checkpoints: { markChanged(): void; readonly wallOffsetMs: number }
+  ready(subscriber: Subscriber): void
+}
+
+interface LeaseHost {
+  readonly idPrefixes: readonly number[]
+  readonly servesLeases: boolean
+  readonly isStopping: boolean
+}
+
+/**
+ * The leases of one log's channel. A lease is a message in flight that belongs to a holder and not
+ * to a connection. Methods read it from the 28 bytes at `offset` of `source`.
+ */
+export class Leases {
+  readonly #channel: LeasingChannel
+  readonly #host: LeaseHost
+  readonly #clock: Clock
+  readonly #limits: ChannelLimits
+  readonly #state: ChannelState
+  readonly #responses: Responses
+  readonly #table: LeaseTable
+  readonly #endings: LeaseEndings
+  /** The end of the log when the checkpoint with the restored leases was taken. */
+  #savedEnd = Infinity
+
+  constructor(
+    channel: LeasingChannel,
+    host: LeaseHost,
+    shared: ChannelContext,
+    state: ChannelState,
+    { responses, retries }: { responses: Responses; retries: LeaseFailures },
+  ) {
+    this.#channel = channel
+    this.#host = host
+    this.#clock = shared.clock
+    this.#limits = shared.limits
+    this.#state = state
+    this.#responses = responses
+    this.#table = new LeaseTable(shared.random(), shared.clock.wallMs())
+    this.#endings = new LeaseEndings(channel, shared.clock, state, retries)
+    state.messages.leases = this.#table
+  }
+
+  /** The number of leased messages. */
+  get count(): number {
+    return this.#table.count
+  }
+
+  /** Whether responses and renewals are applied. A response after the last checkpoint would be lost. */
+  get isServed(): boolean {
+    return this.#host.servesLeases && !this.#channel.isExiting
+  }
+
+  /** How long renewals can keep a lease with this period after its delivery. */
+  longestMs(periodMs: number): number {
+    return Math.max(maxInFlightMs(this.#limits, this.#channel.settings.maxRunTimeMs), periodMs)
+  }
+
+  // ---- Responses and renewals -----------------------------------------------------------------------------------
+
+  finish(source: Buffer, offset: number): LeaseOutcome {
+    const sequence = this.#find(source, offset)
+    if (sequence < 0) return refusal(sequence)
+    this.#responses.finishLease(sequence, this.#grantOf(sequence))
+    return 'done'
+  }
+
+  /** @param delayMs 0 means the `retry` backoff, or no delay without one. */
+  requeue(source: Buffer, offset: number, delayMs: number, kind: RequeueKind): LeaseOutcome {
+    const sequence = this.#find(source, offset)
+    if (sequence < 0) return refusal(sequence)
+    this.#responses.requeueLease(sequence, this.#grantOf(sequence), delayMs, kind)
+    return 'done'
+  }
+
+  /**
+   * Gives a lease another period, up to `max_run_time`.
+   *
+   * @param by a subscriber with a holder, which takes the lease over. It must be released in the end.
+   */
+  renew(source: Buffer, offset: number, by?: Subscriber): LeaseOutcome {
+    const sequence = this.#find(source, offset)
+    if (sequence < 0) return refusal(sequence)
+    const { holder: former, token } = this.#grantOf(sequence)
+    // A renewal from a closed connection may arrive after one from its successor.
+    const isStale = by?.holder?.id === former.id && by.holder.connection < former.connection
+    if (isStale) return 'done'
+    const holder = by?.holder === undefined ? former : this.#table.link(by, by.holder)
+    if (holder !== former) {
+      this.#state.messages.transfer(sequence, this.#table.grant(holder, token))
+      this.#channel.checkpoints.markChanged()
+      if (former.subscriber !== undefined) this.#channel.ready(former.subscriber)
+    }
+    const now = this.#clock.now()
+    holder.renewedAtMs = now
+    holder.isRestored = false
+    const limitMs = this.#state.window.deliveredAtOf(sequence) + this.longestMs(holder.periodMs)
+    this.#state.times.moveDeadline(sequence, Math.min(now + holder.periodMs, limitMs))
+    return 'done'
+  }
+
+  /**
+   * Ends the leases that are left to earlier connections of a holder. They never reached it, so
+   * they cost no attempt. Call it right after renewing all that the holder has listed.
+   */
+  reclaim({ id, connection }: LeaseHolder): void {
+    if (!this.isServed) return
+    for (const holder of this.#table.holdersOf(id)) {
+      if (holder.connection >= connection) continue
+      for (const sequence of this.#sequencesOf(holder)) this.#responses.undoDelivery(sequence)
+    }
+  }
+
+  /** The sequence number of the message, if the lease is valid. Otherwise `LOST` or `ELSEWHERE`. */
+  #find(source: Buffer, offset: number): number {
+    const { window } = this.#state
+    const sequence = readSequence(source, offset, this.#host.idPrefixes, window.cursor)
+    if (sequence === -1 || !this.isServed) return ELSEWHERE
+    const token = readToken(source, offset + MESSAGE_ID_BYTES)
+    return this.#state.messages.leaseOf(sequence)?.token === token ? sequence : LOST
+  }
+
+  #grantOf(sequence: number): Grant {
+    return this.#table.grantOf(this.#state.window.ownerOf(sequence))
+  }
+
+  /** Ascending. */
+  #sequencesOf(holder: Holder): number[] {
+    if (holder.count === 0) return []
+    const isOwn = (owner: number): boolean =>
+      isGrantId(owner) && this.#table.grantOf(owner).holder === holder
+    return this.#state.window.inFlightOf(isOwn, holder.count)
+  }
+
+  // ---- Subscribers ----------------------------------------------------------------------------------------------
+
+  /** Counts a holder's leases towards its new subscriber. Returns those of its earlier connections. */
+  subscribe(subscriber: Subscriber, named: LeaseHolder): Subscriber[] {
+    this.#table.link(subscriber, named)
+    return this.#table
+      .holdersOf(named.id)
+      .flatMap((one) => (one.connection < named.connection ? (one.subscriber ?? []) : []))
+  }
+
+  /**
+   * Separates a subscriber that has left from its leases, which stay.
+   *
+   * @param inFlight how many messages its connection had in flight, over all joined channels.
+   * @param isInterrupted whether it left because of an nsqd. Its leases then keep their ends.
+   */
+  release(subscriber: Subscriber, inFlight: number, isInterrupted: boolean): void {
+    const holder = this.#table.linkedTo(subscriber)
+    if (holder === undefined) return
+    this.#table.unlink(holder)
+    if (!isInterrupted) this.#depart(holder, inFlight === 1, subscriber.isSilent === true)
+  }
+
+  /**
+   * Starts the grace of a holder whose connection, to any node, has closed.
+   *
+   * @param inFlight how many messages the connection had in flight, from all logs.
+   * @param isInterrupted whether it closed because an nsqd is stopping. That ends only the leases
+   *   of a plain connection, and they do not count as failed.
+   */
+  disconnect({ id, connection }: LeaseHolder, inFlight?: number, isInterrupted = false): void {
+    for (const holder of this.#table.holdersOf(id)) {
+      if (holder.connection !== connection) continue
+      const { subscriber, count, graceMs } = holder
+      const all = inFlight ?? (subscriber === undefined ? count : totalInFlight(subscriber))
+      this.#table.unlink(holder)
+      if (!isInterrupted) this.#depart(holder, all === 1, false)
+      else if (graceMs === 0 && this.isServed) {
+        for (const sequence of this.#sequencesOf(holder)) this.#endings.interrupted(sequence)
+      }
+    }
+  }
+
+  #depart(holder: Holder, wasAlone: boolean, wasSilent: boolean): void {
+    if (holder.count === 0 || holder.graceMs === Infinity || holder.departure !== undefined) return
+    const { window, times } = this.#state
+    const atMs = this.#clock.now()
+    holder.departure = { atMs, wasAlone, wasSilent }
+    this.#channel.checkpoints.markChanged()
+    for (const sequence of this.#sequencesOf(holder)) {
+      if (holder.graceMs === 0 && this.isServed) this.expired(sequence)
+      else
+        times.moveDeadline(sequence, Math.min(window.deadlineOf(sequence), atMs + holder.graceMs))
+    }
+  }
+
+  /**
+   * Turns a plain subscriber's messages in flight into leases, so that they outlast a handover.
+   * The subscriber can still respond to them here by their ids.
+   */
+  convert(subscriber: Subscriber, named: LeaseHolder): { token: number; sequences: number[] } {
+    const { window, messages } = this.#state
+    const token = this.#table.nextToken()
+    if (subscriber.inFlight === 0) return { token, sequences: [] }
+    const earlier = this.#table.linkedTo(subscriber)
+    const sequences = [
+      ...(earlier === undefined ? [] : this.#sequencesOf(earlier)),
+      ...window.inFlightOf((owner) => owner === subscriber.id, subscriber.inFlight),
+    ].toSorted((a, b) => a - b)
+    const grant = this.#table.grant(this.#table.link(subscriber, named), token)
+    for (const sequence of sequences) messages.transfer(sequence, grant)
+    this.#channel.checkpoints.markChanged()
+    return { token, sequences }
+  }
+
+  /** The leases that count towards a subscriber, ascending. */
+  heldBy(subscriber: Subscriber): { sequence: number; token: number }[] {
+    const holder = this.#table.linkedTo(subscriber)
+    const sequences = holder === undefined ? [] : this.#sequencesOf(holder)
+    return sequences.map((sequence) => ({ sequence, token: this.#grantOf(sequence).token }))
+  }
+
+  // ---- Time -----------------------------------------------------------------------------------------------------
+
+  /** Called when a lease has reached its end. */
+  expired(sequence: number): void {
+    const grant = this.#grantOf(sequence)
+    // No holder can be blamed for a renewal that this node would not have taken.
+    if (!this.isServed || this.#host.isStopping) this.#startPeriod(sequence)
+    else this.#endings.expired(sequence, grant, this.longestMs(grant.holder.periodMs))
+  }
+
+  /** Gives every lease a whole period, because its holder can reach the channel from now on. */
+  resume(): void {
+    for (const sequence of this.#state.window.inFlightOf(isGrantId, this.count)) {
+      this.#startPeriod(sequence)
+    }
+  }
+
+  #startPeriod(sequence: number): void {
+    const { periodMs, graceMs, departure } = this.#grantOf(sequence).holder
+    const waitMs = departure === undefined || graceMs === 0 ? periodMs : Math.min(periodMs, graceMs)
+    this.#state.times.expectDeadline(sequence, this.#clock.now() + waitMs)
+  }
+
+  // ---- Checkpoints ----------------------------------------------------------------------------------------------
+
+  /** @param isExact whether every later change will be saved before a client learns of it. */
+  save(isExact: boolean): SavedLeases {
+    const holders = saveLeases(this.#table, this.#state, this.#channel.checkpoints.wallOffsetMs)
+    return { logEnd: this.#state.log.committedSequence, isExact, holders }
+  }
+
+  /**
+   * Puts the leases of a checkpoint back in flight.
+   *
+   * @param takes whether a message is still unsettled. It must have no cells yet.
+   */
+  restore(saved: SavedLeases, takes: (sequence: number) => boolean): void {
+    const now = this.#clock.now()
+    const { wallOffsetMs } = this.#channel.checkpoints
+    this.#savedEnd = saved.logEnd
+    restoreLeases(saved, this.#table, this.#state, { now, wallOffsetMs, takes })
+    this.resume()
+  }
+
+  /** Ends the restored leases as failed, because their holders died with the last process. */
+  failRestored({ isExact }: SavedLeases): void {
+    const { window } = this.#state
+    const sequences = window.inFlightOf(isGrantId, this.count)
+    // A checkpoint that is not exact may list a job that had finished. It proves nothing.
+    const isAlone = sequences.map((one) => isExact && this.#grantOf(one).holder.count === 1)
+    for (const [i, sequence] of sequences.entries()) {
+      const departure = { atMs: this.#clock.now(), wasAlone: isAlone[i]!, wasSilent: false }
+      this.#endings.departed(sequence, this.#grantOf(sequence), departure)
+    }
+  }
+
+  /**
+   * Ends a restored lease whose message was replaced after the checkpoint was taken, by the message
+   * `successor`. The lease had probably ended by then, and the replacement must survive a crash.
+   */
+  superseded(sequence: number, successor: number): void {
+    if (successor < this.#savedEnd) return
+    if (this.#state.messages.leaseOf(sequence) !== undefined) this.#endings.interrupted(sequence)
+  }
+}
+
+function refusal(found: number): LeaseOutcome {
+  return found === LOST ? 'lost' : 'elsewhere'
+}

@@ -1,0 +1,138 @@
+import type { Mutant } from './mutant.ts'
+
+const SIMULATION = 'packages/nsqd/test/simulation/leases/leases.full.test.ts'
+const STAGED = 'packages/broker/test/channel/leases/leases.test.ts'
+const RESTARTS = 'packages/broker/test/channel/leases/restarts.test.ts'
+const LEASES = 'broker/dist/src/channel/leases/leases.js'
+
+/** Bugs in the leases of one node. ADR 53 numbers the rules. */
+export const LEASE_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'leases, rule 1: a disconnect ends a lease',
+    file: LEASES,
+    text: 'atMs + holder.graceMs',
+    replacement: 'atMs',
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases, rule 1: a renewal does not move the end',
+    file: LEASES,
+    text: 'Math.min(now + holder.periodMs, limitMs)',
+    replacement: 'this.#state.window.deadlineOf(sequence)',
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases, rule 1: renewals outlast max_run_time',
+    file: LEASES,
+    text: 'holder.periodMs, limitMs)',
+    replacement: 'holder.periodMs)',
+    caughtBy: STAGED,
+  },
+  {
+    name: 'leases, rule 2: any token is accepted',
+    file: LEASES,
+    text: '?.token === token ?',
+    replacement: ' ?',
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases, rule 2: a holder is not told of a lost lease',
+    file: 'broker/dist/src/joined/held-leases.js',
+    text: "this.#sender.refused(lease, mayExist ? outcome : 'lost');",
+    replacement: "if (outcome !== 'lost') this.#sender.refused(lease, outcome);",
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases, rule 3: a requeued message comes with the same token',
+    file: 'broker/dist/src/channel/messages.js',
+    text: 'this.leases.close(grant);',
+    replacement: '',
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases, rule 3: tokens repeat after a restart',
+    file: 'broker/dist/src/channel/leases/table.js',
+    text: 'Math.floor(random * TOKEN_LIMIT + wallMs * 1_024)',
+    replacement: '0',
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases, rule 4: a whole checkpoint omits them',
+    file: 'broker/dist/src/checkpoint/format/plain.js',
+    text: 'encodeLeases(position.leases)',
+    replacement: '[]',
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases, rule 4: a frame of changes omits them',
+    file: 'broker/dist/src/checkpoint/format/frame.js',
+    text: 'encodeLeases(this.#position.leases)',
+    replacement: '[]',
+    caughtBy: RESTARTS,
+  },
+  {
+    name: 'leases, rule 4: the period begins before nsqd can be reached',
+    file: 'broker/dist/src/broker.js',
+    text: 'own.resumeLeases();',
+    replacement: ';',
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases, rule 5: those that never arrived are left to expire',
+    file: LEASES,
+    text: 'holder.connection >= connection',
+    replacement: 'true',
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases, rule 5: those on their way are reclaimed',
+    file: LEASES,
+    text: 'holder.connection >= connection',
+    replacement: 'holder.connection > connection',
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases, rule 6: a renewal is confirmed before the leaders have answered',
+    file: 'broker/dist/src/joined/held-leases.js',
+    text: 'route.renew(passed, done);',
+    replacement: '{ route.renew(passed, () => {}); done(); }',
+    caughtBy: STAGED,
+  },
+  {
+    name: 'leases, rule 7: responses are applied after the last checkpoint',
+    file: LEASES,
+    text: 'sequence === -1 || !this.isServed',
+    replacement: 'sequence === -1',
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases, rule 7: the last owner reclaims after its last checkpoint',
+    file: LEASES,
+    text: 'if (!this.isServed)',
+    replacement: 'if (false)',
+    caughtBy: STAGED,
+  },
+  {
+    name: 'leases: a reclaimed one does not count towards RDY',
+    file: 'nsqd/dist/src/session/session-subscriber.js',
+    text: 'this.readyCount - this.inFlight - this',
+    replacement:
+      'this.readyCount - Math.max(this.messageCount - this.finishCount - this.requeueCount, 0) - this',
+    caughtBy: SIMULATION,
+  },
+  {
+    name: 'leases: a replay keeps the token',
+    file: 'broker/dist/src/channel/leases/table.js',
+    text: `grant.holder.open = undefined;
+            grant.inFlight = 0;`,
+    replacement: 'grant.inFlight = 0;',
+    caughtBy: STAGED,
+  },
+  {
+    name: 'leases: a job that kills an embedded broker at once is never charged',
+    file: 'broker/dist/src/channel/channel.js',
+    text: 'this.#host.saveNow(this);',
+    replacement: ';',
+    caughtBy: RESTARTS,
+  },
+]
