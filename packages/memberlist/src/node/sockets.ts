@@ -27,6 +27,8 @@ export class Sockets implements Network {
   readonly #isIpv6: boolean
   readonly #prefersIpv4: boolean
   readonly #open = new Set<Socket>()
+  /** The callers that wait for each lookup. Node runs only two at a time, so repeated slow ones would block the whole process's. */
+  readonly #lookups = new Map<string, ((addresses: readonly string[]) => void)[]>()
   #isClosed = false
 
   private constructor(server: Server, packets: PacketSocket, prefersIpv4: boolean) {
@@ -122,11 +124,15 @@ export class Sockets implements Network {
   }
 
   resolve(host: string, done: (addresses: readonly string[]) => void): void {
+    const waiting = this.#lookups.get(host) ?? []
+    if (waiting.push(done) > 1) return
+    this.#lookups.set(host, waiting)
     lookup(host, { all: true, family: this.#isIpv6 ? 0 : 4 }, (error, found) => {
+      this.#lookups.delete(host)
       const all =
         error === null ? [...new Set(found.map(({ address }) => normalized(address)))] : []
       const ipv4 = all.filter((address) => !address.includes(':'))
-      done(this.#prefersIpv4 && ipv4.length > 0 ? ipv4 : all)
+      for (const one of waiting) one(this.#prefersIpv4 && ipv4.length > 0 ? ipv4 : all)
     })
   }
 

@@ -8,6 +8,7 @@ import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { connect as connectTls, createServer, type Server, type TLSSocket } from 'node:tls'
 
+import { lookUpHost } from '@tsq/daemon'
 import { MAGIC_V2 } from '@tsq/protocol'
 
 import { NODE_ACCEPTED, NODE_IDENTITY } from './greeting.ts'
@@ -142,7 +143,7 @@ function greet(socket: Socket, address: string): Promise<void> {
     const [, host, port] = ADDRESS.exec(address) ?? []
     if (host === undefined) throw new Error('invalid address')
     socket
-      .connect({ host, port: Number(port) })
+      .connect({ host, port: Number(port), lookup: lookUpHost })
       .setNoDelay()
       .setKeepAlive(true, KEEP_ALIVE_MS)
     const size = Buffer.alloc(4)

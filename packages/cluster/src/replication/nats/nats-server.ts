@@ -2,7 +2,7 @@ import { connect } from 'node:net'
 import { connect as connectTls, type ConnectionOptions } from 'node:tls'
 import { addAbortSignal } from 'node:stream'
 
-import { hostPort, StartupError } from '@tsq/daemon'
+import { hostPort, lookUpHost, StartupError } from '@tsq/daemon'
 
 const DEFAULT_PORT = 4222
 const MAX_PORT = 65_535
@@ -63,6 +63,8 @@ export interface Greeting {
   readonly tls_required?: boolean
   /** Whether it requires a client certificate. */
   readonly tls_verify?: boolean
+  /** Not part of the message: the IP address from which it came. */
+  readonly peerAddress?: string | undefined
 }
 
 /**
@@ -78,10 +80,10 @@ export async function readGreeting(
   tls?: ConnectionOptions,
 ): Promise<Greeting> {
   const late = AbortSignal.timeout(GREETING_MS)
-  const to = { host: address.host, port: address.port }
+  const to = { host: address.host, port: address.port, lookup: lookUpHost }
   const socket = tls === undefined ? connect(to) : connectTls({ ...tls, ...to })
-  let isOpen = false
-  socket.once('connect', () => (isOpen = true))
+  let peerAddress: string | undefined
+  socket.once('connect', () => (peerAddress = socket.remoteAddress))
   let read = ''
   try {
     for await (const chunk of addAbortSignal(AbortSignal.any([signal, late]), socket)) {
@@ -91,12 +93,14 @@ export async function readGreeting(
   } catch (error) {
     if (!late.aborted) throw error
     const hint =
-      isOpen && tls === undefined ? '; if it has handshake_first, set --replicate-tls-first' : ''
+      peerAddress !== undefined && tls === undefined
+        ? '; if it has handshake_first, set --replicate-tls-first'
+        : ''
     throw new Error(`no answer${hint}`, { cause: error })
   }
   const [, info] = /^INFO (.+)\r\n/.exec(read) ?? []
   if (info === undefined) throw new Error('this is not a NATS server')
-  return JSON.parse(info) as Greeting
+  return { ...(JSON.parse(info) as Greeting), peerAddress }
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { Agent as HttpAgent, type IncomingMessage } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
+import type { LookupFunction } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 
 import { CappedSet } from '../../capped.ts'
@@ -28,6 +29,8 @@ interface HttpClientOptions {
   readonly maxResponseBytes?: number
   /** How long an idle connection is kept for the next request; by default each request has a new one. */
   readonly keepAliveMs?: number
+  /** Resolves host names; `dns.lookup` by default. */
+  readonly lookup?: LookupFunction
   /** Sent only to an nsqd that asks for it. */
   readonly nsqdSecret?: string | undefined
   /** Plain HTTP is used only to ask for the HTTPS port, so that no secret or message travels over it. */
@@ -69,9 +72,10 @@ export class HttpClient {
 
   constructor(options: HttpClientOptions) {
     this.#options = options
-    const { keepAliveMs } = options
+    const { keepAliveMs, lookup } = options
     const agent = {
       maxSockets: MAX_SOCKETS_PER_HOST,
+      ...(lookup && { lookup }),
       ...(keepAliveMs === undefined
         ? {}
         : { keepAlive: true, timeout: keepAliveMs, maxFreeSockets: 4 }),
