@@ -19,18 +19,25 @@ interface Listener {
   readonly tls_cert_not_after?: string
 }
 
+interface JetStreamConfig {
+  readonly sync_always?: boolean
+  readonly max_storage?: number
+  readonly store_dir?: string
+}
+
 interface Varz extends Listener {
   readonly server_name?: string
   readonly version?: string
   readonly cluster?: Listener
   readonly jetstream?: {
-    readonly config?: {
-      readonly sync_always?: boolean
-      readonly max_storage?: number
-      readonly store_dir?: string
-    }
+    readonly config?: JetStreamConfig
     readonly stats?: { readonly storage?: number }
   }
+}
+
+interface Jsz {
+  readonly disabled?: boolean
+  readonly config?: JetStreamConfig
 }
 
 /** @param monitor `host:port` or a URL. */
@@ -40,15 +47,23 @@ export function monitorUrl(monitor: string): URL {
 
 /** @throws {Error} unless a server with JetStream responds. */
 export async function readMonitor(
-  client: HttpClient,
+  client: Pick<HttpClient, 'request'>,
   url: URL,
   signal: AbortSignal,
 ): Promise<Monitored> {
-  const { status, text } = await client.request(url, { method: 'GET', signal })
-  if (status !== 200) throw new Error(`response ${status}`)
-  const varz = JSON.parse(text) as Varz
-  const { config, stats } = varz.jetstream ?? {}
-  // A server opens this port before it starts JetStream.
+  const read = async (from: URL): Promise<unknown> => {
+    const { status, text } = await client.request(from, { method: 'GET', signal })
+    if (status !== 200) throw new Error(`response ${status}`)
+    return JSON.parse(text)
+  }
+  const varz = (await read(url)) as Varz
+  const { stats } = varz.jetstream ?? {}
+  let config = varz.jetstream?.config
+  // A server opens this port before it starts JetStream, and `/varz` keeps the configuration that its first request found.
+  if (config === undefined) {
+    const jsz = (await read(new URL('/jsz', url))) as Jsz
+    config = jsz.disabled === true ? undefined : jsz.config
+  }
   if (config === undefined) throw new Error('JetStream is not running')
   const ends = [varz, varz.cluster]
     .map((listener) => Date.parse(listener?.tls_cert_not_after ?? ''))
