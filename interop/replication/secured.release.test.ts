@@ -318,10 +318,14 @@ accounts {
     })
 
     await t.test('is left by way of another server in lame duck mode', async () => {
-      const connections = async (server: (typeof nats.servers)[number]): Promise<number> =>
-        ((await server.get('/connz')) as { num_connections: number }).num_connections
-      const counts = await Promise.all(nats.servers.map(connections))
-      const server = nats.servers[counts.findIndex((count) => count > 0)]!
+      // A spare connection subscribes to nothing but the beacons.
+      const isUsed = async (server: (typeof nats.servers)[number]): Promise<boolean> => {
+        const { connections } = (await server.get('/connz')) as {
+          connections: { subscriptions: number }[]
+        }
+        return connections.some(({ subscriptions }) => subscriptions > 1)
+      }
+      const server = nats.servers[(await Promise.all(nats.servers.map(isUsed))).indexOf(true)]!
       server.enterLameDuckMode()
       await until(
         'nsqd reacts',

@@ -6,7 +6,11 @@ import { retry, StartupError } from '@tsq/daemon'
 const RETRY_MS = 1_000
 
 /** Resolves after `ms`. @throws the abort reason. */
-export async function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
+export async function pause(
+  clock: Pick<Clock, 'after'>,
+  ms: number,
+  signal: AbortSignal,
+): Promise<void> {
   signal.throwIfAborted()
   // One signal stops the waits of every shard, and Node would report more than ten as a leak.
   setMaxListeners(0, signal)

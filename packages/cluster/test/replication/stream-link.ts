@@ -44,6 +44,8 @@ export class StreamLink implements ReplicaStreams {
     this.#open.purge(streamName, number)
   lastOwner = async (streamName: string): ReturnType<ReplicaStreams['lastOwner']> =>
     this.#open.lastOwner(streamName)
+  peek = async (streamName: string): ReturnType<ReplicaStreams['peek']> =>
+    this.#open.peek(streamName)
   read = async (streamName: string, from: number): ReturnType<ReplicaStreams['read']> =>
     this.#open.read(streamName, from)
   recover = async (streamName: string, number: number): ReturnType<ReplicaStreams['recover']> =>

@@ -117,6 +117,16 @@ export async function checkStreamContract(t: TestContext, subject: ContractSubje
     assert.deepEqual(await streams.lastOwner('1_owner'), { number: 3, record })
   })
 
+  await t.test('the replicas show the last record and the last owner record', async () => {
+    for (const count of [3, 5]) {
+      await fill(`1_peeked${count}`, count)
+      await until('a replica has them', async () => {
+        const { last, lastOwner } = await streams.peek(`1_peeked${count}`)
+        return last?.number === count && lastOwner?.record.equals(recordOf(3, ENTRY.owner)) === true
+      })
+    }
+  })
+
   await t.test('purged records are skipped, and are not lost', async () => {
     await fill('1_purged', 6)
     await streams.purge('1_purged', 0)

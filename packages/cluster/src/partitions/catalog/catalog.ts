@@ -10,6 +10,8 @@ import { CATALOG_FORMAT, emptyEntry, type TopicEntry } from './entry.ts'
 
 const REQUEST_MS = 2_000
 const MAX_CONFLICTS = 20
+/** Reads that keep failing for longer than an election are not waiting for one. */
+const UNREADABLE_MS = 9_000
 
 interface Entry {
   readonly format: number
@@ -56,6 +58,9 @@ export class Catalog<E extends Entry = TopicEntry> {
   readonly #outdated = new Map<string, number>()
   /** The value at {@link position}. */
   #last: Buffer | undefined
+  /** The newest value that could be decoded. */
+  #newest: (StoredValue & { readonly name: string }) | undefined
+  #failingSinceMs = Infinity
   #reading: Promise<unknown> = Promise.resolve()
   #nextRead: Promise<void> | undefined
 
@@ -88,8 +93,20 @@ export class Catalog<E extends Entry = TopicEntry> {
     await earlier
     this.#nextRead = undefined
     const reading = this.#read()
-    this.#reading = reading.catch(() => undefined)
+    this.#reading = reading.then(
+      () => (this.#failingSinceMs = Infinity),
+      () => this.#readFailed(),
+    )
     await reading
+  }
+
+  /** NATS replaces a stream's leader with a hung disk only after a write. Writing a value over itself changes nothing. */
+  #readFailed(): void {
+    const nowMs = this.#clock.now()
+    this.#failingSinceMs = Math.min(this.#failingSinceMs, nowMs)
+    if (nowMs - this.#failingSinceMs < UNREADABLE_MS || this.#newest === undefined) return
+    const { name, value, revision } = this.#newest
+    this.#store.put(name, value, revision).catch(() => undefined)
   }
 
   async #read(): Promise<void> {
@@ -113,7 +130,7 @@ export class Catalog<E extends Entry = TopicEntry> {
 
   #startOver(): void {
     this.position = 0
-    this.#last = undefined
+    this.#last = this.#newest = undefined
     this.#outdated.clear()
     for (const known of this.#known.values()) known.revision = 0
   }
@@ -134,6 +151,8 @@ export class Catalog<E extends Entry = TopicEntry> {
   #take({ revision, value }: StoredValue): void {
     const entry = this.#decode(value, revision)
     if (entry === undefined) return
+    if (revision > (this.#newest?.revision ?? 0))
+      this.#newest = { name: entry.name, revision, value }
     const known = this.#known.get(entry.name)
     if (known !== undefined && revision <= known.revision) return
     if (known !== undefined && entry.version < known.entry.version) {
@@ -186,11 +205,19 @@ export class Catalog<E extends Entry = TopicEntry> {
    * @throws what `edit` throws, or without a response. The change may then still have been stored.
    */
   async update(name: TopicName, edit: (entry: E) => boolean): Promise<void> {
+    const { codec } = this.#kind
+    const tried = new Set<string>()
     for (let conflicts = 0; conflicts < MAX_CONFLICTS; conflicts++) {
       await this.refresh()
+      // A former NATS leader with a hung disk reports a conflict for a value that the present one stores.
+      const stored = tried.size > 0 ? this.get(name) : undefined
+      if (stored !== undefined && tried.has(json.stringify(codec, stored))) return
       const entry = structuredClone(this.get(name)) ?? this.#kind.empty(name)
       if (!edit(entry)) return
-      if ((await this.#put(entry, this.revisionOf(name))) === undefined) continue
+      if ((await this.#put(entry, this.revisionOf(name))) === undefined) {
+        tried.add(json.stringify(codec, entry))
+        continue
+      }
       while ((this.get(name)?.version ?? 0) < entry.version && conflicts++ < MAX_CONFLICTS) {
         await this.refresh()
       }

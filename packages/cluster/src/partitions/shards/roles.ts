@@ -63,7 +63,12 @@ export interface Former extends LastOwner {
 export interface Watched {
   readonly watch: StreamWatch
   former?: Former | undefined
-  isExamining?: boolean
+  /** Set while its last owner is being read. */
+  examiningSinceMs?: number | undefined
+  /** The same stream as its replicas show it. Set while neither the shard's leader nor the stream's is heard. */
+  replicas?: { readonly watch: StreamWatch; isReading?: boolean } | undefined
+  /** Withdraws a claim that rests on the replicas alone. */
+  withdrawal?: AbortController | undefined
   standby?: { readonly id: string; readonly atMs: number } | undefined
   lastProblem?: string | undefined
 }

@@ -233,11 +233,16 @@ export class Shards implements VacanciesHost {
     return this.#peers.leaderOf(shard)?.isServing === true
   }
 
-  startClaim(shard: number, find: () => Promise<Vacancy>): void {
+  /** Must be called when another node has announced itself. */
+  statusChanged(): void {
+    this.#vacancies.statusChanged()
+  }
+
+  startClaim(shard: number, find: () => Promise<Vacancy>, withdrawn?: AbortSignal): void {
     const state = this.#table.of(shard)
     if (state.claimsOrLeads) return
     state.beginClaim()
-    void this.#claim(state, find)
+    void this.#claim(state, find, withdrawn)
       .catch((error: unknown) => {
         if (this.#stopping.signal.aborted) return
         this.#context.logger.warn(`cannot claim shard ${shard} yet - ${(error as Error).message}`)
@@ -247,12 +252,16 @@ export class Shards implements VacanciesHost {
       })
   }
 
-  async #claim(state: ShardState, find: () => Promise<Vacancy>): Promise<void> {
+  async #claim(
+    state: ShardState,
+    find: () => Promise<Vacancy>,
+    withdrawn?: AbortSignal,
+  ): Promise<void> {
     const context = this.#context
     const { shard } = state
     const vacancy = await find()
     const { last, term, leaseEndMs } = vacancy
-    const request = { streamName: String(shard), last, term: term + 1 }
+    const request = { streamName: String(shard), last, term: term + 1, withdrawn }
     const history = historyAfter(vacancy)
     const ownerRecord = { ...context.ownerRecord(), history }
     const claim = await claimStream(context, request, ownerRecord, this.#stopping.signal)

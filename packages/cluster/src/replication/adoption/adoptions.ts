@@ -14,6 +14,7 @@ import { type LastOwner, lastOwnerOf } from '../term/owners.ts'
 import { pause } from '../retry.ts'
 import { KnownOwners } from './known-owners.ts'
 import { SettledStreams } from './settled.ts'
+import { UnlistedStreams, type UnlistedStreamsHost } from './unlisted-streams.ts'
 import { VanishedStreams } from './vanished-streams.ts'
 import type { SilentStream } from '../stats.ts'
 import { isAheadOfStream, strand } from './rolled-back.ts'
@@ -28,6 +29,9 @@ const MAX_GAP_MS = 6_000
 const MIN_PAUSE_MS = 1_000
 /** Each adopted stream delays a node's next claim by this much, which spreads streams over the nodes. */
 const WAIT_PER_STREAM_MS = 500
+
+/** An owner that is alive can write again after this long without a NATS leader. */
+const ELECTION_MS = 12_000
 
 /** After a failed restore, other nodes get this long to claim the stream before this one retries. */
 const OTHERS_FIRST_MS = 10_000
@@ -57,11 +61,12 @@ export interface AdoptionOptions {
 }
 
 /** Polls the streams of all nodes, and adopts those whose owner is dead. */
-export class Adoptions {
+export class Adoptions implements UnlistedStreamsHost {
   readonly adopted = new Map<string, AdoptedStream>()
   readonly settled = new SettledStreams()
   readonly owners: KnownOwners
   readonly #vanished: VanishedStreams
+  readonly #unlisted: UnlistedStreams
   readonly #silent = new Map<string, Silent>()
   /** Streams that this node failed to restore. */
   readonly #unreadable = new Set<string>()
@@ -94,6 +99,7 @@ export class Adoptions {
   ) {
     this.owners = new KnownOwners(context.replicaStreams)
     this.#vanished = new VanishedStreams(context)
+    this.#unlisted = new UnlistedStreams(context.replicaStreams, this)
     this.owners.onMissing = (streamName, owner) => this.#vanished.add(streamName, owner)
     this.#own = own
     this.#broker = broker
@@ -114,6 +120,7 @@ export class Adoptions {
   /** Polls every three seconds until stopped. */
   async run(): Promise<void> {
     const { clock } = this.#context
+    void this.#watchUnlisted()
     try {
       for (;;) {
         const startMs = clock.now()
@@ -124,6 +131,36 @@ export class Adoptions {
     } catch {
       // Stopped.
     }
+  }
+
+  async #watchUnlisted(): Promise<void> {
+    try {
+      for (;;) {
+        await pause(this.#context.clock, POLL_EVERY_MS, this.#signal)
+        this.#unlisted.tick()
+      }
+    } catch {
+      // Stopped.
+    }
+  }
+
+  get mayAdopt(): boolean {
+    if (this.#options.adoptAfterMs === 0 || this.#broker.isDraining || this.#signal.aborted) {
+      return false
+    }
+    const confirmedMs = this.#own.term?.writer.lastConfirmedMs ?? -Infinity
+    return this.#context.clock.now() - confirmedMs < MAX_GAP_MS
+  }
+
+  onSilent(view: StreamView, owner: LastOwner, ticks: number): void {
+    const silentMs = ticks * POLL_EVERY_MS
+    const leftMs = Math.max(0, Math.max(this.#options.adoptAfterMs, ELECTION_MS) - silentMs)
+    const { why } = this.#plan({ view, leftMs }, owner, silentMs)
+    if (why !== 'due' || this.#taking.has(view.streamName)) return
+    void this.#whileTaking(view, () => {
+      this.#log(view, owner, why)
+      return this.#takeInTurn(view, owner)
+    })
   }
 
   async #poll(): Promise<void> {
@@ -140,7 +177,8 @@ export class Adoptions {
       return
     }
     this.#own.poll(views, last)
-    void this.owners.update(views.filter(({ streamName }) => !this.#isOurs(streamName)))
+    this.#unlisted.listed(views)
+    void this.owners.update(views.filter(({ streamName }) => !this.isOurs(streamName)))
     void this.#vanished.check(views)
     if (this.#options.adoptAfterMs === 0) return
     // A draining node must not take on more messages, and would not create topics for them.
@@ -161,7 +199,7 @@ export class Adoptions {
 
   /** @param polledMs when the poll was sent. Its response may have been slow. */
   #findQuiet(views: readonly StreamView[], polledMs: number): QuietStream[] {
-    const others = views.filter(({ streamName }) => !this.#isOurs(streamName))
+    const others = views.filter(({ streamName }) => !this.isOurs(streamName))
     this.#detector.reset(polledMs - this.#polledMs > MAX_GAP_MS ? [] : others)
     this.#polledMs = polledMs
     const needed = Math.ceil(this.#options.adoptAfterMs / POLL_EVERY_MS)
@@ -178,7 +216,7 @@ export class Adoptions {
     return untilAborted(request, this.#signal)
   }
 
-  #isOurs(streamName: string): boolean {
+  isOurs(streamName: string): boolean {
     return streamName === this.#own.term?.name || this.adopted.has(streamName)
   }
 
@@ -191,7 +229,7 @@ export class Adoptions {
       const { name, streamName } = this.#formerFolders.at(-1)!
       const folder = path.join(this.#options.folder, name)
       const isElsewhere =
-        this.#isOurs(streamName) || views.some((view) => view.streamName === streamName)
+        this.isOurs(streamName) || views.some((view) => view.streamName === streamName)
       const owner = isElsewhere ? undefined : ownerIn(files, folder)
       if (owner === undefined || (await this.#response(this.#own.isSettled(streamName)))) {
         const isAhead = await this.#response(
@@ -218,7 +256,7 @@ export class Adoptions {
       const { streamName, hasLeader } = view
       // The owner of a leaderless stream cannot be read. It is checked in a later poll.
       if (!hasLeader || !unchecked.has(streamName)) continue
-      const isKnown = this.#isOurs(streamName) || this.#taking.has(streamName)
+      const isKnown = this.isOurs(streamName) || this.#taking.has(streamName)
       const owner = isKnown
         ? undefined
         : await this.#response(lastOwnerOf(this.#context.replicaStreams, streamName))
@@ -266,8 +304,11 @@ export class Adoptions {
     const from = why === 'damaged' ? origin : http
     this.#silent.set(streamName, { streamName, from, bytes, ...plan, sinceMs, owner })
     if (why !== known?.why) this.#log(view, owner, why)
-    if (why !== 'due') return
-    const isLast = this.#unreadable.has(streamName)
+    if (why === 'due') await this.#takeInTurn(view, owner)
+  }
+
+  async #takeInTurn(view: StreamView, owner: LastOwner): Promise<void> {
+    const isLast = this.#unreadable.has(view.streamName)
     const waitMs = isLast
       ? OTHERS_FIRST_MS
       : (this.adopted.size + this.#broker.random()) * WAIT_PER_STREAM_MS

@@ -4,6 +4,7 @@ import { StartupError } from '@tsq/daemon'
 
 import {
   type Gap,
+  type Peeked,
   type ReplicaStreams,
   type StreamView,
   type Presence,
@@ -17,13 +18,11 @@ import { codeOf, ERROR, type NatsRequests, parseResponse, reasonOf } from './api
 import { Names } from './names.ts'
 import { ReplicaHealth } from './health/replicas.ts'
 import { type Reserve, StorageFull } from './reserve.ts'
+import { HEALTHY_MS } from './servers/server-choice.ts'
 import type { SpaceWatch } from './space/space-watch.ts'
 import { StreamLimit } from './stream-limit.ts'
 import { listStreams, rangeOf } from './stream-list.ts'
 import { StreamRecords } from './stream-records.ts'
-
-/** A server that accepted a record within this time is not cut off. Each node writes one every 3 s. */
-const HEALTHY_MS = 4_000
 
 /** Replica streams on JetStream. A record's number is its stream sequence. */
 export class JetStreamReplicas implements ReplicaStreams {
@@ -208,6 +207,15 @@ export class JetStreamReplicas implements ReplicaStreams {
 
   lastOwner(streamName: string): Promise<StoredRecord | undefined> {
     return this.#records(streamName).lastOn(this.#names.ownerSubject(streamName))
+  }
+
+  async peek(streamName: string): Promise<Peeked> {
+    const records = this.#records(streamName)
+    const [lastOwner, other] = await Promise.all([
+      records.peekLastOn(this.#names.ownerSubject(streamName)),
+      records.peekLastOn(this.#names.recordSubject(streamName)),
+    ])
+    return { lastOwner, last: (other?.number ?? 0) > (lastOwner?.number ?? 0) ? other : lastOwner }
   }
 
   read(streamName: string, from: number): Promise<StoredRecord[]> {

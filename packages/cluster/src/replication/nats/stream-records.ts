@@ -64,6 +64,11 @@ export class StreamRecords {
     return all.toSorted((a, b) => b.number - a.number || +isIntact(b) - +isIntact(a))[0]
   }
 
+  /** The same without the leader, from whichever replica answers. */
+  async peekLastOn(subject: string): Promise<StoredRecord | undefined> {
+    return (await this.#direct({ last_by_subj: subject }))[0]
+  }
+
   async recover(number: number): Promise<StoredRecord | Gap> {
     const { first } = rangeOf((await this.info()).state)
     // To a leader that has lost the head of the stream, it looks purged.

@@ -1,5 +1,5 @@
 import type { Clock } from '@tsq/broker'
-import { withTimeout } from '@tsq/daemon'
+import { backoffMs, withTimeout } from '@tsq/daemon'
 
 import { type RecordStream, StreamGone, type StoredRecord } from './replica-streams.ts'
 import { isSameRecord } from '../record/record.ts'
@@ -8,6 +8,11 @@ import { isSameRecord } from '../record/record.ts'
 const RESPONSE_MS = 2_000
 /** The retry interval. Short, because nothing responds during an election and every delay adds to the publishers' wait. */
 const RETRY_MS = 1_000
+/**
+ * The retry interval after a conflict that no record explains. A former NATS leader with a hung disk rejects records while the
+ * present one is still storing them.
+ */
+const UNEXPLAINED_BACKOFF = { firstMs: 20, maxMs: RETRY_MS }
 /** Switch servers after this long without success: a server that is cut off from its cluster keeps its connections open. */
 const RECONNECT_MS = 5_000
 
@@ -15,6 +20,8 @@ const RECONNECT_MS = 5_000
 const SMALL_BYTES = 64 * 1024
 const SLOW_BYTES_PER_MS = 128
 const MAX_TRANSFER_MS = 2_000
+
+type Outcome = 'there' | 'unknown' | 'unexplained' | 'gone'
 
 /** Another node owns the stream now, so nothing more may be written to it. */
 export class StreamLost extends Error {
@@ -59,20 +66,25 @@ export class FencedAppender {
    *
    * @param record must not change until then.
    * @param isClaim whether the record starts a term. A claim fails at once if the stream has been deleted.
+   * @param withdrawn like {@link close}, for this record alone.
    * @throws {StreamLost} if another node has claimed the stream, which then lacks the record, or after {@link close}.
    */
-  async write(record: Uint8Array, isClaim = false): Promise<void> {
+  async write(record: Uint8Array, isClaim = false, withdrawn?: AbortSignal): Promise<void> {
     if (this.#isLost) throw new StreamLost('the replica stream belongs to another node')
     if (this.#isWriting) throw new Error('one record at a time')
     this.#isWriting = true
     try {
-      await this.#writeUntilKnown(record, isClaim)
+      await this.#writeUntilKnown(record, isClaim, withdrawn)
     } finally {
       this.#isWriting = false
     }
   }
 
-  async #writeUntilKnown(record: Uint8Array, isClaim: boolean): Promise<void> {
+  async #writeUntilKnown(
+    record: Uint8Array,
+    isClaim: boolean,
+    withdrawn: AbortSignal | undefined,
+  ): Promise<void> {
     const clock = this.#clock
     const startMs = clock.now()
     const transferMs =
@@ -80,9 +92,10 @@ export class FencedAppender {
         ? 0
         : Math.min(record.length / SLOW_BYTES_PER_MS, MAX_TRANSFER_MS)
     let timeoutMs = RESPONSE_MS + transferMs
+    let unexplained = 0
     let cancelReconnect: (() => void) | undefined
     try {
-      while (!this.#isClosed) {
+      while (!this.#isClosed && withdrawn?.aborted !== true) {
         const triedMs = clock.now()
         const outcome = await this.#try(record, timeoutMs)
         // If the first attempt was merely slow, the next one finds its record.
@@ -95,7 +108,9 @@ export class FencedAppender {
           cancelReconnect = this.#reconnectAfter(RECONNECT_MS)
         }
         cancelReconnect ??= this.#reconnectAfter(startMs + transferMs + RECONNECT_MS - clock.now())
-        const leftMs = triedMs + RETRY_MS - clock.now()
+        const retryMs =
+          outcome === 'unexplained' ? backoffMs(UNEXPLAINED_BACKOFF, unexplained++) : RETRY_MS
+        const leftMs = triedMs + retryMs - clock.now()
         if (leftMs > 0) await new Promise<void>((resolve) => clock.after(leftMs, resolve))
       }
     } finally {
@@ -113,9 +128,9 @@ export class FencedAppender {
     return () => cancel()
   }
 
-  async #try(record: Uint8Array, timeoutMs: number): Promise<'there' | 'unknown' | 'gone'> {
+  async #try(record: Uint8Array, timeoutMs: number): Promise<Outcome> {
     const expected = this.#last + 1
-    let findMs = RESPONSE_MS
+    let hasResponse = true
     try {
       if (
         (await this.#withTimeout(this.#stream.append(record, this.#last), timeoutMs)) === expected
@@ -124,16 +139,17 @@ export class FencedAppender {
         return 'there'
       }
     } catch {
-      // The record may have been stored anyway. Use a short timeout for the check, since the stream may have no leader.
-      findMs = RETRY_MS
+      hasResponse = false
     }
+    // The record may have been stored anyway. Without a response the check is short, since the stream may have no leader.
+    const findMs = hasResponse ? RESPONSE_MS : RETRY_MS
     let found: StoredRecord | undefined
     try {
       found = await this.#withTimeout(this.#stream.firstFrom(expected), findMs)
     } catch (error) {
       return error instanceof StreamGone ? 'gone' : 'unknown'
     }
-    if (found === undefined) return 'unknown'
+    if (found === undefined) return hasResponse ? 'unexplained' : 'unknown'
     // A later record also means a new owner, which has purged the record at the expected position.
     if (found.number !== expected || !isSameRecord(found.record, record)) {
       this.#isLost = true

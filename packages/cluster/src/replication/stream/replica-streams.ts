@@ -30,6 +30,12 @@ export interface StoredRecord {
   readonly record: Buffer
 }
 
+/** The newest records that some replica has. */
+export interface Peeked {
+  readonly last: StoredRecord | undefined
+  readonly lastOwner: StoredRecord | undefined
+}
+
 /** Records that no replica has, from the requested one up to `end`, exclusive. */
 export interface Gap {
   readonly cause: 'purged' | 'lost'
@@ -97,6 +103,8 @@ export interface ReplicaStreams {
   stream(streamName: string): RecordStream
   /** The latest owner record; undefined if there is none. @throws {StreamGone} */
   lastOwner(streamName: string): Promise<StoredRecord | undefined>
+  /** Works while the stream's NATS leader does not respond. Any replica may answer, so the result may be outdated. */
+  peek(streamName: string): Promise<Peeked>
   /**
    * Records from `from` on, ascending, up to 16 MiB or so at a time. Any replica may answer, so the newest may be missing, and
    * so may those that its disk has damaged.

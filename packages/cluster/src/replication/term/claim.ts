@@ -17,6 +17,8 @@ export interface ClaimRequest {
   readonly last: number
   /** The new term, higher than all earlier ones. */
   readonly term: number
+  /** Ends the retries, and the claim fails. An attempt in flight may still succeed, and then counts. */
+  readonly withdrawn?: AbortSignal | undefined
 }
 
 /** The result of a successful claim. */
@@ -37,7 +39,7 @@ export interface Claim {
  */
 export async function claimStream(
   { replicaStreams, clock }: { replicaStreams: Pick<ReplicaStreams, 'stream'>; clock: Clock },
-  { streamName, last, term }: ClaimRequest,
+  { streamName, last, term, withdrawn }: ClaimRequest,
   ownerRecord: OwnerRecord,
   signal: AbortSignal,
 ): Promise<Claim | undefined> {
@@ -52,7 +54,7 @@ export async function claimStream(
   setMaxListeners(0, signal)
   signal.addEventListener('abort', giveUp)
   try {
-    await appender.write(record, true)
+    await appender.write(record, true, withdrawn)
   } catch (error) {
     signal.throwIfAborted()
     if (error instanceof StreamLost) return undefined

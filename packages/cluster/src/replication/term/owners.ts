@@ -1,4 +1,4 @@
-import { type ReplicaStreams, StreamGone } from '../stream/replica-streams.ts'
+import { type ReplicaStreams, type StoredRecord, StreamGone } from '../stream/replica-streams.ts'
 import { type OwnerRecord, decodeOwnerRecord } from './owner-record.ts'
 import { readRecord } from '../record/record.ts'
 
@@ -22,6 +22,11 @@ export async function lastOwnerOf(
     if (error instanceof StreamGone) return undefined
     throw error
   })
+  return ownerOf(stored)
+}
+
+/** Undefined unless this is an intact owner record. */
+export function ownerOf(stored: StoredRecord | undefined): LastOwner | undefined {
   const record = stored && readRecord(stored.record)
   const ownerRecord = record?.entries[0] && decodeOwnerRecord(record.entries[0].body)
   if (ownerRecord === undefined) return undefined

@@ -1,5 +1,6 @@
 import {
   type Gap,
+  type Peeked,
   StreamGone,
   type ReplicaStreams,
   type StreamView,
@@ -139,6 +140,12 @@ export class MemoryStreams implements ReplicaStreams {
       if (kind === ENTRY.owner || kind === ENTRY.stopped) return { number, record: record! }
     }
     return undefined
+  }
+
+  async peek(streamName: string): Promise<Peeked> {
+    const { last: number, records } = this.#existing(streamName)
+    const record = records.get(number)
+    return { last: record && { number, record }, lastOwner: await this.lastOwner(streamName) }
   }
 
   async read(streamName: string, from: number): Promise<StoredRecord[]> {

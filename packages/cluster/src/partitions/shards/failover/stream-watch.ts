@@ -45,6 +45,17 @@ export class StreamWatch {
     return true
   }
 
+  /** A watch for other polls of the same stream. It takes over what is known of the last record and of the leader's life. */
+  fork(): StreamWatch {
+    const fork = new StreamWatch()
+    fork.view = this.view
+    fork.#viewMs = this.#viewMs
+    fork.#viewSentMs = this.#viewSentMs
+    fork.#seenMs = this.#seenMs
+    fork.#activeMs = this.#activeMs
+    return fork
+  }
+
   /** Notes that the shard's leader was alive at this time. */
   noteLife(atMs: number): void {
     this.#activeMs = Math.max(this.#activeMs, atMs)

@@ -1,6 +1,7 @@
 import type { StreamView } from '../../../replication/stream/replica-streams.ts'
 import { FORMAT } from '../../../replication/term/owner-record.ts'
 import { lastOwnerOf } from '../../../replication/term/owners.ts'
+import { readReplicaEnd } from '../../../replication/term/replica-end.ts'
 import type { Take } from '../../peers/messages.ts'
 import type { Peers } from '../../peers/peers.ts'
 import type { Former, RoleContext, Watched } from '../roles.ts'
@@ -19,7 +20,7 @@ export interface VacanciesHost {
   readonly isAvailable: boolean
   /** Whether this node could claim the shard now. */
   mayClaim(shard: number): boolean
-  startClaim(shard: number, find: () => Promise<Vacancy>): void
+  startClaim(shard: number, find: () => Promise<Vacancy>, withdrawn?: AbortSignal): void
   /** Called with each view of a shard that has no leader. */
   onLeaderless(shard: number, view: StreamView): void
 }
@@ -51,8 +52,21 @@ export class Vacancies {
 
   /** Runs once a second. */
   poll(): void {
-    for (const [shard, watched] of this.#watched) this.#noteAnnouncements(shard, watched)
+    for (const [shard, watched] of this.#watched) {
+      this.#noteAnnouncements(shard, watched)
+      if (this.#isUnreadable(shard, watched)) void this.#readReplicas(shard, watched)
+      else watched.replicas = undefined
+    }
     if (this.#cancelProbe === undefined) this.#probe()
+  }
+
+  /** Call when a node has announced itself. After an outage of NATS, a leader is heard before a claim can be stored. */
+  statusChanged(): void {
+    for (const { shard, watched } of this.#context.table.all) {
+      if (watched?.withdrawal === undefined || this.#peers.leaderOf(shard) === undefined) continue
+      watched.withdrawal.abort()
+      watched.withdrawal = undefined
+    }
   }
 
   stop(): void {
@@ -125,9 +139,9 @@ export class Vacancies {
 
   /** Finds out who wrote the last record, and whether that process is still connected. */
   async #examine(shard: number, watched: Watched, view: StreamView): Promise<void> {
-    if (watched.isExamining === true) return
-    const { replicaStreams, logger } = this.#context
-    watched.isExamining = true
+    if (watched.examiningSinceMs !== undefined) return
+    const { replicaStreams, logger, clock } = this.#context
+    watched.examiningSinceMs = clock.now()
     try {
       const former = formerOf(watched) ?? (await this.#readFormer(view))
       watched.former = former
@@ -144,7 +158,7 @@ export class Vacancies {
       }
       watched.lastProblem = message
     } finally {
-      watched.isExamining = false
+      watched.examiningSinceMs = undefined
     }
   }
 
@@ -155,9 +169,43 @@ export class Vacancies {
     return { ...owner, view, isConnected: true }
   }
 
+  /** Whether the shard seems vacant, while its stream's NATS leader does not answer the reads that precede a claim. */
+  #isUnreadable(shard: number, { watch, examiningSinceMs = Infinity }: Watched): boolean {
+    if (watch.view === undefined || this.#isAnnounced(shard) || !this.#host.mayClaim(shard)) {
+      return false
+    }
+    const silentMs = this.#context.clock.now() - Math.min(watch.sentMs, examiningSinceMs)
+    return watch.polls === 0 || silentMs > STALE_MS
+  }
+
+  /** The claim is then the write that makes NATS replace a leader with a hung disk. It is repeated until there is another. */
+  async #readReplicas(shard: number, watched: Watched): Promise<void> {
+    const { replicaStreams, clock } = this.#context
+    const replicas = (watched.replicas ??= { watch: watched.watch.fork() })
+    if (replicas.isReading === true) return
+    const { watch } = replicas
+    const sentMs = clock.now()
+    replicas.isReading = true
+    const end = await readReplicaEnd(replicaStreams, String(shard))
+    replicas.isReading = false
+    if (end === undefined || end.last < watch.view!.last || watched.replicas !== replicas) return
+    const view = { ...watch.view!, last: end.last }
+    watch.observe(view, sentMs, clock.now())
+    if (end.owner.ownerRecord.format > FORMAT || !this.#isUnreadable(shard, watched)) return
+    const withdrawal = (watched.withdrawal ??= new AbortController())
+    this.#claimIfDue(shard, watch, { ...end.owner, view, isConnected: true }, withdrawal.signal)
+  }
+
   #consider(shard: number, watched: Watched): void {
-    const { watch } = watched
-    const former = formerOf(watched)
+    this.#claimIfDue(shard, watched.watch, formerOf(watched))
+  }
+
+  #claimIfDue(
+    shard: number,
+    watch: StreamWatch,
+    former: Former | undefined,
+    withdrawn?: AbortSignal,
+  ): void {
     if (former === undefined || watch.polls === 0 || !this.#host.mayClaim(shard)) return
     const { key, last } = former.view
     const isReleased = former.ownerRecord.waitMs !== undefined && former.number === last
@@ -173,7 +221,8 @@ export class Vacancies {
     const leaseEndMs = isReleased ? -Infinity : watch.leaseEndMs
     const { term, writer } = former
     const { history } = former.ownerRecord
-    this.#host.startClaim(shard, async () => ({ key, last, term, writer, history, leaseEndMs }))
+    const vacancy = { key, last, term, writer, history, leaseEndMs }
+    this.#host.startClaim(shard, async () => vacancy, withdrawn)
   }
 
   #isSuccessor(shard: number): boolean {

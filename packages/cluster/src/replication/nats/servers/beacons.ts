@@ -1,0 +1,98 @@
+// NATS does not relay a message through a third server, and tells a client nothing about its routes. So the nodes measure them.
+//
+// Some node sends a beacon through each server twice a second. It names that server and those whose beacons arrive there. As with
+// OSPF's hello packets, a route works once a beacon from the other end names this one.
+
+import * as json from '../../../json-codec.ts'
+
+export const BEACON_SUBJECT = 'beacon'
+export const BEACON_MS = 500
+/** A server counts as lost after this many rounds without its beacon. */
+const MISSED_ROUNDS = 5
+/** Beacons that were queued arrive together, and count as one round. */
+const MIN_ROUND_MS = 0.8 * BEACON_MS
+/** Larger than a packet, so that a path that drops only large packets stalls now, and not at the next large record. */
+const PADDING = ' '.repeat(2_048)
+const PADDED_EVERY = 8
+
+interface Beacon {
+  /** Identifies the sender's connection. */
+  readonly from: string
+  readonly server: string
+  readonly hears: readonly string[]
+}
+
+const BEACON = json.object<Beacon>({
+  from: ['from', json.string],
+  server: ['server', json.string],
+  hears: ['hears', json.array(json.string)],
+})
+
+/** The rounds in which a server's last beacon arrived, and the last one that named this server. */
+interface Heard {
+  round: number
+  mutualRound: number
+}
+
+/**
+ * The beacons of one connection. Time is counted in rounds, which are the arrivals of the own server's beacons. A connection that is
+ * merely slow delays all beacons alike, and so loses no server.
+ */
+export class Beacons {
+  readonly #id: string
+  readonly #server: string
+  readonly #heard = new Map<string, Heard>()
+  #round = 0
+  #roundMs = -Infinity
+  #ticks = 0
+  #hasEcho = false
+  /** Whether another node has sent a beacon through this server since the last tick. */
+  #isCovered = false
+
+  /** @param id unique to this connection. */
+  constructor(id: string, server: string) {
+    this.#id = id
+    this.#server = server
+  }
+
+  /** How many servers this one exchanges messages with, including itself. 0 until a large beacon has come back. */
+  get reach(): number {
+    if (!this.#hasEcho) return 0
+    let count = 1
+    for (const { mutualRound } of this.#heard.values()) {
+      if (this.#round - mutualRound < MISSED_ROUNDS) count += 1
+    }
+    return count
+  }
+
+  /** Call every {@link BEACON_MS}. Returns the beacon to send, if any. One sender for each server is enough. */
+  tick(): Uint8Array | undefined {
+    const isPadded = this.#ticks++ % PADDED_EVERY === 0
+    const isDue = this.#hasEcho ? !this.#isCovered : isPadded
+    this.#isCovered = false
+    if (!isDue) return undefined
+    const beacon = { from: this.#id, server: this.#server, hears: [...this.#heard.keys()] }
+    const bytes = json.toBytes(BEACON, beacon)
+    return isPadded ? Buffer.concat([bytes, Buffer.from(PADDING)]) : bytes
+  }
+
+  receive(body: Buffer, nowMs: number): void {
+    const beacon = json.tryParse(BEACON, body)
+    if (beacon === undefined) return
+    if (beacon.server !== this.#server) {
+      const heard = this.#heard.get(beacon.server) ?? { round: 0, mutualRound: -Infinity }
+      heard.round = this.#round
+      if (beacon.hears.includes(this.#server)) heard.mutualRound = this.#round
+      this.#heard.set(beacon.server, heard)
+      return
+    }
+    if (beacon.from === this.#id) this.#hasEcho = true
+    else this.#isCovered = true
+    if (nowMs - this.#roundMs < MIN_ROUND_MS) return
+    this.#roundMs = nowMs
+    this.#round += 1
+    for (const [server, { round }] of this.#heard) {
+      if (this.#round - round >= MISSED_ROUNDS) this.#heard.delete(server)
+    }
+  }
+}
