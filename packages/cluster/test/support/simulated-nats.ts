@@ -11,6 +11,7 @@ import {
 import type { ReplicaStreams } from '../../src/replication/stream/replica-streams.ts'
 import type { Cluster } from '../../src/replication/transport.ts'
 import { MemoryStreams } from '../replication/stream/memory-streams.ts'
+import type { Machines } from './machines/machines.ts'
 import type { SimulatedNetwork } from './simulated-network.ts'
 
 /** Small, so that records and forwarded batches are split. */
@@ -45,6 +46,8 @@ export class SimulatedNats {
   readonly links = new Set<Link>()
   /** The processes that accept direct connections, by address. */
   readonly networks = new Map<string, SimulatedNetwork>()
+  /** If set before the nodes start, they use its servers and its network in place of a {@link Link}. */
+  machines: Machines | undefined
   linkCount = 0
   noQuorumUntilMs = 0
   /** The chance that one transfer is lost, and also that it takes seconds. */
@@ -141,6 +144,7 @@ export class Link implements Bus {
       delete: (streamName) => this.#call(() => replicaStreams.delete(streamName)),
       purge: (...args) => this.#call(() => replicaStreams.purge(...args)),
       lastOwner: (streamName) => this.#call(() => replicaStreams.lastOwner(streamName)),
+      peek: (streamName) => this.#call(() => replicaStreams.peek(streamName)),
       read: async (...args) => {
         const page = await this.#call(
           () => replicaStreams.read(...args),

@@ -1,4 +1,4 @@
-import type { Pipe, ProcessClock } from '@tsq/testing/simulation'
+import type { ProcessClock } from '@tsq/testing/simulation'
 
 import type {
   Network,
@@ -6,6 +6,7 @@ import type {
   WireEvents,
   WireListener,
 } from '../../src/partitions/direct/network.ts'
+import { Flow } from './machines/paths.ts'
 import type { SimulatedNats } from './simulated-nats.ts'
 
 /** One process's direct connections. Like TCP they keep their order, but they stall, split writes, and break at any byte. */
@@ -68,7 +69,7 @@ class End implements Wire {
   #other: End | undefined
   readonly #network: SimulatedNetwork
   #isClosed = false
-  #outgoing: Pipe | undefined
+  #outgoing: Pick<Flow, 'send'> | undefined
 
   constructor(network: SimulatedNetwork, events: WireEvents) {
     this.#network = network
@@ -80,7 +81,13 @@ class End implements Wire {
     const [near, far] = [this.#network, other.#network]
     const cutMs = () => Math.max(near.cutUntilMs, far.cutUntilMs) - near.nats.timeline.now
     this.#other = other
-    this.#outgoing = near.nats.directPaths.pipe(far.clock, cutMs)
+    const { machines, directPaths } = near.nats
+    if (machines === undefined) {
+      this.#outgoing = directPaths.pipe(far.clock, cutMs)
+      return
+    }
+    const [from, to] = [machines.machineOf(near.clock), machines.machineOf(far.clock)]
+    this.#outgoing = new Flow(machines.paths, from, to, 'nsqd', far.clock)
   }
 
   write(bytes: Buffer): void {
@@ -92,13 +99,13 @@ class End implements Wire {
       this.send(() => {
         if (random.chance(trouble)) return this.reset()
         other.events.onBytes(Buffer.from(part))
-      })
+      }, part.length)
     }
   }
 
   /** Runs `arrive` in the other process, after all that was sent before. */
-  send(arrive: () => void): void {
-    this.#outgoing!.send(() => this.#other!.#isClosed || arrive())
+  send(arrive: () => void, bytes = 0): void {
+    this.#outgoing!.send(() => this.#other!.#isClosed || arrive(), bytes)
   }
 
   close(): void {

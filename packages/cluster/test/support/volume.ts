@@ -6,6 +6,8 @@ import { FaultyFiles, noSpace } from '@tsq/broker/testing'
 /** The free space of one machine, which outlives its processes. Another program takes whatever is deleted. */
 export class Volume {
   freeBytes = Infinity
+  /** Called for each write, as by a slow or hung disk that blocks the process. */
+  onWrite: () => void = () => undefined
   #fillCount = 0
 
   /** Returns the function that ends it. */
@@ -44,6 +46,7 @@ export class VolumeFiles extends FaultyFiles {
   }
 
   override writev(descriptor: number, buffers: readonly Uint8Array[]): number {
+    this.#volume.onWrite()
     this.roomBytes = this.#volume.freeBytes
     const written = super.writev(descriptor, buffers)
     this.#volume.freeBytes -= written
@@ -51,6 +54,7 @@ export class VolumeFiles extends FaultyFiles {
   }
 
   override *replaceInSteps(file: string, parts: readonly Uint8Array[], sync: boolean): Steps<void> {
+    this.#volume.onWrite()
     if (this.#volume.freeBytes === 0) throw noSpace()
     this.roomBytes = this.#volume.freeBytes
     yield* super.replaceInSteps(file, parts, sync)

@@ -47,6 +47,7 @@ export class SimulatedNode {
   readonly nodeId: number
   /** Differs for each process. */
   readonly name: string
+  readonly flags: Flags
   readonly clock: ProcessClock
   readonly link: Link
   readonly network: SimulatedNetwork
@@ -99,7 +100,10 @@ export class SimulatedNode {
     const ownRandom = new Random(random.below(2 ** 30))
     this.nodeId = nodeId
     this.name = name
+    this.flags = flags
     this.clock = clock
+    const { machines } = nats
+    machines?.place(clock, nodeId, { address: name, reach: () => this.replication.reach })
     this.files = files
     this.link = new Link(nats, clock)
     this.network = new SimulatedNetwork(nats, clock, name)
@@ -111,9 +115,10 @@ export class SimulatedNode {
       files: disk,
       logger,
       network: options.directForwarding ? this.network : undefined,
+      ...(machines && { askNode: (address: string) => machines.askNode(clock, address) }),
       limits: LIMITS,
       freeBytes: () => volume.freeBytes - ADOPTION_RESERVE_BYTES,
-      connect: async () => this.link.cluster,
+      connect: async (signal) => machines?.connect(clock, logger, signal) ?? this.link.cluster,
     })
     const broker = new Broker(
       { ...options, prefersNear: false },
@@ -183,6 +188,7 @@ export class SimulatedNode {
     this.isListening = false
     this.isStopping = this.clock.isDead = true
     this.link.close()
+    this.network.nats.machines?.exit(this.clock)
     this.network.reset()
     this.network.close()
     for (const connection of this.connections) connection.destroy()

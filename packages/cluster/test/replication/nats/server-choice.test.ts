@@ -1,0 +1,98 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { SILENT_LOGGER } from '@tsq/broker'
+import { Random, SEED } from '@tsq/testing'
+import { ProcessClock, Timeline } from '@tsq/testing/simulation'
+
+import { Beacons } from '../../../src/replication/nats/servers/beacons.ts'
+import { Machines } from '../../support/machines/machines.ts'
+import { MACHINES, type PathFault } from '../../support/machines/paths.ts'
+import { SimulatedNats } from '../../support/simulated-nats.ts'
+
+/** A process on each machine, which is connected to every server. */
+class Processes extends Machines {
+  moves = 0
+
+  static async start(seed = SEED): Promise<Processes> {
+    const timeline = new Timeline()
+    const all = new Processes(new SimulatedNats(timeline, new Random(seed)))
+    const logger = { ...SILENT_LOGGER, info: () => void (all.moves += 1), warn: () => undefined }
+    for (const machine of MACHINES) {
+      const clock = new ProcessClock(timeline)
+      all.place(clock, machine + 1)
+      await timeline.wait(all.connect(clock, logger, new AbortController().signal))
+    }
+    await all.pass(6_000)
+    all.moves = 0
+    return all
+  }
+
+  get choices() {
+    return Array.from(this.links.values(), ({ choice }) => choice)
+  }
+
+  get used(): string[] {
+    return this.choices.map(({ url }) => url)
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.nats.timeline.pass(ms)
+  }
+
+  harmRoute(from: number, to: number, state: PathFault['state']): void {
+    const sinceMs = this.nats.timeline.now
+    this.paths.faults.push({ from, to, traffic: 'routes', state, sinceMs, untilMs: 1e9 })
+  }
+}
+
+for (const state of ['cut', 'drops large packets'] as const) {
+  test(`all meet on the third server, and stay, if a route ${state} in one direction`, async () => {
+    for (let seed = SEED; seed < SEED + 3; seed++) {
+      const all = await Processes.start(seed)
+      all.harmRoute(0, 2, state)
+      await all.pass(state === 'cut' ? 8_000 : 14_000)
+      assert.deepEqual(all.used, ['nats1', 'nats1', 'nats1'])
+      all.moves = 0
+      for (const choice of all.choices) choice.leave()
+      await all.pass(3_000)
+      assert.equal(all.moves, 0)
+    }
+  })
+}
+
+test('only the users of a server move when it ends, and nobody when it returns', async () => {
+  for (let seed = SEED; seed < SEED + 3; seed++) {
+    const all = await Processes.start(seed)
+    const users = all.used.filter((url) => url === 'nats0').length
+    all.servers[0]!.kill()
+    await all.pass(50)
+    assert.ok(all.choices.every(({ url, connection }) => url !== 'nats0' && connection))
+    await all.pass(8_000)
+    all.servers[0]!.isKilled = false
+    await all.pass(8_000)
+    assert.equal(all.moves, users)
+  }
+})
+
+test('a server on which writes stall is left for each of the others in turn', async () => {
+  const choice = (await Processes.start()).choices[0]!
+  const seen = new Set([choice.url])
+  for (let i = 0; i < 2; i++) {
+    choice.leave()
+    seen.add(choice.url)
+  }
+  assert.equal(seen.size, 3)
+})
+
+test('beacons that wait behind a large record lose no server', () => {
+  const beacons = new Beacons('own', 'a')
+  const from = (server: string) => Buffer.from(JSON.stringify({ from: 'x', server, hears: ['a'] }))
+  assert.equal(beacons.reach, 0)
+  beacons.receive(Buffer.from(beacons.tick()!), 0)
+  beacons.receive(from('b'), 0)
+  for (let i = 0; i < 20; i++) beacons.receive(from('a'), 10_000)
+  assert.equal(beacons.reach, 2)
+  for (let i = 1; i <= 5; i++) beacons.receive(from('a'), 10_000 + i * 500)
+  assert.equal(beacons.reach, 1)
+})

@@ -1,0 +1,102 @@
+// The network between three machines, and the TCP connections over it.
+
+import type { Random } from '@tsq/testing'
+import { Pipe, type Scheduler, type Timeline } from '@tsq/testing/simulation'
+
+export const MACHINES = [0, 1, 2] as const
+/** A message above this size needs a full packet. */
+const PACKET_BYTES = 1_400
+/** A slow path has this latency and 1 Mbit/s. */
+const SLOW = { latencyMs: 250, bytesPerMs: 125 }
+
+/** TCP sends no new data once it has missed its acknowledgements for this long. */
+const UNACKNOWLEDGED_MS = 500
+
+/** Between NATS servers, from nsqd to NATS and back, and between nsqds. */
+export type Traffic = 'routes' | 'clients' | 'nsqd'
+
+export interface PathFault {
+  readonly from: number
+  readonly to: number
+  readonly traffic: Traffic
+  readonly state: 'cut' | 'slow' | 'drops large packets'
+  readonly sinceMs: number
+  readonly untilMs: number
+}
+
+export class Paths {
+  readonly faults: PathFault[] = []
+  readonly timeline: Timeline
+  readonly #random: Random
+
+  constructor(timeline: Timeline, random: Random) {
+    this.timeline = timeline
+    this.#random = random
+  }
+
+  faultOf(from: number, to: number, traffic: Traffic): PathFault | undefined {
+    const { now } = this.timeline
+    return this.faults.find(
+      (one) => one.from === from && one.to === to && one.traffic === traffic && one.untilMs > now,
+    )
+  }
+
+  /** Whether a new connection can be made. */
+  connects(from: number, to: number, traffic: Traffic): boolean {
+    return [this.faultOf(from, to, traffic), this.faultOf(to, from, traffic)].every(
+      (fault) => fault?.state !== 'cut',
+    )
+  }
+
+  latencyMs(from: number, to: number, traffic: Traffic, bytes = 0): number {
+    const isSlow = this.faultOf(from, to, traffic)?.state === 'slow'
+    return this.#random.between(1, 4) + (isSlow ? SLOW.latencyMs + bytes / SLOW.bytesPerMs : 0)
+  }
+}
+
+/** One direction of a TCP connection. Nothing overtakes a packet that is dropped, and all arrives once the path is repaired. */
+export class Flow {
+  readonly #paths: Paths
+  readonly #ends: readonly [from: number, to: number, traffic: Traffic]
+  readonly #pipe: Pipe
+  #stalledUntilMs = 0
+  #bytes = 0
+
+  constructor(paths: Paths, from: number, to: number, traffic: Traffic, receiver: Scheduler) {
+    this.#paths = paths
+    this.#ends = [from, to, traffic]
+    this.#pipe = new Pipe(
+      receiver,
+      () => paths.latencyMs(from, to, traffic, this.#bytes),
+      () => this.#blockedMs,
+    )
+  }
+
+  get #blockedMs(): number {
+    const [from, to, traffic] = this.#ends
+    const { now } = this.#paths.timeline
+    const [out, back] = [
+      this.#paths.faultOf(from, to, traffic),
+      this.#paths.faultOf(to, from, traffic),
+    ]
+    const isUnacknowledged = back?.state === 'cut' && now > back.sinceMs + UNACKNOWLEDGED_MS
+    const cut = out?.state === 'cut' ? out : isUnacknowledged ? back : undefined
+    return Math.max(cut?.untilMs ?? 0, this.#stalledUntilMs) - now
+  }
+
+  get isBlocked(): boolean {
+    return this.#blockedMs > 0
+  }
+
+  /** Stalls the connection if the path drops a message of this size. */
+  carry(bytes: number): void {
+    const fault = bytes > PACKET_BYTES ? this.#paths.faultOf(...this.#ends) : undefined
+    if (fault?.state === 'drops large packets') this.#stalledUntilMs = fault.untilMs
+  }
+
+  send(arrive: () => void, bytes = 0): void {
+    this.carry(bytes)
+    this.#bytes = bytes
+    this.#pipe.send(arrive)
+  }
+}

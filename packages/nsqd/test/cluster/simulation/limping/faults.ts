@@ -1,0 +1,153 @@
+// Every way for one of three machines to limp. Machine 0 is at fault, and a link at fault is the one between machines 0 and 2.
+
+import type { DiskState, Machines, PathFault, Traffic } from '@tsq/cluster/testing'
+
+import type { SimulatedCluster } from '../cluster.ts'
+import type { SimulatedNode } from '../node.ts'
+
+export interface Stage {
+  readonly cluster: SimulatedCluster
+  readonly machines: Machines
+  /** The nsqd of machine 0. */
+  readonly node: SimulatedNode
+  /** How long the fault lasts. */
+  readonly ms: number
+}
+
+export interface Fault {
+  begin(stage: Stage): void
+  /** Whether the nsqd of machine 0 may be of no use meanwhile. Its probes must then fail. */
+  readonly mayDisableNode?: boolean
+}
+
+/** How long each write to a slow disk blocks nsqd. */
+const SLOW_WRITE_MS = 100
+const ALL: readonly Traffic[] = ['routes', 'clients', 'nsqd']
+
+interface NetworkState {
+  readonly state: PathFault['state']
+  readonly traffic: readonly Traffic[]
+  readonly only?: 'out' | 'in'
+}
+
+const LARGE_DROPPED: NetworkState = { state: 'drops large packets', traffic: ALL }
+const NETWORK: Readonly<Record<string, NetworkState>> = {
+  cut: { state: 'cut', traffic: ALL },
+  'cut outwards': { state: 'cut', traffic: ALL, only: 'out' },
+  'cut inwards': { state: 'cut', traffic: ALL, only: 'in' },
+  "cut for NATS's routes": { state: 'cut', traffic: ['routes'] },
+  "cut for NATS's clients": { state: 'cut', traffic: ['clients'] },
+  "cut for nsqd's port": { state: 'cut', traffic: ['nsqd'] },
+  slow: { state: 'slow', traffic: ALL },
+  'drops large packets': LARGE_DROPPED,
+}
+
+function network({ state, traffic, only }: NetworkState, others: readonly number[]): Fault {
+  const begin = ({ machines, cluster, ms }: Stage): void => {
+    const sinceMs = cluster.timeline.now
+    for (const other of others) {
+      for (const one of traffic) {
+        const fault = { state, traffic: one, sinceMs, untilMs: sinceMs + ms }
+        if (only !== 'in') machines.paths.faults.push({ ...fault, from: 0, to: other })
+        if (only !== 'out') machines.paths.faults.push({ ...fault, from: other, to: 0 })
+      }
+    }
+  }
+  const isIsolated = others.length > 1 && traffic === ALL && state !== 'slow'
+  return { begin, mayDisableNode: isIsolated }
+}
+
+/** A server that has turned JetStream off needs a restart. */
+const natsDisk =
+  (state: DiskState) =>
+  ({ machines, cluster, ms }: Stage): void => {
+    const server = machines.servers[0]!
+    server.disk = state
+    cluster.timeline.after(ms, () => {
+      server.disk = 'working'
+      server.isApiBlocked = server.isJetStreamOff = false
+    })
+  }
+
+/** nsqd writes on its main thread. */
+function blockWrites({ cluster, node, ms }: Stage, writeMs: number): void {
+  const { timeline } = cluster
+  const endMs = timeline.now + ms
+  cluster.diskOf(node.nodeId).onWrite = () => {
+    if (timeline.now < endMs) node.clock.pauseFor(Math.min(writeMs, endMs - timeline.now))
+  }
+}
+
+const DISKS: Readonly<Record<string, readonly [nats: Fault['begin'], nsqd: Fault['begin']]>> = {
+  hung: [natsDisk('hung'), (stage) => blockWrites(stage, Infinity)],
+  slow: [natsDisk('slow'), (stage) => blockWrites(stage, SLOW_WRITE_MS)],
+  'read-only': [
+    natsDisk('failing'),
+    ({ cluster, node, ms }) => {
+      node.disk.makeReadOnly()
+      cluster.timeline.after(ms, () => node.disk.heal())
+    },
+  ],
+  full: [
+    natsDisk('failing'),
+    ({ cluster, node, ms }) => void cluster.timeline.after(ms, cluster.diskOf(node.nodeId).fill(0)),
+  ],
+}
+
+const freezeNats = ({ machines, ms }: Stage): void => machines.servers[0]!.clock.pauseFor(ms)
+const freezeNsqd = ({ node, ms }: Stage): void => node.clock.pauseFor(ms)
+
+function killNats({ machines, cluster, ms }: Stage): void {
+  const server = machines.servers[0]!
+  server.kill()
+  cluster.timeline.after(ms, () => (server.isKilled = false))
+}
+
+function killNsqd({ cluster, node, ms }: Stage): void {
+  node.kill()
+  cluster.timeline.after(ms, () => cluster.restart(node, node.flags))
+}
+
+const PROCESSES: typeof DISKS = { frozen: [freezeNats, freezeNsqd], killed: [killNats, killNsqd] }
+
+/** A name is needed only to connect, so all connections are reset a while after the lookups have begun to suffer. */
+function names(state: 'slow' | 'failing', count: number): Fault {
+  const begin = ({ machines, cluster, ms }: Stage): void => {
+    for (const { name } of machines.servers.slice(0, count)) machines.names.set(name, state)
+    const reset = (servers: Machines['servers']): void => {
+      for (const { clients } of servers) for (const client of clients) client.reset()
+    }
+    reset(machines.servers.slice(0, 1))
+    cluster.timeline.after(ms / 2, () => reset(machines.servers))
+    cluster.timeline.after(ms, () => machines.names.clear())
+  }
+  return { begin }
+}
+
+function eitherOrBoth(what: string, states: typeof DISKS): [string, Fault][] {
+  return Object.entries(states).flatMap(([state, [nats, nsqd]]): [string, Fault][] => {
+    const mayDisableNode = state !== 'slow'
+    const both = (stage: Stage): void => {
+      nats(stage)
+      nsqd(stage)
+    }
+    return [
+      [`NATS's ${what}: ${state}`, { begin: nats }],
+      [`nsqd's ${what}: ${state}`, { begin: nsqd, mayDisableNode }],
+      [`each ${what}: ${state}`, { begin: both, mayDisableNode }],
+    ]
+  })
+}
+
+export const FAULTS: Readonly<Record<string, Fault>> = Object.fromEntries([
+  ...Object.entries(NETWORK).flatMap(([name, state]): [string, Fault][] => [
+    [`link: ${name}`, network(state, [2])],
+    [`machine: ${name}`, network(state, [1, 2])],
+  ]),
+  // Only this way do messages keep arriving in one direction.
+  ['link: drops large packets outwards', network({ ...LARGE_DROPPED, only: 'out' }, [2])],
+  ...eitherOrBoth('disk', DISKS),
+  ...eitherOrBoth('process', PROCESSES),
+  ['names: slow', names('slow', 3)],
+  ['names: one fails', names('failing', 1)],
+])

@@ -1,0 +1,161 @@
+// One machine limps, while clients use a partitioned topic through every node. Each node leads one shard, so one scenario has every
+// position of a shard's leader and of a client.
+
+import { Partitioner } from '@tsq/broker'
+import { MACHINES, Machines, META } from '@tsq/cluster/testing'
+import type { ChannelName } from '@tsq/protocol'
+
+import { DEFAULT_FLAGS } from '../../faults/loaded-cluster.ts'
+import { SimulatedCluster } from '../cluster.ts'
+import type { SimulatedNode } from '../node.ts'
+import { channelOf, Clients, type Journey, SHARED } from './clients.ts'
+import { FAULTS } from './faults.ts'
+
+/** Every key must flow again this long after the fault has begun. */
+export const RECOVERY_MS = 30_000
+/** From then on, a message may take this long. */
+const LATENCY_MS = 8_000
+const FAULT_MS = RECOVERY_MS + LATENCY_MS + 4_000
+const HEALED_MS = 120_000
+const CONTROL = 'control'
+const CONTROL_MS = 500
+const PARTITIONS = 3
+const ORDER_BY = 'json:/key'
+
+/** The machine whose NATS server leads. `mixed` leaves each stream where it happens to be. */
+export const NATS_LEADERS = [0, 1, 2, 'mixed'] as const
+
+export interface Row {
+  readonly fault: string
+  readonly natsLeader: (typeof NATS_LEADERS)[number]
+}
+
+export const ROWS: readonly Row[] = NATS_LEADERS.flatMap((natsLeader) =>
+  Object.keys(FAULTS).map((fault) => ({ fault, natsLeader })),
+)
+
+export interface Outcome {
+  readonly violations: readonly string[]
+  readonly acked: number
+  /** The longest that a message took from its first publish to its consumers, through nodes that had to work. */
+  readonly pauseMs: number
+  /** The longest time without an acknowledgement from a plain stream. */
+  readonly controlMs: number
+}
+
+/** The seed chooses the meta leader, the NATS server of each node, the standbys and all delays. */
+export async function runLimping(seed: number, { fault, natsLeader }: Row): Promise<Outcome> {
+  const cluster = new SimulatedCluster(seed)
+  const { timeline, random, history, nats } = cluster
+  const machines = (nats.machines = new Machines(nats))
+  const clients = await startClients(cluster)
+  const control = watchControl(machines)
+  await timeline.pass(random.between(3_000, 6_000))
+  for (const [name, group] of machines.jetStream.groups) {
+    if (natsLeader !== 'mixed' && name !== META) group.moveTo(machines.servers[natsLeader]!)
+  }
+
+  const startMs = timeline.now
+  if (process.env['TSQ_TRACE']) console.log(Math.round(startMs), fault)
+  FAULTS[fault]!.begin({ cluster, machines, node: clients.nodeOn(0)!, ms: FAULT_MS })
+  await timeline.pass(RECOVERY_MS)
+  const probes = probesOf(clients.nodeOn(0))
+  const { mayDisableNode = false } = FAULTS[fault]!
+  const isDisabled = mayDisableNode && !probes.isReady
+  const working = MACHINES.filter((one) => one > 0 || !mayDisableNode || probes.isDelivering)
+  for (const machine of MACHINES.filter((one) => one > 0 || !mayDisableNode)) {
+    const { isReady, isDelivering } = probesOf(clients.nodeOn(machine))
+    if (!isReady || !isDelivering) history.violations.push(`a probe of machine ${machine} fails`)
+  }
+  await timeline.pass(FAULT_MS - RECOVERY_MS - 1)
+
+  let pauseMs = 0
+  for (const journey of clients.journeys) {
+    const { message, machine, sentMs } = journey
+    const endMs = Math.min(arrivalMs(journey, working), timeline.now)
+    if (machine === 0 && isDisabled && journey.ackedMs > startMs) continue
+    pauseMs = Math.max(pauseMs, endMs - Math.max(sentMs, startMs))
+    if (endMs <= Math.max(startMs + RECOVERY_MS, sentMs + LATENCY_MS)) continue
+    const [sent, acked] = [sentMs, journey.ackedMs].map((ms) => Math.round(ms - startMs))
+    const finished = [...journey.finishedMs].map(([on, ms]) => `${on} ${Math.round(ms - startMs)}`)
+    history.violations.push(
+      `late: ${message.number} (${message.key}) through machine ${machine}, sent ${sent}, acknowledged ${acked}, finished ${finished.join(', ')}`,
+    )
+  }
+  const controlMs = control()
+
+  clients.isPublishing = false
+  const isOver = () => clients.journeys.every((one) => arrivalMs(one, MACHINES) < Infinity)
+  if (!(await timeline.until(isOver, HEALED_MS, 500))) {
+    history.violations.push(`lost: ${history.missing('').slice(0, 5).join(', ') || 'a publish'}`)
+  }
+  return { violations: history.violations, acked: clients.journeys.length, pauseMs, controlMs }
+}
+
+async function startClients(cluster: SimulatedCluster): Promise<Clients> {
+  const { timeline, random, history } = cluster
+  const flags = { ...DEFAULT_FLAGS, replicateStandby: random.chance(0.7) }
+  for (const machine of MACHINES) cluster.add(machine + 1, undefined, flags)
+  await timeline.until(() => cluster.listening.length === MACHINES.length, 10_000)
+  const dedupe = { dedupe_by: 'json:/id', dedupe_for: '1h', dedupe_count: 1_000 }
+  await cluster.change({
+    kind: 'set',
+    values: { partitions: PARTITIONS, order_by: ORDER_BY, ...dedupe },
+  })
+  for (const channel of [SHARED, ...MACHINES.map(channelOf)]) {
+    await cluster.change({ kind: 'create', channel: channel as ChannelName })
+    history.subscribed(channel)
+  }
+  const clients = new Clients(cluster)
+  for (const machine of MACHINES) {
+    clients.consume(machine, SHARED)
+    clients.consume(machine, channelOf(machine))
+    for (const key of keysOf(machine)) clients.produce(machine, key)
+  }
+  return clients
+}
+
+/** One key in each partition. */
+function keysOf(machine: number): Iterable<string> {
+  const partitioner = new Partitioner(PARTITIONS, ORDER_BY, 'off')
+  const keys = new Map<number, string>()
+  for (let i = 0; keys.size < PARTITIONS; i++) {
+    const key = `${machine}-${i}`
+    const body = Buffer.from(JSON.stringify({ key }))
+    keys.set(partitioner.partitionOf(body, 0, 0, body.length), key)
+  }
+  return keys.values()
+}
+
+/** When it had been acknowledged, and finished on the shared channel and through each of these machines. */
+function arrivalMs({ ackedMs, finishedMs }: Journey, machines: readonly number[]): number {
+  const channels = [SHARED, ...machines.map(channelOf)]
+  return Math.max(ackedMs, ...channels.map((channel) => finishedMs.get(channel) ?? Infinity))
+}
+
+/** `/ready` and `/delivering`, by which a load balancer sends producers and consumers to a node. */
+function probesOf(node: SimulatedNode | undefined): { isReady: boolean; isDelivering: boolean } {
+  if (node === undefined || node.clock.isPaused) return { isReady: false, isDelivering: false }
+  const { broker, replication } = node
+  const isDelivering = replication.whyNotDelivering === undefined
+  const isReady = isDelivering && broker.failure() === undefined && !replication.isRefusing
+  return { isReady, isDelivering }
+}
+
+/** Writes a plain stream through every server. Returns a function that tells the longest pause so far. */
+function watchControl({ nats: { timeline }, jetStream, servers }: Machines): () => number {
+  let ackedMs = timeline.now
+  let longestMs = 0
+  const longest = (): number => (longestMs = Math.max(longestMs, timeline.now - ackedMs))
+  const onAck = (): void => {
+    longest()
+    ackedMs = timeline.now
+  }
+  const write = (count: number): void => {
+    const entry = servers[count % servers.length]!
+    jetStream.publish(entry, CONTROL, 2_000, async () => undefined, onAck)
+    timeline.after(CONTROL_MS / servers.length, () => write(count + 1))
+  }
+  write(0)
+  return longest
+}
