@@ -44,12 +44,13 @@ export class HostLookups {
   }
 
   /** For the `lookup` option of a connection. */
-  readonly lookUp: LookupFunction = (host, options, done) => {
-    void this.#outcomeOf(host, options).then((outcome) => {
-      if (!Array.isArray(outcome)) done(outcome, '')
-      else if (options.all === true) done(null, outcome)
-      else done(null, outcome[0]!.address, outcome[0]!.family)
-    })
+  readonly lookUp: LookupFunction = (...args) => void this.#lookUp(...args)
+
+  async #lookUp(...[host, options, done]: Parameters<LookupFunction>): Promise<void> {
+    const outcome = await this.#outcomeOf(host, options)
+    if (!Array.isArray(outcome)) done(outcome, '')
+    else if (options.all === true) done(null, outcome)
+    else done(null, outcome[0]!.address, outcome[0]!.family)
   }
 
   #outcomeOf(host: string, { family = 0, hints = 0 }: LookupOptions): Promise<Outcome> {

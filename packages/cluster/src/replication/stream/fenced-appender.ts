@@ -95,7 +95,8 @@ export class FencedAppender {
     let unexplained = 0
     let cancelReconnect: (() => void) | undefined
     try {
-      while (!this.#isClosed && withdrawn?.aborted !== true) {
+      while (!this.#isClosed) {
+        if (withdrawn?.aborted === true) break
         const triedMs = clock.now()
         const outcome = await this.#try(record, timeoutMs)
         // If the first attempt was merely slow, the next one finds its record.

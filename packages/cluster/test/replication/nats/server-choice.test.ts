@@ -85,9 +85,10 @@ test('a server on which writes stall is left for each of the others in turn', as
   assert.equal(seen.size, 3)
 })
 
+const from = (server: string) => Buffer.from(JSON.stringify({ from: 'x', server, hears: ['a'] }))
+
 test('beacons that wait behind a large record lose no server', () => {
   const beacons = new Beacons('own', 'a')
-  const from = (server: string) => Buffer.from(JSON.stringify({ from: 'x', server, hears: ['a'] }))
   assert.equal(beacons.reach, 0)
   beacons.receive(Buffer.from(beacons.tick()!), 0)
   beacons.receive(from('b'), 0)

@@ -110,13 +110,14 @@ function killNsqd({ cluster, node, ms }: Stage): void {
 
 const PROCESSES: typeof DISKS = { frozen: [freezeNats, freezeNsqd], killed: [killNats, killNsqd] }
 
+function reset(servers: Machines['servers']): void {
+  for (const { clients } of servers) for (const client of clients) client.reset()
+}
+
 /** A name is needed only to connect, so all connections are reset a while after the lookups have begun to suffer. */
 function names(state: 'slow' | 'failing', count: number): Fault {
   const begin = ({ machines, cluster, ms }: Stage): void => {
     for (const { name } of machines.servers.slice(0, count)) machines.names.set(name, state)
-    const reset = (servers: Machines['servers']): void => {
-      for (const { clients } of servers) for (const client of clients) client.reset()
-    }
     reset(machines.servers.slice(0, 1))
     cluster.timeline.after(ms / 2, () => reset(machines.servers))
     cluster.timeline.after(ms, () => machines.names.clear())
