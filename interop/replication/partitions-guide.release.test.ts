@@ -15,7 +15,7 @@ test('invoices on three machines', async (t) => {
   // On a busy machine, creating the shards can take longer than the default.
   await using cluster = await ReplicatedCluster.start({
     natsServer: program,
-    flags: ['--quorum-timeout=50s'],
+    flags: ['--quorum-timeout=50s', '--auto-create-topics=false'],
   })
   const { blocksIn, project, readGuide, runBlocks } = (await import(GUIDE)) as typeof Guide
   // Each section runs in a shell of its own.

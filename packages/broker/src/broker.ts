@@ -18,6 +18,7 @@ import { INDEX_SHARE } from './channel/order/index-memory.ts'
 import { MAX_HELD } from './channel/order/indexer.ts'
 import { recoverDeadLetters } from './dead/recovery.ts'
 import { isDeadLetterTopic } from './dead/format.ts'
+import { sourceOfDeadLetters } from './topic/dead-letter-source.ts'
 import { Topic, type TopicHost } from './topic/topic.ts'
 import type { TopicPart } from './topic/part.ts'
 import { ChunkPool } from './log/memory/chunk-pool.ts'
@@ -38,6 +39,7 @@ import type { LogContext } from './log/context.ts'
 import type { Logger } from './logger.ts'
 import { BROKER_DEFAULTS, type BrokerOptions } from './options.ts'
 import { diskFailure, PublishFailure } from './publishing/outcomes.ts'
+import { FORMER_SETTINGS_FILE, FormerSettings } from './settings/former-settings.ts'
 import { TopicRules } from './settings/rules.ts'
 import { TopicSettings } from './settings/topic-settings.ts'
 import type { TopicFolder } from './topic-folder.ts'
@@ -56,6 +58,8 @@ interface Mount {
 
 /** Applies the cluster's catalog to logs before they are served. */
 export interface CatalogHooks {
+  /** Whether the topic exists in the cluster. */
+  has(name: TopicName): boolean
   topicCreated(topic: Topic): void
   /** The topic has been read from disk. It may be deleted in this call. */
   topicOpened(topic: Topic): void
@@ -96,6 +100,8 @@ export class Broker implements TopicHost {
   readonly channelLimits: ChannelLimits
   readonly memoryLimits: MemoryLimits
   readonly topicRules: TopicRules
+  readonly formerSettings: FormerSettings
+  readonly autoCreatesTopics: boolean
   readonly nodeId: number
   readonly logger: Logger
   readonly replicator: Replicator | undefined
@@ -175,6 +181,9 @@ export class Broker implements TopicHost {
     this.memoryLimits = new MemoryLimits(options, memoryBytes, this.logger)
     this.topicRules = new TopicRules(options.topics, options)
     for (const text of this.topicRules.warnings) this.logger.warn(text)
+    this.autoCreatesTopics = options.autoCreateTopics ?? true
+    const formerFile = path.join(options.dataPath, FORMER_SETTINGS_FILE)
+    this.formerSettings = new FormerSettings(formerFile, { files, clock, logger: this.logger })
     const maxOpenFiles = options.maxOpenFiles || BROKER_DEFAULTS.maxOpenFiles
     const openFiles = new OpenFiles(files, maxOpenFiles, onDefect, clock)
     this.logContext = {
@@ -282,6 +291,26 @@ export class Broker implements TopicHost {
     return this.#create(name, this.refusal, isUnlisted)
   }
 
+  /** Like {@link topic}, for a publish or a subscription, which may not be allowed to create it. */
+  topicForClient(name: TopicName, isUnlisted = false): Topic {
+    const known = this.#topics.get(name)
+    if (known !== undefined) return known
+    this.checkExists(name)
+    return this.#create(name, this.refusal, isUnlisted)
+  }
+
+  /** @throws {PublishFailure} if the topic has to be created on purpose, and has not been. */
+  checkExists(name: TopicName): void {
+    if (this.autoCreatesTopics || this.#topics.has(name) || isEphemeralName(name)) return
+    // While the replicated topics are closed, it is unknown which exist, and none can be created.
+    if (this.#whyClosed(name) !== undefined || this.catalog?.has(name) === true) return
+    if (sourceOfDeadLetters(this, name) !== undefined) return
+    throw new PublishFailure(
+      'no_topic',
+      `topic ${name} does not exist, and nsqd runs with --auto-create-topics=false: run "tsq topic create ${name}"`,
+    )
+  }
+
   /** Like {@link topic}, for a topic that nsqd needs itself. Also works while draining. */
   internalTopic(name: TopicName): Topic {
     return this.#topics.get(name) ?? this.#create(name, this.ownRefusal)
@@ -356,6 +385,7 @@ export class Broker implements TopicHost {
       this.logger.error(`TOPIC(${name}): failed to remove its files, will retry - ${error.message}`)
     }
     this.logger.info(`TOPIC(${name}): deleted`)
+    this.formerSettings.topicDeleted(topic)
     for (const mount of this.mounts) mount.delete(name)
     this.watcher?.topicDeleted(topic)
     return true
@@ -449,6 +479,10 @@ export class Broker implements TopicHost {
 
   topicListed(topic: Topic): void {
     this.watcher?.topicCreated(topic)
+  }
+
+  settingsChanged(topic: Topic): void {
+    this.formerSettings.settingsChanged(topic)
   }
 
   channelCreated(topic: Topic, channel: Channel): void {

@@ -8,6 +8,8 @@ export interface BrokerOptions {
   readonly dataPath: string
   readonly nodeId: number
   readonly newTopicChannels: readonly string[]
+  /** Whether a client creates a topic by using it. That is the default. */
+  readonly autoCreateTopics?: boolean
   readonly ackAfter: AckAfter
   /** Whether a sync that a lone publisher waits for may block the event loop. */
   readonly blockingSync: boolean

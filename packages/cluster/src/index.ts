@@ -28,6 +28,7 @@ export {
   AmbiguousDeletion,
   ChangeOutdated,
   ChangeRefused,
+  TopicProtected,
   ResizeFailed,
 } from './partitions/errors.ts'
 export { missingPartitions, warnOfMissingPartitions } from './partitions/missing-partitions.ts'

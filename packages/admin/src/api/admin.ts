@@ -438,6 +438,9 @@ export class Admin implements Disposable {
     if (nodes.length === 0 && failed.every(({ code }) => code.startsWith('INVALID_'))) {
       invalid(failed[0]!.message)
     }
+    if (nodes.length === 0 && failed.every(({ code }) => code === 'TOPIC_PROTECTED')) {
+      throw new AdminError('TOPIC_PROTECTED', failed[0]!.message, result)
+    }
     throw incomplete(result)
   }
 }

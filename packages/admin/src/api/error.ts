@@ -14,6 +14,7 @@ export type AdminErrorCode =
   | 'COPY_NOT_FOUND'
   | 'SCHEDULE_CONFLICT'
   | 'CHANNEL_EXISTS'
+  | 'TOPIC_PROTECTED'
   | 'AMBIGUOUS_ID'
   | 'CLOSED'
 

@@ -11,6 +11,7 @@ export type TopicReport = Pick<
   | 'deleted_early'
   | 'restoring'
   | 'missing_partitions'
+  | 'former_settings'
 >
 
 /** What findings need of a node's `/stats`. It has no channels, so it is small enough to keep. */
@@ -69,6 +70,7 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
     ...(resize && { resize }),
     ...(deletedEarly && { deleted_early: deletedEarly }),
     ...(restoring === true && { restoring }),
+    ...(topic.former_settings && { former_settings: topic.former_settings }),
     ...(missing !== undefined && { missing_partitions: missing }),
   }
 }

@@ -3,6 +3,7 @@
 import type { PartitionSummary } from '../api/types.ts'
 import { mergePartitions, partitionSummaries } from '../stats/partitions.ts'
 import { type Finding, groupBy, listed, topicLink, waitText } from './finding.ts'
+import { recreatedFinding } from './recreated.ts'
 import type { NodeReport, TopicReport } from './report.ts'
 
 /** How many findings of one kind are reported. */
@@ -37,6 +38,7 @@ export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
     resizeFindings(reports),
     restoring.map(restoreFinding),
     namesWith('missing_partitions').map((topic) => missingFinding(nodes, topic)),
+    namesWith('former_settings').map((topic) => recreatedFinding(nodes, topic)),
     namesWith('deleted_early').map((topic) => deletedEarlyFinding(nodes, topic)),
   ].flatMap(limited)
 }

@@ -57,6 +57,8 @@ export type FailureReason =
   | 'disk'
   /** NATS or a partition's leader has not confirmed the publish, or is unavailable. */
   | 'replication'
+  /** The topic does not exist, and clients may not create topics. */
+  | 'no_topic'
   | 'other'
 
 /**

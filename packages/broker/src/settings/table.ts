@@ -262,6 +262,11 @@ export const channelTable = {
     default: 0,
     doc: 'highest attempt count that is sent to consumers; clients of tsq, nsqjs and nsq-j always get the true count. 5 keeps go-nsq and pynsq from discarding a message',
   }),
+  isProtected: yesOrNo({
+    name: 'protected',
+    default: false,
+    doc: 'refuse to delete or empty the channel, its topic and its dead letters, and to seek past unfinished messages',
+  }),
 }
 
 type Table = Readonly<Record<string, Setting<unknown>>>

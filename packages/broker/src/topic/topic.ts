@@ -17,6 +17,7 @@ import type { Logger } from '../logger.ts'
 
 export interface TopicHost extends PartHost {
   topicListed(topic: Topic): void
+  settingsChanged(topic: Topic): void
   channelCreated(topic: Topic, channel: Channel): void
   channelDeleted(topic: Topic, channel: Channel): void
   /** Why the topic refuses publishes now; undefined if it accepts them. See `CatalogHooks`. */
@@ -280,6 +281,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
       if (part === this.own) part.settingsChanged()
       else part.followSettings(this.own)
     })
+    this.#host.settingsChanged(this)
   }
 
   /** The topic's statistics, summed over all parts. */

@@ -10,10 +10,12 @@
 
 import { isDeepStrictEqual } from 'node:util'
 
+import { protectionText } from '@tsq/admin/protection'
 import { deadTopicName, SILENT_LOGGER } from '@tsq/broker'
 
 import { Catalog, TOPICS } from '../partitions/catalog/catalog.ts'
 import type { Restore, TopicEntry } from '../partitions/catalog/entry.ts'
+import { protectorIn } from '../partitions/catalog/protection.ts'
 import { pause } from '../replication/retry.ts'
 import { StreamLost } from '../replication/stream/fenced-appender.ts'
 import { SCHEDULES } from '../partitions/catalog/schedule-entry.ts'
@@ -223,8 +225,12 @@ class ClusterRestore {
     return places.includes('occupied') || places.includes('newer')
   }
 
-  /** The cluster may still have what an incomplete backup lacks. @throws {BackupError} */
+  /** The topic may be protected, or still have what an incomplete backup lacks. @throws {BackupError} */
   #checkReplacement(topic: SavedTopic, live = this.#catalog.get(topic.name)): void {
+    // A restore that has begun has brought the backup's protection, and must be able to finish.
+    const protector = live && this.#stepOf(topic, live) === 'begin' ? protectorIn(live) : undefined
+    if (protector !== undefined && this.#discards(topic, live))
+      throw new BackupError(protectionText(protector))
     const problems = problemsOf(this.#backup, [topic])
     if (problems.length === 0 || !this.#discards(topic, live)) return
     throw new BackupError(

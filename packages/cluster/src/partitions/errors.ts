@@ -8,6 +8,17 @@ export class ChangeRefused extends Error {
 /** The entry has changed since the caller read it. Nothing was written. */
 export class ChangeOutdated extends ChangeRefused {}
 
+/** The change would discard messages, and the catalog has the setting `protected` for them. */
+export class TopicProtected extends ChangeRefused {
+  /** Whose setting it is: `topic`, or `topic/channel`. */
+  readonly protector: string
+
+  constructor(protector: string) {
+    super(`${protector} is protected`)
+    this.protector = protector
+  }
+}
+
 /** The count is as before, and publishes are accepted. Another attempt may succeed. */
 export class ResizeFailed extends Error {
   override readonly name = 'ResizeFailed'

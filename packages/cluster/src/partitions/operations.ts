@@ -10,6 +10,7 @@ import {
   type Partitioning,
 } from './catalog/changes.ts'
 import { allPartitions, PAUSE_MS, type TopicEntry } from './catalog/entry.ts'
+import { checkUnprotected } from './catalog/protection.ts'
 import { Deadline } from './deadline.ts'
 import { ChangeOutdated, ChangeRefused, ResizeFailed } from './errors.ts'
 import { featureFor } from './peers/setting-features.ts'
@@ -72,6 +73,7 @@ export class Operations {
         if (!beginChange(entry, clock.wallMs(), requestId)) return false
         if (isOutdated) throw new ChangeOutdated('the topic was changed at the same time')
         checkCount(entry, values)
+        checkUnprotected(entry, change)
         if (plan !== undefined && entry.layout === undefined) partition(entry, plan)
         else applyChange(entry, change)
         return true

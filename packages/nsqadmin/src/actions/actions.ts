@@ -118,6 +118,7 @@ export class Actions {
 const STATUSES: Partial<Record<AdminError['code'], number>> = {
   INVALID_ARGUMENT: 400,
   SCHEDULE_CONFLICT: 409,
+  TOPIC_PROTECTED: 409,
   INCOMPLETE: 502,
   UNREACHABLE: 502,
 }

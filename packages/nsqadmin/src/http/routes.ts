@@ -47,7 +47,7 @@ export function nsqadminRoutes(admin: Services): Route[] {
       },
     }),
     ...readRoutes(cluster, gatekeeper),
-    ...writeRoutes(writes),
+    ...writeRoutes(writes, sampler),
     ...bulkRoutes(writes),
     ...publishRoutes(writes),
     ...cancelRoutes(writes),

@@ -9,7 +9,7 @@ export interface HttpHost extends MetricsHost {
   readonly logger: Logger
   readonly lookupds: Pick<
     Lookupds,
-    'addresses' | 'registrationsOf' | 'asksForSettings' | 'pendingSettings'
+    'addresses' | 'registrationsOf' | 'asksForSettings' | 'pendingSettings' | 'register'
   >
   readonly versionText: string
   readonly startedAt: Date

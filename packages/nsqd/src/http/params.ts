@@ -27,14 +27,17 @@ export function topicOf({ broker }: Pick<HttpHost, 'broker'>, name: string): Top
   return topic
 }
 
-/** Creates the topic if necessary. @throws {HttpError} 503 */
+/** Creates the topic if necessary, as an operator's deliberate act. @throws {HttpError} 503 */
 export function openTopic(
   { broker }: Pick<HttpHost, 'broker'>,
   name: TopicName,
   isUnlisted = false,
 ): Topic {
   try {
-    return broker.topic(name, isUnlisted)
+    const isNew = broker.find(name) === undefined
+    const topic = broker.topic(name, isUnlisted)
+    if (isNew) broker.formerSettings.forget(name)
+    return topic
   } catch (error) {
     throw error instanceof PublishFailure ? new HttpError(503, 'EXITING') : error
   }

@@ -143,8 +143,13 @@ export class Lookupds implements TopicWatcher {
 
   // ---- Topic and channel events ---------------------------------------------------------------------------------
 
-  topicCreated(topic: Topic): void {
+  /** Announces a topic with its channels. Repeating that is harmless. */
+  register(topic: Topic): void {
     for (const command of registrationsFor(topic)) this.#announce(command)
+  }
+
+  topicCreated(topic: Topic): void {
+    this.register(topic)
     if (topic.isUnlisted || !this.#hasDiscovery || this.#closing.signal.aborted) return
     this.#newTopics.createChannels(topic).catch((error: unknown) => {
       topic.logger.error(

@@ -220,6 +220,12 @@ export const nsqdOptions = defineOptions({
     group: MESSAGES,
     doc: 'maximum size of a command body',
   }),
+  autoCreateTopics: boolean({
+    flag: 'auto-create-topics',
+    default: true,
+    group: MESSAGES,
+    doc: 'create a topic when a client or a schedule first uses it; if false, that is refused until "tsq topic create", "tsq topic set" or a declaration has created it. Ephemeral and dead-letter topics are exempt',
+  }),
   newTopicChannels: textList({
     flag: 'new-topic-channel',
     key: 'new_topic_channels',

@@ -42,7 +42,7 @@ export function localLogs(broker: Broker, address: () => string): Logs {
     term: 0,
     find: (name) => broker.find(name)?.own,
     async open(name) {
-      const topic = broker.topic(name)
+      const topic = broker.topicForClient(name)
       // It refuses a topic whose partitions are out of reach.
       topic.openPublisher()
       return topic.own
@@ -85,6 +85,7 @@ export function shardLogs(broker: Broker, coordinator: Coordinator): Logs {
       return leader.find(topic)
     }
     async function open(name: TopicName, message: ScheduledMessage): Promise<TopicPart> {
+      broker.checkExists(name)
       if (find(name) === undefined && catalog.get(name)?.layout === undefined) {
         const share = broker.random()
         leader!.addLog(name, scheduleIdPrefix(await coordinator.operations.spareNodeId(), share))

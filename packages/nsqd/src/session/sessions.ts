@@ -17,8 +17,8 @@ export function sessionsFor(
     clock: broker.clock,
     auth: undefined,
     isTlsRequired: false,
-    topic: (name, isUnlisted) => broker.topic(name, isUnlisted),
     leaseRoute: (topic, channel, sender) => broker.leaseRoute?.(topic, channel, sender),
+    topic: (name, isUnlisted) => broker.topicForClient(name, isUnlisted),
     maxDelayOf: (name) => broker.maxDelayOf(name),
     isDeclared: (name, orConfigured) =>
       broker.find(name)?.settings.isDeclared === true ||

@@ -1,4 +1,4 @@
-import { type Broker, type ConsumerChannel, isFull, type Topic } from '@tsq/broker'
+import { type Broker, type ConsumerChannel, isFull, protectorOf, type Topic } from '@tsq/broker'
 import {
   type Coordinator,
   missingPartitions,
@@ -161,6 +161,7 @@ function topicSnapshot(
         ...(counts.expiredCount > 0 ? { expired_count: counts.expiredCount } : {}),
         ...(counts.deadCount > 0 ? { dead_count: counts.deadCount } : {}),
         ...(stale && { stale_depth: staleDepth }),
+        ...protectionOf(protectorOf(broker, topic, channel)),
         client_count: channel.subscribers.length,
         clients:
           sessions === undefined
@@ -192,7 +193,20 @@ function topicSnapshot(
     ...deletedEarlyOf(topic),
     ...(isRestoring(replication?.coordinator, topic) && { restoring: true }),
     ...(missing !== undefined && { missing_partitions: missing }),
+    ...protectionOf(protectorOf(broker, topic)),
+    ...formerSettingsOf(broker, topic),
   }
+}
+
+function protectionOf(protector: string | undefined): Pick<TopicSnapshot, 'protected_by'> {
+  return protector === undefined ? {} : { protected_by: protector }
+}
+
+function formerSettingsOf(broker: Broker, { name }: Topic): Pick<TopicSnapshot, 'former_settings'> {
+  const former = broker.formerSettings.of(name)
+  if (former === undefined) return {}
+  const ageMs = Math.max(Math.round(broker.clock.wallMs() - former.deletedAtMs), 0)
+  return { former_settings: { deleted_age_ms: ageMs, settings: former.settings } }
 }
 
 function deletedEarlyOf({ parts }: Topic): Pick<TopicSnapshot, 'deleted_early'> {
@@ -258,6 +272,7 @@ function nodeSnapshot({
     ...(unreadable.length > 0 && { unreadable_segments: unreadable }),
     ...(unsaved.length > 0 && { unsaved_files: unsaved }),
     ...(stalledMs >= MIN_STALL_MS && { disk_stalled_ms: stalledMs }),
+    ...(!broker.autoCreatesTopics && { auto_create_topics: false }),
     ...(broker.isDraining && { draining: true }),
   }
 }

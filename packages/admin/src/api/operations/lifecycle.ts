@@ -12,6 +12,7 @@ import type {
   PartitionSummary,
   TotalResult,
 } from '../types.ts'
+import { protectorIn, refuseIfProtected } from './protection.ts'
 import { spreadSettings } from './spread-settings.ts'
 import { topicsIn, unfinished } from './stats.ts'
 
@@ -41,11 +42,12 @@ export async function discard(
   const { transport } = operation
   const addresses = await operation.discover(topic)
   const partitions: PartitionSummary[] = []
+  const protectors: (string | undefined)[] = []
   let nodes = await operation.each(addresses, async (node) => {
     const params = statsParams(topic, channel)
-    const topics = topicsIn(
-      await transport.request(node, { method: 'GET', path: '/stats', params }),
-    )
+    const stats = await transport.request(node, { method: 'GET', path: '/stats', params })
+    const topics = topicsIn(stats)
+    protectors.push(protectorIn(stats, channel))
     const channels = topics.flatMap((one) => one.channels)
     partitions.push(...topics.flatMap((one) => one.partitions ?? []))
     if (channel === undefined) {
@@ -54,6 +56,7 @@ export async function discard(
     if (channels.length > 0) return { messages: unfinished(channels) }
     throw refusal(node, 'CHANNEL_NOT_FOUND', `CHANNEL_NOT_FOUND on ${node}`)
   })
+  refuseIfProtected(protectors)
   if (
     nodes.length === 0 &&
     !(verb === 'delete' && (await isRegistered(operation, topic, channel)))

@@ -20,6 +20,7 @@ import { SourceError } from '../../http/upstream-error.ts'
 import { invalid } from '../arguments.ts'
 import { AdminError } from '../error.ts'
 import { type OnNode, type Operation, sum } from '../operation.ts'
+import { protectorIn, refuseIfProtected } from './protection.ts'
 import type {
   Cancellation,
   DeadLetter,
@@ -190,6 +191,7 @@ export async function settleDeadLetters(
   const addresses = await nodesOf(operation, topic, filter)
   const params = paramsOf(topic, channel, filter)
   if (filter.ids !== undefined) await checkIds(operation, addresses, params, filter.ids)
+  else if (verb === 'drop') await checkUnprotected(operation, addresses, topic, channel)
   const deadline = performance.now() + timeLimitMs
   const settle = (node: string, max: number): Promise<SettledDeadLetters> =>
     settleOnNode(operation, node, verb, params, max, deadline)
@@ -212,6 +214,23 @@ export async function settleDeadLetters(
   }
   const totals = { count: sum(nodes, 'count'), left: sum(nodes, 'left') }
   return { ...operation.result(nodes), ...totals, ...(full.length > 0 && { isFull: true }) }
+}
+
+/** The request itself reports a node that does not respond. @throws {AdminError} `TOPIC_PROTECTED` */
+async function checkUnprotected(
+  { transport }: Operation,
+  addresses: readonly string[],
+  topic: string,
+  channel: string,
+): Promise<void> {
+  const request = { method: 'GET', path: '/stats', params: statsParams(topic, channel) } as const
+  const protectorAt = async (node: string) =>
+    protectorIn(await transport.request(node, request), channel)
+  const all = await Promise.allSettled(addresses.map(protectorAt))
+  refuseIfProtected(
+    all.map((one) => (one.status === 'fulfilled' ? one.value : undefined)),
+    'dead letters',
+  )
 }
 
 /** Refuses an id that several nodes have, and warns of one that none has. */

@@ -19,6 +19,7 @@ import type {
 import { copySettings, settingsToCopy, splitAtMove, undoSettings } from './copy-settings.ts'
 import { refuseAmbiguous } from './messages.ts'
 import { moveOnNodes, type NodeState, readStates } from './moving.ts'
+import { protectorIn, refuseIfProtected } from './protection.ts'
 import { listIfHidden } from './spread-settings.ts'
 import { channelsIn, topicsIn, unfinished } from './stats.ts'
 
@@ -108,6 +109,11 @@ export async function seek(
   const to = formatPosition(position)
   const target = { topic, channel, ...flag('keep_unread', keepUnread) }
   const states = await readStates(operation, able, topic)
+  if (!dryRun && !keepUnread && to !== 'beginning')
+    refuseIfProtected(
+      states.map(({ stats }) => protectorIn(stats, channel)),
+      'seek',
+    )
   await checkId(operation, states, to, '/channel/seek', { ...target, to })
   const nodes = await moveOnNodes(
     operation,
@@ -132,6 +138,7 @@ export async function copyChannel(
   if (source === channel) invalid(`cannot copy channel ${source} onto itself`)
   const able = await operation.supporting(await operation.topicNodes(topic), 'replay', 'replay')
   const states = await readStates(operation, able, topic)
+  refuseIfProtected(states.map(({ stats }) => protectorIn(stats, channel)))
   const backlogs = backlogsOf(states, channel)
   const backlog = [...backlogs.values()].reduce((a, b) => a + b, 0)
   if (backlog > 0 && !force) {

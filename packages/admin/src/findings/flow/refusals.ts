@@ -45,6 +45,10 @@ const KINDS: Readonly<Record<RefusalReason, Kind>> = {
     isShared: true,
     next: () => 'If it continues, resolve the findings about NATS and partitions.',
   },
+  no_topic: {
+    next: () =>
+      'If the topic was deleted by mistake, restore it. Otherwise create it with its settings, or correct the producer.',
+  },
   other: { next: () => "See that node's log." },
   stopping: { isExpected: true, isShared: true, next: () => 'Publish to another node.' },
   maintenance: {
@@ -111,7 +115,7 @@ function denialAdvice(code: string): string {
   if (code === 'E_AUTH_DISABLED')
     return 'That node has no users. Add them, or let the client send no secret.'
   if (code === 'E_SUB_FAILED')
-    return "nsqd could not serve the subscription. Resolve that node's other findings, and check --max-channel-consumers. nsqd's log has the reason."
+    return "nsqd could not serve the subscription. Resolve that node's other findings, and check --max-channel-consumers and --auto-create-topics. nsqd's log has the reason."
   if (code.includes('AUTH'))
     return "Check that client's secret and permissions. Until then it cannot publish or consume."
   return "Correct that client's settings, or raise nsqd's limit. nsqd's log has the details."

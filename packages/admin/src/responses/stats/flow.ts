@@ -11,6 +11,7 @@ export const REFUSAL_REASONS = [
   'maintenance',
   'invalid',
   'unauthorized',
+  'no_topic',
 ] as const
 export const STALL_REASONS = [
   'no_channel',

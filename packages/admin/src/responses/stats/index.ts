@@ -17,7 +17,16 @@ import {
   type TypeOf,
 } from '../fields.ts'
 import { DENIALS, FLOW } from './flow.ts'
-import { CHANNEL, CLIENT, DELETED_EARLY, LAG, PARTITION, RESIZE, TOPIC } from './queues.ts'
+import {
+  CHANNEL,
+  CLIENT,
+  DELETED_EARLY,
+  FORMER_SETTINGS,
+  LAG,
+  PARTITION,
+  RESIZE,
+  TOPIC,
+} from './queues.ts'
 import {
   ADOPTED_STREAM,
   LOSS,
@@ -124,6 +133,7 @@ const NODE = object(
     disk_stalled_ms: integer(
       'For how long the oldest read or sync in progress has had no answer. Present from one second on.',
     ),
+    auto_create_topics: boolean('False if the node runs with `--auto-create-topics=false`.'),
     draining: boolean(
       'True if the node is draining: it refuses publishes and delivers its backlog.',
     ),
@@ -202,6 +212,7 @@ export const STATS_SHAPES = {
   PartitionStats: PARTITION,
   ResizeStats: RESIZE,
   DeletedEarlyStats: DELETED_EARLY,
+  FormerSettingsStats: FORMER_SETTINGS,
   ChannelStats: CHANNEL,
   ClientStats: CLIENT,
   FlowStats: FLOW,

@@ -50,6 +50,11 @@ const queue = {
   lag: ref('Lag', LAG),
 }
 
+const protection = {
+  protected_by: text(
+    'Present if it cannot be deleted or emptied. It names whose setting `protected` forbids that, as `topic` or `topic/channel`.',
+  ),
+}
 const staleDepth = {
   stale_depth: integer(
     'The part of `depth` that is the last known backlog of partitions without a leader. Only one node of the cluster counts it.',
@@ -105,6 +110,7 @@ export const CHANNEL = object(
     leased_count: integer(
       'How many of the messages in flight are leases, which outlast their connection.',
     ),
+    ...protection,
     held_count: integer(
       'How many messages are held back by an earlier message with the same key, or by `max_per_key`.',
     ),
@@ -203,6 +209,18 @@ export const RESIZE = object(
   { description: 'A change of the partition count that is in progress.' },
 )
 
+export const FORMER_SETTINGS = object(
+  {
+    deleted_age_ms: integer('The time since the topic was deleted on this node.'),
+    settings: list(text(), 'As `name=value` or `channel/name=value`.'),
+  },
+  {},
+  {
+    description:
+      'The settings that a topic had before its deletion, and lacks since a client created it again.',
+  },
+)
+
 export const TOPIC = object(
   {
     topic_name: name(),
@@ -231,6 +249,8 @@ export const TOPIC = object(
     partitions: list(ref('PartitionStats', PARTITION)),
     resize: ref('ResizeStats', RESIZE),
     deleted_early: ref('DeletedEarlyStats', DELETED_EARLY),
+    ...protection,
+    former_settings: ref('FormerSettingsStats', FORMER_SETTINGS),
     restoring: boolean(
       'True while the topic refuses publishes because `tsq restore` has not finished.',
     ),

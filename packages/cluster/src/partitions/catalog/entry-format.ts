@@ -13,6 +13,7 @@ import type {
   Partition,
   Resize,
   Restore,
+  Scope,
   TopicEntry,
   Versioned,
 } from './entry.ts'
@@ -67,6 +68,31 @@ const SCOPE = {
   settings: ['settings', SETTINGS],
 } as const
 
+/**
+ * Stores the setting `protected` beside `settings`. Nodes up to 0.4.0 apply none of an unpartitioned topic's settings if one is
+ * unknown to them, but they keep unknown fields. They keep it through a deletion too, so an older value is dropped.
+ */
+function withProtected<T extends Scope>(codec: Codec<T>): Codec<T> {
+  return {
+    encode(scope) {
+      const { protected: setting, ...settings } = scope.settings
+      if (setting === undefined) return codec.encode(scope)
+      return {
+        ...(codec.encode({ ...scope, settings }) as object),
+        protected: SETTING.encode(setting),
+      }
+    },
+    decode(json) {
+      const { protected: stored, ...others } = json as Record<string, unknown>
+      const scope = codec.decode(others)
+      const setting = stored === undefined ? undefined : SETTING.decode(stored)
+      if (setting !== undefined && setting.version > (scope.deleted ?? 0))
+        scope.settings['protected'] = setting
+      return scope
+    },
+  }
+}
+
 const PARTITIONS = array(object<Partition>({ shard: 'shard', idPrefix: 'idPrefix' }))
 
 const LAYOUT = object<Layout>({
@@ -87,12 +113,12 @@ const OPERATION = object<Operation>({
   keepsUnread: 'keepsUnread',
 })
 
-export const TOPIC_ENTRY = object<TopicEntry>({
+const ENTRY = object<TopicEntry>({
   ...SCOPE,
   format: 'format',
   version: 'version',
   confirmed: 'confirmed',
-  channels: ['channels', array(object<ChannelEntry>(SCOPE))],
+  channels: ['channels', array(withProtected(object<ChannelEntry>(SCOPE)))],
   layout: ['layout', LAYOUT],
   partitionCount: 'partitionCount',
   operations: ['operations', array(versioned(OPERATION))],
@@ -102,3 +128,5 @@ export const TOPIC_ENTRY = object<TopicEntry>({
     object<Restore>({ backup: 'backup', version: 'version', idPrefixes: 'idPrefixes' }),
   ],
 })
+
+export const TOPIC_ENTRY = withProtected(ENTRY)

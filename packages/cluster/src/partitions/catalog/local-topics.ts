@@ -51,6 +51,10 @@ export class LocalTopics implements CatalogHooks {
     this.#host = host
   }
 
+  has(name: TopicName): boolean {
+    return this.#catalog.get(name)?.created !== undefined
+  }
+
   topicCreated(topic: Topic): void {
     this.#update(topic.name, NEVER)
   }
@@ -105,6 +109,8 @@ export class LocalTopics implements CatalogHooks {
 
   /** A draining node, or one without its replica stream, gets the topic when it is next needed. */
   #create({ name, layout }: TopicEntry): void {
+    // Only requests write to the catalog, so somebody has created it on purpose.
+    this.#broker.formerSettings.forget(name)
     try {
       if (layout === undefined) this.#broker.topic(name)
       else this.#broker.internalTopic(name)

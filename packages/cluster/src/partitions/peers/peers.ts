@@ -77,6 +77,7 @@ export const FEATURES = [
   'when_expired',
   'jobs',
   'remote_delivery',
+  'protected',
 ] as const
 
 export interface ShardStatus {

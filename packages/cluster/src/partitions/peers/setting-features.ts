@@ -17,8 +17,10 @@ export function featureFor(
   name: string,
   value: RawValue,
   flags: SettingLimits,
-): 'when_expired' | 'jobs' | undefined {
+): 'when_expired' | 'jobs' | 'protected' | undefined {
   if (name === 'when_expired') return name
+  // It can be lifted at any time, since older nodes do not see it among the catalog's settings.
+  if (name === 'protected') return value === 'yes' ? name : undefined
   if (FOR_JOBS.has(name) || (name === 'rate' && typeof value === 'string')) return 'jobs'
   if (name !== 'retry' || value === null) return undefined
   // For an older node, the default of the flag is a ceiling too.

@@ -27,3 +27,15 @@ test('fields of a later version survive a rewrite, at every level', () => {
   assert.notEqual(later, STORED)
   assert.equal(json.stringify(TOPIC_ENTRY, structuredClone(json.parse(TOPIC_ENTRY, later))), later)
 })
+
+test('protected is stored outside the settings, and ends with a deletion by a version that does not know it', () => {
+  const entry = json.parse(TOPIC_ENTRY, STORED)
+  for (const scope of [entry, entry.channels[0]!])
+    scope.settings['protected'] = { value: 'yes', version: 9 }
+  const text = json.stringify(TOPIC_ENTRY, entry)
+  const stored = JSON.parse(text)
+  assert.deepEqual([Object.keys(stored.settings), stored.channels[0].settings], [['retention'], {}])
+  assert.deepEqual(json.parse(TOPIC_ENTRY, text), entry)
+  const deleted = json.parse(TOPIC_ENTRY, JSON.stringify({ ...stored, deleted: 10 }))
+  assert.equal(deleted.settings['protected'], undefined)
+})

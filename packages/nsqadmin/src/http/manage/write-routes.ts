@@ -7,6 +7,8 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { Action, Actor } from '../../actions/actions.ts'
 import { nodeResults } from '../../actions/cluster-admin.ts'
 import type { ActionResult } from '../../api.ts'
+import type { Sampler } from '../../sampler/sampler.ts'
+import { nodeReports } from '../../sampler/warnings.ts'
 import { changeRoute } from '../api-route.ts'
 import { channelIn, jsonBody, optionalChannelIn, refuseSelectors, topicIn } from '../params.ts'
 import { createAt } from './replay-routes.ts'
@@ -15,14 +17,16 @@ import type { Target, WriteContext } from '../context.ts'
 const ACTIONS = ['pause', 'unpause', 'empty'] as const
 type TopicAction = (typeof ACTIONS)[number]
 
-export function writeRoutes(context: WriteContext): Route[] {
+export function writeRoutes(context: WriteContext, sampler: Sampler): Route[] {
   const { gatekeeper } = context
   const act = (actor: Actor): Promise<ActionResult> =>
     actOn(context, actor, actionIn(actor.request), target(actor.request))
   const remove = (actor: Actor): Promise<ActionResult> =>
     deleteOne(context, actor, target(actor.request))
   return [
-    changeRoute(gatekeeper, 'POST', '/api/topics', 'operator', (actor) => createIn(context, actor)),
+    changeRoute(gatekeeper, 'POST', '/api/topics', 'operator', (actor) =>
+      createIn(context, actor, sampler),
+    ),
     changeRoute(gatekeeper, 'POST', '/api/topics/:topic', 'operator', act),
     changeRoute(gatekeeper, 'POST', '/api/topics/:topic/:channel', 'operator', act),
     changeRoute(gatekeeper, 'DELETE', '/api/topics/:topic', 'admin', remove),
@@ -42,8 +46,8 @@ function target(request: HttpRequest): Target {
   }
 }
 
-function createIn(context: WriteContext, actor: Actor): Promise<ActionResult> {
-  const { cluster, actions } = context
+function createIn(context: WriteContext, actor: Actor, sampler: Sampler): Promise<ActionResult> {
+  const { admin, cluster, actions } = context
   const body = jsonBody(actor.request.body)
   refuseSelectors(actor.request, ['topic', 'channel', 'from'])
   const topic = topicIn(body['topic'])
@@ -56,7 +60,16 @@ function createIn(context: WriteContext, actor: Actor): Promise<ActionResult> {
     channel === undefined
       ? creating
       : { name: 'create_channel', topic, channel, notifyFirst: creating }
-  const creation = actions.run(actor, action, () => create(cluster, topic, channel))
+  const creation = actions.run(actor, action, async () => {
+    // As in NSQ, only nsqlookupd learns the name. That is not enough if clients may not create the topic.
+    await sampler.first()
+    const needsTopic = nodeReports(sampler).some(({ node }) => node?.auto_create_topics === false)
+    if (!needsTopic) return create(cluster, topic, channel)
+    const onNodes = await nodeResults(admin.createTopic(topic))
+    const { value, warnings } = await create(cluster, topic, channel)
+    const failed = onNodes.value.filter(({ ok }) => !ok)
+    return { value: [...value, ...failed], warnings: [...warnings, ...onNodes.warnings] }
+  })
   if (body['from'] === undefined) return creation
   return creation.then((result) => ({ ...result, warnings: ['from is ignored without a channel'] }))
 }

@@ -4,6 +4,7 @@ import type { HttpRequest, Route } from '@tsq/daemon'
 
 import { countUnfinished } from '../../unfinished.ts'
 import { changeTopic, isApplied } from './cluster-changes.ts'
+import { checkUnprotected } from './protection.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 
 export function channelRoutes(nsqd: AdminHost): Route[] {
@@ -22,6 +23,7 @@ export function channelRoutes(nsqd: AdminHost): Route[] {
         const channelName = params.channel(request)
         const topic = topicOf(nsqd, topicName)
         const channel = channelOf(topic, channelName)
+        if (change.kind !== 'pause') checkUnprotected(nsqd, topic, channel)
         return 'dry_run' in params && params.dry_run(request)
           ? { messages: countUnfinished(channel) }
           : changeTopic(nsqd, request, { ...change, channel: channelName }, () =>

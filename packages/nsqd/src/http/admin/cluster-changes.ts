@@ -3,11 +3,12 @@
 import { createHash } from 'node:crypto'
 
 import type { Topic } from '@tsq/broker'
-import { type Change, ChangeRefused, hasApplied, ResizeFailed } from '@tsq/cluster'
+import { type Change, ChangeRefused, hasApplied, ResizeFailed, TopicProtected } from '@tsq/cluster'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
 import { type ChannelName, isEphemeralName, parseTopicName } from '@tsq/protocol'
 
 import type { AdminHost } from '../params.ts'
+import { protectedError } from './protection.ts'
 import { readersOf } from '../spec/parameter.ts'
 import { inCluster, maxPause } from '../spec/parameters.ts'
 
@@ -59,6 +60,13 @@ export function changeTopic(
     .change(topic, change, options)
     .then(onConfirmed, async (error: unknown) => {
       const { message } = error as Error
+      if (error instanceof TopicProtected)
+        throw protectedError(
+          nsqd,
+          existing,
+          error.protector,
+          change.kind === 'seek' ? 'seek' : 'all',
+        )
       if (error instanceof ChangeRefused) throw new HttpError(400, `INVALID_SETTING ${message}`)
       if (error instanceof ResizeFailed)
         throw new HttpError(409, 'PARTITIONS_UNCHANGED', {}, message)

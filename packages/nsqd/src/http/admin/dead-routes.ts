@@ -5,6 +5,7 @@ import {
   deadTopicName,
   type DeadLetterSelector,
   DeadLetterQueue,
+  KEPT,
   PublishFailure,
   returnFailed,
   type RunSteps,
@@ -17,6 +18,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { messageIdsOf } from '../jobs/message-ids.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 import { messagesReply } from '../peek-routes.ts'
+import { checkUnprotected } from './protection.ts'
 import { withSaveTimeout } from './save-timeout.ts'
 
 const listing = paramsOf('GET /dead/list')
@@ -71,6 +73,9 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
       method: 'POST',
       path: '/dead/drop',
       handle: async (request): Promise<ResponseBody<'Dropped'>> => {
+        const { dead } = queueOf(request, dropping)
+        if (dead !== undefined && dropping.id(request) === undefined)
+          checkUnprotected(nsqd, dead, dead.channels.get(KEPT), 'dead letters')
         const { count, ...rest } = await settle(
           request,
           dropping,
@@ -124,11 +129,16 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
     return { count, left: matching - count }
   }
 
-  /** `queue` is undefined until the channel has had a dead letter. */
+  /** `dead` and `queue` are undefined until the channel has had a dead letter. */
   function queueOf(
     request: HttpRequest,
     params: FilterParams,
-  ): { topic: Topic; channelName: ChannelName; queue: DeadLetterQueue | undefined } {
+  ): {
+    topic: Topic
+    channelName: ChannelName
+    dead: Topic | undefined
+    queue: DeadLetterQueue | undefined
+  } {
     const topicName = params.topic(request)
     const channelName = params.channel(request)
     const topic = topicOf(nsqd, topicName)
@@ -138,6 +148,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
     return {
       topic,
       channelName,
+      dead,
       queue: dead && new DeadLetterQueue(dead, run),
     }
   }

@@ -2,6 +2,7 @@ import type { ResponseBody } from '@tsq/admin/responses'
 import {
   checkRoomFrom,
   exceptIds,
+  maySkip,
   resolvePosition,
   type Position,
   replayedIds,
@@ -15,6 +16,7 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
 import { changeTopic, checkCatalog, isConfirmedByShards } from './cluster-changes.ts'
+import { checkUnprotected } from './protection.ts'
 import { withSaveTimeout } from './save-timeout.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 import { invalidArg } from '../spec/parameter.ts'
@@ -90,6 +92,8 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
       ...(replayed.length > 0 ? { replayed } : {}),
     }
     if (isDryRun) return view
+    if (param === 'to' && maySkip(position, keepsUnread))
+      checkUnprotected(nsqd, topic, channelOf(topic, name), 'seek')
     checkCatalog(nsqd, topic, name)
     const seek = topic.router && seekOf(topic, name, position, keepsUnread)
     if (topic.router !== undefined && seek === undefined)

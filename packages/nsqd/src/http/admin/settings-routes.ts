@@ -15,7 +15,7 @@ import {
 } from '@tsq/broker'
 import { channelIn, featureFor, missingPartitions, settingsOf } from '@tsq/cluster'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
-import { type ChannelName, formatDuration, parseDuration } from '@tsq/protocol'
+import { type ChannelName, formatDuration, isEphemeralName, parseDuration } from '@tsq/protocol'
 import { typographyHint } from '@tsq/protocol/values'
 
 import { settingProblems } from '../../options/topics.ts'
@@ -60,6 +60,11 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         if (values['partitions']) checkPartitionable(changing.topic(request))
         // After validation, so that a refused change does not create the topic.
         const name = changing.topic(request)
+        if (values['protected'] === 'yes' && [name, channel ?? ''].some(isEphemeralName))
+          throw new HttpError(
+            400,
+            'INVALID_SETTING protected: an ephemeral topic or channel is deleted when its last consumer leaves',
+          )
         const topic = isForChannel
           ? topicOf(nsqd, name)
           : openTopic(nsqd, name, changing.unlisted(request))

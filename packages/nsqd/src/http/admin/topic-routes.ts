@@ -2,6 +2,7 @@ import type { Route } from '@tsq/daemon'
 
 import { countAllUnfinished } from '../../unfinished.ts'
 import { changeTopic, isApplied } from './cluster-changes.ts'
+import { checkUnprotected } from './protection.ts'
 import { type AdminHost, openTopic, paramsOf, topicOf } from '../params.ts'
 
 export function topicRoutes(nsqd: AdminHost): Route[] {
@@ -13,11 +14,13 @@ export function topicRoutes(nsqd: AdminHost): Route[] {
   return [
     post('/topic/create', (request) => {
       const name = creating.topic(request)
+      broker.formerSettings.forget(name)
       return changeTopic(nsqd, request, { kind: 'create' }, () => openTopic(nsqd, name).list())
     }),
     post('/topic/delete', (request) => {
       if (isApplied(nsqd, request, { kind: 'delete' })) return undefined
       const topic = topicOf(nsqd, deleting.topic(request))
+      checkUnprotected(nsqd, topic)
       if (!deleting.dry_run(request)) {
         return changeTopic(nsqd, request, { kind: 'delete' }, () => void broker.delete(topic.name))
       }
@@ -25,6 +28,7 @@ export function topicRoutes(nsqd: AdminHost): Route[] {
     }),
     post('/topic/empty', (request) => {
       const topic = topicOf(nsqd, emptying.topic(request))
+      checkUnprotected(nsqd, topic)
       if (emptying.dry_run(request)) return { messages: topic.stats().depth }
       return changeTopic(nsqd, request, { kind: 'empty' }, () => topic.empty())
     }),

@@ -157,7 +157,7 @@ export function checkDefer(delayMs: number, limitMs: number): void {
 
 /** Creates the topic if necessary. If that fails on disk, the publish is refused. */
 function topicFor(nsqd: HttpHost, name: TopicName): Publisher {
-  return orRefuse(nsqd, name, () => nsqd.broker.topic(name).openPublisher())
+  return orRefuse(nsqd, name, () => nsqd.broker.topicForClient(name).openPublisher())
 }
 
 function orRefuse<T>(nsqd: HttpHost, topic: TopicName, publish: () => T): T {
@@ -176,6 +176,8 @@ function refusal(
 ): HttpError {
   flow.refusals.failed(topic, failure)
   if (failure instanceof TopicFull) return new HttpError(503, 'TOPIC_FULL')
+  if (failure.reason === 'no_topic')
+    return new HttpError(404, 'TOPIC_NOT_FOUND', {}, failure.message)
   const isHealthy = broker.refusal === undefined && broker.failure() === undefined
   const isPartitioned = broker.find(topic)?.settings.isPartitioned === true
   if (isHealthy && isPartitioned) return new HttpError(503, 'NOT_REPLICATED', {}, failure.message)

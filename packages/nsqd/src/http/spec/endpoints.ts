@@ -78,6 +78,7 @@ const BY_PUBLISH_ID =
 const NO_TOPIC = { 404: 'TOPIC_NOT_FOUND' }
 const NO_CHANNEL = { 404: 'TOPIC_NOT_FOUND CHANNEL_NOT_FOUND' }
 const NOT_REPLICATED = { 503: 'NOT_REPLICATED' }
+const PROTECTED = { 409: 'TOPIC_PROTECTED' }
 const PUBLISH_REFUSED = { 503: 'TOPIC_FULL NOT_REPLICATED EXITING' }
 
 const topicAndChannel = { topic: topicOfChannel, channel }
@@ -165,7 +166,7 @@ const TABLE = {
     'POST /pub': {
       summary: 'Publish one message',
       notes:
-        'Creates the topic if necessary. A request header `X-Nsqext-<name>` becomes a message header.',
+        'Creates the topic if necessary, unless `--auto-create-topics` is false. A request header `X-Nsqext-<name>` becomes a message header.',
       permission: 'publish',
       required: { topic },
       optional: {
@@ -213,6 +214,7 @@ const TABLE = {
       returns: [TEXT],
       errors: {
         400: 'INVALID_HEADER',
+        ...NO_TOPIC,
         413: 'MSG_TOO_BIG BAD_BODY BAD_MESSAGE',
         ...PUBLISH_REFUSED,
       },
@@ -305,13 +307,14 @@ const TABLE = {
         ...discarding.optional,
         tombstone: flag('Act as a tombstoned node, without asking nsqlookupd.'),
       },
-      errors: { ...NO_TOPIC, 503: 'NOT_REPLICATED AMBIGUOUS_DELETE' },
+      errors: { ...NO_TOPIC, ...PROTECTED, 503: 'NOT_REPLICATED AMBIGUOUS_DELETE' },
     },
     'POST /topic/empty': {
       summary: 'Discard the messages that no channel has received',
       ...onTopic,
       discards: true,
       ...discarding,
+      errors: { ...onTopic.errors, ...PROTECTED },
     },
     'POST /topic/pause': {
       summary: 'Hold new messages back from the channels',
@@ -419,11 +422,17 @@ const TABLE = {
         503: 'NOT_SAVED NOT_REPLICATED',
       },
     },
-    'POST /channel/delete': { summary: 'Delete a channel', ...onChannel, ...discarding },
+    'POST /channel/delete': {
+      summary: 'Delete a channel',
+      ...onChannel,
+      ...discarding,
+      errors: { ...onChannel.errors, ...PROTECTED },
+    },
     'POST /channel/empty': {
       summary: "Discard a channel's waiting, in-flight and deferred messages",
       ...onChannel,
       ...discarding,
+      errors: { ...onChannel.errors, ...PROTECTED },
     },
     'POST /channel/pause': {
       summary: "Stop delivering a channel's messages",
@@ -440,6 +449,7 @@ const TABLE = {
       notes:
         'Unfinished messages before the position are discarded and counted in `skipped`. `cluster` matters only for a partitioned topic.',
       ...positioning,
+      errors: { ...positioning.errors, ...PROTECTED },
       required: { ...topicAndChannel, to: requiredPosition },
       optional: {
         keep_unread: flag(
@@ -470,7 +480,12 @@ const TABLE = {
         'A channel that drops messages at `max_depth` takes only the dead letters that fit, but a dry run counts all that match. A request without a filter also returns the failed messages whose dead letters could not be written for lack of disk space.',
       returns: ['Returned'],
     },
-    'POST /dead/drop': { summary: 'Discard dead letters', ...settling, returns: ['Dropped'] },
+    'POST /dead/drop': {
+      summary: 'Discard dead letters',
+      ...settling,
+      returns: ['Dropped'],
+      errors: { ...settling.errors, ...PROTECTED },
+    },
   },
   Schedules: {
     'GET /schedules': {

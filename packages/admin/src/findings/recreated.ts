@@ -1,0 +1,40 @@
+// Topics that clients have created again after a deletion, and that lack their former settings.
+
+import { type Finding, groupBy, listed, topicLink, waitText } from './finding.ts'
+import type { NodeReport } from './report.ts'
+
+export function recreatedFinding(nodes: readonly NodeReport[], topic: string): Finding {
+  const affected = nodes.flatMap(({ address, topics }) => {
+    const former = topics.get(topic)?.former_settings
+    return former === undefined ? [] : [{ address, ...former }]
+  })
+  // A node that missed a change of the settings may also have missed the latest deletion.
+  const [latest] = affected.toSorted((a, b) => a.deleted_age_ms - b.deleted_age_ms)
+  const rows = latest!.settings
+  const names = rows.map((row) => row.split('=')[0]!)
+  const effect = 'Channels that were missing meanwhile have not received its messages.'
+  return {
+    code: 'TOPIC_RECREATED',
+    level: 'warning',
+    cause: `topic ${topic} was deleted ${waitText(latest!.deleted_age_ms)} ago, and is back on ${listed(affected.map(({ address }) => address))} without its former settings: ${listed(names)}`,
+    next: `${effect} If this is intended, run "tsq topic create ${topic}". Otherwise restore its backup, or run: ${commandsFor(topic, rows).join(' && ')}`,
+    link: `${topicLink(topic)}?view=settings`,
+  }
+}
+
+/** @param rows `name=value` or `channel/name=value`. */
+function commandsFor(topic: string, rows: readonly string[]): string[] {
+  const channelOf = (row: string): string => /^([\w.-]+)\//.exec(row)?.[1] ?? ''
+  return [...groupBy(rows, channelOf)].flatMap(([channel, some]) => {
+    if (channel === '') return `tsq topic set ${topic} ${some.map(shellWord).join(' ')}`
+    const values = some.map((row) => shellWord(row.slice(channel.length + 1))).join(' ')
+    return [
+      `tsq channel create ${topic} ${channel}`,
+      `tsq channel set ${topic} ${channel} ${values}`,
+    ]
+  })
+}
+
+function shellWord(text: string): string {
+  return /^[\w=:/.,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+}

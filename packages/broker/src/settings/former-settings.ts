@@ -1,0 +1,152 @@
+// topics/.former-settings => { version, topics: [ { name, deletedAtMs, settings: [ "name=value" | "channel/name=value" ] } ], crc }
+
+import { isEphemeralName, isObject } from '@tsq/protocol'
+
+import { decodeChecked, encodeChecked } from '../checked-json.ts'
+import type { Clock } from '../clock.ts'
+import type { LogFiles } from '../log/files.ts'
+import type { Logger } from '../logger.ts'
+import { DECLARED, splitDeclared } from './declared.ts'
+import { SETTINGS, type SettingOverrides } from './overrides.ts'
+import type { TopicSettings } from './topic-settings.ts'
+import { DAY_MS } from './units.ts'
+
+export const FORMER_SETTINGS_FILE = 'topics/.former-settings'
+const FORMAT = 1
+const KEPT_MS = 30 * DAY_MS
+const MAX_TOPICS = 200
+/** For each topic. Those of the topic itself come first. */
+const MAX_SETTINGS = 50
+
+export interface DeletedTopic {
+  readonly name: string
+  readonly deletedAtMs: number
+  /** Those that the topic has not had again, as `name=value` or `channel/name=value`. */
+  readonly settings: readonly string[]
+}
+
+interface Named {
+  readonly name: string
+  readonly settings: TopicSettings
+}
+
+interface Context {
+  readonly files: Pick<LogFiles, 'readWhole' | 'replace' | 'remove'>
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/**
+ * The overrides of recently deleted topics, so that a topic which clients create again without them is
+ * reported. They are never applied. Only that report depends on the file, so its errors are just logged.
+ */
+export class FormerSettings {
+  readonly #file: string
+  readonly #context: Context
+  /** Oldest first. */
+  readonly #topics = new Map<string, DeletedTopic>()
+
+  constructor(file: string, context: Context) {
+    this.#file = file
+    this.#context = context
+    try {
+      const content = context.files.readWhole(file)
+      if (content !== undefined) for (const one of decode(content)) this.#topics.set(one.name, one)
+    } catch (error) {
+      context.logger.warn(
+        `ignoring the settings of deleted topics in ${file} - ${(error as Error).message}`,
+      )
+    }
+  }
+
+  /** Undefined unless a topic of this name was deleted with settings that it has not had since. */
+  of(name: string): DeletedTopic | undefined {
+    const known = this.#topics.get(name)
+    return known && this.#context.clock.wallMs() - known.deletedAtMs < KEPT_MS ? known : undefined
+  }
+
+  /** If the topic had no settings, those of an earlier deletion are still missing, and stay. */
+  topicDeleted({ name, settings }: Named): void {
+    const rows = isEphemeralName(name) ? [] : rowsToRemember(settings).slice(0, MAX_SETTINGS)
+    if (rows.length === 0) return
+    this.#topics.delete(name)
+    this.#topics.set(name, {
+      name,
+      deletedAtMs: Math.round(this.#context.clock.wallMs()),
+      settings: rows,
+    })
+    if (this.#topics.size > MAX_TOPICS) this.#topics.delete(this.#topics.keys().next().value!)
+    this.#save()
+  }
+
+  /** A setting counts as restored once it has any value. */
+  settingsChanged({ name, settings }: Named): void {
+    const known = this.#topics.get(name)
+    if (known === undefined) return
+    const present = new Set(
+      scopesOf(settings).flatMap(([prefix, values]) =>
+        Object.keys(values).map((one) => prefix + one),
+      ),
+    )
+    const missing = known.settings.filter((row) => !present.has(row.slice(0, row.indexOf('='))))
+    if (missing.length === known.settings.length) return
+    if (missing.length === 0) this.#topics.delete(name)
+    else this.#topics.set(name, { ...known, settings: missing })
+    this.#save()
+  }
+
+  /** Call when somebody creates the topic on purpose. */
+  forget(name: string): void {
+    if (this.#topics.delete(name)) this.#save()
+  }
+
+  #save(): void {
+    const { files, logger } = this.#context
+    const topics = [...this.#topics.keys()].flatMap((name) => this.of(name) ?? [])
+    try {
+      if (topics.length === 0) files.remove(this.#file)
+      else files.replace(this.#file, encodeChecked({ version: FORMAT, topics }), false)
+    } catch (error) {
+      logger.warn(
+        `cannot save the settings of deleted topics in ${this.#file} - ${(error as Error).message}`,
+      )
+    }
+  }
+}
+
+/** The overrides of the topic and of each durable channel, with the prefix of their rows. */
+function scopesOf(settings: TopicSettings): (readonly [string, SettingOverrides])[] {
+  const { own, channels } = settings.view()
+  const durable = Object.entries(channels).filter(([name]) => !isEphemeralName(name))
+  return [['', own], ...durable.map(([name, values]) => [`${name}/`, values] as const)]
+}
+
+/** Leaves out what returns by itself: declared values, and those that apply without an override. */
+function rowsToRemember(settings: TopicSettings): string[] {
+  if (!settings.hasOverrides) return []
+  const ofTopic = settings.view().settings
+  return scopesOf(settings).flatMap(([prefix, values]) =>
+    Object.entries(splitDeclared(values)[1]).flatMap(([name, value]) => {
+      if (name === DECLARED) return []
+      const row = SETTINGS.find((one) => one.name === name)!
+      const inherited =
+        prefix === '' ? (settings.configured(name) ?? row.write(row.default)) : ofTopic[name]
+      return value === inherited ? [] : `${prefix}${name}=${value}`
+    }),
+  )
+}
+
+/** @throws if the content is damaged, or of a newer release. */
+function decode(content: Buffer): DeletedTopic[] {
+  const file = decodeChecked(content)
+  const topics = isObject(file) && file['version'] === FORMAT ? file['topics'] : undefined
+  if (!Array.isArray(topics) || !topics.every(isDeletedTopic)) throw new Error('invalid content')
+  return topics
+}
+
+function isDeletedTopic(value: unknown): value is DeletedTopic {
+  if (!isObject(value)) return false
+  const { name, deletedAtMs, settings } = value
+  const hasRows = Array.isArray(settings) && settings.every((row) => typeof row === 'string')
+  return hasRows && typeof name === 'string' && typeof deletedAtMs === 'number'
+}

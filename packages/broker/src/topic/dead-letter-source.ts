@@ -1,0 +1,31 @@
+import type { Channel } from '../channel/channel.ts'
+import type { Topic } from './topic.ts'
+import { DEAD, deadTopicName } from '../dead/format.ts'
+
+export interface Topics {
+  find(name: string): Topic | undefined
+  list(): Topic[]
+}
+
+const HASH_SUFFIX = /-[\da-f]{8}$/
+
+/** The channel whose dead letters go to the topic of this name; undefined if there is none. */
+export function sourceOfDeadLetters(
+  topics: Topics,
+  name: string,
+): { topic: Topic; channel: Channel } | undefined {
+  if (!name.endsWith(DEAD)) return undefined
+  const from = name.slice(0, -DEAD.length)
+  // A name with a hash is cut short, or has a dot in the channel's name.
+  const start = from.replace(HASH_SUFFIX, '')
+  const candidates =
+    start === from
+      ? [topics.find(from.slice(0, from.lastIndexOf('.')))]
+      : topics.list().filter((one) => start.startsWith(one.name.slice(0, start.length)))
+  for (const topic of candidates.filter((one) => one !== undefined)) {
+    for (const channel of topic.channels.values()) {
+      if (deadTopicName(topic.name, channel.name) === name) return { topic, channel }
+    }
+  }
+  return undefined
+}
