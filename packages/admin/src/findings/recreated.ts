@@ -24,7 +24,6 @@ export function recreatedFinding(nodes: readonly NodeReport[], topic: string): F
 
 /** @param rows `name=value` or `channel/name=value`. */
 function commandsFor(topic: string, rows: readonly string[]): string[] {
-  const channelOf = (row: string): string => /^([\w.-]+)\//.exec(row)?.[1] ?? ''
   return [...groupBy(rows, channelOf)].flatMap(([channel, some]) => {
     if (channel === '') return `tsq topic set ${topic} ${some.map(shellWord).join(' ')}`
     const values = some.map((row) => shellWord(row.slice(channel.length + 1))).join(' ')
@@ -33,6 +32,11 @@ function commandsFor(topic: string, rows: readonly string[]): string[] {
       `tsq channel set ${topic} ${channel} ${values}`,
     ]
   })
+}
+
+/** Empty for a setting of the topic. */
+function channelOf(row: string): string {
+  return /^([\w.-]+)\//.exec(row)?.[1] ?? ''
 }
 
 function shellWord(text: string): string {

@@ -1,7 +1,7 @@
 // The setting `protected` in the catalog. A node's own view may be stale or overridden, so a change for the whole cluster is also
 // checked against the entry that it would replace.
 
-import { maySkip } from '@tsq/broker'
+import { maySkip, type RawValue } from '@tsq/broker'
 
 import { TopicProtected } from '../errors.ts'
 import type { Change } from './changes.ts'
@@ -9,13 +9,16 @@ import { channelIn, type Scope, type TopicEntry } from './entry.ts'
 
 /** Whose setting protects the topic or one channel: `topic`, or `topic/channel`. Undefined if none does. */
 export function protectorIn(entry: TopicEntry, channel?: string): string | undefined {
-  const valueOf = (scope: Scope | undefined) => scope?.settings['protected']?.value
   if (channel === undefined && valueOf(entry) === 'yes') return entry.name
   const names = channel === undefined ? entry.channels.map(({ name }) => name) : [channel]
   const covering = names.find(
     (name) => (valueOf(channelIn(entry, name)) ?? valueOf(entry)) === 'yes',
   )
   return covering && `${entry.name}/${covering}`
+}
+
+function valueOf(scope: Scope | undefined): RawValue | undefined {
+  return scope?.settings['protected']?.value
 }
 
 /** @throws {TopicProtected} */
