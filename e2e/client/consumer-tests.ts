@@ -34,6 +34,21 @@ export function consumerTests(shared: Shared): void {
     }
   })
 
+  void test('a consumer that asks for leases keeps a message beyond its timeout', async () => {
+    await using nsqd = await startNsqd(programs)
+    await nsqd.publish('t', 'long')
+    await using consumer = consumerAt(nsqd, { leases: true, msgTimeoutMs: 1_000, maxInFlight: 2 })
+    const seen: unknown[] = []
+    consumer.on('error', (error) => seen.push(error))
+    consumer.run(async ({ attempts, signal }) => {
+      await pause(1_500)
+      seen.push(attempts, signal.aborted)
+    })
+    await until('the handler ends', () => seen.length > 0)
+    await nsqd.drained('t', 'c')
+    assert.deepEqual(seen, [1, false])
+  })
+
   void test('5. consumer and pool discover nsqd through nsqlookupd, also after a restart', async () => {
     await using lookupd = await startDaemon('nsqlookupd', { command: programs.nsqlookupd })
     const announce = `--lookupd-tcp-address=${lookupd.tcpAddress}`

@@ -11,7 +11,7 @@ import { SECRET, securedFlags, writeConnectionFile } from './secured.ts'
 
 const ignore = (): void => undefined
 
-test('it waits for an nsqd that is down, and a planned restart waits for running jobs', async () => {
+test('it waits for an nsqd that is down, and without leases a restart waits for running jobs', async () => {
   using folder = new TempFolder('queue')
   const [http, tcp] = [`127.0.0.1:${await findFreePort()}`, `127.0.0.1:${await findFreePort()}`]
   const start = () =>
@@ -26,7 +26,10 @@ test('it waits for an nsqd that is down, and a planned restart waits for running
   await new Promise((resolve) => impatient.once('error', resolve))
   await assert.rejects(impatient.add(0), /connection refused.*tried for 0.2 s/)
 
-  await using queue = new Queue<number>('mail', { connection: http }).on('error', ignore)
+  await using queue = new Queue<number>('mail', { connection: http, leases: false }).on(
+    'error',
+    ignore,
+  )
   const started: number[] = []
   let release = ignore
   const released = new Promise<void>((resolve) => (release = resolve))

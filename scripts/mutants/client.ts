@@ -1,3 +1,4 @@
+import { HOLDER_MUTANTS } from './holder.ts'
 import type { Mutant } from './mutant.ts'
 
 function simulated(name: string, module: string, text: string, replacement: string): Mutant {
@@ -96,11 +97,12 @@ const GATEWAY_MUTANTS: readonly Mutant[] = [
 
 /** At least one for each invariant of the client simulation. */
 export const CLIENT_MUTANTS: readonly Mutant[] = [
+  ...HOLDER_MUTANTS,
   simulated(
     'counts an attempt for a message that no handler saw',
     'consumer/subscription',
-    "0, false, 'unread')",
-    '0, true)',
+    "onRespond('unread');\n        this.#sendReq(message, 0, false, 'unread')",
+    "onRespond('unread');\n        this.#sendReq(message, 0, true)",
   ),
   simulated(
     'lets a waiting message time out',
@@ -263,7 +265,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   simulated(
     'does not abort the signal of a lost message',
     'consumer/deliveries',
-    'message.watcher.check();',
+    'message.checkSignal();',
     ';',
   ),
   simulated(

@@ -272,7 +272,8 @@ export class ValidationError extends NsqError {
 
 /**
  * `ERR_MESSAGE_TIMEOUT`: the reason of `message.signal` when the message has timed out, so that
- * nsqd redelivers it.
+ * nsqd redelivers it. With `leases`, also the failure of a run that has outlasted `max_run_time` or
+ * its lease.
  *
  * @category Errors
  */
@@ -280,8 +281,10 @@ export class MessageTimeoutError extends NsqError {
   override readonly name = 'MessageTimeoutError'
 
   /** @internal */
-  constructor(id: string, address: string) {
-    super('ERR_MESSAGE_TIMEOUT', true, `message ${id} timed out`, { address })
+  constructor(id: string, address: string, why?: string) {
+    super('ERR_MESSAGE_TIMEOUT', true, `message ${id} timed out${why ? `: ${why}` : ''}`, {
+      address,
+    })
   }
 }
 

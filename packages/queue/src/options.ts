@@ -34,7 +34,7 @@ const SETTING_OF = {
 } as const
 const LIMITS = ['timeoutMs', 'closeTimeoutMs', 'maxMessageBytes'] as const
 const OPTIONS = [
-  ...'connection schema channel settings schedules outbox tracing'.split(' '),
+  ...'connection schema channel settings schedules outbox tracing leases'.split(' '),
   ...Object.keys(SETTING_OF),
   ...LIMITS,
 ]
@@ -53,6 +53,7 @@ export function checkOptions(name: string, options: AnyOptions): void {
     schema === undefined || schema?.['~standard']?.version === 1,
     'schema is no Standard Schema',
   )
+  expect(typeof (options.leases ?? true) === 'boolean', 'leases must be true or false')
   for (const limit of LIMITS) {
     const value = options[limit] ?? 1
     const min = limit === 'closeTimeoutMs' ? 0 : 1

@@ -142,9 +142,9 @@ export class Queue<Input = unknown, Output = Input>
     const { concurrency = 1 } = options
     if (!Number.isSafeInteger(concurrency) || concurrency < 1)
       refuse('concurrency must be a positive integer')
-    const { schema, closeTimeoutMs } = this.#options
+    const { schema, closeTimeoutMs, leases = true } = this.#options
     const worker: Worker<Output> = new Worker(this.#connector, {
-      options: { topic: this.name, schema, closeTimeoutMs },
+      options: { topic: this.name, schema, closeTimeoutMs, leases },
       concurrency,
       handler,
       onFailed: (error, job) =>

@@ -97,6 +97,11 @@ export interface QueueOptions<Input = unknown, Output = Input> {
    * process exits.
    */
   readonly closeTimeoutMs?: number | undefined
+  /**
+   * Whether a running job outlasts a lost connection, a restart of nsqd and a handover, and fails at
+   * `max_run_time`; true by default.
+   */
+  readonly leases?: boolean | undefined
   /** The largest job, as JSON; 1 MiB by default. It should equal nsqd's `--max-msg-size`. */
   readonly maxMessageBytes?: number | undefined
   readonly tracing?: Tracing | undefined
@@ -172,7 +177,7 @@ export interface Job<Data = unknown> {
   /** How many times the job has run, including this attempt. */
   readonly attempts: number
   readonly key: string | undefined
-  /** Aborts when the job is going to run again, as after a lost connection. */
+  /** Aborts when this run has failed or may be repeated: at `max_run_time`, or without nsqd. */
   readonly signal: AbortSignal
   readonly message: Message<Data>
   /** Makes the job a dead letter at once, without further attempts. */
@@ -199,7 +204,10 @@ export interface QueueWorker extends AsyncDisposable {
  * standard error; even `error` is never thrown.
  */
 export type QueueEvents<Data = unknown> = {
-  /** A handler has thrown, or a job does not match the schema. */
+  /**
+   * A handler has thrown, reached `max_run_time` or blocked the event loop past its lease, or a job
+   * does not match the schema.
+   */
   failed: [error: Error, job: Job<Data>]
   /** Something failed in the background, such as a connection. The queue retries it. */
   error: [error: Error]

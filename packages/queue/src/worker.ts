@@ -12,7 +12,7 @@ const DEFAULT_CLOSE_WAIT_MS = 30_000
 const USUAL_MSG_TIMEOUT_MS = 60_000
 
 export interface WorkerSettings<Data> {
-  readonly options: Pick<ConsumerOptions<Data>, 'topic' | 'schema' | 'closeTimeoutMs'>
+  readonly options: Pick<ConsumerOptions<Data>, 'topic' | 'schema' | 'closeTimeoutMs' | 'leases'>
   readonly concurrency: number
   handler(job: Job<Data>): unknown
   onFailed(error: Error, job: Job<Data>): void

@@ -58,6 +58,8 @@ export interface ConnectionHandler {
   onMessage(buffer: Buffer, start: number, end: number): void
   onServerError(error: ServerError): void
   onHeartbeat(): void
+  /** A response that only an extension defines. Returns false if it is not expected. */
+  onExtension?(text: string): boolean
   /** Called once per watch interval while the connection is open. */
   onWatch(elapsedMs: number): void
   /**
@@ -65,7 +67,7 @@ export interface ConnectionHandler {
    *
    * @param isStale whether it was idle for so long that nsqd or a proxy may have dropped it.
    */
-  onPause?(isStale: boolean): void
+  onPause?(isStale: boolean, pausedMs: number): void
   /**
    * Called before buffered commands are written. If it returns false, they stay in the command
    * buffer until the next flush.
@@ -185,8 +187,13 @@ export class Connection implements TransportSink {
    * down.
    */
   get followsPause(): boolean {
-    this.#watchdog?.checkForPause()
+    this.checkForPause()
     return this.#watchdog?.followsPause === true
+  }
+
+  /** Calls the handler's `onPause` if a pause has ended that no timer has detected yet. */
+  checkForPause(): void {
+    this.#watchdog?.checkForPause()
   }
 
   /** How long an nsqd that sends fast heartbeats has been silent; undefined for any other. */
@@ -214,9 +221,9 @@ export class Connection implements TransportSink {
     const watchdog = new Watchdog(this.address.key, this.#options, this.#transport, timeoutMs, {
       onTick: (elapsedMs) => handler.onWatch(elapsedMs),
       onTimeout: (error) => this.destroy(error),
-      onPause: (isStale) => {
+      onPause: (isStale, pausedMs) => {
         if (this.#isClosed) return
-        handler.onPause?.(isStale)
+        handler.onPause?.(isStale, pausedMs)
         // Probe with a NOP: a peer that dropped the connection sends a reset. Deferred, because a
         // command may be half written.
         if (isStale) queueMicrotask(() => this.commandBuffer.bytes(NOP))
@@ -491,7 +498,7 @@ export class Connection implements TransportSink {
       handler.onHeartbeat()
     } else if (text === RESPONSE_CLOSE_WAIT) {
       handler.onCloseWait()
-    } else {
+    } else if (handler.onExtension?.(text) !== true) {
       this.destroy(this.#unexpected('a command', text))
     }
   }

@@ -47,6 +47,12 @@ export interface ServerInfo {
    * @internal
    */
   readonly limits?: ServerLimits
+  /**
+   * Absent unless leases were requested and nsqd grants them.
+   *
+   * @internal
+   */
+  readonly leases?: { readonly graceMs: number; readonly isShared: boolean }
 }
 
 /** @internal */
@@ -92,6 +98,9 @@ export function readServerInfo(text: string): ServerInfo | undefined {
     ...(reply['dead_letters'] === true ? { deadLetters: true } : {}),
     ...(reply['fast_heartbeats'] === true ? { fastHeartbeats: true } : {}),
     ...(isObject(reply['limits']) ? { limits: readLimits(reply['limits']) } : {}),
+    ...(reply['leases'] === true && {
+      leases: { graceMs: count('lease_grace', 1), isShared: reply['shares_leases'] === true },
+    }),
   }
 }
 

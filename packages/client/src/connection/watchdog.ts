@@ -22,7 +22,7 @@ export interface WatchdogEvents {
    * @param isStale whether the connection was idle for so long that the peer or a proxy may have
    *   dropped it.
    */
-  onPause(isStale: boolean): void
+  onPause(isStale: boolean, pausedMs: number): void
 }
 
 export class Watchdog {
@@ -59,7 +59,7 @@ export class Watchdog {
       onTick: () => this.#onTick(tickMs),
       onCheck: (elapsedMs, isPause) => {
         this.#idleMs += elapsedMs
-        if (isPause) events.onPause(this.#idleMs >= maxIdleMs(options))
+        if (isPause) events.onPause(this.#idleMs >= maxIdleMs(options), elapsedMs)
       },
     }).unref()
   }

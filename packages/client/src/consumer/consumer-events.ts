@@ -19,7 +19,8 @@ export type ConsumerEvents = {
   error: [error: Error]
   /**
    * A handler threw or rejected, and its message is requeued. A failed batch is reported once, with
-   * its first unsettled message. Without a listener or a `logger`, the first failure is printed on
+   * its first unsettled message. With `leases`, also a handler that has reached `max_run_time`, or
+   * lost its lease to a blocked event loop. Without a listener or a `logger`, the first failure is printed on
    * standard error.
    */
   handlerError: [error: Error, message: Message]

@@ -70,7 +70,7 @@ export const consumerOptions = {
   maxInFlight: integer({ default: 1, min: 0 }),
   /**
    * Maximum number of handlers running at once; 0 for one per message in flight. Unlike
-   * `maxInFlight`, it also counts handlers whose message has timed out.
+   * `maxInFlight`, it also counts handlers whose message has timed out, except as `leases` describes.
    */
   concurrency: integer({ default: 0, min: 0 }),
   /**
@@ -120,6 +120,13 @@ export const consumerOptions = {
    * Messages that still wait for a handler are always touched.
    */
   autoTouch: flag({ default: false }),
+  /**
+   * Hold messages as leases, which suits long handlers. A lease is renewed until the channel's
+   * `max_run_time`, and outlasts a lost connection, a restart of nsqd and a handover. A handler that
+   * reaches that limit has failed, and no longer counts towards `concurrency`. Implies `autoTouch`,
+   * which is all that it does with an nsqd that has no leases, such as NSQ's.
+   */
+  leases: flag({ default: false }),
   /**
    * With `autoTouch` on an in-memory broker: how long each step of `advance()` waits for running
    * handlers.
@@ -227,8 +234,11 @@ export function resolveConsumerOptions(
   given: GivenConsumerOptions,
   schema?: unknown,
 ): ConsumerSettings {
-  return resolveOptions(consumerOptions, given, (options) => {
+  const autoTouch = given.autoTouch ?? given.leases === true
+  return resolveOptions(consumerOptions, { ...given, autoTouch }, (options) => {
     const problems = connectionRules(options)
+    if (options.leases && !options.autoTouch)
+      problems.push('autoTouch cannot be false with leases, which are always renewed')
     if (options.heartbeatIntervalMs === -1) {
       problems.push('heartbeatIntervalMs -1: nsqd requires heartbeats for consumers')
     }

@@ -43,6 +43,11 @@ import { Subscriptions } from './subscriptions.ts'
 
 /** The default of `maxAttempts` when `onGiveUp` is set. */
 const GIVE_UP_ATTEMPTS = 5
+/**
+ * An abandoned handler cannot be stopped, and keeps its memory and sockets. With this many, or
+ * `maxInFlight` if that is more, the consumer takes no messages until one ends.
+ */
+const MAX_ABANDONED = 100
 
 /**
  * Consumes a channel of a topic, from every nsqd that has it. When the handler resolves, the
@@ -78,6 +83,7 @@ export class Consumer<Data = unknown>
   #releaseClock: (() => void) | undefined
   readonly #onClosing = new Set<() => void>()
   #hasDefaultMaxInFlight: boolean
+  #isFullOfAbandoned = false
 
   /**
    * Does not connect until {@link run} is called or a `for await` loop starts.
@@ -143,6 +149,18 @@ export class Consumer<Data = unknown>
       onDisconnected: () => {
         this.#deliveries.check()
         this.#shutdown?.onProgress()
+      },
+      onLeasesChanged: (mayAffectRuns) => {
+        if (mayAffectRuns) {
+          this.#deliveries.check()
+          this.#handlers?.checkLimit()
+        }
+        this.#handlers?.schedule()
+        this.#shutdown?.onProgress()
+      },
+      onBlocked: (error, message) => {
+        message.isFailureReported = true
+        this.#onHandlerError(error, message)
       },
     })
   }
@@ -403,6 +421,12 @@ export class Consumer<Data = unknown>
       hasRoom,
       onHandlerError: (error, message) => this.#onHandlerError(error, message),
       onHandlerEnd: () => this.#shutdown?.onProgress(),
+      limit: this.#options.leases
+        ? {
+            brokerClock: this.#subscriptions.brokerClock,
+            onAbandoned: (count) => this.#onAbandoned(count),
+          }
+        : undefined,
     })
     // After addNsqd(), messages may be waiting already.
     this.#handlers.schedule()
@@ -422,7 +446,18 @@ export class Consumer<Data = unknown>
    */
   get #hasRoomBesideLost(): boolean {
     const { lost, started } = this.#deliveries
-    return lost.size === 0 || lost.size + started.length < this.maxInFlight
+    const isCounted = lost.size === 0 && this.#subscriptions.orphanCount === 0
+    return isCounted || lost.size + started.length < this.maxInFlight
+  }
+
+  #onAbandoned(count: number): void {
+    const isFull = count >= Math.max(MAX_ABANDONED, this.maxInFlight)
+    if (isFull === this.#isFullOfAbandoned) return
+    this.#isFullOfAbandoned = isFull
+    this.#subscriptions.setSuspended(isFull)
+    if (!isFull) return
+    const text = `${count} handlers of ${this.topic}/${this.channel} are still running after max_run_time, so it takes no messages until one ends; stop a handler's work when its signal aborts`
+    this.#reporter.error(new Error(text))
   }
 
   #onHandlerError(error: Error, message: Message): void {

@@ -59,7 +59,7 @@ export class Deliveries {
   }
 
   /**
-   * The started messages whose connection is gone, while user code may still be working on them.
+   * The started messages whose connection or lease is gone, while user code may still be working on them.
    * Each stays as long as it would have stayed in flight, so a handler that hangs blocks no longer
    * than it does without a reconnect.
    */
@@ -79,6 +79,7 @@ export class Deliveries {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       if (!keepWaiting(next, nowMs, TOUCH_AT_START_AFTER)) continue
       next.state = 'started'
+      if (next.heldLease !== undefined) next.heldLease.wasStarted = true
       next.startedIndex = this.#started.push(next) - 1
       return next
     }
@@ -131,6 +132,8 @@ export class Deliveries {
         this.#lost.add(message)
         continue
       }
+      // The holder of a lease renews it, and reports its end.
+      if (message.heldLease !== undefined) continue
       if (used >= 1 || message.hasRunTooLong(nowMs)) this.#onTimedOut(message)
       if (this.#autoTouch && used > AUTO_TOUCH_AFTER && used < 1) message.touch()
     }
@@ -146,9 +149,8 @@ export class Deliveries {
   /** Aborts the signals of the started messages that are lost. */
   checkSignals(): void {
     // A copy, because abort listeners may settle messages.
-    for (const message of this.#started.filter(({ watcher }) => watcher !== undefined)) {
-      if (!message.hasResponded) message.watcher!.check()
-    }
+    for (const message of this.#started.filter(({ watcher }) => watcher !== undefined))
+      message.checkSignal()
   }
 
   /**

@@ -9,9 +9,12 @@ import {
   MESSAGE_ID_BYTES,
 } from '@tsq/protocol'
 
+import { MessageTimeoutError } from '../errors.ts'
 import type { MessageHeaders } from '../producer/publish-options.ts'
+import type { CommandBuffer } from '../transport/command-buffer.ts'
 import { describeFailure } from './failure-text.ts'
 import { MessageSignal, type WatchedSource } from './handling/message-signal.ts'
+import type { Lease } from './leases/lease.ts'
 
 const ATTEMPTS_AT = 8
 const ID_AT = 10
@@ -31,6 +34,8 @@ export interface MessageSource extends WatchedSource {
   returnUnread(message: Message): void
   touch(buffer: Buffer, idStart: number): void
   drop(message: Message): void
+  /** The handler has reached its run limit. */
+  fail?(message: Message, error: Error): void
 }
 
 /** @category Message */
@@ -57,7 +62,7 @@ export class Message<Data = unknown> {
   readonly attempts: number
   /** When the message was received, on the clock of `performance.now()`. */
   readonly receivedAtMs: number
-  /** When the message was received or last touched, on the clock of `performance.now()`. */
+  /** When the message was received, or last touched or renewed, on the clock of `performance.now()`. */
   touchedAtMs: number
   touchCount = 0
   /** Whether the automatic FIN or REQ at the end of its handler is disabled. */
@@ -74,7 +79,15 @@ export class Message<Data = unknown> {
    * @internal
    */
   startedIndex = -1
-  // The next five are added only when they are used.
+  /** @internal */
+  readonly heldLease: Lease | undefined
+  // The next six are added only when they are used.
+  /**
+   * Whether `handlerError` has reported that its time ran out.
+   *
+   * @internal
+   */
+  declare isFailureReported?: true
   /** The reason that was passed to {@link deadLetter}, if it was called. */
   declare deadLetterReason?: string
   /** @internal */
@@ -97,14 +110,27 @@ export class Message<Data = unknown> {
    * @param buffer kept; the message's data is at start…end.
    * @internal
    */
-  constructor(source: MessageSource, buffer: Buffer, start: number, end: number, nowMs: number) {
+  constructor(
+    source: MessageSource,
+    buffer: Buffer,
+    start: number,
+    end: number,
+    nowMs: number,
+    lease?: Lease,
+  ) {
     this.attempts = (buffer[start + ATTEMPTS_AT]! << 8) | buffer[start + ATTEMPTS_AT + 1]!
     this.receivedAtMs = nowMs
     this.touchedAtMs = nowMs
+    this.heldLease = lease
     this.source = source
     this.buffer = buffer
     this.start = start
     this.end = end
+  }
+
+  /** What decides how long nsqd waits for the message. */
+  private get timingSource(): WatchedSource {
+    return this.heldLease ?? this.source
   }
 
   /** Whether FIN or REQ was sent, or can no longer be sent. */
@@ -170,10 +196,12 @@ export class Message<Data = unknown> {
    * Aborts when the message times out ({@link MessageTimeoutError}), its connection is lost
    * ({@link ConnectionError}) or `close()` stops waiting for it ({@link ClosedError}). nsqd then
    * redelivers the message, so no automatic response is sent. It never aborts after a response.
+   *
+   * With `leases`, a lost connection aborts it only once the lease may have ended.
    */
   get signal(): AbortSignal {
     if (this.watcher === undefined) {
-      this.watcher = new MessageSignal(this, this.source)
+      this.watcher = new MessageSignal(this, this.timingSource)
       if (!this.hasResponded) this.watcher.watch()
     }
     return this.watcher.signal
@@ -298,10 +326,10 @@ export class Message<Data = unknown> {
 
   /**
    * Restarts the message's timeout: TOUCH. Ignored after a response, and once {@link signal} has
-   * aborted.
+   * aborted. A lease is renewed without it.
    */
   touch(): void {
-    if (this.hasResponded) return
+    if (this.hasResponded || this.heldLease !== undefined) return
     this.watcher?.check()
     if (this.watcher?.signal.aborted === true) return
     this.touchCount++
@@ -327,8 +355,8 @@ export class Message<Data = unknown> {
   timeUntilTimeoutMs(hard = false): number | undefined {
     if (this.hasResponded) return undefined
     const limit = hard
-      ? this.receivedAtMs + this.source.maxMsgTimeoutMs
-      : this.touchedAtMs + this.source.msgTimeoutMs
+      ? this.receivedAtMs + this.timingSource.maxMsgTimeoutMs
+      : this.touchedAtMs + this.timingSource.msgTimeoutMs
     const leftMs = limit - performance.now()
     return leftMs > 0 ? leftMs : undefined
   }
@@ -339,7 +367,53 @@ export class Message<Data = unknown> {
    * @internal
    */
   timeoutUsed(nowMs: number): number {
-    return (nowMs - this.touchedAtMs) / this.source.msgTimeoutMs
+    if (this.heldLease?.loss !== undefined) return 1
+    return (nowMs - this.touchedAtMs) / this.timingSource.msgTimeoutMs
+  }
+
+  /** @internal */
+  get runLimitMs(): number {
+    return this.timingSource.maxRunMs ?? Infinity
+  }
+
+  /** @internal */
+  runLimitError(): Error {
+    const lease = this.heldLease
+    const why = `the handler ran longer than max_run_time (${this.runLimitMs} ms)`
+    const blocked = lease && (lease.blocked ?? lease.owner.blockError(lease))
+    return blocked ?? new MessageTimeoutError(this.id, this.address, why)
+  }
+
+  /**
+   * Fails the message of a handler that has reached its run limit. It is settled before its signal
+   * aborts, so that the handler can no longer respond.
+   *
+   * @internal
+   */
+  failAtRunLimit(error: Error): void {
+    if (this.hasResponded) return
+    this.state = 'settled'
+    this.source.fail!(this, error)
+    this.watcher ??= new MessageSignal(this, this.timingSource)
+    this.watcher.abort(error)
+  }
+
+  /**
+   * Aborts the signal if the message is lost.
+   *
+   * @internal
+   */
+  checkSignal(): void {
+    if (!this.hasResponded) this.watcher?.check()
+  }
+
+  /**
+   * Writes the FIN of a leased message.
+   *
+   * @internal
+   */
+  writeFin(commands: CommandBuffer, verb: Buffer): void {
+    commands.withMessageId(verb, this.buffer, this.start + ID_AT, this.heldLease?.token)
   }
 
   /** @internal */
@@ -392,8 +466,11 @@ export class Message<Data = unknown> {
     this.source.drop(this)
   }
 
-  /** Whether the connection that delivered the message is closed. */
+  /**
+   * Whether the connection that delivered the message is closed. With `leases`, whether its lease is
+   * lost.
+   */
   get isStale(): boolean {
-    return this.source.isClosed
+    return this.timingSource.isClosed
   }
 }

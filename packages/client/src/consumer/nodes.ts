@@ -1,10 +1,14 @@
 // The nsqd that a consumer connects to. Configured nodes are retried forever, discovered nodes as
-// long as an nsqlookupd lists them.
+// long as an nsqlookupd lists them. Any node is also retried while leases need it, even after it
+// was removed or the consumer has begun to close.
 
 import { asError } from '@tsq/protocol'
 
 import { parseAddress, type Address } from '../connection/address.ts'
 import { reconnectDelayMs, type ReconnectLimits } from '../backoff.ts'
+
+/** The longest wait before a reconnect that may still save a lease. */
+const URGENT_RETRY_MS = 500
 
 /** A connection to a node. */
 export interface NodeConnection {
@@ -17,6 +21,8 @@ export interface NodesSettings<C extends NodeConnection> extends ReconnectLimits
   onConnectFailed(address: Address, error: Error): void
   /** A discovered node disconnected, so nsqlookupd should be polled again. */
   onDiscoveredNodeLost(): void
+  /** Whether leases need a connection to this node, and how soon. */
+  needOf(address: Address): 'none' | 'patient' | 'urgent'
 }
 
 interface Node<C> {
@@ -30,7 +36,11 @@ interface Node<C> {
 export class Nodes<C extends NodeConnection> {
   readonly #settings: NodesSettings<C>
   readonly #nodes = new Map<string, Node<C>>()
-  readonly #aborter = new AbortController()
+  /** Removed nodes. Each stays until it has no connection and needs none. */
+  readonly #removed = new Set<Node<C>>()
+  /** Aborts the connection attempts in progress. */
+  #aborter = new AbortController()
+  #isClosing = false
   #listed: ReadonlySet<string> = new Set()
 
   constructor(settings: NodesSettings<C>) {
@@ -60,7 +70,7 @@ export class Nodes<C extends NodeConnection> {
   setListed(keys: readonly string[]): void {
     this.#listed = new Set(keys)
     for (const key of keys) {
-      if (this.#nodes.has(key) || this.#aborter.signal.aborted) continue
+      if (this.#nodes.has(key) || this.#isClosing) continue
       let address: Address
       try {
         address = parseAddress(key)
@@ -81,25 +91,39 @@ export class Nodes<C extends NodeConnection> {
     const node = this.#nodes.get(key)
     if (node === undefined) return false
     this.#nodes.delete(key)
-    clearTimeout(node.retryTimer)
+    this.#removed.add(node)
+    if (node.retryTimer !== undefined) this.#retryLater(node)
     node.connection?.drain()
     return true
   }
 
   onClosed(connection: C): void {
-    for (const node of this.#nodes.values()) {
+    for (const node of [...this.#nodes.values(), ...this.#removed]) {
       if (node.connection !== connection) continue
       node.connection = undefined
       this.#retryLater(node)
-      if (!node.isConfigured) this.#settings.onDiscoveredNodeLost()
+      if (!node.isConfigured && this.#isWanted(node)) this.#settings.onDiscoveredNodeLost()
     }
   }
 
-  /** Starts no more connection attempts and aborts those in progress. */
+  /** Removes all nodes, and aborts the connection attempts in progress. */
+  drain(): void {
+    this.#isClosing = true
+    this.#aborter.abort()
+    this.#aborter = new AbortController()
+    for (const key of this.#nodes.keys()) this.remove(key)
+  }
+
+  /** After {@link drain}: connects no more, not even for leases. */
   stop(): void {
     this.#aborter.abort()
-    for (const node of this.#nodes.values()) clearTimeout(node.retryTimer)
-    this.#nodes.clear()
+    for (const node of this.#removed) clearTimeout(node.retryTimer)
+    this.#removed.clear()
+  }
+
+  /** False once the node has been removed. */
+  #isWanted(node: Node<C>): boolean {
+    return this.#nodes.get(node.address.key) === node
   }
 
   #make(address: Address, isConfigured: boolean): Node<C> {
@@ -115,32 +139,47 @@ export class Nodes<C extends NodeConnection> {
   }
 
   async #connect(node: Node<C>): Promise<void> {
+    const { signal } = this.#aborter
     try {
-      const connection = await this.#settings.connect(node.address, this.#aborter.signal)
+      const connection = await this.#settings.connect(node.address, signal)
       node.connection = connection
       node.failures = 0
       // It was removed while it connected.
-      if (this.#nodes.get(node.address.key) !== node) connection.drain()
+      if (!this.#isWanted(node)) connection.drain()
     } catch (error) {
       node.failures++
-      if (!this.#aborter.signal.aborted) {
+      // That a node which only leases need is gone is no news.
+      if (!signal.aborted && this.#isListed(node))
         this.#settings.onConnectFailed(node.address, asError(error))
-        this.#retryLater(node)
-      }
+      this.#retryLater(node)
       throw error
     }
   }
 
+  #isListed(node: Node<C>): boolean {
+    return this.#isWanted(node) && (node.isConfigured || this.#listed.has(node.address.key))
+  }
+
   #retryLater(node: Node<C>): void {
-    if (this.#aborter.signal.aborted || this.#nodes.get(node.address.key) !== node) return
-    const delayMs = reconnectDelayMs(Math.max(0, node.failures - 1), this.#settings)
     clearTimeout(node.retryTimer)
+    node.retryTimer = undefined
+    const need = this.#aborter.signal.aborted ? 'none' : this.#settings.needOf(node.address)
+    if (need === 'none' && !this.#isWanted(node)) {
+      this.#removed.delete(node)
+      return
+    }
+    const { reconnectMinMs, reconnectMaxMs } = this.#settings
+    const limitMs = need === 'urgent' ? URGENT_RETRY_MS : Infinity
+    const delayMs = reconnectDelayMs(Math.max(0, node.failures - 1), {
+      reconnectMinMs: Math.min(reconnectMinMs, limitMs),
+      reconnectMaxMs: Math.min(reconnectMaxMs, limitMs),
+    })
     node.retryTimer = setTimeout(() => {
-      if (node.isConfigured || this.#listed.has(node.address.key)) {
+      node.retryTimer = undefined
+      if (this.#isListed(node) || this.#settings.needOf(node.address) !== 'none')
         this.#connect(node).catch(() => {})
-      } else if (this.#nodes.get(node.address.key) === node) {
-        this.#nodes.delete(node.address.key)
-      }
+      else if (this.#isWanted(node)) this.#nodes.delete(node.address.key)
+      else this.#removed.delete(node)
     }, delayMs)
   }
 }

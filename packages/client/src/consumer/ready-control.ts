@@ -60,6 +60,7 @@ export class ReadyControl {
   readonly #random: () => number
   readonly #shares = new Map<ReadyPeer, Share>()
   #maxInFlight: number
+  #reserved = 0
   #phase: Phase = 'normal'
   #level = 0
   #isPaused = false
@@ -143,6 +144,13 @@ export class ReadyControl {
     this.#distribute()
   }
 
+  /** Withholds this much of `maxInFlight` from the connections. Infinity stops all deliveries. */
+  setReserved(count: number): void {
+    if (count === this.#reserved) return
+    this.#reserved = count
+    this.#distribute()
+  }
+
   pause(): void {
     this.#isPaused = true
     this.#distribute()
@@ -212,7 +220,8 @@ export class ReadyControl {
   /** The total RDY count allowed in the current phase. */
   #limit(): number {
     if (this.#isPaused || this.#phase === 'blocked') return 0
-    return this.#phase === 'probing' ? Math.min(1, this.#maxInFlight) : this.#maxInFlight
+    const available = Math.max(this.#maxInFlight - this.#reserved, 0)
+    return this.#phase === 'probing' ? Math.min(1, available) : available
   }
 
   #distribute(): void {

@@ -7,6 +7,9 @@
 //    be waiting for it: resolve their calls, and give them a second to respond.
 // 4. Abort the signals of the remaining messages. Close their connections once nsqd has confirmed
 //    CLS or after a second.
+//
+// With leases, a connection also stays until nsqd has confirmed its responses, and one that is lost
+// meanwhile is made again.
 
 import { startTimeout } from '../timers.ts'
 import type { Deliveries } from './deliveries.ts'
@@ -78,7 +81,7 @@ export class Shutdown {
     subscriptions.drain()
     handlers?.stop()
     deliveries.returnUnread()
-    const isDisconnected = (): boolean => subscriptions.size === 0
+    const isDisconnected = (): boolean => subscriptions.isDisconnected
     const isIdle = (): boolean =>
       isDisconnected() &&
       !handlers?.running &&
@@ -103,6 +106,7 @@ export class Shutdown {
     await this.#until(isDisconnected, DISCONNECT_TIMEOUT_MS)
     subscriptions.destroy()
     deliveries.stop()
+    handlers?.stopLimit()
     this.#parts.onClosed()
     this.#isClosed = true
     this.onProgress()

@@ -5,8 +5,12 @@ import {
   encodeCls,
   encodeReq,
   encodeRdy,
+  encodeRenew,
   encodeSub,
   MESSAGE_HEADER_BYTES,
+  RESPONSE_LEASE,
+  RESPONSE_RENEWED,
+  RESPONSE_STOPPING,
   type ChannelName,
   type TopicName,
 } from '@tsq/protocol'
@@ -23,11 +27,19 @@ import {
 import type { Clock } from './clock.ts'
 import type { ConsumerSettings } from './consumer-options.ts'
 import { describeFailure, stackOf } from './failure-text.ts'
+import type { Holder } from './leases/holder.ts'
+import type { Lease } from './leases/lease.ts'
+import type { LeaseConnection, Link, LinkTerms } from './leases/link.ts'
 import { Message, type MessageSource } from './message.ts'
 import type { Outcome, ReadyPeer } from './ready-control.ts'
 
 const FIN = Buffer.from('FIN ')
 const TOUCH = Buffer.from('TOUCH ')
+const TOKEN = /^[\da-f]{12}$/
+const REFUSALS = new Map<string, 'lost' | 'elsewhere'>([
+  ['E_LEASE_LOST', 'lost'],
+  ['E_LEASE_ELSEWHERE', 'elsewhere'],
+])
 /**
  * A correct nsqd never exceeds RDY by this many messages in flight, even when messages time out and
  * are delivered again.
@@ -50,7 +62,7 @@ export interface SubscriptionEvents {
   /** Called before FIN or REQ is written. */
   onRespond(outcome: Outcome | 'unread' | 'dead'): void
   /** Called afterwards, and for a message that is dropped. */
-  onSettled(message: Message, from: Subscription): void
+  onSettled(message: Message, from: ReadyPeer): void
   onError(error: NsqError): void
   onWarning(text: string): void
   /** nsqd has confirmed CLS. */
@@ -65,13 +77,16 @@ export interface SubscriptionEvents {
   readonly sendsStacks: boolean
   readonly requestsHeaders: boolean
   readonly channelLimits: ConsumerSettings['channelLimits']
+  /** Present with the option `leases`. */
+  readonly holder: Holder | undefined
 }
 
-export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer {
+export class Subscription implements ConnectionHandler, MessageSource, LeaseConnection {
   readonly address: string
   readonly maxRdyCount: number
   readonly msgTimeoutMs: number
   readonly maxMsgTimeoutMs: number
+  readonly maxRunMs: number
   readonly maxWaitMs: number
   readonly hasHeaders: boolean
   readonly clock: Clock | undefined
@@ -80,6 +95,12 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
   isClosed = false
   /** Whether nsqd has confirmed CLS, so that no more messages arrive. */
   isDrained = false
+  /** Whether it has sent CLS. */
+  isClosing = false
+  /** Set if its messages are leases. */
+  link: Link | undefined
+  /** The token of the messages that arrive next. */
+  #token: Buffer | undefined
   readonly #connection: Connection
   readonly #events: SubscriptionEvents
   readonly #hasRequeueFlags: boolean
@@ -92,7 +113,6 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
   /** Before {@link activate}, a lost connection is thrown instead of reported. */
   #isActive = false
   #lost: NsqError | undefined
-  #isClosing = false
   #graceTimer: NodeJS.Timeout | undefined
 
   constructor(connection: Connection, events: SubscriptionEvents) {
@@ -107,6 +127,9 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     this.msgTimeoutMs = server?.msgTimeoutMs ?? 60_000
     const serverLimitMs = server?.maxMsgTimeoutMs ?? 900_000
     this.maxMsgTimeoutMs = events.channelLimits?.maxRunTimeMs ?? serverLimitMs
+    // An nsqd without leases does not report `max_run_time`, and no run fails on a guess.
+    const isLimited = events.holder !== undefined && events.channelLimits !== undefined
+    this.maxRunMs = isLimited ? Math.max(this.maxMsgTimeoutMs, this.msgTimeoutMs) : Infinity
     // That jobs may run for a day is no reason to keep one waiting behind a handler that hangs.
     this.maxWaitMs =
       Math.max(Math.min(this.maxMsgTimeoutMs, serverLimitMs), this.msgTimeoutMs) *
@@ -162,6 +185,25 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     this.#isActive = true
   }
 
+  /** Reclaims the consumer's leases, if nsqd grants them. Returns whether it does. */
+  holdLeases(identity: Pick<LinkTerms, 'holderId' | 'number'>): boolean {
+    const granted = this.#connection.server?.leases
+    if (granted === undefined) return false
+    const maxRunMs = this.#events.channelLimits?.maxRunTimeMs ?? Infinity
+    const terms = { ...identity, ...granted, periodMs: this.msgTimeoutMs, maxRunMs }
+    this.link = this.#events.holder!.connect(this, terms)
+    return true
+  }
+
+  sendResponse({ message, command }: Lease): void {
+    if (command === undefined) message.writeFin(this.#connection.commandBuffer, FIN)
+    else this.#connection.commandBuffer.bytes(command)
+  }
+
+  sendRenewal(keys: readonly string[]): void {
+    this.#connection.commandBuffer.bytes(encodeRenew(keys))
+  }
+
   get roundTripMs(): number {
     return this.#connection.roundTripMs
   }
@@ -173,8 +215,8 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
 
   /** Sends CLS. Closes once nsqd has confirmed it and all messages in flight are settled. */
   drain(): void {
-    if (this.#isClosing || this.isClosed) return
-    this.#isClosing = true
+    if (this.isClosing || this.isClosed) return
+    this.isClosing = true
     this.#connection.commandBuffer.bytes(encodeCls())
   }
 
@@ -186,7 +228,7 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
   /** After {@link drain}: closes once nsqd has confirmed CLS, even with messages in flight. */
   abandon(): void {
     this.isAbandoned = true
-    this.#endWhenDrained()
+    this.endWhenDrained()
   }
 
   flush(): void {
@@ -204,7 +246,9 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
 
   finish(message: Message, buffer: Buffer, idStart: number): void {
     this.#events.onRespond('success')
-    if (!this.isClosed) this.#connection.commandBuffer.withMessageId(FIN, buffer, idStart)
+    const lease = message.heldLease
+    if (lease !== undefined) lease.owner.respond(lease, undefined)
+    else if (!this.isClosed) this.#connection.commandBuffer.withMessageId(FIN, buffer, idStart)
     this.#settle(message)
   }
 
@@ -237,7 +281,7 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
     const limitMs =
       this.#events.channelLimits?.maxRequeueDelayMs ??
       this.#connection.server?.limits?.maxReqTimeoutMs
-    if (this.isClosed || Math.round(delayMs) <= (limitMs ?? USUAL_MAX_DELAY_MS)) return
+    if (message.isStale || Math.round(delayMs) <= (limitMs ?? USUAL_MAX_DELAY_MS)) return
     const { address } = this
     if (limitMs === undefined) {
       this.#events.onWarning(
@@ -276,35 +320,54 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
   }
 
   drop(message: Message): void {
+    // A lease may have survived what made its holder give up. Its token makes a late REQ harmless.
+    const lease = message.heldLease
+    if (lease?.wasStarted === true && lease.blocked !== undefined)
+      this.#sendReq(message, 0, true, 'default', lease.blocked)
+    else if (lease !== undefined) this.#sendReq(message, 0, false, 'unread')
     this.#settle(message)
   }
 
+  /** Without a lease, nsqd has timed the message out, and a REQ might hit its next delivery. */
+  fail(message: Message, error: Error): void {
+    if (message.heldLease === undefined) this.#settle(message)
+    else this.requeue(message, -1, true, true, error)
+  }
+
   #sendReq(
-    { id }: Message,
+    message: Message,
     delayMs: number,
     counts: boolean,
     flag: 'unread' | 'default' | 'dead' | undefined,
     reason?: unknown,
   ): void {
-    if (this.isClosed) return
+    const lease = message.heldLease
+    if (lease === undefined && this.isClosed) return
     const granted = this.#hasRequeueFlags || flag === 'dead' ? flag : undefined
     const hasText = this.#hasDeadLetters && reason !== undefined
     const text = hasText ? describeFailure(reason) : ''
     const stack = hasText && this.#events.sendsStacks ? stackOf(reason) : ''
-    this.#connection.commandBuffer.bytes(
-      encodeReq(id, Math.round(delayMs), counts, granted, text, stack),
-    )
+    const id = lease?.key ?? message.id
+    const command = encodeReq(id, Math.round(delayMs), counts, granted, text, stack)
+    if (lease === undefined) this.#connection.commandBuffer.bytes(command)
+    else lease.owner.respond(lease, command)
   }
 
   #settle(message: Message): void {
-    this.inFlight--
-    this.#events.onSettled(message, this)
-    if (this.isDrained) this.#endWhenDrained()
+    const lease = message.heldLease
+    if (lease === undefined) this.inFlight--
+    this.#events.onSettled(message, lease?.home.connection ?? this)
+    if (this.isDrained) this.endWhenDrained()
   }
 
-  #endWhenDrained(): void {
-    const isIdle = this.inFlight === 0 || this.isAbandoned
-    if (this.isDrained && isIdle && !this.isClosed) this.#connection.end()
+  endWhenDrained(): void {
+    if (!this.isDrained || this.isClosed) return
+    const { link } = this
+    const isIdle =
+      link === undefined
+        ? this.inFlight === 0 || this.isAbandoned
+        : !this.#events.holder!.needs(link)
+    if (isIdle) this.#connection.end()
   }
 
   // --- frames from nsqd
@@ -320,12 +383,36 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
       this.destroy(new PeerError(text, { address: this.address }))
       return
     }
-    this.inFlight++
     if (buffer !== this.#lastRead) {
       this.#lastRead = buffer
       this.#lastReadAtMs = performance.now()
+      if (this.link !== undefined) this.#connection.checkForPause()
     }
-    this.#events.onMessage(new Message(this, buffer, start, end, this.#lastReadAtMs), this)
+    if (this.link === undefined) {
+      this.inFlight++
+      this.#events.onMessage(new Message(this, buffer, start, end, this.#lastReadAtMs), this)
+    } else if (this.#token === undefined) {
+      const text = `${this.address} sent a message without a lease`
+      this.destroy(new PeerError(text, { address: this.address }))
+    } else {
+      const lease = this.#events.holder!.add(this.link, this.#token)
+      lease.message = new Message(this, buffer, start, end, this.#lastReadAtMs, lease)
+      if (this.link.wokeAtMs !== undefined) this.#events.holder!.onStaleDelivery(lease)
+      this.#events.onMessage(lease.message, this)
+    }
+  }
+
+  onExtension(text: string): boolean {
+    const { link } = this
+    if (link === undefined) return false
+    const value = text.slice(text.indexOf(' ') + 1)
+    if (text.startsWith(RESPONSE_RENEWED) && Number(value) > 0)
+      return this.#events.holder!.onRenewed(link, Number(value))
+    if (text.startsWith(RESPONSE_LEASE) && TOKEN.test(value))
+      this.#token = Buffer.from(value, 'latin1')
+    else if (text === RESPONSE_STOPPING) link.keepsPeriod = true
+    else return false
+    return true
   }
 
   onOk(): void {
@@ -341,14 +428,21 @@ export class Subscription implements ConnectionHandler, MessageSource, ReadyPeer
   onCloseWait(): void {
     this.#graceTimer ??= setTimeout(() => {
       this.isDrained = true
-      this.#endWhenDrained()
+      this.endWhenDrained()
       this.#events.onDrained()
     }, CLOSE_GRACE_MS)
   }
 
   onServerError(error: ServerError): void {
+    const refusal = REFUSALS.get(error.serverCode)
     if (this.#onSubscribed !== undefined) this.#onSubscribed(error)
+    else if (refusal !== undefined && this.link !== undefined)
+      this.#events.holder!.onRefused(this.link, error.serverText.split(' ', 2)[1] ?? '', refusal)
     else this.#events.onError(error)
+  }
+
+  onPause(_isStale: boolean, pausedMs: number): void {
+    if (this.link !== undefined) this.#events.holder!.onPause(this.link, pausedMs)
   }
 
   onHeartbeat(): void {}

@@ -1,18 +1,19 @@
 // All connections of a consumer: finds nsqd, subscribes at each, and keeps ReadyControl and the
 // counters up to date.
 
-import { asError, type ChannelName, type TopicName } from '@tsq/protocol'
+import { asError, type ChannelName, encodeReq, type TopicName } from '@tsq/protocol'
 import { exponentialBackoff, fullJitterBackoff, type BackoffStrategy } from '../backoff.ts'
 import type { Address } from '../connection/address.ts'
 import { Connection } from '../connection/connection.ts'
 import { disconnectChannel } from '../diagnostics.ts'
-import { type NsqError, ServerError } from '../errors.ts'
+import { ClosedError, type NsqError, ServerError } from '../errors.ts'
 import { lookUpTopic } from '../lookup/lookup.ts'
 import { LookupPoller } from '../lookup/lookup-poller.ts'
 import type { Reporter } from '../reporter.ts'
 import { type Clock, systemClock } from './clock.ts'
 import type { ConsumerEvents } from './consumer-events.ts'
 import type { ConsumerSettings } from './consumer-options.ts'
+import { Holder } from './leases/holder.ts'
 import type { Message } from './message.ts'
 import { Nodes } from './nodes.ts'
 import { ReadyControl } from './ready-control.ts'
@@ -33,6 +34,9 @@ export interface SubscriptionsSettings {
   /** nsqd has confirmed CLS. */
   onDrained(): void
   onDisconnected(): void
+  /** @param mayAffectRuns whether a lease was lost, or `max_run_time` has changed. */
+  onLeasesChanged(mayAffectRuns: boolean): void
+  onBlocked(error: Error, message: Message): void
 }
 
 export class Subscriptions {
@@ -51,6 +55,9 @@ export class Subscriptions {
   /** The nsqd that have been sent the `from` option. */
   readonly #positioned = new Set<string>()
   readonly #events: SubscriptionEvents
+  readonly #holder: Holder | undefined
+  #reservedForLeases = 0
+  #isSuspended = false
   #isClosing = false
 
   constructor(settings: SubscriptionsSettings) {
@@ -58,6 +65,7 @@ export class Subscriptions {
     this.#reporter = settings.reporter
     this.brokerClock = settings.named.find(({ embedded }) => embedded?.clock)?.embedded?.clock
     this.ready = this.#makeReadyControl()
+    this.#holder = settings.options.leases ? this.#makeHolder() : undefined
     this.nodes = this.#makeNodes()
     this.poller = this.#makePoller()
     this.#events = this.#makeEvents()
@@ -68,17 +76,36 @@ export class Subscriptions {
   }
 
   get inFlight(): number {
-    let inFlight = 0
+    let inFlight = this.orphanCount
     for (const subscription of this.#open) inFlight += subscription.inFlight
     return inFlight
   }
 
+  /** The leased messages whose connection has closed. */
+  get orphanCount(): number {
+    return this.#holder?.orphanCount ?? 0
+  }
+
+  /** Whether no connection is open, and no lease needs one. */
+  get isDisconnected(): boolean {
+    return this.#open.size === 0 && this.#holder?.isEmpty !== false
+  }
+
   /**
-   * Whether every nsqd has confirmed CLS, and only connections with unsettled messages are still
-   * open.
+   * Whether every nsqd has confirmed CLS and the responses to leases, and only connections that
+   * unsettled messages need are still open.
    */
   get isDrained(): boolean {
-    return [...this.#open].every(({ isDrained, inFlight }) => isDrained && inFlight > 0)
+    if (this.#holder?.unconfirmedCount) return false
+    return [...this.#open].every(
+      ({ isDrained, inFlight, link }) => isDrained && (inFlight > 0 || link !== undefined),
+    )
+  }
+
+  /** Stops or resumes deliveries, independently of the program's `pause()`. */
+  setSuspended(isSuspended: boolean): void {
+    this.#isSuspended = isSuspended
+    this.ready.setReserved(isSuspended ? Infinity : this.#reservedForLeases)
   }
 
   start(): void {
@@ -94,7 +121,8 @@ export class Subscriptions {
     this.#isClosing = true
     this.ready.stop()
     this.poller.stop()
-    this.nodes.stop()
+    this.#holder?.drain()
+    this.nodes.drain()
     for (const subscription of this.#open) subscription.drain()
   }
 
@@ -104,10 +132,17 @@ export class Subscriptions {
 
   /** Stops waiting for messages in flight. */
   abandon(): void {
+    // As after a lost connection, the attempt counts and the channel's `retry` gives the delay.
+    const { sendHandlerErrors } = this.#settings.options
+    this.#holder?.abandon(({ key }, error) =>
+      encodeReq(key, 0, true, 'default', sendHandlerErrors ? String(error) : ''),
+    )
     for (const subscription of this.#open) subscription.abandon()
   }
 
   destroy(): void {
+    this.#holder?.stop()
+    this.nodes.stop()
     for (const subscription of this.#open) subscription.destroy()
   }
 
@@ -130,6 +165,19 @@ export class Subscriptions {
     )
   }
 
+  #makeHolder(): Holder {
+    const settings = this.#settings
+    return new Holder({
+      onReserved: (count) => {
+        this.#reservedForLeases = count
+        this.setSuspended(this.#isSuspended)
+      },
+      onChange: (mayAffectRuns) => settings.onLeasesChanged(mayAffectRuns),
+      onBlocked: (error, message) => settings.onBlocked(error, message),
+      onError: (error) => this.#reporter.error(error),
+    })
+  }
+
   #makeNodes(): Nodes<Subscription> {
     const { reconnectMinMs, reconnectMaxMs } = this.#settings.options
     return new Nodes<Subscription>({
@@ -137,6 +185,7 @@ export class Subscriptions {
       reconnectMaxMs,
       connect: (address, signal) => this.#connect(address, signal),
       onConnectFailed: (_address, error) => this.#reporter.error(error),
+      needOf: (address) => this.#holder?.needOf(address) ?? 'none',
       onDiscoveredNodeLost: () => this.poller.pollAfterLoss(),
     })
   }
@@ -191,6 +240,7 @@ export class Subscriptions {
       sendsStacks: settings.options.sendStacks,
       requestsHeaders: settings.options.headers || settings.options.tracing !== undefined,
       channelLimits: settings.options.channelLimits,
+      holder: this.#holder,
     }
   }
 
@@ -200,8 +250,13 @@ export class Subscriptions {
     // A reconnect recreates an ephemeral channel, which would replay the same history.
     const from = this.#positioned.has(address.key) ? undefined : options.from
     const headers = options.headers || from !== undefined || options.tracing !== undefined
-    const requested = { ...options, logger, headers, requeueFlags: true, limits: true }
-    const connection = await Connection.open(address, requested, signal)
+    const identity = this.#holder?.nextConnection(address)
+    const holder = identity && { id: identity.holderId.text, connection: identity.number }
+    const requested = { ...options, logger, headers, requeueFlags: true, limits: true, holder }
+    const connection = await Connection.open(address, requested, signal).catch((error: unknown) => {
+      if (error instanceof ClosedError) this.#holder?.forget(address)
+      throw error
+    })
     const subscription = new Subscription(connection, this.#events)
     await subscription.subscribe(topic, channel, from, signal)
     // From here to `add` nothing may be awaited, or a close in between would be missed.
@@ -209,6 +264,7 @@ export class Subscriptions {
     this.#open.add(subscription)
     this.#positioned.add(address.key)
     this.#settings.onSubscribed(subscription.msgTimeoutMs)
+    if (identity !== undefined && !subscription.holdLeases(identity)) this.#holder!.forget(address)
     this.ready.add(subscription)
     logger.info(`subscribed at ${address.key}`)
     if (subscription.maxRdyCount < this.ready.maxInFlight) {
@@ -222,6 +278,8 @@ export class Subscriptions {
   #onDisconnect(subscription: Subscription, error: NsqError | undefined): void {
     const { address } = subscription
     this.#open.delete(subscription)
+    // First, so that the share of RDY that its leases use goes to no other connection.
+    if (subscription.link !== undefined) this.#holder!.disconnect(subscription.link)
     this.ready.remove(subscription)
     if (disconnectChannel.hasSubscribers) disconnectChannel.publish({ address, error })
     if (error !== undefined && !this.#isClosing) {
@@ -229,7 +287,8 @@ export class Subscriptions {
       if (!(error instanceof ServerError)) this.#reporter.error(error)
       const { topic, channel, options } = this.#settings
       // A program that has declared its channel has chosen that setting.
-      const hasLongJobs = options.autoTouch && options.channelLimits === undefined
+      const hasLongJobs =
+        options.autoTouch && options.channelLimits === undefined && subscription.link === undefined
       if (hasLongJobs && subscription.inFlight > 0 && error.code === 'ERR_CONNECTION_LOST') {
         this.#reporter.warnOnce(
           `running messages of ${topic}/${channel} are delivered again, because their connection is lost; a planned restart of tsq's nsqd waits for them if the channel has finish_on_shutdown=yes`,

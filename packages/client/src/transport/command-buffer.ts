@@ -102,9 +102,10 @@ export class CommandBuffer {
    * Writes a FIN or TOUCH. `verb` is the command name and a space.
    *
    * @param source holds the id's 16 bytes at `idStart`.
+   * @param token follows the id of a leased message.
    */
-  withMessageId(verb: Uint8Array, source: Buffer, idStart: number): void {
-    this.#reserve(verb.length + MESSAGE_ID_BYTES + 1)
+  withMessageId(verb: Uint8Array, source: Buffer, idStart: number, token?: Uint8Array): void {
+    this.#reserve(verb.length + MESSAGE_ID_BYTES + (token?.length ?? 0) + 1)
     const chunk = this.#chunk
     let at = this.#end
     for (let i = 0; i < verb.length; i++) chunk[at++] = verb[i]!
@@ -116,8 +117,10 @@ export class CommandBuffer {
     for (let i = 0; i < MESSAGE_ID_BYTES; i += 4) {
       this.#view.setInt32(at + i, this.#idView.getInt32(idStart + i, true), true)
     }
-    chunk[at + MESSAGE_ID_BYTES] = LF
-    this.#end = at + MESSAGE_ID_BYTES + 1
+    at += MESSAGE_ID_BYTES
+    if (token !== undefined) for (let i = 0; i < token.length; i++) chunk[at++] = token[i]!
+    chunk[at] = LF
+    this.#end = at + 1
   }
 
   flush(): void {

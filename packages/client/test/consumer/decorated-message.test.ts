@@ -30,7 +30,7 @@ void test('the automatic REQ calls a wrapped requeue', async () => {
 
 function own(): void {}
 
-for (const name of ['data', 'signal', 'respond', 'deadLetter']) {
+for (const name of ['data', 'signal', 'respond', 'deadLetter', 'lease', 'fail']) {
   void test(`a handler may set its own message.${name}`, async () => {
     const responses = await responsesTo((message) => {
       Object.assign(message, { [name]: own })

@@ -31,6 +31,10 @@ export class MemoryNsqd {
     return this.#process?.broker
   }
 
+  get isListening(): boolean {
+    return this.broker?.isStopping === false
+  }
+
   start(random: () => number): Broker {
     const options = this.#options
     const time = this.#time
@@ -53,6 +57,16 @@ export class MemoryNsqd {
 
   accept(transport: Transport): void {
     this.#process!.sessions.open(transport)
+  }
+
+  /** Like SIGTERM, without a wait for running handlers. */
+  async stop(): Promise<void> {
+    const { broker, sessions } = this.#process!
+    broker.isStopping = true
+    broker.turn.run()
+    await sessions.close()
+    await broker.close()
+    this.kill()
   }
 
   /** Like SIGKILL. The caller closes the connections. */

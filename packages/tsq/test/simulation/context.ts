@@ -17,6 +17,7 @@ export interface Context {
   readonly random: Random
   /** The faults that can occur in this scenario. */
   readonly faults: ReadonlySet<Fault>
+  readonly leases: boolean
   /** `busy` has faults and failing handlers; `draining` has neither; `closing` ends the applications. */
   phase: 'busy' | 'draining' | 'closing'
   /** nsqlookupd does not restart before this running time, so that a new pool sees all nodes once. */

@@ -83,7 +83,11 @@ export class History {
           if (type === FRAME_TYPE_MESSAGE) this.#onDelivery(data, inFlight)
           if (type !== FRAME_TYPE_ERROR) continue
           const text = data.toString()
-          this.check(/^E_(FIN|REQ|TOUCH)_FAILED/.test(text), 'every command is valid', text)
+          this.check(
+            /^E_((FIN|REQ|TOUCH)_FAILED|LEASE_LOST)/.test(text),
+            'every command is valid',
+            text,
+          )
         }
       },
     }

@@ -1,13 +1,22 @@
-// Runs many scenarios of the client simulation: main.js <first seed> [<count>] [partitioned].
+// Runs many scenarios of the client simulation: main.js <first seed> [<count>] [partitioned | leases].
 // It stops at the first failure. TSQ_TRACE=1 prints the clients' logs.
 
 import { longRunSeed, parseNumber } from '@tsq/testing'
 
+import { runLeaseScenario } from './leases/scenario.ts'
 import { runPartitionedScenario } from './partitioned/scenario.ts'
-import { runScenario } from './scenario.ts'
+import { type Outcome, runScenario } from './scenario.ts'
+
+const KINDS: Record<string, (seed: number) => Promise<Outcome>> = {
+  plain: runScenario,
+  partitioned: runPartitionedScenario,
+  // The ordinary scenario has batches, loops and every way to close.
+  leases: (seed) => (seed % 4 === 0 ? runScenario(seed, true) : runLeaseScenario(seed)),
+}
 
 const [first = longRunSeed(), count = 1] = process.argv.slice(2, 4).map(parseNumber)
-const run = process.argv[4] === 'partitioned' ? runPartitionedScenario : runScenario
+const run = KINDS[process.argv[4] ?? 'plain']
+if (run === undefined) throw new Error(`the kind must be one of ${Object.keys(KINDS).join(', ')}`)
 let acknowledged = 0
 for (let seed = first; seed < first + count; seed++) {
   const outcome = await run(seed)

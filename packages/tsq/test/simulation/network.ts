@@ -35,6 +35,7 @@ export class Connection extends PlainTransport<TransportEvents> implements Trans
   #isPaused = false
   #isEnded = false
   #isDiscarding = false
+  #isSilent = false
 
   constructor(loop: EventLoop, socket: Socket, { latencyMs, clock = loop }: Server) {
     super('10.0.0.99', 50_000)
@@ -46,6 +47,7 @@ export class Connection extends PlainTransport<TransportEvents> implements Trans
 
   /** @param bytes null when the client has closed. */
   fromClient(bytes: Buffer | null): void {
+    if (this.#isSilent) return
     this.#incoming.send(() => {
       this.#unread.push(bytes)
       this.#read()
@@ -105,9 +107,14 @@ export class Connection extends PlainTransport<TransportEvents> implements Trans
     this.destroy()
   }
 
+  /** Drops everything from now on, so that neither end learns when the other closes. */
+  silence(): void {
+    this.#isSilent = true
+  }
+
   /** @param bytes null marks the end. */
   #toClient(bytes: Buffer | null): void {
-    if (this.#isEnded) return
+    if (this.#isEnded || this.#isSilent) return
     this.#outgoing.send(() => this.#socket.destroyed || this.#socket.push(bytes))
   }
 }

@@ -7,9 +7,10 @@ import { Random } from '@tsq/testing'
 import { Cluster } from './cluster.ts'
 import { consumeUntilClosing } from './consuming.ts'
 import type { Context, Fault } from './context.ts'
-import { EventLoop, replace } from './event-loop.ts'
+import { EventLoop } from './event-loop.ts'
 import { History } from './history.ts'
 import { Network } from './network.ts'
+import { inSimulatedProcess } from './process.ts'
 import { publishWhileBusy } from './publishing.ts'
 
 const FAULTS: readonly Fault[] = ['cut', 'restart', 'lookupd', 'pause']
@@ -22,25 +23,14 @@ export interface Outcome {
   readonly acknowledged: number
 }
 
-export async function runScenario(seed: number): Promise<Outcome> {
+/** @param leases whether the consumers ask for leases. */
+export async function runScenario(seed: number, leases = false): Promise<Outcome> {
   const random = new Random(seed)
   const loop = new EventLoop()
   const history = new History()
   const network = new Network(loop, random.pick([1, 1_500]))
   const storage = random.chance(0.2) ? new AsyncLocalStorage<number>() : undefined
-  const cleanup: (() => void)[] = [() => storage?.disable()]
-  loop.install(cleanup)
-  network.install(cleanup)
-  replace(cleanup, Math, 'random', () => random.next())
-  replace(cleanup, process, 'emitWarning', (warning: string | Error) => {
-    history.check(typeof warning === 'string', 'Node prints no warning', String(warning))
-  })
-  const onEscaped = (error: unknown): void => {
-    history.check(false, 'no exception escapes', (error as Error).stack)
-  }
-  process.setUncaughtExceptionCaptureCallback(onEscaped)
-  cleanup.push(() => process.setUncaughtExceptionCaptureCallback(null))
-  try {
+  await inSimulatedProcess({ loop, network, history, random }, (onEscaped) => {
     const cluster = new Cluster(loop, network, history, random)
     const faults = new Set(FAULTS.filter(() => random.chance(0.3)))
     const context: Context = {
@@ -49,17 +39,13 @@ export async function runScenario(seed: number): Promise<Outcome> {
       history,
       random,
       faults,
+      leases,
       phase: 'busy',
       discoversUntilMs: 0,
     }
-    await play(context, storage, onEscaped)
-    history.check(network.sockets.size === 0, 'nothing is left open after close()', 'a socket')
-    history.check(loop.timers.size === 0, 'nothing is left open after close()', 'a timer')
-  } catch (error) {
-    onEscaped(error)
-  } finally {
-    for (const restore of cleanup) restore()
-  }
+    return play(context, storage, onEscaped)
+  })
+  storage?.disable()
   const acknowledged = history.traces.filter((trace) => trace.isAcknowledged).length
   return { violations: history.violations, acknowledged }
 }

@@ -10,6 +10,8 @@ import { messageEndChannel, messageStartChannel } from '../../diagnostics.ts'
 import { isThenable } from '../../thenable.ts'
 import type { Batches } from './batches.ts'
 import { asyncStack } from './async-stack.ts'
+import { type LimitedRun, RunLimit } from './run-limit.ts'
+import type { Clock } from '../clock.ts'
 import type { Deliveries } from '../deliveries.ts'
 import type { Message } from '../message.ts'
 
@@ -36,6 +38,14 @@ export interface HandlersSettings {
   hasRoom(running: number): boolean
   onHandlerError(error: Error, message: Message): void
   onHandlerEnd(): void
+  /** Set if a handler is abandoned when its message reaches `max_run_time`. */
+  readonly limit: RunLimitSettings | undefined
+}
+
+export interface RunLimitSettings {
+  readonly brokerClock: Clock | undefined
+  /** The number of abandoned handlers that are still running has changed. */
+  onAbandoned(count: number): void
 }
 
 /** A handler or a loop's body that has called `close()`. */
@@ -47,8 +57,8 @@ export interface Caller {
   readonly isInDoubt?: boolean
 }
 
-/** One running handler. Slots are reused. */
-interface Slot {
+/** One running handler. Slots are reused, except that of an abandoned handler. */
+interface Slot extends LimitedRun {
   /** For a batch, its first message. */
   message: Message | undefined
   batch: readonly Message[] | undefined
@@ -71,6 +81,10 @@ const RESOURCE_TYPE = 'TsqHandler'
 
 let slotCount = 0
 
+function hasCause(error: Error, cause: Error): boolean {
+  return error === cause || error.cause === cause
+}
+
 export class Handlers {
   readonly #settings: HandlersSettings
   readonly #deliveries: Deliveries
@@ -80,6 +94,8 @@ export class Handlers {
   readonly #free: Slot[] = []
   /** The slot whose handler is on the call stack. */
   #current: Slot | undefined
+  readonly #limit: RunLimit | undefined
+  #abandonedCount = 0
   #isDispatching = false
   #isScheduled = false
   #yieldedAtMs = 0
@@ -87,6 +103,8 @@ export class Handlers {
   constructor(deliveries: Deliveries, settings: HandlersSettings) {
     this.#deliveries = deliveries
     this.#settings = settings
+    const { limit } = settings
+    this.#limit = limit && new RunLimit(limit.brokerClock, () => this.checkLimit())
   }
 
   get running(): number {
@@ -112,6 +130,46 @@ export class Handlers {
 
   stop(): void {
     this.#settings.batches?.reset()
+  }
+
+  /** The consumer is closed, so no handler is abandoned any more. */
+  stopLimit(): void {
+    this.#limit?.stop()
+  }
+
+  /** Abandons the handlers that have reached `max_run_time`. Call it when that may have changed. */
+  checkLimit(): void {
+    const limit = this.#limit
+    if (limit === undefined) return
+    // A copy, because abandoning a handler removes its slot and starts others.
+    for (const slot of this.#slots.slice()) {
+      if (slot.message === undefined || slot === this.#current) continue
+      if (limit.isOver(slot)) this.#abandon(slot)
+      else limit.watch(slot)
+    }
+  }
+
+  /** Fails a run whose handler has not ended. Whatever the handler does later is ignored. */
+  #abandon(slot: Slot): void {
+    this.#slots.splice(this.#slots.indexOf(slot), 1)
+    this.#settings.limit!.onAbandoned(++this.#abandonedCount)
+    this.#fail(slot)
+  }
+
+  #fail(slot: Slot): void {
+    const messages = slot.batch ?? [slot.message!]
+    slot.message = undefined
+    slot.batch = undefined
+    const error = messages[0]!.runLimitError()
+    const failed = messages.find((one) => !one.hasResponded && !one.isFailureReported)
+    for (const message of messages) {
+      if (!message.hasResponded) message.isFailureReported = true
+      if (messageEndChannel.hasSubscribers) messageEndChannel.publish({ message, error })
+      message.failAtRunLimit(error)
+    }
+    if (failed !== undefined) this.#settings.onHandlerError(error, failed)
+    this.#settings.onHandlerEnd()
+    this.dispatch()
   }
 
   /**
@@ -171,6 +229,7 @@ export class Handlers {
     slot.message = message
     slot.batch = batch
     this.#current = slot
+    this.#limit?.onStart(slot)
     if (messageStartChannel.hasSubscribers) {
       for (const one of batch ?? [message]) messageStartChannel.publish({ message: one })
     }
@@ -200,23 +259,34 @@ export class Handlers {
       this.#end(slot, false, undefined)
     }
     Object.defineProperty(follow, 'name', { value: `tsqHandler${++slotCount}` })
-    const slot: Slot = { message: undefined, batch: undefined, follow }
+    const slot: Slot = { message: undefined, batch: undefined, receivedAtMs: 0, follow }
     this.#slots.push(slot)
     return slot
   }
 
   #end(slot: Slot, hasFailed: boolean, reason: unknown): void {
-    const message = slot.message!
-    const { batch } = slot
+    const { message, batch } = slot
+    if (message === undefined) {
+      this.#settings.limit!.onAbandoned(--this.#abandonedCount)
+      return
+    }
+    this.#free.push(slot)
+    // A handler may end after its limit and before the alarm: on its signal, or after blocking.
+    if (this.#limit?.isOver(slot) === true) {
+      this.#fail(slot)
+      return
+    }
     slot.message = undefined
     slot.batch = undefined
-    this.#free.push(slot)
     if (messageEndChannel.hasSubscribers) {
       for (const one of batch ?? [message])
         messageEndChannel.publish({ message: one, error: reason })
     }
     const error = hasFailed ? asError(reason) : undefined
-    if (error !== undefined) {
+    if (error !== undefined && !message.isFailureReported) {
+      // The loss of a lease is not reported again if the handler has failed with it.
+      if (message.heldLease?.blocked !== undefined && hasCause(error, message.heldLease.blocked))
+        message.isFailureReported = true
       this.#settings.onHandlerError(error, batch?.find((one) => !one.hasResponded) ?? message)
     }
     if (batch === undefined) message.sendAutoResponse(error)

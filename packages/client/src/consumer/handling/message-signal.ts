@@ -8,6 +8,8 @@ interface WatchedMessage {
   readonly id: string
   readonly receivedAtMs: number
   readonly touchedAtMs: number
+  readonly heldLease: WatchedLease | undefined
+  runLimitError(): Error
 }
 
 export interface WatchedSource {
@@ -19,6 +21,13 @@ export interface WatchedSource {
   readonly isAbandoned: boolean
   /** The clock of an in-memory broker. */
   readonly clock: Clock | undefined
+  /** The run time after which a handler is abandoned, if there is such a limit. */
+  readonly maxRunMs?: number
+}
+
+/** The holder of a lease keeps its time, and sets `loss` when the handler should stop. */
+interface WatchedLease {
+  readonly loss: Error | undefined
 }
 
 export class MessageSignal {
@@ -41,20 +50,30 @@ export class MessageSignal {
     this.stop()
     this.check()
     if (this.signal.aborted) return
-    this.#alarm = alarmOnEither(this.#source.clock, this.#leftMs(), () => this.#timeOut())
+    const { clock } = this.#source
+    const endMs = this.#endMs
+    const leftMs = endMs - performance.now()
+    const timeOut = (): void => this.#timeOut(endMs)
+    this.#alarm =
+      this.#message.heldLease === undefined
+        ? alarmOnEither(clock, leftMs, timeOut)
+        : clock?.after(Math.max(leftMs, 0), timeOut)
   }
 
   /** Aborts if the message is lost. */
   check(): void {
     if (this.signal.aborted) return
     const { address, isAbandoned, isClosed } = this.#source
-    if (isAbandoned) {
-      this.#abort(new ClosedError('consumer closed before the message was handled', address))
+    const lease = this.#message.heldLease
+    if (lease !== undefined) {
+      if (lease.loss !== undefined) this.abort(lease.loss)
+    } else if (isAbandoned) {
+      this.abort(new ClosedError('consumer closed before the message was handled', address))
     } else if (isClosed) {
       const text = `connection to ${address} lost`
-      this.#abort(new ConnectionError('ERR_CONNECTION_LOST', text, { address }))
-    } else if (this.#leftMs() <= 0) {
-      this.#timeOut()
+      this.abort(new ConnectionError('ERR_CONNECTION_LOST', text, { address }))
+    } else if (this.#endMs <= performance.now()) {
+      this.#timeOut(this.#endMs)
     }
   }
 
@@ -62,20 +81,23 @@ export class MessageSignal {
     this.#alarm?.cancel()
   }
 
+  abort(reason: Error): void {
+    this.stop()
+    this.#controller.abort(reason)
+  }
+
   /** TOUCH cannot extend the timeout beyond nsqd's --max-msg-timeout. */
-  #leftMs(): number {
+  get #endMs(): number {
     const { msgTimeoutMs, maxMsgTimeoutMs } = this.#source
     const { receivedAtMs, touchedAtMs } = this.#message
     const limit = receivedAtMs + Math.max(maxMsgTimeoutMs, msgTimeoutMs)
-    return Math.min(touchedAtMs + msgTimeoutMs, limit) - performance.now()
+    return Math.min(touchedAtMs + msgTimeoutMs, limit)
   }
 
-  #timeOut(): void {
-    this.#abort(new MessageTimeoutError(this.#message.id, this.#source.address))
-  }
-
-  #abort(reason: Error): void {
-    this.stop()
-    this.#controller.abort(reason)
+  #timeOut(endMs: number): void {
+    const message = this.#message
+    const { address, maxRunMs = Infinity } = this.#source
+    const isOverLimit = endMs >= message.receivedAtMs + maxRunMs
+    this.abort(isOverLimit ? message.runLimitError() : new MessageTimeoutError(message.id, address))
   }
 }

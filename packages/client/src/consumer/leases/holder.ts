@@ -1,0 +1,510 @@
+// Hot: owns the state of a consumer's leases, from a delivery until nsqd has confirmed its response.
+// `lease.ts` has the states.
+//
+// A response gets no reply. The reply to the next renewal on its connection confirms it, so a short
+// job costs no round trip. A response that a connection has failed to confirm is a stray, and is
+// repeated before each renewal that lists its lease.
+//
+// A lease whose connection has closed is an orphan. In a cluster every open connection lists it,
+// since any node can reach a partition's leader, and it moves to the one that confirms it.
+
+import { performance } from 'node:perf_hooks'
+
+import { MAX_RENEWED_LEASES } from '@tsq/protocol'
+
+import type { Address } from '../../connection/address.ts'
+import type { Message } from '../message.ts'
+import { Lease, type LeaseOwner } from './lease.ts'
+import { HolderId, type LeaseConnection, Link, type LinkTerms, type Renewal } from './link.ts'
+import {
+  connectionLost,
+  consumerClosed,
+  leaseLost,
+  loopBlocked,
+  noReply,
+  overdueError,
+  unconfirmed,
+} from './losses.ts'
+import { RunningTime } from './running-time.ts'
+
+const RENEW_MS = 2_000
+const RENEWALS_PER_PERIOD = 4
+/** The interval of renewals while a response or an orphan has yet to find its owner. */
+const SEARCH_MS = 500
+/** A renewal follows this many responses at once. */
+const RESPONSES_PER_RENEWAL = 1_000
+/** With this many unconfirmed responses, the consumer takes no more messages. */
+const MAX_UNCONFIRMED = 50_000
+/** A renewal may wait for a partition's leader, so its connection gets at least this long. */
+const MIN_REPLY_TIMEOUT_MS = 5_000
+/** An overdue lease or a response that no nsqd accepts is given up after this many periods. */
+const KEPT_PERIODS = 10
+
+export interface HolderEvents {
+  /**
+   * How much of `maxInFlight` no connection may be given: the orphans, which no nsqd counts, or
+   * Infinity while too many responses are unconfirmed.
+   */
+  onReserved(count: number): void
+  /** @param mayAffectRuns whether a lease was lost, or `max_run_time` has changed. */
+  onChange(mayAffectRuns: boolean): void
+  /** A message has outlasted its lease because the event loop was blocked. */
+  onBlocked(error: Error, message: Message): void
+  onError(error: Error): void
+}
+
+export class Holder implements LeaseOwner {
+  readonly #events: HolderEvents
+  readonly #time = new RunningTime((nowMs) => this.#tick(nowMs))
+  readonly #ids = new WeakMap<Address, HolderId>()
+  /** The open connections. */
+  readonly #links = new Set<Link>()
+  /** The held and overdue leases, unordered. Each stores its index. */
+  readonly #held: Lease[] = []
+  readonly #strays = new Set<Lease>()
+  #orphanCount = 0
+  #reserved = 0
+  #isClosing = false
+  #isStopped = false
+  /** Set between a change and its event. */
+  #mayAffectRuns = false
+
+  constructor(events: HolderEvents) {
+    this.#events = events
+  }
+
+  /** The unanswered leases whose connection has closed. */
+  get orphanCount(): number {
+    return this.#orphanCount
+  }
+
+  /** Whether every lease has ended, as far as nsqd has confirmed. */
+  get isEmpty(): boolean {
+    return this.#held.length === 0 && this.unconfirmedCount === 0
+  }
+
+  get unconfirmedCount(): number {
+    let count = this.#strays.size
+    for (const link of this.#links) count += link.unconfirmedCount
+    return count
+  }
+
+  // --- connections
+
+  /** Returns the id and the number of a connection that is about to be dialled. */
+  nextConnection(address: Address): Pick<LinkTerms, 'holderId' | 'number'> {
+    const holderId = this.#ids.get(address) ?? new HolderId(address)
+    this.#ids.set(address, holderId)
+    return { holderId, number: ++holderId.dials }
+  }
+
+  /** Reclaims the leases of earlier connections. Call it after SUB and before RDY. */
+  connect(connection: LeaseConnection, terms: LinkTerms): Link {
+    const link = new Link(connection, terms)
+    // A partition that has no leader now is reclaimed by a later renewal.
+    if (link.number > 1) link.reclaimsUntilMs = this.#time.nowMs + link.periodMs
+    this.#links.add(link)
+    this.#time.watch(link.periodMs)
+    this.#renew(link, performance.now())
+    return link
+  }
+
+  disconnect(link: Link): void {
+    link.isOpen = false
+    this.#links.delete(link)
+    if (this.#isStopped) return
+    for (const lease of [...(link.renewal?.responses ?? []), ...link.responses])
+      if (lease.state === 'answered') this.#strays.add(lease)
+    link.renewal = undefined
+    link.responses = []
+    link.refusals.clear()
+    this.#orphanCount += link.connection.inFlight
+    if (this.#orphanCount + this.#strays.size > 0) this.#search()
+    this.#update()
+  }
+
+  /** Ends the leases of an address that knows none now: an earlier release, or a closed broker. */
+  forget(address: Address): void {
+    const holderId = this.#ids.get(address)
+    if (holderId === undefined) return
+    for (const lease of this.#held.filter(({ home }) => home.holderId === holderId))
+      this.#lose(lease, connectionLost(lease))
+    for (const lease of this.#strays) if (lease.home.holderId === holderId) this.#end(lease)
+    this.#update()
+  }
+
+  /** Whether a connection must stay open after CLS. */
+  needs({ holderId }: Link): boolean {
+    // Any node may have to take over from one that goes away.
+    if (this.#isClosing && holderId.isShared) return !this.isEmpty
+    const isWaiting = (link: Link): boolean =>
+      link.holderId === holderId && link.unconfirmedCount > 0
+    return this.#hasLease(holderId, () => true) || [...this.#links].some(isWaiting)
+  }
+
+  /**
+   * Whether an address that has no connection must be dialled, whatever discovery says. It is
+   * `urgent` while nsqd's grace period may be running.
+   */
+  needOf(address: Address): 'none' | 'patient' | 'urgent' {
+    const holderId = this.#ids.get(address)
+    if (holderId === undefined || this.#isStopped) return 'none'
+    if (this.#hasLease(holderId, (lease) => this.#isRecent(lease))) return 'urgent'
+    if (this.#isClosing && holderId.isShared) return this.isEmpty ? 'none' : 'patient'
+    return this.#hasLease(holderId, () => true) ? 'patient' : 'none'
+  }
+
+  #hasLease(holderId: HolderId, isMatch: (lease: Lease) => boolean): boolean {
+    const test = (lease: Lease): boolean => lease.home.holderId === holderId && isMatch(lease)
+    return this.#held.some(test) || [...this.#strays].some(test)
+  }
+
+  #isRecent({ state, sinceMs, home }: Lease): boolean {
+    return state === 'held' || this.#time.nowMs - sinceMs < home.periodMs
+  }
+
+  // --- deliveries and responses
+
+  /** The caller assigns the lease's message. */
+  add(link: Link, token: Buffer): Lease {
+    const lease = new Lease(this, link, token)
+    lease.index = this.#held.push(lease) - 1
+    link.connection.inFlight++
+    this.#time.start()
+    return lease
+  }
+
+  onPause(link: Link, pausedMs: number): void {
+    if (pausedMs < link.periodMs / 2) return
+    link.wokeAtMs = performance.now()
+    this.#search()
+  }
+
+  /** No handler starts with a lease that may have ended before its message was read. */
+  onStaleDelivery(lease: Lease): void {
+    this.#setOverdue(lease, overdueError(lease, false))
+  }
+
+  respond(lease: Lease, command: Buffer | undefined): void {
+    if (!lease.isUnanswered) return
+    const { home } = lease
+    const nowMs = performance.now()
+    if (nowMs >= this.#endOf(lease, nowMs)) lease.blocked ??= this.blockError(lease)
+    this.#release(lease, 'answered')
+    lease.loss = undefined
+    lease.command = command
+    lease.sinceMs = this.#time.nowMs
+    lease.wasSent = home.isOpen
+    if (home.isOpen) home.connection.sendResponse(lease)
+    if (home.isOpen && lease.claims === undefined) {
+      const isDue = home.responses.push(lease) % RESPONSES_PER_RENEWAL === 0
+      if (home.renewal === undefined && (isDue || home.connection.isClosing))
+        this.#renew(home, nowMs)
+      if (isDue) this.#reserve()
+    } else {
+      this.#strays.add(lease)
+      this.#search()
+      this.#reserve()
+    }
+  }
+
+  blockError(lease: Lease): Error | undefined {
+    const { periodMs, maxRunMs } = lease.home
+    const blockedMs = this.#time.blockedMs(performance.now())
+    return blockedMs < Math.min(periodMs, maxRunMs) / 2 ? undefined : loopBlocked(lease, blockedMs)
+  }
+
+  // --- renewals
+
+  /** Starts a renewal on every connection, or right after the one that is outstanding. */
+  #search(): void {
+    for (const link of this.#links) {
+      link.isUrgent = true
+      // After the turn, so that one renewal serves all of its responses.
+      queueMicrotask(() => this.#renewIfDue(link, performance.now()))
+    }
+  }
+
+  #renewIfDue(link: Link, nowMs: number): void {
+    if (link.renewal !== undefined || !link.isOpen) return
+    if (link.isUrgent || link.responses.length > 0) {
+      this.#renew(link, nowMs)
+      return
+    }
+    const intervalMs = Math.min(RENEW_MS, link.periodMs / RENEWALS_PER_PERIOD)
+    const waitedMs = nowMs - link.renewedAtMs
+    if (waitedMs < Math.min(intervalMs, SEARCH_MS)) return
+    const leases = [...this.#held, ...this.#strays].filter((lease) => lease.belongsOn(link))
+    const isDue =
+      waitedMs >= intervalMs
+        ? leases.length > 0 || this.#time.nowMs < link.reclaimsUntilMs
+        : leases.some((one) => (!one.isUnanswered || !one.home.isOpen) && this.#isRecent(one))
+    if (isDue) this.#renew(link, nowMs)
+  }
+
+  #renew(link: Link, nowMs: number): void {
+    const repeated = [...this.#strays].filter((lease) => lease.belongsOn(link))
+    for (const lease of repeated) link.connection.sendResponse(lease)
+    // A stray is listed too: if its response is refused, the reclaim must not end its lease.
+    const listed = new Map<string, Lease>()
+    for (const lease of [...this.#held.filter((one) => one.belongsOn(link)), ...repeated]) {
+      if (listed.size === MAX_RENEWED_LEASES) break
+      lease.onListed(link)
+      listed.set(lease.key, lease)
+    }
+    link.connection.sendRenewal([...listed.keys()])
+    this.#time.start()
+    const { responses } = link
+    link.renewal = {
+      sentAtMs: nowMs,
+      sentAtRunningMs: this.#time.nowMs,
+      listed,
+      responses,
+      repeated,
+    }
+    link.responses = []
+    link.renewedAtMs = nowMs
+    link.isUrgent = false
+  }
+
+  /** nsqd has refused a response, or an entry of a renewal. */
+  onRefused(link: Link, key: string, why: 'lost' | 'elsewhere'): void {
+    if (link.renewal === undefined && link.responses.length === 0) return
+    // A response and a renewal may each be refused. That the lease is over is the final answer.
+    if (link.refusals.get(key) !== 'lost') link.refusals.set(key, why)
+    const lease = link.renewal?.listed.get(key)
+    if (why === 'elsewhere' || lease?.isUnanswered !== true) return
+    this.#reportLoss(lease)
+    this.#lose(
+      lease,
+      lease.loss ?? (this.#isOverLimit(lease) ? lease.message.runLimitError() : leaseLost(lease)),
+    )
+    this.#update()
+  }
+
+  /** Returns false if no renewal was outstanding. */
+  onRenewed(link: Link, maxRunMs: number): boolean {
+    const { renewal, refusals } = link
+    if (renewal === undefined) return false
+    link.renewal = undefined
+    if (renewal.sentAtMs >= (link.wokeAtMs ?? Infinity)) link.wokeAtMs = undefined
+    this.#mayAffectRuns ||= maxRunMs !== link.maxRunMs
+    link.maxRunMs = maxRunMs
+    if (refusals.size > 0) {
+      for (const lease of [...renewal.responses, ...link.responses])
+        this.#applyRefusal(lease, refusals.get(lease.key), renewal)
+      link.responses = link.responses.filter((lease) => !refusals.has(lease.key))
+    }
+    for (const lease of renewal.responses) if (!this.#strays.has(lease)) lease.state = 'ended'
+    for (const lease of renewal.repeated) {
+      if (refusals.get(lease.key) === 'elsewhere' || lease.state !== 'answered') continue
+      this.#end(lease)
+      // A repeated response is also refused if nsqd has applied it before, so the clock decides.
+      if (lease.blocked !== undefined) this.#reportLoss(lease)
+    }
+    for (const [key, lease] of renewal.listed)
+      if (!refusals.has(key)) this.#onKept(lease, link, renewal.sentAtMs)
+    refusals.clear()
+    // Otherwise the next tick confirms the few responses since, so that they cost no round trip each.
+    const isBehind = link.responses.length >= RESPONSES_PER_RENEWAL || link.connection.isClosing
+    if (link.isUrgent || isBehind || link.responses.length === 0)
+      this.#renewIfDue(link, performance.now())
+    this.#update()
+    return true
+  }
+
+  /** For a response that was sent once. */
+  #applyRefusal(lease: Lease, why: 'lost' | 'elsewhere' | undefined, renewal: Renewal): void {
+    if (why === undefined || lease.state !== 'answered') return
+    if (why === 'elsewhere') {
+      this.#strays.add(lease)
+      return
+    }
+    lease.state = 'ended'
+    // In a cluster a response may overtake the renewal that lists its lease, which is then refused.
+    if (!renewal.listed.has(lease.key) || lease.blocked !== undefined) this.#reportLoss(lease)
+  }
+
+  /** nsqd has renewed the lease on this connection. */
+  #onKept(lease: Lease, link: Link, sentAtMs: number): void {
+    const { home, message } = lease
+    lease.claims?.set(link.holderId, link.number)
+    // Another connection was first. This one counts the lease towards RDY until a renewal omits it.
+    if (home.isOpen && home !== link) link.isUrgent = true
+    if (!home.isOpen) {
+      lease.home = link
+      if (lease.isUnanswered) {
+        this.#orphanCount--
+        link.connection.inFlight++
+      }
+    }
+    if (!lease.isUnanswered) return
+    lease.state = 'held'
+    lease.loss = undefined
+    if (message.watcher?.signal.aborted !== true) lease.blocked = undefined
+    message.touchedAtMs = Math.max(message.touchedAtMs, sentAtMs)
+    if (!message.hasResponded) message.watcher?.watch()
+  }
+
+  // --- the holder's own clock
+
+  #tick(nowMs: number): void {
+    // A copy, because abort listeners may respond.
+    for (const lease of this.#held.slice()) if (lease.isUnanswered) this.#checkTime(lease, nowMs)
+    this.#giveUpStrays()
+    let isBusy = !this.isEmpty
+    for (const link of this.#links) {
+      const waitedMs = this.#time.nowMs - (link.renewal?.sentAtRunningMs ?? Infinity)
+      const timeoutMs = Math.max(link.periodMs / 2, MIN_REPLY_TIMEOUT_MS)
+      // Reconnect while that can still save the leases. The read timeout would come too late.
+      if (waitedMs >= timeoutMs) {
+        link.keepsPeriod = true
+        link.connection.destroy(noReply(link, timeoutMs))
+      }
+      this.#renewIfDue(link, nowMs)
+      isBusy ||= link.renewal !== undefined || this.#time.nowMs < link.reclaimsUntilMs
+    }
+    if (!isBusy) this.#time.stop()
+    this.#update()
+  }
+
+  /** When a lease ends unless it is renewed, or reaches `max_run_time`. */
+  #endOf({ home, message }: Lease, nowMs: number): number {
+    const { leaseMs, renewal } = home
+    let endMs = message.touchedAtMs + leaseMs
+    // After a blocked event loop, the reply to a renewal that was in time may be waiting to be read.
+    if (renewal !== undefined && renewal.sentAtMs < endMs && this.#time.blockedMs(nowMs) > 0)
+      endMs = Math.max(endMs, renewal.sentAtMs + leaseMs)
+    return Math.min(endMs, message.receivedAtMs + home.maxRunMs)
+  }
+
+  #checkTime(lease: Lease, nowMs: number): void {
+    const { home, message } = lease
+    if (lease.state === 'held') {
+      // The handler is told a tick early rather than late, except at `max_run_time`.
+      const limitMs = message.receivedAtMs + home.maxRunMs
+      const endMs = this.#endOf(lease, nowMs)
+      if (nowMs < (endMs === limitMs ? endMs : endMs - this.#time.tickMs)) return
+      const hasExpired = nowMs >= Math.min(message.touchedAtMs + home.periodMs, limitMs)
+      if (hasExpired) lease.blocked ??= this.blockError(lease)
+      this.#setOverdue(lease, lease.blocked ?? overdueError(lease, endMs === limitMs))
+    } else if (this.#time.nowMs - lease.sinceMs > KEPT_PERIODS * home.periodMs) {
+      this.#lose(lease, lease.loss!)
+    }
+    // Code that answers by itself need not do so after an abort.
+    if (message.isAutoResponseDisabled && message.watcher?.signal.aborted === true) message.drop()
+  }
+
+  #giveUpStrays(): void {
+    let count = 0
+    for (const lease of this.#strays) {
+      const { periodMs, graceMs, leaseMs } = lease.home
+      // A closing consumer waits for a restart of nsqd, but not for the end of an outage. It waits
+      // less for a response that has been sent, which has probably arrived.
+      const closingMs = lease.wasSent ? Math.min(graceMs, leaseMs) : leaseMs
+      const limitMs = this.#isClosing ? closingMs : KEPT_PERIODS * periodMs
+      if (this.#time.nowMs - lease.sinceMs <= limitMs) continue
+      this.#end(lease)
+      count++
+    }
+    if (count > 0) this.#events.onError(unconfirmed(count))
+  }
+
+  // --- closing
+
+  /** The consumer has sent CLS. */
+  drain(): void {
+    this.#isClosing = true
+    for (const link of this.#links)
+      if (link.responses.length > 0) this.#renewIfDue(link, performance.now())
+  }
+
+  /**
+   * Tells the remaining handlers that the consumer waits no longer, and gives their messages back.
+   *
+   * @param commandOf the REQ for a lease that no abort listener has answered.
+   */
+  abandon(commandOf: (lease: Lease, error: Error) => Buffer): void {
+    for (const lease of this.#held.slice()) {
+      const error = consumerClosed(lease)
+      if (lease.isUnanswered) lease.loss = error
+      lease.message.checkSignal()
+      if (!lease.isUnanswered) continue
+      this.respond(lease, commandOf(lease, error))
+      lease.loss = error
+    }
+  }
+
+  /** The connections are about to be destroyed. Call {@link abandon} first. */
+  stop(): void {
+    this.#isStopped = true
+    this.#time.stop()
+    this.#strays.clear()
+  }
+
+  // --- changes of state
+
+  /** Takes a lease out of the held and overdue ones. */
+  #release(lease: Lease, state: 'answered' | 'lost'): void {
+    const last = this.#held.pop()!
+    if (last !== lease) {
+      this.#held[lease.index] = last
+      last.index = lease.index
+    }
+    lease.state = state
+    if (lease.home.isOpen) lease.home.connection.inFlight--
+    else this.#orphanCount--
+  }
+
+  #setOverdue(lease: Lease, error: Error): void {
+    lease.state = 'overdue'
+    lease.sinceMs = this.#time.nowMs
+    lease.loss = error
+    lease.message.checkSignal()
+  }
+
+  #lose(lease: Lease, error: Error): void {
+    if (!lease.isUnanswered) return
+    this.#release(lease, 'lost')
+    this.#mayAffectRuns = true
+    lease.loss = error
+    lease.message.checkSignal()
+  }
+
+  #end(lease: Lease): void {
+    lease.state = 'ended'
+    this.#strays.delete(lease)
+  }
+
+  /** A run that has failed with its cause, or will at `max_run_time`, needs no second report. */
+  #reportLoss(lease: Lease): void {
+    const { message, blocked } = lease
+    const isOverLimit = this.#isOverLimit(lease)
+    // After the turn, since listeners may call back into the holder.
+    queueMicrotask(() => {
+      if (!lease.wasStarted || message.isFailureReported) return
+      if (blocked !== undefined) this.#events.onBlocked(blocked, message)
+      else if (!isOverLimit) this.#events.onError(leaseLost(lease))
+    })
+  }
+
+  /** nsqd counts from the delivery, so its limit comes a little earlier. */
+  #isOverLimit({ message, home }: Lease): boolean {
+    return performance.now() - message.receivedAtMs >= home.maxRunMs - this.#time.tickMs
+  }
+
+  #reserve(): void {
+    const reserved = this.unconfirmedCount >= MAX_UNCONFIRMED ? Infinity : this.#orphanCount
+    if (reserved === this.#reserved) return
+    this.#reserved = reserved
+    this.#events.onReserved(reserved)
+  }
+
+  #update(): void {
+    this.#reserve()
+    for (const { connection } of this.#links) connection.endWhenDrained()
+    const mayAffectRuns = this.#mayAffectRuns
+    this.#mayAffectRuns = false
+    this.#events.onChange(mayAffectRuns)
+  }
+}

@@ -1,0 +1,118 @@
+// Hot: one object per leased message. Only `Holder` changes its state.
+//
+//             ┌─own clock─► overdue ─renewed─► held
+//   delivery ─► held ─┬─response─► answered ─confirmed─► ended
+//                     └─refused by nsqd─► lost
+//
+// An overdue lease may have ended at nsqd, so its handler is told. But nsqd may only have been
+// down, so the lease is still renewed, answered or lost like a held one.
+
+import type { Clock } from '../clock.ts'
+import type { WatchedSource } from '../handling/message-signal.ts'
+import type { Message } from '../message.ts'
+import type { HolderId, Link } from './link.ts'
+
+export type LeaseState = 'held' | 'overdue' | 'lost' | 'answered' | 'ended'
+
+/** What a message asks of the owner of its lease. */
+export interface LeaseOwner {
+  /** @param command the REQ to send; undefined for FIN. */
+  respond(lease: Lease, command: Buffer | undefined): void
+  /** The error for a lease that has run out of time, if a blocked event loop is the cause. */
+  blockError(lease: Lease): Error | undefined
+}
+
+export class Lease implements WatchedSource {
+  state: LeaseState = 'held'
+  /** The connection through which nsqd last granted or renewed it. */
+  home: Link
+  /** Assigned right after construction. */
+  message!: Message
+  /** Its index among the held and overdue leases. */
+  index = -1
+  /** Whether its message has been passed to user code. */
+  wasStarted = false
+  /** Why its handler should stop. Undefined while it is held, and after its handler's response. */
+  loss: Error | undefined = undefined
+  /** Set if the event loop was blocked until after its end. Reported if nsqd confirms the loss. */
+  blocked: Error | undefined = undefined
+  /** The REQ of an answered lease; undefined for FIN. */
+  command: Buffer | undefined = undefined
+  /** Whether its home was open when it was answered. */
+  wasSent = false
+  /** When it was answered or became overdue, in the holder's running time. */
+  sinceMs = 0
+  /**
+   * For each holder id under which nsqd may have this lease, the number of the earliest connection
+   * that may have it. Undefined while only `home` has ever had it.
+   */
+  claims: Map<HolderId, number> | undefined = undefined
+  readonly owner: LeaseOwner
+  readonly token: Buffer
+  #key: string | undefined
+
+  constructor(owner: LeaseOwner, home: Link, token: Buffer) {
+    this.owner = owner
+    this.home = home
+    this.token = token
+  }
+
+  /** The message's id and the token, as nsqd names the lease. */
+  get key(): string {
+    return (this.#key ??= this.message.id + this.token.toString('latin1'))
+  }
+
+  get isUnanswered(): boolean {
+    return this.state === 'held' || this.state === 'overdue'
+  }
+
+  /**
+   * Whether a renewal on this connection must list it. nsqd ends the leases of a holder's earlier
+   * connections that a renewal omits.
+   */
+  belongsOn(link: Link): boolean {
+    const { home } = this
+    const { holderId } = link
+    if (holderId === home.holderId) return true
+    // Independent nsqd can have equal message ids, so one of them must not see another's lease.
+    if (!holderId.isShared || !home.holderId.isShared) return false
+    return !home.isOpen || (this.claims?.get(holderId) ?? Infinity) < link.number
+  }
+
+  /** Records that a renewal on this connection lists it, which may move it there. */
+  onListed(link: Link): void {
+    if (link === this.home) return
+    this.claims ??= new Map([[this.home.holderId, this.home.number]])
+    if (!this.claims.has(link.holderId)) this.claims.set(link.holderId, link.number)
+  }
+
+  // --- what a plain message learns from its connection
+
+  get address(): string {
+    return this.message.address
+  }
+
+  get msgTimeoutMs(): number {
+    return this.home.leaseMs
+  }
+
+  get maxMsgTimeoutMs(): number {
+    return this.home.maxRunMs
+  }
+
+  get maxRunMs(): number {
+    return this.home.maxRunMs
+  }
+
+  get isClosed(): boolean {
+    return !this.isUnanswered && this.loss !== undefined
+  }
+
+  get isAbandoned(): boolean {
+    return false
+  }
+
+  get clock(): Clock | undefined {
+    return this.home.connection.clock
+  }
+}

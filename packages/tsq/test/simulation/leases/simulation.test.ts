@@ -1,0 +1,5 @@
+import { test } from 'node:test'
+
+import { simulate } from '../run.ts'
+
+void test('a holder of leases keeps its invariants in a few scenarios', () => simulate(4, 'leases'))

@@ -1,0 +1,112 @@
+// The rules of a client that holds leases.
+
+import type { Mutant } from './mutant.ts'
+
+const SIMULATION = 'packages/tsq/test/simulation/leases/simulation.full.test.ts'
+const IN_A_CLUSTER = 'packages/client/test/consumer/holder.full.test.ts'
+const RUN_LIMIT = 'packages/tsq/test/queue/run-limit.full.test.ts'
+
+function mutant(
+  name: string,
+  module: string,
+  text: string,
+  replacement: string,
+  caughtBy = SIMULATION,
+): Mutant {
+  const file = `client/dist/src/consumer/${module}.js`
+  return { name: `holder: ${name}`, file, text, replacement, caughtBy }
+}
+
+const HOLDER = 'leases/holder'
+
+export const HOLDER_MUTANTS: readonly Mutant[] = [
+  mutant('never renews', HOLDER, 'leases.length > 0 ||', ''),
+  mutant('ignores that a lease is lost', HOLDER, "why === 'elsewhere' || lease?", 'true || lease?'),
+  mutant(
+    'does not repeat its responses',
+    HOLDER,
+    'link.connection.sendResponse(lease)',
+    'void lease',
+  ),
+  mutant(
+    'forgets the responses that a lost connection has not confirmed',
+    HOLDER,
+    '[...(link.renewal?.responses ?? []), ...link.responses]',
+    '[]',
+  ),
+  mutant(
+    'omits its running jobs from a reclaim',
+    HOLDER,
+    '(one) => one.belongsOn(link)',
+    '(one) => one.home === link',
+  ),
+  mutant('reconnects as another holder', HOLDER, 'this.#ids.get(address) ?? new', 'new'),
+  mutant('has no clock of its own', HOLDER, 'this.#checkTime(lease, nowMs)', 'void lease'),
+  mutant(
+    'counts on a whole period after a lost connection',
+    'leases/link',
+    'this.isOpen || this.keepsPeriod',
+    'true',
+  ),
+  mutant('gives up on a slow restart', 'subscription', 'link.keepsPeriod = true', 'void link'),
+  mutant('keeps a silent connection', HOLDER, 'waitedMs >= timeoutMs', 'false'),
+  mutant(
+    'starts a job that has waited out a pause',
+    HOLDER,
+    'pausedMs < link.periodMs / 2',
+    'true',
+  ),
+  mutant(
+    'does not reconnect while it closes',
+    'nodes',
+    "need === 'none' && !this.#isWanted(node)",
+    '!this.#isWanted(node)',
+  ),
+  mutant(
+    'finishes a job whose signal has aborted',
+    'subscription',
+    'else if (lease !== undefined)\n',
+    'else if (lease?.wasStarted)\n lease.owner.respond(lease, undefined);\n else if (lease !== undefined)\n',
+  ),
+  mutant(
+    'does not blame a blocked event loop',
+    HOLDER,
+    'blockedMs < Math.min(periodMs, maxRunMs) / 2',
+    'true',
+  ),
+  mutant(
+    'takes a refused response for a confirmed one',
+    HOLDER,
+    "if (why === 'elsewhere') {",
+    'if (false) {',
+    IN_A_CLUSTER,
+  ),
+  mutant(
+    'forgets which connections may have a lease',
+    'leases/lease',
+    '(this.claims?.get(holderId) ?? Infinity) < link.number',
+    'false',
+    IN_A_CLUSTER,
+  ),
+  mutant(
+    'shows a lease to an independent nsqd',
+    'leases/lease',
+    '!holderId.isShared || !home.holderId.isShared',
+    'false',
+    IN_A_CLUSTER,
+  ),
+  mutant(
+    'keeps the slot of an abandoned run',
+    'handling/handlers',
+    'this.#slots.splice(this.#slots.indexOf(slot), 1)',
+    '',
+    RUN_LIMIT,
+  ),
+  mutant(
+    'abandons any number of runs',
+    'consumer',
+    'this.#subscriptions.setSuspended(isFull)',
+    '',
+    RUN_LIMIT,
+  ),
+]
