@@ -1,0 +1,108 @@
+// The long jobs on one nsqd, through planned events and through a change of release.
+
+import assert from 'node:assert/strict'
+import path from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { findFreePort, NsqdProcess, TempFolder, until } from '@tsq/testing'
+
+import { FaultProxy } from '../../client/fault-proxy.ts'
+import { KEY_COUNT, LongJobs } from './long-jobs.ts'
+import { ShortJobs } from './short-jobs.ts'
+
+const ROOT = path.resolve(import.meta.dirname, '../../../..')
+
+async function hasWorkers(nsqd: NsqdProcess): Promise<boolean> {
+  const channel = await nsqd.channel('exports', 'workers')
+  return channel?.clients.length === 2 && channel.in_flight_count === KEY_COUNT
+}
+
+/**
+ * Each job must run once, in its key's order and in one attempt. Returns the longest wait of
+ * another queue's jobs.
+ */
+export async function throughPlannedEvents(jobMs: number): Promise<number> {
+  await using nsqd = await NsqdProcess.start({ keepsPorts: true })
+  await using proxy = await FaultProxy.startFaultless(nsqd.tcpPort)
+  const connection = { address: nsqd.httpAddress, tcpAddress: proxy.address }
+  await using mail = await ShortJobs.start({ connection: nsqd.httpAddress })
+  await using jobs = await LongJobs.start({ connection, jobMs })
+  const reconnected = (): Promise<void> => until('both workers', () => hasWorkers(nsqd))
+  const cut = async (): Promise<void> => {
+    await reconnected()
+    const dialled = proxy.taps.length
+    proxy.cutAll()
+    await until('new connections', () => proxy.taps.length >= dialled + 2)
+    await reconnected()
+  }
+  await jobs.during(cut)
+  await jobs.during(async () => {
+    assert.equal((await nsqd.end('SIGTERM')).code, 0)
+    await nsqd.restart()
+    await reconnected()
+  })
+  await mail.finish()
+  await jobs.during(async () => {
+    // The first wave ends while nsqd is down.
+    await sleep(Math.max(0, jobs.running[0]!.startedAtMs + jobMs - performance.now()))
+    await nsqd.end('SIGTERM')
+    await jobs.endWave()
+    await nsqd.restart()
+  })
+  await jobs.during(cut)
+  await jobs.finish()
+  assert.deepEqual(jobs.violations(), [])
+  return mail.longestWaitMs
+}
+
+/** Returns how long the jobs of a killed worker take to start again. */
+export async function afterKilledWorker(): Promise<number> {
+  await using nsqd = await NsqdProcess.start()
+  await using jobs = await LongJobs.start({ connection: nsqd.httpAddress, jobMs: 0 })
+  const killed = await jobs.during(() => jobs.kill(jobs.running[0]!.worker))
+  const killedAtMs = performance.now()
+  const returnedMs = await jobs.during(async () => performance.now() - killedAtMs)
+  await jobs.finish()
+  const expected = killed.map(({ id }) => `job ${id} ran as attempts [1,2]`)
+  assert.deepEqual(jobs.violations().toSorted(), expected.toSorted())
+  return returnedMs
+}
+
+/**
+ * Replaces nsqd with another release's while the first wave runs, and changes back during the
+ * second. Jobs may repeat, but every one must finish. Returns the number of runs.
+ *
+ * @param workers the checkout whose `Queue` the workers use.
+ */
+export async function throughRollback(
+  older: string,
+  workers: string,
+  signal: 'SIGTERM' | 'SIGKILL',
+): Promise<number> {
+  using folder = new TempFolder('rollback')
+  const [http, tcp] = [`127.0.0.1:${await findFreePort()}`, `127.0.0.1:${await findFreePort()}`]
+  const start = (checkout: string): Promise<NsqdProcess> =>
+    NsqdProcess.start({
+      command: [process.execPath, path.resolve(checkout, 'packages/tsq/bin/nsqd.js')],
+      dataPath: folder.path,
+      flags: [`--http-address=${http}`, `--tcp-address=${tcp}`, '--shutdown-grace=1s'],
+    })
+  await using first = await start(ROOT)
+  await using jobs = await LongJobs.start({ connection: http, jobMs: 0, checkout: workers })
+  const runsAgain = (count: number): Promise<void> =>
+    until('the jobs run again', () => jobs.runs.length >= count + KEY_COUNT, { timeoutMs: 90_000 })
+  await jobs.during(async () => {
+    // Lets a checkpoint store the leases.
+    await sleep(2_000)
+    await first.end(signal)
+  })
+  await using second = await start(older)
+  await runsAgain(KEY_COUNT)
+  await jobs.endWave()
+  await jobs.during(() => second.end(signal))
+  const before = jobs.runs.length
+  await using _third = await start(ROOT)
+  await runsAgain(before)
+  await jobs.finish()
+  return jobs.runs.length
+}
