@@ -9,6 +9,7 @@ import { CLIENT_MUTANTS } from './client.ts'
 import { COMPACTION_MUTANTS } from './compaction.ts'
 import { FAILOVER_MUTANTS } from './failover.ts'
 import { FILE_FAULT_MUTANTS } from './file-faults.ts'
+import { HANDOVER_MUTANTS } from './handovers.ts'
 import { HTTP_MUTANTS } from './http.ts'
 import { ID_MUTANTS } from './ids.ts'
 import { LEASE_MUTANTS } from './leases.ts'
@@ -35,6 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PARTITION_MUTANTS,
   ...REMOTE_DELIVERY_MUTANTS,
   ...FAILOVER_MUTANTS,
+  ...HANDOVER_MUTANTS,
   ...ROLLBACK_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BACKUP_MUTANTS,

@@ -141,7 +141,14 @@ export type { NamedState, TopicState } from './topic/stored-state.ts'
 export type { ClosedTopic } from './topic/closed-topic.ts'
 export { decodeRestored, encodeRestored, RESTORED_FILE } from './restored/restored-file.ts'
 export type { RestoredVersions } from './restored/restored-file.ts'
-export { allParts, finishHandlers, runningHandlers, waitOutGrace } from './running-handlers.ts'
+export {
+  allParts,
+  type AwaitedLeases,
+  finishHandlers,
+  outlastHandlers,
+  runningHandlers,
+  waitOutGrace,
+} from './running-handlers.ts'
 export {
   DECLARED,
   type DeclaredValues,

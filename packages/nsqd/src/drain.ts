@@ -14,11 +14,14 @@ export class Drain {
   readonly drained: Promise<void>
   readonly #broker: Broker
   readonly #logger: Logger
+  readonly #moved: () => number
   #resolve: () => void = () => undefined
   #timer: NodeJS.Timeout | undefined
   #loggedAtMs = 0
 
-  constructor(broker: Broker, logger: Logger) {
+  /** @param moved counts the messages of shards that have left, whose responses need this node. */
+  constructor(broker: Broker, logger: Logger, moved: () => number = () => 0) {
+    this.#moved = moved
     this.#broker = broker
     this.#logger = logger
     this.drained = new Promise((resolve) => {
@@ -37,7 +40,7 @@ export class Drain {
 
   /** Messages not finished yet, counted once per channel. */
   get left(): number {
-    return sum(this.#broker.list())
+    return sum(this.#broker.list()) + this.#moved()
   }
 
   /** The part of `left` that is dead letters, which only an operator can clear. */

@@ -165,7 +165,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   }
 
   async #shutDown(): Promise<void> {
-    // 1. Running handlers finish and other nodes take over the shards, while clients are still served.
+    // 1. Other nodes take over the shards and plain connections finish their messages, while clients are still served.
     const coordinator = this.replication?.coordinator
     const graceEndMs = this.broker.clock.now() + this.options.shutdownGraceMs
     await waitOutGrace(this.broker, this.options.shutdownGraceMs, coordinator?.shards)
@@ -247,7 +247,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       address: () => this.addresses.http,
       replication,
     })
-    this.#drain = new Drain(this.broker, logger)
+    this.#drain = new Drain(this.broker, logger, () => replication?.coordinator?.movedCount ?? 0)
     const memory = new ConnectionMemory(
       Math.max(options.connectionBytes, MIN_BUFFERED_BODIES * options.maxBodySize),
     )
@@ -404,8 +404,12 @@ export class Nsqd implements HttpHost, AsyncDisposable {
 
   /** How long {@link close} would now wait for consumers and publishes at most. */
   get closeGraceMs(): number {
+    // Shards deliver until they have moved.
+    const leads = (this.replication?.coordinator?.shards.led.size ?? 0) > 0
     const waits =
-      runningHandlers(allParts(this.broker)) > 0 || hasPendingPublishes(this.broker, this.#sessions)
+      leads ||
+      runningHandlers(allParts(this.broker)) > 0 ||
+      hasPendingPublishes(this.broker, this.#sessions)
     return waits ? this.options.shutdownGraceMs : 0
   }
 }

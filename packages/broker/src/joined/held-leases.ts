@@ -89,7 +89,8 @@ export class HeldLeases {
   }
 
   close(): void {
-    this.#route?.close()
+    // The route also counts the leases that other nodes deliver, so it may exist without a command.
+    this.#openRoute()?.close()
   }
 
   /** Tries each log, since a restored one may accept the ids of another. */

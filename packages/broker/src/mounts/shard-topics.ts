@@ -166,11 +166,12 @@ export class ShardTopics extends MountedDataPath {
     return refusal === undefined || this.leadership.takesDeadLetters ? undefined : refusal
   }
 
-  /** Must be called when `Leadership.mayDeliver` becomes true again. */
+  /**
+   * Must be called when `Leadership.mayDeliver` becomes true again. No lease could be renewed
+   * meanwhile, so each gets a whole period.
+   */
   resumeDelivery(): void {
-    for (const part of this.parts) {
-      for (const channel of part.channels.values()) part.channelChanged(channel)
-    }
+    for (const part of this.parts) part.resumeLeases()
   }
 
   /** Stops serving, sends a last checkpoint of every channel to the stream unless that is lost, and closes the files. */

@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import { type Broker, type Position, PublishFailure } from '@tsq/broker'
+import { type Broker, outlastHandlers, type Position, PublishFailure } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import type { StreamContext } from '../replication/term/stream-term.ts'
@@ -142,6 +142,7 @@ export class Coordinator implements RouterHost {
     const tombstones = new StoredTombstones(streams.files, context.dataPath, streams.logger)
     this.departure = new Departure({ ...streams, ...shared }, tombstones)
     this.shards.standsDown = () => this.departure.isStandingDown
+    this.shards.leaseInFlight = (parts) => this.#remote.handOver(parts)
     this.backlogs = new Backlogs(transport.bus, clock, peers, catalog)
     this.catalog = catalog
     this.peers = peers
@@ -439,7 +440,15 @@ export class Coordinator implements RouterHost {
 
   // ---- Stopping -------------------------------------------------------------------------------------------------
 
-  /** Hands the shards over and waits for forwarded publishes and responses. Clients are still served meanwhile. */
+  /** The messages of former leaders whose responses can reach the successor only through this node. */
+  get movedCount(): number {
+    return this.#remote.movedCount
+  }
+
+  /**
+   * Hands the shards over. Then waits for the handlers whose responses need this node, and for
+   * forwarded publishes and responses. Clients are still served meanwhile.
+   */
   async handOver(): Promise<void> {
     const { clock } = this.#context.broker
     let endMs = clock.now() + HANDOVER_MS
@@ -453,10 +462,15 @@ export class Coordinator implements RouterHost {
       .catch(() => {
         for (const led of this.shards.led.values()) led.end('its handover did not complete')
       })
+    const leftMs = Math.max(endMs - clock.now(), 0)
+    const { graceEndMs } = this.shards
+    if (clock.now() < graceEndMs) {
+      await outlastHandlers(this.#context.broker, () => this.movedCount, graceEndMs)
+    }
     const flushed = Array.from(this.#forwarders.values(), (forwarder) => forwarder.flushed())
     await within(
       clock,
-      Math.min(FLUSH_MS, Math.max(endMs - clock.now(), 0)),
+      Math.min(FLUSH_MS, leftMs),
       Promise.all([...flushed, this.#remote.flushed()]),
     ).catch(() => undefined)
     this.#stopping.abort(new Error('nsqd is shutting down'))

@@ -28,6 +28,8 @@ interface LeasingChannel {
   ready(subscriber: Subscriber): void
 }
 
+type Renewer = Pick<Subscriber, 'holder' | 'name' | 'msgTimeoutMs'>
+
 interface LeaseHost {
   readonly idPrefixes: readonly number[]
   readonly servesLeases: boolean
@@ -73,6 +75,11 @@ export class Leases {
     return this.#table.count
   }
 
+  /** How many of them a handover has made of the messages of plain connections. */
+  get plainCount(): number {
+    return this.#table.plainCount
+  }
+
   /** Whether responses and renewals are applied. A response after the last checkpoint would be lost. */
   get isServed(): boolean {
     return this.#host.servesLeases && !this.#channel.isExiting
@@ -106,13 +113,37 @@ export class Leases {
    * @param by a subscriber with a holder, which takes the lease over. It must be released in the end.
    */
   renew(source: Buffer, offset: number, by?: Subscriber): LeaseOutcome {
+    return this.#renew(source, offset, by?.holder, (named) => this.#table.link(by!, named))
+  }
+
+  /** Like {@link renew}, for a connection to any node. */
+  renewFor(source: Buffer, offset: number, by: Renewer | undefined): LeaseOutcome {
+    return this.#renew(source, offset, by?.holder, (named) => {
+      const holder = this.#table.holder(named, by!.msgTimeoutMs)
+      holder.name = by!.name ?? holder.name
+      return holder
+    })
+  }
+
+  /** The outcome that a response would have. */
+  check(source: Buffer, offset: number): LeaseOutcome {
+    const sequence = this.#find(source, offset)
+    return sequence < 0 ? refusal(sequence) : 'done'
+  }
+
+  #renew(
+    source: Buffer,
+    offset: number,
+    by: LeaseHolder | undefined,
+    holderOf: (named: LeaseHolder) => Holder,
+  ): LeaseOutcome {
     const sequence = this.#find(source, offset)
     if (sequence < 0) return refusal(sequence)
     const { holder: former, token } = this.#grantOf(sequence)
     // A renewal from a closed connection may arrive after one from its successor.
-    const isStale = by?.holder?.id === former.id && by.holder.connection < former.connection
+    const isStale = by?.id === former.id && by.connection < former.connection
     if (isStale) return 'done'
-    const holder = by?.holder === undefined ? former : this.#table.link(by, by.holder)
+    const holder = by === undefined ? former : holderOf(by)
     if (holder !== former) {
       this.#state.messages.transfer(sequence, this.#table.grant(holder, token))
       this.#channel.checkpoints.markChanged()
@@ -189,13 +220,18 @@ export class Leases {
    * @param isInterrupted whether it closed because an nsqd is stopping. That ends only the leases
    *   of a plain connection, and they do not count as failed.
    */
-  disconnect({ id, connection }: LeaseHolder, inFlight?: number, isInterrupted = false): void {
+  disconnect(
+    { id, connection }: LeaseHolder,
+    inFlight?: number,
+    isInterrupted = false,
+    wasSilent = false,
+  ): void {
     for (const holder of this.#table.holdersOf(id)) {
       if (holder.connection !== connection) continue
       const { subscriber, count, graceMs } = holder
       const all = inFlight ?? (subscriber === undefined ? count : totalInFlight(subscriber))
       this.#table.unlink(holder)
-      if (!isInterrupted) this.#depart(holder, all === 1, false)
+      if (!isInterrupted) this.#depart(holder, all === 1, wasSilent)
       else if (graceMs === 0 && this.isServed) {
         for (const sequence of this.#sequencesOf(holder)) this.#endings.interrupted(sequence)
       }

@@ -19,6 +19,8 @@ const LAST_GRANT = -(2 ** 31)
 export class LeaseTable {
   /** The number of leased messages. */
   count = 0
+  /** Those of them whose holders stand for plain connections. */
+  plainCount = 0
   readonly #grants = new Map<number, Grant>()
   /** The connections of each holder id. */
   readonly #holders = new Map<string, Holder[]>()
@@ -136,6 +138,7 @@ export class LeaseTable {
   counted(grant: Grant, change: number): void {
     const { holder } = grant
     this.count += change
+    if (holder.graceMs === 0) this.plainCount += change
     holder.count += change
     if (holder.subscriber !== undefined) holder.subscriber.inFlight += change
     if (grant.inFlight > 0 || holder.open === grant) return

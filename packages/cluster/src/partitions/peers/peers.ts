@@ -78,7 +78,12 @@ export const FEATURES = [
   'jobs',
   'remote_delivery',
   'protected',
+  'leases',
 ] as const
+
+export function knowsLeases({ features }: Status): boolean {
+  return features?.includes('leases') === true
+}
 
 export interface ShardStatus {
   readonly shard: number

@@ -20,8 +20,11 @@ export class InFlightIds {
   /** Returns whether it had the id. */
   delete(source: Buffer, offset: number): boolean {
     const prefix = readIdPrefix(source, offset)
-    const had =
-      this.#deadlines.get(prefix)?.delete(readSequenceBits(source, offset, prefix)) === true
+    return this.deleteSequence(prefix, readSequenceBits(source, offset, prefix))
+  }
+
+  deleteSequence(prefix: number, sequence: number): boolean {
+    const had = this.#deadlines.get(prefix)?.delete(sequence) === true
     if (had) this.size -= 1
     return had
   }

@@ -3,10 +3,18 @@
 // batch  => size(uint8) node record...
 // record => kind(uint8) watch(uint32) size(uint32) size(uint32) JSON payload
 
-import type { ConsumerSummary, RequeueKind } from '@tsq/broker'
+import type { ConsumerSummary, LeaseHolder, RequeueKind } from '@tsq/broker'
 import type { ChannelName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
+import {
+  HOLDER,
+  LEASE_CALL,
+  type LeaseCall,
+  MOVED,
+  type Moved,
+  REQUEUE_KIND,
+} from '../leases/formats.ts'
 
 /** A relay delivers the messages of a fetch within this time of sending it, or not at all. */
 export const FETCH_MS = 1_000
@@ -61,11 +69,16 @@ export interface Fetch extends OfFetch {
   readonly takesHeaders: boolean
   readonly mayDiscard: boolean
   readonly takesSuspect: boolean
+  /** Set if it has asked for leases. Leaders up to 0.4.0 ignore that. */
+  readonly holder?: LeaseHolder | undefined
 }
 
 /** The payload is their frames. */
 export interface Messages extends OfFetch {
+  /** What is left of the leader's lease on the shard. */
   readonly leaseMs: number
+  /** Set if the messages are leased to the consumer. */
+  readonly token?: number | undefined
   readonly next: Offer
 }
 
@@ -79,9 +92,22 @@ interface Leave extends OfConsumer {
   readonly inFlight: number
   /** Whether the relay has closed the connection in order to stop. */
   readonly isInterrupted: boolean
+  /** Whether the relay has closed the connection because of missed heartbeats. */
+  readonly isSilent?: boolean | undefined
 }
 
-/** The payload of `finish` is a list of message ids, and that of `requeue` and `touch` is one. */
+interface MovedOfConsumer extends OfConsumer {
+  readonly moved: Moved
+}
+
+interface Took extends OfConsumer {
+  readonly token: number
+}
+
+/**
+ * The payload of `finish` is a list of message ids, and that of `requeue` and `touch` is one. That of
+ * `leases` is a list of leases. In it and in `outcomes`, the number of the call replaces the watch.
+ */
 export interface Bodies {
   watch: Watch
   offer: Offer
@@ -92,6 +118,10 @@ export interface Bodies {
   requeue: Requeue
   touch: OfConsumer
   leave: Leave
+  leases: LeaseCall
+  outcomes: object
+  moved: MovedOfConsumer
+  took: Took
 }
 
 export type Kind = keyof Bodies
@@ -104,6 +134,14 @@ export type RelayRecord = {
     readonly payload: Buffer
   }
 }[Kind]
+
+/** What a relay sends about one of its watches. */
+export type WatchRecord = Exclude<
+  RelayRecord,
+  { kind: 'offer' | 'messages' | 'moved' | 'leases' | 'outcomes' }
+>
+
+export type ConsumerRecord = Exclude<WatchRecord, { kind: 'watch' | 'fetch' }>
 
 const consumer = ['consumer', json.number] as const
 const count = ['count', json.number] as const
@@ -130,24 +168,15 @@ const FETCH = json.object<Fetch>({
   takesHeaders: ['takesHeaders', json.boolean],
   mayDiscard: ['mayDiscard', json.boolean],
   takesSuspect: ['takesSuspect', json.boolean],
+  holder: ['holder', json.optional(HOLDER)],
 })
 
 const MESSAGES = json.object<Messages>({
   ...ofFetch,
   leaseMs: ['leaseMs', json.number],
+  token: ['token', json.optional(json.number)],
   next: ['next', OFFER],
 })
-
-const FAILURE = json.object<Exclude<RequeueKind, string>>({
-  isRejected: ['isRejected', json.boolean],
-  error: ['error', json.optional(json.string)],
-  stack: ['stack', json.optional(json.string)],
-})
-
-const REQUEUE_KIND: json.Codec<RequeueKind> = {
-  encode: (kind) => (typeof kind === 'string' ? kind : FAILURE.encode(kind)),
-  decode: (kind) => (typeof kind === 'string' ? (kind as RequeueKind) : FAILURE.decode(kind)),
-}
 
 const REQUEUE = json.object<Requeue>({
   consumer,
@@ -159,6 +188,7 @@ const LEAVE = json.object<Leave>({
   consumer,
   inFlight: ['inFlight', json.number],
   isInterrupted: ['isInterrupted', json.boolean],
+  isSilent: ['isSilent', json.optional(json.boolean)],
 })
 
 const FORMATS: { readonly [K in Kind]: readonly [code: number, codec: json.Codec<Bodies[K]>] } = {
@@ -171,6 +201,11 @@ const FORMATS: { readonly [K in Kind]: readonly [code: number, codec: json.Codec
   requeue: [7, REQUEUE],
   touch: [8, json.object<OfConsumer>({ consumer })],
   leave: [9, LEAVE],
+  // These need the feature `leases`.
+  leases: [10, LEASE_CALL],
+  outcomes: [11, json.object<object>({})],
+  moved: [12, json.object<MovedOfConsumer>({ consumer, moved: ['moved', MOVED] })],
+  took: [13, json.object<Took>({ consumer, token: ['token', json.number] })],
 }
 
 const KINDS = new Map(Object.entries(FORMATS).map(([kind, [code]]) => [code, kind as Kind]))

@@ -2,26 +2,22 @@ import type { Channel, Position, Topic } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import { allPartitions } from '../catalog/entry.ts'
-import type { RemoteContext } from './context.ts'
-import { type RemoteLog, RemotePartition } from './remote-partition.ts'
-import type { QueueOf } from './record-queue.ts'
+import { type RelayContext, type RemoteLog, RemotePartition } from './remote-partition.ts'
 
 /**
  * Keeps a watch on every remote partition and earlier log of each channel that has consumers on this
  * node.
  */
 export class Relay {
-  readonly #context: RemoteContext
-  readonly #queueOf: QueueOf
+  readonly #context: RelayContext
   readonly #byWatch = new Map<number, RemotePartition>()
   readonly #byChannel = new WeakMap<Channel, Set<RemotePartition>>()
   /** Where ephemeral channels began. */
   readonly #starts = new WeakMap<Channel, string>()
   #lastWatch = 0
 
-  constructor(context: RemoteContext, queueOf: QueueOf) {
+  constructor(context: RelayContext) {
     this.#context = context
-    this.#queueOf = queueOf
   }
 
   find(watch: number): RemotePartition | undefined {
@@ -95,7 +91,7 @@ export class Relay {
     }
     const watch = (this.#lastWatch = (this.#lastWatch + 1) >>> 0)
     const watched = { topic, channel, shard, log, node, from: this.#starts.get(channel) }
-    const partition = new RemotePartition(this.#context.broker, this.#queueOf, watch, watched)
+    const partition = new RemotePartition(this.#context, watch, watched)
     this.#byChannel.set(channel, known.add(partition))
     this.#byWatch.set(watch, partition)
     return partition

@@ -1,5 +1,8 @@
 // Lets the consumers of any node receive a whole partitioned topic. See docs/dev/adr/0044-remote-delivery.md.
 
+import type { TopicPart } from '@tsq/broker'
+
+import { Holders } from '../leases/holders.ts'
 import type { Status } from '../peers/peers.ts'
 import type { RemoteContext } from './context.ts'
 import { EarlierLogs } from './earlier-logs.ts'
@@ -26,13 +29,17 @@ export class RemoteDelivery {
 
   constructor(context: RemoteContext) {
     let subscribers = 0
+    const queueOf = (node: string): RecordQueue => this.#queueOf(node)
+    const holders = new Holders(context, queueOf)
     this.#context = {
       ...context,
       earlierLogs: new EarlierLogs(context.broker, context.catalog),
-      queueOf: (node) => this.#queueOf(node),
+      queueOf,
+      holders,
       nextSubscriberId: () => FIRST_SUBSCRIBER_ID - (subscribers++ % SUBSCRIBER_IDS),
     }
-    this.relay = new Relay(context, this.#context.queueOf)
+    this.relay = new Relay(this.#context)
+    context.broker.leaseRoute = (topic, channel, sender) => holders.leasesOf(topic, channel, sender)
     context.requests.handle('relay', async (_, batch) => this.#receive(batch))
     context.signal.addEventListener('abort', () => this.#stopServing())
   }
@@ -40,6 +47,30 @@ export class RemoteDelivery {
   /** For this node's announcement. */
   get earlierLogs(): number[] | undefined {
     return this.#context.earlierLogs.announced
+  }
+
+  /**
+   * Turns the messages that plain consumers have in flight from these logs into leases. Their last
+   * checkpoints must follow in the same tick.
+   */
+  handOver(parts: readonly TopicPart[]): void {
+    for (const part of parts) {
+      this.#context.holders.handOver(part)
+      for (const { watches } of this.#served.values()) {
+        for (const watch of watches.values()) watch.handOver(part)
+      }
+    }
+  }
+
+  /** The messages of former leaders whose responses can reach the successor only through this node. */
+  get movedCount(): number {
+    const { holders, peers } = this.#context
+    let count = holders.movedCount
+    for (const [node, { watches }] of this.#served) {
+      if (peers.find(node) === undefined) continue
+      for (const { former } of watches.values()) count += former?.count ?? 0
+    }
+    return count
   }
 
   /** Takes back what other nodes have in flight, before the logs are saved and closed. */
@@ -73,6 +104,14 @@ export class RemoteDelivery {
       this.relay.find(record.watch)?.onOffer(record.body)
     } else if (record.kind === 'messages') {
       this.relay.find(record.watch)?.onMessages(record.body, record.payload)
+    } else if (record.kind === 'leases') {
+      this.#context.holders.calls.serve(node, record.watch, record.body, record.payload)
+    } else if (record.kind === 'outcomes') {
+      this.#context.holders.calls.onAnswer(record.watch, record.payload)
+    } else if (record.kind === 'moved') {
+      const { consumer, moved } = record.body
+      this.relay.find(record.watch)?.onMoved(consumer, moved)
+      this.#queueOf(node).send('took', record.watch, { consumer, token: moved.token })
     } else {
       if (!this.#served.has(node)) this.#served.set(node, new ServedRelay(this.#context, node))
       this.#served.get(node)!.receive(record)
@@ -83,7 +122,12 @@ export class RemoteDelivery {
   statusChanged({ shards }: Status): void {
     const changed = shards.filter((one) => one.isServing && this.#terms.get(one.shard) !== one.term)
     for (const { shard, term } of changed) this.#terms.set(shard, term)
-    if (changed.length > 0) this.#context.broker.clock.soon(() => this.relay.update())
+    if (changed.length > 0) this.#context.broker.clock.soon(() => this.#followLeaders())
+  }
+
+  #followLeaders(): void {
+    this.relay.update()
+    this.#context.holders.update()
   }
 
   /** Whether this node's consumers can get the messages of a shard. */
@@ -97,7 +141,7 @@ export class RemoteDelivery {
 
   /** Call once a second. */
   tick(): void {
-    this.relay.update()
+    this.#followLeaders()
     const all = new Set<Offers | undefined>()
     for (const [node, served] of this.#served) {
       served.update()
@@ -110,8 +154,9 @@ export class RemoteDelivery {
 
   /** Resolves once the leaders have the responses that consumers have sent so far. */
   async flushed(): Promise<void> {
-    const { broker, peers } = this.#context
+    const { broker, holders, peers } = this.#context
     await new Promise<void>((resolve) => broker.clock.soon(resolve))
+    await holders.calls.ended()
     const leaders = peers.others.filter(({ shards }) => shards.length > 0)
     await Promise.all(leaders.map(async ({ id }) => this.#queues.get(id)?.flush()))
   }

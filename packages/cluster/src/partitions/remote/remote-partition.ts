@@ -12,9 +12,18 @@ import {
   totalInFlight,
 } from '@tsq/broker'
 
+import type { Moved } from '../leases/formats.ts'
+import type { Holders } from '../leases/holders.ts'
+import type { RemoteLeases } from '../leases/remote-leases.ts'
+import type { RemoteContext } from './context.ts'
 import { type Messages, type Offer, REFRESH_MS, type Source } from './records.ts'
 import type { QueueOf, RecordQueue } from './record-queue.ts'
 import { Subscription, type SubscriptionHost } from './subscription.ts'
+
+export interface RelayContext extends RemoteContext {
+  readonly queueOf: QueueOf
+  readonly holders: Holders
+}
 
 export interface RemoteLog extends Source {
   /** The id of the node that serves it. */
@@ -36,6 +45,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
   readonly watch: number
   readonly watched: Watched
   readonly #queueOf: QueueOf
+  readonly #holders: Holders
   /** By subscriber id. */
   readonly #subscriptions = new Map<number, Subscription>()
   /** Those with FINs to send. */
@@ -48,9 +58,10 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
   /** The index of the subscriber that goes next. */
   #next = 0
 
-  constructor(broker: Broker, queueOf: QueueOf, watch: number, watched: Watched) {
+  constructor({ broker, queueOf, holders }: RelayContext, watch: number, watched: Watched) {
     this.broker = broker
     this.#queueOf = queueOf
+    this.#holders = holders
     this.watch = watch
     this.watched = watched
     joinRemote(watched.channel, this)
@@ -102,6 +113,19 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
   onMessages(messages: Messages, frames: Buffer): void {
     this.onOffer(messages.next)
     this.#subscriptions.get(messages.consumer)?.receive(messages, frames)
+  }
+
+  /** The leader has handed its shard over. This node becomes the holder for its plain consumer. */
+  onMoved(consumer: number, moved: Moved): void {
+    const { topic, channel } = this.watched
+    const subscription = this.#subscriptions.get(consumer)
+    if (subscription === undefined) return
+    const subscriber = channel.subscribers.find(({ id }) => id === consumer)!
+    this.#holders.hold(topic, channel, subscriber, subscription.takeMoved(moved))
+  }
+
+  leasesOf(subscriber: Subscriber): RemoteLeases {
+    return this.#holders.leasesOf(this.watched.topic, this.watched.channel, subscriber)
   }
 
   requestTurn(): void {

@@ -1,6 +1,6 @@
 // Hot: takes every run of messages that another node fetches.
 
-import type { Channel, Lender, Subscriber } from '@tsq/broker'
+import type { Channel, LeaseHolder, Lender, Subscriber } from '@tsq/broker'
 import { frameBytesAt, MESSAGE_ID_OFFSET } from '@tsq/protocol'
 
 import { type Fetch, FETCH_MS } from './records.ts'
@@ -16,6 +16,10 @@ export class RemoteSubscriber implements Subscriber {
   readonly sampleRate: number
   readonly takesHeaders: boolean
   readonly mayDiscard: boolean
+  readonly holder: LeaseHolder | undefined
+  isSilent = false
+  /** If it has a holder, the token of its last fetch. */
+  token: number | undefined
   inFlight = 0
   inFlightElsewhere = 0
   isListed = false
@@ -25,6 +29,7 @@ export class RemoteSubscriber implements Subscriber {
   #fetch = 0
   #runs: Buffer[] = []
   #bytes = 0
+  #count = 0
   #room = 0
 
   constructor(id: number, channel: Channel, fetch: Fetch) {
@@ -34,13 +39,14 @@ export class RemoteSubscriber implements Subscriber {
     this.sampleRate = fetch.sampleRate
     this.takesHeaders = fetch.takesHeaders
     this.mayDiscard = fetch.mayDiscard
+    this.holder = fetch.holder
   }
 
   fetch({ fetch, count, takesSuspect }: Fetch, nowMs: number): { count: number; runs: Buffer[] } {
-    const before = this.inFlight
     this.#fetch = fetch
     this.#runs = []
     this.#bytes = 0
+    this.#count = 0
     this.#room = takesSuspect ? 1 : count
     this.unconfirmedSinceMs = nowMs
     // The channel gives a suspect only to a subscriber with nothing in flight.
@@ -50,18 +56,16 @@ export class RemoteSubscriber implements Subscriber {
     } finally {
       this.#room = 0
     }
-    return { count: this.inFlight - before, runs: this.#runs }
+    return { count: this.#count, runs: this.#runs }
   }
 
   /** The first `count` messages of the fetch have reached the consumer, and the others never will. */
-  accept(fetch: number, count: number): void {
+  accept(fetch: number, count: number, owner: Pick<Channel, 'takeBack'> = this.#channel): void {
     if (fetch !== this.#fetch) return
     let seen = 0
-    for (const run of this.#runs) {
-      for (let at = 0; at < run.length; at += frameBytesAt(run, at)) {
-        if (++seen > count) this.#channel.takeBack(this, run, at + MESSAGE_ID_OFFSET)
-      }
-    }
+    this.forEachUnaccepted((run, idOffset) => {
+      if (++seen > count) owner.takeBack(this, run, idOffset)
+    })
     this.#runs = []
     this.unconfirmedSinceMs = Infinity
   }
@@ -71,6 +75,18 @@ export class RemoteSubscriber implements Subscriber {
     this.msgTimeoutMs = fetch.msgTimeoutMs + FETCH_MS
   }
 
+  /** Visits the messages of the last fetch, unless the relay has said how many it has accepted. */
+  forEachUnaccepted(visit: (run: Buffer, idOffset: number) => void): void {
+    for (const run of this.#runs) {
+      for (let at = 0; at < run.length; at += frameBytesAt(run, at))
+        visit(run, at + MESSAGE_ID_OFFSET)
+    }
+  }
+
+  leased(token: number): void {
+    this.token = token
+  }
+
   room(): number {
     return this.#bytes < FETCH_BYTES ? this.#room : 0
   }
@@ -78,6 +94,7 @@ export class RemoteSubscriber implements Subscriber {
   deliver(frames: Uint8Array, count: number, lender: Lender | undefined): void {
     this.#runs.push(Buffer.from(frames))
     this.#bytes += frames.length
+    this.#count += count
     this.#room -= count
     lender?.release()
   }

@@ -1,5 +1,5 @@
 import { POLL_MS } from '../shards/times.ts'
-import { type Fetch, FETCH_MS, type RelayRecord } from './records.ts'
+import { type Fetch, FETCH_MS, type WatchRecord } from './records.ts'
 import { ServedWatch, type WatchContext } from './served-watch.ts'
 
 /** A fetch that has waited for this long is declined, since its messages would probably arrive too late. */
@@ -27,7 +27,7 @@ export class ServedRelay {
   }
 
   /** {@link serveFetches} must follow. */
-  receive(record: Exclude<RelayRecord, { kind: 'offer' | 'messages' }>): void {
+  receive(record: WatchRecord): void {
     const watch =
       this.watches.get(record.watch) ?? new ServedWatch(this.#context, this.#node, record.watch)
     this.watches.set(record.watch, watch)

@@ -9,43 +9,42 @@ import {
   type Topic,
   type TopicPart,
 } from '@tsq/broker'
-import { isEphemeralName, MESSAGE_ID_BYTES } from '@tsq/protocol'
+import { isEphemeralName, MESSAGE_ID_BYTES, readSequence } from '@tsq/protocol'
 
-import type { RemoteContext } from './context.ts'
+import { FormerDeliveries } from '../leases/former-deliveries.ts'
+import type { Moved } from '../leases/formats.ts'
+import { MovedMessages } from '../leases/moved-messages.ts'
+import { knowsLeases } from '../peers/peers.ts'
 import type { EarlierLogs } from './earlier-logs.ts'
 import { Offers, type OfferTaker } from './offers.ts'
 import {
+  type ConsumerRecord,
   type Fetch,
   type Messages,
   NO_OFFER,
   type Offer,
   REFRESH_MS,
-  type RelayRecord,
   SLOW_FETCH_MS,
   type Watch,
 } from './records.ts'
+import type { RelayContext } from './remote-partition.ts'
 import { RemoteSubscriber } from './remote-subscriber.ts'
-import type { QueueOf } from './record-queue.ts'
 
 /** A watch ends unless it is repeated within this time. */
 const EXPIRY_MS = 3 * REFRESH_MS
 const NO_CONSUMERS: ConsumerSummary = { count: 0, hasRoom: false, isWorking: false }
 
-export interface WatchContext extends RemoteContext {
+export interface WatchContext extends RelayContext {
   readonly earlierLogs: EarlierLogs
-  readonly queueOf: QueueOf
   nextSubscriberId(): number
 }
-
-export type ConsumerRecord = Exclude<
-  RelayRecord,
-  { kind: 'watch' | 'offer' | 'fetch' | 'messages' }
->
 
 /** On a leader: one relay's watch, and those of its consumers that have fetched. */
 export class ServedWatch implements OfferTaker {
   /** Undefined while this node does not serve the channel. */
   offers: Offers | undefined
+  /** Set once this node has handed the shard over with messages in flight. */
+  former: FormerDeliveries | undefined
   readonly #context: WatchContext
   readonly #node: string
   readonly #id: number
@@ -70,7 +69,7 @@ export class ServedWatch implements OfferTaker {
   }
 
   get isOver(): boolean {
-    return this.#watch === undefined && this.#subscribers.size === 0
+    return this.#watch === undefined && this.#subscribers.size === 0 && this.former === undefined
   }
 
   renew(watch: Watch): void {
@@ -84,6 +83,8 @@ export class ServedWatch implements OfferTaker {
 
   /** Call once a second. The relay's messages stay in flight when its watch has expired. */
   update(): void {
+    this.former?.update()
+    if (this.former?.count === 0) this.former = undefined
     if (this.#context.broker.clock.now() >= this.#untilMs) this.#watch = undefined
     if (this.#watch !== undefined) {
       this.#attach(this.#watch)
@@ -139,6 +140,25 @@ export class ServedWatch implements OfferTaker {
     this.offers = undefined
   }
 
+  /** Keeps what the relay's consumers have in flight from a log, if this watch is on it. */
+  handOver(part: TopicPart): void {
+    const { holders, peers, queueOf } = this.#context
+    const channel = this.offers?.channel
+    if (channel === undefined || channel.isEphemeral) return
+    if (part.channels.get(channel.name) !== channel) return
+    const context = holders.contextOf(this.#kept!.topic, this.#kept!.own)
+    const relay = peers.find(this.#node)
+    for (const [consumer, subscriber] of this.#subscribers) {
+      const moved = unacceptedLeases(part, subscriber) ?? holders.convert(part, channel, subscriber)
+      if (moved.sequences.length === 0) continue
+      this.former ??= new FormerDeliveries()
+      this.former.add(consumer, subscriber, new MovedMessages(context, subscriber, moved))
+      if (relay !== undefined && knowsLeases(relay)) {
+        queueOf(this.#node).send('moved', this.#id, { consumer, moved })
+      }
+    }
+  }
+
   #release(consumer: number, inFlight: number, isInterrupted: boolean): void {
     this.offers!.channel.release(this.#subscribers.get(consumer)!, inFlight, isInterrupted)
     this.#subscribers.delete(consumer)
@@ -167,7 +187,7 @@ export class ServedWatch implements OfferTaker {
     const current = offers.offerFor(this)
     // Repeating an offer that came to nothing would make the relay spin. The channel's next turn renews it.
     const next = count > 0 || current.isSuspect !== fetch.takesSuspect ? current : NO_OFFER
-    this.#answer(fetch, { count, leaseMs, next }, runs)
+    this.#answer(fetch, { count, leaseMs, token: subscriber.token, next }, runs)
   }
 
   /** Answers a fetch without messages. */
@@ -188,7 +208,9 @@ export class ServedWatch implements OfferTaker {
   }
 
   /** As from a local consumer, a response to a message that is no longer in flight has no effect. */
-  apply({ kind, body, payload }: ConsumerRecord): void {
+  apply(record: ConsumerRecord): void {
+    const { kind, body, payload } = record
+    this.former?.apply(record)
     const subscriber = this.#subscribers.get(body.consumer)
     if (subscriber === undefined) return
     const { channel } = this.offers!
@@ -207,7 +229,24 @@ export class ServedWatch implements OfferTaker {
         channel.touch(subscriber, payload, 0)
         break
       case 'leave':
+        subscriber.isSilent = body.isSilent === true
         this.#release(body.consumer, body.inFlight, body.isInterrupted)
+        break
+      case 'took':
+        break
     }
   }
+}
+
+/**
+ * The leases of a consumer's last fetch, which the relay may yet give back. Its other leases need
+ * nothing from this node. Undefined for a plain consumer.
+ */
+function unacceptedLeases(part: TopicPart, subscriber: RemoteSubscriber): Moved | undefined {
+  const { holder, token = 0 } = subscriber
+  if (holder === undefined) return undefined
+  const prefixes = part.idPrefixes
+  const sequences: number[] = []
+  subscriber.forEachUnaccepted((run, at) => sequences.push(readSequence(run, at, prefixes, 0)))
+  return { holder, token, prefixes, sequences }
 }

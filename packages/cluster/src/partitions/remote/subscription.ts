@@ -7,8 +7,16 @@ import {
   type Subscriber,
   totalInFlight,
 } from '@tsq/broker'
-import { frameBytesAt, MESSAGE_ID_BYTES, MESSAGE_ID_OFFSET } from '@tsq/protocol'
+import {
+  formatToken,
+  frameBytesAt,
+  MESSAGE_ID_BYTES,
+  MESSAGE_ID_OFFSET,
+  TOKEN_LIMIT,
+} from '@tsq/protocol'
 
+import type { Moved } from '../leases/formats.ts'
+import type { RemoteLeases } from '../leases/remote-leases.ts'
 import { InFlightIds } from './in-flight-ids.ts'
 import { FETCH_MS, type Messages } from './records.ts'
 import type { RecordQueue } from './record-queue.ts'
@@ -22,6 +30,7 @@ export interface SubscriptionHost {
   readonly queue: RecordQueue
   mayDeliverTo(subscriber: Subscriber, isSuspect: boolean): boolean
   deliveredSuspect(subscriber: Subscriber): void
+  leasesOf(subscriber: Subscriber): RemoteLeases
   requestTurn(): void
 }
 
@@ -58,8 +67,8 @@ export class Subscription implements AlarmTarget {
   fetch(count: number, takesSuspect: boolean): void {
     const { broker, queue, watch } = this.#host
     const { id: consumer, name, msgTimeoutMs, sampleRate, takesHeaders = false } = this.#subscriber
-    const { mayDiscard = false } = this.#subscriber
-    const identity = { consumer, name, msgTimeoutMs, sampleRate, takesHeaders, mayDiscard }
+    const { mayDiscard = false, holder } = this.#subscriber
+    const identity = { consumer, name, msgTimeoutMs, sampleRate, takesHeaders, mayDiscard, holder }
     this.#open = { count, takesSuspect, sentMs: broker.clock.now(), limitMs: queue.fetchMs }
     this.#reserve(count)
     broker.alarms.set(this, this.#fetchEndMs)
@@ -85,15 +94,48 @@ export class Subscription implements AlarmTarget {
     const count = mayDeliver ? Math.min(messages.count, room) : 0
     this.#accept(count)
     if (count === 0) return
-    const deadline = Math.ceil(nowMs + subscriber.msgTimeoutMs)
     let end = 0
-    for (let i = 0; i < count; i++, end += frameBytesAt(frames, end)) {
-      this.#ids.set(frames, end + MESSAGE_ID_OFFSET, deadline)
+    for (let i = 0; i < count; i++) end += frameBytesAt(frames, end)
+    const accepted = frames.subarray(0, end)
+    if (messages.token === undefined) this.#track(accepted, nowMs)
+    if (subscriber.holder !== undefined) this.#lease(accepted, messages.token)
+    if (open.takesSuspect) host.deliveredSuspect(subscriber)
+    subscriber.deliver(accepted, count, undefined)
+  }
+
+  #track(frames: Buffer, nowMs: number): void {
+    const deadline = Math.ceil(nowMs + this.#subscriber.msgTimeoutMs)
+    for (let at = 0; at < frames.length; at += frameBytesAt(frames, at)) {
+      this.#ids.set(frames, at + MESSAGE_ID_OFFSET, deadline)
     }
     this.#recount()
-    host.broker.alarms.set(this, deadline)
-    if (open.takesSuspect) host.deliveredSuspect(subscriber)
-    subscriber.deliver(frames.subarray(0, end), count, undefined)
+    this.#host.broker.alarms.set(this, deadline)
+  }
+
+  /**
+   * @param given undefined if the leader knows no leases. The consumer still needs a token, so it
+   *   gets one that only this node knows.
+   */
+  #lease(frames: Buffer, given: number | undefined): void {
+    const token = given ?? Math.floor(this.#host.broker.random() * TOKEN_LIMIT)
+    const digits = formatToken(token)
+    const leases = this.#host.leasesOf(this.#subscriber)
+    for (let at = 0; at < frames.length; at += frameBytesAt(frames, at)) {
+      const start = at + MESSAGE_ID_OFFSET
+      const id = frames.toString('latin1', start, start + MESSAGE_ID_BYTES)
+      leases.received(id + digits, given === undefined ? this : undefined)
+    }
+    this.#subscriber.leased!(token)
+  }
+
+  /** Gives up the messages that have moved to another leader. Returns those without a response. */
+  takeMoved(moved: Moved): Moved {
+    this.sendFinished()
+    const sequences = moved.sequences.filter((sequence) =>
+      moved.prefixes.some((prefix) => this.#ids.deleteSequence(prefix, sequence)),
+    )
+    this.#recount()
+    return { ...moved, sequences }
   }
 
   /** Ends the open fetch, if there is one. The leader takes back all but the first `count` messages. */
@@ -173,6 +215,7 @@ export class Subscription implements AlarmTarget {
       consumer: this.#subscriber.id,
       inFlight,
       isInterrupted: broker.isStopping,
+      isSilent: this.#subscriber.isSilent,
     })
   }
 

@@ -2,12 +2,13 @@
 //
 //   leader                              successor
 //   prepare(end) ─────────────────────► reads ahead      repeated until it has caught up
-//   stops delivering
-//   prepare(end) ─────────────────────► reads ahead      repeated while handlers run
-//   answers batches, checkpoints and releases
+//   answers batches, turns the messages in flight into leases, checkpoints and releases
 //   take(last, term) ─────────────────► claims, reads the rest, announces itself
+//
+// If the successor knows no leases, the leader first stops delivering and waits for the handlers. It
+// repeats `prepare` meanwhile.
 
-import type { Clock } from '@tsq/broker'
+import type { Clock, TopicPart } from '@tsq/broker'
 
 import * as json from '../../json-codec.ts'
 import { PREPARE, type Prepare, TAKE, type Take } from '../peers/messages.ts'
@@ -55,8 +56,12 @@ export async function prepareSuccessor(
 }
 
 /** Releases the shard and notifies the successor. If that is lost, the nodes' polls find the released shard. */
-export async function handOver(led: ShardLeader, successor: Successor | undefined): Promise<void> {
-  await led.release()
+export async function handOver(
+  led: ShardLeader,
+  successor: Successor | undefined,
+  beforeCheckpoint?: (parts: readonly TopicPart[]) => void,
+): Promise<void> {
+  await led.release(beforeCheckpoint)
   if (successor === undefined || !led.isReleased) return
   const { id, requests } = successor
   const { localCopy, lastRecord: last, term, writer, history } = led

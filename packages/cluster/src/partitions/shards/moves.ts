@@ -1,4 +1,6 @@
-import type { Peers } from '../peers/peers.ts'
+import type { AwaitedLeases, TopicPart } from '@tsq/broker'
+
+import { knowsLeases, type Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { requestReadAhead, handOver, prepareSuccessor, type Successor } from './handover.ts'
 import type { ShardLeader } from './shard-leader.ts'
@@ -11,6 +13,7 @@ import {
   OPTIONAL_WAIT_MS,
   POLL_MS,
   POSTPONED_MS,
+  READ_MS,
   RELEASE_MS,
   STOP_PREPARE_MS,
 } from './times.ts'
@@ -22,6 +25,8 @@ export interface MovesHost {
   readonly led: ReadonlyMap<number, ShardLeader>
   /** Whether the operator has asked this node to give up its shards. */
   readonly isLeaving: boolean
+  /** Turns the messages that plain consumers have in flight from these logs into leases. */
+  readonly leaseInFlight: (parts: readonly TopicPart[]) => void
 }
 
 /** Decides when this node hands a shard over, and to whom. */
@@ -47,10 +52,33 @@ export class Moves {
     return this.#context.table.all.some(({ move }) => move !== undefined)
   }
 
+  get graceEndMs(): number {
+    return this.#stop?.graceEndMs ?? 0
+  }
+
   /** Until when a shutdown must wait, if a successor has been reading ahead just now. */
   get lateHandoverEndMs(): number {
     const isReading = this.#context.clock.now() - this.#preparedMs < RELEASE_MS
     return isReading && this.#stop !== undefined ? this.#stop.graceEndMs + RELEASE_MS : 0
+  }
+
+  /** The messages in flight that a shutdown waits for, unless their shards move with them. */
+  get runningHandlers(): number {
+    const awaited = this.#awaitedLeases
+    return [...this.#host.led.values()].reduce((sum, led) => sum + led.runningHandlers(awaited), 0)
+  }
+
+  /**
+   * What a handover that waits must also wait for. A node that knows no leases would redeliver any.
+   * Otherwise the shard may be without a leader for long, and only workers outlast that.
+   */
+  get #awaitedLeases(): AwaitedLeases {
+    return this.#peers.all.every(knowsLeases) ? 'of plain consumers' : 'all'
+  }
+
+  #takesLeases(id: string | undefined): boolean {
+    const node = id === undefined ? undefined : this.#peers.find(id)
+    return node !== undefined && knowsLeases(node)
   }
 
   /** Moves all shards off a node that is leaving or whose disk is full, and otherwise one off the busiest node. */
@@ -79,10 +107,15 @@ export class Moves {
     const { led } = this.#host
     const prepareEndMs = this.#context.clock.now() + STOP_PREPARE_MS
     this.#stop = { prepareEndMs, graceEndMs }
-    // At once, so that every handler has the whole grace period.
-    for (const one of led.values()) one.holdDeliveries()
     const ids = successors([...led.keys()], this.#peers.others)
+    // At once, so that every handler has the whole grace period.
+    for (const one of led.values()) if (!this.#takesLeases(ids.get(one.shard))) one.holdDeliveries()
+    // This node's plain connections end with it, so a slow successor must not use up their grace.
+    const cancel = this.#context.clock.after(READ_MS, () => {
+      for (const one of led.values()) if (one.hasPlainSubscribers) one.holdDeliveries()
+    })
     await Promise.all(Array.from(led.values(), (one) => this.#move(one, ids.get(one.shard))))
+    cancel()
   }
 
   #move(led: ShardLeader, id: string | undefined): Promise<void> {
@@ -102,12 +135,13 @@ export class Moves {
   async #run(led: ShardLeader, id: string | undefined): Promise<void> {
     const { clock, logger } = this.#context
     const { successor, isReady = false } = id === undefined ? {} : await this.#prepare(led, id)
-    const mayGo = await this.#finishHandlers(led, isReady ? successor : undefined)
+    const takesLeases = isReady && this.#takesLeases(successor?.id)
+    const mayGo = takesLeases || (await this.#finishHandlers(led, isReady ? successor : undefined))
     if (!mayGo || led.state === 'ended') return
     this.#nextMs = clock.now() + ANNOUNCED_MS
     const address = this.#peers.others.find((node) => node.id === successor?.id)?.address
     logger.info(`handing shard ${led.shard} over to ${address ?? 'the next node that claims it'}`)
-    await handOver(led, successor)
+    await handOver(led, successor, takesLeases ? this.#host.leaseInFlight : undefined)
   }
 
   /** Lets a node read ahead. A shutdown cannot try again later, so it turns to the next node if one refuses or does not respond. */
@@ -156,7 +190,7 @@ export class Moves {
         return this.#keep(led, 'its successor is not ready')
       }
       const endMs = Math.min(clock.now() + POLL_MS, this.#stop?.graceEndMs ?? Infinity)
-      const running = await led.finishHandlers(endMs)
+      const running = await led.finishHandlers(endMs, this.#awaitedLeases)
       if (running === 0 || clock.now() >= (this.#stop?.graceEndMs ?? Infinity)) return true
       if (this.#isOptional && clock.now() - startMs >= OPTIONAL_WAIT_MS) {
         this.#nextOptionalMs = clock.now() + POSTPONED_MS

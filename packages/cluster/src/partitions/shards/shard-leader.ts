@@ -1,8 +1,10 @@
 import {
+  type AwaitedLeases,
   finishHandlers,
   isDeadLetterTopic,
   type Leadership,
   restoredIdPrefix,
+  runningHandlers,
   ShardTopics,
   TimeSlicer,
   type TopicPart,
@@ -378,23 +380,42 @@ export class ShardLeader implements Leadership {
   }
 
   /** Holds back deliveries and waits for those in flight. Returns how many are left at `endMs`. */
-  finishHandlers(endMs: number): Promise<number> {
+  finishHandlers(endMs: number, awaited: AwaitedLeases): Promise<number> {
     this.holdDeliveries()
-    return finishHandlers(this.#context.clock, () => this.#servedParts, endMs)
+    return finishHandlers(this.#context.clock, () => this.#servedParts, endMs, awaited)
+  }
+
+  /** Whether it delivers to a connection of this node that has not asked for leases. */
+  get hasPlainSubscribers(): boolean {
+    const channels = this.#servedParts.flatMap((part) => [...part.channels.values()])
+    return channels.some(
+      ({ isEphemeral, subscribers }) =>
+        !isEphemeral && subscribers.some(({ holder }) => holder === undefined),
+    )
+  }
+
+  runningHandlers(awaited: AwaitedLeases): number {
+    return runningHandlers(this.#servedParts, awaited)
   }
 
   get #servedParts(): readonly TopicPart[] {
     return this.takesPublishes ? this.#topics!.parts : []
   }
 
-  /** Ends the term with a last checkpoint and a record that lets any node claim the shard at once. Messages in flight are redelivered. */
-  async release(): Promise<void> {
+  /**
+   * Ends the term with a last checkpoint and a record that lets any node claim the shard at once.
+   * Messages in flight are redelivered, unless they are leased.
+   *
+   * @param beforeCheckpoint called in the tick of that checkpoint.
+   */
+  async release(beforeCheckpoint?: (parts: readonly TopicPart[]) => void): Promise<void> {
     // The next leader delivers at once.
     if (!this.#hasFormerLeaseEnded) await this.#waitOutFormerLease()
     if (!this.#term.beginClosing()) return
     this.onChange()
     await this.#waitFor(() => this.#openBatches === 0, this.#context.quorumTimeoutMs)
     if (this.#hasEnded) return
+    beforeCheckpoint?.(this.#topics?.parts ?? [])
     this.#close()
     await this.#term.stop(0)
     if (this.isReleased) this.onChange()

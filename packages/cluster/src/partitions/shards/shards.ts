@@ -8,7 +8,7 @@ import { NotDelivered } from '../../replication/transport.ts'
 import { ReadAhead } from './standby/read-ahead.ts'
 import { ShardLeader } from './shard-leader.ts'
 import { FormerFolders } from './stranded/former-folders.ts'
-import { Moves } from './moves.ts'
+import { Moves, type MovesHost } from './moves.ts'
 import { ShardDisk } from './shard-disk.ts'
 import { Standbys, type StandbyState } from './standby/standbys.ts'
 import { Vacancies, type VacanciesHost, type Vacancy } from './failover/vacancies.ts'
@@ -27,6 +27,8 @@ export class Shards implements VacanciesHost {
   readonly stranded: StrandedCopies
   /** Whether to hand all shards over and take on none, as in a drain. */
   standsDown: () => boolean = () => false
+  /** Turns the messages that plain consumers have in flight from a shard's logs into leases. */
+  leaseInFlight: MovesHost['leaseInFlight'] = () => undefined
   readonly #context: ShardContext
   readonly #peers: Peers
   readonly #vacancies: Vacancies
@@ -77,7 +79,7 @@ export class Shards implements VacanciesHost {
     })
     requests.handle('release', async (shard) => {
       const led = this.#leading(shard)
-      await led.finishHandlers(context.clock.now() + RELEASE_GRACE_MS)
+      await led.finishHandlers(context.clock.now() + RELEASE_GRACE_MS, 'of plain consumers')
       context.logger.info(`releasing shard ${shard} for a restore`)
       await led.release()
     })
@@ -130,6 +132,15 @@ export class Shards implements VacanciesHost {
   /** Deletes the copies that this node keeps as a standby, if that frees this much disk space. */
   dropStandbys(wantedBytes: number): void {
     this.#readAhead.giveWay(wantedBytes)
+  }
+
+  get runningHandlers(): number {
+    return this.#moves.runningHandlers
+  }
+
+  /** Until when a shutdown lets handlers run. */
+  get graceEndMs(): number {
+    return this.#moves.graceEndMs
   }
 
   get lateHandoverEndMs(): number {

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 
 import type { Scheduler } from '@tsq/testing/simulation'
 
+import { poseAsOld } from '../leases/support.ts'
 import { TOPIC } from '../simulation/clients.ts'
 import { MSG_TIMEOUT_MS } from '../simulation/node.ts'
 import { CHANNEL } from '../support.ts'
@@ -174,6 +175,8 @@ for (const role of ['relay', 'leader'] as const) {
   test(`a ${role} that shuts down waits for the remote handler, and delivers no more`, async () => {
     const staged = await stage()
     const { cluster, relay, other, publish, pass } = staged
+    // A leader waits only if its successor knows no leases.
+    if (role === 'leader') await poseAsOld(cluster, relay, other)
     await publish([0, 0])
     const first = consumerOn(relay, { ready: 2 })
     await pass(200)

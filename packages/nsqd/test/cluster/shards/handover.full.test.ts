@@ -1,6 +1,10 @@
+// A successor that knows no leases gets a shard only once its handlers have finished.
+// `../leases/` has the other handovers.
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { poseAsOld } from '../leases/support.ts'
 import type { SimulatedCluster } from '../simulation/cluster.ts'
 import { clusterWith, idsOf, leaderOf, publishTo, subscribe } from '../support.ts'
 
@@ -11,6 +15,7 @@ async function withRunningHandler() {
   const cluster = await clusterWith({ partitions: 1 }, FLAGS)
   const leader = leaderOf(cluster)!
   const others = cluster.listening.filter((node) => node !== leader)
+  await poseAsOld(cluster, ...others)
   for (const id of [1, 2]) assert.ok(await publishTo(cluster, leader, { id, key: 0 }))
   const deliveries = subscribe(cluster)
   await cluster.timeline.pass(100)
@@ -89,8 +94,9 @@ test('a rebalance redelivers nothing, and is put off rather than stall deliverie
   const cluster = await clusterWith({ partitions: 12 }, FLAGS)
   const { timeline } = cluster
   for (let id = 0; id < 80; id++) await publishTo(cluster, cluster.listening[0]!, { id, key: id })
-  cluster.add(undefined, undefined, FLAGS)
+  const added = cluster.add(undefined, undefined, FLAGS)
   await timeline.pass(1_000)
+  await poseAsOld(cluster, added)
   const deliveries = subscribe(cluster)
   const all = () =>
     cluster.listening.flatMap(({ coordinator }) => [...coordinator.shards.led.values()])

@@ -1,24 +1,33 @@
 // Runs many scenarios of the partition simulation: main.js <first seed> [<count> [<action>...]].
 // Without actions, every tenth seed rolls streams back instead. With `rollBack` as the only one, all do.
 // Another tenth partitions a topic that has a backlog.
+// Two tenths run long jobs, with planned events only or with faults: `leases` and `leasesAndFaults`.
 // TSQ_TRACE=1 prints the nodes' logs.
 
 import { longRunSeed, parseNumber } from '@tsq/testing'
 
 import { ACTIONS } from './actions/index.ts'
 import { runEarlierMessages } from './earlier/scenario.ts'
+import { runLeases } from './leases/scenario.ts'
 import { runRollback } from './rollback/scenario.ts'
 import { type Outcome, runScenario } from './scenario.ts'
 
 const [first = longRunSeed(), count = 1] = process.argv.slice(2, 4).map(parseNumber)
 const actions = process.argv.length > 4 ? process.argv.slice(4) : undefined
 const isRollback = actions?.join() === 'rollBack'
-if (!isRollback && actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
-  console.error(`the actions are: ${Object.keys(ACTIONS).join(' ')}, or rollBack alone`)
+const LEASES = ['leases', 'leasesAndFaults']
+const isAlone = isRollback || LEASES.includes(actions?.join() ?? '')
+if (!isAlone && actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
+  console.error(
+    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${LEASES.join(' ')}`,
+  )
   process.exit(2)
 }
 
 async function run(seed: number): Promise<Outcome> {
+  const kind = actions?.join() ?? LEASES[(seed % 10) - 7]
+  if (kind !== undefined && LEASES.includes(kind))
+    return { ...(await runLeases(seed, kind === 'leases')), judged: { refusals: 0, stalls: 0 } }
   if (actions === undefined && seed % 10 === 5)
     return { ...(await runEarlierMessages(seed)), judged: { refusals: 0, stalls: 0 } }
   const rollsBack = actions === undefined ? seed % 10 === 0 : isRollback

@@ -144,6 +144,7 @@ export class SimulatedNode {
       maxDelayOf: (topic) => broker.maxDelayOf(topic),
       isDeclared: (topic) => broker.find(topic)?.settings.isDeclared === true,
       topic: (topic) => broker.topic(topic),
+      leaseRoute: (topic, channel, sender) => broker.leaseRoute?.(topic, channel, sender),
     })
     this.replication.start(broker).then(
       () => (this.isListening = !this.isStopping),

@@ -1,0 +1,96 @@
+// Leases across nodes. See docs/dev/adr/0055-handovers-with-leases.md.
+
+import type { Channel, HoldingSender, Subscriber, Topic, TopicPart } from '@tsq/broker'
+import { SEQUENCE_MODULUS } from '@tsq/protocol'
+
+import type { RemoteContext } from '../remote/context.ts'
+import type { QueueOf } from '../remote/record-queue.ts'
+import { formatLease, type HolderContext } from './context.ts'
+import type { Moved } from './formats.ts'
+import { LeaseCalls } from './lease-calls.ts'
+import { MovedMessages } from './moved-messages.ts'
+import { RemoteLeases } from './remote-leases.ts'
+
+/** Acts for those of this node's consumers that have leases in the logs of other nodes. */
+export class Holders {
+  readonly calls: LeaseCalls
+  readonly #context: RemoteContext
+  readonly #workers = new Map<Subscriber, RemoteLeases>()
+  readonly #moved = new Set<MovedMessages>()
+
+  constructor(context: RemoteContext, queueOf: QueueOf) {
+    this.#context = context
+    this.calls = new LeaseCalls(context, queueOf)
+  }
+
+  /** The messages that plain connections to this node have from shards that were handed over. */
+  get movedCount(): number {
+    return [...this.#moved].reduce((sum, { inFlightCount }) => sum + inFlightCount, 0)
+  }
+
+  contextOf(topic: Topic, channel: Channel): HolderContext {
+    return { broker: this.#context.broker, calls: this.calls, topic, channel }
+  }
+
+  /** @param sender a subscriber of this node that has asked for leases. */
+  leasesOf(topic: Topic, channel: Channel, sender: Subscriber): RemoteLeases {
+    let leases = this.#workers.get(sender)
+    if (leases === undefined) {
+      const onClose = (): void => void this.#workers.delete(sender)
+      leases = new RemoteLeases(this.contextOf(topic, channel), sender as HoldingSender, onClose)
+      this.#workers.set(sender, leases)
+    }
+    return leases
+  }
+
+  /** Becomes the holder of a plain subscriber's messages. */
+  hold(topic: Topic, channel: Channel, subscriber: Subscriber, moved: Moved): void {
+    if (moved.sequences.length === 0) return
+    const messages = new MovedMessages(this.contextOf(topic, channel), subscriber, moved)
+    this.#moved.add(messages)
+    messages.join(() => this.#moved.delete(messages))
+  }
+
+  /** Turns a plain subscriber's messages in flight into leases. */
+  convert(part: TopicPart, channel: Channel, subscriber: Subscriber): Moved {
+    const { random } = this.#context.broker
+    const half = (): string =>
+      Math.floor(random() * 2 ** 32)
+        .toString(16)
+        .padStart(8, '0')
+    const holder = { id: half() + half(), connection: 1, graceMs: 0 }
+    const { token, sequences } = channel.leases.convert(subscriber, holder)
+    const bits = sequences.map((sequence) => sequence % SEQUENCE_MODULUS)
+    return { holder, token, prefixes: part.idPrefixes, sequences: bits }
+  }
+
+  /**
+   * Keeps what this node's subscribers have in flight from a log, whose last checkpoint must follow
+   * in the same tick.
+   */
+  handOver(part: TopicPart): void {
+    const topic = this.#context.broker.find(part.name)
+    if (topic?.parts.includes(part) !== true) return
+    for (const channel of part.channels.values()) {
+      const own = topic.channels.get(channel.name)
+      if (own === undefined || channel.isEphemeral) continue
+      for (const subscriber of own.subscribers) {
+        const proxy = own.joined?.proxyOf(channel, subscriber)
+        if (proxy === undefined || proxy.inFlight === 0) continue
+        if (subscriber.holder === undefined) {
+          this.hold(topic, own, subscriber, this.convert(part, channel, proxy))
+          continue
+        }
+        const leases = this.leasesOf(topic, own, subscriber)
+        for (const { sequence, token } of channel.leases.heldBy(proxy)) {
+          leases.moved(formatLease(part.idPrefixes[0]!, sequence, token))
+        }
+      }
+    }
+  }
+
+  /** Call once a second, and when this node has begun to serve a shard. */
+  update(): void {
+    for (const leases of this.#workers.values()) leases.forgetLocal()
+  }
+}

@@ -1,0 +1,235 @@
+// Hot: runs for every leased message that a relay delivers.
+
+import {
+  type AlarmTarget,
+  type Dispatchable,
+  type HoldingSender,
+  type LeaseRoute,
+  type RequeueKind,
+  totalInFlight,
+} from '@tsq/broker'
+import { MAX_RENEWED_LEASES } from '@tsq/protocol'
+
+import type { HolderContext } from './context.ts'
+import type { LeaseAction } from './formats.ts'
+import { prefixOf, type Verdicts } from './lease-calls.ts'
+
+/** How long a call is repeated. It is then left to the holder, which may reach another node. */
+const TRY_MS = 2_000
+/** With this many leases in one connection's open calls, further ones are refused for now. */
+const MAX_OPEN = 2 * MAX_RENEWED_LEASES
+
+/** Takes the responses to messages from a leader that knows no leases. */
+export interface PlainSource {
+  finish(source: Buffer, offset: number): boolean
+  sendFinished(): void
+  requeue(source: Buffer, offset: number, delayMs: number, how: RequeueKind): boolean
+  touch(source: Buffer, offset: number): boolean
+}
+
+interface Held {
+  readonly deadline: number
+  /** Whether the holder is known to have it. It then has it no more once a renewal omits it. */
+  readonly isListed: boolean
+  /** Set if it only looks like a lease. That source counts it towards RDY. */
+  readonly plain?: PlainSource | undefined
+}
+
+/**
+ * One holder's leases in logs that other nodes serve. It counts them towards the connection's RDY,
+ * and passes responses and renewals on. It decides nothing about them.
+ */
+export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
+  alarmAt = Infinity
+  alarmSlot = -1
+  isDirty = false
+  readonly #context: HolderContext
+  readonly #sender: HoldingSender
+  readonly #onClose: () => void
+  /** By lease, earliest deadline first. */
+  readonly #held = new Map<string, Held>()
+  /** The leases whose responses are on their way. */
+  readonly #responded = new Set<string>()
+  #finished: string[] = []
+  /** Resolves once all calls so far have ended, and their refusals have been reported. */
+  #reported: Promise<unknown> = Promise.resolve()
+  #openCount = 0
+  #hasHeld = false
+  #isClosed = false
+
+  constructor(context: HolderContext, sender: HoldingSender, onClose: () => void) {
+    this.#context = context
+    this.#sender = sender
+    this.#onClose = onClose
+  }
+
+  // ---- RDY ------------------------------------------------------------------------------------------------------
+
+  /** Counts a lease that another node has delivered through this one. */
+  received(lease: string, plain?: PlainSource): void {
+    this.#hold(lease, false, plain)
+  }
+
+  /** Counts a lease whose log this node has handed over. */
+  moved(lease: string): void {
+    this.#hold(lease, true)
+  }
+
+  /** Forgets the leases of the logs that this node serves by now, whose channels count them. */
+  forgetLocal(): void {
+    if (this.#held.size === 0) return
+    const prefixes = new Set(this.#context.topic.parts.flatMap(({ idPrefixes }) => idPrefixes))
+    for (const [lease, { plain }] of this.#held) {
+      if (plain === undefined && prefixes.has(prefixOf(lease))) this.#release(lease)
+    }
+  }
+
+  wake(nowMs: number): number {
+    for (const [lease, { deadline }] of this.#held) {
+      if (deadline > nowMs) return deadline
+      this.#release(lease)
+    }
+    return Infinity
+  }
+
+  #hold(lease: string, isListed: boolean, plain?: PlainSource): void {
+    const { alarms, clock } = this.#context.broker
+    const deadline = clock.now() + this.#sender.msgTimeoutMs
+    if (!this.#held.delete(lease) && plain === undefined) this.#sender.inFlightElsewhere += 1
+    this.#held.set(lease, { deadline, isListed, plain })
+    this.#hasHeld = true
+    alarms.set(this, deadline)
+  }
+
+  /** Returns its source if it only looks like a lease. */
+  #release(lease: string): PlainSource | undefined {
+    const held = this.#held.get(lease)
+    this.#held.delete(lease)
+    if (held === undefined || held.plain !== undefined) return held?.plain
+    this.#sender.inFlightElsewhere -= 1
+    const { topic, channel } = this.#context
+    if (this.#isClosed) return undefined
+    channel.ready(this.#sender)
+    topic.own.channelChanged(channel)
+    return undefined
+  }
+
+  // ---- The holder's commands ------------------------------------------------------------------------------------
+
+  finish(lease: string): void {
+    const plain = this.#release(lease)
+    if (plain !== undefined) {
+      if (plain.finish(bytesOf(lease), 0)) plain.sendFinished()
+      else this.#sender.refused(lease, 'lost')
+      return
+    }
+    this.#finished.push(lease)
+    // The FINs of a turn make one call, which shares a batch with the next fetch.
+    if (!this.isDirty) this.#context.broker.turn.addChannel(this)
+  }
+
+  /** Sends the FINs. */
+  dispatch(): void {
+    const finished = this.#finished
+    if (finished.length === 0) return
+    this.#finished = []
+    this.#respond({ finish: true }, finished)
+  }
+
+  requeue(lease: string, delayMs: number, how: RequeueKind): void {
+    const plain = this.#release(lease)
+    if (plain === undefined) this.#respond({ requeue: { delayMs, how } }, [lease])
+    else if (!plain.requeue(bytesOf(lease), 0, delayMs, how)) this.#sender.refused(lease, 'lost')
+  }
+
+  #respond(action: LeaseAction, leases: readonly string[]): void {
+    for (const lease of leases) this.#responded.add(lease)
+    this.#call(action, leases, () => {
+      for (const lease of leases) this.#responded.delete(lease)
+    })
+  }
+
+  renew(listed: readonly string[], confirm: () => void): void {
+    this.dispatch()
+    const all = new Set(listed)
+    for (const [lease, { isListed }] of this.#held) {
+      if (isListed && !all.has(lease)) this.#release(lease)
+    }
+    const leases = [...all].filter((lease) => this.#renewHere(lease))
+    const { holder, name, msgTimeoutMs } = this.#sender
+    const reclaims = holder.connection > 1 && this.#mayHaveLeases
+    if (leases.length > 0 || reclaims) {
+      this.#call(
+        { renew: { by: { holder, name, msgTimeoutMs }, reclaims } },
+        leases,
+        (verdicts) => {
+          for (const [lease, verdict] of verdicts) if (verdict === 'lost') this.#release(lease)
+        },
+      )
+    }
+    this.#reported = this.#reported.then(() => this.#isClosed || confirm())
+  }
+
+  /** Returns whether the renewal must be passed on. */
+  #renewHere(lease: string): boolean {
+    const plain = this.#held.get(lease)?.plain
+    if (plain?.touch(bytesOf(lease), 0) === false) {
+      this.#release(lease)
+      this.#sender.refused(lease, 'lost')
+    } else if (!this.#responded.has(lease)) this.#hold(lease, true, plain)
+    return plain === undefined
+  }
+
+  get #mayHaveLeases(): boolean {
+    return this.#hasHeld || this.#context.topic.router !== undefined
+  }
+
+  close(): void {
+    const { broker, calls, topic, channel } = this.#context
+    const { holder, isSilent = false } = this.#sender
+    const inFlight = totalInFlight(this.#sender)
+    const leases = [...this.#held].flatMap(([lease, { plain }]) => (plain ? [] : lease))
+    this.#isClosed = true
+    this.dispatch()
+    this.wake(Infinity)
+    broker.alarms.drop(this)
+    this.#onClose()
+    // If this node has closed the connection, the holder keeps its whole period to reach another.
+    if (!this.#hasHeld || broker.isStopping || topic.own.isStopping) return
+    const disconnect = { holder, inFlight, isInterrupted: false, isSilent }
+    const call = { topic: topic.name, channel: channel.name, action: { disconnect } }
+    const endMs = broker.clock.now() + this.#sender.msgTimeoutMs
+    void calls.send(call, leases, () => broker.clock.now() < endMs)
+  }
+
+  /** Reports each lease that no node accepts to the holder, ahead of any later confirmation. */
+  #call(action: LeaseAction, leases: readonly string[], onEnd: (verdicts: Verdicts) => void): void {
+    const { broker, calls, topic, channel } = this.#context
+    const endMs = broker.clock.now() + TRY_MS
+    // A late renewal would undo the disconnect.
+    const isWanted = (): boolean =>
+      broker.clock.now() < endMs && !(this.#isClosed && action.renew !== undefined)
+    const end = (verdicts: Verdicts): void => {
+      onEnd(verdicts)
+      for (const lease of this.#isClosed ? [] : leases) {
+        const verdict = verdicts.get(lease) ?? 'elsewhere'
+        if (verdict !== 'done') this.#sender.refused(lease, verdict)
+      }
+    }
+    if (this.#openCount >= MAX_OPEN) {
+      end(new Map())
+      return
+    }
+    this.#openCount += leases.length
+    const call = { topic: topic.name, channel: channel.name, action }
+    const ended = calls.send(call, leases, isWanted).then((verdicts) => {
+      this.#openCount -= leases.length
+      return end(verdicts)
+    })
+    this.#reported = this.#reported.then(() => ended)
+  }
+}
+
+function bytesOf(lease: string): Buffer {
+  return Buffer.from(lease, 'latin1')
+}

@@ -1,0 +1,47 @@
+import assert from 'node:assert/strict'
+
+import type { SimulatedCluster } from '../simulation/cluster.ts'
+import { type Run, Worker } from '../simulation/leases/worker.ts'
+import type { SimulatedNode } from '../simulation/node.ts'
+import { CHANNEL, leaderOf } from '../support.ts'
+
+export const TIMEOUT_MS = 60_000
+export const FLAGS = { msgTimeoutMs: TIMEOUT_MS }
+
+/** A worker whose handlers run until the test ends them. It reconnects to `at.node`. */
+export function workerOn(
+  { timeline }: SimulatedCluster,
+  node: SimulatedNode,
+  ready = 1,
+  holder = 1,
+) {
+  const runs: Run[] = []
+  const at = { node }
+  const choose = () => (at.node.isListening ? at.node : undefined)
+  const onRun = (run: Run): void => void runs.push(run)
+  const worker = new Worker(timeline, { holder, channel: CHANNEL, ready, choose, onRun })
+  /** Each delivery as `number/attempts`. */
+  const seen = () => runs.map(({ body, attempts }) => `${JSON.parse(body).id}/${attempts}`)
+  return { worker, runs, at, seen }
+}
+
+/** Makes shard 0 move to this node, and returns once that leads it. Its leader keeps running. */
+export async function moveTo(cluster: SimulatedCluster, successor: SimulatedNode): Promise<void> {
+  for (const node of cluster.listening)
+    node.coordinator.shards.standsDown = () => node !== successor
+  assert.ok(await cluster.timeline.until(() => leaderOf(cluster) === successor, 20_000, 1))
+}
+
+/** Makes the other nodes take this one for release 0.4.0. */
+export async function poseAsOld(cluster: SimulatedCluster, ...nodes: SimulatedNode[]) {
+  for (const { coordinator } of nodes) {
+    const { bus } = coordinator.transport
+    const publish = bus.publish.bind(bus)
+    bus.publish = (subject, body) => {
+      const text = Buffer.from(body).toString().replace(',"leases"', '')
+      publish(subject, subject === 'status' ? Buffer.from(text) : body)
+    }
+    coordinator.peers.announce()
+  }
+  await cluster.timeline.pass(100)
+}

@@ -1,0 +1,144 @@
+// Leases of a partitioned topic, whichever node their holder is connected to.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { consumerOn, stage } from '../remote/support.ts'
+import { GRACE_MS } from '../simulation/leases/worker.ts'
+import { CHANNEL, clusterWith, leaderOf, publishTo } from '../support.ts'
+import { FLAGS, moveTo, poseAsOld, TIMEOUT_MS, workerOn } from './support.ts'
+
+/** Job 1 is running, and job 2 of its key waits. */
+async function withRunningJob(where: 'leader' | 'relay') {
+  const staged = await stage({}, FLAGS)
+  const holder = workerOn(staged.cluster, staged[where])
+  await staged.publish([0, 0])
+  await staged.pass(500)
+  assert.deepEqual(holder.seen(), ['1/1'])
+  return { ...staged, ...holder }
+}
+
+for (const where of ['leader', 'relay'] as const) {
+  test(`a job on the ${where} keeps its key and its RDY wherever the shard goes`, async () => {
+    const staged = await withRunningJob(where)
+    const { cluster, runs, seen, publish, pass } = staged
+    await publish([1])
+    for (const successor of [staged.other, staged.relay, staged.leader]) {
+      await moveTo(cluster, successor)
+      await pass(successor === staged.other ? TIMEOUT_MS + 5_000 : 5_000)
+    }
+    assert.deepEqual(seen(), ['1/1'])
+    runs[0]!.respond('FIN')
+    await pass(200)
+    runs[1]!.respond('FIN')
+    await pass(200)
+    assert.deepEqual(seen().toSorted(), ['1/1', '2/1', '3/1'])
+  })
+
+  test(`the job of a killed worker on the ${where} returns after the grace, also after a handover`, async () => {
+    const { cluster, worker, other, pass } = await withRunningJob(where)
+    await moveTo(cluster, other)
+    const second = consumerOn(other)
+    worker.kill()
+    await pass(GRACE_MS - 100)
+    assert.deepEqual(second.seen(), [])
+    await pass(500)
+    assert.deepEqual(second.seen(), ['1/2'])
+  })
+
+  test(`the ${where} stops without waiting for a job, which goes on through another node`, async () => {
+    const staged = await withRunningJob(where)
+    const { at, runs, seen, other, pass } = staged
+    void staged[where].stop()
+    await pass(1_000)
+    assert.ok(staged[where].clock.isDead)
+    await pass(TIMEOUT_MS / 2)
+    at.node = other
+    await pass(TIMEOUT_MS)
+    runs[0]!.respond('FIN')
+    await pass(500)
+    assert.deepEqual(seen(), ['1/1', '2/1'])
+  })
+}
+
+test('a reclaim through any node ends a lease that never arrived, and costs no attempt', async () => {
+  const { relay, other, publish, pass, cluster, channel } = await stage({}, FLAGS)
+  const { worker, at, seen } = workerOn(cluster, relay, 2)
+  await publish([0])
+  await pass(500)
+  worker.isDeaf = true
+  await publish([1])
+  assert.ok(await cluster.timeline.until(() => channel.leasedCount === 2, 1_000))
+  await pass(100)
+  at.node = other
+  worker.disconnect()
+  await pass(1_000)
+  assert.deepEqual(seen(), ['1/1', '2/1'])
+  await pass(2 * GRACE_MS)
+  assert.deepEqual([seen().length, worker.running.size], [2, 2])
+})
+
+test('a lease outlasts a failover, and a response is confirmed only by the next leader', async () => {
+  const { cluster, worker, leader, runs, seen, pass } = await withRunningJob('relay')
+  await pass(3_000)
+  leader.kill()
+  runs[0]!.respond('FIN')
+  await pass(2_900)
+  assert.deepEqual([leaderOf(cluster), worker.responses.size], [undefined, 1])
+  await pass(15_000)
+  assert.deepEqual([seen(), worker.responses.size], [['1/1', '2/1'], 0])
+})
+
+test('a holder on a relay is told when its lease is void, and gets its RDY back', async () => {
+  const { cluster, runs, seen, publish, pass } = await withRunningJob('relay')
+  await cluster.change({ kind: 'empty', channel: CHANNEL })
+  await publish([0])
+  await pass(1_500)
+  assert.deepEqual([runs[0]!.isLost, seen()], [true, ['1/1', '3/1']])
+})
+
+test('a successor of 0.4.0 gets the shard only once the job has ended', async () => {
+  const { cluster, leader, relay, other, runs, pass } = await withRunningJob('leader')
+  await poseAsOld(cluster, relay, other)
+  leader.broker.isDraining = true
+  await pass(10_000)
+  assert.equal(leaderOf(cluster), leader)
+  runs[0]!.respond('FIN')
+  await pass(1_000)
+  assert.notEqual(leaderOf(cluster) ?? leader, leader)
+})
+
+test('a worker gets the messages of a leader of 0.4.0 through a relay', async () => {
+  const { cluster, leader, relay, channel, publish, pass } = await stage({}, FLAGS)
+  await poseAsOld(cluster, leader)
+  const dispatchTo = channel.dispatchTo.bind(channel)
+  channel.dispatchTo = (remote) => dispatchTo(Object.assign(remote, { holder: undefined }))
+  const { worker, runs, seen } = workerOn(cluster, relay)
+  await publish([0, 0])
+  await pass(TIMEOUT_MS + 5_000)
+  assert.deepEqual([seen(), channel.leasedCount], [['1/1'], 0])
+  runs[0]!.respond('REQ')
+  await pass(200)
+  runs[1]!.respond('FIN')
+  await pass(200)
+  assert.deepEqual([seen(), worker.errors], [['1/1', '1/2', '2/1'], []])
+})
+
+test('an adopted log keeps its leases, and any node reaches it', async () => {
+  const cluster = await clusterWith({}, FLAGS)
+  const { timeline } = cluster
+  const [first] = cluster.listening
+  for (const id of [1, 2]) assert.ok(await publishTo(cluster, first!, { id, key: 0 }))
+  const { at, runs, seen } = workerOn(cluster, first!)
+  await timeline.pass(4_000)
+  first!.kill()
+  const adopter = () => cluster.listening.find(({ broker }) => broker.mounts.size > 0)
+  assert.ok(await timeline.until(() => adopter() !== undefined, 30_000))
+  at.node = cluster.listening.find((node) => node !== adopter())!
+  const second = consumerOn(adopter()!)
+  await timeline.pass(TIMEOUT_MS + 5_000)
+  assert.deepEqual([seen(), second.seen()], [['1/1'], []])
+  runs[0]!.respond('FIN')
+  await timeline.pass(500)
+  assert.deepEqual(second.seen(), ['2/1'])
+})

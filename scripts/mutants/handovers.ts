@@ -1,0 +1,111 @@
+import type { Mutant } from './mutant.ts'
+
+const CLUSTER = 'cluster/dist/src/partitions'
+
+const caughtBy =
+  (test: string) =>
+  (name: string, file: string, text: string, replacement: string): Mutant => ({
+    name: `handover: ${name}`,
+    file: `${CLUSTER}/${file}.js`,
+    text,
+    replacement,
+    caughtBy: `packages/nsqd/test/cluster/${test}.full.test.ts`,
+  })
+const plain = caughtBy('leases/plain-consumers')
+const workers = caughtBy('leases/workers')
+const simulation = caughtBy('simulation/leases/leases')
+
+/** At least one for each rule of ADR 55, and for the simulation's checks of repeats and pauses. */
+export const HANDOVER_MUTANTS: readonly Mutant[] = [
+  workers(
+    'asks no node about an unknown id prefix',
+    'leases/lease-calls',
+    'shard === undefined || (',
+    '(',
+  ),
+  plain('does not repeat a call', 'leases/lease-calls', 'left.length === 0 ||', 'true ||'),
+  workers(
+    'confirms a response that no leader has answered',
+    'leases/remote-leases',
+    "verdicts.get(lease) ?? 'elsewhere'",
+    "verdicts.get(lease) ?? 'done'",
+  ),
+  workers(
+    'does not pass a reclaim on',
+    'leases/remote-leases',
+    'holder.connection > 1 &&',
+    'false &&',
+  ),
+  workers(
+    "does not pass a worker's disconnect on",
+    'leases/remote-leases',
+    '!this.#hasHeld ||',
+    'true ||',
+  ),
+  workers(
+    "starts a worker's grace when its node stops",
+    'leases/remote-leases',
+    ' || broker.isStopping || topic.own.isStopping',
+    '',
+  ),
+  workers(
+    'frees the RDY of leases that have moved',
+    'leases/holders',
+    'of channel.leases.heldBy(proxy)',
+    'of []',
+  ),
+  workers(
+    'counts a lease twice once its shard has come to this node',
+    'leases/holders',
+    'leases.forgetLocal()',
+    '',
+  ),
+  workers(
+    'does not wait for leases although the successor knows none',
+    'shards/moves',
+    "'of plain consumers' : 'all'",
+    "'of plain consumers' : 'none'",
+  ),
+  plain(
+    'stops the last node without waiting for plain handlers',
+    'shards/moves',
+    "? 'of plain consumers'",
+    "? 'none'",
+  ),
+  plain(
+    'drops the responses that reach the former leader',
+    'remote/served-watch',
+    'this.former?.apply(record);',
+    '',
+  ),
+  plain(
+    'leaves the former leader as the holder for a relay',
+    'remote/served-watch',
+    'relay !== undefined && knowsLeases(relay)',
+    'false',
+  ),
+  plain(
+    "stops without waiting for a relay's responses",
+    'remote/remote-delivery',
+    'count += former?.count ?? 0',
+    '',
+  ),
+  plain(
+    'does not pass a TOUCH on',
+    'leases/moved-messages',
+    'void this.#renew(sequence);',
+    'this.#renewing.delete(sequence);',
+  ),
+  simulation(
+    'redelivers the messages of plain consumers',
+    'shards/shard-leader',
+    'beforeCheckpoint?.(',
+    'void (',
+  ),
+  simulation(
+    'waits for handlers although the successor knows leases',
+    'shards/moves',
+    'takesLeases || (await',
+    '(await',
+  ),
+]
