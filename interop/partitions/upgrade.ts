@@ -117,5 +117,7 @@ await using scenario = await Scenario.start({
   seed: SEED,
   log: console.error,
 })
-const hasPartitions = existsSync(join(older, 'packages', 'nsqd', 'src', 'cluster', 'catalog'))
+const hasPartitions = ['nsqd/src/cluster', 'cluster/src/partitions'].some((folder) =>
+  existsSync(join(older, 'packages', folder, 'catalog')),
+)
 await (hasPartitions ? upgradePartitioned(scenario, command) : upgradeThenPartition(scenario))
