@@ -1,6 +1,8 @@
 // Fills a disk, consumes with some messages failing, and publishes again. Invariants:
 //
-// 1. Every acknowledged message is finished or becomes a dead letter, and publishes are accepted again, without help.
+// 1. Every acknowledged message is finished or becomes a dead letter, and publishes are accepted
+//    again, without help. The one exception is a disk without any room for the first step of
+//    compaction (no-room.test.ts): there, freeing what the log asks for is enough.
 // 2. A key's messages are finished in order.
 // 3. With the reserve and no other program, the file system refuses no write.
 // 4. A crash at any change to a segment loses no message.
@@ -13,7 +15,7 @@ import { Random } from '@tsq/testing'
 
 import type { BrokerOptions } from '../../src/options.ts'
 import { PublishFailure } from '../../src/publishing/outcomes.ts'
-import { CHANNEL, ManualBroker, TOPIC } from '../support/manual-broker.ts'
+import { CHANNEL, DATA_PATH, ManualBroker, TOPIC } from '../support/manual-broker.ts'
 import type { Change, RecordingFiles } from '../support/recording-files.ts'
 import { FiniteDisk } from './finite-disk.ts'
 
@@ -78,6 +80,7 @@ class Scenario {
   readonly #lastOfKey = new Map<number, number>()
   readonly #crashes: { readonly files: RecordingFiles; readonly pending: number[] }[] = []
   #changes = 0
+  #hasHadFreeBlock = false
   #published = 0
   #broker: ManualBroker
 
@@ -97,7 +100,10 @@ class Scenario {
     this.#broker.advance(3_000)
     if (filledBy !== 'publishers') this.#disk.fillUp()
     if (restarts || filledBy === 'a release without a reserve') await this.#restart()
-    this.#disk.onChange = (change) => this.#mayCrash(change)
+    this.#disk.onChange = (change) => {
+      this.#hasHadFreeBlock ||= this.#disk.space().freeBytes > 0
+      this.#mayCrash(change)
+    }
     if (restarts) {
       this.#consume(this.#random.below(this.#published))
       await this.#restart()
@@ -153,6 +159,12 @@ class Scenario {
       broker.advance(idleSeconds > 0 ? 1_000 : this.#random.pick([0, 5, 50]))
       const deliveries = consumer.take()
       idleSeconds = deliveries.length > 0 ? 0 : idleSeconds + 1
+      if (idleSeconds === MAX_IDLE_SECONDS && this.#hasNoRoomToBegin) {
+        const [, mebibytes] =
+          /remove (\d+) MiB/.exec(broker.notes.join()) ?? assert.fail('no advice')
+        this.#disk.foreignBytes -= Number(mebibytes) * KIB * KIB
+        idleSeconds = 1
+      }
       assert.ok(
         idleSeconds < MAX_IDLE_SECONDS,
         `stuck with ${consumer.channel.pendingCount} messages`,
@@ -164,6 +176,16 @@ class Scenario {
       }
     }
     consumer.leave()
+  }
+
+  /** The disk has no ballast and no index file, and has had no free block since it filled. */
+  get #hasNoRoomToBegin(): boolean {
+    return (
+      this.plan.filledBy === 'a release without a reserve' &&
+      !this.#hasHadFreeBlock &&
+      this.#disk.space().freeBytes === 0 &&
+      !this.#disk.list(`${DATA_PATH}/topics/${TOPIC}`).some((name) => name.endsWith('.index'))
+    )
   }
 
   #finished(n: number): void {
