@@ -124,7 +124,7 @@ export class DiskPressure {
         continue
       }
       const { sinceMs } = topic.cleaner
-      if (sinceMs >= oldestMs) continue
+      if (sinceMs >= oldestMs || !topic.cleaner.hasFinishedHistory) continue
       oldest = topic
       oldestMs = sinceMs
     }

@@ -99,6 +99,23 @@ export class LogCleaner {
     return this.#topic.retention.oldestMs(this.#end)
   }
 
+  /**
+   * Whether giving up history could free anything. Cursors also pass messages that are deferred or
+   * wait for their keys, and a segment with only such messages stays whole.
+   */
+  get hasFinishedHistory(): boolean {
+    const { channels, log, retention } = this.#topic
+    const start = retention.startOf(this.#end)
+    const durable = [...channels.values()].filter(({ isEphemeral }) => !isEphemeral)
+    for (const { firstSequence: from, endSequence: to } of log.segmentsBelow(this.#end)) {
+      if (from < start) continue
+      const count = log.countBetween(from, to)
+      if (count === 0 || durable.every(({ usage }) => usage.countUnsettled(from, to) < count))
+        return true
+    }
+    return false
+  }
+
   /** Whether the oldest history must stay even on a full disk, because a partition's next leader reads the ids from it. */
   get isNeededForDedupe(): boolean {
     const { traits, retention } = this.#topic

@@ -72,6 +72,32 @@ function runScenario(seed: number): void {
   assert.deepEqual(reportsAfter(2.1), [undefined, undefined, undefined])
 }
 
+for (const [what, settings, deferMs] of [
+  ['wait for their keys', { order_by: 'json:/key' }, 0],
+  ['are deferred', {}, HOUR_MS],
+] as const) {
+  test(`a full disk reports no deletion if all messages ${what}`, () => {
+    const topics = [{ match: 't', ...IDS, ...HISTORY, ...settings }]
+    const broker = new ManualBroker(new FiniteDisk(768 * KIB), {
+      topics,
+      maxBytesPerFile: 16 * KIB,
+    })
+    const consumer = broker.subscribe('t', 'c')
+    for (let id = 0; id < 20; id++)
+      broker.publishAndRun('t', JSON.stringify({ id, key: 1, text: 'x'.repeat(4 * KIB) }))
+    if (deferMs > 0) for (const delivery of consumer.take()) consumer.requeue(delivery, deferMs)
+    broker.pass(3_000)
+    const { own } = broker.topic('t')
+    assert.ok(own.cleaner.sinceMs < Infinity, 'the cursor has passed whole segments')
+    broker.channel('clicks', 'forgotten')
+    assert.throws(() => {
+      for (let i = 0; i < 1_000; i++) broker.publishAndRun('clicks', 'x'.repeat(8 * KIB))
+    }, PublishFailure)
+    assert.equal(own.retention.earlyDeletion, undefined)
+    assert.doesNotMatch(broker.notes.join(), /deleting the history/)
+  })
+}
+
 test('history and ids that a full disk deletes are reported for as long as they would have been kept', () => {
   for (let seed = SEED; seed < SEED + 3; seed++) runScenario(seed)
 })

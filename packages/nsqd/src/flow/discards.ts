@@ -7,7 +7,7 @@ type Counts = Partial<Record<DiscardReason, number>>
 
 /** The log reports damage itself. */
 const LOGGED: Partial<Record<DiscardReason, string>> = {
-  dropped: 'dropped by a depth limit, sampling or an operator',
+  dropped: 'dropped by a depth limit, sampling or an operator, or no longer on disk',
   expired: 'expired by their ttl',
 }
 

@@ -48,7 +48,7 @@ function findingOf(group: readonly Observed<DiscardSnapshot>[]): TopicFinding {
   const why =
     reason === 'expired'
       ? 'they expired by their ttl'
-      : 'they were dropped by max_depth, an ephemeral limit, sampling or an operator'
+      : 'they were dropped by max_depth, an ephemeral limit, sampling or an operator, or a restart found their segment deleted'
   return {
     ...common,
     code: 'MESSAGES_DISCARDED',

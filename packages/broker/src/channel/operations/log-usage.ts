@@ -53,6 +53,12 @@ export class LogUsage {
     return to > window.cursor || window.hasUnsettledIn(from, to)
   }
 
+  /** How many unsettled messages the cursor has passed in the range, end exclusive. */
+  countUnsettled(from: number, to: number): number {
+    const { window } = this.#state
+    return window.countUnsettledIn(from, to) + window.held.countIn(from, to)
+  }
+
   /** The message TTL; Infinity if the channel sets none. */
   get ttlMs(): number {
     return this.#expiry.ttlMs
