@@ -2,6 +2,7 @@
 
 import { TempFolder } from '@tsq/testing'
 
+import { rollBackLeases } from './leases.ts'
 import { upgradeAndBack } from './upgrade.ts'
 
 const [older] = process.argv.slice(2)
@@ -12,5 +13,7 @@ if (older === undefined) {
 for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
   using folder = new TempFolder('upgrade')
   const report = await upgradeAndBack(older, folder.path, signal)
+  using leased = new TempFolder('leases')
+  await rollBackLeases(older, leased.path, signal)
   process.stdout.write(`${signal}: nothing lost; the older one ${report.older} what has headers\n`)
 }

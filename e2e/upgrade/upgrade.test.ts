@@ -4,6 +4,7 @@ import { test } from 'node:test'
 
 import { TempFolder } from '@tsq/testing'
 
+import { rollBackLeases } from './leases.ts'
 import { upgradeAndBack } from './upgrade.ts'
 
 // Before a release `main.js` does it with the last one.
@@ -15,3 +16,8 @@ for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
     assert.deepEqual(await upgradeAndBack(older, folder.path, signal), { older: 'serves' })
   })
 }
+
+void test('leased messages go from a killed nsqd to the next', async () => {
+  using folder = new TempFolder('leases')
+  await rollBackLeases(older, folder.path, 'SIGKILL')
+})

@@ -3,7 +3,7 @@ import { readSequenceBits } from '@tsq/protocol'
 import { IN_FLIGHT } from '../../src/channel/window/cells.ts'
 import type { Channel } from '../../src/channel/channel.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
-import { Consumer, type Delivery } from '../support/consumer.ts'
+import { Consumer, type ConsumerSettings, type Delivery } from '../support/consumer.ts'
 import type { ChannelModel } from './channel-model.ts'
 import { assertFair } from './fairness.ts'
 
@@ -26,7 +26,7 @@ export class ModelConsumer extends Consumer {
   constructor(
     channel: Channel,
     model: ChannelModel,
-    settings: { readyCount: number; msgTimeoutMs: number },
+    settings: ConsumerSettings,
     hooks: DeliveryHooks,
   ) {
     super(channel, settings)
@@ -37,11 +37,11 @@ export class ModelConsumer extends Consumer {
   /** The messages for which nsqd no longer accepts a response. */
   timedOut(): number[] {
     if (this.held.size === 0) return []
-    const { window } = this.channel.view()
+    const { window, messages } = this.channel.view()
     const numbers: number[] = []
     for (const [number, { sequence }] of this.held) {
       const isInFlight = window.stateOf(sequence) === IN_FLIGHT
-      if (!isInFlight || window.ownerOf(sequence) !== this.id) numbers.push(number)
+      if (!isInFlight || messages.subscriberIdOf(sequence) !== this.id) numbers.push(number)
     }
     return numbers
   }

@@ -10,6 +10,7 @@ import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'
 import type { BrokerOptions } from '../../src/options.ts'
 import { doAll } from '../../src/steps.ts'
+import type { LeaseHolder } from '../../src/subscriber.ts'
 import { freshFiles, type PublishTicket } from '../support/manual-broker.ts'
 import type { Delivery } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
@@ -48,6 +49,7 @@ class Scenario {
   readonly #options: Partial<BrokerOptions>
   #broker: MemoryBroker
   readonly #models = new Map(CHANNELS.map((name) => [name, new ChannelModel(name)]))
+  readonly #holders: LeaseHolder[] = []
   #consumers: ModelConsumer[] = []
   #published = 0
   /** Publishes that await their acknowledgement. */
@@ -271,7 +273,11 @@ class Scenario {
   }
 
   #addConsumer(name: Name, readyCount: number, msgTimeoutMs: number): void {
-    const settings = { readyCount, msgTimeoutMs }
+    // Every other consumer has leases. Without a grace, they end as plain deliveries do.
+    const count = this.#holders.length
+    const holder = { id: count.toString(16).padStart(16, '0'), connection: 1, graceMs: 0 }
+    this.#holders.push(holder)
+    const settings = { readyCount, msgTimeoutMs, holder: count % 2 === 0 ? holder : undefined }
     const hooks = {
       beforeDelivery: (): void => this.#observe(),
       onTimeout: (consumer: ModelConsumer, number: number): void =>
@@ -437,6 +443,9 @@ class Scenario {
     broker.files.writeBack(() => true)
     for (const [name, model] of this.#models) {
       const channel = this.#channel(name)
+      for (const holder of channel.leasedCount > 0 ? this.#holders : []) {
+        channel.leases.disconnect(holder, undefined, true)
+      }
       model.forgetPositionsFrom(channel.cursor)
       model.discardedCount = 0
       if (this.#isLarge) Object.defineProperty(channel.checkpoints, 'listedCount', { value: 2_000 })

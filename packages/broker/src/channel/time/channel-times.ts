@@ -28,6 +28,11 @@ export class ChannelTimes implements AlarmTarget {
   readonly #deadlines = new Map<number, DeadlineQueue>()
   /** Touched messages whose original deadline has passed, ordered by their extended deadline. */
   readonly #touched = new TimeHeap()
+  /**
+   * For each message whose deadline was set anew, the time of its valid entry in `#touched`. Its other
+   * entries are dropped when they fire. A lease would otherwise gain one with every reconnect.
+   */
+  #latest: Map<number, number> | undefined
   #deferred = new LargeTimeHeap()
   /** An exception from one message's event, rethrown after the others are handled. That message is retried. */
   #defect: Error | undefined
@@ -56,6 +61,8 @@ export class ChannelTimes implements AlarmTarget {
   /** Sets the deadline of a message in flight, and starts a timer for it. */
   expectDeadline(sequence: number, deadline: number): void {
     this.#window.setDeadline(sequence, deadline)
+    this.#latest ??= new Map()
+    this.#latest.set(sequence, deadline)
     this.#touched.push(deadline, sequence)
     this.#alarms.set(this, deadline)
   }
@@ -101,6 +108,7 @@ export class ChannelTimes implements AlarmTarget {
   clear(): void {
     this.#deferred.clear()
     this.#touched.clear()
+    this.#latest = undefined
     this.#deadlines.clear()
   }
 
@@ -117,8 +125,11 @@ export class ChannelTimes implements AlarmTarget {
       if (queue.length === 0) this.#deadlines.delete(timeoutMs)
     }
     for (; left > 0 && this.#touched.peekTime() <= now; left--) {
+      const time = this.#touched.peekTime()
       const sequence = this.#touched.pop()
+      if ((this.#latest?.get(sequence) ?? time) !== time) continue
       if (this.#window.stateOf(sequence) === IN_FLIGHT) this.#timeOutOrWait(sequence, now)
+      if (this.#latest?.get(sequence) === time) this.#latest.delete(sequence)
     }
     for (; left > 0 && this.#deferred.peekTime() <= now; left--) {
       const sequence = this.#deferred.pop()
@@ -151,10 +162,15 @@ export class ChannelTimes implements AlarmTarget {
     return count
   }
 
+  #checkAt(time: number, sequence: number): void {
+    if (this.#latest?.has(sequence) === true) this.#latest.set(sequence, time)
+    this.#touched.push(time, sequence)
+  }
+
   #timeOutOrWait(sequence: number, now: number): void {
     const deadline = this.#window.deadlineOf(sequence)
     if (deadline > now) {
-      this.#touched.push(deadline, sequence)
+      this.#checkAt(deadline, sequence)
       return
     }
     try {
@@ -162,7 +178,7 @@ export class ChannelTimes implements AlarmTarget {
     } catch (error) {
       this.#defect = error as Error
       if (this.#window.stateOf(sequence) === IN_FLIGHT) {
-        this.#touched.push(now + RETRY_MS, sequence)
+        this.#checkAt(now + RETRY_MS, sequence)
       }
     }
   }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { describe, test } from 'node:test'
+import { describe, mock, test } from 'node:test'
 
 import { type ChannelName, formatToken } from '@tsq/protocol'
 
@@ -114,6 +114,25 @@ describe('reconnecting', () => {
     assert.deepEqual([worker.inFlight, other.inFlight], [0, 1])
     other.leave()
     broker.advance(GRACE_MS)
+    assert.deepEqual(worker.takeRuns(), ['a#2'])
+  })
+
+  test('a lease does not gain a timer with each reconnect', () => {
+    const [broker, first, a] = leasing({}, 'a')
+    let worker = first
+    for (let connection = 2; connection < 50; connection++) {
+      worker.leave()
+      worker = new Worker(broker.c, holderOf(1, connection))
+      worker.renew(a!)
+      broker.pass(1_000)
+    }
+    const reads = mock.method(broker.c.view().window, 'deadlineOf')
+    broker.pass(GRACE_MS)
+    reads.mock.resetCalls()
+    worker.renew(a!)
+    broker.pass(PERIOD_MS - 1)
+    assert.ok(reads.mock.callCount() <= 4, `${reads.mock.callCount()} timers`)
+    broker.pass(LATE_MS)
     assert.deepEqual(worker.takeRuns(), ['a#2'])
   })
 

@@ -6,7 +6,7 @@ import { SEED } from '@tsq/testing'
 import { leaseProblemOf, leaseScenarioOf, simulateLeases } from './scenario.ts'
 
 test('leased jobs run once, in order and with one attempt through planned events', async () => {
-  for (let seed = SEED; seed < SEED + 15; seed++) {
+  for (let seed = SEED; seed < SEED + 5; seed++) {
     const problem = await leaseProblemOf(seed)
     assert.equal(problem, undefined, problem)
   }

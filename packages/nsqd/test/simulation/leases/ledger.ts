@@ -35,6 +35,8 @@ export class Ledger {
   readonly jobs = new Map<string, Job>()
   /** The leases that nsqd must refuse. */
   readonly revoked = new Set<string>()
+  /** The holders that were killed. nsqd delivers to their connections until it notices. */
+  readonly killed = new Set<string>()
   readonly #sent = new Set<string>()
   readonly #rules: JobRules
   readonly #now: () => number
@@ -62,6 +64,7 @@ export class Ledger {
     const job = this.jobs.get(body)!
     this.check(!this.#sent.has(lease), 'a token is unique to its delivery', `${body} has ${lease}`)
     this.#sent.add(lease)
+    if (this.killed.has(holder)) job.isDisturbed = true
     if (job.lease !== undefined) this.revoked.add(job.lease)
     Object.assign(job, { lease, holder, changedMs: this.#now() })
     return job

@@ -175,9 +175,7 @@ export const LEASE_OPERATIONS: Readonly<Record<string, LeaseOperation>> = {
       for (const { job } of worker.running.values()) ledger.ended(job, 'aborted')
       workers.splice(workers.indexOf(worker), 1)
       world.addWorker(random.pick([1, 3]))
-      // nsqd may deliver to the connection until it has noticed.
-      world.settle()
-      ledger.disturb(({ holder }) => holder === worker.id)
+      ledger.killed.add(worker.id)
       if (!wasConfirmed) return 'is killed'
       world.advance(GRACE_MS + 100)
       for (const job of ledger.jobs.values()) {

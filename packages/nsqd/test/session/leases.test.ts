@@ -1,0 +1,77 @@
+import assert from 'node:assert/strict'
+import { test, type TestContext } from 'node:test'
+
+import { LEASE_BYTES, MAX_RENEWED_LEASES, RESPONSE_LEASE } from '@tsq/protocol'
+import { Client } from '@tsq/testing'
+
+import { runNsqd } from '../support/nsqd.ts'
+
+const HOLDER = { feature_negotiation: true, lease_holder: '0123456789abcdef', lease_connection: 1 }
+const UNKNOWN = 'f'.repeat(LEASE_BYTES)
+
+/** Returns a connection that has sent IDENTIFY, and the response. */
+async function open(t: TestContext, address: string, fields: object): Promise<[Client, string]> {
+  const client = await Client.open(address)
+  t.after(() => client.close())
+  return [client, await client.request('IDENTIFY', JSON.stringify(fields))]
+}
+
+test('a holder gets its token before its message, and is told of a lease that is over', async (t) => {
+  const nsqd = await runNsqd(t)
+  const [client, granted] = await open(t, nsqd.tcpAddress, HOLDER)
+  assert.match(granted, /"leases":true,"lease_grace":10000}$/)
+  await client.publish('jobs', 'one')
+  await client.subscribe('jobs', 'workers', 1)
+  const token = (await client.next()).text.slice(RESPONSE_LEASE.length)
+  const lease = (await client.next()).id + token
+  assert.equal(await client.request('RENEW', lease), 'RENEWED 900000')
+  const stats = await fetch(`http://${nsqd.httpAddress}/stats?format=json`)
+  assert.match(await stats.text(), /"leased_count":1,/)
+
+  client.command(`FIN ${lease}`)
+  assert.equal(await client.request('RENEW', ''), 'RENEWED 900000')
+  assert.equal(await client.request(`REQ ${lease} 0`), `E_LEASE_LOST ${lease}`)
+  assert.equal(await client.request(`FIN ${UNKNOWN}`), `E_LEASE_LOST ${UNKNOWN}`)
+  const closed = nsqd.close()
+  assert.equal(await client.response(), 'STOPPING')
+  client.close()
+  await closed
+})
+
+test('a shutdown does not wait for a lease', async (t) => {
+  const nsqd = await runNsqd(t, { topics: [{ match: 'jobs', finish_on_shutdown: true }] })
+  const [client] = await open(t, nsqd.tcpAddress, HOLDER)
+  await client.publish('jobs', 'one')
+  await client.subscribe('jobs', 'workers', 1)
+  await client.take(1)
+  assert.equal(nsqd.closeGraceMs, 0)
+})
+
+test('invalid fields and commands of leases get an error that names the cause', async (t) => {
+  const { tcpAddress } = await runNsqd(t)
+  for (const [fields, error] of [
+    [{ lease_holder: 'ABCDEF0123456789' }, /^E_BAD_BODY IDENTIFY lease holder is not 16 lower/],
+    [{ lease_holder: 5 }, /^E_BAD_BODY/],
+    [{ lease_connection: 0 }, /^E_BAD_BODY IDENTIFY lease connection \(0\) is invalid/],
+    [{ lease_grace: 999 }, /^E_BAD_BODY IDENTIFY lease grace \(999\) is invalid/],
+  ] as const) {
+    assert.match((await open(t, tcpAddress, { ...HOLDER, ...fields }))[1], error)
+  }
+  const [early] = await open(t, tcpAddress, HOLDER)
+  assert.equal(await early.request('RENEW', ''), 'E_INVALID cannot RENEW in current state')
+  const tooLong = Buffer.alloc(4)
+  tooLong.writeInt32BE((MAX_RENEWED_LEASES + 1) * LEASE_BYTES)
+  for (const [fields, command, error] of [
+    [{}, ['RENEW\n\0\0\0\0'], /^E_INVALID invalid command RENEW without lease_holder/],
+    [{}, [`FIN ${UNKNOWN}\n`], /^E_INVALID invalid message ID/],
+    [HOLDER, [`FIN ${UNKNOWN.slice(0, 16)}\n`], /^E_INVALID FIN needs a lease/],
+    [HOLDER, [`TOUCH ${UNKNOWN}\n`], /^E_INVALID cannot TOUCH a lease, use RENEW/],
+    [HOLDER, ['RENEW\n\0\0\0\x03abc'], /^E_BAD_BODY RENEW body size 3 is not a multiple of 28/],
+    [HOLDER, ['RENEW\n', tooLong], /^E_BAD_BODY RENEW body too big/],
+  ] as const) {
+    const [client] = await open(t, tcpAddress, fields)
+    await client.subscribe('jobs', 'workers', 0)
+    client.send(...command)
+    assert.match(await client.response(), error)
+  }
+})
