@@ -54,6 +54,11 @@ export interface Subscriber {
   /** Receives the token of the leases that are delivered next. It is often the same as before. */
   leased?(token: number): void
   /**
+   * Called when a lease has expired because its peer is silent. It should take no messages until the
+   * peer speaks again, or one blocked event loop would use up all their attempts.
+   */
+  stalled?(): void
+  /**
    * Receives a run of whole message frames. The bytes are borrowed until `lender.release()`; without a lender the
    * subscriber owns them.
    */

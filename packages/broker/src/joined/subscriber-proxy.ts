@@ -66,6 +66,10 @@ export class SubscriberProxy implements Subscriber {
     this.#subscriber.leased?.(token)
   }
 
+  stalled(): void {
+    this.#subscriber.stalled?.()
+  }
+
   room(): number {
     return this.#subscriber.room()
   }

@@ -49,6 +49,8 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   mayDiscard = false
   holder: LeaseHolder | undefined
   isSilent = false
+  /** Whether it takes no messages until its peer sends something. */
+  isStalled = false
   inFlight = 0
   inFlightElsewhere = 0
   reserved = 0
@@ -138,8 +140,18 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   }
 
   room(): number {
-    if (!this.#connection.takesMessages) return 0
+    if (!this.#connection.takesMessages || this.isStalled) return 0
     return this.readyCount - this.inFlight - this.inFlightElsewhere - this.reserved
+  }
+
+  stalled(): void {
+    this.isStalled = true
+  }
+
+  /** Called when a peer that had stalled sends something. */
+  resume(): void {
+    this.isStalled = false
+    this.takeMore()
   }
 
   leased(token: number): void {

@@ -275,6 +275,7 @@ export class Session
     const { turn } = this.#host
     const isAlone = isWhole && turn.beginAlone(this.id)
     try {
+      if (this.subscriber.isStalled) this.subscriber.resume()
       this.#reader.read(bytes)
       this.#countMemory()
     } finally {

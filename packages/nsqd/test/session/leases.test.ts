@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 
 import { LEASE_BYTES, MAX_RENEWED_LEASES, RESPONSE_LEASE } from '@tsq/protocol'
-import { Client } from '@tsq/testing'
+import { Client, until } from '@tsq/testing'
 
 import { runNsqd } from '../support/nsqd.ts'
 
@@ -36,6 +36,21 @@ test('a holder gets its token before its message, and is told of a lease that is
   assert.equal(await client.response(), 'STOPPING')
   client.close()
   await closed
+})
+
+test('a holder whose lease has expired in silence gets nothing until it speaks', async (t) => {
+  const nsqd = await runNsqd(t, { msgTimeoutMs: 50 })
+  const [client] = await open(t, nsqd.tcpAddress, HOLDER)
+  await client.publish('jobs', 'one')
+  await client.subscribe('jobs', 'workers', 1)
+  const [channel] = nsqd.broker.find('jobs')!.channels.values()
+  await until('the lease to expire', () => channel!.stats().timeoutCount > 0)
+  assert.deepEqual([channel!.stats().timeoutCount, channel!.stats().depth], [1, 1])
+  client.command('NOP')
+  assert.deepEqual(
+    (await client.take(2)).map(({ attempts }) => attempts),
+    [1, 2],
+  )
 })
 
 test('a shutdown does not wait for a lease', async (t) => {

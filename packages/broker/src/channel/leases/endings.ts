@@ -58,7 +58,9 @@ export class LeaseEndings {
       this.#retries.deliverSoon(sequence)
       this.#channel.checkpoints.markChanged()
     } else {
-      this.#timedOut(sequence, grant, this.#causeOf(sequence, grant, longestMs))
+      const cause = this.#causeOf(sequence, grant, longestMs)
+      if (cause === SILENT) subscriber?.stalled?.()
+      this.#timedOut(sequence, grant, cause)
     }
     if (subscriber !== undefined) this.#channel.ready(subscriber)
   }
