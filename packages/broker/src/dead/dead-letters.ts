@@ -2,7 +2,6 @@ import { type ChannelName, frameBytesAt, type TopicName } from '@tsq/protocol'
 
 import { RETRY_MS, type Alarms, type AlarmTarget } from '../alarms.ts'
 import { type Failure, FAILURES } from '../channel/responses/failures.ts'
-import type { Checkpoints } from '../channel/operations/checkpoints.ts'
 import { NumberQueue } from '../channel/queues.ts'
 import { FOR_DEAD_LETTER, type Wakeups } from '../channel/wakeups.ts'
 import type { WindowView } from '../channel/window/window.ts'
@@ -51,7 +50,7 @@ export interface DeadLetterSource {
   readonly name: ChannelName
   readonly epoch: number
   readonly settler: Settler
-  readonly checkpoints: Pick<Checkpoints, 'onceSaved'>
+  readonly checkpoints: { onceSaved(saved: () => void): void }
 }
 
 /** What dead-lettering needs of the source topic. */
