@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto'
 
-import { type Admin, AdminError } from '@tsq/admin/api'
+import { type Admin, AdminError, type AdminResult } from '@tsq/admin/api'
 import type { JobWrite } from '@tsq/outbox'
 
 import { failureOf, type QueueConnector, Unsettled } from './connector.ts'
@@ -52,21 +52,44 @@ async function find(
   }
 }
 
-export function cancelJob(
+export async function cancelJob(
   connector: QueueConnector,
   topic: string,
   id: string,
 ): Promise<CancelResult> {
   const { channel } = connector
-  return connector.request(async (admin) => {
-    const result = await admin.cancel(topic, { publishId: id }).catch(unlessNotFound)
+  /** The attempts that have failed, but may have cancelled the job. */
+  const doubtful: AdminResult[] = []
+  const note = (result: AdminResult | undefined): void => {
+    if (result?.failed.some(mayHaveArrived)) doubtful.push(result)
+  }
+  const outcome = await connector.request(async (admin): Promise<CancelResult> => {
+    const result = await admin.cancel(topic, { publishId: id }).catch((error: unknown) => {
+      if (error instanceof AdminError) note(error.result)
+      return unlessNotFound(error)
+    })
     if (result?.cancelled.includes(channel)) return 'cancelled'
+    note(result)
     if (result?.ok === false) throw failureOf(result)
     const state = (await find(admin, topic, connector, id))?.state ?? 'not_found'
     if (state !== 'waiting' && state !== 'delayed') return state
     // The job became cancellable between the two requests: its run failed, or it was just added.
     throw new Unsettled(`job ${id} is ${state}, but nsqd did not cancel it`)
   })
+  const last = doubtful.at(-1)
+  // A cancelled job is unknown to nsqd, or counts as finished while another channel runs it.
+  if (last === undefined || (outcome !== 'not_found' && outcome !== 'finished')) return outcome
+  throw new AdminError(
+    'INCOMPLETE',
+    `job ${id} is not pending, but it is unknown whether this call has cancelled it: ${failureOf(last).message}`,
+    last,
+  )
+}
+
+/** Whether an nsqd may have acted on a request that has failed. */
+function mayHaveArrived({ kind, code, message }: AdminResult['failed'][number]): boolean {
+  const wasNotSent = code === 'UNREACHABLE' && /connection refused|no such host/.test(message)
+  return kind === 'nsqd' && !wasNotSent
 }
 
 export async function replaceJob(

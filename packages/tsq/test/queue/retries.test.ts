@@ -59,3 +59,13 @@ test('the cancellation of a job that is still waiting is repeated, until the tim
     message: /^job x is waiting, but nsqd did not cancel it/,
   })
 })
+
+test('a job that is gone after an attempt with an unknown outcome is not reported as not_found', async (t) => {
+  const response = { status: 503, json: { message: 'NOT_SAVED' } }
+  const { queue } = await queueWith(t, '/message/cancel', response, 1)
+  await assert.rejects(queue.cancel('gone'), {
+    code: 'INCOMPLETE',
+    message: /unknown whether this call has cancelled it.*NOT_SAVED/,
+  })
+  assert.equal(await queue.cancel('gone'), 'not_found')
+})
