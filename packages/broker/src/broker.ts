@@ -391,6 +391,11 @@ export class Broker implements TopicHost {
     return true
   }
 
+  /** Why the files of a deleted topic are still there, until a retry succeeds. */
+  removalError(name: string): Error | undefined {
+    return this.logContext.retryQueue.errorOf(removalOf(name))
+  }
+
   // ---- Replicated topics ----------------------------------------------------------------------------------------
 
   /** The highest epoch given to a topic so far. */
@@ -557,8 +562,13 @@ export class Broker implements TopicHost {
     await this.#closeAll(topics.filter((topic) => !isDeadLetter(topic)))
     await this.#folders.flush()
     // Messages that could not be written are lost, though some may have been delivered. The next start must know.
-    const isPersisted = [...this.#topics.values()].every((topic) => topic.own.saver.isPersisted)
-    if (!isPersisted) return
+    const unsaved = [...this.#topics.values()].filter((topic) => !topic.own.saver.isPersisted)
+    for (const { own } of unsaved) {
+      const [cause = own.log.failure] = own.saver.unsaved.values()
+      const reason = cause === undefined ? '' : ` - ${cause.message}`
+      own.logger.error(`not saved at shutdown, so its latest changes may be lost${reason}`)
+    }
+    if (unsaved.length > 0) return
     // Topics that never opened have not recovered from the last crash yet.
     if (this.#closed.size > 0 && this.#uncleanStops > 0) return
     try {

@@ -81,6 +81,26 @@ export class TopicSaver {
     else this.#topic.channels.get(name as ChannelName)?.checkpoints.markChanged()
   }
 
+  /** Why `topic.json` is out of date, until a retry succeeds. */
+  get stateError(): Error | undefined {
+    return this.unsaved.get(STATE)
+  }
+
+  /** Why a channel's checkpoint is out of date or has not been removed, until a retry succeeds. */
+  channelError(name: ChannelName): Error | undefined {
+    return (
+      this.unsaved.get(checkpointOf(name)) ??
+      this.#context.retryQueue.errorOf(this.#removalOf(name))
+    )
+  }
+
+  /** Why a restart would not find a channel. Undefined once it has been saved for the first time. */
+  creationError(name: ChannelName): Error | undefined {
+    const isListed = this.#folder?.state.channels.includes(name) === true
+    const isNew = !isListed && this.#topic.channels.get(name)?.saves.count === 0
+    return isNew ? this.channelError(name) : undefined
+  }
+
   /** Syncs what {@link saveAll} has written. */
   async flush(): Promise<void> {
     await this.#folder?.flush()

@@ -9,6 +9,7 @@ export class DiskRetryQueue {
   readonly #clock: Clock
   /** Keyed by description. */
   readonly #tasks = new Map<string, () => void>()
+  readonly #errors = new WeakMap<() => void, Error>()
   /** Freeing a large file's blocks takes milliseconds. */
   readonly #slicer: TimeSlicer
   /** Defined from the moment a round is scheduled until it ends. */
@@ -50,6 +51,7 @@ export class DiskRetryQueue {
       return undefined
     } catch (error) {
       this.add(what, task)
+      this.#errors.set(task, error as Error)
       return error as Error
     }
   }
@@ -60,6 +62,12 @@ export class DiskRetryQueue {
     this.#tasks.set(what, task)
     this.#queues.add(this)
     this.#root.#scheduleRound()
+  }
+
+  /** Why the last {@link attempt} of a pending task has failed. */
+  errorOf(what: string): Error | undefined {
+    const task = this.#tasks.get(what)
+    return task && this.#errors.get(task)
   }
 
   /** Cancels a pending task. */

@@ -5,13 +5,14 @@ import type { HttpRequest, Route } from '@tsq/daemon'
 import { countUnfinished } from '../../unfinished.ts'
 import { changeTopic, isApplied } from './cluster-changes.ts'
 import { checkUnprotected } from './protection.ts'
+import { checkSaved, saveErrorOf, withSaveTimeout } from './save-timeout.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 
 export function channelRoutes(nsqd: AdminHost): Route[] {
   const onChannel = (
     action: 'delete' | 'empty' | 'pause' | 'unpause',
     change: Extract<Change, { kind: 'delete' | 'empty' | 'pause' }>,
-    handle: (topic: Topic, channel: Channel) => Promise<void> | void,
+    handle: (topic: Topic, channel: Channel) => Promise<void> | undefined,
   ): Route => {
     const params = paramsOf(`POST /channel/${action}`)
     return {
@@ -26,9 +27,13 @@ export function channelRoutes(nsqd: AdminHost): Route[] {
         if (change.kind !== 'pause') checkUnprotected(nsqd, topic, channel)
         return 'dry_run' in params && params.dry_run(request)
           ? { messages: countUnfinished(channel) }
-          : changeTopic(nsqd, request, { ...change, channel: channelName }, () =>
-              handle(topic, channel),
-            )
+          : changeTopic(nsqd, request, { ...change, channel: channelName }, async () => {
+              const failure = (): Error | undefined =>
+                saveErrorOf(topic, (saver) => saver.channelError(channelName))
+              const saving = handle(topic, channel)
+              if (saving !== undefined) await withSaveTimeout(nsqd, saving, failure)
+              checkSaved(failure())
+            })
       },
     }
   }
@@ -36,7 +41,9 @@ export function channelRoutes(nsqd: AdminHost): Route[] {
     onChannel('delete', { kind: 'delete' }, (topic, channel) => {
       topic.deleteChannel(channel.name)
     }),
-    onChannel('empty', { kind: 'empty' }, (topic, channel) => topic.emptyChannel(channel)),
+    onChannel('empty', { kind: 'empty' }, (topic, channel) => {
+      topic.emptyChannel(channel)
+    }),
     onChannel('pause', { kind: 'pause', paused: true }, (topic, channel) =>
       setPaused(topic, channel, true),
     ),

@@ -1,6 +1,5 @@
 import type { ResponseBody } from '@tsq/admin/responses'
 import {
-  cancelMessage,
   countUnstored,
   deadTopicName,
   type DeadLetterSelector,
@@ -15,7 +14,6 @@ import {
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 
-import { messageIdsOf } from '../jobs/message-ids.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 import { messagesReply } from '../peek-routes.ts'
 import { checkUnprotected } from './protection.ts'
@@ -24,11 +22,10 @@ import { withSaveTimeout } from './save-timeout.ts'
 const listing = paramsOf('GET /dead/list')
 const returning = paramsOf('POST /dead/return')
 const dropping = paramsOf('POST /dead/drop')
-const cancelling = paramsOf('POST /message/cancel')
 
 type FilterParams = Omit<typeof listing, 'limit' | 'max_bytes'>
 
-/** Routes that list, return and drop dead letters, and cancel messages. */
+/** Routes that list, return and drop dead letters. */
 export function deadRoutes(nsqd: AdminHost): Route[] {
   const run: RunSteps = (steps) => nsqd.slicer.run(steps)
   return [
@@ -83,22 +80,6 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
             (await queue?.drop(selector, limit, limitBytes)) ?? { count: 0, left: 0 },
         )
         return { dropped: count, ...rest }
-      },
-    },
-    {
-      method: 'POST',
-      path: '/message/cancel',
-      handle: async (request): Promise<ResponseBody<'Cancelled'>> => {
-        const topic = topicOf(nsqd, cancelling.topic(request))
-        const isDryRun = cancelling.dry_run(request)
-        const ids = messageIdsOf(topic, cancelling.id(request), cancelling.publish_id(request))
-        const all = Promise.all(ids.map((id) => cancelMessage(topic, id, isDryRun)))
-        const outcomes = (await withSaveTimeout(nsqd, all)).filter((one) => one !== undefined)
-        if (outcomes.length === 0) throw new HttpError(404, 'MESSAGE_NOT_FOUND')
-        return {
-          cancelled: outcomes.flatMap(({ cancelled }) => cancelled),
-          late: outcomes.flatMap(({ late }) => late),
-        }
       },
     },
   ]

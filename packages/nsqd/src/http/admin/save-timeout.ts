@@ -1,13 +1,57 @@
+// Keeps a route from reporting success for a change that could not be saved.
+
+import { isFull, type Topic, type TopicPart } from '@tsq/broker'
 import { HttpError, withTimeout } from '@tsq/daemon'
 
 import type { AdminHost } from '../params.ts'
 
 /** How long a response waits for a checkpoint, which is written about once a second. */
 const MAX_WAIT_MS = 30_000
+/** How long it waits for a write that fails. That leaves time to free space and to write again. */
+const FAILING_WAIT_MS = 3_000
+const PENDING = Symbol('pending')
 
-/** Responds with 503 after MAX_WAIT_MS. The change still takes effect, and becomes durable once the disk accepts writes. */
-export function withSaveTimeout<T>({ broker }: AdminHost, work: Promise<T>): Promise<T> {
-  return withTimeout(broker.clock, MAX_WAIT_MS, work, () => {
-    throw new HttpError(503, 'NOT_SAVED')
-  })
+/**
+ * Responds with 503 if `work` is not saved in time. The change still takes effect, and becomes
+ * durable once the disk accepts writes.
+ *
+ * @param failure returns the error of a write that `work` waits for, if that has failed.
+ */
+export async function withSaveTimeout<T>(
+  { broker }: AdminHost,
+  work: Promise<T>,
+  failure?: () => Error | undefined,
+): Promise<T> {
+  const stepMs = failure === undefined ? MAX_WAIT_MS : FAILING_WAIT_MS
+  const endMs = broker.clock.now() + MAX_WAIT_MS
+  for (;;) {
+    const result = await withTimeout<T, typeof PENDING>(broker.clock, stepMs, work, () => PENDING)
+    if (result !== PENDING) return result
+    const error = failure?.()
+    if (error !== undefined) throw notSaved(error)
+    if (stepMs === MAX_WAIT_MS || broker.clock.now() >= endMs) throw new HttpError(503, 'NOT_SAVED')
+  }
+}
+
+/** The first error that `errorOf` finds in a part of the topic. */
+export function saveErrorOf(
+  topic: Topic,
+  errorOf: (saver: TopicPart['saver']) => Error | undefined,
+): Error | undefined {
+  return topic.parts.map(({ saver }) => errorOf(saver)).find((error) => error !== undefined)
+}
+
+/**
+ * Responds with 503 if a change could not be written. A full disk is the exception: creating,
+ * pausing, emptying and deleting are how an operator frees space, and are saved once there is room.
+ *
+ * @throws {HttpError}
+ */
+export function checkSaved(error: Error | undefined): void {
+  if (error !== undefined && !isFull(error)) throw notSaved(error)
+}
+
+export function notSaved({ message }: Error): HttpError {
+  const detail = `the change is in effect, but a restart would undo it until nsqd can save it - ${message}`
+  return new HttpError(503, 'NOT_SAVED', {}, detail)
 }

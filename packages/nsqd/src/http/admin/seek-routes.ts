@@ -17,7 +17,7 @@ import type { ChannelName } from '@tsq/protocol'
 
 import { changeTopic, checkCatalog, isConfirmedByShards } from './cluster-changes.ts'
 import { checkUnprotected } from './protection.ts'
-import { withSaveTimeout } from './save-timeout.ts'
+import { checkSaved, notSaved, saveErrorOf, withSaveTimeout } from './save-timeout.ts'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 import { invalidArg } from '../spec/parameter.ts'
 
@@ -41,7 +41,10 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
         if (from === undefined || topic.channels.has(channelName)) {
           if (creating.dry_run(request)) return undefined
           const change = { kind: 'create', channel: channelName } as const
-          return changeTopic(nsqd, request, change, () => void topic.channel(channelName))
+          return changeTopic(nsqd, request, change, () => {
+            topic.channel(channelName)
+            checkSaved(saveErrorOf(topic, (saver) => saver.creationError(channelName)))
+          })
         }
         return moveTo(request, topic, channelName, 'from', from)
       },
@@ -105,7 +108,12 @@ export function seekRoutes(nsqd: AdminHost): Route[] {
     const create = { kind: 'create', channel: name, start: seek } as const
     if (seek === undefined) locally()
     else await changeTopic(nsqd, request, param === 'to' ? seek : create, locally)
-    if (!isConfirmedByShards(request)) await withSaveTimeout(nsqd, topic.channelSaved(name))
+    if (isConfirmedByShards(request)) return view
+    const failure = (): Error | undefined => saveErrorOf(topic, (saver) => saver.channelError(name))
+    await withSaveTimeout(nsqd, topic.channelSaved(name), failure)
+    const error = failure()
+    if (param === 'to' && error !== undefined) throw notSaved(error)
+    checkSaved(error)
     return view
   }
 }

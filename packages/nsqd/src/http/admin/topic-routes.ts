@@ -1,8 +1,10 @@
+import type { Topic } from '@tsq/broker'
 import type { Route } from '@tsq/daemon'
 
 import { countAllUnfinished } from '../../unfinished.ts'
 import { changeTopic, isApplied } from './cluster-changes.ts'
 import { checkUnprotected } from './protection.ts'
+import { checkSaved, saveErrorOf } from './save-timeout.ts'
 import { type AdminHost, openTopic, paramsOf, topicOf } from '../params.ts'
 
 export function topicRoutes(nsqd: AdminHost): Route[] {
@@ -22,7 +24,10 @@ export function topicRoutes(nsqd: AdminHost): Route[] {
       const topic = topicOf(nsqd, deleting.topic(request))
       checkUnprotected(nsqd, topic)
       if (!deleting.dry_run(request)) {
-        return changeTopic(nsqd, request, { kind: 'delete' }, () => void broker.delete(topic.name))
+        return changeTopic(nsqd, request, { kind: 'delete' }, () => {
+          broker.delete(topic.name)
+          checkSaved(broker.removalError(topic.name))
+        })
       }
       return { messages: topic.stats().depth + countAllUnfinished(topic) }
     }),
@@ -30,17 +35,27 @@ export function topicRoutes(nsqd: AdminHost): Route[] {
       const topic = topicOf(nsqd, emptying.topic(request))
       checkUnprotected(nsqd, topic)
       if (emptying.dry_run(request)) return { messages: topic.stats().depth }
-      return changeTopic(nsqd, request, { kind: 'empty' }, () => topic.empty())
+      return changeTopic(nsqd, request, { kind: 'empty' }, () => {
+        topic.empty()
+        checkStateSaved(topic)
+      })
     }),
     ...(['pause', 'unpause'] as const).map((action) => {
       const params = paramsOf(`POST /topic/${action}`)
       const paused = action === 'pause'
       return post(`/topic/${action}`, (request) => {
         const topic = topicOf(nsqd, params.topic(request))
-        return changeTopic(nsqd, request, { kind: 'pause', paused }, () => topic.setPaused(paused))
+        return changeTopic(nsqd, request, { kind: 'pause', paused }, () => {
+          topic.setPaused(paused)
+          checkStateSaved(topic)
+        })
       })
     }),
   ]
+}
+
+function checkStateSaved(topic: Topic): void {
+  checkSaved(saveErrorOf(topic, (saver) => saver.stateError))
 }
 
 function post(path: string, handle: Route['handle']): Route {

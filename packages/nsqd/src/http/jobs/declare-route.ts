@@ -16,6 +16,7 @@ import type { Values } from '../../declare/merge.ts'
 import type { WantedSchedules } from '../../declare/schedules.ts'
 import { settingProblems } from '../../options/topics.ts'
 import type { ScheduleService } from '../../schedules/service.ts'
+import { checkSaved } from '../admin/save-timeout.ts'
 import { httpErrorOf } from '../admin/schedule-routes.ts'
 import { ceilingWarnings, settingsIn, trackingWarning } from '../admin/settings-routes.ts'
 import { type AdminHost, paramsOf } from '../params.ts'
@@ -78,6 +79,9 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     await declaration.applySettings({ settings, defaults })
     if (schedules !== undefined) await declaration.applySchedules(schedules, fields.schedules!)
   }
+  // The catalog has the channel of a replicated topic.
+  if (host.replication?.isReplicated(topic) !== true)
+    checkSaved(declaration.topic.own.saver.creationError(channel))
   const effective = declaration.topic.settings
   const { maxDelayMs } = effective.forTopic()
   return {

@@ -78,6 +78,7 @@ const BY_PUBLISH_ID =
 const NO_TOPIC = { 404: 'TOPIC_NOT_FOUND' }
 const NO_CHANNEL = { 404: 'TOPIC_NOT_FOUND CHANNEL_NOT_FOUND' }
 const NOT_REPLICATED = { 503: 'NOT_REPLICATED' }
+const NOT_DURABLE = { 503: 'NOT_SAVED NOT_REPLICATED' }
 const PROTECTED = { 409: 'TOPIC_PROTECTED' }
 const PUBLISH_REFUSED = { 503: 'TOPIC_FULL NOT_REPLICATED EXITING' }
 
@@ -87,7 +88,7 @@ const onTopic = {
   required: { topic },
   optional: inCluster,
   refuses: 'selectors',
-  errors: { ...NO_TOPIC, ...NOT_REPLICATED },
+  errors: { ...NO_TOPIC, ...NOT_DURABLE },
 } as const
 const pausing = {
   ...onTopic,
@@ -99,7 +100,7 @@ const onChannel = {
   required: topicAndChannel,
   optional: inCluster,
   refuses: 'selectors',
-  errors: { ...NO_CHANNEL, ...NOT_REPLICATED },
+  errors: { ...NO_CHANNEL, ...NOT_DURABLE },
 } as const
 const discarding = {
   optional: { ...dryRun, ...inCluster },
@@ -307,7 +308,7 @@ const TABLE = {
         ...discarding.optional,
         tombstone: flag('Act as a tombstoned node, without asking nsqlookupd.'),
       },
-      errors: { ...NO_TOPIC, ...PROTECTED, 503: 'NOT_REPLICATED AMBIGUOUS_DELETE' },
+      errors: { ...NO_TOPIC, ...PROTECTED, 503: 'NOT_SAVED NOT_REPLICATED AMBIGUOUS_DELETE' },
     },
     'POST /topic/empty': {
       summary: 'Discard the messages that no channel has received',

@@ -30,6 +30,7 @@ honour. **NSQ and older versions of tsq ignore unknown parameters**, so check \`
 
 With [\`--http-auth\`](../guides/run/security.md), a route needs the permission listed, or any valid secret if none is listed.
 After \`NOT_REPLICATED\` or \`NOT_SAVED\` a change may be in effect on this node without being durable yet.
+On a [full disk](operations.md#full-disks), creating a channel, pausing, emptying and deleting succeed although they are not saved yet.
 
 An error has an [Error](#error) body. Any route may respond with these:`
 
