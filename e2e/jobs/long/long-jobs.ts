@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+import { DEFAULT_LEASE_GRACE_MS } from '@tsq/protocol'
 import { until } from '@tsq/testing'
 import { Queue, type QueueOptions } from 'tsq'
 
@@ -137,6 +138,12 @@ export class LongJobs implements AsyncDisposable {
     })
     this.#workers.add(worker)
     return worker
+  }
+
+  /** Destroys the sockets of every worker. Resolves once leases that nobody reclaims would have ended. */
+  async dropConnections(): Promise<void> {
+    for (const worker of this.#workers) worker.send('drop')
+    await sleep(DEFAULT_LEASE_GRACE_MS + 2_000)
   }
 
   /** Kills a worker with SIGKILL. Returns the runs that it had. */

@@ -48,6 +48,14 @@ export class ShortJobs implements AsyncDisposable {
     await this.#drained()
   }
 
+  /** Waits until the jobs that were added so far have run. */
+  async caughtUp(): Promise<void> {
+    const numbers = [...this.#waiting.keys()]
+    const hasRun = (): boolean =>
+      this.#failures.length > 0 || numbers.every((number) => !this.#waiting.has(number))
+    await until('the short jobs have caught up', hasRun, { timeoutMs: 90_000 })
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isStopped = true
     await this.#queue.close()

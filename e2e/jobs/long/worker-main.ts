@@ -1,5 +1,7 @@
 // A worker process of `LongJobs`. It reports what its handlers see, and ends a job when it is told.
 
+import { subscribe } from 'node:diagnostics_channel'
+import type { Socket } from 'node:net'
 import { pathToFileURL } from 'node:url'
 
 import type * as Tsq from 'tsq'
@@ -24,7 +26,13 @@ export interface WorkerReport {
 const { library, name, options, concurrency } = JSON.parse(process.argv[2]!) as WorkerSetup
 const { Queue } = (await import(pathToFileURL(library).href)) as typeof Tsq
 const running = new Map<number, () => void>()
+const sockets = new Set<Socket>()
 let runCount = 0
+
+subscribe('net.client.socket', (message) => {
+  const { socket } = message as { socket: Socket }
+  sockets.add(socket.once('close', () => sockets.delete(socket)))
+})
 
 function report(one: WorkerReport): void {
   process.send!(one)
@@ -46,5 +54,8 @@ queue.work(
   },
   { concurrency },
 )
-process.on('message', (run: number) => running.get(run)!())
+process.on('message', (order: number | 'drop') => {
+  if (order !== 'drop') running.get(order)!()
+  else for (const socket of sockets) socket.destroy(new Error('the connection was dropped'))
+})
 process.on('disconnect', () => process.exit())

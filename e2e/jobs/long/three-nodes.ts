@@ -1,0 +1,109 @@
+// The long jobs on a cluster, through planned events and through a change of release.
+
+import assert from 'node:assert/strict'
+import path from 'node:path'
+
+import { ReplicatedCluster, type ReplicatedNode } from '@tsq/testing/cluster'
+
+import { natsProgram } from '../../replication/nats-program.ts'
+import { LongJobs } from './long-jobs.ts'
+import { ShortJobs } from './short-jobs.ts'
+
+/** Every shard has a partition of both queues. */
+const SETTINGS = { partitions: 12 }
+/** A node gets shards only after it has run for a minute. */
+const BALANCING_MS = 180_000
+
+async function startCluster(command?: readonly string[]): Promise<ReplicatedCluster> {
+  return ReplicatedCluster.start({ natsServer: await natsProgram(), command })
+}
+
+async function ledBy(cluster: ReplicatedCluster, node: ReplicatedNode): Promise<number> {
+  return (await cluster.leaders('exports')).filter((leader) => leader === node).length
+}
+
+/** As an operator does it: the next node stops only once this one can take shards again. */
+async function restart(
+  cluster: ReplicatedCluster,
+  node: ReplicatedNode,
+  signal: 'SIGTERM' | 'SIGKILL',
+  start = (): Promise<void> => node.restart(),
+): Promise<void> {
+  await node.end(signal)
+  await start()
+  await cluster.until(
+    `${node.name} is back`,
+    async () => (await node.replication())?.state === 'open',
+  )
+  await cluster.leaders('exports')
+}
+
+/**
+ * Each job must run once, in its key's order and in one attempt. Returns the longest wait of
+ * another queue's jobs during each event.
+ */
+export async function throughPlannedEvents(jobMs: number): Promise<Record<string, number>> {
+  await using cluster = await startCluster()
+  return await cluster.withLogs(async () => {
+    const options = { connection: cluster.lookupd.httpAddress, settings: SETTINGS }
+    await using mail = await ShortJobs.start(options)
+    await using jobs = await LongJobs.start({ ...options, jobMs })
+    const waits: Record<string, number> = {}
+    const event = (name: string, run: () => Promise<unknown>): Promise<void> =>
+      jobs.during(async () => {
+        mail.longestWaitMs = 0
+        await run()
+        await mail.caughtUp()
+        waits[name] = Math.round(mail.longestWaitMs)
+      })
+    const [first, , last] = cluster.nodes as [ReplicatedNode, ReplicatedNode, ReplicatedNode]
+
+    await event('dropped connections', () => jobs.dropConnections())
+    await event('rolling restart', async () => {
+      for (const node of cluster.nodes) await restart(cluster, node, 'SIGTERM')
+    })
+    await event('rebalancing', async () => {
+      const isBalanced = async (): Promise<boolean> => (await ledBy(cluster, last)) >= 4
+      await cluster.until('the last node has its share', isBalanced, BALANCING_MS)
+    })
+    await jobs.endWave()
+    await event('drain', async () => {
+      await first.drain()
+      await cluster.removeNode(first)
+      await cluster.leaders('exports')
+      await jobs.dropConnections()
+    })
+    await jobs.finish()
+    await mail.finish()
+    assert.deepEqual(jobs.violations(), [])
+    return waits
+  })
+}
+
+/**
+ * Upgrades two nodes, kills one of them and rolls it back, and then upgrades all. Jobs may repeat,
+ * but every one must finish. Returns the number of runs.
+ */
+export async function throughMixedReleases(older: string): Promise<number> {
+  const command = [process.execPath, path.resolve(older, 'packages/tsq/bin/nsqd.js')]
+  await using cluster = await startCluster(command)
+  return await cluster.withLogs(async () => {
+    const options = { connection: cluster.lookupd.httpAddress, settings: SETTINGS }
+    await using jobs = await LongJobs.start({ ...options, jobMs: 0 })
+    const [first, second, third] = cluster.nodes as [ReplicatedNode, ReplicatedNode, ReplicatedNode]
+    const upgrade = (node: ReplicatedNode): Promise<void> =>
+      restart(cluster, node, 'SIGTERM', () => node.restartAs())
+    const rollBack = (node: ReplicatedNode, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> =>
+      restart(cluster, node, signal, () => node.restartAs(command))
+
+    await jobs.during(() => upgrade(first))
+    await jobs.during(() => upgrade(second))
+    await jobs.endWave()
+    // The older nodes read checkpoints with leases, after a crash and after a handover.
+    await jobs.during(() => rollBack(first, 'SIGKILL'))
+    await jobs.during(() => rollBack(second, 'SIGTERM'))
+    await jobs.during(() => upgrade(third))
+    await jobs.finish()
+    return jobs.runs.length
+  })
+}
