@@ -10,9 +10,9 @@ import { type Connection, Network } from '../network.ts'
 import type { Outcome } from '../scenario.ts'
 import { type Invoice, LOCAL_TOPIC, Publisher } from './publisher.ts'
 
-const CHANNEL = 'work'
+export const CHANNEL = 'work'
 const NODE_IDS = [1, 2, 3]
-const ADDRESSES = NODE_IDS.map((nodeId) => `10.0.0.${nodeId}:1`)
+export const ADDRESSES = NODE_IDS.map((nodeId) => `10.0.0.${nodeId}:1`)
 /** They move leaders or delay forwarding, and every node stays reachable for clients. */
 const MILD_ACTIONS = ['tombstone', 'resize', 'cutDirect', 'resetDirect']
 const ALL_ACTIONS = [...MILD_ACTIONS, 'kill', 'stop', 'stall', 'isolate', 'elect']
@@ -21,7 +21,19 @@ const ACTION_COUNT = 3
 const BEFORE_THE_ACTIONS = 40
 const SETTLE_MS = 180_000
 
-export async function runPartitionedScenario(seed: number): Promise<Outcome> {
+/** The clients' connections. */
+export interface Served {
+  readonly all: Set<Connection>
+  /** Those that have carried a publish. */
+  readonly publishing: Set<Connection>
+}
+
+export function runPartitionedScenario(seed: number): Promise<Outcome> {
+  return onCluster(seed, play)
+}
+
+/** Runs real clients against three nodes with an ordered, partitioned topic. */
+export async function onCluster(seed: number, run: typeof play): Promise<Outcome> {
   const cluster = await SimulatedCluster.start(seed)
   const { random } = cluster
   const dedupe = random.chance(0.5) ? { dedupe_by: 'json:/id', dedupe_count: 10_000 } : {}
@@ -35,15 +47,15 @@ export async function runPartitionedScenario(seed: number): Promise<Outcome> {
   network.install(cleanup)
   replace(cleanup, Math, 'random', () => random.next())
   try {
-    return await play(cluster, loop, serve(cluster, network))
+    return await run(cluster, loop, serve(cluster, network))
   } finally {
     for (const restore of cleanup) restore()
   }
 }
 
-/** Gives each node an address that it keeps across restarts. Returns the connections that have carried a publish. */
-function serve(cluster: SimulatedCluster, network: Network): Set<Connection> {
-  const publishing = new Set<Connection>()
+/** Gives each node an address that it keeps across restarts. */
+function serve(cluster: SimulatedCluster, network: Network): Served {
+  const [all, publishing] = [new Set<Connection>(), new Set<Connection>()]
   for (const nodeId of NODE_IDS) {
     const process = () => cluster.nodes.find((node) => node.nodeId === nodeId)
     network.servers.set(`10.0.0.${nodeId}`, {
@@ -56,18 +68,19 @@ function serve(cluster: SimulatedCluster, network: Network): Set<Connection> {
         const onRead = (bytes: Buffer): void =>
           void (bytes.includes('PUB_EXT') && publishing.add(connection))
         connection.tap = { onRead, onWrite: () => {} }
+        all.add(connection)
         process()!.accept(connection)
         return true
       },
     })
   }
-  return publishing
+  return { all, publishing }
 }
 
 async function play(
   cluster: SimulatedCluster,
   loop: EventLoop,
-  publishing: ReadonlySet<Connection>,
+  { publishing }: Served,
 ): Promise<Outcome> {
   const { random } = cluster
   const history = new History()
