@@ -41,6 +41,11 @@ async function failingWith(t: TestContext, code: string) {
 
 void test('a change that cannot be written is answered with NOT_SAVED and its cause', async (t) => {
   const { send } = await failingWith(t, 'EACCES')
+  // A channel that `topic.json` does not list yet is deleted by removing its checkpoint alone.
+  t.mock.method(NodeFiles.prototype, 'remove', () => {
+    const code = 'EACCES'
+    throw Object.assign(new Error(`${code}: refused`), { code, syscall: 'unlink', errno: -1 })
+  })
   for (const target of ['/channel/seek?topic=t&channel=old&to=beginning', ...CHANGES]) {
     assert.match(await send(target), /^503 .*NOT_SAVED.*EACCES/, target)
     if (target.includes('seek'))
