@@ -11,6 +11,7 @@ import { EXACT_TO_MS, publishedMsAt } from './reading/frame-time.ts'
 import { readPublishedMs } from './reading/publish-time.ts'
 import { RandomReads } from './reading/random-reads.ts'
 import { ReadFailures, type UnreadableSegment } from './reading/read-failures.ts'
+import { isShortage } from './disk/disk-health.ts'
 import { describeNote, type Recovered, recoverSegments } from './disk/recovery.ts'
 import { RefusedRanges } from './disk/refused-ranges.ts'
 import type { BatchScanner } from './reading/scan.ts'
@@ -78,6 +79,7 @@ export abstract class ReadableLog {
       const failures = new ReadFailures(context, {
         logger: events.logger,
         isCopy: events.onDamagedCopy !== undefined,
+        onSuspect: (segment) => this.#stopAppending(segment),
         onRetry: () => events.onDiskRead(),
       })
       this.readFailures = failures
@@ -114,6 +116,14 @@ export abstract class ReadableLog {
       if ((error as NodeJS.ErrnoException).code === 'EIO') this.#events.onDamagedCopy?.(folder)
       throw error
     }
+  }
+
+  /**
+   * An operator may replace or remove an unreadable file while nsqd runs. Whatever was appended to
+   * it in the meantime would be lost.
+   */
+  #stopAppending(segment: Segment): void {
+    if (segment === this.segments?.active) this.segments.seal()
   }
 
   abstract get isClosed(): boolean
@@ -292,8 +302,10 @@ export abstract class ReadableLog {
 
   /** Names the segment in the error of a scan, and has a copy made again if its device fails. */
   readFailure(sequence: number, cause: NodeJS.ErrnoException): Error {
-    const file = this.segments?.find(sequence)?.file
-    if (file === undefined || cause.code === undefined) return cause
+    const segment = this.segments?.find(sequence)
+    if (segment === undefined || cause.code === undefined) return cause
+    const { file } = segment
+    if (!isShortage(cause)) this.#stopAppending(segment)
     if (cause.code === 'EIO') this.#events.onDamagedCopy?.(file)
     return unreadable(file, cause)
   }

@@ -15,6 +15,8 @@ export interface ReadFailureEvents {
   readonly logger: Logger
   /** Whether the log is a copy that can be made again, so that giving up on a segment loses nothing. */
   readonly isCopy: boolean
+  /** A read has failed for a reason that may make an operator replace or remove the file. */
+  onSuspect(segment: Segment): void
   /** Segments that could not be read may be tried again. */
   onRetry(): void
 }
@@ -67,6 +69,7 @@ export class ReadFailures {
 
   failed(segment: Segment, error: Error): void {
     const failure = this.#failures.get(segment) ?? this.#firstFailure(segment, error)
+    if (!isShortage(error)) this.#events.onSuspect(segment)
     if (failure.isWaiting) return
     failure.cancelTimer?.()
     failure.isWaiting = true
