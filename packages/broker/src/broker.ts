@@ -49,6 +49,8 @@ import { Turn } from './turn.ts'
 const PROBE_FILE = 'topics/.probe'
 const DEFECT_INTERVAL_MS = 1_000
 const CLOSED_AT_ONCE = 32
+const MOVED_ADVICE =
+  'A restart now would not find the stored messages. If a volume was detached, mount it again. If one was mounted over the data, unmount it, and drain this node before mounting it again'
 
 /** The topic parts adopted from one failed node, or those of a shard. */
 interface Mount {
@@ -123,6 +125,7 @@ export class Broker implements TopicHost {
   readonly #closed = new Map<TopicName, TopicFolder>()
   readonly #uncleanStops: number
   #nextDefectMs = 0
+  #hasDataPathMoved = false
   /** While draining, publishes are refused. */
   isDraining = false
   readonly kind = 'own'
@@ -525,8 +528,20 @@ export class Broker implements TopicHost {
   }
 
   get ownRefusal(): PublishFailure | undefined {
-    const failure = this.#folders.isMarked ? undefined : this.failure()
+    const failure = this.#folders.isMarked && !this.#hasDataPathMoved ? undefined : this.failure()
     return failure && diskFailure(failure)
+  }
+
+  /**
+   * Reports that the data path no longer leads to the broker's files. Writes to open files would
+   * still succeed, but the next start would not find them. So publishes are refused until a probe
+   * passes.
+   */
+  dataPathMoved(error: Error): void {
+    this.logContext.disk.failed(error)
+    if (this.#hasDataPathMoved) return
+    this.#hasDataPathMoved = true
+    this.logger.error(`DISK: refusing publishes - ${error.message}. ${MOVED_ADVICE}`)
   }
 
   #watchDisk(dataPath: string): void {
@@ -536,6 +551,7 @@ export class Broker implements TopicHost {
     disk.onFull = (refused): boolean => pressure.makeRoom(refused)
     disk.onRecovered = (): void => {
       this.#folders.mark()
+      this.#hasDataPathMoved = false
       this.logger.info('DISK: writable again')
     }
     try {

@@ -223,7 +223,8 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       options.maxOpenFiles,
       gossip !== undefined,
     )
-    const files = new NodeFiles(new PinnedVolume(options.dataPath))
+    const volume = new PinnedVolume(options.dataPath)
+    const files = new NodeFiles(volume)
     this.broker = new Broker(
       {
         ...options,
@@ -289,7 +290,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     })
     this.#certificates = watchCertificates(options, tls, logger)
     this.#tls = tls
-    this.disk.watch()
+    this.disk.watch(volume, this.broker)
   }
 
   /** The prefix of statsd names, with this node's address filled in. */

@@ -13,6 +13,8 @@ const UNUSABLE_BYTES = 1024 * 1024
 
 const OWNER =
   "Correct the owner and permissions of the data path's files and folders, for nsqd's user"
+const MOVED =
+  'Do not restart nsqd yet: it would not find its messages. If its volume was detached, mount it again. If a volume was mounted over its data, unmount that one. nsqd then recovers by itself. Drain it before you change volumes.'
 const BY_CODE: Readonly<Record<string, string>> = {
   EACCES: OWNER,
   EPERM: `${OWNER}, and check for an immutable flag or a security policy`,
@@ -21,13 +23,13 @@ const BY_CODE: Readonly<Record<string, string>> = {
   ENFILE: 'The machine has no free file descriptors. Raise fs.file-max, or stop what uses them',
   EDQUOT: "Raise the disk quota of nsqd's user, for blocks or inodes, or let consumers catch up",
   ENOENT: 'Check that the volume is mounted, and that nothing has removed its folders',
-  ESTALE: 'Mount the volume that nsqd started with at its data path again',
   EIO: 'Check the kernel log, and repair the disk',
 }
 
 /** @param code the system's error code; empty if the node reports none. */
 export function diskAdvice(code: string, node: NodeReport['node']): string {
   if (code === NO_SPACE) return noSpaceAdvice(node)
+  if (code === 'ESTALE') return MOVED
   const steps = Object.hasOwn(BY_CODE, code) ? BY_CODE[code] : 'Free disk space or repair the disk'
   return `${steps}; nsqd then recovers by itself.`
 }

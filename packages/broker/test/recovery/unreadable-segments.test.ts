@@ -146,6 +146,31 @@ describe('a segment that cannot be read', () => {
     assert.equal(broker.logContext.metrics.lostMessages, 1)
   })
 
+  for (const repair of ['replaces', 'removes']) {
+    test(`gets no more messages, which would be lost when an operator ${repair} it`, () => {
+      const { files, faulty, segments } = writeBacklog()
+      // With the default size, the newest segment has room. A clean stop lets it be continued.
+      files.remove(`${path.dirname(path.dirname(segments[0]!))}/.running`)
+      const broker = new ManualBroker(faulty)
+      const file = segments.at(-1)!
+      assert.equal(broker.publishAndRun(TOPIC, 'before'), 'acknowledged')
+      assert.deepEqual(filesOf(files, '.log'), segments)
+      faulty.badPage = { file, fromByte: 0, toByte: 100 }
+      read(broker)
+      advanceInSteps(broker, 500)
+      assert.equal(broker.unreadableSegments()[0]?.file, file)
+
+      const copy = Buffer.from(files.readWhole(file)!).fill(0, 0, 100)
+      assert.equal(broker.publishAndRun(TOPIC, 'during'), 'acknowledged')
+      if (repair === 'replaces') files.put(file, copy)
+      else files.remove(file)
+      faulty.badPage = undefined
+      assert.equal(broker.publishAndRun(TOPIC, 'after'), 'acknowledged')
+      const received = namesOf(drain(new ManualBroker(files.clone()), TOPIC, CHANNEL))
+      for (const body of ['during', 'after']) assert.ok(received.includes(body), body)
+    })
+  }
+
   for (const uncovered of ['nothing', 'an empty folder', 'another topic']) {
     test(`is waited for while its detached volume uncovers ${uncovered}`, () => {
       const { files, segments, bodies } = writeBacklog()
@@ -187,6 +212,25 @@ describe('a segment that cannot be read', () => {
     const rest = bodies.filter((_, i) => i !== 2).flat()
     assert.deepEqual(namesOf(consumer.deliveries), rest.toSorted())
   })
+})
+
+test('a data path that has moved refuses publishes although open files work, until it is back', () => {
+  const faulty = new FaultyFiles(freshFiles())
+  const broker = new ManualBroker(faulty)
+  assert.equal(broker.publishAndRun(TOPIC, 'before'), 'acknowledged')
+  const moved = systemError('ESTALE', 'moved')
+  faulty.fail('open', () => moved)
+  for (let i = 0; i < 2; i++) {
+    broker.dataPathMoved(moved)
+    assert.throws(() => broker.publish(TOPIC, 'hidden'), /ESTALE/)
+    advanceInSteps(broker, 2_000)
+    assert.equal(broker.failure(), moved)
+  }
+  assert.equal(broker.notes.filter((note) => note.includes('unmount')).length, 1)
+  faulty.heal()
+  advanceInSteps(broker, 2_000)
+  assert.equal(broker.failure(), undefined)
+  assert.equal(broker.publishAndRun(TOPIC, 'after'), 'acknowledged')
 })
 
 describe('without a descriptor left', () => {

@@ -17,6 +17,7 @@ import {
 
 import { reportUnfinishedRestore } from '../offline/backup/staging.ts'
 import { importAtStart } from '../offline/import/at-start.ts'
+import { DiskSpace } from '../stats/disk-space.ts'
 import { memoryBytes } from '../system/memory.ts'
 import { NodeFiles } from '../system/node-files.ts'
 import { PinnedVolume } from '../system/pinned-volume.ts'
@@ -47,6 +48,7 @@ export class EmbeddedBroker implements AsyncDisposable {
   readonly #sessions: Sessions
   readonly #schedules: ScheduleService
   readonly #lock: DataPathLock | undefined
+  readonly #disk: DiskSpace | undefined
   readonly #graceMs: number
   readonly #startedAt = new Date()
   /** Admin requests in progress. */
@@ -60,12 +62,13 @@ export class EmbeddedBroker implements AsyncDisposable {
     logger: Logger,
     context: {
       files: LogFiles
+      volume?: PinnedVolume
       clock: SystemClock
       lock: DataPathLock | undefined
       configured: Configured
     },
   ) {
-    const { files, clock, lock, configured } = context
+    const { files, volume, clock, lock, configured } = context
     this.address = lock === undefined ? 'broker in memory' : `broker at ${lock.path}`
     this.#lock = lock
     this.#options = options
@@ -86,6 +89,10 @@ export class EmbeddedBroker implements AsyncDisposable {
       address: () => this.address,
       maxSleepMs: clock instanceof MovableClock ? Infinity : undefined,
     })
+    if (volume !== undefined) {
+      this.#disk = new DiskSpace(options.dataPath)
+      this.#disk.watch(volume, this.#broker)
+    }
   }
 
   /** Starts the schedules. Closes the broker if that fails. */
@@ -153,6 +160,7 @@ export class EmbeddedBroker implements AsyncDisposable {
     this.#broker.turn.run()
     const endMs = this.#broker.clock.now() + this.#graceMs
     await stayAlive(this.#sessions.close(finishPublishes(this.#broker, this.#sessions, endMs)))
+    this.#disk?.close()
     await this.#broker.close()
     await this.#lock?.release()
   }
@@ -214,8 +222,9 @@ export async function openDurable(given: Partial<NsqdOptions>): Promise<Embedded
     reportUnfinishedRestore(lock.path, logger)
     await importAtStart(lock, options, logger)
     saveOptions(lock.path, given, logger)
-    const files = new NodeFiles(new PinnedVolume(lock.path))
-    const context = { files, clock: new SystemClock(), lock, configured }
+    const volume = new PinnedVolume(lock.path)
+    const files = new NodeFiles(volume)
+    const context = { files, volume, clock: new SystemClock(), lock, configured }
     broker = new EmbeddedBroker({ ...options, dataPath: lock.path }, logger, context)
   } catch (error) {
     await lock.release()

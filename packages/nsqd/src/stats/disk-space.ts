@@ -1,6 +1,9 @@
 import { statfs } from 'node:fs'
 
+import type { Broker } from '@tsq/broker'
+
 import { DiskTrend } from '../system/disk-trend.ts'
+import type { PinnedVolume } from '../system/pinned-volume.ts'
 import { type VolumeSpace, volumeSpace } from '../system/volume-space.ts'
 
 /** How long a reading is cached. */
@@ -19,19 +22,30 @@ export class DiskSpace {
   #readAtMs = Number.NEGATIVE_INFINITY
   #isReading = false
   #timer: NodeJS.Timeout | undefined
+  #afterRead: (() => void) | undefined
 
   constructor(folder: string) {
     this.#folder = folder
     this.#read()
   }
 
-  /** Keeps the values current until {@link close}. Otherwise each use starts the reading for the next. */
-  watch(): void {
+  /**
+   * Keeps the values current until {@link close}. Otherwise each use starts the reading for the next.
+   *
+   * It also tells the broker if the data path has moved. That check blocks, so it follows a reading,
+   * which has shown that the volume answers.
+   */
+  watch(volume: PinnedVolume, broker: Pick<Broker, 'dataPathMoved'>): void {
+    this.#afterRead = (): void => {
+      const error = volume.findMove()
+      if (error !== undefined) broker.dataPathMoved(error)
+    }
     this.#timer ??= setInterval(() => this.#read(), WATCH_MS).unref()
   }
 
   close(): void {
     clearInterval(this.#timer)
+    this.#afterRead = undefined
   }
 
   /** Bytes that nsqd may still write; undefined where the system doesn't say. */
@@ -78,6 +92,7 @@ export class DiskSpace {
       const isLimited = error === null && stats.files > 0 && Number.isSafeInteger(stats.ffree)
       this.#freeInodes = isLimited ? stats.ffree : undefined
       if (this.#space !== undefined) this.#trend.add(this.#readAtMs, this.#space.freeBytes)
+      this.#afterRead?.()
     })
   }
 }

@@ -6,6 +6,7 @@ import { promisify } from 'node:util'
 import { doAll } from '@tsq/broker'
 import { TempFolder } from '@tsq/testing'
 
+import { DiskSpace } from '../../src/stats/disk-space.ts'
 import { NodeFiles } from '../../src/system/node-files.ts'
 import { PinnedVolume } from '../../src/system/pinned-volume.ts'
 
@@ -32,7 +33,7 @@ test('no file is read or changed while the data path is on another volume', asyn
   using folder = new TempFolder('uncovered')
   const file = folder.at('a')
   writeFileSync(file, 'old')
-  let identity = { dev: 1n, ino: 2n }
+  let identity = { dev: 1, ino: 2 }
   const files = new NodeFiles(new PinnedVolume(folder.path, () => identity))
   // A new method does not compile until it is listed here or above.
   const calls: Record<Exclude<keyof NodeFiles, Unguarded | 'removeFolderLater'>, () => unknown> = {
@@ -47,26 +48,47 @@ test('no file is read or changed while the data path is on another volume', asyn
     removeLater: () => promisify(files.removeLater.bind(files))(file),
     removeFolder: () => files.removeFolder(folder.path),
   }
-  identity = { dev: 3n, ino: 4n }
+  identity = { dev: 3, ino: 4 }
   files.removeFolderLater(folder.path)
   for (const [name, call] of Object.entries(calls))
     await assert.rejects(async () => call(), { code: 'ESTALE' }, name)
   assert.deepEqual(readdirSync(folder.path), ['a'])
   assert.equal(readFileSync(file, 'latin1'), 'old')
 
-  identity = { dev: 1n, ino: 2n }
+  identity = { dev: 1, ino: 2 }
   files.replace(file, NEW, false)
   assert.equal(readFileSync(file, 'latin1'), 'new')
 })
 
 test('a new device number alone, or a new inode number alone, is the same volume', () => {
-  let identity = { dev: 1n, ino: 2n }
+  let identity = { dev: 1, ino: 2 }
   const volume = new PinnedVolume('/data', () => identity)
   for (identity of [
-    { dev: 5n, ino: 2n },
-    { dev: 5n, ino: 6n },
+    { dev: 5, ino: 2 },
+    { dev: 5, ino: 6 },
   ])
     volume.check()
-  identity = { dev: 1n, ino: 7n }
+  identity = { dev: 1, ino: 7 }
   assert.throws(() => volume.check(), /ESTALE: [/]data is no longer on the volume/)
+})
+
+test('the measuring of free space reports a data path that leads elsewhere or nowhere', async () => {
+  using folder = new TempFolder('moved')
+  const own = { dev: 1, ino: 2 }
+  for (const moved of [{ dev: 3, ino: 4 }, undefined]) {
+    let identity: typeof moved = own
+    const volume = new PinnedVolume(folder.path, () => identity)
+    assert.equal(volume.findMove(), undefined)
+    identity = moved
+    const disk = new DiskSpace(folder.path)
+    const error = await new Promise<Error>((dataPathMoved) => {
+      disk.watch(volume, { dataPathMoved })
+    })
+    disk.close()
+    assert.match(error.message, /^ESTALE/)
+    assert.throws(() => volume.check(), { code: 'ESTALE' })
+    identity = own
+    volume.check()
+    assert.equal(volume.findMove(), undefined)
+  }
 })
