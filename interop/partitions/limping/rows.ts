@@ -58,7 +58,14 @@ const DISKS: Record<string, (service: Service) => Promise<Repair>> = {
       await start()
     }
   },
-  full: ({ disk }) => disk.fill(),
+  async full(service) {
+    const free = await service.disk.fill()
+    return async () => {
+      await free()
+      // A NATS server that has run out of space disables JetStream until it is restarted.
+      if (service.name.startsWith('nats')) await (await service.kill())()
+    }
+  },
 }
 
 const PROCESSES: typeof DISKS = {

@@ -11,7 +11,7 @@ export const DISKS_FOLDER = 'disks'
 
 /** A slow disk stalls for this long, and then works for a moment. */
 const STALL_MS = 900
-const WORKING_MS = 100
+const WORKING_MS = 200
 const BLOCK_BYTES = 4_096
 
 /** An ext4 file system of its own, on a loop device that is detached when it is unmounted. */
