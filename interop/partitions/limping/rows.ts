@@ -24,6 +24,7 @@ export interface Row {
   readonly culprits: readonly (keyof Roles)[]
   /** Whether the cluster keeps all its redundancy, so that a notice may name the fault. */
   readonly isMild?: boolean
+  readonly isSlow?: boolean
   /** The seed chooses the rest. */
   readonly placement?: Partial<Placement>
 }
@@ -86,6 +87,7 @@ function pathRows(part: Part, ends: readonly (keyof Roles)[], culprits: Row['cul
     part,
     culprits,
     isMild: state === 'slow' || state === 'nsqd-ports',
+    isSlow: state === 'slow',
     inject(roles) {
       const { address } = roles.faulty
       const others = ends.map((end) => roles[end].address)
@@ -104,6 +106,7 @@ function serviceRows(part: Part, states: typeof DISKS): Row[] {
       part,
       culprits: ['faulty'],
       isMild: state === 'slow',
+      isSlow: state === 'slow',
       async inject({ faulty }) {
         const repairs = await Promise.all(services.map((service) => fail(faulty[service])))
         return () => Promise.all(repairs.map((repair) => repair()))

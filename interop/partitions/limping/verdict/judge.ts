@@ -105,10 +105,13 @@ function judgePauses(seen: Observations, failures: string[]): Pauses {
   const publishes = during(publishPauses(keys, nowMs))
   const late = publishes.filter(({ startMs }) => startMs >= faultMs + LIMIT_MS)
   const balanced = consumers.filter(({ absences }) => absences !== undefined)
-  const flows = balanced.flatMap((consumer) => flowPauses(keys, consumer, nowMs))
+  const queues = queuesOf(keys, seen.row)
+  const pausesOf = (one: Consumer): Pause[] =>
+    queues.flatMap((queue) => flowPauses(queue, one, nowMs))
+  const flows = balanced.flatMap(pausesOf)
   const discoveryMs = consumers
     .filter((consumer) => !balanced.includes(consumer))
-    .map((one) => limit('discovery', flowPauses(keys, one, nowMs), LIMIT_MS + one.reconnectMs))
+    .map((one) => limit('discovery', pausesOf(one), LIMIT_MS + one.reconnectMs))
   const plain = seen.controls.flatMap((times) => gaps('plain', times, nowMs))
   limit('long after the fault, publishing', late, SETTLED_MS)
   return {
@@ -118,6 +121,16 @@ function judgePauses(seen: Observations, failures: string[]): Pauses {
     discoveryMs: Math.max(...discoveryMs),
     repairMs: limit('after the repair, delivery', after(flows), LIMIT_MS),
   }
+}
+
+/**
+ * On a slow machine, a consumer with one message in flight falls behind even this load. How long a key
+ * then waits depends on the number of keys, so only there may it wait behind its partition's others.
+ */
+function queuesOf(keys: readonly Key[], { isSlow = false }: Row): Key[][] {
+  if (!isSlow) return keys.map((key) => [key])
+  const partitions = new Set(keys.map(({ partition }) => partition))
+  return Array.from(partitions, (number) => keys.filter(({ partition }) => partition === number))
 }
 
 function namesOf({ address, host, nats }: Machine): Names {

@@ -28,6 +28,7 @@ export type Consumer = Client
 
 export interface Key {
   readonly name: string
+  readonly partition: number
   readonly producer: Client
   /** In the order of sending. */
   readonly messages: readonly Message[]
@@ -51,19 +52,22 @@ export function publishPauses(keys: readonly Key[], nowMs: number): Pause[] {
 }
 
 /**
- * Until a channel finishes each message, from its first attempt or else the end of its predecessor.
- * A consumer that works through a backlog therefore does not count as standing still.
+ * Until a channel finishes each message, from its first attempt or else the end of the older messages
+ * in its queue. A consumer that works through a backlog therefore does not count as standing still.
+ *
+ * @param queue the keys whose messages may wait for each other.
  */
-export function flowPauses(keys: readonly Key[], consumer: Consumer, nowMs: number): Pause[] {
-  return keys.flatMap(({ name, producer, messages }) => {
-    let previousMs = -Infinity
-    return messages.map(({ sentMs, finishedMs }) => {
+export function flowPauses(queue: readonly Key[], consumer: Consumer, nowMs: number): Pause[] {
+  let previousMs = -Infinity
+  return queue
+    .flatMap((key) => key.messages.map((message) => ({ key, ...message })))
+    .toSorted((a, b) => a.sentMs - b.sentMs)
+    .map(({ key: { name, producer }, sentMs, finishedMs }) => {
       const startMs = Math.max(sentMs, previousMs)
       previousMs = Math.max(startMs, finishedMs.get(consumer.name) ?? nowMs)
       const subject = `${name} from ${producer.name} to ${consumer.name}`
       return pauseOf(subject, { startMs, endMs: previousMs }, [producer, consumer])
     })
-  })
 }
 
 /** The times between successive acknowledgements of a plain stream. */

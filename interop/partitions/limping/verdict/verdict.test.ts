@@ -17,7 +17,7 @@ function keyOf(producer: Client, ...times: readonly [number, number, number?][])
     acknowledgedMs,
     finishedMs: new Map(finishedMs === undefined ? [] : [[CONNECTED.name, finishedMs]]),
   }))
-  return [{ name: 'key', producer, messages }]
+  return [{ name: 'key', partition: 0, producer, messages }]
 }
 
 function flowMs(keys: readonly Key[], consumer: Client): number | undefined {
@@ -35,6 +35,11 @@ describe('a pause', () => {
   it('includes neither idle time nor the wait behind earlier messages', () => {
     const keys = keyOf(CONNECTED, [0, 1, 8], [1, 2, 16], [2, 3, 24], [90, 91, 92])
     assert.equal(flowMs(keys, CONNECTED), 8)
+  })
+
+  it('includes the time in which younger messages of its queue overtake it', () => {
+    const others = keyOf(CONNECTED, [0, 1, 20], [10, 11, 30], [40, 41, 42])
+    assert.equal(flowMs([...others, ...keyOf(CONNECTED, [5, 6, 90])], CONNECTED), 70)
   })
 
   it('leaves out one reconnect delay of each client, and their overlap once', () => {
