@@ -22,8 +22,11 @@ export interface Row {
   readonly inject: (roles: Roles, site: Site) => Promise<Repair>
   /** What `tsq status` must name. The other machines are healthy. */
   readonly culprits: readonly (keyof Roles)[]
-  /** Whether the cluster keeps all its redundancy, so that a notice may name the fault. */
-  readonly isMild?: boolean
+  /**
+   * What status may say instead of a warning: a notice where the cluster keeps all its redundancy, or
+   * nothing where a single test can miss the fault.
+   */
+  readonly allows?: 'notice' | 'silence' | undefined
   readonly isSlow?: boolean
   /** The seed chooses the rest. */
   readonly placement?: Partial<Placement>
@@ -50,7 +53,7 @@ const PATHS: Record<string, Path> = {
 
 const DISKS: Record<string, (service: Service) => Promise<Repair>> = {
   hung: ({ disk }) => disk.hang(),
-  slow: ({ disk }) => disk.slowDown(),
+  slow: ({ disk, pid }) => disk.slowDown(pid),
   async 'read-only'(service) {
     await service.disk.makeReadOnly()
     return async () => {
@@ -86,7 +89,7 @@ function pathRows(part: Part, ends: readonly (keyof Roles)[], culprits: Row['cul
     name: `${part}:${state}`,
     part,
     culprits,
-    isMild: state === 'slow' || state === 'nsqd-ports',
+    allows: state === 'slow' || state === 'nsqd-ports' ? 'notice' : undefined,
     isSlow: state === 'slow',
     inject(roles) {
       const { address } = roles.faulty
@@ -105,7 +108,7 @@ function serviceRows(part: Part, states: typeof DISKS): Row[] {
       name: `${part}:${which}:${state}`,
       part,
       culprits: ['faulty'],
-      isMild: state === 'slow',
+      allows: state === 'slow' ? 'notice' : undefined,
       isSlow: state === 'slow',
       async inject({ faulty }) {
         const repairs = await Promise.all(services.map((service) => fail(faulty[service])))
@@ -134,6 +137,15 @@ const SPREAD: readonly Row[] = [
   ...pathRows('link', ['peer'], ['faulty', 'peer']).filter(({ name }) => !name.endsWith('inwards')),
   ...pathRows('network', ['peer', 'third'], ['faulty']),
   ...serviceRows('disk', DISKS),
+  {
+    // Unlike slow syncs, blocked writes hold up nsqd's event loop.
+    name: 'disk:nsqd:stalling',
+    part: 'disk',
+    culprits: ['faulty'],
+    allows: 'silence',
+    isSlow: true,
+    inject: ({ faulty }) => faulty.nsqd.disk.keepStalling(),
+  },
   ...serviceRows('process', PROCESSES),
   ...nameRows(),
 ]

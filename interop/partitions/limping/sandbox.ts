@@ -6,7 +6,7 @@
 
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, rmdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -18,7 +18,7 @@ import { ToolMissingError } from '../../build.ts'
 import { preparePrograms, type Programs } from '../clients/programs.ts'
 import { drawPlacement, type Placement } from './placement.ts'
 import type { Row } from './rows.ts'
-import { DISKS_FOLDER } from './site/disk.ts'
+import { DISKS_FOLDER, THROTTLE_GROUPS, throttleGroupOf } from './site/disk.ts'
 import { type SiteOptions, writeClusterFolder } from './site/site.ts'
 import type { RowResult } from './verdict/judge.ts'
 
@@ -34,7 +34,8 @@ for disk in ${DISKS_FOLDER}/*/; do mountpoint -q "$disk" && fsfreeze --unfreeze 
 exit $code`
 const ROW_TIMEOUT_MS = 600_000
 
-export const CLUSTERS_AT_ONCE = 4
+/** Each takes up to half a core. One that is short of CPU time fails for that reason. */
+export const CLUSTERS_AT_ONCE = 3
 
 export interface RowPlan {
   readonly row: string
@@ -72,9 +73,11 @@ export class Sandboxes implements Disposable {
 
   /** @throws {ToolMissingError} */
   static async prepare(options: SandboxOptions): Promise<Sandboxes> {
-    const check = TOOLS.map((tool) => `command -v ${tool}`).join(' && ')
+    const check = [...TOOLS.map((tool) => `command -v ${tool}`), `test -d ${THROTTLE_GROUPS}`].join(
+      ' && ',
+    )
     if (spawnSync('unshare', [...UNSHARE, 'sh', '-c', check]).status !== 0) {
-      throw new ToolMissingError(`needs root on Linux, and ${TOOLS.join(', ')}`)
+      throw new ToolMissingError(`needs root on Linux with cgroup v1, and ${TOOLS.join(', ')}`)
     }
     return new Sandboxes(options, await preparePrograms())
   }
@@ -134,6 +137,7 @@ async function playIn(cwd: string, plan: RowPlan): Promise<RowResult> {
   const ended = once(child, 'exit')
   const [output, errors] = await Promise.all([text(child.stdout), text(child.stderr), ended])
   clearTimeout(timer)
+  if (existsSync(throttleGroupOf(cwd))) rmdirSync(throttleGroupOf(cwd))
   if (child.exitCode === 0) return JSON.parse(output) as RowResult
   return { failures: [`the row could not be played: ${errors.trim() || 'it timed out'}`] }
 }

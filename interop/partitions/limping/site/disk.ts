@@ -1,5 +1,5 @@
 import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
-import { basename, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import type { Repair } from './network.ts'
@@ -8,11 +8,18 @@ import { run } from './run.ts'
 export const DISK_SIZE = '4G'
 /** Holds the images and their mount points. sandbox.ts thaws every file system in it. */
 export const DISKS_FOLDER = 'disks'
+export const THROTTLE_GROUPS = '/sys/fs/cgroup/blkio'
 
-/** A slow disk stalls for this long, and then works for a moment. */
+const SLOW_WRITES_PER_SECOND = 4
+/** A stalling disk blocks for this long, and then works for a moment. */
 const STALL_MS = 900
 const WORKING_MS = 200
 const BLOCK_BYTES = 4_096
+
+/** The cgroup of a row's slow disks, by the row's folder. sandbox.ts removes it. */
+export function throttleGroupOf(folder: string): string {
+  return join(THROTTLE_GROUPS, `${basename(dirname(folder))}-${basename(folder)}`)
+}
 
 /** An ext4 file system of its own, on a loop device that is detached when it is unmounted. */
 export class Disk {
@@ -43,7 +50,19 @@ export class Disk {
     return () => run('fsfreeze', '--unfreeze', this.path)
   }
 
-  slowDown(): Promise<Repair> {
+  /** Throttles a process's writes to the device. Its syncs are slow, and the page cache is not. */
+  async slowDown(pid: number): Promise<Repair> {
+    const group = throttleGroupOf(process.cwd())
+    const device = await run('mountpoint', '--fs-devno', this.path)
+    const limit = (count: number): void =>
+      writeFileSync(join(group, 'blkio.throttle.write_iops_device'), `${device} ${count}`)
+    mkdirSync(group, { recursive: true })
+    writeFileSync(join(group, 'cgroup.procs'), String(pid))
+    limit(SLOW_WRITES_PER_SECOND)
+    return () => Promise.resolve(limit(0))
+  }
+
+  keepStalling(): Promise<Repair> {
     let isSlow = true
     const stalling = async (): Promise<void> => {
       for (;;) {

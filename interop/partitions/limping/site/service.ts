@@ -21,6 +21,10 @@ export class Service {
     this.disk = disk
   }
 
+  get pid(): number {
+    return this.#process!.child.pid!
+  }
+
   start(): void {
     const started = new LoggedProcess(this.#command, `${this.name}.log`)
     this.#process = started

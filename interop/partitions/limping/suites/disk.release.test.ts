@@ -2,4 +2,4 @@ import { test } from 'node:test'
 
 import { AT_ONCE, playRows } from './suite.ts'
 
-test('a disk of one machine fails', AT_ONCE, (t) => playRows(t, 'disk'))
+test("NATS's or nsqd's disk fails", AT_ONCE, (t) => playRows(t, 'disk:nats', 'disk:nsqd'))

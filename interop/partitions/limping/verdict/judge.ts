@@ -73,8 +73,13 @@ export function judge(seen: Observations): RowResult {
   for (const output of Object.values(statuses)) {
     failures.push(...harmfulAdvice(output, healthy.map(namesOf)))
   }
-  const codes = codesNaming(statuses.late, culprits.map(namesOf), healthy.map(namesOf), row.isMild)
-  if (culprits.length > 0 && codes.length === 0) {
+  const codes = codesNaming(
+    statuses.late,
+    culprits.map(namesOf),
+    healthy.map(namesOf),
+    row.allows !== undefined,
+  )
+  if (culprits.length > 0 && codes.length === 0 && row.allows !== 'silence') {
     failures.push(`tsq status does not name ${culprits.map(({ host }) => host).join(' and ')}`)
   }
 
