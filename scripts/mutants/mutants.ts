@@ -14,6 +14,7 @@ import { HTTP_MUTANTS } from './http.ts'
 import { ID_MUTANTS } from './ids.ts'
 import { LEASE_MUTANTS } from './leases.ts'
 import { LIMIT_MUTANTS } from './limits.ts'
+import { LIMPING_MUTANTS } from './limping.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATION_MUTANTS } from './operations.ts'
 import { PADDING_MUTANTS } from './padding.ts'
@@ -37,6 +38,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REMOTE_DELIVERY_MUTANTS,
   ...FAILOVER_MUTANTS,
   ...HANDOVER_MUTANTS,
+  ...LIMPING_MUTANTS,
   ...ROLLBACK_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BACKUP_MUTANTS,

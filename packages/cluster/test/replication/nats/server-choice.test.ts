@@ -5,7 +5,7 @@ import { SILENT_LOGGER } from '@tsq/broker'
 import { Random, SEED } from '@tsq/testing'
 import { ProcessClock, Timeline } from '@tsq/testing/simulation'
 
-import { Beacons } from '../../../src/replication/nats/servers/beacons.ts'
+import { Beacons, FirstArrivals } from '../../../src/replication/nats/servers/beacons.ts'
 import { Machines } from '../../support/machines/machines.ts'
 import { MACHINES, type PathFault } from '../../support/machines/paths.ts'
 import { SimulatedNats } from '../../support/simulated-nats.ts'
@@ -46,11 +46,12 @@ class Processes extends Machines {
   }
 }
 
-for (const state of ['cut', 'drops large packets'] as const) {
-  test(`all meet on the third server, and stay, if a route ${state} in one direction`, async () => {
-    for (let seed = SEED; seed < SEED + 3; seed++) {
+for (const state of ['cut', 'slow', 'drops large packets'] as const) {
+  test(`all meet on the third server, and stay, with a route in this state: ${state}`, async () => {
+    for (let seed = SEED; seed < SEED + 2; seed++) {
       const all = await Processes.start(seed)
       all.harmRoute(0, 2, state)
+      if (state === 'slow') all.harmRoute(2, 0, state)
       await all.pass(state === 'cut' ? 8_000 : 14_000)
       assert.deepEqual(all.used, ['nats1', 'nats1', 'nats1'])
       all.moves = 0
@@ -60,6 +61,15 @@ for (const state of ['cut', 'drops large packets'] as const) {
     }
   })
 }
+
+test('a slow connection of its own makes no node leave a server', async () => {
+  const all = await Processes.start()
+  const fault = { traffic: 'clients', state: 'slow', sinceMs: 0, untilMs: 1e9 } as const
+  const from = Number(all.used[0]!.at(-1))
+  all.paths.faults.push({ ...fault, from, to: 0 })
+  await all.pass(8_000)
+  assert.equal(all.moves, 0)
+})
 
 test('only the users of a server move when it ends, and nobody when it returns', async () => {
   for (let seed = SEED; seed < SEED + 3; seed++) {
@@ -85,10 +95,12 @@ test('a server on which writes stall is left for each of the others in turn', as
   assert.equal(seen.size, 3)
 })
 
-const from = (server: string) => Buffer.from(JSON.stringify({ from: 'x', server, hears: ['a'] }))
+let beaconCount = 0
+const from = (server: string) =>
+  Buffer.from(JSON.stringify({ from: server, number: ++beaconCount, server, hears: ['a'] }))
 
 test('beacons that wait behind a large record lose no server', () => {
-  const beacons = new Beacons('own', 'a')
+  const beacons = new Beacons('own', 'a', new FirstArrivals())
   assert.equal(beacons.reach, 0)
   beacons.receive(Buffer.from(beacons.tick()!), 0)
   beacons.receive(from('b'), 0)

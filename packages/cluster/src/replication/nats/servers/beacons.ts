@@ -1,7 +1,9 @@
 // NATS does not relay a message through a third server, and tells a client nothing about its routes. So the nodes measure them.
 //
 // Some node sends a beacon through each server twice a second. It names that server and those whose beacons arrive there. As with
-// OSPF's hello packets, a route works once a beacon from the other end names this one.
+// OSPF's hello packets, a route works once a beacon from the other end names this one, and is not late.
+
+import { CappedMap } from '@tsq/daemon'
 
 import * as json from '../../../json-codec.ts'
 
@@ -14,21 +16,41 @@ const MIN_ROUND_MS = 0.8 * BEACON_MS
 /** Larger than a packet, so that a path that drops only large packets stalls now, and not at the next large record. */
 const PADDING = ' '.repeat(2_048)
 const PADDED_EVERY = 8
+/** A route is slow if its beacons come this much later than through another server. */
+const LATE_MS = 200
+/** More than arrive while one beacon is on its way. */
+const MAX_ARRIVALS = 1_000
 
 interface Beacon {
   /** Identifies the sender's connection. */
   readonly from: string
+  /** Counts that connection's beacons. */
+  readonly number: number
   readonly server: string
   readonly hears: readonly string[]
 }
 
 const BEACON = json.object<Beacon>({
   from: ['from', json.string],
+  number: ['number', json.number],
   server: ['server', json.string],
   hears: ['hears', json.array(json.string)],
 })
 
-/** The rounds in which a server's last beacon arrived, and the last one that named this server. */
+/** When each beacon first arrived on any connection of this node. Comparing arrivals needs no clock of the sender. */
+export class FirstArrivals {
+  readonly #times = new CappedMap<string, number>(MAX_ARRIVALS)
+
+  /** How long after its first arrival this is. */
+  delayOf({ from, number }: Pick<Beacon, 'from' | 'number'>, nowMs: number): number {
+    const key = `${from} ${number}`
+    const firstMs = this.#times.get(key) ?? nowMs
+    this.#times.set(key, firstMs)
+    return nowMs - firstMs
+  }
+}
+
+/** The rounds in which a server's last beacon arrived, and the last one that named this server and was not late. */
 interface Heard {
   round: number
   mutualRound: number
@@ -42,6 +64,9 @@ export class Beacons {
   readonly #id: string
   readonly #server: string
   readonly #heard = new Map<string, Heard>()
+  readonly #arrivals: FirstArrivals
+  /** Of the own server's last beacon. It is the delay of this connection, and not of a route. */
+  #ownDelayMs = 0
   #round = 0
   #roundMs = -Infinity
   #ticks = 0
@@ -50,7 +75,8 @@ export class Beacons {
   #isCovered = false
 
   /** @param id unique to this connection. */
-  constructor(id: string, server: string) {
+  constructor(id: string, server: string, arrivals: FirstArrivals) {
+    this.#arrivals = arrivals
     this.#id = id
     this.#server = server
   }
@@ -71,7 +97,12 @@ export class Beacons {
     const isDue = this.#hasEcho ? !this.#isCovered : isPadded
     this.#isCovered = false
     if (!isDue) return undefined
-    const beacon = { from: this.#id, server: this.#server, hears: [...this.#heard.keys()] }
+    const beacon = {
+      from: this.#id,
+      number: this.#ticks,
+      server: this.#server,
+      hears: [...this.#heard.keys()],
+    }
     const bytes = json.toBytes(BEACON, beacon)
     return isPadded ? Buffer.concat([bytes, Buffer.from(PADDING)]) : bytes
   }
@@ -79,13 +110,16 @@ export class Beacons {
   receive(body: Buffer, nowMs: number): void {
     const beacon = json.tryParse(BEACON, body)
     if (beacon === undefined) return
+    const delayMs = this.#arrivals.delayOf(beacon, nowMs)
     if (beacon.server !== this.#server) {
       const heard = this.#heard.get(beacon.server) ?? { round: 0, mutualRound: -Infinity }
       heard.round = this.#round
-      if (beacon.hears.includes(this.#server)) heard.mutualRound = this.#round
+      const isLate = delayMs - this.#ownDelayMs > LATE_MS
+      if (!isLate && beacon.hears.includes(this.#server)) heard.mutualRound = this.#round
       this.#heard.set(beacon.server, heard)
       return
     }
+    this.#ownDelayMs = delayMs
     if (beacon.from === this.#id) this.#hasEcho = true
     else this.#isCovered = true
     if (nowMs - this.#roundMs < MIN_ROUND_MS) return

@@ -4,7 +4,7 @@ import type { Clock, Logger } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 
 import { pause } from '../../retry.ts'
-import { BEACON_MS, Beacons } from './beacons.ts'
+import { BEACON_MS, Beacons, FirstArrivals } from './beacons.ts'
 
 /** A server that accepted a record within this time is not left for a stream that stalls. Each node writes one every 3 s. */
 export const HEALTHY_MS = 4_000
@@ -65,6 +65,7 @@ export class ServerChoice<C extends ServerConnection> {
   failure = ''
   readonly #context: ServerChoiceContext<C>
   readonly #servers: readonly Server<C>[]
+  readonly #arrivals = new FirstArrivals()
   #used: Open<C> | undefined
   /** The search for a server starts after this one. Each node starts at a random one. */
   #lastIndex: number
@@ -189,7 +190,8 @@ export class ServerChoice<C extends ServerConnection> {
       server.isConnecting = false
     }
     if (this.#isClosed) return connection.close()
-    const beacons = new Beacons(Math.floor(random() * 2 ** 52).toString(16), connection.serverName)
+    const id = Math.floor(random() * 2 ** 52).toString(16)
+    const beacons = new Beacons(id, connection.serverName, this.#arrivals)
     const open = { server, connection, beacons }
     server.open = open
     server.loggedFailure = undefined

@@ -36,7 +36,6 @@ export const ROWS: readonly Row[] = NATS_LEADERS.flatMap((natsLeader) =>
 
 export interface Outcome {
   readonly violations: readonly string[]
-  readonly acked: number
   /** The longest that a message took from its first publish to its consumers, through nodes that had to work. */
   readonly pauseMs: number
   /** The longest time without an acknowledgement from a plain stream. */
@@ -45,9 +44,8 @@ export interface Outcome {
 
 /** The seed chooses the meta leader, the NATS server of each node, the standbys and all delays. */
 export async function runLimping(seed: number, { fault, natsLeader }: Row): Promise<Outcome> {
-  const cluster = new SimulatedCluster(seed)
-  const { timeline, random, history, nats } = cluster
-  const machines = (nats.machines = new Machines(nats))
+  const [cluster, machines] = await startMachines(seed)
+  const { timeline, random, history } = cluster
   const clients = await startClients(cluster)
   const control = watchControl(machines)
   await timeline.pass(random.between(3_000, 6_000))
@@ -89,11 +87,14 @@ export async function runLimping(seed: number, { fault, natsLeader }: Row): Prom
   if (!(await timeline.until(isOver, HEALED_MS, 500))) {
     history.violations.push(`lost: ${history.missing('').slice(0, 5).join(', ') || 'a publish'}`)
   }
-  return { violations: history.violations, acked: clients.journeys.length, pauseMs, controlMs }
+  return { violations: history.violations, pauseMs, controlMs }
 }
 
-async function startClients(cluster: SimulatedCluster): Promise<Clients> {
-  const { timeline, random, history } = cluster
+/** Three machines with the default flags, and a topic with one partition on each. */
+export async function startMachines(seed: number): Promise<[SimulatedCluster, Machines]> {
+  const cluster = new SimulatedCluster(seed)
+  const { timeline, random, nats } = cluster
+  const machines = (nats.machines = new Machines(nats))
   const flags = { ...DEFAULT_FLAGS, replicateStandby: random.chance(0.7) }
   for (const machine of MACHINES) cluster.add(machine + 1, undefined, flags)
   await timeline.until(() => cluster.listening.length === MACHINES.length, 10_000)
@@ -102,9 +103,13 @@ async function startClients(cluster: SimulatedCluster): Promise<Clients> {
     kind: 'set',
     values: { partitions: PARTITIONS, order_by: ORDER_BY, ...dedupe },
   })
+  return [cluster, machines]
+}
+
+async function startClients(cluster: SimulatedCluster): Promise<Clients> {
   for (const channel of [SHARED, ...MACHINES.map(channelOf)]) {
     await cluster.change({ kind: 'create', channel: channel as ChannelName })
-    history.subscribed(channel)
+    cluster.history.subscribed(channel)
   }
   const clients = new Clients(cluster)
   for (const machine of MACHINES) {

@@ -1,0 +1,128 @@
+import type { Mutant } from './mutant.ts'
+
+const caughtBy =
+  (test: string) =>
+  (name: string, file: string, text: string, replacement: string): Mutant => ({
+    name: `limping: ${name}`,
+    file,
+    text,
+    replacement,
+    caughtBy: `packages/${test}.test.ts`,
+  })
+const choice = caughtBy('cluster/test/replication/nats/server-choice')
+const hungLeader = caughtBy('cluster/test/replication/term/hung-leader')
+const monitor = caughtBy('cluster/test/replication/nats/monitor')
+const lookups = caughtBy('daemon/test/net/host-lookup')
+const unreadable = caughtBy('nsqd/test/cluster/simulation/limping/unreadable-streams.full')
+
+const REPLICATION = 'cluster/dist/src/replication'
+const BEACONS = `${REPLICATION}/nats/servers/beacons.js`
+const CHOICE = `${REPLICATION}/nats/servers/server-choice.js`
+const ADOPTIONS = `${REPLICATION}/adoption/adoptions.js`
+const CATALOG = 'cluster/dist/src/partitions/catalog/catalog.js'
+const VACANCIES = 'cluster/dist/src/partitions/shards/failover/vacancies.js'
+const LOOKUPS = 'daemon/dist/src/net/host-lookup.js'
+
+/** One for each rule of ADR 52. */
+export const LIMPING_MUTANTS: readonly Mutant[] = [
+  choice(
+    'stays on a server that reaches fewer others',
+    CHOICE,
+    'const BETTER_TICKS = 4;',
+    'const BETTER_TICKS = 1e9;',
+  ),
+  choice(
+    'moves to a server that is only as good',
+    CHOICE,
+    'other.beacons.reach > used.beacons.reach',
+    'other.beacons.reach >= used.beacons.reach',
+  ),
+  choice(
+    'leaves for a worse server when writes stall',
+    CHOICE,
+    ' && other.beacons.reach >= used.beacons.reach',
+    '',
+  ),
+  choice(
+    'counts a route that works in one direction',
+    BEACONS,
+    ' && beacon.hears.includes(this.#server)',
+    '',
+  ),
+  choice('counts a slow route', BEACONS, '!isLate && ', ''),
+  choice(
+    'blames the routes for a slow connection',
+    BEACONS,
+    'delayMs - this.#ownDelayMs',
+    'delayMs',
+  ),
+  choice('sends no large beacons', BEACONS, 'repeat(2_048)', 'repeat(1)'),
+  choice(
+    'counts each queued beacon as a round',
+    BEACONS,
+    'nowMs - this.#roundMs < MIN_ROUND_MS',
+    'false',
+  ),
+  unreadable(
+    "claims a shard only after its stream's leader has answered",
+    VACANCIES,
+    'void this.#readReplicas(shard, watched);',
+    ';',
+  ),
+  unreadable(
+    'keeps claiming a shard whose leader is heard again',
+    VACANCIES,
+    'watched.withdrawal.abort();',
+    '',
+  ),
+  unreadable(
+    'adopts only the streams that a listing shows',
+    ADOPTIONS,
+    'this.#unlisted.tick();',
+    '',
+  ),
+  unreadable(
+    'adopts from the replicas while NATS takes no writes at all',
+    ADOPTIONS,
+    'this.#context.clock.now() - confirmedMs < MAX_GAP_MS',
+    'true',
+  ),
+  unreadable(
+    'never writes a catalog that cannot be read',
+    CATALOG,
+    'const UNREADABLE_MS = 9_000;',
+    'const UNREADABLE_MS = 1e9;',
+  ),
+  hungLeader(
+    "trusts a lagging replica's owner record",
+    `${REPLICATION}/term/replica-end.js`,
+    "record?.term !== owner.term || record.writer.toString('hex') !== owner.writer",
+    'false',
+  ),
+  hungLeader(
+    'waits a second after a conflict that no record explains',
+    `${REPLICATION}/stream/fenced-appender.js`,
+    "hasResponse ? 'unexplained' : 'unknown'",
+    "'unknown'",
+  ),
+  hungLeader(
+    'repeats a change that a former leader has rejected',
+    CATALOG,
+    'tried.size > 0',
+    'false',
+  ),
+  lookups('looks up failing names side by side', LOOKUPS, 'this.#failing.then(run)', 'run()'),
+  lookups('starts a lookup for each caller', LOOKUPS, 'this.#running.get(key) ?? ', ''),
+  lookups(
+    'waits for a slow lookup of a known name',
+    LOOKUPS,
+    'if (last === undefined)',
+    'if (true)',
+  ),
+  monitor(
+    'takes the configuration from /varz alone',
+    `${REPLICATION}/nats/health/monitor.js`,
+    'jsz.disabled === true ? undefined : jsz.config',
+    'undefined',
+  ),
+]
