@@ -11,6 +11,7 @@ const caughtBy =
   })
 const choice = caughtBy('cluster/test/replication/nats/server-choice')
 const hungLeader = caughtBy('cluster/test/replication/term/hung-leader')
+const listing = caughtBy('cluster/test/replication/nats/jetstream')
 const monitor = caughtBy('cluster/test/replication/nats/monitor')
 const lookups = caughtBy('daemon/test/net/host-lookup')
 const unreadable = caughtBy('nsqd/test/cluster/simulation/limping/unreadable-streams.full')
@@ -109,6 +110,12 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
     'repeats a change that a former leader has rejected',
     CATALOG,
     'tried.size > 0',
+    'false',
+  ),
+  listing(
+    'trusts the listing of a replica without a leader',
+    `${REPLICATION}/nats/stream-list.js`,
+    'cluster && !cluster.leader',
     'false',
   ),
   lookups('looks up failing names side by side', LOOKUPS, 'this.#failing.then(run)', 'run()'),

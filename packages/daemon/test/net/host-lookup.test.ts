@@ -38,7 +38,8 @@ class Names {
 test('names that fail take one resolver thread, however often they are asked for', async () => {
   const names = new Names()
   const stopped = ['stopped-1', 'stopped-2', 'stopped-3']
-  await names.timeline.wait(Promise.all(stopped.map((host) => names.lookUp(host))))
+  await names.timeline.wait(Promise.all([...stopped, ...stopped].map((host) => names.lookUp(host))))
+  assert.equal(names.mostRunning, stopped.length)
   names.mostRunning = 0
   for (let i = 0; i < 40; i++) {
     const outcomes = Promise.all(stopped.map((host) => names.lookUp(host)))

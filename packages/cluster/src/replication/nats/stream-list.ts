@@ -33,8 +33,12 @@ export async function listStreams(nats: NatsRequests, subject: string): Promise<
     if (2 * names.length * INFO_BYTES > nats.maxResponseBytes) return listOneByOne(nats, names)
   }
   const pages = await pagesOf<StreamInfo>(nats, 'LIST', subject)
-  const leaderless = pages.flatMap(({ missing }) => missing ?? [])
   const all = pages.flatMap(({ streams }) => streams ?? [])
+  const leaderless = [
+    ...pages.flatMap(({ missing }) => missing ?? []),
+    // A replica that has lost its leader answers in its place, and may lack acknowledged records.
+    ...all.filter(({ cluster }) => cluster && !cluster.leader).map(({ config }) => config.name),
+  ]
   return {
     led: all.filter(({ config }) => !leaderless.includes(config.name)),
     leaderless: [...new Set(leaderless)],

@@ -30,6 +30,12 @@ function streamOf(streamName: string): object {
   return { config, cluster, state: { messages: 2, bytes: 100, first_seq: 4, last_seq: 5 } }
 }
 
+test('the state that a replica reports during an election is not taken for that of the stream', async () => {
+  const streams = [{ ...streamOf('7_electing'), cluster: { raft_group: 'group' } }]
+  const [view] = await new JetStreamReplicas(natsWith([{ total: 1, limit: 256, streams }])).list()
+  assert.deepEqual([view!.streamName, view!.hasLeader], ['7_electing', false])
+})
+
 test('a leaderless stream is listed as such, whatever state NATS reports for it', async () => {
   const streams = [streamOf('7_offline'), streamOf('7_well')]
   const missing = ['TSQ_7_offline', 'TSQ_8_silent', 'OTHER']

@@ -133,7 +133,12 @@ export class JetStream {
     const isReachable =
       server === entry ||
       !(entry.routeTo(server, 'user').isBlocked || server.routeTo(entry, 'user').isBlocked)
-    if (isReachable && replica.isActive && server.disk !== 'hung' && group.isCurrent(replica)) {
+    if (
+      isReachable &&
+      replica.isActive &&
+      server.disk !== 'hung' &&
+      replica.index >= group.committedIndex
+    ) {
       entry.send(server, 0, () => {
         const read = run()
         const result = read.then(([value]) => value)

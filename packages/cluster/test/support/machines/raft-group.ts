@@ -37,6 +37,8 @@ export class Member {
 
 export class RaftGroup {
   readonly members: readonly Member[]
+  /** A member with a shorter log lacks acknowledged records. */
+  committedIndex = 0
   readonly #paths: Paths
   readonly #random: Random
 
@@ -92,6 +94,7 @@ export class RaftGroup {
       return roundTripMs + this.#diskMs(server)
     })
     if (!isCurrent || times.length === 0) return undefined
+    this.committedIndex = leader.index
     return this.#diskMs(leader.server) + Math.min(...times)
   }
 
