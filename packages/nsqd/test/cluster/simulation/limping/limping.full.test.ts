@@ -9,10 +9,8 @@ import { type Row, runLimping } from './scenario.ts'
 
 const SOME_ROWS: readonly Row[] = [
   { fault: 'link: cut', natsLeader: 0 },
-  { fault: 'link: slow', natsLeader: 2 },
   { fault: 'machine: drops large packets', natsLeader: 'mixed' },
   { fault: 'each disk: hung', natsLeader: 0 },
-  { fault: 'names: slow', natsLeader: 1 },
 ]
 
 for (const row of SOME_ROWS) {

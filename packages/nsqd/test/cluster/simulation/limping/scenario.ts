@@ -13,8 +13,9 @@ import { FAULTS } from './faults.ts'
 
 /** Every key must flow again this long after the fault has begun. */
 export const RECOVERY_MS = 30_000
-/** From then on, a message may take this long. */
+/** From then on, a message may take this long once it is its key's turn. A slow link still limits a key's rate. */
 const LATENCY_MS = 8_000
+const PROBE_MS = 2_000
 const FAULT_MS = RECOVERY_MS + LATENCY_MS + 4_000
 const HEALED_MS = 120_000
 const CONTROL = 'control'
@@ -56,24 +57,29 @@ export async function runLimping(seed: number, { fault, natsLeader }: Row): Prom
   const startMs = timeline.now
   if (process.env['TSQ_TRACE']) console.log(Math.round(startMs), fault)
   FAULTS[fault]!.begin({ cluster, machines, node: clients.nodeOn(0)!, ms: FAULT_MS })
-  await timeline.pass(RECOVERY_MS)
-  const probes = probesOf(clients.nodeOn(0))
+  await timeline.pass(RECOVERY_MS - PROBE_MS)
+  const answers = MACHINES.map((machine) => probe(clients.nodeOn(machine)))
+  await timeline.pass(PROBE_MS)
+  const probes = answers[0]!
   const { mayDisableNode = false } = FAULTS[fault]!
   const isDisabled = mayDisableNode && !probes.isReady
   const working = MACHINES.filter((one) => one > 0 || !mayDisableNode || probes.isDelivering)
   for (const machine of MACHINES.filter((one) => one > 0 || !mayDisableNode)) {
-    const { isReady, isDelivering } = probesOf(clients.nodeOn(machine))
+    const { isReady, isDelivering } = answers[machine]!
     if (!isReady || !isDelivering) history.violations.push(`a probe of machine ${machine} fails`)
   }
   await timeline.pass(FAULT_MS - RECOVERY_MS - 1)
 
   let pauseMs = 0
+  const turnsMs = new Map<string, number>()
   for (const journey of clients.journeys) {
     const { message, machine, sentMs } = journey
     const endMs = Math.min(arrivalMs(journey, working), timeline.now)
     if (machine === 0 && isDisabled && journey.ackedMs > startMs) continue
     pauseMs = Math.max(pauseMs, endMs - Math.max(sentMs, startMs))
-    if (endMs <= Math.max(startMs + RECOVERY_MS, sentMs + LATENCY_MS)) continue
+    const turnMs = Math.max(sentMs, turnsMs.get(message.key) ?? 0)
+    turnsMs.set(message.key, endMs)
+    if (endMs <= Math.max(startMs + RECOVERY_MS, turnMs + LATENCY_MS)) continue
     const [sent, acked] = [sentMs, journey.ackedMs].map((ms) => Math.round(ms - startMs))
     const finished = [...journey.finishedMs].map(([on, ms]) => `${on} ${Math.round(ms - startMs)}`)
     history.violations.push(
@@ -139,12 +145,16 @@ function arrivalMs({ ackedMs, finishedMs }: Journey, machines: readonly number[]
 }
 
 /** `/ready` and `/delivering`, by which a load balancer sends producers and consumers to a node. */
-function probesOf(node: SimulatedNode | undefined): { isReady: boolean; isDelivering: boolean } {
-  if (node === undefined || node.clock.isPaused) return { isReady: false, isDelivering: false }
-  const { broker, replication } = node
-  const isDelivering = replication.whyNotDelivering === undefined
-  const isReady = isDelivering && broker.failure() === undefined && !replication.isRefusing
-  return { isReady, isDelivering }
+function probe(node: SimulatedNode | undefined): { isReady: boolean; isDelivering: boolean } {
+  // Both fail until the process has answered.
+  const answer = { isReady: false, isDelivering: false }
+  node?.clock.soon(() => {
+    const { broker, replication } = node
+    answer.isDelivering = replication.whyNotDelivering === undefined
+    answer.isReady =
+      answer.isDelivering && broker.failure() === undefined && !replication.isRefusing
+  })
+  return answer
 }
 
 /** Writes a plain stream through every server. Returns a function that tells the longest pause so far. */
