@@ -66,7 +66,7 @@ export const HOLDER_MUTANTS: readonly Mutant[] = [
     'finishes a job whose signal has aborted',
     'subscription',
     'else if (lease !== undefined)\n',
-    'else if (lease?.wasStarted)\n lease.owner.respond(lease, undefined);\n else if (lease !== undefined)\n',
+    'else if (lease?.wasStarted)\n lease.respond(undefined);\n else if (lease !== undefined)\n',
   ),
   mutant(
     'does not blame a blocked event loop',

@@ -14,10 +14,24 @@ import type { MessageHeaders } from '../producer/publish-options.ts'
 import type { CommandBuffer } from '../transport/command-buffer.ts'
 import { describeFailure } from './failure-text.ts'
 import { MessageSignal, type WatchedSource } from './handling/message-signal.ts'
-import type { Lease } from './leases/lease.ts'
+import type { ReadyPeer } from './ready-control.ts'
 
 const ATTEMPTS_AT = 8
 const ID_AT = 10
+
+/** What a message and its connection need of its lease. `leases/lease.ts` explains the fields. */
+export interface HeldLease extends WatchedSource {
+  readonly key: string
+  readonly token: Buffer
+  readonly home: { readonly connection: ReadyPeer }
+  readonly loss: Error | undefined
+  readonly blocked: Error | undefined
+  wasStarted: boolean
+  /** @param command the REQ to send; undefined for FIN. */
+  respond(command: Buffer | undefined): void
+  /** The error for a lease that has run out of time, if a blocked event loop is the cause. */
+  blockError(): Error | undefined
+}
 
 /** The connection that a message came from. */
 export interface MessageSource extends WatchedSource {
@@ -80,7 +94,7 @@ export class Message<Data = unknown> {
    */
   startedIndex = -1
   /** @internal */
-  readonly heldLease: Lease | undefined
+  readonly heldLease: HeldLease | undefined
   // The next six are added only when they are used.
   /**
    * Whether `handlerError` has reported that its time ran out.
@@ -116,7 +130,7 @@ export class Message<Data = unknown> {
     start: number,
     end: number,
     nowMs: number,
-    lease?: Lease,
+    lease?: HeldLease,
   ) {
     this.attempts = (buffer[start + ATTEMPTS_AT]! << 8) | buffer[start + ATTEMPTS_AT + 1]!
     this.receivedAtMs = nowMs
@@ -378,9 +392,8 @@ export class Message<Data = unknown> {
 
   /** @internal */
   runLimitError(): Error {
-    const lease = this.heldLease
     const why = `the handler ran longer than max_run_time (${this.runLimitMs} ms)`
-    const blocked = lease && (lease.blocked ?? lease.owner.blockError(lease))
+    const blocked = this.heldLease?.blockError()
     return blocked ?? new MessageTimeoutError(this.id, this.address, why)
   }
 

@@ -81,7 +81,7 @@ export interface SubscriptionEvents {
   readonly holder: Holder | undefined
 }
 
-export class Subscription implements ConnectionHandler, MessageSource, LeaseConnection {
+export class Subscription implements ConnectionHandler, MessageSource, LeaseConnection<Lease> {
   readonly address: string
   readonly maxRdyCount: number
   readonly msgTimeoutMs: number
@@ -98,7 +98,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   /** Whether it has sent CLS. */
   isClosing = false
   /** Set if its messages are leases. */
-  link: Link | undefined
+  link: Link<Lease> | undefined
   /** The token of the messages that arrive next. */
   #token: Buffer | undefined
   readonly #connection: Connection
@@ -247,7 +247,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   finish(message: Message, buffer: Buffer, idStart: number): void {
     this.#events.onRespond('success')
     const lease = message.heldLease
-    if (lease !== undefined) lease.owner.respond(lease, undefined)
+    if (lease !== undefined) lease.respond(undefined)
     else if (!this.isClosed) this.#connection.commandBuffer.withMessageId(FIN, buffer, idStart)
     this.#settle(message)
   }
@@ -350,7 +350,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     const id = lease?.key ?? message.id
     const command = encodeReq(id, Math.round(delayMs), counts, granted, text, stack)
     if (lease === undefined) this.#connection.commandBuffer.bytes(command)
-    else lease.owner.respond(lease, command)
+    else lease.respond(command)
   }
 
   #settle(message: Message): void {
@@ -396,9 +396,10 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
       this.destroy(new PeerError(text, { address: this.address }))
     } else {
       const lease = this.#events.holder!.add(this.link, this.#token)
-      lease.message = new Message(this, buffer, start, end, this.#lastReadAtMs, lease)
+      const message = new Message(this, buffer, start, end, this.#lastReadAtMs, lease)
+      lease.message = message
       if (this.link.wokeAtMs !== undefined) this.#events.holder!.onStaleDelivery(lease)
-      this.#events.onMessage(lease.message, this)
+      this.#events.onMessage(message, this)
     }
   }
 

@@ -26,7 +26,7 @@ function setUp(t: TestContext, isShared = true) {
   })
   const connect = (name: keyof typeof ADDRESSES) => {
     const sent: string[] = []
-    const connection: LeaseConnection = {
+    const connection: LeaseConnection<Lease> = {
       address: name,
       clock: undefined,
       inFlight: 0,

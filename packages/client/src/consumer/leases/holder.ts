@@ -58,7 +58,7 @@ export class Holder implements LeaseOwner {
   readonly #time = new RunningTime((nowMs) => this.#tick(nowMs))
   readonly #ids = new WeakMap<Address, HolderId>()
   /** The open connections. */
-  readonly #links = new Set<Link>()
+  readonly #links = new Set<Link<Lease>>()
   /** The held and overdue leases, unordered. Each stores its index. */
   readonly #held: Lease[] = []
   readonly #strays = new Set<Lease>()
@@ -99,7 +99,7 @@ export class Holder implements LeaseOwner {
   }
 
   /** Reclaims the leases of earlier connections. Call it after SUB and before RDY. */
-  connect(connection: LeaseConnection, terms: LinkTerms): Link {
+  connect(connection: LeaseConnection<Lease>, terms: LinkTerms): Link<Lease> {
     const link = new Link(connection, terms)
     // A partition that has no leader now is reclaimed by a later renewal.
     if (link.number > 1) link.reclaimsUntilMs = this.#time.nowMs + link.periodMs
@@ -109,7 +109,7 @@ export class Holder implements LeaseOwner {
     return link
   }
 
-  disconnect(link: Link): void {
+  disconnect(link: Link<Lease>): void {
     link.isOpen = false
     this.#links.delete(link)
     if (this.#isStopped) return
@@ -134,10 +134,10 @@ export class Holder implements LeaseOwner {
   }
 
   /** Whether a connection must stay open after CLS. */
-  needs({ holderId }: Link): boolean {
+  needs({ holderId }: Link<Lease>): boolean {
     // Any node may have to take over from one that goes away.
     if (this.#isClosing && holderId.isShared) return !this.isEmpty
-    const isWaiting = (link: Link): boolean =>
+    const isWaiting = (link: Link<Lease>): boolean =>
       link.holderId === holderId && link.unconfirmedCount > 0
     return this.#hasLease(holderId, () => true) || [...this.#links].some(isWaiting)
   }
@@ -166,7 +166,7 @@ export class Holder implements LeaseOwner {
   // --- deliveries and responses
 
   /** The caller assigns the lease's message. */
-  add(link: Link, token: Buffer): Lease {
+  add(link: Link<Lease>, token: Buffer): Lease {
     const lease = new Lease(this, link, token)
     lease.index = this.#held.push(lease) - 1
     link.connection.inFlight++
@@ -174,7 +174,7 @@ export class Holder implements LeaseOwner {
     return lease
   }
 
-  onPause(link: Link, pausedMs: number): void {
+  onPause(link: Link<Lease>, pausedMs: number): void {
     if (pausedMs < link.periodMs / 2) return
     link.wokeAtMs = performance.now()
     this.#search()
@@ -225,7 +225,7 @@ export class Holder implements LeaseOwner {
     }
   }
 
-  #renewIfDue(link: Link, nowMs: number): void {
+  #renewIfDue(link: Link<Lease>, nowMs: number): void {
     if (link.renewal !== undefined || !link.isOpen) return
     if (link.isUrgent || link.responses.length > 0) {
       this.#renew(link, nowMs)
@@ -242,7 +242,7 @@ export class Holder implements LeaseOwner {
     if (isDue) this.#renew(link, nowMs)
   }
 
-  #renew(link: Link, nowMs: number): void {
+  #renew(link: Link<Lease>, nowMs: number): void {
     const repeated = [...this.#strays].filter((lease) => lease.belongsOn(link))
     for (const lease of repeated) link.connection.sendResponse(lease)
     // A stray is listed too: if its response is refused, the reclaim must not end its lease.
@@ -268,7 +268,7 @@ export class Holder implements LeaseOwner {
   }
 
   /** nsqd has refused a response, or an entry of a renewal. */
-  onRefused(link: Link, key: string, why: 'lost' | 'elsewhere'): void {
+  onRefused(link: Link<Lease>, key: string, why: 'lost' | 'elsewhere'): void {
     if (link.renewal === undefined && link.responses.length === 0) return
     // A response and a renewal may each be refused. That the lease is over is the final answer.
     if (link.refusals.get(key) !== 'lost') link.refusals.set(key, why)
@@ -283,7 +283,7 @@ export class Holder implements LeaseOwner {
   }
 
   /** Returns false if no renewal was outstanding. */
-  onRenewed(link: Link, maxRunMs: number): boolean {
+  onRenewed(link: Link<Lease>, maxRunMs: number): boolean {
     const { renewal, refusals } = link
     if (renewal === undefined) return false
     link.renewal = undefined
@@ -314,7 +314,11 @@ export class Holder implements LeaseOwner {
   }
 
   /** For a response that was sent once. */
-  #applyRefusal(lease: Lease, why: 'lost' | 'elsewhere' | undefined, renewal: Renewal): void {
+  #applyRefusal(
+    lease: Lease,
+    why: 'lost' | 'elsewhere' | undefined,
+    renewal: Renewal<Lease>,
+  ): void {
     if (why === undefined || lease.state !== 'answered') return
     if (why === 'elsewhere') {
       this.#strays.add(lease)
@@ -326,7 +330,7 @@ export class Holder implements LeaseOwner {
   }
 
   /** nsqd has renewed the lease on this connection. */
-  #onKept(lease: Lease, link: Link, sentAtMs: number): void {
+  #onKept(lease: Lease, link: Link<Lease>, sentAtMs: number): void {
     const { home, message } = lease
     lease.claims?.set(link.holderId, link.number)
     // Another connection was first. This one counts the lease towards RDY until a renewal omits it.

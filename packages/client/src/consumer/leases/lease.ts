@@ -8,8 +8,7 @@
 // down, so the lease is still renewed, answered or lost like a held one.
 
 import type { Clock } from '../clock.ts'
-import type { WatchedSource } from '../handling/message-signal.ts'
-import type { Message } from '../message.ts'
+import type { HeldLease, Message } from '../message.ts'
 import type { HolderId, Link } from './link.ts'
 
 export type LeaseState = 'held' | 'overdue' | 'lost' | 'answered' | 'ended'
@@ -22,10 +21,10 @@ export interface LeaseOwner {
   blockError(lease: Lease): Error | undefined
 }
 
-export class Lease implements WatchedSource {
+export class Lease implements HeldLease {
   state: LeaseState = 'held'
   /** The connection through which nsqd last granted or renewed it. */
-  home: Link
+  home: Link<Lease>
   /** Assigned right after construction. */
   message!: Message
   /** Its index among the held and overdue leases. */
@@ -51,7 +50,7 @@ export class Lease implements WatchedSource {
   readonly token: Buffer
   #key: string | undefined
 
-  constructor(owner: LeaseOwner, home: Link, token: Buffer) {
+  constructor(owner: LeaseOwner, home: Link<Lease>, token: Buffer) {
     this.owner = owner
     this.home = home
     this.token = token
@@ -70,7 +69,7 @@ export class Lease implements WatchedSource {
    * Whether a renewal on this connection must list it. nsqd ends the leases of a holder's earlier
    * connections that a renewal omits.
    */
-  belongsOn(link: Link): boolean {
+  belongsOn(link: Link<Lease>): boolean {
     const { home } = this
     const { holderId } = link
     if (holderId === home.holderId) return true
@@ -80,10 +79,18 @@ export class Lease implements WatchedSource {
   }
 
   /** Records that a renewal on this connection lists it, which may move it there. */
-  onListed(link: Link): void {
+  onListed(link: Link<Lease>): void {
     if (link === this.home) return
     this.claims ??= new Map([[this.home.holderId, this.home.number]])
     if (!this.claims.has(link.holderId)) this.claims.set(link.holderId, link.number)
+  }
+
+  respond(command: Buffer | undefined): void {
+    this.owner.respond(this, command)
+  }
+
+  blockError(): Error | undefined {
+    return this.blocked ?? this.owner.blockError(this)
   }
 
   // --- what a plain message learns from its connection

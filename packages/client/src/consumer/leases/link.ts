@@ -1,5 +1,7 @@
 // A connection as the holder of leases sees it: the responses and the renewal that nsqd has yet to
 // confirm on it. It outlives its connection for as long as a lease refers to it.
+//
+// `Lease` is a type parameter here, since a lease refers to its link and nothing here looks into it.
 
 import { randomBytes } from 'node:crypto'
 
@@ -7,7 +9,6 @@ import type { Address } from '../../connection/address.ts'
 import type { NsqError } from '../../errors.ts'
 import type { Clock } from '../clock.ts'
 import type { ReadyPeer } from '../ready-control.ts'
-import type { Lease } from './lease.ts'
 
 /** How nsqd knows the successive connections of one consumer to one address. */
 export class HolderId {
@@ -24,7 +25,7 @@ export class HolderId {
 }
 
 /** What the holder needs of a subscribed connection. */
-export interface LeaseConnection extends ReadyPeer {
+export interface LeaseConnection<Lease> extends ReadyPeer {
   readonly address: string
   readonly clock: Clock | undefined
   /** The holder counts the unanswered leases whose home this connection is. */
@@ -52,7 +53,7 @@ export interface LinkTerms {
 }
 
 /** A renewal that waits for its reply. */
-export interface Renewal {
+export interface Renewal<Lease> {
   readonly sentAtMs: number
   /** The same in the holder's running time. */
   readonly sentAtRunningMs: number
@@ -64,8 +65,8 @@ export interface Renewal {
   readonly repeated: readonly Lease[]
 }
 
-export class Link {
-  readonly connection: LeaseConnection
+export class Link<Lease> {
+  readonly connection: LeaseConnection<Lease>
   readonly holderId: HolderId
   readonly number: number
   readonly periodMs: number
@@ -80,7 +81,7 @@ export class Link {
   /** The responses since the last renewal. */
   responses: Lease[] = []
   /** At most one at a time, so that every refusal belongs to it or to {@link responses}. */
-  renewal: Renewal | undefined
+  renewal: Renewal<Lease> | undefined
   renewedAtMs = -Infinity
   /** Whether the next renewal should not wait for its interval. */
   isUrgent = false
@@ -94,7 +95,7 @@ export class Link {
   /** The keys that nsqd has refused since the last reply to a renewal. */
   readonly refusals = new Map<string, 'lost' | 'elsewhere'>()
 
-  constructor(connection: LeaseConnection, terms: LinkTerms) {
+  constructor(connection: LeaseConnection<Lease>, terms: LinkTerms) {
     this.connection = connection
     this.holderId = terms.holderId
     this.number = terms.number

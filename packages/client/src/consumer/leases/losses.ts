@@ -19,7 +19,10 @@ export function overdueError(lease: Lease, isOverLimit: boolean): Error {
   return new MessageTimeoutError(lease.message.id, lease.address, 'nsqd has not renewed its lease')
 }
 
-export function noReply({ connection: { address } }: Link, timeoutMs: number): ConnectionError {
+export function noReply(
+  { connection: { address } }: Link<Lease>,
+  timeoutMs: number,
+): ConnectionError {
   const text = `${address} did not answer a renewal within ${Math.round(timeoutMs)} ms`
   return new ConnectionError('ERR_RESPONSE_TIMEOUT', text, { address })
 }
