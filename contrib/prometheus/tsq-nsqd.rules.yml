@@ -296,9 +296,10 @@ groups:
           runbook_url: docs/guides/run/troubleshooting.md#nats-has-lost-data
 
       - alert: NsqdPartitionWithoutLeader
-        # The range keeps successive failovers of different partitions from adding up.
+        # The range keeps successive failovers of different partitions from adding up. It exceeds the default
+        # scrape interval, because Prometheus 3 omits a sample at its start.
         expr: >-
-          count by (job) (max by (job, topic, partition) (max_over_time(nsqd_partition_has_leader[1m])) == 0)
+          count by (job) (max by (job, topic, partition) (max_over_time(nsqd_partition_has_leader[61s])) == 0)
           unless on (job) ALERTS{alertname=~"NsqdNoQuorum|NsqdNatsFull"}
         for: 1m
         labels: { severity: critical }
