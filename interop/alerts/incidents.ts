@@ -45,7 +45,7 @@ export const INCIDENTS: readonly Incident[] = [
   {
     name: 'a NATS server is down',
     alert: 'NsqdReplicaMissing',
-    next: /Restart or replace nats-3/,
+    next: /nats-3 is running/,
     async setUp(deployment) {
       const nats = await deployment.addCluster(2, 2)
       deployment.consume()

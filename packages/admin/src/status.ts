@@ -4,17 +4,22 @@ import type { Servers } from './api/arguments.ts'
 import { missedNodes } from './api/missed-nodes.ts'
 import { summaryOf, totalsOf } from './api/operations/stats.ts'
 import type { NodeFailure, TopicSummary } from './api/types.ts'
-import { type Finding, listed } from './findings/finding.ts'
+import { type Finding, groupBy, listed, notChecked } from './findings/finding.ts'
 import { clusterFindings } from './findings/index.ts'
 import { type NodeReport, reportOf } from './findings/report.ts'
 import { Api, type ApiOptions } from './http/api.ts'
+import type { SourceError } from './http/upstream-error.ts'
 import { localCluster } from './local-cluster.ts'
 import { lookupdTraces } from './lookupd-traces.ts'
 import { httpAddressOf } from './node-info.ts'
 import { otherNodes } from './other-nodes.ts'
+import { readAs } from './responses/fields.ts'
+import { DIAGNOSIS } from './responses/stats/diagnosis.ts'
 import { Survey } from './survey.ts'
 
 const REQUEST_TIMEOUT_MS = 5_000
+/** A node that finds a fault repeats its tests. */
+const DIAGNOSIS_TIMEOUT_MS = 15_000
 const STATS_PARAMS = { format: 'json', include_clients: 'false' }
 
 export interface StatusOptions extends Pick<ApiOptions, 'tls'> {
@@ -41,12 +46,9 @@ export interface ClusterStatus {
 /** A server that does not respond is a finding. @throws {AdminError} `NO_CLUSTER` if none is given and this machine has none. */
 export async function clusterStatus(options: StatusOptions): Promise<ClusterStatus> {
   const { servers, isWholeCluster, maxUnconsumedMs = Infinity, ...login } = options
-  const api = new Api({
-    ...login,
-    lookupds: servers?.lookupds,
-    requestTimeoutMs: REQUEST_TIMEOUT_MS,
-    quotesErrors: true,
-  })
+  const common = { ...login, lookupds: servers?.lookupds, quotesErrors: true }
+  const api = new Api({ ...common, requestTimeoutMs: REQUEST_TIMEOUT_MS })
+  const patientApi = new Api({ ...common, requestTimeoutMs: DIAGNOSIS_TIMEOUT_MS })
   try {
     const { lookupds, nsqds } = servers ?? (await localCluster(api))
     const survey = new Survey(api)
@@ -61,15 +63,17 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
       lookupds.length > 0
         ? await otherNodes(api, registered, nsqds)
         : { others: [...new Set(nsqds)], unlisted: [] }
-    const reports = new Reports(survey)
+    const reports = new Reports(survey, patientApi)
     await reports.ask([...registered, ...others])
     if (isWholeCluster || servers === undefined || lookupds.length > 0)
-      await reports.ask(reports.unaskedPeers)
+      await reports.askPeers(new Survey(api))
+    await reports.diagnosed()
     const status = reports.result(lookupds, traces.topics, maxUnconsumedMs)
     if (!isListComplete || unlisted.length === 0) return status
     return { ...status, findings: [...status.findings, unlistedFinding(unlisted)] }
   } finally {
     api.close()
+    patientApi.close()
   }
 }
 
@@ -87,16 +91,55 @@ class Reports {
   readonly #survey: Survey
   readonly #nodes = new Map<string, { report: NodeReport; topics: TopicSummary[] }>()
 
-  constructor(survey: Survey) {
+  readonly #patientApi: Api
+  readonly #diagnoses: Promise<void>[] = []
+  readonly #undiagnosed = new Map<string, string>()
+
+  constructor(survey: Survey, patientApi: Api) {
     this.#survey = survey
+    this.#patientApi = patientApi
   }
 
-  async ask(addresses: readonly string[]): Promise<void> {
-    await this.#survey.stats(addresses, STATS_PARAMS, (stats, address, times) => {
+  async ask(addresses: readonly string[], survey = this.#survey): Promise<void> {
+    await survey.stats(addresses, STATS_PARAMS, (stats, address, times) => {
       // A replicated node is named by the address that the other nodes use for it.
       const report = reportOf(stats.replication?.address || address, stats, times)
       this.#nodes.set(report.address, { report, topics: (stats.topics ?? []).map(summaryOf) })
+      if (stats.replication !== undefined) this.#diagnoses.push(this.#diagnose(address, report))
     })
+  }
+
+  /**
+   * Also asks the nodes that are reported as down, since that may be the view of one that is cut off.
+   *
+   * @param quiet takes their failures, which other findings report.
+   */
+  async askPeers(quiet: Survey): Promise<void> {
+    const isReplicated = this.#reports.some(({ replication }) => replication !== undefined)
+    await Promise.all([
+      this.ask(this.unaskedPeers),
+      this.ask(isReplicated ? this.#absent : [], quiet),
+    ])
+  }
+
+  async #diagnose(address: string, report: NodeReport): Promise<void> {
+    try {
+      const diagnosis = await this.#patientApi.get(address, '/diagnosis', {}, (json) =>
+        readAs(DIAGNOSIS, json),
+      )
+      const known = this.#nodes.get(report.address)!
+      known.report = { ...report, replication: { ...report.replication!, diagnosis } }
+    } catch (error) {
+      const { status, message } = error as SourceError
+      this.#undiagnosed.set(
+        report.address,
+        status === 404 ? 'This version of nsqd does not test them.' : message,
+      )
+    }
+  }
+
+  async diagnosed(): Promise<void> {
+    await Promise.all(this.#diagnoses)
   }
 
   get #reports(): NodeReport[] {
@@ -145,6 +188,11 @@ class Reports {
       const cause = 'No nsqd is registered with nsqlookupd.'
       const next = 'Start one, and check its --lookupd-tcp-address.'
       findings.unshift({ code: 'NO_NODES', level: 'error', cause, next })
+    }
+    for (const [why, group] of groupBy([...this.#undiagnosed], ([, reason]) => reason)) {
+      findings.push(
+        notChecked(`the links of ${listed(group.map(([node]) => node).toSorted())}`, why, ''),
+      )
     }
     const { unaskedPeers } = this
     if (unaskedPeers.length > 0) {

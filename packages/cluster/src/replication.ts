@@ -8,8 +8,10 @@ import {
   PrefixedLogger,
   type Replicator,
 } from '@tsq/broker'
+import type { Diagnosis } from '@tsq/admin/stats'
 import { withTimeout } from '@tsq/daemon'
 
+import type { Diagnoser, Tested } from './diagnosis/diagnoser.ts'
 import { Coordinator } from './partitions/coordinator.ts'
 import type { Network } from './partitions/direct/network.ts'
 import { type AskNode, CUT_OFF, NO_REACH, type Reach } from './partitions/reach.ts'
@@ -33,6 +35,8 @@ export interface ReplicationContext {
   readonly network?: Network | undefined
   /** Without it, this node never counts as cut off. */
   readonly askNode?: AskNode
+  /** It uses real sockets and timers, so a simulated node has none. */
+  readonly diagnoser?: Diagnoser
   /** Tests set smaller ones. */
   readonly limits?: Limits
   /** Resolves once connected. @throws {StartupError} if the server is unsuitable for replica streams. */
@@ -293,6 +297,44 @@ export class Replication implements ReplicationView {
 
   get nats(): ReplicationView['nats'] {
     return this.#cluster?.health?.snapshot
+  }
+
+  /** Tests this node's links and disks. */
+  async diagnose(): Promise<Diagnosis | undefined> {
+    return this.#context.diagnoser?.run(this.#tested)
+  }
+
+  get diagnosis(): Diagnosis | undefined {
+    const { diagnoser } = this.#context
+    const { coordinator } = this
+    if (diagnoser === undefined || coordinator === undefined) return undefined
+    const isDegraded = (this.replicas?.unavailable.length ?? 0) > 0 || this.state === 'no quorum'
+    if (!isDegraded && !coordinator.reachWatch.isCutOff) return undefined
+    return diagnoser.recent(this.#tested, (error) => coordinator.onDefect(error))
+  }
+
+  get #tested(): Tested {
+    const term = this.#own.term
+    const owners = this.#adoptions?.owners.all ?? []
+    const heard = this.coordinator?.reachWatch.nodes
+    const addresses = [...owners, ...(this.coordinator?.peers.others ?? [])].map(
+      ({ address }) => address,
+    )
+    const own = this.#context.node.identity().http
+    return {
+      access: this.#cluster?.access,
+      stream: term && {
+        name: term.name,
+        write: () => {
+          // The last owner record of a term must stay the last, and one waiting record is enough.
+          if (term.state === 'serving' && !term.writer.isWaitingLong) term.writer.writeOwnerRecord()
+          return term.writer.written()
+        },
+      },
+      nodes: [...new Set(addresses)]
+        .filter((one) => one !== own)
+        .map((address) => heard?.get(address) ?? { address }),
+    }
   }
 
   get streamBytes(): number {

@@ -29,10 +29,11 @@ export async function replicationFor(
   logger: Logger,
 ): Promise<Replication | undefined> {
   if (options.replicateTo === '') return undefined
-  const [{ askOverHttp, Replication: Started, TlsNetwork }, { connectNats }] = await Promise.all([
-    import('@tsq/cluster/node'),
-    import('@tsq/cluster/nats').catch(explainMissingLibrary),
-  ])
+  const [{ askOverHttp, Diagnoser, Replication: Started, TlsNetwork }, { connectNats }] =
+    await Promise.all([
+      import('@tsq/cluster/node'),
+      import('@tsq/cluster/nats').catch(explainMissingLibrary),
+    ])
   const { dataPath, nodeId } = options
   const disk = new DiskSpace(dataPath)
   const files = new ReplicaFiles(dataPath)
@@ -44,6 +45,7 @@ export async function replicationFor(
     logger,
     network: options.directForwarding ? new TlsNetwork() : undefined,
     askNode: askOverHttp(),
+    diagnoser: new Diagnoser(dataPath),
     freeBytes: () => {
       const bytes = roomForAdoptions(disk)
       return bytes === undefined ? undefined : bytes - files.natsReserveBytes / 2

@@ -6,8 +6,15 @@ import type { NodeReport } from './report.ts'
 
 type GossipingNode = Pick<NodeReport, 'address' | 'gossip'>
 
-/** Names the nodes that gossip reports as dead, with a hint if they still respond over HTTP. */
-export function gossipFindings(nodes: readonly GossipingNode[]): Finding[] {
+/**
+ * Names the nodes that gossip reports as dead, with a hint if they still respond over HTTP.
+ *
+ * @param running further nodes that are known to respond.
+ */
+export function gossipFindings(
+  nodes: readonly GossipingNode[],
+  running: Pick<ReadonlySet<string>, 'has'> = new Set(),
+): Finding[] {
   const absent = new Set(
     nodes.flatMap(({ gossip }) => (gossip?.absent ?? []).map(({ node }) => node)),
   )
@@ -15,10 +22,17 @@ export function gossipFindings(nodes: readonly GossipingNode[]): Finding[] {
     const by = suspicionsOf(nodes, address).filter(({ state }) => state === 'dead')
     if (by.length === 0) return []
     const witnesses = by.map(({ node }) => node).join(', ')
-    if (!nodes.some((node) => node.address === address)) {
+    if (!running.has(address) && !nodes.some((node) => node.address === address)) {
       // It may be an nsqlookupd.
       const cause = `node ${address} is down, according to gossip from ${witnesses}`
-      return [{ code: 'NODE_ABSENT', level: 'warning', cause, next: 'Restart or replace it.' }]
+      // A node that is cut off reports all the others.
+      const isConfirmed =
+        by.length > 1 ||
+        nodes.some((node) => node.address === by[0]!.node && (node.gossip?.member_count ?? 0) > 1)
+      const next = isConfirmed
+        ? 'Restart or replace it.'
+        : `Check that it is running, and that ${witnesses} can reach it.`
+      return [{ code: 'NODE_ABSENT', level: 'warning', cause, next }]
     }
     const cause = `nsqd ${address} responds over HTTP, but is reported down by ${witnesses}`
     const next = 'Check that UDP and TCP are open between their --gossip-address ports.'

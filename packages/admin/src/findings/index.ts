@@ -1,3 +1,4 @@
+import { type Verdict, verdictOf } from './faults/verdict.ts'
 import type { Finding } from './finding.ts'
 import { flowFindings } from './flow/index.ts'
 import { gossipFindings } from './gossip.ts'
@@ -10,6 +11,14 @@ import { resourceFindings } from './resources.ts'
 import { scheduleFindings, topicFindings } from './topics.ts'
 
 const LEVELS: readonly Finding['level'][] = ['error', 'warning', 'notice', 'done']
+const OUTAGES = new Set(['NO_QUORUM', 'NO_LEADER', 'PARTITION_STALLED', 'UNREACHABLE'])
+const SILENCES = new Set([
+  'GOSSIP_SPLIT',
+  'NATS_SERVER_MISSING',
+  'NO_LEADER',
+  'NODE_ABSENT',
+  'PARTITION_STALLED',
+])
 
 /**
  * The findings about nodes, NATS, partitions, messages and schedules, the most serious first.
@@ -24,16 +33,35 @@ export function clusterFindings(
   queues: readonly Queue[] = [],
   maxUnconsumedMs = Infinity,
 ): Finding[] {
-  return [
-    ...unreachable.map(unreachableFinding),
-    ...replicationFindings(nodes),
+  const verdict = verdictOf(nodes)
+  const symptoms = [
+    ...unreachable.map((one) => unreachableFinding(one, verdict.witnesses.get(one.node))),
+    ...replicationFindings(nodes, verdict.witnesses),
     ...natsFindings(nodes),
-    ...gossipFindings(nodes),
+    ...gossipFindings(nodes, verdict.witnesses),
     ...nodes.flatMap(nodeFindings),
     ...resourceFindings(nodes),
     ...clockFindings(nodes),
     ...topicFindings(nodes),
     ...flowFindings(nodes, queues, maxUnconsumedMs),
     ...scheduleFindings(nodes),
-  ].toSorted((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level))
+  ]
+  return explained(symptoms, verdict).toSorted(
+    (a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level),
+  )
+}
+
+/** Puts the part at fault first, and withdraws the advice that would take a silent process for a failed one. */
+function explained(symptoms: readonly Finding[], { findings, brokenNetwork }: Verdict): Finding[] {
+  const isOutage = symptoms.some(({ code }) => OUTAGES.has(code))
+  return [
+    ...findings.map((one): Finding =>
+      isOutage && one.level === 'warning' ? { ...one, level: 'error' } : one,
+    ),
+    ...symptoms.map((one) =>
+      brokenNetwork !== undefined && SILENCES.has(one.code)
+        ? { ...one, next: `Repair ${brokenNetwork} first.` }
+        : one,
+    ),
+  ]
 }

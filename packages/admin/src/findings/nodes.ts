@@ -24,17 +24,23 @@ export interface Unreachable {
   readonly isSilent?: boolean
 }
 
-export function unreachableFinding(server: Unreachable): Finding {
+/** @param witnesses the nodes that it does answer. */
+export function unreachableFinding(
+  server: Unreachable,
+  witnesses: readonly string[] = [],
+): Finding {
   const { node, kind, error, isDenied = false, isSilent = false } = server
   const disk = kind === 'nsqd' ? 'a hung disk or frozen volume, ' : ''
+  const elsewhere = `It answers ${listed(witnesses)}, so it is running. Check the way to it from here.`
   const check = isSilent
     ? `It accepts connections, but does not answer. Check for ${disk}a stopped or overloaded process, or no free file descriptors.`
     : `Check that it is running, and that ${node} can be reached from here.`
+  const advice = witnesses.length > 0 ? elsewhere : check
   return {
     code: isDenied ? 'UNAUTHORIZED' : 'UNREACHABLE',
     level: 'error',
     cause: `${kind} ${node} can't be read: ${error}`,
-    next: isDenied ? 'Give a secret that may read statistics, with --nsqd-secret-file.' : check,
+    next: isDenied ? 'Give a secret that may read statistics, with --nsqd-secret-file.' : advice,
     ...(kind === 'nsqd' && { link: nodeLink(node) }),
   }
 }

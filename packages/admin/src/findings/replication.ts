@@ -17,10 +17,17 @@ import type { NodeReport } from './report.ts'
 /** Reaching NATS may take a moment after the start. */
 const STARTING_MS = 20_000
 const REPLICAS = 3
+const NATS_ADVICE = 'Check that two of the three NATS servers are running and can reach each other.'
+/** Nodes notice an outage of NATS up to a heartbeat apart, and report it after 5 s. */
+const WRITING_MS = 4_000
 
-/** @param nodes those that responded to the last sample. */
+/**
+ * @param nodes those that responded to the last sample.
+ * @param running further nodes that are known to respond.
+ */
 export function replicationFindings(
   nodes: readonly Pick<NodeReport, 'address' | 'upMs' | 'replication'>[],
+  running: Pick<ReadonlySet<string>, 'has'> = new Set(),
 ): Finding[] {
   const reports = nodes.flatMap(({ address, upMs, replication }): Replicating[] =>
     replication === undefined ? [] : [{ ...replication, address, upMs }],
@@ -31,7 +38,8 @@ export function replicationFindings(
     ...reports.flatMap(({ adopted, silent }) => [...adopted, ...silent].map(({ from }) => from)),
   ])
   // A node that still responds was paused, or was cut off from NATS only.
-  const isResponding = (address: string): boolean => nodes.some((node) => node.address === address)
+  const isResponding = (address: string): boolean =>
+    running.has(address) || nodes.some((node) => node.address === address)
   const describeFailure = (address: string): string =>
     isResponding(address) ? `${nameOf(address)} was unresponsive.` : `${nameOf(address)} is down.`
   const degraded = [...leaderlessFindings(reports), ...replicaFindings(reports, nameOf)]
@@ -44,7 +52,7 @@ export function replicationFindings(
     ...quorumFindings(reports, nameOf),
     ...degraded,
     ...damaged,
-    ...silentFindings(reports, nameOf, describeFailure),
+    ...silentFindings(reports, nameOf, describeFailure, isResponding),
     ...unreplicatedFindings(reports, nameOf),
     ...reports.flatMap(({ address, adopted }) =>
       [...groupBy(adopted, ({ from }) => from)].map(([from, streams]): Finding => {
@@ -111,7 +119,7 @@ function quorumFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[
       cause:
         `Nothing can be published to replicated topics on ${namesOf(withoutQuorum, nameOf)}: NATS has not acknowledged a write for ` +
         `${waitText(longest)}. Stored messages are still delivered.`,
-      next: quorumAdvice(withoutQuorum),
+      next: quorumAdvice(withoutQuorum, nodes, nameOf),
       link: linkToAll(withoutQuorum),
     })
   }
@@ -122,7 +130,7 @@ function quorumFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[
       cause:
         `Replicated topics are closed on ${namesOf(closed, nameOf)}, to publishers and consumers: NATS has not responded ` +
         `since startup.`,
-      next: quorumAdvice(closed),
+      next: quorumAdvice(closed, nodes, nameOf),
       link: linkToAll(closed),
     })
   }
@@ -140,10 +148,21 @@ function streamNames(streams: NatsSnapshot['streams']): string[] {
 /** A shard or the catalog can lose its quorum while the nodes' own streams keep theirs. */
 function leaderlessFindings(nodes: readonly Replicating[]): Finding[] {
   if (nodes.some(({ state }) => state === 'no quorum')) return []
-  const leaderless = sharedStreams(nodes).filter((one) => one.available_replicas === 0)
+  const all = sharedStreams(nodes)
+  // A node sees no leader if it merely cannot hear it.
+  const led = new Set(all.filter((one) => one.available_replicas > 0).map(({ name }) => name))
+  const leaderless = all.filter(({ name }) => !led.has(name))
   if (leaderless.length === 0) return []
   const cause = `NATS has no quorum for ${listed(streamNames(leaderless))}, so nothing can be written there.`
-  return [{ code: 'NO_QUORUM', level: 'error', cause, next: quorumAdvice(nodes), link: '/nodes' }]
+  return [
+    {
+      code: 'NO_QUORUM',
+      level: 'error',
+      cause,
+      next: `${NATS_ADVICE}${lastErrorOf(nodes)}`,
+      link: '/nodes',
+    },
+  ]
 }
 
 function isDegraded({
@@ -167,18 +186,32 @@ function replicaFindings(all: readonly Replicating[], nameOf: NameOf): Finding[]
     nodes.length > 0 ? `the messages of ${namesOf(nodes, nameOf)}` : listed(streamNames(shared))
   const cause = `Only ${holders} ${held}. The next NATS failure stops publishing to replicated topics.`
   const servers = names.join(', ')
-  let next = `Restart or replace ${servers}.`
+  let next = `Check that ${servers} is running, that its disk works, and that it reaches the other servers.`
   if (names.length === 0)
     next = 'Add the missing server, or set the stream to three replicas with "nats stream edit".'
   else if (nodes.length === 0)
-    next = `Let ${servers} catch up. If it does not, read its log, and restart or replace it.`
+    next = `Let ${servers} catch up. If it does not, read its log, and check its disk and its links.`
   return [{ code: 'NATS_SERVER_MISSING', level: 'warning', cause, next, link: linkToAll(nodes) }]
 }
 
-function quorumAdvice(nodes: readonly Replicating[]): string {
+function quorumAdvice(
+  affected: readonly Replicating[],
+  all: readonly Replicating[],
+  nameOf: NameOf,
+): string {
+  const writing = all.filter(
+    (node) => !affected.includes(node) && (node.last_ok_ms ?? Infinity) < WRITING_MS,
+  )
+  const advice =
+    writing.length === 0
+      ? NATS_ADVICE
+      : `NATS works for ${namesOf(writing, nameOf)}, so check the connection of ${namesOf(affected, nameOf)} to it.`
+  return advice + lastErrorOf(affected)
+}
+
+function lastErrorOf(nodes: readonly Replicating[]): string {
   const error = nodes.map((node) => node.error).find((text) => text !== '')
-  const lastError = error === undefined ? '' : ` The last error: ${error}`
-  return `Check that two of the three NATS servers are running and can reach each other.${lastError}`
+  return error === undefined ? '' : ` The last error: ${error}`
 }
 
 function unreplicatedFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[] {
@@ -214,6 +247,7 @@ function silentFindings(
   nodes: readonly Replicating[],
   nameOf: NameOf,
   describeFailure: (address: string) => string,
+  isResponding: (address: string) => boolean,
 ): Finding[] {
   const adoptedNames = new Set(nodes.flatMap(({ adopted }) => adopted.map(({ home }) => home)))
   const waiting = nodes.flatMap(({ address, silent }) =>
@@ -235,7 +269,9 @@ function silentFindings(
       code: 'NODE_ABSENT',
       level: 'warning',
       cause,
-      next: `Restart ${name}, or wait for that.`,
+      next: isResponding(from)
+        ? `${name} is running. If this lasts, check its connection to NATS.`
+        : `Restart ${name}, or wait for that.`,
     })
     if (streams.some(({ why }) => why === 'due')) {
       return absent(`${describeFailure(from)} Another node is about to adopt its ${messages}.`)

@@ -15,7 +15,15 @@ const STANDBY_LAG_MS = 10_000
 
 /** Empty unless the topic is partitioned. */
 export function partitionsOf(nodes: readonly NodeReport[], topic: string): PartitionSummary[] {
-  return mergePartitions(nodes.flatMap(({ topics }) => partitionSummaries(topics.get(topic) ?? {})))
+  // Of equal reports the last one counts, and a node without a quorum may not know that it has been deposed.
+  const ordered = nodes.toSorted((a, b) => Number(lacksQuorum(b)) - Number(lacksQuorum(a)))
+  return mergePartitions(
+    ordered.flatMap(({ topics }) => partitionSummaries(topics.get(topic) ?? {})),
+  )
+}
+
+function lacksQuorum({ replication }: NodeReport): boolean {
+  return replication?.state === 'no quorum'
 }
 
 export function topicFindings(nodes: readonly NodeReport[]): Finding[] {
@@ -99,24 +107,36 @@ function withoutLeader(partitions: readonly PartitionSummary[]): string {
 /** Partitions that have a leader, and yet do not work for some node. A fault in one direction of a connection looks like this. */
 function stallFindings(nodes: readonly NodeReport[], topic: string): Finding[] {
   const leaders = new Map(partitionsOf(nodes, topic).map((one) => [one.partition, one.leader]))
-  return nodes.flatMap(({ address, topics, upMs }) =>
-    (topics.get(topic)?.partitions ?? []).flatMap((one): Finding[] => {
-      const leader = leaders.get(one.partition)
-      const unseenMs = one.leader === null ? (one.last_known_age_ms ?? upMs) : 0
-      const ms = one.stalled_ms ?? (unseenMs > LEADER_UNSEEN_MS ? unseenMs : undefined)
-      if (!leader || ms === undefined) return []
-      const reason = one.stalled_because ?? `it does not hear from the leader ${leader}`
-      return [
-        {
-          code: 'PARTITION_STALLED',
-          level: 'error',
-          cause: `partition ${one.partition} of ${topic} has been stalled on ${address} for ${waitText(ms)}: ${reason}`,
-          next: `Check the connections of ${listed([...new Set([address, leader])])} to NATS, in both directions. Stopping ${leader} moves the partition to another node.`,
-          link: topicLink(topic),
-        },
-      ]
-    }),
-  )
+  // NO_QUORUM says it once for all the partitions of such a node.
+  return nodes
+    .filter((node) => !lacksQuorum(node))
+    .flatMap(({ address, topics, upMs }) =>
+      (topics.get(topic)?.partitions ?? []).flatMap((one): Finding[] => {
+        const leader = leaders.get(one.partition)
+        const unseenMs = one.leader === null ? (one.last_known_age_ms ?? upMs) : 0
+        const ms = one.stalled_ms ?? (unseenMs > LEADER_UNSEEN_MS ? unseenMs : undefined)
+        if (!leader || ms === undefined) return []
+        const reason = one.stalled_because ?? `it does not hear from the leader ${leader}`
+        return [
+          {
+            code: 'PARTITION_STALLED',
+            level: 'error',
+            cause: `partition ${one.partition} of ${topic} has been stalled on ${address} for ${waitText(ms)}: ${reason}`,
+            next: stallAdvice(nodes, address, leader),
+            link: topicLink(topic),
+          },
+        ]
+      }),
+    )
+}
+
+/** The leader is to blame only by its own account. */
+function stallAdvice(nodes: readonly NodeReport[], address: string, leader: string): string {
+  const isLeaderAtFault =
+    address === leader || nodes.some((node) => node.address === leader && lacksQuorum(node))
+  return isLeaderAtFault
+    ? `Check the connection of ${leader} to NATS, in both directions.`
+    : `Check the connections of ${address} and ${leader} to NATS and to each other, in both directions.`
 }
 
 function handoverFindings(nodes: readonly NodeReport[], topic: string): Finding[] {
@@ -163,7 +183,7 @@ function standbyFindings(nodes: readonly NodeReport[]): Finding[] {
       ...common,
       code: 'STANDBY_BEHIND',
       cause: `${address}, the standby of ${name}, ${progress}: there has been no current copy for ${waitText(lagMs)}`,
-      next: `Let it catch up before you stop ${leader}. If it does not, check its disk and its connection to NATS.`,
+      next: `Let it catch up before any planned work on ${leader}. If it does not, check its disk and its connection to NATS.`,
     }
   })
 }

@@ -101,7 +101,7 @@ describe('findings about replication', () => {
     assert.deepEqual(
       warningsFor(node('b2:4151', { ...degraded, adopted: over }), node('b3:4151', degraded)),
       [
-        'warning: Only two of three NATS servers hold the messages of b2 and b3. The next NATS failure stops publishing to replicated topics. Restart or replace nats-a.',
+        'warning: Only two of three NATS servers hold the messages of b2 and b3. The next NATS failure stops publishing to replicated topics. Check that nats-a is running, that its disk works, and that it reaches the other servers.',
         'done: b1 is down. b2 has delivered all 120,431 adopted messages.',
       ],
     )

@@ -1,6 +1,6 @@
 // The body of `/delivering`, which nsqd writes and the other nodes read.
 
-import { HttpClient } from '@tsq/daemon'
+import { HttpClient, lookUpHost } from '@tsq/daemon'
 
 import { type AskNode, NO_REACH, type Reach } from './reach.ts'
 
@@ -30,6 +30,7 @@ export function askOverHttp(): AskNode {
     requestTimeoutMs: ASK_MS,
     keepAliveMs: KEEP_ALIVE_MS,
     maxResponseBytes: MAX_BODY_BYTES,
+    lookup: lookUpHost,
   })
   return async (address) => {
     try {

@@ -1,7 +1,7 @@
 // The replication state behind `/stats` and `/metrics`.
 
 import type { Topic } from '@tsq/broker'
-import type { NatsSnapshot, ReplicationSnapshot } from '@tsq/admin/stats'
+import type { Diagnosis, NatsSnapshot, ReplicationSnapshot } from '@tsq/admin/stats'
 
 import type { KnownOwner } from './adoption/known-owners.ts'
 import type { ReplicationMetrics, ReplicationTotals } from './metrics.ts'
@@ -31,6 +31,8 @@ export interface ReplicationView {
   readonly replicas?: Replicas | undefined
   /** Undefined until a NATS server has been connected. */
   readonly nats?: NatsSnapshot | undefined
+  /** Undefined unless the node has a problem. Reading it starts the tests for a later request. */
+  readonly diagnosis?: Diagnosis | undefined
   /** The size of this node's replica stream. */
   readonly streamBytes: number
   /** Written here and not acknowledged yet. */
@@ -109,7 +111,7 @@ export function messagesLeft(topics: Iterable<Pick<Topic, 'stats' | 'channels'>>
 
 /** `replication` in `/stats?format=json`. */
 export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot {
-  const { nats } = view
+  const { nats, diagnosis } = view
   return {
     home: view.streamName ?? null,
     state: view.state,
@@ -141,6 +143,7 @@ export function replicationSnapshot(view: ReplicationView): ReplicationSnapshot 
       due_ms: dueMs ?? null,
     })),
     ...(nats && { nats }),
+    ...(diagnosis && { diagnosis }),
     ...(view.cluster && clusterSnapshot(view.cluster)),
   }
 }

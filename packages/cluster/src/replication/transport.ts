@@ -1,8 +1,11 @@
 // What replication and partitioned topics need of NATS. Tests substitute a simulated cluster.
 
+import type { StreamInfo } from '@nats-io/jetstream'
+import type { NatsConnection } from '@nats-io/transport-node'
 import type { Clock } from '@tsq/broker'
 import type { NatsSnapshot } from '@tsq/admin/stats'
 
+import type { NatsAddress } from './nats/nats-server.ts'
 import type { Volume } from './nats/space/server-space.ts'
 import type { ReplicaStreams } from './stream/replica-streams.ts'
 
@@ -20,7 +23,18 @@ export interface Cluster {
   enableReserve?(clock: Clock, nodeId: number, disks?: LocalDisks): void
   /** Checks the servers from `start` until `close`. */
   readonly health?: { readonly snapshot: NatsSnapshot; start(clock: Clock): void }
+  readonly access?: NatsAccess
   close(): Promise<void>
+}
+
+/** The servers themselves, for testing each of them. */
+export interface NatsAccess {
+  readonly servers: readonly NatsAddress[]
+  /** Opens a further connection, which the caller must close. */
+  dial(address: NatsAddress, signal: AbortSignal): Promise<NatsConnection>
+  /** A subject that nodes may use. */
+  subjectOf(name: string): string
+  infoOf(streamName: string): Promise<StreamInfo>
 }
 
 /** This machine's disks, which a NATS server may use too. */

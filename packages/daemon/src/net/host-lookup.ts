@@ -53,6 +53,13 @@ export class HostLookups {
     else done(null, outcome[0]!.address, outcome[0]!.family)
   }
 
+  /** Waits for the resolver however slow it is, in order to test it. Returns the first address, or the error. */
+  async test(host: string): Promise<string | NodeJS.ErrnoException> {
+    const key = `${host} 0 0`
+    const outcome = await (this.#running.get(key) ?? this.#start(key, host, { all: true }))
+    return Array.isArray(outcome) ? outcome[0]!.address : outcome
+  }
+
   #outcomeOf(host: string, { family = 0, hints = 0 }: LookupOptions): Promise<Outcome> {
     const key = `${host} ${family} ${hints}`
     const last = this.#last.get(key)
@@ -81,5 +88,8 @@ export class HostLookups {
   }
 }
 
-/** For names that are looked up again and again. Shared by the whole process, as Node's resolver threads are. */
-export const lookUpHost: LookupFunction = new HostLookups().lookUp
+/** Shared by the whole process, as Node's resolver threads are. */
+export const hostLookups = new HostLookups()
+
+/** For names that are looked up again and again. */
+export const lookUpHost: LookupFunction = hostLookups.lookUp

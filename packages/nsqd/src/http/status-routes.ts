@@ -81,6 +81,15 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
       }),
     },
     statsRoute(nsqd),
+    {
+      method: 'GET',
+      path: '/diagnosis',
+      handle: async (): Promise<ResponseBody<'Diagnosis'>> => {
+        const diagnosis = await nsqd.replication?.diagnose()
+        if (diagnosis !== undefined) return diagnosis
+        throw new HttpError(503, 'NOT_REPLICATED', {}, 'this nsqd has no --replicate-to')
+      },
+    },
   ]
 }
 

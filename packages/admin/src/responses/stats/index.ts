@@ -16,6 +16,7 @@ import {
   text,
   type TypeOf,
 } from '../fields.ts'
+import { DIAGNOSIS } from './diagnosis.ts'
 import { DENIALS, FLOW } from './flow.ts'
 import {
   CHANNEL,
@@ -36,6 +37,15 @@ import {
   SILENT_STREAM,
 } from './replication.ts'
 
+export {
+  isSound,
+  LINK_RESULTS,
+  MAX_TESTED,
+  SLOW_DISK_MS,
+  SLOW_LINK_MS,
+  STUCK_DISK_MS,
+} from './diagnosis.ts'
+export type { Diagnosis, LinkOutcome, NodeLink, ServerLink } from './diagnosis.ts'
 export type {
   DenialsSnapshot,
   DiscardReason,
@@ -226,6 +236,7 @@ export const STATS_SHAPES = {
   NatsStats: NATS,
   NatsServer: NATS_SERVER,
   Loss: LOSS,
+  Diagnosis: DIAGNOSIS,
   GossipStats: annotated(GOSSIP, {
     description:
       "The node's view of the gossip cluster. A node reports it only with `--gossip-address`.",

@@ -12,6 +12,7 @@ import {
   text,
   type TypeOf,
 } from '../fields.ts'
+import { DIAGNOSIS } from './diagnosis.ts'
 
 /** Readers ignore the items of a list beyond these numbers. */
 const MAX_ITEMS = 100
@@ -143,6 +144,7 @@ export const REPLICATION = object(
       MAX_PEERS,
     ),
     nats: ref('NatsStats', NATS),
+    diagnosis: ref('Diagnosis', DIAGNOSIS),
     standing_down: boolean('True if this node leads no shards because it has been tombstoned.'),
     shard_error: text('Why this node could not restore a shard that has no leader.'),
     losses: list(

@@ -9,7 +9,7 @@ import {
   RequestError,
 } from '@nats-io/transport-node'
 
-import type { ClusterTransport, LocalDisks } from '../transport.ts'
+import type { ClusterTransport, LocalDisks, NatsAccess } from '../transport.ts'
 import { type DirectQuery, type NatsResponse, type NatsRequests, reasonOf } from './api.ts'
 import { NatsBus } from './bus.ts'
 import { CatalogBucket } from './catalog-bucket.ts'
@@ -165,6 +165,15 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       return nats
     } finally {
       signal?.removeEventListener('abort', giveUp)
+    }
+  }
+
+  get access(): NatsAccess {
+    return {
+      servers: this.servers,
+      dial: (address, signal) => this.dial(address, signal),
+      subjectOf: (name) => this.#names.busSubject(name),
+      infoOf: async (streamName) => this.streams.info(this.#names.stream(streamName)),
     }
   }
 

@@ -568,6 +568,13 @@ const TABLE = {
       },
       returns: ['Stats', TEXT],
     },
+    'GET /diagnosis': {
+      summary: "Test a replicated node's links and disks",
+      notes:
+        '`tsq status` combines the results of all nodes. The response takes up to 12 s if something fails. See [checks of NATS](operations.md#checks-of-nats).',
+      returns: ['Diagnosis'],
+      errors: NOT_REPLICATED,
+    },
     'GET /metrics': { summary: 'Export Prometheus metrics', returns: [TEXT] },
     'POST /drain': {
       summary: 'Refuse publishes, deliver the backlog, then exit',

@@ -17,7 +17,7 @@ export function replicationStatus(replication: Replication): StatusLabel {
     return {
       tone: 'warn',
       label: '2 of 3 replicas',
-      sentence: `The next NATS failure stops publishing to replicated topics. Restart or replace ${unavailable.join(', ') || 'the missing server'}.`,
+      sentence: `The next NATS failure stops publishing to replicated topics. Check ${unavailable.join(', ') || 'the missing server'}.`,
     }
   }
   const reason = error === '' ? '' : ` The last error: ${error}`

@@ -1,0 +1,279 @@
+// Weighs all nodes' tests of their links and disks, and names the part at fault.
+//
+// A failed test accuses both ends and the network between them, and a node that is cut off accuses
+// everybody else. So the verdict is the smallest part that explains the failures and that no other
+// test clears: a name, a process, a machine, or else single links. Only a process that fails from
+// every side gets the advice to restart it.
+
+import { isSound, SLOW_DISK_MS, SLOW_LINK_MS, STUCK_DISK_MS } from '../../responses/stats/index.ts'
+import { type Finding, groupBy, listed, MAX_NAMED, nodeLink, notChecked } from '../finding.ts'
+import { type Diagnosed, hostOf, type Link, linksOf } from './links.ts'
+
+export interface Verdict {
+  readonly findings: readonly Finding[]
+  /** The part of the network whose failure explains what else goes wrong, such as `the link between a and b`. */
+  readonly brokenNetwork: string | undefined
+  /** For each nsqd that answers other nodes, their addresses. */
+  readonly witnesses: ReadonlyMap<string, readonly string[]>
+}
+
+interface NetworkFault extends Finding {
+  readonly part: string
+}
+
+const unique = (names: readonly string[]): string[] => [...new Set(names)].toSorted()
+const isAnswered = ({ result }: Link): boolean => result === 'ok' || result === 'only small'
+const isTurnedAway = ({ result }: Link): boolean =>
+  ['refused', 'silent', 'rejected'].includes(result)
+
+/** @param nodes those that responded. */
+export function verdictOf(nodes: readonly Diagnosed[]): Verdict {
+  const tested = linksOf(nodes)
+  const answered = tested.filter((one) => one.to.kind === 'nsqd' && isAnswered(one))
+  const witnesses = new Map<string, string[]>()
+  for (const [address, links] of groupBy(answered, ({ to }) => to.address)) {
+    witnesses.set(address, unique(links.map(({ from }) => from.address)))
+  }
+  // An nsqd that has ended or is frozen has findings of its own.
+  const isEnded = ({ to, result }: Link): boolean =>
+    to.kind === 'nsqd' &&
+    result !== 'unreachable' &&
+    !witnesses.has(to.address) &&
+    !nodes.some(({ address }) => address === to.address)
+  const [, running] = split(tested, isEnded)
+  const [untested, known] = split(running, ({ error = '' }) => /maximum.* connections/i.test(error))
+  const [unresolved, resolved] = split(known, ({ result }) => result === 'unresolved')
+  const [down, links] = split(resolved, (one) => isServerDown(one.to.address, resolved))
+  const network = networkFaults(links)
+  const broken = network.filter(({ level }) => level !== 'notice').map(({ part }) => part)
+  // A server that is hard to reach is also late with its writes.
+  const isNatsReached = [...unresolved, ...links].every((one) => !involvesNats(one) || isSound(one))
+  return {
+    findings: [
+      ...serverFindings(down),
+      ...network.map(({ code, level, cause, next }) => ({ code, level, cause, next })),
+      ...nameFindings(unresolved),
+      ...(isNatsReached ? replicaFindings(nodes, down.length > 0) : []),
+      ...nodes.flatMap(diskFindings),
+      ...untested
+        .slice(0, 1)
+        .map(({ error }) =>
+          notChecked('the links to NATS', `${error}.`, "Raise NATS's limit on connections."),
+        ),
+    ],
+    brokenNetwork: broken.length === 0 ? undefined : listed(broken),
+    witnesses,
+  }
+}
+
+function split(links: readonly Link[], test: (link: Link) => boolean): [Link[], Link[]] {
+  return [links.filter(test), links.filter((one) => !test(one))]
+}
+
+function involvesNats({ to }: Link): boolean {
+  return to.kind === 'nats'
+}
+
+/** A cluster may be meant to have slow links, or to forward between its nodes through NATS alone. */
+function levelOf(faults: readonly Link[]): Finding['level'] {
+  return faults.some((one) => involvesNats(one) && one.result !== 'ok') ? 'warning' : 'notice'
+}
+
+// ---- Names and processes ----------------------------------------------------------------------------------------
+
+function namesOf(links: readonly Link[]): string {
+  return listed(unique(links.map(({ to }) => hostOf(to.address))))
+}
+
+function nameFindings(links: readonly Link[]): Finding[] {
+  const byAsker = groupBy(links, ({ from }) => from.machine)
+  return Array.from(groupBy([...byAsker.values()], namesOf), ([names, groups]): Finding => {
+    const all = groups.flat()
+    const askers = listed(unique(all.map(({ from }) => from.machine)))
+    return {
+      code: 'NAME_UNRESOLVED',
+      level: levelOf(all),
+      cause: `${askers} cannot look up ${names}: ${all[0]!.error ?? 'no answer'}.`,
+      next: 'Check the resolver there. A container or pod has its name only while it runs.',
+    }
+  })
+}
+
+/** Its machine answers, the server does not, and that is not the word of one node that reaches nothing. */
+function isServerDown(address: string, links: readonly Link[]): boolean {
+  const clients = links.filter((one) => involvesNats(one) && one.from.kind === 'nsqd')
+  const tests = clients.filter(({ to }) => to.address === address)
+  if (tests.length === 0 || !tests.every(isTurnedAway)) return false
+  const working = clients.filter(isAnswered)
+  if (tests.length > 1 || working.length === 0) return true
+  return working.some(({ from }) => from.address === tests[0]!.from.address)
+}
+
+function serverFindings(links: readonly Link[]): Finding[] {
+  const byServer = [...groupBy(links, ({ to }) => to.address).values()]
+  return Array.from(
+    groupBy(byServer, ([first]) => first!.result),
+    ([result, groups]): Finding => {
+      const all = groups.flat()
+      const servers = listed(unique(all.map(({ to }) => to.name)))
+      const nodes = listed(unique(all.map(({ from }) => from.address)))
+      const finding = { code: 'NATS_SERVER_DOWN', level: 'warning' } as const
+      if (result === 'refused') {
+        const cause = `Nothing listens at ${servers}, as tested from ${nodes}.`
+        return {
+          ...finding,
+          cause,
+          next: 'Start it. If it ends again, read its log and check its disk.',
+        }
+      }
+      if (result === 'rejected') {
+        const cause = `No login at ${servers} succeeds, as tested from ${nodes}: ${all[0]!.error}`
+        return {
+          ...finding,
+          cause,
+          next: 'Read its log, and check its certificate, users and disk.',
+        }
+      }
+      const cause = `Connections to ${servers} open, but get no answer, as tested from ${nodes}.`
+      return {
+        ...finding,
+        cause,
+        next: 'Check for a frozen process or a hung disk there, and then restart it.',
+      }
+    },
+  )
+}
+
+// ---- The network ------------------------------------------------------------------------------------------------
+
+const machinesOf = ({ from, to }: Link): string[] => unique([from.machine, to.machine])
+
+function networkFaults(links: readonly Link[]): NetworkFault[] {
+  const [minor, severe] = split(
+    links.filter((one) => !isSound(one)),
+    (one) => levelOf([one]) === 'notice',
+  )
+  // A link that is slow or closed by design must not hide a machine that has failed.
+  const found = machineFault([...severe, ...minor], links) ?? machineFault(severe, links)
+  const rest = [...severe, ...minor].filter(
+    (one) => !machinesOf(one).includes(found?.machine ?? ''),
+  )
+  const pairs = [...groupBy(rest, (one) => machinesOf(one).join()).values()]
+  return [...(found ? [found] : []), ...pairs.slice(0, MAX_NAMED).map(linkFault)]
+}
+
+function linkFault(faults: readonly Link[]): NetworkFault {
+  const { from, to } = faults[0]!
+  const ends = from.machine === to.machine ? [from.name, to.name] : machinesOf(faults[0]!)
+  const part = `the link between ${listed(ends)}`
+  return {
+    code: 'LINK_FAULT',
+    level: levelOf(faults),
+    cause: `Tests fail on ${part}: ${describe(faults)}.`,
+    next: `Check ${remedyOf(faults)} between them, in both directions. Both ends can keep running.`,
+    part,
+  }
+}
+
+/** The machine that all faults involve, unless what fails there works towards some other machine. */
+function machineFault(
+  faults: readonly Link[],
+  links: readonly Link[],
+): (NetworkFault & { readonly machine: string }) | undefined {
+  const candidates = faults[0] === undefined ? [] : machinesOf(faults[0])
+  for (const machine of candidates) {
+    if (!faults.every((one) => machinesOf(one).includes(machine))) continue
+    const othersIn = (some: readonly Link[]): string[] =>
+      unique(some.flatMap(machinesOf).filter((one) => one !== machine))
+    const roleOf = ({ from, to }: Link): string =>
+      from.kind === 'nats' ? 'route' : `${to.kind} ${from.machine === machine ? 'out' : 'in'}`
+    const roles = new Set(faults.map(roleOf))
+    const [own, foreign] = split(links, (one) => machinesOf(one).includes(machine))
+    const others = othersIn(faults)
+    const alike = own.filter((one) => roles.has(roleOf(one)))
+    if (others.length === 0 || othersIn(alike).length > others.length) continue
+    const toNats = own.filter((one) => roleOf(one) === 'nats out')
+    const lacksNats = toNats.length > 0 && toNats.every((one) => faults.includes(one))
+    const isNatsUp = foreign.some((one) => involvesNats(one) && isSound(one))
+    if (others.length < 2 && !(lacksNats && isNatsUp && toNats.length === faults.length)) continue
+    const doubt = foreign.some(isAnswered)
+      ? 'The links between the others work.'
+      : 'No other node has reported, so all of those may have failed instead.'
+    return {
+      code: 'MACHINE_CUT_OFF',
+      level: levelOf(faults),
+      cause: `Tests fail on the links of ${machine} to ${listed(others)}: ${describe(faults)}. ${doubt}`,
+      next: `Check that ${machine} is up, and check ${remedyOf(faults)} there. Leave the others running.`,
+      part: `the network of ${machine}`,
+      machine,
+    }
+  }
+  return undefined
+}
+
+function symptomOf({ result, ms = 0, error }: Link): string {
+  if (ms >= SLOW_LINK_MS) return 'slow'
+  if (result === 'only small') return 'only small messages pass'
+  if (result === 'rejected') return `no login succeeds (${error})`
+  return result === 'refused' ? 'connections are refused' : 'nothing passes'
+}
+
+function describe(faults: readonly Link[]): string {
+  return Array.from(groupBy(faults, symptomOf), ([symptom, some]) => {
+    const slowest = Math.max(...some.map(({ ms = 0 }) => ms))
+    const what = symptom === 'slow' ? `a round trip takes up to ${slowest} ms` : symptom
+    return `${what} on ${listed(unique(some.map(({ path }) => path)))}`
+  }).join('; ')
+}
+
+function remedyOf(faults: readonly Link[]): string {
+  const symptoms = new Set(faults.map(symptomOf))
+  if (symptoms.has('slow')) return 'latency, load and packet loss'
+  if (symptoms.has('only small messages pass')) return 'the MTU and the bandwidth'
+  return faults.every(({ result }) => result === 'rejected')
+    ? 'certificates and credentials'
+    : 'firewalls and routing'
+}
+
+// ---- Disks ------------------------------------------------------------------------------------------------------
+
+/** @param isOneDown whether a server is down. Its name is then unknown, and it stores nothing either. */
+function replicaFindings(nodes: readonly Diagnosed[], isOneDown: boolean): Finding[] {
+  const all = nodes.flatMap(({ replication }) => replication?.diagnosis ?? [])
+  const servers = all.flatMap((one) => one.servers)
+  const byName = groupBy(
+    all.flatMap((one) => one.replicas),
+    ({ name }) => name,
+  )
+  return [...byName].flatMap(([name, tests]): Finding[] => {
+    const address = servers.find((one) => one.name === name)?.address
+    // The median, since a node that is slow itself finds every server slow.
+    const ms = tests.map((one) => one.ms).toSorted((a, b) => b - a)[Math.floor(tests.length / 2)]!
+    if (ms < SLOW_DISK_MS || (isOneDown && address === undefined)) return []
+    const isStuck = ms >= STUCK_DISK_MS
+    const server = `NATS server ${name}${address === undefined ? '' : ` (${address})`}`
+    return [
+      {
+        code: 'NATS_SERVER_SLOW',
+        level: isStuck ? 'warning' : 'notice',
+        cause: `${server} ${isStuck ? 'has not stored a write within' : 'has stored a write only after'} ${ms} ms${address === undefined ? '' : ', although its links work'}.`,
+        next: 'Unless it is catching up after a start, read its log, and check whether its disk is hung, slow, full or read-only.',
+      },
+    ]
+  })
+}
+
+function diskFindings({ address, replication }: Diagnosed): Finding[] {
+  const ms = replication?.diagnosis?.disk_ms ?? 0
+  if (ms < SLOW_DISK_MS) return []
+  return [
+    {
+      code: 'DISK_SLOW',
+      // A disk may merely be busy. DISK_STALLED reports one that hangs.
+      level: 'notice',
+      cause: `A synced write to the disk of ${address} takes ${ms} ms or more.`,
+      next: 'Check the volume, its other users and the kernel log.',
+      link: nodeLink(address),
+    },
+  ]
+}

@@ -1,0 +1,84 @@
+// What a replicated node finds when it tests its connections and disks.
+
+import { address, choice, integer, list, object, text, type TypeOf } from '../fields.ts'
+
+/** From this round trip on, a link counts as slow. Clusters that span a continent stay below it. */
+export const SLOW_LINK_MS = 250
+/** From this time for one synced write on, a disk counts as slow. */
+export const SLOW_DISK_MS = 500
+/** A node waits this long for such a write. */
+export const STUCK_DISK_MS = 1_500
+/** A node tests at most this many NATS servers, and other nodes. */
+export const MAX_TESTED = { servers: 9, nodes: 50 }
+
+export const LINK_RESULTS = [
+  'ok',
+  'only small',
+  'silent',
+  'rejected',
+  'refused',
+  'unreachable',
+  'unresolved',
+] as const
+
+const outcome = {
+  result: choice(
+    LINK_RESULTS,
+    '`only small` if large messages did not pass, `silent` if the connection opened and got no answer, `rejected` for a TLS or login error, `refused` if nothing listens, `unreachable` if no connection opened, and `unresolved` if the lookup of the name failed or took over a second.',
+  ),
+}
+const details = { ms: integer('The round trip.'), error: text() }
+const ip = text('What the name resolved to.')
+
+const SERVER_LINK = object(
+  { address: address(), ...outcome },
+  { name: text("The server's name, if it answered."), ip, ...details },
+)
+const ROUTE_LINK = object({ from: address(), to: address(), ...outcome }, details)
+const NODE_LINK = object(
+  { node: address("The node's HTTP address."), address: address(), ...outcome },
+  { ip, ...details },
+)
+const REPLICA = object({ name: text(), ms: integer() })
+
+export const DIAGNOSIS = object(
+  {
+    age_ms: integer('The time since the tests ended.'),
+    servers: list(
+      SERVER_LINK,
+      "This node's link to each NATS server, with its `address`, `name`, `result`, round trip in `ms` and `error`.",
+      MAX_TESTED.servers,
+    ),
+    routes: list(
+      ROUTE_LINK,
+      'The link between each two of those servers that work, with `from`, `to`, `result` and `ms`.',
+      MAX_TESTED.servers ** 2,
+    ),
+    nodes: list(
+      NODE_LINK,
+      "This node's link to each port of the other nodes, with `node`, `address`, `result`, `ms` and `error`.",
+      2 * MAX_TESTED.nodes,
+    ),
+    replicas: list(
+      REPLICA,
+      "The servers of this node's replica stream, each with its `name` and how many `ms` it took at least to store a write. Empty if NATS did not tell.",
+      MAX_TESTED.servers,
+    ),
+  },
+  { disk_ms: integer('How long a synced write to the data path took at least.') },
+  {
+    description:
+      'The results of `/diagnosis`. `/stats` has them while the node is cut off, or lacks a quorum or a replica, from some seconds after the first request on.',
+  },
+)
+
+export type Diagnosis = TypeOf<typeof DIAGNOSIS>
+export type ServerLink = TypeOf<typeof SERVER_LINK>
+export type RouteLink = TypeOf<typeof ROUTE_LINK>
+export type NodeLink = TypeOf<typeof NODE_LINK>
+export type LinkOutcome = Omit<RouteLink, 'from' | 'to'>
+
+/** Whether a link passes everything, and quickly. */
+export function isSound({ result, ms = 0 }: LinkOutcome): boolean {
+  return result === 'ok' && ms < SLOW_LINK_MS
+}

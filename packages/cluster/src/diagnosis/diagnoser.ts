@@ -1,0 +1,107 @@
+// Tests what a node depends on, so that `tsq status` can name the part at fault. Nothing runs until
+// somebody asks. See docs/dev/adr/0040-status-from-symptoms.md.
+
+import {
+  type Diagnosis,
+  isSound,
+  LINK_RESULTS,
+  type LinkOutcome,
+  SLOW_DISK_MS,
+} from '@tsq/admin/stats'
+
+import type { NatsAccess } from '../replication/transport.ts'
+import { DiskTest, type OwnStream, testReplicas } from './disks.ts'
+import { type OtherNode, testNodes } from './nodes.ts'
+import { testServers } from './servers.ts'
+
+/** Limits the work that repeated requests can cause. */
+const REUSED_MS = 1_000
+/** While a problem lasts, requests for `/stats` renew the results at this age, and omit them at twice that. */
+const RENEWED_MS = 20_000
+
+export interface Tested {
+  /** Undefined until a NATS server has been connected. */
+  readonly access: NatsAccess | undefined
+  readonly stream: OwnStream | undefined
+  readonly nodes: readonly OtherNode[]
+}
+
+type Results = Omit<Diagnosis, 'age_ms'>
+
+export class Diagnoser {
+  readonly #disk: DiskTest
+  #last: { readonly results: Results; readonly atMs: number } | undefined
+  #running: Promise<void> | undefined
+
+  constructor(dataPath: string) {
+    this.#disk = new DiskTest(dataPath)
+  }
+
+  /** Takes a fraction of a second if everything works, and at most about 12 s. */
+  async run(tested: Tested): Promise<Diagnosis> {
+    if (this.#ageMs > REUSED_MS) {
+      this.#running ??= this.#confirmed(tested)
+        .then((results) => void (this.#last = { results, atMs: performance.now() }))
+        .finally(() => (this.#running = undefined))
+      await this.#running
+    }
+    return { age_ms: this.#ageMs, ...this.#last!.results }
+  }
+
+  /** The last results, for a reader that cannot wait. Renews them for its next request. */
+  recent(tested: Tested, onDefect: (error: unknown) => void): Diagnosis | undefined {
+    const ageMs = this.#ageMs
+    if (ageMs > RENEWED_MS) this.run(tested).catch(onDefect)
+    return ageMs > 2 * RENEWED_MS ? undefined : { age_ms: ageMs, ...this.#last!.results }
+  }
+
+  get #ageMs(): number {
+    return Math.round(performance.now() - (this.#last?.atMs ?? -Infinity))
+  }
+
+  /** A fault counts only if a second test finds it too, since a busy process can fail one. */
+  async #confirmed(tested: Tested): Promise<Results> {
+    const first = await this.#once(tested)
+    return isFlawless(first) ? first : betterOf(first, await this.#once(tested))
+  }
+
+  async #once({ access, stream, nodes: others }: Tested): Promise<Results> {
+    const [links, nodes, replicas, diskMs] = await Promise.all([
+      access && testServers(access),
+      testNodes(others),
+      access && stream && testReplicas(access, stream),
+      this.#disk.run(),
+    ])
+    return { servers: [], routes: [], ...links, nodes, replicas: replicas ?? [], disk_ms: diskMs }
+  }
+}
+
+function isFlawless({ servers, routes, nodes, replicas, disk_ms: diskMs = 0 }: Results): boolean {
+  const times = [diskMs, ...replicas.map(({ ms }) => ms)]
+  return [...servers, ...routes, ...nodes].every(isSound) && Math.max(...times) < SLOW_DISK_MS
+}
+
+/** What the second test covers, each part with the better of its two outcomes. */
+function betterOf(first: Results, second: Results): Results {
+  const diskMs = second.disk_ms && Math.min(first.disk_ms ?? Infinity, second.disk_ms)
+  return {
+    servers: merged(first.servers, second.servers, ({ address }) => address),
+    routes: merged(first.routes, second.routes, ({ from, to }) => `${from} ${to}`),
+    nodes: merged(first.nodes, second.nodes, ({ address }) => address),
+    replicas: merged(first.replicas, second.replicas, ({ name }) => name),
+    disk_ms: diskMs,
+  }
+}
+
+function merged<T extends Partial<LinkOutcome>>(
+  first: readonly T[],
+  second: readonly T[],
+  keyOf: (item: T) => string,
+): T[] {
+  const rankOf = ({ result = 'ok' }: T): number => LINK_RESULTS.indexOf(result)
+  return second.map((later) => {
+    const earlier = first.find((one) => keyOf(one) === keyOf(later)) ?? later
+    const order = rankOf(earlier) - rankOf(later) || (earlier.ms ?? 0) - (later.ms ?? 0)
+    return order < 0 ? earlier : later
+  })
+}

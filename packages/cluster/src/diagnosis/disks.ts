@@ -1,0 +1,100 @@
+// Times one write on this node's disk, and on each server of its replica stream.
+
+import { open, rm } from 'node:fs/promises'
+import path from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { type Diagnosis, STUCK_DISK_MS } from '@tsq/admin/stats'
+
+import type { NatsAccess } from '../replication/transport.ts'
+
+const POLL_MS = 50
+const FILE = 'diagnosis.tmp'
+
+/** The node's own replica stream. */
+export interface OwnStream {
+  readonly name: string
+  /** Resolves once NATS has acknowledged one more record. */
+  write(): Promise<void>
+}
+
+/** Undefined unless it succeeds within {@link STUCK_DISK_MS}. */
+function inTime<T>(work: Promise<T>): Promise<T | undefined> {
+  return Promise.race([
+    work.catch(() => undefined),
+    sleep(STUCK_DISK_MS, undefined, { ref: false }),
+  ])
+}
+
+const since = (startMs: number): number => Math.round(performance.now() - startMs)
+
+export class DiskTest {
+  readonly #file: string
+  /** A disk that hangs must not take one more thread for each test. */
+  #writing: { readonly startMs: number; readonly ms: Promise<number | null> } | undefined
+
+  constructor(dataPath: string) {
+    this.#file = path.join(dataPath, FILE)
+  }
+
+  /** Undefined after an error, which nsqd reports when its own writes meet it. */
+  async run(): Promise<number | undefined> {
+    const { startMs, ms } = (this.#writing ??= { startMs: performance.now(), ms: this.#write() })
+    const result = await inTime(ms)
+    return result === null ? undefined : (result ?? Math.max(since(startMs), STUCK_DISK_MS))
+  }
+
+  async #write(): Promise<number | null> {
+    const startMs = performance.now()
+    try {
+      await using file = await open(this.#file, 'w')
+      await file.write('x')
+      await file.datasync()
+      return since(startMs)
+    } catch {
+      return null
+    } finally {
+      await rm(this.#file, { force: true }).catch(() => undefined)
+      this.#writing = undefined
+    }
+  }
+}
+
+/**
+ * The leader stores a record before it sends it on, and acknowledges it with the faster follower. So
+ * the leader is charged the time until then, and a follower the further time until it has it.
+ */
+export async function testReplicas(
+  access: NatsAccess,
+  stream: OwnStream,
+): Promise<Diagnosis['replicas']> {
+  const startMs = performance.now()
+  const writeMs = await inTime(stream.write().then(() => since(startMs)))
+  const ackedMs = performance.now()
+  const caughtUp = new Map<string, number>()
+  let tested: number | undefined
+  for (;;) {
+    const askedMs = since(ackedMs)
+    const info = await inTime(access.infoOf(stream.name))
+    const { leader, replicas = [] } = info?.cluster ?? {}
+    if (info === undefined || !leader) return []
+    // A distant follower of a busy stream always lacks the newest records.
+    const newer = info.state.last_seq - (tested ??= info.state.last_seq)
+    for (const { name, current, lag = 0 } of replicas) {
+      const hasRecord = current || (lag > 0 && lag <= newer)
+      if (hasRecord && !caughtUp.has(name)) caughtUp.set(name, askedMs)
+    }
+    const isOver =
+      replicas.every(({ name }) => caughtUp.has(name)) || since(ackedMs) >= STUCK_DISK_MS
+    if (isOver) {
+      const followers = replicas.map(({ name }) => ({
+        name,
+        ms: caughtUp.get(name) ?? STUCK_DISK_MS,
+      }))
+      // Without any follower, the leader could not have acknowledged it.
+      const isAlone = replicas.length > 0 && caughtUp.size === 0
+      return isAlone ? followers : [{ name: leader, ms: writeMs ?? STUCK_DISK_MS }, ...followers]
+    }
+    await sleep(POLL_MS)
+  }
+}
