@@ -7,6 +7,8 @@ import { FiniteDisk } from './finite-disk.ts'
 const MIB = 1024 * 1024
 const COUNT = 100
 
+const isLive = (n: number): boolean => n % 5 === 4
+
 // Truncating would remove the last message, which is live. Copying it needs a free block. The only
 // finished messages share their batch with live ones, so overwriting them is not safe in a crash.
 test('without any room to begin, compaction loses nothing and asks for space, which is enough', () => {
@@ -14,7 +16,6 @@ test('without any room to begin, compaction loses nothing and asks for space, wh
   const broker = new ManualBroker(disk, { diskReserve: MIB / 4 })
   const consumer = broker.subscribe(TOPIC, CHANNEL, { msgTimeoutMs: 600_000 })
   const bodies = Array.from({ length: COUNT }, (_, n) => `${n}`.padEnd(1_000))
-  const isLive = (n: number): boolean => n % 5 === 4
   broker.publishMany(TOPIC, bodies)
   broker.advance(3_000)
   const segments = broker.topic(TOPIC).log.segments!
