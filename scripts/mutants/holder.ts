@@ -67,6 +67,7 @@ export const HOLDER_MUTANTS: readonly Mutant[] = [
     'subscription',
     'else if (lease !== undefined)\n',
     'else if (lease?.wasStarted)\n lease.respond(undefined);\n else if (lease !== undefined)\n',
+    RUN_LIMIT,
   ),
   mutant(
     'does not blame a blocked event loop',

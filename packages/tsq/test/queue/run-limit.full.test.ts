@@ -1,4 +1,4 @@
-// What happens to a run that reaches max_run_time.
+// What happens to a run that reaches max_run_time, or is told to stop.
 
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
@@ -145,4 +145,18 @@ test("a consumer with leases goes by the channel's present limit, also for a bat
   await broker.advance(LIMIT_MS + 100, { waitMs: 0 })
   assert.match(errors.join('\n'), /^[^\n]*max_run_time \(20000 ms\)$/)
   assert.ok(signals.every(({ aborted }) => aborted))
+})
+
+test('a run that was told to stop does not finish its job, although its lease has survived', async (t) => {
+  const { queue, runs, started } = await setUp(t, 1)
+  await queue.add(0)
+  await started(1)
+  const { signal, message } = runs[0]!.job
+  // As the holder's own clock does during an outage of nsqd.
+  const { watcher } = message as unknown as { watcher: { abort(reason: Error): void } }
+  watcher.abort(new Error('overdue'))
+  assert.equal(signal.aborted, true)
+  runs[0]!.resolve()
+  await started(2)
+  assert.equal(runs[1]!.job.attempts, 1)
 })
