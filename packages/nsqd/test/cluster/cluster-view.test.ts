@@ -86,6 +86,7 @@ test('/stats and the metrics include the last known backlog, and mark it', async
   for (const { broker, clock, coordinator, replication } of cluster.listening) {
     const lags = new Lags(clock)
     const source: Partial<StatsSource> = {
+      broker,
       topics: broker.list(),
       percentiles: [],
       lags,

@@ -40,7 +40,7 @@ function refusing(failure?: Error): Route {
     refusal: undefined,
     failure: () => failure,
     find: () => undefined,
-    topic: refuse,
+    topicForClient: refuse,
     keepsTraces,
   }
   const flow = { refusals: { failed() {} } }
