@@ -61,6 +61,8 @@ export class Catalog<E extends Entry = TopicEntry> {
   /** The newest value that could be decoded. */
   #newest: (StoredValue & { readonly name: string }) | undefined
   #failingSinceMs = Infinity
+  /** The values that {@link update} is writing. */
+  readonly #writing = new Set<string>()
   #reading: Promise<unknown> = Promise.resolve()
   #nextRead: Promise<void> | undefined
 
@@ -214,8 +216,13 @@ export class Catalog<E extends Entry = TopicEntry> {
       if (stored !== undefined && tried.has(json.stringify(codec, stored))) return
       const entry = structuredClone(this.get(name)) ?? this.#kind.empty(name)
       if (!edit(entry)) return
-      if ((await this.#put(entry, this.revisionOf(name))) === undefined) {
-        tried.add(json.stringify(codec, entry))
+      // Concurrent calls can arrive at the same value. Only the first of them can have stored it.
+      const text = json.stringify(codec, entry)
+      const isFirst = !this.#writing.has(text)
+      this.#writing.add(text)
+      const put = this.#put(entry, this.revisionOf(name))
+      if ((await put.finally(() => isFirst && this.#writing.delete(text))) === undefined) {
+        if (isFirst) tried.add(text)
         continue
       }
       while ((this.get(name)?.version ?? 0) < entry.version && conflicts++ < MAX_CONFLICTS) {
