@@ -61,6 +61,23 @@ for (const where of ['leader', 'relay'] as const) {
   })
 }
 
+// Without it, a client renews a lease only at the address that delivered it, and so loses the lease
+// when that node stays away for longer than a period.
+test('a node of a cluster tells a holder that its leases are valid on the other nodes', async () => {
+  const { relay, pass } = await stage({}, FLAGS)
+  const responses: string[] = []
+  const connection = relay.connect({
+    onResponse: (data) => void responses.push(data.toString()),
+    onMessage: () => undefined,
+    onError: (text) => assert.fail(text),
+    onClosed: () => undefined,
+  })
+  const holder = { lease_holder: '0123456789abcdef', lease_connection: 1 }
+  connection.send('IDENTIFY\n', JSON.stringify({ feature_negotiation: true, ...holder }))
+  await pass(200)
+  assert.equal(JSON.parse(responses[0]!).shares_leases, true)
+})
+
 test('a reclaim through any node ends a lease that never arrived, and costs no attempt', async () => {
   const { relay, other, publish, pass, cluster, channel } = await stage({}, FLAGS)
   const { worker, at, seen } = workerOn(cluster, relay, 2)

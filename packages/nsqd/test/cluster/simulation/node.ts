@@ -25,6 +25,8 @@ const ADOPTION_RESERVE_BYTES = 64 * 1024
 const OPTIONS = {
   ...withDefaults(nsqdOptions, {}, nsqdRules),
   dataPath: '/data',
+  // Nothing dials it. Sessions read it to tell clients that this node is part of a cluster.
+  replicateTo: 'nats://simulated',
   maxBytesPerFile: 8_192,
   msgTimeoutMs: MSG_TIMEOUT_MS,
   adoptStoppedAfterMs: 30_000,
