@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto'
 
 import { type Admin, AdminError, type AdminResult } from '@tsq/admin/api'
+import { canRetryHelp } from '@tsq/daemon/error-codes'
 import type { JobWrite } from '@tsq/outbox'
 
 import { failureOf, type QueueConnector, Unsettled } from './connector.ts'
@@ -86,10 +87,10 @@ export async function cancelJob(
   )
 }
 
-/** Whether an nsqd may have acted on a request that has failed. */
+/** Whether an nsqd may have acted on a request that has failed. A final refusal changes nothing. */
 function mayHaveArrived({ kind, code, message }: AdminResult['failed'][number]): boolean {
   const wasNotSent = code === 'UNREACHABLE' && /connection refused|no such host/.test(message)
-  return kind === 'nsqd' && !wasNotSent
+  return kind === 'nsqd' && !wasNotSent && canRetryHelp(code)
 }
 
 export async function replaceJob(
