@@ -1,6 +1,6 @@
 // Hot: one file being written, from message bodies to synced bytes.
 
-import { fstatSync, ftruncateSync, unlinkSync, writeSync } from 'node:fs'
+import { fdatasyncSync, fstatSync, ftruncateSync, unlinkSync, writeSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 
 import { compress, compressNow, type Compression } from './compression.ts'
@@ -34,6 +34,8 @@ export class ArchiveFile {
   readonly openedAtMs: number
   /** The uncompressed length, including the initial content and unwritten bytes. */
   bytes: number
+  /** What a failed write or sync has left: nothing, exactly what was synced before, or maybe a torn end. */
+  remains: 'nothing' | 'synced' | 'unknown' = 'unknown'
   readonly #handle: FileHandle
   readonly #compression: Compression
   readonly #gzipLevel: number
@@ -127,9 +129,15 @@ export class ArchiveFile {
     const { fd } = this.#handle
     try {
       // An empty file is not a valid compressed one. No other process shares a compressed file.
-      if (this.#compression !== 'none' && this.#syncedSize === 0) unlinkSync(this.path)
-      // Another size means that the file has lines of another writer, which may have finished them.
-      else if (fstatSync(fd).size === this.#size) ftruncateSync(fd, this.#syncedSize)
+      if (this.#compression !== 'none' && this.#syncedSize === 0) {
+        unlinkSync(this.path)
+        this.remains = 'nothing'
+      } else if (fstatSync(fd).size === this.#size) {
+        // Another size means that the file has lines of another writer, which may have finished them.
+        ftruncateSync(fd, this.#syncedSize)
+        fdatasyncSync(fd)
+        this.remains = this.#syncedSize === 0 ? 'nothing' : 'synced'
+      }
     } catch {
       // The file stays as a kill would leave it, and the first error is the one to report.
     }

@@ -77,9 +77,38 @@ export class ArchiveFolder {
   }
 
   /** Syncs and closes a file, and moves it to the output directory. */
-  async finish({ file, name, revision }: OpenArchive): Promise<void> {
-    await file.close()
+  async finish(archive: OpenArchive): Promise<void> {
+    await archive.file.close().catch(async (error: unknown) => {
+      await this.abandon(archive)
+      throw error
+    })
     if (!this.#hasWorkDir) return
+    await this.#move(archive).catch((error: Error) => {
+      this.#reportLeft(archive, error.message)
+      throw error
+    })
+  }
+
+  /**
+   * Closes a file after a failure. No later run moves it, and it may hold finished messages. So it
+   * is moved now if it is known to be whole, and is named in the log otherwise. Never rejects.
+   */
+  async abandon(archive: OpenArchive): Promise<void> {
+    const { file } = archive
+    await file.abandon()
+    if (!this.#hasWorkDir || file.remains === 'nothing') return
+    if (file.remains === 'unknown') this.#reportLeft(archive, 'its end may be incomplete')
+    else await this.#move(archive).catch((error: Error) => this.#reportLeft(archive, error.message))
+  }
+
+  #reportLeft({ file }: OpenArchive, reason: string): void {
+    const { outputDir, logger, subject } = this.#settings
+    logger.error(
+      `${subject}${file.path} may hold finished messages, and no later run moves it to ${outputDir} - ${reason}`,
+    )
+  }
+
+  async #move({ file, name, revision }: OpenArchive): Promise<void> {
     const { outputDir, logger, subject } = this.#settings
     const wanted = path.join(outputDir, withRevision(name, revision))
     logger.info(`${subject}moving finished file ${file.path} to ${wanted}`)

@@ -217,8 +217,8 @@ export class TopicArchiver {
     this.#wake()
     await this.#work
     this.#stalls.reset()
-    // 3. Move the file to the output directory. After a failure it is left as it is.
-    if (this.#hasFailed) await this.#open?.file.abandon()
+    // 3. Move the file to the output directory.
+    if (this.#hasFailed && this.#open !== undefined) await this.#folder.abandon(this.#open)
     else await this.#closeOpen().catch((error: unknown) => this.#settings.onFatal(error))
   }
 }

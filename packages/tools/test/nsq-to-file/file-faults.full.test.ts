@@ -31,8 +31,11 @@ async function archive(
   { gzip, rotateSize, work }: Setup,
   source: FakeSource,
   bodies: readonly string[],
+  errors: string[] = [],
 ): Promise<unknown[]> {
   const failures: unknown[] = []
+  const logger = silentLogger()
+  logger.error = (line: string): void => void errors.push(line)
   const settings = {
     ...withDefaults(nsqToFileOptions, { gzip, rotateSize, filenameFormat: 'a<REV>' }),
     workDir: folder.at(work),
@@ -40,7 +43,7 @@ async function archive(
     maxInFlight: 2,
     isExclusive: gzip,
     compression: gzip ? ('gzip' as const) : ('none' as const),
-    logger: silentLogger(),
+    logger,
     subject: '',
     onFatal: (error: unknown) => void failures.push(error),
   }
@@ -75,6 +78,7 @@ for (const [name, setup] of Object.entries(SETUPS)) {
         using folder = new TempFolder('archive-faults')
         const source = new FakeSource()
         const early: string[] = []
+        const errors: string[] = []
         let failures: unknown[]
         {
           using files = new FaultyFiles(folder.path, injector)
@@ -84,7 +88,7 @@ for (const [name, setup] of Object.entries(SETUPS)) {
             )
             if (!synced.includes(body)) early.push(body.slice(0, 6))
           }
-          failures = await archive(folder, setup, source, BODIES)
+          failures = await archive(folder, setup, source, BODIES, errors)
           assert.deepEqual(files.placedUnsynced, [])
           const isKnownToFail = injector.hasStruck && !injector.isHarmless
           assert.equal(failures.length > 0, isKnownToFail, `reported: ${failures.join()}`)
@@ -107,6 +111,12 @@ for (const [name, setup] of Object.entries(SETUPS)) {
         )
         if (!injector.refuses('remove'))
           assert.deepEqual(empty, [], 'an empty file is not valid gzip')
+        for (const one of files.filter((file) => file.startsWith(`work${path.sep}`))) {
+          if (readFileSync(folder.at(one)).length === 0) continue
+          assert.ok(errors.join().includes(folder.at(one)), `${one} is left without a word`)
+          const isMovable = !errors.join().includes('may be incomplete')
+          if (isMovable) assert.match(errors.join(), / - E[A-Z]+/, 'only a failed move leaves it')
+        }
 
         injector.repair()
         {

@@ -28,7 +28,7 @@ interface Bench extends Disposable {
   readonly output: TempFolder
 }
 
-function start(options: { gzip?: boolean; maxInFlight?: number } = {}): Bench {
+function start(options: { gzip?: boolean; maxInFlight?: number; work?: string } = {}): Bench {
   const output = new TempFolder('archiver')
   const { gzip = false, maxInFlight = 100 } = options
   const settings = withDefaults(nsqToFileOptions, {
@@ -41,7 +41,7 @@ function start(options: { gzip?: boolean; maxInFlight?: number } = {}): Bench {
   const shared = { logger: silentLogger(), subject: '' }
   const folder = new ArchiveFolder({
     ...shared,
-    workDir: output.path,
+    workDir: output.at(options.work ?? '.'),
     outputDir: output.path,
     isExclusive: gzip,
     rotateSize: 0,
@@ -100,6 +100,23 @@ void suite('TopicArchiver', () => {
     assert.deepEqual(bench.source.finished, [])
     assert.deepEqual([...bench.source.returned], ['one', 'two'])
     assert.match(String(bench.failures[0]), /the disk is gone/)
+  })
+
+  void test('after a failure the finished messages still reach the output directory', async (t) => {
+    for (const gzip of [false, true]) {
+      let syncs = 0
+      await interceptSync(t, async () => {
+        if (++syncs > 1) throw new Error('ENOSPC: the disk is full')
+      })
+      using bench = start({ gzip, work: 'work' })
+      bench.source.send('one', 'two')
+      await bench.archiver.close()
+      t.mock.restoreAll()
+      assert.deepEqual([bench.source.finished, bench.failures.length], [['one'], 1])
+      assert.deepEqual(readdirSync(bench.output.at('work')), [])
+      const bytes = readFileSync(bench.output.at(readdirSync(bench.output.path).toSorted()[0]!))
+      assert.equal((gzip ? gunzipSync(bytes) : bytes).toString(), 'one\n')
+    }
   })
 
   void test('a backlog that nsqd sends a few messages at a time is synced batch by batch', async (t) => {
