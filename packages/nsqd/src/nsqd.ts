@@ -26,7 +26,7 @@ import { segmentLimit, shareDescriptors } from './system/descriptors.ts'
 import { Drain } from './drain.ts'
 import { warnOfLostOptions } from './embedded/saved-options.ts'
 import { FlowMonitor } from './flow/monitor.ts'
-import { reportUnfinishedRestore } from './offline/backup/staging.ts'
+import { reportUnfinishedRestore, unfinishedRestoreIn } from './offline/backup/staging.ts'
 import { importAtStart } from './offline/import/at-start.ts'
 import type { HttpHost } from './http/host.ts'
 import { memoryBytes } from './system/memory.ts'
@@ -88,6 +88,8 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   readonly #discovery: Discovery
   readonly #certificates: TlsReloader
   readonly #tls: Certificates
+  /** At the start. Otherwise `/stats` need not ask the disk. */
+  #hadUnfinishedRestore = false
   #statsd: Statsd | undefined
   #closing: Promise<void> | undefined
 
@@ -115,12 +117,13 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     const lock = await lockDataPath(dataPath)
     let nsqd: Nsqd
     try {
-      reportUnfinishedRestore(lock.path, logger)
+      const hadUnfinishedRestore = reportUnfinishedRestore(lock.path, logger)
       await importAtStart(lock, options, logger)
       const resolved = { ...options, dataPath }
       const identity = (): NodeAddresses => nsqd.addresses
       const replication = await replicationFor(resolved, tls.nats, identity, logger)
       nsqd = new Nsqd(resolved, logger, lock, tls, users, { replication, gossip, configured })
+      nsqd.#hadUnfinishedRestore = hadUnfinishedRestore
     } catch (error) {
       await lock.release()
       throw new StartupError(`failed to open data-path: ${explainFailedStart(error as Error)}`, {
@@ -392,6 +395,8 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       flow: this.flow,
       lags: this.lags,
       disk: this.disk,
+      unfinishedRestore: () =>
+        this.#hadUnfinishedRestore ? unfinishedRestoreIn(this.#lock.path) : undefined,
       isAuthUnavailable: this.access.servers?.isUnavailable,
       certificates: certificateExpiries(this.#tls, this.broker.clock.wallMs()),
       replication: this.replication,

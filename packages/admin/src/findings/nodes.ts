@@ -113,6 +113,14 @@ export function nodeFindings({ address, health, node, replication, flow }: NodeR
       'Check the disk; its log names the topics. Restarting nsqd resets this count.',
     )
   }
+  if (node?.unfinished_restore !== undefined) {
+    add(
+      'MESSAGES_LOST',
+      'warning',
+      `A restore into the data path of ${address} did not finish, so it serves nothing of that backup.`,
+      `Run "tsq restore" again into an empty directory, and start an nsqd there. Messages published since are only in the present data path. To end this warning, delete ${node.unfinished_restore}.`,
+    )
+  }
   for (const { what, age_ms: ageMs, recovered, catalog } of replication?.losses ?? []) {
     const cause = `${what}, as ${address} noticed ${waitText(ageMs)} ago.`
     if (recovered) {

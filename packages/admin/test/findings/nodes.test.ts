@@ -130,6 +130,13 @@ test('a node that accepts the connection but does not answer may have a hung dis
   assert.match((await findingFor('/reset')).next, /^Check that it is running/)
 })
 
+test('a restore that did not finish is a warning', () => {
+  const node = { unfinished_restore: '/data/.restoring' }
+  const [found] = nodeFindings(report('a:1', { health: 'OK', node }))
+  assert.deepEqual([found?.code, found?.level], ['MESSAGES_LOST', 'warning'])
+  assert.match(found!.next, /empty directory.*delete .data..restoring/)
+})
+
 test('an outage of the auth servers is an error', () => {
   const [found] = nodeFindings(report('a:1', { health: 'OK', node: { auth_unavailable: true } }))
   assert.deepEqual([found?.code, found?.level], ['AUTH_UNAVAILABLE', 'error'])

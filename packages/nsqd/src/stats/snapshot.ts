@@ -61,6 +61,8 @@ export interface StatsSource {
   readonly disk: DiskSpace
   /** Undefined without auth servers. */
   readonly isAuthUnavailable?: boolean | undefined
+  /** Returns the folder with the files of a restore that did not finish. */
+  readonly unfinishedRestore?: () => string | undefined
   readonly certificates?: NodeSnapshot['certificates']
   /** Undefined without `--replicate-to`. */
   readonly replication:
@@ -236,6 +238,7 @@ function nodeSnapshot({
   upMs,
   certificates = [],
   isAuthUnavailable,
+  unfinishedRestore,
   flow,
 }: StatsSource): NodeSnapshot {
   const { ageMs } = disk
@@ -248,6 +251,7 @@ function nodeSnapshot({
   const unsaved = unsavedFiles(broker)
   const errorCode = codeOf(broker.failure())
   const { freeInodes } = disk
+  const staging = unfinishedRestore?.()
   return {
     memory_bytes: processStats().residentBytes,
     disk_bytes: topics
@@ -271,6 +275,7 @@ function nodeSnapshot({
     ...(lostMessages > 0 && { lost_message_count: lostMessages }),
     ...(unreadable.length > 0 && { unreadable_segments: unreadable }),
     ...(unsaved.length > 0 && { unsaved_files: unsaved }),
+    ...(staging !== undefined && { unfinished_restore: staging }),
     ...(stalledMs >= MIN_STALL_MS && { disk_stalled_ms: stalledMs }),
     ...(!broker.autoCreatesTopics && { auto_create_topics: false }),
     ...(broker.isDraining && { draining: true }),

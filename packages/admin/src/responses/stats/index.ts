@@ -140,6 +140,9 @@ const NODE = object(
       'Up to ten checkpoints and other files whose last write failed, each with its `topic`, `what` it is, the `error` and its `code`.',
       MAX_ITEMS,
     ),
+    unfinished_restore: text(
+      'The folder that an interrupted `tsq restore` has left in the data path. Its topics are not served.',
+    ),
     disk_stalled_ms: integer(
       'For how long the oldest read or sync in progress has had no answer. Present from one second on.',
     ),

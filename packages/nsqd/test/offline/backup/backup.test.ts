@@ -177,7 +177,15 @@ void test('nsqd reports a restore that was killed, but not the remains of a comp
     const dataPath = await temporaryFolder(t)
     write(dataPath, file)
     const log: string[] = []
-    await (await runNsqd(t, { dataPath }, (line) => log.push(line))).close()
+    const nsqd = await runNsqd(t, { dataPath }, (line) => log.push(line))
+    const isInStats = async (): Promise<boolean> =>
+      /"unfinished_restore":"[^"]+restoring"/.test(
+        JSON.stringify(await getJson(nsqd, '/stats?format=json')),
+      )
+    assert.equal(await isInStats(), count === 1, file)
+    fs.rmSync(path.join(dataPath, '.restoring'), { recursive: true })
+    assert.equal(await isInStats(), false)
+    await nsqd.close()
     const reports = log.filter((line) => /ERROR: a restore .* did not finish/.test(line))
     assert.equal(reports.length, count, file)
   }
