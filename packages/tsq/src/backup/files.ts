@@ -1,8 +1,8 @@
 // Reading and writing backup files, and showing the progress.
 
-import { createReadStream, statSync } from 'node:fs'
+import { createReadStream, rmSync, statSync } from 'node:fs'
 import { type FileHandle, mkdtemp, open, rename, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { constants, tmpdir } from 'node:os'
 import path from 'node:path'
 import { pipeline } from 'node:stream/promises'
 
@@ -16,6 +16,7 @@ import { withProgress } from '../common/output.ts'
 export const STANDARD_STREAM = '-'
 const PROGRESS_EVERY_MS = 5_000
 const CHUNK_BYTES = 1024 * 1024
+const ENDING_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 export type WriteChunks = (chunks: AsyncIterable<Buffer>) => Promise<void>
 
@@ -76,6 +77,7 @@ export function sourceOf(file: string): AsyncIterable<Buffer> {
 async function writeAtomically(file: string, chunks: AsyncIterable<Buffer>): Promise<void> {
   const partial = `${file}.${process.pid}.partial`
   const handle = await open(partial, 'ax', 0o600)
+  using _ = removeOnSignal(partial)
   try {
     for await (const chunk of chunks) await handle.appendFile(chunk)
     await handle.sync()
@@ -86,6 +88,25 @@ async function writeAtomically(file: string, chunks: AsyncIterable<Buffer>): Pro
   }
   await using folder = await open(path.dirname(file))
   await folder.sync()
+}
+
+/** Until it is disposed, a signal that ends the process first removes the file. */
+function removeOnSignal(file: string): Disposable {
+  const dispose = (): void => {
+    for (const signal of ENDING_SIGNALS) process.off(signal, end)
+  }
+  const end = (signal: NodeJS.Signals): void => {
+    dispose()
+    try {
+      rmSync(file, { force: true })
+      process.kill(process.pid, signal)
+    } finally {
+      // The first process of a container is not ended by a signal that it does not handle.
+      process.exit(128 + constants.signals[signal])
+    }
+  }
+  for (const signal of ENDING_SIGNALS) process.on(signal, end)
+  return { [Symbol.dispose]: dispose }
 }
 
 /** Without a terminal, as in a scheduled job, prints a line every few seconds. */
