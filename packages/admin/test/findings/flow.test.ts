@@ -73,6 +73,13 @@ test('a stall on a full disk points to the dead letters', () => {
   }
 })
 
+test('a busy key on a node that cannot write points to the disk first', () => {
+  const flow = { stalls: [{ channel: 'c', reason: 'busy_key' }] }
+  assert.match(nextOf(flow, { disk_error_code: 'EACCES' }), /^That node cannot write/)
+  for (const node of [{}, { disk_error_code: 'ENOSPC', disk_full: true }])
+    assert.match(nextOf(flow, node), /^If that takes too long/)
+})
+
 test('a channel without consumers points to its dead letters, if it has any', () => {
   for (const [letters, expected] of [
     [0, /^Start one/],

@@ -98,7 +98,10 @@ const KINDS: Readonly<Record<Exclude<StallReason, 'paused'>, Kind>> = {
   },
   busy_key: {
     why: 'an earlier message with the same key is in flight or waits for a retry',
-    next: () => 'If that takes too long, check its handler.',
+    next: ({ node }) =>
+      hasFailingWrites(node.node)
+        ? 'That node cannot write some files, and a failed message holds its key until its dead letter is on disk. Correct that first; otherwise check the handler.'
+        : 'If that takes too long, check its handler.',
   },
   falling_behind: {
     code: 'FALLING_BEHIND',
@@ -155,6 +158,12 @@ export function stallFindings(
       link: linkOf(first),
     }
   })
+}
+
+/** Not for lack of space, which releases a failed message's key. */
+function hasFailingWrites(node: NodeReport['node']): boolean {
+  if (node?.disk_full === true) return false
+  return node?.disk_error_code !== undefined || (node?.unsaved_files?.length ?? 0) > 0
 }
 
 function kindOf(reason: string): Kind {

@@ -4,6 +4,7 @@ import {
   deadTopicName,
   type DeadLetterSelector,
   DeadLetterQueue,
+  isFull,
   KEPT,
   PublishFailure,
   returnFailed,
@@ -17,7 +18,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 import { messagesReply } from '../peek-routes.ts'
 import { checkUnprotected } from './protection.ts'
-import { withSaveTimeout } from './save-timeout.ts'
+import { saveErrorOf, withSaveTimeout } from './save-timeout.ts'
 
 const listing = paramsOf('GET /dead/list')
 const returning = paramsOf('POST /dead/return')
@@ -96,14 +97,20 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
     ) => Promise<Taken>,
     countOthers: (selector: DeadLetterSelector) => number = () => 0,
   ): Promise<Taken> {
-    const { queue } = queueOf(request, params)
+    const { dead, queue } = queueOf(request, params)
     const selector = selectorIn(request, params)
     const limit = params.limit(request)
     const limitBytes = params.limit_bytes(request)
     const after = params.after(request)
     const isDryRun = params.dry_run(request)
-    if (!isDryRun)
-      return withSaveTimeout(nsqd, take(queue, { ...selector, after }, limit, limitBytes))
+    if (!isDryRun) {
+      const work = take(queue, { ...selector, after }, limit, limitBytes)
+      return withSaveTimeout(nsqd, work, () => {
+        const error = dead && saveErrorOf(dead, (saver) => saver.channelError(KEPT))
+        // On a full disk the removal itself frees the room that its checkpoint needs.
+        return isFull(error) ? undefined : error
+      })
+    }
     const listed = await queue?.list(selector, { limit: 0, maxBytes: 0 })
     const matching = (listed?.left ?? 0) + countOthers(selector)
     const count = Math.min(matching, limit)

@@ -230,3 +230,26 @@ void test('a failed message whose dead letter has no room is counted and returne
   const again = await client.next()
   assert.deepEqual([again.id, again.attempts], [id, 1])
 })
+
+void test('a return or drop whose checkpoint is denied answers with that error', async (t) => {
+  const nsqd = await runNsqd(t)
+  await deadLetterAll(nsqd, ['1', '2'])
+  const { clock } = nsqd.broker
+  const after = clock.after.bind(clock)
+  t.mock.method(clock, 'after', (ms: number, run: () => void) => after(ms / 10, run))
+  t.mock.method(NodeFiles.prototype, 'replaceInSteps', () => {
+    throw Object.assign(new Error('EACCES: refused'), {
+      code: 'EACCES',
+      syscall: 'open',
+      errno: -1,
+    })
+  })
+  for (const verb of ['return', 'drop']) {
+    const { status, body } = await call(
+      nsqd.httpAddress,
+      'POST',
+      `/dead/${verb}?${BILLING}&limit=1`,
+    )
+    assert.match(`${status} ${body}`, /^503 .*NOT_SAVED.*EACCES/, verb)
+  }
+})
