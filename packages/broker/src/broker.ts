@@ -579,7 +579,15 @@ export class Broker implements TopicHost {
     await this.#folders.flush()
     // Messages that could not be written are lost, though some may have been delivered. The next start must know.
     const unsaved = [...this.#topics.values()].filter((topic) => !topic.own.saver.isPersisted)
+    // A failure of the disk counts against every topic, also if its cause is one topic's folder.
+    const { failure } = this.logContext.disk
+    if (failure !== undefined && unsaved.length > 0) {
+      this.logger.error(
+        `DISK: failing at shutdown, so the latest changes of some topics may be lost - ${failure.message}`,
+      )
+    }
     for (const { own } of unsaved) {
+      if (failure !== undefined && own.saver.unsaved.size === 0) continue
       const [cause = own.log.failure] = own.saver.unsaved.values()
       const reason = cause === undefined ? '' : ` - ${cause.message}`
       own.logger.error(`not saved at shutdown, so its latest changes may be lost${reason}`)

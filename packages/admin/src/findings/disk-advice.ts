@@ -6,6 +6,8 @@ import type { NodeReport } from './report.ts'
 import { fullDiskSteps } from './resources.ts'
 
 export const NO_SPACE = 'ENOSPC'
+/** Errors that each file may have for a cause of its own, so that one report does not cover others. */
+export const PER_FILE_CODES: ReadonlySet<string> = new Set(['EACCES', 'EPERM', 'ENOENT', 'EIO'])
 /** Temporary files come and go, so a volume without inodes may report a few. */
 const MIN_FREE_INODES = 16
 /** A file system may refuse writes with this much free space. */

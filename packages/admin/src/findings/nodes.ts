@@ -2,7 +2,7 @@
 
 import { formatSize } from '@tsq/protocol'
 
-import { diskAdvice, NO_SPACE } from './disk-advice.ts'
+import { diskAdvice, NO_SPACE, PER_FILE_CODES } from './disk-advice.ts'
 import { countText, type Finding, groupBy, listed, nodeLink, waitText } from './finding.ts'
 import type { NodeReport } from './report.ts'
 import { FREE_SPACE, isAlmostFull, isOutOfSpace } from './resources.ts'
@@ -75,7 +75,9 @@ export function nodeFindings({ address, health, node, replication, flow }: NodeR
       'Let consumers catch up, retain less, or enlarge the disk.',
     )
   }
-  const unsaved = (node?.unsaved_files ?? []).filter(({ code }) => !isFailing || code !== errorCode)
+  const unsaved = (node?.unsaved_files ?? []).filter(
+    ({ code }) => !isFailing || code !== errorCode || PER_FILE_CODES.has(code),
+  )
   for (const [code, files] of groupBy(unsaved, (file) => file.code)) {
     const names = listed(files.map(({ topic, what }) => `${what} of topic ${topic}`))
     add(

@@ -111,6 +111,21 @@ test('a checkpoint that cannot be saved is an error on a healthy node, and names
   assert.match(found!.next, /owner/)
 })
 
+test('a failing disk hides unsaved files only if it has one cause for all of them', () => {
+  for (const [code, expected] of [
+    ['EACCES', ['DISK_FAILING', 'STATE_UNSAVED']],
+    ['EROFS', ['DISK_FAILING']],
+  ] as const) {
+    const file = { topic: 't', what: 'topic.json', error: 'x', code }
+    const node = { disk_error_code: code, unsaved_files: [file] }
+    const found = nodeFindings(report('a:1', { health: 'NOK - x', node }))
+    assert.deepEqual(
+      found.map((one) => one.code),
+      expected,
+    )
+  }
+})
+
 test('a node that accepts the connection but does not answer may have a hung disk', async (t) => {
   const api = new Api({ requestTimeoutMs: 300 })
   t.after(() => api.close())

@@ -65,6 +65,18 @@ void test('a shutdown names the topics that it could not save', async (t) => {
   assert.match(lines.join(''), /TOPIC\(t\): not saved at shutdown.*EACCES/)
 })
 
+void test("a shutdown does not blame a topic for the failure of another's folder", async (t) => {
+  const { nsqd, lines, heal } = await failingWith(t, 'EACCES')
+  heal()
+  const denied = Object.assign(new Error('EACCES: other'), { code: 'EACCES', syscall: 'open' })
+  nsqd.broker.logContext.disk.failed(denied, () => {
+    throw denied
+  })
+  await nsqd.close()
+  assert.match(lines.join(''), /DISK: failing at shutdown.*EACCES: other/)
+  assert.doesNotMatch(lines.join(''), /not saved at shutdown/)
+})
+
 void test('a cancellation is NOT_SAVED, also when repeated, until it is saved', async (t) => {
   const { nsqd, send, heal } = await failingWith(t, 'EACCES')
   const { clock } = nsqd.broker
