@@ -16,11 +16,12 @@ const UNUSABLE_BYTES = 1024 * 1024
 const OWNER =
   "Correct the owner and permissions of the data path's files and folders, for nsqd's user"
 const MOVED =
-  'Do not restart nsqd yet: it would not find its messages. If its volume was detached, mount it again. If a volume was mounted over its data, unmount that one. nsqd then recovers by itself. Drain it before you change volumes.'
+  'Do not restart nsqd yet: it would not find its messages. If its volume was detached, mount it again. If a volume was mounted over its data, unmount that one. nsqd then recovers by itself. Drain it before you change volumes; that moves no schedules, settings or history.'
+const READ_ONLY =
+  'The volume is read-only. Check the kernel log for the reason. After a file system error, stop nsqd, unmount the volume, repair it (fsck) and mount it again. Otherwise mount it for writing; nsqd then recovers by itself.'
 const BY_CODE: Readonly<Record<string, string>> = {
   EACCES: OWNER,
   EPERM: `${OWNER}, and check for an immutable flag or a security policy`,
-  EROFS: 'The volume is read-only. Check the kernel log for the reason, and mount it for writing',
   EMFILE: 'nsqd has no free file descriptors. Close connections, or raise its limit (ulimit -n)',
   ENFILE: 'The machine has no free file descriptors. Raise fs.file-max, or stop what uses them',
   EDQUOT: "Raise the disk quota of nsqd's user, for blocks or inodes, or let consumers catch up",
@@ -32,6 +33,7 @@ const BY_CODE: Readonly<Record<string, string>> = {
 export function diskAdvice(code: string, node: NodeReport['node']): string {
   if (code === NO_SPACE) return noSpaceAdvice(node)
   if (code === 'ESTALE') return MOVED
+  if (code === 'EROFS') return READ_ONLY
   const steps = Object.hasOwn(BY_CODE, code) ? BY_CODE[code] : 'Free disk space or repair the disk'
   return `${steps}; nsqd then recovers by itself.`
 }

@@ -89,8 +89,8 @@ test('the advice for a failing disk follows its cause', () => {
   for (const [node, expected] of [
     [{ disk_error_code: 'EACCES' }, /owner/],
     [{ disk_error_code: 'EPERM' }, /owner/],
-    [{ disk_error_code: 'EROFS' }, /read-only/],
-    [{ disk_error_code: 'ESTALE' }, /detached, mount it.*over its data, unmount/],
+    [{ disk_error_code: 'EROFS' }, /read-only.*stop nsqd.*fsck.*Otherwise mount it for writing/],
+    [{ disk_error_code: 'ESTALE' }, /detached, mount it.*over its data, unmount.*no schedules/],
     [{ disk_error_code: 'EMFILE' }, /ulimit/],
     [{ disk_error_code: 'EDQUOT', disk_full: true }, /quota/],
     [{ disk_error_code: 'constructor' }, /^Free disk space or repair/],
