@@ -261,6 +261,7 @@ test('replication does not import partitions, and neither imports backups', () =
     'json-codec.ts',
     'replication',
     'partitions',
+    'diagnosis',
     'replication.ts',
     'backup',
     'node.ts',

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { SEED } from '@tsq/testing'
 import * as fc from '@tsq/testing/fast-check'
 
 import { isFatalErrorCode } from '../src/errors.ts'
@@ -15,10 +14,7 @@ import {
 
 test('a token is read back as it was written', () => {
   const token = fc.integer({ min: 0, max: TOKEN_LIMIT - 1 })
-  fc.assert(
-    fc.property(token, (one) => readToken(Buffer.from(`id${formatToken(one)}`), 2) === one),
-    { seed: SEED },
-  )
+  fc.assert(fc.property(token, (one) => readToken(Buffer.from(`id${formatToken(one)}`), 2) === one))
 })
 
 test('only twelve lower-case hex digits are a token', () => {
