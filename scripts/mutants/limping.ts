@@ -119,7 +119,12 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
     'false',
   ),
   lookups('looks up failing names side by side', LOOKUPS, 'this.#failing.then(run)', 'run()'),
-  lookups('starts a lookup for each caller', LOOKUPS, 'running = this.#running.get(key) ?? ', 'running = '),
+  lookups(
+    'starts a lookup for each caller',
+    LOOKUPS,
+    'running = this.#running.get(key) ?? ',
+    'running = ',
+  ),
   lookups(
     'waits for a slow lookup of a known name',
     LOOKUPS,
