@@ -131,12 +131,12 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
   ),
   hungLeader('leaves a slow NATS leader in office', APPENDER, "outcome === 'silent'", 'false'),
   hungLeader(
-    'gives up on a slow NATS leader that leads every stream',
+    'takes a rejection by a slow NATS leader for a sign of health',
     APPENDER,
-    'replaceLeader?.() === true',
-    'replaceLeader?.() !== undefined',
+    'hasResponse || hasTimedOut',
+    'hasTimedOut',
   ),
-  hungLeader('deposes a NATS leader that has just been elected', APPENDER, 'hasTimedOut && ', ''),
+  hungLeader('deposes a NATS leader that has just been elected', APPENDER, 'hasLeader && ', ''),
   reach(
     'sends clients to a node that lacks other shards',
     REACH,
@@ -211,6 +211,12 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
     `${REPLICATION}/nats/slow-leaders.js`,
     'const OTHERS_WORK_MS = 2_000;',
     'const OTHERS_WORK_MS = 1e9;',
+  ),
+  listing(
+    'leaves a slow NATS leader in office if it leads every stream',
+    `${REPLICATION}/nats/slow-leaders.js`,
+    'return leader !== undefined &&',
+    'return false &&',
   ),
   listing(
     'trusts the listing of a replica without a leader',

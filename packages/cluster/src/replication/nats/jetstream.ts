@@ -19,7 +19,7 @@ import { Names } from './names.ts'
 import { ReplicaHealth } from './health/replicas.ts'
 import { type Reserve, StorageFull } from './reserve.ts'
 import { HEALTHY_MS } from './servers/server-choice.ts'
-import { OTHERS_WORK_MS, SlowLeaders } from './slow-leaders.ts'
+import { HANDOVER_REQUEST_MS, SlowLeaders } from './slow-leaders.ts'
 import type { SpaceWatch } from './space/space-watch.ts'
 import { StreamLimit } from './stream-limit.ts'
 import { listStreams, rangeOf } from './stream-list.ts'
@@ -34,8 +34,6 @@ export class JetStreamReplicas implements ReplicaStreams {
   error = ''
   reserve: Reserve | undefined
   space: SpaceWatch | undefined
-  /** When an append to any stream last succeeded. */
-  #taken = { ms: -Infinity }
   #slowLeaders = new SlowLeaders()
 
   readonly health = new ReplicaHealth()
@@ -66,7 +64,6 @@ export class JetStreamReplicas implements ReplicaStreams {
     const shards = new JetStreamReplicas(this.#nats, this.#now, '', this.#maxBytes, this.#logger)
     shards.#isOfShards = true
     shards.#names = this.#names.ofShards
-    shards.#taken = this.#taken
     shards.#slowLeaders = this.#slowLeaders
     return shards
   }
@@ -104,6 +101,7 @@ export class JetStreamReplicas implements ReplicaStreams {
         if (streamName === undefined) continue
         views.push(viewOf(streamName, stream))
         clusters.set(streamName, stream.cluster)
+        this.#slowLeaders.listed(stream.config.name, stream.cluster?.leader)
         this.#measure(streamName, stream)
       }
       for (const name of leaderless) {
@@ -203,20 +201,19 @@ export class JetStreamReplicas implements ReplicaStreams {
       firstFrom: (number) => this.#records(streamName).firstFrom(number),
       reconnect: () => {
         // One leaderless stream must not drop the connection that the other streams use.
-        if (this.#now() - this.#taken.ms >= HEALTHY_MS) this.#nats.reconnect()
+        if (this.#now() - this.#slowLeaders.acknowledgedMs >= HEALTHY_MS) this.#nats.reconnect()
       },
       replaceLeader: () => {
-        // If all streams stall, their leaders are not at fault, and might hand over to a worse one.
-        if (this.#now() - this.#taken.ms >= OTHERS_WORK_MS) return false
-        this.#replaceLeader(this.#names.stream(streamName))
-        return true
+        const stream = this.#names.stream(streamName)
+        if (this.#slowLeaders.isAtFault(stream, this.#now())) this.#replaceLeader(stream)
       },
     }
   }
 
-  /** A failure changes nothing: the stream stays slow, and the request is made again. */
   #replaceLeader(stream: string): void {
-    this.#nats.request(`$JS.API.STREAM.LEADER.STEPDOWN.${stream}`, '').catch(() => undefined)
+    const subject = `$JS.API.STREAM.LEADER.STEPDOWN.${stream}`
+    const request = (): Promise<Buffer> => this.#nats.request(subject, '', {}, HANDOVER_REQUEST_MS)
+    this.#slowLeaders.replace(stream, this.#now(), request)
   }
 
   lastOwner(streamName: string): Promise<StoredRecord | undefined> {
@@ -250,6 +247,7 @@ export class JetStreamReplicas implements ReplicaStreams {
       : this.#names.recordSubject(streamName)
     const stream = this.#names.stream(streamName)
     const startMs = this.#now()
+    this.#slowLeaders.writing(stream, startMs)
     const headers = {
       'Nats-Expected-Stream': stream,
       'Nats-Expected-Last-Sequence': String(last),
@@ -258,8 +256,7 @@ export class JetStreamReplicas implements ReplicaStreams {
     try {
       const response = parseResponse(await this.#nats.request(subject, record, headers))
       number = (response as { readonly seq: number }).seq
-      this.#taken.ms = this.#now()
-      if (this.#slowLeaders.acknowledged(stream, record.length, startMs, this.#taken.ms)) {
+      if (this.#slowLeaders.acknowledged(stream, record.length, startMs, this.#now())) {
         this.#replaceLeader(stream)
       }
       this.#limits.get(streamName)?.appended(record.length)

@@ -21,7 +21,7 @@ const SMALL_BYTES = 64 * 1024
 const SLOW_BYTES_PER_MS = 128
 const MAX_TRANSFER_MS = 2_000
 
-/** `silent` means that some server takes the requests for the stream, and answers none in time. */
+/** `silent` means that some server takes the requests for the stream, and does not tell in time what it has stored. */
 type Outcome = 'there' | 'unknown' | 'silent' | 'unexplained' | 'gone'
 
 type Withdrawal = Pick<AbortSignal, 'aborted'>
@@ -98,7 +98,6 @@ export class FencedAppender {
         : Math.min(record.length / SLOW_BYTES_PER_MS, MAX_TRANSFER_MS)
     let timeoutMs = RESPONSE_MS + transferMs
     let unexplained = 0
-    let hasAskedLeader = false
     let cancelReconnect: (() => void) | undefined
     try {
       while (!this.#isClosed) {
@@ -109,7 +108,7 @@ export class FencedAppender {
         timeoutMs = RETRY_MS
         if (outcome === 'there') return
         // A leader whose disk is slow still sends its heartbeats, so NATS elects no other.
-        if (outcome === 'silent') hasAskedLeader ||= this.#stream.replaceLeader?.() === true
+        if (outcome === 'silent') this.#stream.replaceLeader?.()
         if (outcome === 'gone') {
           if (isClaim) throw new StreamLost('the replica stream was deleted')
           // Switching servers would not help.
@@ -159,7 +158,9 @@ export class FencedAppender {
       found = await this.#withTimeout(this.#stream.firstFrom(expected), findMs)
     } catch (error) {
       if (error instanceof StreamGone) return 'gone'
-      return hasTimedOut && error instanceof NoAnswer ? 'silent' : 'unknown'
+      // A leader that is still storing the first copy of a record rejects the later ones at once.
+      const hasLeader = hasResponse || hasTimedOut
+      return hasLeader && error instanceof NoAnswer ? 'silent' : 'unknown'
     }
     if (found === undefined) return hasResponse ? 'unexplained' : 'unknown'
     // A later record also means a new owner, which has purged the record at the expected position.

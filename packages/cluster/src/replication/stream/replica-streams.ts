@@ -76,10 +76,10 @@ export interface RecordStream {
   /** Tries another server. */
   reconnect(): void
   /**
-   * Asks the stream's NATS leader to hand over to another server, unless no other stream works either.
-   * Returns whether it has asked. The outcome is unknown.
+   * Asks the stream's NATS leader to hand over to another server, unless the streams of other servers
+   * stall too, or an earlier request may still be queued. The outcome is unknown.
    */
-  replaceLeader?(): boolean
+  replaceLeader?(): void
 }
 
 /** The streams of a JetStream cluster. Tests substitute an in-memory one. Every call throws if there is no response. */

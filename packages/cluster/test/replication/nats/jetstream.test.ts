@@ -116,15 +116,48 @@ test('one unresponsive stream does not drop the connection of the others', async
   assert.equal(reconnects, 1)
 })
 
-test("a silent stream's leader is asked to hand over only while other streams take writes", async () => {
+test("a silent stream's leader is asked to hand over while other streams take writes", async () => {
   let now = 0
   const subjects: string[] = []
   const request = async (subject: string) => (subjects.push(subject), Buffer.from('{"seq":1}'))
   const replicaStreams = new JetStreamReplicas({ ...natsWith([]), request }, () => now)
   await replicaStreams.stream('7_well').append(Buffer.alloc(24), 0)
-  for (now of [1_000, 3_000]) replicaStreams.ofShards().stream('0').replaceLeader!()
+  for (now of [1_000, 3_000]) {
+    replicaStreams.ofShards().stream('0').replaceLeader!()
+    await Promise.resolve()
+  }
   assert.deepEqual(subjects.slice(1), ['$JS.API.STREAM.LEADER.STEPDOWN.TSQSHARD_0'])
 })
+
+for (const [leaders, expected] of [
+  [['slow', 'slow', 'other'], 1],
+  [['slow', 'other', 'slow'], 0],
+] as const) {
+  test(`when all writes stall, a leader of ${expected ? 'them all hands over' : 'only some stays'}`, async () => {
+    const streams = leaders.map((leader, shard) => ({
+      config: { name: `TSQSHARD_${shard}` },
+      state: { messages: 1, bytes: 1, first_seq: 1, last_seq: 1 },
+      cluster: { leader },
+    }))
+    const listing = Buffer.from(JSON.stringify({ total: 3, limit: 256, streams }))
+    const subjects: string[] = []
+    const request = (subject: string) =>
+      subject.endsWith('LIST')
+        ? Promise.resolve(listing)
+        : new Promise<Buffer>(() => subjects.push(subject))
+    let now = 0
+    const shards = new JetStreamReplicas({ ...natsWith([]), request }, () => now).ofShards()
+    const write = (shard: string) => void shards.stream(shard).append(Buffer.alloc(24), 1)
+    // This node no longer leads shard 2.
+    write('2')
+    now = 10_000
+    for (const shard of ['0', '1']) write(shard)
+    await shards.list()
+    now = 13_000
+    shards.stream('0').replaceLeader!()
+    assert.equal(subjects.filter((subject) => subject.includes('STEPDOWN')).length, expected)
+  })
+}
 
 test('a shard near its max_bytes refuses publishes, and the other shards do not', async () => {
   const limit = 1_000

@@ -19,3 +19,23 @@ for (const [situation, tookMs, otherMs, bytes, expected] of [
     assert.deepEqual(verdicts, expected)
   })
 }
+
+for (const [outcome, response, expected] of [
+  ['has its response is repeated after the next write', () => Promise.resolve(), [0, 19]],
+  [
+    'may still be queued is repeated after 20 s',
+    () => Promise.reject(new Error('closed')),
+    [0, 20],
+  ],
+] as const) {
+  test(`a request for a handover that ${outcome}`, async () => {
+    const leaders = new SlowLeaders()
+    const asked: number[] = []
+    for (const second of [0, 5, 19, 20]) {
+      if (second === 19) leaders.writing('stream', 16_000)
+      leaders.replace('stream', second * 1_000, () => (asked.push(second), response()))
+      await Promise.resolve()
+    }
+    assert.deepEqual(asked, expected)
+  })
+}

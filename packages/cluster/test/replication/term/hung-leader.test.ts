@@ -43,34 +43,25 @@ test('a record that a former leader rejects, and the present one stores, is soon
 
 const never = (): Promise<never> => new Promise(() => undefined)
 const noResponders = (): Promise<never> => Promise.reject(new Error('no responders'))
+const nothing = async (): Promise<undefined> => undefined
 
-for (const [situation, append, firstFrom, expected] of [
-  ['answers neither a write nor a read', never, never, 1],
-  ['has lost a write, and answers reads', never, async () => undefined, 0],
-  ['is being elected', noResponders, never, 0],
+for (const [situation, append, firstFrom, isAsked] of [
+  ['answers neither a write nor a read', never, never, true],
+  ['rejects the copies of a record that it is storing, and answers no read', nothing, never, true],
+  ['has lost a write, and answers reads', never, nothing, false],
+  ['is being elected', noResponders, never, false],
 ] as const) {
-  test(`a NATS leader that ${situation} is ${expected ? 'once' : 'not'} asked to hand over`, async () => {
+  test(`a NATS leader that ${situation} is ${isAsked ? 'repeatedly' : 'not'} asked to hand over`, async () => {
     const timeline = new Timeline()
     let requests = 0
-    const stream = { append, firstFrom, reconnect() {}, replaceLeader: () => ++requests > 0 }
+    const stream = { append, firstFrom, reconnect() {}, replaceLeader: () => void requests++ }
     void new FencedAppender(stream, new ProcessClock(timeline), 0).write(heartbeatOf(1))
-    await timeline.pass(2_500)
+    await timeline.pass(1_900)
     assert.equal(requests, 0)
-    await timeline.pass(20_000)
-    assert.equal(requests, expected)
+    await timeline.pass(4_000)
+    assert.equal(requests, isAsked ? 2 : 0)
   })
 }
-
-test('a silent leader of all streams is asked to hand over as soon as another stream works', async () => {
-  const timeline = new Timeline()
-  const othersWorkAtMs = timeline.now + 8_000
-  const askedMs: number[] = []
-  const replaceLeader = () => timeline.now >= othersWorkAtMs && askedMs.push(timeline.now) > 0
-  const stream = { append: never, firstFrom: never, reconnect() {}, replaceLeader }
-  void new FencedAppender(stream, new ProcessClock(timeline), 0).write(heartbeatOf(1))
-  await timeline.pass(20_000)
-  assert.deepEqual(askedMs, [othersWorkAtMs + 1_000])
-})
 
 test('a change of the catalog that is likewise both rejected and stored is made once', async () => {
   const memory = new MemoryCatalog()

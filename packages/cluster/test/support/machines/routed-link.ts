@@ -3,8 +3,8 @@ import { HostLookups } from '@tsq/daemon'
 import type { ProcessClock } from '@tsq/testing/simulation'
 
 import { HEALTHY_MS, ServerChoice } from '../../../src/replication/nats/servers/server-choice.ts'
-import { OTHERS_WORK_MS, SlowLeaders } from '../../../src/replication/nats/slow-leaders.ts'
-import type { ReplicaStreams } from '../../../src/replication/stream/replica-streams.ts'
+import { SlowLeaders } from '../../../src/replication/nats/slow-leaders.ts'
+import type { ReplicaStreams, StreamView } from '../../../src/replication/stream/replica-streams.ts'
 import {
   type Bus,
   type BusHandler,
@@ -35,7 +35,6 @@ export class RoutedLink implements Bus {
   readonly #lookups: HostLookups
   readonly #handlers = new Map<string, BusHandler>()
   readonly #slowLeaders = new SlowLeaders()
-  #appendedMs = -Infinity
 
   constructor(machines: Machines, machine: number, clock: ProcessClock, logger: Logger) {
     const { nats, servers } = machines
@@ -121,9 +120,11 @@ export class RoutedLink implements Bus {
   }
 
   #stepDown(group: string): void {
-    this.#call<void>(0, (entry, respond) =>
-      this.#machines.jetStream.stepDown(entry, group, respond),
-    ).catch(() => undefined)
+    this.#slowLeaders.replace(group, this.#clock.now(), () =>
+      this.#call<void>(0, (entry, respond) =>
+        this.#machines.jetStream.stepDown(entry, group, respond),
+      ),
+    )
   }
 
   #readDirect<T>(group: string, run: () => Promise<T>, bytesOf: (result: T) => number): Promise<T> {
@@ -157,13 +158,15 @@ export class RoutedLink implements Bus {
       const run = () => streams.stream(name).append(record, expected)
       const last = () => streams.byName.get(name)?.last ?? expected
       const startMs = this.#clock.now()
+      this.#slowLeaders.writing(groupOf(name), startMs)
       const condition = { expected, last, conflict: undefined }
       const number = await this.#call<number | undefined>(record.length, (entry, respond) =>
         jetStream.publish(entry, groupOf(name), record.length, run, respond, condition),
       )
       if (number === undefined) return undefined
-      this.#appendedMs = this.#clock.now()
-      if (this.#slowLeaders.acknowledged(groupOf(name), record.length, startMs, this.#appendedMs)) {
+      if (
+        this.#slowLeaders.acknowledged(groupOf(name), record.length, startMs, this.#clock.now())
+      ) {
         this.#stepDown(groupOf(name))
       }
       return number
@@ -177,8 +180,17 @@ export class RoutedLink implements Bus {
           () => streams.peek(name),
           ({ last }) => last?.record.length ?? 0,
         ),
-      list: () =>
-        this.#call(0, (entry, respond) => jetStream.list(entry, streams, groupOf, respond)),
+      list: async () => {
+        const views = await this.#call<StreamView[]>(0, (entry, respond) =>
+          jetStream.list(entry, streams, groupOf, respond),
+        )
+        for (const { streamName } of views.filter(({ hasLeader }) => hasLeader)) {
+          const group = jetStream.group(groupOf(streamName))
+          const leader = group.leaders.find((one) => group.isCurrent(one))
+          this.#slowLeaders.listed(groupOf(streamName), leader?.server.name)
+        }
+        return views
+      },
       create: (...args) => this.#change(META, () => streams.create(...args)),
       delete: (name) => this.#change(META, () => streams.delete(name)),
       purge: (name, number) => this.#change(groupOf(name), () => streams.purge(name, number)),
@@ -201,12 +213,12 @@ export class RoutedLink implements Bus {
           )
         },
         reconnect: () => {
-          if (this.#clock.now() - this.#appendedMs >= HEALTHY_MS) this.choice.leave()
+          if (this.#clock.now() - this.#slowLeaders.acknowledgedMs >= HEALTHY_MS)
+            this.choice.leave()
         },
         replaceLeader: () => {
-          if (this.#clock.now() - this.#appendedMs >= OTHERS_WORK_MS) return false
-          this.#stepDown(groupOf(name))
-          return true
+          if (this.#slowLeaders.isAtFault(groupOf(name), this.#clock.now()))
+            this.#stepDown(groupOf(name))
         },
       }),
     }
