@@ -1,5 +1,5 @@
 // Compares the rate at which Queue processes no-op jobs with another checkout's:
-// node bench/dist/jobs/compare.js <built checkout>
+// node bench/dist/jobs/compare.js <built checkout> [part of a name]
 //
 // Each side has its own client and its own nsqd, and its client runs in a process of its own.
 
@@ -20,6 +20,8 @@ const LIBRARY = 'packages/tsq/dist/src/index.js'
 const LEAD = 6
 const MIN_RATIO = 0.9
 const BULK = 1_000
+/** Until V8 has compiled the code for a second worker too, a run takes up to four times as long. */
+const WARM_UP_RUNS = 5
 const WORKLOADS = [
   { name: 'nsqd, concurrency 100', isEmbedded: false, concurrency: 100, count: 40_000 },
   { name: 'nsqd, concurrency 1', isEmbedded: false, concurrency: 1, count: 5_000 },
@@ -46,7 +48,7 @@ async function serve(checkout: string, workload: Workload, where: string): Promi
     await done
     return ((performance.now() - startedAtMs) * 1_000) / count
   }
-  await run()
+  for (let i = 0; i < WARM_UP_RUNS; i++) await run()
   process.on('message', () => void run().then((micros) => process.send!(micros)))
   process.on('disconnect', () => process.exit())
   process.send!(0)
@@ -83,9 +85,9 @@ function rate(micros: number): string {
   return Math.round(1e6 / micros).toLocaleString('en-US')
 }
 
-async function report(baseline: string): Promise<void> {
+async function report(baseline: string, only: string): Promise<void> {
   const checkouts: Record<Side, string> = { baseline, current: ROOT }
-  for (const workload of WORKLOADS) {
+  for (const workload of WORKLOADS.filter(({ name }) => name.includes(only))) {
     const result = await compare((side) => runsIn(checkouts[side], workload), LEAD)
     const ratio = 1 / result.ratio
     const rates = `${rate(result.current)} jobs/s here, ${rate(result.baseline)} there`
@@ -97,8 +99,9 @@ async function report(baseline: string): Promise<void> {
 
 const [first = '', second = ''] = process.argv.slice(2)
 if (first === '--serve') await serve(...(JSON.parse(second) as Parameters<typeof serve>))
-else if (first !== '' && existsSync(path.join(first, LIBRARY))) await report(path.resolve(first))
+else if (first !== '' && existsSync(path.join(first, LIBRARY)))
+  await report(path.resolve(first), second)
 else {
-  process.stderr.write('Usage: node bench/dist/jobs/compare.js <built checkout>\n')
+  process.stderr.write('Usage: node bench/dist/jobs/compare.js <built checkout> [part of a name]\n')
   process.exitCode = 2
 }
