@@ -36,6 +36,13 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     caughtBy: SIMULATION,
   },
   {
+    name: 'leases, rule 2: a run of FINs checks only its first token',
+    file: 'nsqd/dist/src/session/commands/fin.js',
+    text: 'let i = TOKEN_AT;',
+    replacement: 'let i = LF_AT;',
+    caughtBy: 'packages/nsqd/test/session/leases.test.ts',
+  },
+  {
     name: 'leases, rule 2: a holder is not told of a lost lease',
     file: 'broker/dist/src/joined/held-leases.js',
     text: "this.#sender.refused(lease, mayExist ? outcome : 'lost');",

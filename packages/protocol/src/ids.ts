@@ -96,6 +96,19 @@ export function readSequenceBits(source: Uint8Array, offset: number, prefix: num
   return high * 0x100000 + low
 }
 
+/** The ids of neighbouring messages mostly differ in no more than this many last digits. */
+export const ID_TAIL_BYTES = 4
+
+/** The value of the last digits of the id at `offset`; -1 if one is not a lower-case hex digit. */
+export function readIdTail(source: Uint8Array, offset: number): number {
+  const at = offset + MESSAGE_ID_BYTES - ID_TAIL_BYTES
+  const a = NIBBLE[source[at]!]!
+  const b = NIBBLE[source[at + 1]!]!
+  const c = NIBBLE[source[at + 2]!]!
+  const d = NIBBLE[source[at + 3]!]!
+  return ((a | b | c | d) & 0x80) === 0 ? (a << 12) | (b << 8) | (c << 4) | d : -1
+}
+
 /**
  * The sequence number nearest to `reference` whose low 40 bits are `bits`. Correct when the number is within 2^39 of
  * the reference, which holds for every queued or in-flight message.

@@ -38,6 +38,8 @@ export {
   idPrefix,
   NODE_ID_LIMIT,
   readIdPrefix,
+  ID_TAIL_BYTES,
+  readIdTail,
   readSequence,
   readSequenceBits,
   SEQUENCE_MODULUS,

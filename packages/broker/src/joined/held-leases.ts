@@ -53,6 +53,16 @@ export class HeldLeases {
     this.#routeFor(lease, outcome)?.finish(lease)
   }
 
+  /** Whether the leases are probably those of the node's own log, which alone takes runs. */
+  get takesRuns(): boolean {
+    return this.#channel.joined === undefined && this.#route === undefined
+  }
+
+  /** See `Leases.finishRun`. */
+  finishRun(source: Buffer, offset: number, stride: number, count: number): number {
+    return this.#channel.leases.finishRun(source, offset, stride, count)
+  }
+
   requeue(source: Buffer, offset: number, delayMs: number, kind: RequeueKind): void {
     const outcome = this.#tryAll((leases) => leases.requeue(source, offset, delayMs, kind))
     if (outcome === 'done') return

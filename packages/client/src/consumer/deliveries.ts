@@ -199,9 +199,10 @@ export class Deliveries {
  * settled instead.
  */
 function keepWaiting(message: Message, nowMs: number, touchAfter: number): boolean {
-  if (isLost(message, nowMs)) message.drop()
+  const used = message.timeoutUsed(nowMs)
+  if (used >= 1 || message.isStale) message.drop()
   else if (message.hasWaitedTooLong(nowMs)) message.returnUnread()
-  else if (message.timeoutUsed(nowMs) > touchAfter) message.touch()
+  else if (used > touchAfter) message.touch()
   return !message.hasResponded
 }
 

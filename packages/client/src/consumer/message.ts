@@ -27,6 +27,8 @@ export interface HeldLease extends WatchedSource {
   readonly loss: Error | undefined
   readonly blocked: Error | undefined
   wasStarted: boolean
+  /** Call right before the response, if the time of `performance.now()` is at hand. */
+  willRespond(nowMs: number): void
   /** @param command the REQ to send; undefined for FIN. */
   respond(command: Buffer | undefined): void
   /** The error for a lease that has run out of time, if a blocked event loop is the cause. */

@@ -7,6 +7,7 @@ import {
   encodeRdy,
   encodeRenew,
   encodeSub,
+  LEASE_BYTES,
   MESSAGE_HEADER_BYTES,
   RESPONSE_LEASE,
   RESPONSE_RENEWED,
@@ -46,6 +47,9 @@ const REFUSALS = new Map<string, 'lost' | 'elsewhere'>([
  * are delivered again.
  */
 const FLOOD_SLACK = 10_000
+const LEASE_FIN_BYTES = FIN.length + LEASE_BYTES + 1
+/** Fewer are not worth a system call of their own. */
+const MIN_EARLY_FINS = 25
 const CLOSE_GRACE_MS = 10
 /** NSQ converts a delay to nanoseconds in 64 bits. */
 const MAX_DELAY_MS = 9e12
@@ -109,6 +113,11 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   readonly #hasRequeueFlags: boolean
   readonly #hasDeadLetters: boolean
   #highestReady = 0
+  /**
+   * Once the FINs for half of RDY are buffered, they are sent without waiting for the end of the
+   * turn. nsqd then fetches the next jobs while this process ends the other half.
+   */
+  #flushBytes = Infinity
   /** The messages of one read share their buffer and their time of arrival. */
   #lastRead: Buffer | undefined
   #lastReadAtMs = 0
@@ -213,6 +222,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
 
   sendReady(count: number): void {
     if (count > this.#highestReady) this.#highestReady = count
+    const isWorthIt = count >= 2 * MIN_EARLY_FINS && this.#connection.address.embedded === undefined
+    this.#flushBytes = isWorthIt ? Math.ceil(count / 2) * LEASE_FIN_BYTES : Infinity
     this.#connection.commandBuffer.bytes(encodeRdy(count))
   }
 
@@ -253,6 +264,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     if (lease !== undefined) lease.respond(undefined)
     else if (!this.isClosed) this.#connection.commandBuffer.withMessageId(FIN, buffer, idStart)
     this.#settle(message, true)
+    if (lease !== undefined && this.#connection.commandBuffer.unsentBytes >= this.#flushBytes)
+      this.flush()
   }
 
   requeue(

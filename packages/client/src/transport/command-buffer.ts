@@ -26,7 +26,8 @@ export class CommandBuffer {
   #view = viewOf(this.#chunk)
   /** The buffer of the last message id. Consecutive responses usually share it. */
   #idSource: Buffer | undefined
-  #idView = this.#view
+  /** A view of it, from its second id on. A view costs more than copying one id by bytes. */
+  #idView: DataView | undefined
   /** The last token, likewise. */
   #token: Buffer | undefined
   #tokenView = this.#view
@@ -44,6 +45,10 @@ export class CommandBuffer {
 
   constructor(transport: Transport) {
     this.#transport = transport
+  }
+
+  get unsentBytes(): number {
+    return this.#partBytes + this.#end - this.#start
   }
 
   /** Flushes, and sends everything after that through another layer. */
@@ -114,11 +119,13 @@ export class CommandBuffer {
     for (let i = 0; i < verb.length; i++) chunk[at++] = verb[i]!
     if (source !== this.#idSource) {
       this.#idSource = source
-      this.#idView = viewOf(source)
-    }
-    // Four bytes at a time; a loop over bytes costs as much as the rest of a FIN (bench/client).
-    for (let i = 0; i < MESSAGE_ID_BYTES; i += 4) {
-      this.#view.setInt32(at + i, this.#idView.getInt32(idStart + i, true), true)
+      this.#idView = undefined
+      for (let i = 0; i < MESSAGE_ID_BYTES; i++) chunk[at + i] = source[idStart + i]!
+    } else {
+      // Four bytes at a time; a loop over bytes costs as much as the rest of a FIN (bench/client).
+      const idView = (this.#idView ??= viewOf(source))
+      for (let i = 0; i < MESSAGE_ID_BYTES; i += 4)
+        this.#view.setInt32(at + i, idView.getInt32(idStart + i, true), true)
     }
     at += MESSAGE_ID_BYTES
     if (token !== undefined) {

@@ -1,14 +1,30 @@
 import { Duplex } from 'node:stream'
 
+/** Copies share a buffer of this size, since allocating one costs as much as ten messages. */
+const SLAB_BYTES = 65_536
+const NO_BYTES = Buffer.alloc(0)
+
 /** One end of a connection that never leaves the process. */
 class Loopback extends Duplex {
   peer: Loopback | undefined
   /** The callback of a write that is blocked until the peer reads more. */
   #blockedWrite: (() => void) | undefined
+  /** The unused rest of the buffer for large copies. */
+  #slab = NO_BYTES
 
   override _write(bytes: Buffer, _encoding: string, done: () => void): void {
     // Copied, because the writer may reuse its buffer after `done` and the reader may keep what it receives.
-    this.#deliver(Buffer.from(bytes), done)
+    const copy = this.#allocate(bytes.length)
+    copy.set(bytes)
+    this.#deliver(copy, done)
+  }
+
+  #allocate(length: number): Buffer {
+    // Node has a pool for small buffers.
+    if (length < Buffer.poolSize / 2 || length > SLAB_BYTES / 2) return Buffer.allocUnsafe(length)
+    const slab = length <= this.#slab.length ? this.#slab : Buffer.allocUnsafeSlow(SLAB_BYTES)
+    this.#slab = slab.subarray(length)
+    return slab.subarray(0, length)
   }
 
   override _writev(pieces: { chunk: Buffer }[], done: () => void): void {

@@ -216,6 +216,18 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
     return outcome
   }
 
+  get takesRuns(): boolean {
+    return this.#leases?.takesRuns === true
+  }
+
+  /** Finishes leases that differ only in the tails of their ids, and returns how many. */
+  finishRun(source: Buffer, offset: number, stride: number, count: number): number {
+    const before = totalInFlight(this)
+    const done = this.#leases!.finishRun(source, offset, stride, count)
+    this.finishCount += before - totalInFlight(this)
+    return done
+  }
+
   requeue(source: Buffer, offset: number, delayMs: number, kind: RequeueKind): ResponseOutcome {
     if (this.#leases !== undefined) {
       const before = totalInFlight(this)

@@ -15,6 +15,17 @@ test('the writer may reuse its buffer immediately', async () => {
   assert.equal(got.toString(), 'as it was')
 })
 
+test('the reader may keep what it has received', async () => {
+  const [client, server] = openLoopback()
+  const kept: Buffer[] = []
+  server.on('data', (part: Buffer) => kept.push(part))
+  const sent = Array.from({ length: 40 }, (_, i) => Buffer.alloc(1 + i * 1_000, i))
+  for (const bytes of sent) await new Promise((resolve) => client.write(bytes, resolve))
+  client.end()
+  await once(server, 'end')
+  assert.ok(Buffer.concat(kept).equals(Buffer.concat(sent)))
+})
+
 test('a side that does not read blocks the writer', async () => {
   const [client, server] = openLoopback()
   let written = 0

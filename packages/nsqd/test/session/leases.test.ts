@@ -39,6 +39,34 @@ test('a holder gets its token before its message, and is told of a lease that is
   await closed
 })
 
+const DAMAGES: Readonly<Record<string, (lease: string) => string>> = {
+  'another prefix': (lease) => `f${lease.slice(1)}`,
+  'another middle': (lease) => `${lease.slice(0, 11)}f${lease.slice(12)}`,
+  'a tail that is no number': (lease) => `${lease.slice(0, 15)}G${lease.slice(16)}`,
+  'the tail of an unsent message': (lease) => `${lease.slice(0, 12)}ffff${lease.slice(16)}`,
+  'another token': (lease) => lease.slice(0, -1) + (lease.endsWith('0') ? '1' : '0'),
+}
+
+for (const [damage, change] of Object.entries(DAMAGES)) {
+  test(`among many FINs in one write, only a repeated one and one with ${damage} are refused`, async (t) => {
+    const nsqd = await runNsqd(t)
+    const [client] = await open(t, nsqd.tcpAddress, HOLDER)
+    for (let i = 0; i < 30; i++) await client.publish('jobs', 'job')
+    await client.subscribe('jobs', 'workers', 30)
+    const token = (await client.next()).text.slice(RESPONSE_LEASE.length)
+    const leases = (await client.take(30)).map(({ id }) => id + token).toReversed()
+    const bad = change(leases[10]!)
+    const sent = leases.with(10, bad).toSpliced(20, 0, leases[15]!)
+    client.send(sent.map((lease) => `FIN ${lease}\n`).join(''))
+    assert.equal(await client.response(), `E_LEASE_LOST ${bad}`)
+    assert.equal(await client.response(), `E_LEASE_LOST ${leases[15]}`)
+    assert.equal(await client.request('RENEW', leases[10]), 'RENEWED 900000')
+    const stats = await (await fetch(`http://${nsqd.httpAddress}/stats?format=json`)).text()
+    assert.match(stats, /"leased_count":1,/)
+    assert.match(stats, /"finish_count":29,/)
+  })
+}
+
 test('a holder whose lease has expired in silence gets nothing until it speaks', async (t) => {
   const nsqd = await runNsqd(t, { msgTimeoutMs: 50 })
   const [client] = await open(t, nsqd.tcpAddress, HOLDER)

@@ -1,6 +1,6 @@
 // Hot: `finish` runs for every leased message. See docs/dev/adr/0053-leases.md.
 
-import { MESSAGE_ID_BYTES, readSequence, readToken } from '@tsq/protocol'
+import { MESSAGE_ID_BYTES, readIdTail, readSequence, readToken } from '@tsq/protocol'
 
 import type { SavedLeases } from '../../checkpoint/format/leases.ts'
 import type { Clock } from '../../clock.ts'
@@ -110,6 +110,23 @@ export class Leases {
     const outcome = this.#accept(sequence, grant)
     this.#responses.finishLease(sequence, grant)
     return outcome
+  }
+
+  /**
+   * Finishes up to `count` leases that are `stride` bytes apart, and differ only in the tails of
+   * their ids. Returns how many it has finished. It stops at the first that needs {@link finish}.
+   */
+  finishRun(source: Buffer, offset: number, stride: number, count: number): number {
+    const first = this.#find(source, offset)
+    if (first < 0 || this.#unsaved !== undefined) return 0
+    const grant = this.#grantOf(first)
+    const base = first - readIdTail(source, offset)
+    let done = 0
+    for (let at = offset; done < count; at += stride, done++) {
+      const tail = readIdTail(source, at)
+      if (tail === -1 || !this.#responses.finishLease(base + tail, grant)) break
+    }
+    return done
   }
 
   /** @param delayMs 0 means the `retry` backoff, or no delay without one. */

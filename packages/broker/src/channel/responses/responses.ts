@@ -85,14 +85,16 @@ export class Responses {
     return outcome
   }
 
-  finishLease(sequence: number, grant: Grant): void {
+  /** Returns false unless the message is in flight under this grant. */
+  finishLease(sequence: number, grant: Grant): boolean {
     const { latency } = this.#channel
     const publishedAt = latency === undefined ? Number.NaN : this.#window.publishedAtOf(sequence)
-    this.#messages.finish(sequence, grant)
+    if (this.#messages.finish(sequence, grant) !== 'done') return false
     this.#messages.completions ??= new Completions()
     this.#messages.completions.add(sequence)
     if (!Number.isNaN(publishedAt)) latency!.record(publishedAt)
     this.#responded(grant.holder.subscriber)
+    return true
   }
 
   /**

@@ -62,8 +62,12 @@ interface Slot extends LimitedRun {
   /** For a batch, its first message. */
   message: Message | undefined
   batch: readonly Message[] | undefined
-  /** Awaits the handler. Its unique name identifies the slot in an async stack trace. */
-  readonly follow: (result: PromiseLike<unknown>) => Promise<void>
+  /** Resolves after its asynchronous handler has ended. Undefined once it is awaited. */
+  ended: Promise<void> | undefined
+  /** The name of the function that awaits that, which identifies the slot in an async stack trace. */
+  readonly name: string
+  readonly onResolved: () => void
+  readonly onRejected: (reason: unknown) => void
 }
 
 /**
@@ -85,6 +89,18 @@ function hasCause(error: Error, cause: Error): boolean {
   return error === cause || error.cause === cause
 }
 
+/**
+ * An async stack trace lists only functions that await. Awaiting every handler would be a large
+ * part of a short one's cost, so that waits until a trace is needed.
+ */
+function showOnStack(slot: Slot): void {
+  const { ended } = slot
+  if (ended === undefined || slot.message === undefined) return
+  slot.ended = undefined
+  const follow = async (): Promise<void> => await ended
+  void Object.defineProperty(follow, 'name', { value: slot.name })()
+}
+
 export class Handlers {
   readonly #settings: HandlersSettings
   readonly #deliveries: Deliveries
@@ -99,6 +115,8 @@ export class Handlers {
   #isDispatching = false
   #isScheduled = false
   #yieldedAtMs = 0
+  /** See {@link #asyncEndMs}. */
+  #endedByMs: number | undefined
 
   constructor(deliveries: Deliveries, settings: HandlersSettings) {
     this.#deliveries = deliveries
@@ -113,14 +131,17 @@ export class Handlers {
 
   /** The handler that is calling this, directly or through other functions. */
   findCaller(): Caller | undefined {
+    // Now, because `watchForHiddenAwait` would count these promises as the caller's.
+    for (const one of this.#slots) showOnStack(one)
     const slot = this.#current ?? (this.running === 0 ? undefined : this.#slotOnStack())
     const message = slot?.message
     return message && { message, isAwaiting: () => this.#slotOnStack()?.message === message }
   }
 
   #slotOnStack(): Slot | undefined {
+    for (const slot of this.#slots) showOnStack(slot)
     const names = new Set(asyncStack().map((frame) => frame.getFunctionName()))
-    return this.#slots.find(({ follow }) => names.has(follow.name))
+    return this.#slots.find(({ name }) => names.has(name))
   }
 
   /** The messages of each running handler. */
@@ -144,7 +165,7 @@ export class Handlers {
     // A copy, because abandoning a handler removes its slot and starts others.
     for (const slot of this.#slots.slice()) {
       if (slot.message === undefined || slot === this.#current) continue
-      if (limit.isOver(slot)) this.#abandon(slot)
+      if (limit.isOver(slot, performance.now())) this.#abandon(slot)
       else limit.watch(slot)
     }
   }
@@ -233,11 +254,11 @@ export class Handlers {
     if (messageStartChannel.hasSubscribers) {
       for (const one of batch ?? [message]) messageStartChannel.publish({ message: one })
     }
-    let pending: PromiseLike<unknown> | undefined
+    let pending: Promise<unknown> | undefined
     try {
       const settings = this.#settings
       const result = batch ? settings.handler(message, batch) : settings.handler(message)
-      if (isThenable(result)) pending = result
+      if (isThenable(result)) pending = Promise.resolve(result)
     } catch (error) {
       this.#end(slot, true, error)
       return
@@ -245,26 +266,42 @@ export class Handlers {
       this.#current = undefined
     }
     if (pending === undefined) this.#end(slot, false, undefined)
-    else void slot.follow(pending)
+    else slot.ended = pending.then(slot.onResolved, slot.onRejected)
   }
 
   #makeSlot(): Slot {
-    const follow = async (result: PromiseLike<unknown>): Promise<void> => {
-      try {
-        await result
-      } catch (error) {
-        this.#end(slot, true, error)
-        return
-      }
-      this.#end(slot, false, undefined)
+    const slot: Slot = {
+      message: undefined,
+      batch: undefined,
+      receivedAtMs: 0,
+      ended: undefined,
+      name: `tsqHandler${++slotCount}`,
+      onResolved: () => this.#end(slot, false, undefined, true),
+      onRejected: (reason) => this.#end(slot, true, reason, true),
     }
-    Object.defineProperty(follow, 'name', { value: `tsqHandler${++slotCount}` })
-    const slot: Slot = { message: undefined, batch: undefined, receivedAtMs: 0, follow }
     this.#slots.push(slot)
     return slot
   }
 
-  #end(slot: Slot, hasFailed: boolean, reason: unknown): void {
+  /**
+   * A time by which the handler had ended whose promise reaction is running. Microtasks run in
+   * order, so one reading of the clock serves all reactions that were queued before it was taken.
+   */
+  #asyncEndMs(): number {
+    if (this.#endedByMs !== undefined) return this.#endedByMs
+    const nowMs = performance.now()
+    if (this.running > 1) {
+      this.#endedByMs = nowMs
+      queueMicrotask(this.#forgetEndTime)
+    }
+    return nowMs
+  }
+
+  readonly #forgetEndTime = (): void => {
+    this.#endedByMs = undefined
+  }
+
+  #end(slot: Slot, hasFailed: boolean, reason: unknown, isAsync = false): void {
     const { message, batch } = slot
     if (message === undefined) {
       this.#settings.limit!.onAbandoned(--this.#abandonedCount)
@@ -272,9 +309,13 @@ export class Handlers {
     }
     this.#free.push(slot)
     // A handler may end after its limit and before the alarm: on its signal, or after blocking.
-    if (this.#limit?.isOver(slot) === true) {
-      this.#fail(slot)
-      return
+    if (this.#limit !== undefined) {
+      const nowMs = isAsync ? this.#asyncEndMs() : performance.now()
+      if (this.#limit.isOver(slot, nowMs)) {
+        this.#fail(slot)
+        return
+      }
+      if (!hasFailed && !message.isAutoResponseDisabled) message.heldLease?.willRespond(nowMs)
     }
     slot.message = undefined
     slot.batch = undefined

@@ -52,9 +52,10 @@ export class RunLimit {
     })
   }
 
-  isOver(run: LimitedRun): boolean {
+  /** @param realMs the time of `performance.now()`. */
+  isOver(run: LimitedRun, realMs: number): boolean {
     const leadMs = run.message!.watcher?.signal.aborted === true ? SIGNAL_LEAD_MS : 0
-    return this.#now() + leadMs >= endOf(run)
+    return (this.#brokerClock?.now() ?? realMs) + leadMs >= endOf(run)
   }
 
   stop(): void {

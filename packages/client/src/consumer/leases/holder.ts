@@ -193,12 +193,15 @@ export class Holder implements LeaseOwner {
     if (lease.home.wokeAtMs !== undefined) this.#setOverdue(lease, overdueError(lease, false))
   }
 
+  checkResponseTime(lease: Lease, nowMs: number): void {
+    if (this.#time.blockedMs(nowMs) > 0 && lease.isUnanswered && nowMs >= this.#endOf(lease, nowMs))
+      lease.blocked ??= this.blockError(lease)
+  }
+
   respond(lease: Lease, command: Buffer | undefined): void {
     if (!lease.isUnanswered) return
     const { home } = lease
-    const nowMs = performance.now()
-    if (this.#time.blockedMs(nowMs) > 0 && nowMs >= this.#endOf(lease, nowMs))
-      lease.blocked ??= this.blockError(lease)
+    if (!lease.isTimeChecked) this.checkResponseTime(lease, performance.now())
     this.#release(lease, 'answered')
     lease.loss = undefined
     lease.command = command
@@ -211,7 +214,7 @@ export class Holder implements LeaseOwner {
         count >= RESPONSES_PER_RENEWAL &&
         (this.#held.length === 0 || count % (2 * RESPONSES_PER_RENEWAL) === 0)
       if (home.renewal === undefined && (isDue || home.connection.isClosing))
-        this.#renew(home, nowMs)
+        this.#renew(home, performance.now())
       if (isDue) this.#reserve()
     } else {
       this.#strays.add(lease)
@@ -307,7 +310,6 @@ export class Holder implements LeaseOwner {
         this.#applyRefusal(lease, refusals.get(lease.key), renewal)
       link.responses = link.responses.filter((lease) => !refusals.has(lease.key))
     }
-    for (const lease of renewal.responses) if (!this.#strays.has(lease)) lease.state = 'ended'
     for (const lease of renewal.repeated) {
       if (refusals.get(lease.key) === 'elsewhere' || lease.state !== 'answered') continue
       this.#end(lease)

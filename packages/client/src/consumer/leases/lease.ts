@@ -5,7 +5,8 @@
 //                     └─refused by nsqd─► lost
 //
 // An overdue lease may have ended at nsqd, so its handler is told. But nsqd may only have been
-// down, so the lease is still renewed, answered or lost like a held one.
+// down, so the lease is still renewed, answered or lost like a held one. A response that is
+// confirmed at the first try is merely forgotten, and stays `answered`.
 
 import type { Clock } from '../clock.ts'
 import type { HeldLease, Message } from '../message.ts'
@@ -15,6 +16,8 @@ export type LeaseState = 'held' | 'overdue' | 'lost' | 'answered' | 'ended'
 
 /** What a message asks of the owner of its lease. */
 export interface LeaseOwner {
+  /** Notes if a blocked event loop has made a response at this time too late. */
+  checkResponseTime(lease: Lease, nowMs: number): void
   /** @param command the REQ to send; undefined for FIN. */
   respond(lease: Lease, command: Buffer | undefined): void
   /** The error for a lease that has run out of time, if a blocked event loop is the cause. */
@@ -37,6 +40,8 @@ export class Lease implements HeldLease {
   blocked: Error | undefined = undefined
   /** The REQ of an answered lease; undefined for FIN. */
   command: Buffer | undefined = undefined
+  /** Whether the time of its response has been checked, which saves reading the clock again. */
+  isTimeChecked = false
   /** Whether its home was open when it was answered. */
   wasSent = false
   /** When it was answered or became overdue, in the holder's running time. */
@@ -83,6 +88,11 @@ export class Lease implements HeldLease {
     if (link === this.home) return
     this.claims ??= new Map([[this.home.holderId, this.home.number]])
     if (!this.claims.has(link.holderId)) this.claims.set(link.holderId, link.number)
+  }
+
+  willRespond(nowMs: number): void {
+    this.owner.checkResponseTime(this, nowMs)
+    this.isTimeChecked = true
   }
 
   respond(command: Buffer | undefined): void {

@@ -1,8 +1,21 @@
 // Hot: once for every message.
 
+import { ID_TAIL_BYTES, LEASE_BYTES, MESSAGE_ID_BYTES } from '@tsq/protocol'
+
 import type { CommandContext } from '../command-context.ts'
 import type { Input } from '../input.ts'
 import { checkMessageCommand, reportOutcome } from './message-command.ts'
+
+/** The offsets in the line `FIN <lease>`, and its length. */
+const LEASE_AT = 4
+const TAIL_AT = LEASE_AT + MESSAGE_ID_BYTES - ID_TAIL_BYTES
+const TOKEN_AT = TAIL_AT + ID_TAIL_BYTES
+const LF_AT = LEASE_AT + LEASE_BYTES
+const LINE_BYTES = LF_AT + 1
+/** A shorter run costs more to find than it saves. */
+const MIN_RUN = 4
+/** A run counts as one command towards the connection's share of the event loop. */
+const MAX_RUN = 256
 
 /**
  * FIN id LF: finishes the message. There is no response unless this fails. A holder sends the lease
@@ -10,6 +23,33 @@ import { checkMessageCommand, reportOutcome } from './message-command.ts'
  */
 export function fin(session: CommandContext, input: Input): number {
   checkMessageCommand(session, input, 'FIN', 1)
-  const outcome = session.subscriber.finish(input.bytes, input.from(1))
+  const { subscriber } = session
+  const { bytes, start } = input
+  const count = subscriber.takesRuns ? runLength(input) : 0
+  if (count >= MIN_RUN) {
+    const done = subscriber.finishRun(bytes, start + LEASE_AT, LINE_BYTES, count)
+    if (done > 0) return start + done * LINE_BYTES
+  }
+  const outcome = subscriber.finish(bytes, input.from(1))
   return outcome === 'done' ? input.next : reportOutcome(session, input, 'FIN', outcome)
+}
+
+/**
+ * Counts this line and those after it that differ from it only in the tails of their ids. A worker
+ * with short jobs sends such runs, and comparing a line by words is much cheaper than parsing it.
+ */
+function runLength({ bytes, start, next, end }: Input): number {
+  const max = Math.min(Math.floor((end - start) / LINE_BYTES), MAX_RUN)
+  if (max < MIN_RUN || next - start !== LINE_BYTES) return 0
+  // Most lines that begin no run are found without the cost of a view.
+  if (bytes[next + LF_AT] !== bytes[start + LF_AT]) return 0
+  const view = new DataView(bytes.buffer, bytes.byteOffset + start, max * LINE_BYTES)
+  let count = 1
+  for (let at = LINE_BYTES; count < max; at += LINE_BYTES, count++) {
+    let difference = view.getUint8(at + LF_AT) ^ view.getUint8(LF_AT)
+    for (let i = 0; i < TAIL_AT; i += 4) difference |= view.getInt32(at + i) ^ view.getInt32(i)
+    for (let i = TOKEN_AT; i < LF_AT; i += 4) difference |= view.getInt32(at + i) ^ view.getInt32(i)
+    if (difference !== 0) break
+  }
+  return count
 }
