@@ -19,11 +19,11 @@ test('of handlers that end in one turn, only those after a block have run too lo
   await using consumer = consumerOf(fake, options)
   const failed: string[] = []
   consumer.on('handlerError', (_, message) => failed.push(message.id))
-  const { opened, open } = gate()
+  const end = gate()
   let started = 0
   consumer.run(async (message) => {
     started++
-    await opened
+    await end.opened
     if (message.id === id(0) || message.id === id(1)) return
     // The ends of the first two are handled during this wait.
     await Promise.resolve()
@@ -31,7 +31,7 @@ test('of handlers that end in one turn, only those after a block have run too lo
   })
   await deliver(fake, 5)
   await until('the handlers', () => started === 5)
-  open()
+  end.open()
   await new Promise(setImmediate)
   assert.deepEqual(failed, [id(2), id(3), id(4)])
   assert.equal(consumer.stats.messagesFinished, 2)
