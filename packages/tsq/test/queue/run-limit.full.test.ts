@@ -72,6 +72,15 @@ test('a hung run fails, frees its slot, and ends as a dead letter with that caus
   await started(3)
 })
 
+test('a lease that ends because a test advances the clock is not blamed on a silent worker', async (t) => {
+  const { queue, started, advance } = await setUp(t, 1, { attempts: 1, settings: {} })
+  await queue.add(0, { id: 'x' })
+  await started(1)
+  await advance(120_000)
+  const { state, error } = (await queue.find('x'))!
+  assert.deepEqual([state, error], ['dead', undefined])
+})
+
 const OUTCOMES: Record<string, (run: Run) => void> = {
   success: (run) => run.resolve(),
   failure: (run) => run.reject(new Error('late')),

@@ -97,7 +97,9 @@ export class LeaseEndings {
     const deliveredAtMs = this.#state.window.deliveredAtOf(sequence)
     // A worker renews at least four times a period.
     const isSilent = now - Math.max(holder.renewedAtMs, deliveredAtMs) > holder.periodMs / 2
-    if (holder.isWorker && isSilent) return SILENT
+    // It does so in real time, so it cannot while a test advances the clock.
+    const isJumping = (this.#clock.jumpLeftMs?.() ?? 0) > 0
+    if (holder.isWorker && isSilent && !isJumping) return SILENT
     return now >= deliveredAtMs + longestMs ? TOO_LONG : undefined
   }
 }
