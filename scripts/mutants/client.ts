@@ -39,7 +39,6 @@ const GATEWAY_MUTANTS: readonly Mutant[] = [
     'pool-gateway',
     'publish.divertedTo !== undefined',
     'false',
-    PARTITIONED,
   ),
   gateway(
     'takes a topic without partitions',
