@@ -73,3 +73,19 @@ test('a change of the catalog that is likewise both rejected and stored is made 
   await catalog.update('orders' as TopicName, (entry) => ++entry.version > 0)
   assert.deepEqual([memory.last, catalog.get('orders')?.version], [1, 1])
 })
+
+test('two nodes that make the same change at once both take it for their own, and store it once', async () => {
+  const memory = new MemoryCatalog()
+  const store: CatalogStore = {
+    firstFrom: async (revision) => memory.firstFrom(revision),
+    put: async (...args) => memory.put(...args),
+  }
+  const create = async (): Promise<boolean> => {
+    const catalog = new Catalog(store, new ProcessClock(new Timeline()), SILENT_LOGGER, TOPICS)
+    let isNew = false
+    await catalog.update('orders' as TopicName, (entry) => (isNew = entry.version++ === 0))
+    return isNew
+  }
+  assert.deepEqual(await Promise.all([create(), create()]), [true, true])
+  assert.equal(memory.last, 1)
+})

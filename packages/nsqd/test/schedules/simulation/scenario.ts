@@ -108,10 +108,13 @@ export async function runScenario(seed: number): Promise<{ violations: string[];
     const ids = collect(cluster, TOPICS[name])
     const setting = cluster.nodes.map((node) => schedulesOf(node).set({ name }, definitionOf(name)))
     const changes = (await timeline.wait(Promise.all(setting))).filter(({ changed }) => changed)
-    if (changes.length !== 1) history.violations.push(`${name} was created ${changes.length} times`)
-    // It may have run before the response was made.
-    const { next, runs: count } = changes[0]!
-    runs.push({ name, ids, firstMs: Date.parse(next[0]!) - count * 1_000 })
+    // Nodes that write the same bytes cannot tell whose were stored, so each reports the change.
+    // The schedule may have run before a response was made.
+    const starts = new Set(
+      changes.map(({ next, runs: count }) => Date.parse(next[0]!) - count * 1_000),
+    )
+    if (starts.size !== 1) history.violations.push(`${name} was created ${starts.size} times`)
+    runs.push({ name, ids, firstMs: [...starts][0]! })
   }
   nats.trouble = random.pick([0, 0.002, 0.02])
 
