@@ -14,6 +14,8 @@ import { prepareOrSkip } from '../skip.ts'
 const WAIT = { timeoutMs: 120_000, everyMs: 200 }
 /** Longer than a node takes to count as cut off. */
 const OUTAGE_MS = 25_000
+/** Longer than a node reuses the results of its tests. */
+const REUSED_MS = 1_100
 
 test('status names a frozen NATS server, and an outage of NATS turns no consumer away', async (t) => {
   const program = await prepareOrSkip(t, buildNatsServer)
@@ -40,6 +42,7 @@ test('status names a frozen NATS server, and an outage of NATS turns no consumer
   await consumer.subscribe('orders', 'billing', 1)
 
   const frozen = nats.urls[0]!.replace('nats://', '')
+  await sleep(REUSED_MS)
   nats.servers[0]!.pause()
   const [named] = await problems()
   assert.equal(named?.code, 'NATS_SERVER_DOWN')
