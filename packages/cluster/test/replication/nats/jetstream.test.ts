@@ -122,10 +122,10 @@ test("a silent stream's leader is asked to hand over while other streams take wr
   const request = async (subject: string) => (subjects.push(subject), Buffer.from('{"seq":1}'))
   const replicaStreams = new JetStreamReplicas({ ...natsWith([]), request }, () => now)
   await replicaStreams.stream('7_well').append(Buffer.alloc(24), 0)
-  for (now of [1_000, 3_000]) {
-    replicaStreams.ofShards().stream('0').replaceLeader!()
-    await Promise.resolve()
-  }
+  now = 1_000
+  replicaStreams.ofShards().stream('0').replaceLeader!()
+  now = 3_000
+  replicaStreams.ofShards().stream('1').replaceLeader!()
   assert.deepEqual(subjects.slice(1), ['$JS.API.STREAM.LEADER.STEPDOWN.TSQSHARD_0'])
 })
 
