@@ -82,6 +82,8 @@ const TIME_SLICE_MS = 10
 const QUICK_MS = 0.05
 const QUICK_STARTS = 8
 const RESOURCE_TYPE = 'TsqHandler'
+/** A program may replace the global one, and V8's async stack trace follows only native promises. */
+const NativePromise = (async () => undefined)().constructor as PromiseConstructor
 
 let slotCount = 0
 
@@ -258,7 +260,7 @@ export class Handlers {
     try {
       const settings = this.#settings
       const result = batch ? settings.handler(message, batch) : settings.handler(message)
-      if (isThenable(result)) pending = Promise.resolve(result)
+      if (isThenable(result)) pending = NativePromise.resolve(result)
     } catch (error) {
       this.#end(slot, true, error)
       return
