@@ -110,7 +110,7 @@ async function replicated(engine: Engine): Promise<void> {
   await consume(project, 'nsqd-2', 'lost', lost)
   await engine.shows(
     ['curl', '-s', `${ADMIN}/overview`],
-    /failure stops publishing.*replace nats-1/,
+    /failure stops publishing.*Check that nats-1 is running/,
   )
   await query(engine, 'count(ALERTS{alertname="NsqdDown",instance="nsqd-1:4151"})', 1)
   await project.up()
