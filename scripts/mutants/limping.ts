@@ -143,6 +143,12 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
     'own.lacking.includes(shard)',
     'true',
   ),
+  reach(
+    'takes clients back before its own stream works',
+    REACH,
+    'this.isCutOff && !hasQuorum',
+    'false',
+  ),
   reach('takes a closed HTTP port for a cut', REACH, 'path.isOpen && !this', '!this'),
   reach(
     'takes a node that NATS still hears for lost',

@@ -106,7 +106,7 @@ export class ReachWatch {
     const { askNode, clock } = this.#context
     const own = this.#context.own()
     if (own.lacking.length === 0) {
-      this.#record(false, clock.now())
+      this.#record(this.#isReturning(own), clock.now())
       if (!own.hasQuorum) return
       this.#forgetBefore(clock.now() - FORGET_MS)
       if (askNode === undefined || !hasShards) return
@@ -119,10 +119,22 @@ export class ReachWatch {
     try {
       const asked = Array.from(this.nodes.values(), (node) => this.#ask(node, askNode))
       const others = await Promise.all(asked)
-      this.#record(isWorseOff(this.#context.own(), others), askedMs)
+      const ownNow = this.#context.own()
+      const hasOtherQuorum = others.some((one) => typeof one === 'object' && one.hasQuorum)
+      const isWorse = isWorseOff(ownNow, others) || (hasOtherQuorum && this.#isReturning(ownNow))
+      this.#record(isWorse, askedMs)
     } finally {
       this.#isAsking = false
     }
+  }
+
+  /**
+   * Whether this node is cut off, and NATS has not taken a write to its own stream since. Another
+   * node may have adopted that stream. Learning so closes all connections, and a client that had
+   * come back too early would wait for its reconnect delay twice.
+   */
+  #isReturning({ hasQuorum }: Reach): boolean {
+    return this.isCutOff && !hasQuorum
   }
 
   async #ask({ id, address, path }: KnownNode, askNode: AskNode): Promise<Answer> {

@@ -92,6 +92,22 @@ test('a node is cut off after 8 s on end, and until it reaches every shard', asy
   assert.equal(await pass(1), false)
 })
 
+for (const [situation, own, others, expected] of [
+  ['reaches every shard', waits(), works(), true],
+  ['lacks no more shards than the others', waits(1), works(1), true],
+  ['finds the others without a quorum too', waits(1), waits(1), false],
+] as const) {
+  test(`a cut-off node that ${situation} ${expected ? 'waits' : 'does not wait'} for its own quorum`, async () => {
+    const { state, pass } = watched()
+    state.own = waits(...ALL)
+    assert.equal(await pass(9), true)
+    Object.assign(state, { own, others })
+    assert.equal(await pass(5), expected)
+    state.own = { ...own, hasQuorum: true }
+    assert.equal(await pass(1), false)
+  })
+}
+
 test('a node that has left is forgotten while the cluster works', async () => {
   const { state, watch, pass } = watched()
   state.isHeard = false
