@@ -50,7 +50,7 @@ test('status names a frozen NATS server, and an outage of NATS turns no consumer
 
   for (const server of nats.servers) await server.kill()
   await sleep(OUTAGE_MS)
-  const passing = 'OK - shards out of reach: 2 - no quorum'
+  const passing = 'OK - shards out of reach: 0, 1 - no quorum'
   assert.deepEqual(await probes(), [passing, passing])
   assert.match((await problems())[0]!.cause, /^Nothing listens at NATS server /)
 
