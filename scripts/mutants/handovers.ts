@@ -75,6 +75,12 @@ export const HANDOVER_MUTANTS: readonly Mutant[] = [
     '',
   ),
   workers(
+    'stops counting a lease whose reclaim has not reached its shard',
+    'leases/remote-leases',
+    'isListed && this.#openRenewals > 0',
+    'false',
+  ),
+  workers(
     'does not wait for leases although the successor knows none',
     'shards/moves',
     "'of plain consumers' : 'all'",

@@ -54,6 +54,7 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
   /** Resolves once all calls so far have ended, and their refusals have been reported. */
   #reported: Promise<unknown> = Promise.resolve()
   #openCount = 0
+  #openRenewals = 0
   #hasHeld = false
   #isClosed = false
 
@@ -75,11 +76,15 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     this.#hold(lease, true)
   }
 
-  /** Forgets the leases of the logs that this node serves by now, whose channels count them. */
+  /**
+   * Forgets the leases of the logs that this node serves by now, whose channels count them. A lease
+   * of an earlier connection counts there only once its renewal has arrived.
+   */
   forgetLocal(): void {
     if (this.#held.size === 0) return
     const prefixes = new Set(this.#context.topic.parts.flatMap(({ idPrefixes }) => idPrefixes))
-    for (const [lease, { plain }] of this.#held) {
+    for (const [lease, { plain, isListed }] of this.#held) {
+      if (isListed && this.#openRenewals > 0) continue
       if (plain === undefined && prefixes.has(prefixOf(lease))) this.#release(lease)
     }
   }
@@ -161,11 +166,14 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     const { holder, name, msgTimeoutMs } = this.#sender
     const reclaims = holder.connection > 1 && this.#mayHaveLeases
     if (leases.length > 0 || reclaims) {
+      this.#openRenewals += 1
       this.#call(
         { renew: { by: { holder, name, msgTimeoutMs }, reclaims } },
         leases,
         (verdicts) => {
           for (const [lease, verdict] of verdicts) if (verdict !== 'done') this.#release(lease)
+          this.#openRenewals -= 1
+          this.forgetLocal()
         },
       )
     }

@@ -30,6 +30,19 @@ test("a job counts once towards RDY as soon as its shard has come to the worker'
   assert.equal(totalInFlight(worker!), 1)
 })
 
+test('a job counts towards the RDY of a connection that reclaims it during a handover to its node', async () => {
+  const { cluster, leader, relay, worker, at, seen, publish, pass } = await withRunningJob('leader')
+  await publish([1])
+  const part = leader.coordinator.shards.led.get(0)!.find(TOPIC)!
+  for (const node of cluster.listening) node.coordinator.shards.standsDown = () => node !== relay
+  assert.ok(await cluster.timeline.until(() => !part.servesLeases, 20_000, 1))
+  at.node = relay
+  worker.reconnect()
+  await moveTo(cluster, relay)
+  await pass(1_000)
+  assert.deepEqual(seen(), ['1/1'])
+})
+
 for (const where of ['leader', 'relay'] as const) {
   test(`a job on the ${where} keeps its key and its RDY wherever the shard goes`, async () => {
     const staged = await withRunningJob(where)

@@ -60,6 +60,12 @@ export class Worker {
     this.#connection?.destroy()
   }
 
+  /** The same without waiting for the next renewal. */
+  reconnect(): void {
+    this.disconnect()
+    this.#connect()
+  }
+
   kill(): void {
     this.#isDead = true
     this.disconnect()
