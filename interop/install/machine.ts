@@ -106,9 +106,10 @@ export class Machine {
     assert.equal(await this.run(`node main.mjs ${host}:${tcp}`), 'order 1\n')
     const { http } = daemons.find(({ name }) => name === 'nsqadmin')!
     assert.match(await (await fetch(`http://${host}:${http}/`)).text(), /id="root"/)
-    // A pattern loads the regular expression library, which is not in the bundle.
-    this.write('lines', '{"t":"1000","cmd":"PUB","topic":"orders","messages":[{"body":"x"}]}')
-    await this.run(`tsq replay --to=${host}:${tcp} '--topics=or[a-z]+' lines`)
+    // A pattern loads the regular expression library, which is not in the bundle. The next
+    // cluster has the same data path, so the message must stay out of the application's topic.
+    this.write('lines', '{"t":"1000","cmd":"PUB","topic":"replayed","messages":[{"body":"x"}]}')
+    await this.run(`tsq replay --to=${host}:${tcp} '--topics=re[a-z]+' lines`)
     await this.#useFeeds(`${host}:${tcp}`)
     assert.equal((await cluster.stop()).code, 0, cluster.output)
     this.output += cluster.output
