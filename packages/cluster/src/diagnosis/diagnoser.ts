@@ -74,10 +74,15 @@ export class Diagnoser {
   }
 
   async #once({ access, stream, nodes: others }: Tested): Promise<Results> {
+    const testedLinks = Promise.resolve(access && testServers(access))
+    const areLinksSound = testedLinks.then(
+      (found) => found !== undefined && [...found.servers, ...found.routes].every(isSound),
+      () => false,
+    )
     const [links, nodes, replicas, diskMs] = await Promise.all([
-      access && testServers(access),
+      testedLinks,
       testNodes(others),
-      access && stream && testReplicas(access, stream),
+      access && stream && testReplicas(access, stream, areLinksSound),
       this.#disk.run(),
     ])
     return { servers: [], routes: [], ...links, nodes, replicas: replicas ?? [], disk_ms: diskMs }

@@ -63,10 +63,14 @@ export class DiskTest {
 /**
  * The leader stores a record before it sends it on, and acknowledges it with the faster follower. So
  * the leader is charged the time until then, and a follower the further time until it has it.
+ *
+ * A leader that is very slow answers neither the write nor the question who leads. Such silence is
+ * charged to the last known leader, unless a broken link or server explains it.
  */
 export async function testReplicas(
-  access: NatsAccess,
+  access: Pick<NatsAccess, 'infoOf' | 'lastLeaderOf'>,
   stream: OwnStream,
+  areLinksSound: Promise<boolean>,
 ): Promise<Diagnosis['replicas']> {
   const startMs = performance.now()
   const writeMs = await inTime(stream.write().then(() => since(startMs)))
@@ -75,9 +79,13 @@ export async function testReplicas(
   let tested: number | undefined
   for (;;) {
     const askedMs = since(ackedMs)
-    const info = await inTime(access.infoOf(stream.name))
+    const info = await inTime(access.infoOf(stream.name).catch(() => null))
+    if (info === undefined && writeMs === undefined && (await areLinksSound)) {
+      const name = access.lastLeaderOf(stream.name)
+      if (name !== undefined) return [{ name, ms: STUCK_DISK_MS }]
+    }
     const { leader, replicas = [] } = info?.cluster ?? {}
-    if (info === undefined || !leader) return []
+    if (!info || !leader) return []
     // A distant follower of a busy stream always lacks the newest records.
     const newer = info.state.last_seq - (tested ??= info.state.last_seq)
     for (const { name, current, lag = 0 } of replicas) {

@@ -35,6 +35,8 @@ export interface NatsAccess {
   /** A subject that nodes may use. */
   subjectOf(name: string): string
   infoOf(streamName: string): Promise<StreamInfo>
+  /** The server that led a stream of this node when that was last listed with a leader. */
+  lastLeaderOf(streamName: string): string | undefined
 }
 
 /** This machine's disks, which a NATS server may use too. */

@@ -91,6 +91,11 @@ export class JetStreamReplicas implements ReplicaStreams {
     return this.health.of(streamName)
   }
 
+  /** Known only for the streams that this node writes to. */
+  lastLeaderOf(streamName: string): string | undefined {
+    return this.#slowLeaders.leaderOf(this.#names.stream(streamName))
+  }
+
   async list(): Promise<StreamView[]> {
     const clusters = new Map<string, ClusterInfo | undefined>()
     try {

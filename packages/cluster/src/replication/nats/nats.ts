@@ -174,6 +174,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       dial: (address, signal) => this.dial(address, signal),
       subjectOf: (name) => this.#names.busSubject(name),
       infoOf: async (streamName) => this.streams.info(this.#names.stream(streamName)),
+      lastLeaderOf: (streamName) => this.replicaStreams.lastLeaderOf(streamName),
     }
   }
 

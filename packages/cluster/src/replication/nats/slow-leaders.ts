@@ -37,6 +37,10 @@ export class SlowLeaders {
     if (state !== undefined) state.leader = leader
   }
 
+  leaderOf(stream: string): string | undefined {
+    return this.#streams.get(stream)?.leader
+  }
+
   /** Returns whether the stream's leader should hand over. */
   acknowledged(stream: string, bytes: number, startMs: number, nowMs: number): boolean {
     const state = this.#stateOf(stream)

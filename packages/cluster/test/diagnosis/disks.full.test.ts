@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { STUCK_DISK_MS } from '@tsq/admin/stats'
+
+import { testReplicas } from '../../src/diagnosis/disks.ts'
+
+const timeOut = async (): Promise<never> => {
+  await sleep(2 * STUCK_DISK_MS)
+  throw new Error('timeout')
+}
+const refuse = (): Promise<never> => Promise.reject(new Error('no leader'))
+
+const CASES = [
+  ['silence is charged to the last leader', timeOut, timeOut, true, ['b']],
+  ['silence behind a broken link is charged to nobody', timeOut, timeOut, false, []],
+  ['an election is charged to nobody', timeOut, refuse, true, []],
+  ['a leader that has stored the write is not charged', async () => {}, timeOut, true, []],
+] as const
+
+await describe('a stream whose state cannot be read', { concurrency: true }, () => {
+  for (const [name, write, infoOf, areLinksSound, charged] of CASES) {
+    test(name, async () => {
+      const access = { infoOf, lastLeaderOf: () => 'b' }
+      assert.deepEqual(
+        await testReplicas(access, { name: '1', write }, Promise.resolve(areLinksSound)),
+        charged.map((server) => ({ name: server, ms: STUCK_DISK_MS })),
+      )
+    })
+  }
+})
