@@ -31,6 +31,7 @@ x-nsqd-environment: &nsqd-environment
 x-nats: &nats
   image: docker.io/library/nats:2.15.3-alpine
   # Three servers and the leader's and standby's logs share the host's disk, so each server may grow by a fifth of its free space.
+  # GOMAXPROCS is how many streams a server hands over at a time if its disk becomes slow.
   command:
     - sh
     - -ec
@@ -38,6 +39,7 @@ x-nats: &nats
       stored=$$(du -sk /data | cut -f1)
       free=$$(df -Pk /data | awk 'END { print $$4 }')
       export MAX_FILE_STORE=$$(( ($${stored:?} + $${free:?} / 5) * 1024 ))
+      export GOMAXPROCS=16
       exec nats-server --config /etc/nats/nats.conf
   restart: unless-stopped
   stop_grace_period: 30s

@@ -40,6 +40,8 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             # The quotes keep NATS from reading a name such as 1st-nats-0 as a number.
             - { name: SERVER_NAME, value: '"$(POD_NAME)"' }
+            # NATS hands over this many streams at a time if its disk becomes slow. The default is the number of cores.
+            - { name: GOMAXPROCS, value: '16' }
           ports:
             - { name: client, containerPort: 4222 }
             - { name: cluster, containerPort: 6222 }

@@ -149,7 +149,9 @@ export function configure({ number, host, nats, nsqd }: Machine, options: SiteOp
     return copy
   }
   const flags = [`--config=${copyOf('nsqd.cfg')}`, `--data-path=${nsqd.disk.path}`]
-  nats.command = [...onMachine(number), options.natsServer, '--config', copyOf('nats.conf')]
+  const unit = readFileSync(join(folder, 'tsq-nats.service'), 'utf8')
+  const env = ['env', ...(unit.match(/(?<=^Environment=).+/gm) ?? [])]
+  nats.command = [...onMachine(number), ...env, options.natsServer, '--config', copyOf('nats.conf')]
   nsqd.command = [...onMachine(number), process.execPath, options.nsqd, ...flags]
 }
 

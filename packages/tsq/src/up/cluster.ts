@@ -14,6 +14,7 @@ import { feedsFlags } from './feeds-demo.ts'
 import { freePorts } from './free-ports.ts'
 import {
   checkNatsProgram,
+  NATS_ENV,
   NATS_PROGRAM,
   NATS_SERVERS,
   natsArguments,
@@ -215,7 +216,7 @@ export class Cluster {
       const node = { name, folder, host: this.host, routes: [routes[i]!, ...others] }
       const spec = { name, program: NATS_PROGRAM, isNative: true, ports: { tcp, http } }
       const args = (bound: Ports): string[] => natsArguments(node, bound)
-      this.#natsServers.push(new SupervisedProcess({ ...spec, args }, this.#events))
+      this.#natsServers.push(new SupervisedProcess({ ...spec, env: NATS_ENV, args }, this.#events))
     }
   }
 

@@ -12,6 +12,8 @@ import type { Ports } from './options.ts'
 
 export const NATS_SERVERS = 3
 export const NATS_PROGRAM = 'nats-server'
+/** As in the systemd unit. nsqd warns of a server with too few workers for its streams. */
+export const NATS_ENV = { GOMAXPROCS: '16' }
 const DOWNLOAD = 'https://nats.io/download'
 
 /** @throws {StartupError} if the program is missing or too old. */

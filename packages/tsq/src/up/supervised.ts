@@ -23,6 +23,8 @@ interface ProcessSpec {
   /** The program, a JavaScript file unless it is native. */
   readonly program: string
   readonly isNative?: boolean
+  /** Defaults for the variables that this process's environment lacks. */
+  readonly env?: Readonly<Record<string, string>>
   /** Wanted ports; 0 for any port, which a restart then keeps. Empty for a process that doesn't listen. */
   readonly ports: Ports
   /** The arguments of the program, given the ports it gets. */
@@ -88,6 +90,7 @@ export class SupervisedProcess {
         stdio: ['ignore', 'ignore', 'pipe', ...(isNative ? [] : (['ipc'] as const))],
         // Ctrl-C reaches only this process, which then stops the children in sequence.
         detached: true,
+        env: { ...this.#spec.env, ...process.env },
       },
     )
     this.#child = child

@@ -23,6 +23,11 @@ test("JetStream's configuration is read from /jsz if /varz was first asked too e
   assert.deepEqual(early, usual)
 })
 
+test('GOMAXPROCS is read', async () => {
+  const { maxProcs } = await read({ '/varz': { gomaxprocs: 2, jetstream: { config: CONFIG } } })
+  assert.equal(maxProcs, 2)
+})
+
 test('a server that has yet to start JetStream does not count as one that does not sync', async () => {
   const pages = {
     '/varz': { jetstream: {} },

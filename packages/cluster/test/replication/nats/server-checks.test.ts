@@ -8,16 +8,21 @@ import { ServerChecks } from '../../../src/replication/nats/health/server-checks
 import { parseNatsAddress } from '../../../src/replication/nats/nats-server.ts'
 
 /** Servers a and b, which require TLS. Only a is monitored. */
-function setUp() {
+function setUp(maxProcs = 16) {
   const state = { isUp: true, isSynced: false, versionOfB: '2.15.3', nowMs: 0, greetings: 0 }
   const errors: string[] = []
+  const warnings: string[] = []
   const respond = <T>(response: T) =>
     state.isUp ? Promise.resolve(response) : Promise.reject(new Error('refused'))
   const checks = new ServerChecks({
     addresses: ['a', 'b'].map((host) => parseNatsAddress(host)!),
     monitors: [monitorUrl('a:8222')],
     domain: '',
-    logger: { ...SILENT_LOGGER, error: (line: string) => void errors.push(line) },
+    logger: {
+      ...SILENT_LOGGER,
+      error: (line: string) => void errors.push(line),
+      warn: (line: string) => void warnings.push(line),
+    },
     now: () => state.nowMs,
     readGreeting: ({ host }) => {
       state.greetings += 1
@@ -32,9 +37,10 @@ function setUp() {
         limitBytes: 100,
         usedBytes: 30,
         certificateEndMs: undefined,
+        maxProcs,
       }),
   })
-  return { state, errors, checks }
+  return { state, errors, warnings, checks }
 }
 
 test('a server that does not sync is refused at startup', async () => {
@@ -83,3 +89,17 @@ test('a greeting is read again after its server was unavailable, and not at ever
   await checks.poll()
   assert.equal(state.greetings, 3)
 })
+
+for (const [maxProcs, streams, expected] of [
+  [2, 8, 0],
+  [2, 9, 1],
+  [16, 100, 0],
+] as const) {
+  test(`GOMAXPROCS=${maxProcs} with ${streams} streams is logged ${expected} times`, async () => {
+    const { warnings, checks } = setUp(maxProcs)
+    await checks.poll()
+    checks.logChanges(streams)
+    checks.logChanges(streams + expected)
+    assert.equal(warnings.filter((line) => / a .* set GOMAXPROCS=16/.test(line)).length, expected)
+  })
+}

@@ -13,6 +13,8 @@ export interface Monitored {
   readonly storeFolder?: string | undefined
   /** When the first of its certificates for clients and routes expires, in Unix milliseconds. */
   readonly certificateEndMs: number | undefined
+  /** Its `GOMAXPROCS`, which by default is the number of its cores. */
+  readonly maxProcs?: number | undefined
 }
 
 interface Listener {
@@ -28,6 +30,7 @@ interface JetStreamConfig {
 interface Varz extends Listener {
   readonly server_name?: string
   readonly version?: string
+  readonly gomaxprocs?: number
   readonly cluster?: Listener
   readonly jetstream?: {
     readonly config?: JetStreamConfig
@@ -76,5 +79,6 @@ export async function readMonitor(
     usedBytes: stats?.storage,
     storeFolder: config.store_dir,
     certificateEndMs: ends.length === 0 ? undefined : Math.min(...ends),
+    maxProcs: varz.gomaxprocs,
   }
 }

@@ -41,11 +41,11 @@ export class NatsHealth {
   }
 
   async #poll(clock: Pick<Clock, 'after'>): Promise<void> {
-    const { servers, nodes } = this.#context
+    const { servers, nodes, shards } = this.#context
     for (const name of nodes.unavailableServers) servers.forget(name)
     await Promise.all([servers.poll(), this.#listCatalogs()])
     if (this.#isStopped) return
-    servers.logChanges()
+    servers.logChanges(nodes.streamCount + shards.streamCount)
     this.#cancel = clock.after(POLL_MS, () => this.start(clock))
   }
 

@@ -13,6 +13,8 @@ const LEADERLESS: Replicas = { available: 0, unavailable: [] }
 export class ReplicaHealth {
   /** The servers that had a replica at the last successful poll. */
   servers: readonly string[] = []
+  /** The number of streams at that poll. */
+  streamCount = 0
   #previous = new Map<string, Replicas>()
   #latest = new Map<string, Replicas>()
   #updatedMs: number | undefined
@@ -28,6 +30,7 @@ export class ReplicaHealth {
       for (const { name } of cluster?.replicas ?? []) servers.add(name)
     }
     this.servers = [...servers]
+    this.streamCount = this.#latest.size
     this.#updatedMs = performance.now()
   }
 

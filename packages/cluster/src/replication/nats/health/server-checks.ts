@@ -8,6 +8,10 @@ import type { Monitored } from './monitor.ts'
 
 /** How long the greeting of a suitable server is reused. One that requires TLS logs an error for each greeting that is read. */
 const GREETING_KEPT_MS = { plain: 30_000, tls: 3_600_000 }
+/** NATS has one API worker for each unit of `GOMAXPROCS`, up to this many. */
+const MAX_WORKERS = 16
+/** On a slow disk a worker needs about 5 s to hand a stream over, so a longer queue may outlast the promised 30 s. */
+const STREAMS_PER_WORKER = 4
 
 export interface ServerChecksContext {
   readonly addresses: readonly NatsAddress[]
@@ -119,8 +123,12 @@ export class ServerChecks {
     }
   }
 
-  /** Logs each problem once, until it has been resolved. */
-  logChanges(): void {
+  /**
+   * Logs each problem once, until it has been resolved.
+   *
+   * @param streams the number of nodes and shards, all of whose streams one server may lead.
+   */
+  logChanges(streams = 0): void {
     const { logger } = this.#context
     const old = this.snapshots([])
       .filter((server) => server.required_version !== undefined)
@@ -133,6 +141,12 @@ export class ServerChecks {
       this.#errors,
       ([url, reason]) => `${url.origin} does not report whether it syncs - ${reason}`,
     )
+    for (const { name, maxProcs = MAX_WORKERS } of this.monitored) {
+      if (maxProcs >= MAX_WORKERS || streams <= maxProcs * STREAMS_PER_WORKER) continue
+      warnings.push(
+        `NATS server ${name} can hand over only ${maxProcs} streams at a time, so a slow disk there could stop some for over 30 s; set GOMAXPROCS=${MAX_WORKERS} in its environment`,
+      )
+    }
     for (const line of errors) if (!this.#logged.has(line)) logger.error(line)
     for (const line of warnings) if (!this.#logged.has(line)) logger.warn(line)
     this.#logged = new Set([...errors, ...warnings])
