@@ -2,7 +2,11 @@ import { Duplex } from 'node:stream'
 
 /** Copies share a buffer of this size, since allocating one costs as much as ten messages. */
 const SLAB_BYTES = 65_536
+/** Smaller copies come from Node's pool, which is renewed every 8 KiB. */
+const POOLED_BYTES = 1_024
 const NO_BYTES = Buffer.alloc(0)
+
+type Written = (error?: Error | null) => void
 
 /** One end of a connection that never leaves the process. */
 class Loopback extends Duplex {
@@ -11,17 +15,47 @@ class Loopback extends Duplex {
   #blockedWrite: (() => void) | undefined
   /** The unused rest of the buffer for large copies. */
   #slab = NO_BYTES
+  /** Whether the peer's listeners are handling a write that has bypassed the streams. */
+  #isEmitting = false
+
+  /**
+   * Hands the bytes straight to a peer that is waiting for them. The two streams' bookkeeping would
+   * cost a tenth of a short job's round trip.
+   */
+  override write(bytes: unknown, second?: BufferEncoding | Written, third?: Written): boolean {
+    const { peer } = this
+    const isQueued = this.writableLength > 0 || this.writableCorked > 0 || !this.writable
+    const isWaiting = peer?.readableFlowing === true && peer.readableLength === 0 && peer.readable
+    if (isQueued || !isWaiting || this.#isEmitting || !(bytes instanceof Uint8Array)) {
+      // A write from the peer's listeners waits until they have returned, as in any stream.
+      if (this.#isEmitting && this.writableCorked === 0) this.cork()
+      return super.write(bytes, second as BufferEncoding, third)
+    }
+    const written = typeof second === 'function' ? second : third
+    if (written !== undefined) process.nextTick(written)
+    this.#isEmitting = true
+    try {
+      peer.emit('data', this.#copyOf(bytes))
+    } finally {
+      this.#isEmitting = false
+      this.uncork()
+    }
+    return true
+  }
 
   override _write(bytes: Buffer, _encoding: string, done: () => void): void {
-    // Copied, because the writer may reuse its buffer after `done` and the reader may keep what it receives.
+    this.#deliver(this.#copyOf(bytes), done)
+  }
+
+  /** The writer may reuse its buffer after the callback, and the reader may keep what it receives. */
+  #copyOf(bytes: Uint8Array): Buffer {
     const copy = this.#allocate(bytes.length)
     copy.set(bytes)
-    this.#deliver(copy, done)
+    return copy
   }
 
   #allocate(length: number): Buffer {
-    // Node has a pool for small buffers.
-    if (length < Buffer.poolSize / 2 || length > SLAB_BYTES / 2) return Buffer.allocUnsafe(length)
+    if (length < POOLED_BYTES || length > SLAB_BYTES / 2) return Buffer.allocUnsafe(length)
     const slab = length <= this.#slab.length ? this.#slab : Buffer.allocUnsafeSlow(SLAB_BYTES)
     this.#slab = slab.subarray(length)
     return slab.subarray(0, length)

@@ -26,6 +26,36 @@ test('the reader may keep what it has received', async () => {
   assert.ok(Buffer.concat(kept).equals(Buffer.concat(sent)))
 })
 
+test('a write from a listener of the peer arrives after that has returned, and in order', async () => {
+  const [client, server] = openLoopback()
+  const events: string[] = []
+  server.on('data', (part: Buffer) => {
+    events.push(`begin ${part.toString()}`)
+    if (events.length === 1) for (const text of 'bc') client.write(Buffer.from(text))
+    events.push('end')
+  })
+  await new Promise(setImmediate)
+  client.write(Buffer.from('a'))
+  client.end(Buffer.from('d'))
+  await once(server, 'end')
+  assert.deepEqual(events, ['begin a', 'end', 'begin bc', 'end', 'begin d', 'end'])
+})
+
+test('a reader that pauses gets nothing until it resumes', async () => {
+  const [client, server] = openLoopback()
+  let got = ''
+  server.on('data', (part: Buffer) => (got += part.toString()))
+  await new Promise(setImmediate)
+  server.pause()
+  client.write(Buffer.from('a'))
+  assert.equal(got, '')
+  server.resume()
+  client.write(Buffer.from('b'))
+  client.end()
+  await once(server, 'end')
+  assert.equal(got, 'ab')
+})
+
 test('a side that does not read blocks the writer', async () => {
   const [client, server] = openLoopback()
   let written = 0
