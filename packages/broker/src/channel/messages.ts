@@ -255,6 +255,25 @@ export class Messages {
     return outcome
   }
 
+  /**
+   * Like {@link finish} for the messages from `first` on, up to the first that is not in flight with
+   * the owner. Returns how many it has settled.
+   */
+  finishRange(first: number, max: number, owner: Owner): number {
+    let count = 0
+    if (this.order !== undefined || this.replacedRuns !== undefined) {
+      while (count < max && this.finish(first + count, owner) === 'done') count += 1
+      return count
+    }
+    while (count < max && this.#window.finish(first + count, owner.id) === 'done') count += 1
+    if (count === 0) return 0
+    assert(owner.inFlight >= count, 'a subscriber responds only to its messages in flight')
+    owner.inFlight -= count
+    this.#inState[IN_FLIGHT]! -= count
+    this.#counts.finished += count
+    return count
+  }
+
   /** Gives a message any state but `IN_FLIGHT` and `SETTLED`. */
   move(sequence: number, to: number): void {
     const window = this.#window

@@ -451,8 +451,8 @@ export class Message<Data = unknown> {
    *
    * @internal
    */
-  writeFin(commands: CommandBuffer, verb: Buffer): void {
-    commands.withMessageId(verb, this.buffer, this.start + ID_AT, this.heldLease?.token)
+  writeFin(commands: CommandBuffer): void {
+    commands.finishLease(this.buffer, this.start + ID_AT, this.heldLease!.token)
   }
 
   /** @internal */

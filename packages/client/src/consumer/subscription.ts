@@ -7,7 +7,6 @@ import {
   encodeRdy,
   encodeRenew,
   encodeSub,
-  LEASE_BYTES,
   MESSAGE_HEADER_BYTES,
   RESPONSE_LEASE,
   RESPONSE_RENEWED,
@@ -34,8 +33,8 @@ import type { Lease } from './leases/lease.ts'
 import type { LeaseConnection, Link, LinkTerms } from './leases/link.ts'
 import { Message, type MessageSource } from './message.ts'
 import type { Outcome, ReadyPeer } from './ready-control.ts'
+import { FIN, LEASE_FIN_BYTES } from '../transport/command-buffer.ts'
 
-const FIN = Buffer.from('FIN ')
 const TOUCH = Buffer.from('TOUCH ')
 const TOKEN = /^[\da-f]{12}$/
 const REFUSALS = new Map<string, 'lost' | 'elsewhere'>([
@@ -47,7 +46,6 @@ const REFUSALS = new Map<string, 'lost' | 'elsewhere'>([
  * are delivered again.
  */
 const FLOOD_SLACK = 10_000
-const LEASE_FIN_BYTES = FIN.length + LEASE_BYTES + 1
 /** Fewer are not worth a system call of their own. */
 const MIN_EARLY_FINS = 25
 const CLOSE_GRACE_MS = 10
@@ -208,7 +206,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   }
 
   sendResponse({ message, command }: Lease): void {
-    if (command === undefined) message.writeFin(this.#connection.commandBuffer, FIN)
+    if (command === undefined) message.writeFin(this.#connection.commandBuffer)
     else this.#connection.commandBuffer.bytes(command)
   }
 

@@ -10,6 +10,9 @@ const BORROW_BYTES = 16_384
 /** More bytes than this are sent before the turn ends. */
 const EARLY_FLUSH_BYTES = 262_144
 const LF = 0x0a
+export const FIN = Buffer.from('FIN ')
+const FIN_WORD = FIN.readInt32LE()
+export const LEASE_FIN_BYTES = FIN.length + LEASE_BYTES + 1
 
 export class CommandBuffer {
   /** Whether the peer supports message headers. */
@@ -139,6 +142,32 @@ export class CommandBuffer {
     }
     chunk[at] = LF
     this.#end = at + 1
+  }
+
+  /**
+   * Writes the FIN of a leased message, like {@link withMessageId}. Most have the buffer and the
+   * token of the one before, and are then written without a loop.
+   */
+  finishLease(source: Buffer, idStart: number, token: Buffer): void {
+    if (source !== this.#idSource || token !== this.#token) {
+      this.withMessageId(FIN, source, idStart, token)
+      return
+    }
+    this.#reserve(LEASE_FIN_BYTES)
+    const view = this.#view
+    const at = this.#end
+    const idView = (this.#idView ??= viewOf(source))
+    const tokenView = this.#tokenView
+    view.setInt32(at, FIN_WORD, true)
+    view.setInt32(at + 4, idView.getInt32(idStart, true), true)
+    view.setInt32(at + 8, idView.getInt32(idStart + 4, true), true)
+    view.setInt32(at + 12, idView.getInt32(idStart + 8, true), true)
+    view.setInt32(at + 16, idView.getInt32(idStart + 12, true), true)
+    view.setInt32(at + 20, tokenView.getInt32(0, true), true)
+    view.setInt32(at + 24, tokenView.getInt32(4, true), true)
+    view.setInt32(at + 28, tokenView.getInt32(8, true), true)
+    view.setUint8(at + 32, LF)
+    this.#end = at + LEASE_FIN_BYTES
   }
 
   flush(): void {

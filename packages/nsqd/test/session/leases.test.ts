@@ -47,14 +47,19 @@ const DAMAGES: Readonly<Record<string, (lease: string) => string>> = {
   'another token': (lease) => lease.slice(0, -1) + (lease.endsWith('0') ? '1' : '0'),
 }
 
-for (const [damage, change] of Object.entries(DAMAGES)) {
-  test(`among many FINs in one write, only a repeated one and one with ${damage} are refused`, async (t) => {
+const RUNS = Object.entries(DAMAGES).flatMap((damage) =>
+  ['ascending', 'descending'].map((order) => [order, ...damage] as const),
+)
+
+for (const [order, damage, change] of RUNS) {
+  test(`among many ${order} FINs in one write, only a repeated one and one with ${damage} are refused`, async (t) => {
     const nsqd = await runNsqd(t)
     const [client] = await open(t, nsqd.tcpAddress, HOLDER)
     for (let i = 0; i < 30; i++) await client.publish('jobs', 'job')
     await client.subscribe('jobs', 'workers', 30)
     const token = (await client.next()).text.slice(RESPONSE_LEASE.length)
-    const leases = (await client.take(30)).map(({ id }) => id + token).toReversed()
+    const leases = (await client.take(30)).map(({ id }) => id + token)
+    if (order === 'descending') leases.reverse()
     const bad = change(leases[10]!)
     const sent = leases.with(10, bad).toSpliced(20, 0, leases[15]!)
     client.send(sent.map((lease) => `FIN ${lease}\n`).join(''))

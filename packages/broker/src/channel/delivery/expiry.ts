@@ -59,6 +59,10 @@ export function endOfExpired(
   return end
 }
 
+function isOver(bytes: Buffer, offset: number, ttlMs: number, now: number, dueMs: number): boolean {
+  return now - Math.max(publishedMsAt(bytes, offset), dueMs) > ttlMs
+}
+
 /** Drops or dead-letters the messages that have outlived their TTL. */
 export class Expiry {
   readonly history: ChannelHistory
@@ -159,7 +163,7 @@ export class Expiry {
     const { chunk, offset } = this.#fresh
     const { cursor } = this.#window
     const hasOwn = !this.#isOff && chunk!.hasHeaders(cursor)
-    if (!hasOwn && this.#ttlMs === Infinity) return 0
+    if (this.#ttlAt(chunk!.bytes, offset, hasOwn) === Infinity) return 0
     const now = this.#clock.wallMs()
     const end = Math.min(runEnd, cursor + max)
     let sequence = cursor
@@ -181,10 +185,12 @@ export class Expiry {
     const hasHeaders = chunk!.hasHeaders(this.#window.cursor)
     if (!this.#mayExpire(hasHeaders)) return max
     const { bytes } = chunk!
-    const now = this.#clock.wallMs()
+    // Most messages with headers have no TTL, and then the clock need not be read.
+    let now = 0
     let count = 0
     for (let at = offset; count < max && at - offset < MAX_SLICE_BYTES; count++) {
-      if (this.#isOver(bytes, at, hasHeaders, now, 0)) break
+      const ttlMs = this.#ttlAt(bytes, at, hasHeaders)
+      if (ttlMs < Infinity && isOver(bytes, at, ttlMs, (now ||= this.#clock.wallMs()), 0)) break
       at += frameBytesAt(bytes, at)
     }
     return count
@@ -214,8 +220,12 @@ export class Expiry {
    * @param dueMs when a deferred message came due, in Unix ms. Its TTL starts then.
    */
   #isOver(bytes: Buffer, offset: number, hasOwn: boolean, now: number, dueMs: number): boolean {
-    const ttlMs = hasOwn ? Math.min(this.#ttlMs, ownTtlAt(bytes, offset)) : this.#ttlMs
-    return ttlMs < Infinity && now - Math.max(publishedMsAt(bytes, offset), dueMs) > ttlMs
+    const ttlMs = this.#ttlAt(bytes, offset, hasOwn)
+    return ttlMs < Infinity && isOver(bytes, offset, ttlMs, now, dueMs)
+  }
+
+  #ttlAt(bytes: Buffer, offset: number, hasOwn: boolean): number {
+    return hasOwn ? Math.min(this.#ttlMs, ownTtlAt(bytes, offset)) : this.#ttlMs
   }
 
   /**

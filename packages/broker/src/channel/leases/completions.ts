@@ -14,11 +14,26 @@ export class Completions {
   #previous: SequenceSet | undefined
 
   add(sequence: number): void {
+    this.#makeRoom()
+    this.#current.add(sequence)
+  }
+
+  /** @param to exclusive. */
+  addRange(from: number, to: number): void {
+    for (let at = from; at < to;) {
+      const end = Math.min(to, at + this.#makeRoom())
+      this.#current.addRange(at, end)
+      at = end
+    }
+  }
+
+  /** Returns how many more the current set takes. */
+  #makeRoom(): number {
     if (this.#current.count === KEPT_COMPLETIONS) {
       this.#previous = this.#current
       this.#current = new SequenceSet()
     }
-    this.#current.add(sequence)
+    return KEPT_COMPLETIONS - this.#current.count
   }
 
   has(sequence: number): boolean {

@@ -122,9 +122,17 @@ export class Leases {
     const grant = this.#grantOf(first)
     const base = first - readIdTail(source, offset)
     let done = 0
-    for (let at = offset; done < count; at += stride, done++) {
-      const tail = readIdTail(source, at)
-      if (tail === -1 || !this.#responses.finishLease(base + tail, grant)) break
+    for (let tail = first - base; tail !== -1;) {
+      // Short jobs end in the order of their delivery, so most of a run is one range.
+      let length = 0
+      let next = tail
+      while (next === tail + length) {
+        length += 1
+        next = done + length < count ? readIdTail(source, offset + (done + length) * stride) : -1
+      }
+      const finished = this.#responses.finishLeases(base + tail, length, grant)
+      done += finished
+      tail = finished < length ? -1 : next
     }
     return done
   }

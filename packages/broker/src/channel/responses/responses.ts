@@ -97,6 +97,21 @@ export class Responses {
     return true
   }
 
+  /** Like {@link finishLease} for up to `max` consecutive messages. Returns how many it has finished. */
+  finishLeases(first: number, max: number, grant: Grant): number {
+    if (this.#channel.latency !== undefined) {
+      let done = 0
+      while (done < max && this.finishLease(first + done, grant)) done += 1
+      return done
+    }
+    const count = this.#messages.finishRange(first, max, grant)
+    if (count === 0) return 0
+    this.#messages.completions ??= new Completions()
+    this.#messages.completions.addRange(first, first + count)
+    this.#responded(grant.holder.subscriber)
+    return count
+  }
+
   /**
    * Counts a FIN as "given up" if the client has probably discarded the message. NSQ's clients by
    * default finish a message on its sixth attempt without handling it. A later attempt shows that
