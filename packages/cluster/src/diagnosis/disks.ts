@@ -1,4 +1,4 @@
-// Times one write on this node's disk, and on each server of its replica stream.
+// Times synced writes on this node's disk, and one on each server of its replica stream.
 
 import { open, rm } from 'node:fs/promises'
 import path from 'node:path'
@@ -10,6 +10,8 @@ import type { NatsAccess } from '../replication/transport.ts'
 
 const POLL_MS = 50
 const FILE = 'diagnosis.tmp'
+/** One write in 250 ms may be a busy disk. Several in a row show one that allows only a few a second. */
+const WRITES = 3
 
 /** The node's own replica stream. */
 export interface OwnStream {
@@ -48,8 +50,10 @@ export class DiskTest {
     const startMs = performance.now()
     try {
       await using file = await open(this.#file, 'w')
-      await file.write('x')
-      await file.datasync()
+      for (let i = 0; i < WRITES; i++) {
+        await file.write('x', 0)
+        await file.datasync()
+      }
       return since(startMs)
     } catch {
       return null

@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
+import { open } from 'node:fs/promises'
 import { describe, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { STUCK_DISK_MS } from '@tsq/admin/stats'
+import { SLOW_DISK_MS, STUCK_DISK_MS } from '@tsq/admin/stats'
+import { TempFolder } from '@tsq/testing'
 
-import { testReplicas } from '../../src/diagnosis/disks.ts'
+import { DiskTest, testReplicas } from '../../src/diagnosis/disks.ts'
 
 const timeOut = async (): Promise<never> => {
   await sleep(2 * STUCK_DISK_MS)
@@ -29,4 +31,11 @@ await describe('a stream whose state cannot be read', { concurrency: true }, () 
       )
     })
   }
+})
+
+test('a disk that allows four syncs a second counts as slow', async (t) => {
+  using folder = new TempFolder('diagnosis')
+  await using file = await open(folder.at('other'), 'w')
+  t.mock.method(Object.getPrototypeOf(file), 'datasync', () => sleep(250))
+  assert.ok((await new DiskTest(folder.path).run())! >= SLOW_DISK_MS)
 })

@@ -291,7 +291,7 @@ function diskFindings({ address, replication }: Diagnosed): Finding[] {
   if (ms < SLOW_DISK_MS) return []
   return [
     finding('DISK_SLOW', {
-      cause: `A synced write to the disk of ${address} takes ${ms} ms or more.`,
+      cause: `Three synced writes to the disk of ${address} take ${ms} ms or more.`,
       advice: 'volume',
       link: nodeLink(address),
     }),

@@ -66,7 +66,7 @@ export const DIAGNOSIS = object(
     ),
   },
   {
-    disk_ms: integer('How long a synced write to the data path took at least.'),
+    disk_ms: integer('How long three synced writes to the data path took at least.'),
     slow_nodes: list(
       address(),
       'The HTTP addresses of the nodes that have been answering its pings late.',

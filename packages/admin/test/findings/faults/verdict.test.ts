@@ -124,7 +124,7 @@ const ROWS: Row[] = [
     name: "nsqd's disk is slow",
     nsqdDiskMs: { ant: 700 },
     code: 'DISK_SLOW',
-    says: /ant:4151 takes 700 ms/,
+    says: /ant:4151 take 700 ms/,
   },
   {
     name: "nsqd's disk stalls between two tests",
