@@ -40,7 +40,7 @@ export class Diagnoser {
     this.#disk = new DiskTest(dataPath)
   }
 
-  /** Takes a fraction of a second if everything works, and at most about 12 s. */
+  /** Takes about half a second if everything works, and at most about 12 s. */
   async run(tested: Tested): Promise<Diagnosis> {
     if (this.#ageMs > REUSED_MS) {
       this.#running ??= this.#confirmed(tested)

@@ -12,6 +12,11 @@ const POLL_MS = 50
 const FILE = 'diagnosis.tmp'
 /** One write in 250 ms may be a busy disk. Several in a row show one that allows only a few a second. */
 const WRITES = 3
+/**
+ * A disk that keeps stalling blocks this process too, so a test begins just when the disk works.
+ * The pauses make it last until the next stall. What they take beyond their time counts.
+ */
+const PAUSE_MS = 200
 
 /** The node's own replica stream. */
 export interface OwnStream {
@@ -51,10 +56,11 @@ export class DiskTest {
     try {
       await using file = await open(this.#file, 'w')
       for (let i = 0; i < WRITES; i++) {
+        if (i > 0) await sleep(PAUSE_MS)
         await file.write('x', 0)
         await file.datasync()
       }
-      return since(startMs)
+      return Math.max(since(startMs) - (WRITES - 1) * PAUSE_MS, 0)
     } catch {
       return null
     } finally {

@@ -33,9 +33,19 @@ await describe('a stream whose state cannot be read', { concurrency: true }, () 
   }
 })
 
-test('a disk that allows four syncs a second counts as slow', async (t) => {
-  using folder = new TempFolder('diagnosis')
-  await using file = await open(folder.at('other'), 'w')
-  t.mock.method(Object.getPrototypeOf(file), 'datasync', () => sleep(250))
-  assert.ok((await new DiskTest(folder.path).run())! >= SLOW_DISK_MS)
-})
+/** How long a sync takes that begins at this time. */
+const SLOW_DISKS: Readonly<Record<string, (atMs: number) => number>> = {
+  'allows four syncs a second': () => 250,
+  'stalls after a moment': (atMs) => (atMs < 300 ? 0 : 700),
+}
+
+for (const [name, syncMs] of Object.entries(SLOW_DISKS)) {
+  test(`a disk that ${name} counts as slow`, async (t) => {
+    using folder = new TempFolder('diagnosis')
+    await using file = await open(folder.at('other'), 'w')
+    const startMs = performance.now()
+    const datasync = () => sleep(syncMs(performance.now() - startMs))
+    t.mock.method(Object.getPrototypeOf(file), 'datasync', datasync)
+    assert.ok((await new DiskTest(folder.path).run())! >= SLOW_DISK_MS)
+  })
+}
