@@ -313,7 +313,9 @@ class Generator {
       [isDemanded ? 1 : 10, isDemanded ? 'http' : 'https'],
       [isKnown ? 1 : 0, 'http to https'],
     ] as const)
-    this.#steps.push({ ...step, via })
+    // The reference closes without reading such a body, and the reset may overtake its response.
+    const empty = via === 'http to https' && { body: Buffer.alloc(0), isChunked: false }
+    this.#steps.push({ ...step, ...empty, via })
   }
 
   #newBodies(): Buffer[] {
