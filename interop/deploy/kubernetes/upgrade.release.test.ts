@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { after } from 'node:test'
 
 import { TempFolder } from '@tsq/testing'
@@ -10,7 +11,9 @@ import { repositoryFolder } from '../../folders.ts'
 import { tsqImage } from '../images.ts'
 import { chartArguments, type Release, withRelease } from './release.ts'
 
-const PREVIOUS = process.env['TSQ_PREVIOUS_RELEASE'] ?? 'b9101daf'
+const PREVIOUS =
+  process.env['TSQ_PREVIOUS_RELEASE'] ??
+  readFileSync(`${repositoryFolder}/.ci/previous-release`, 'utf8').trim()
 /** Restarts the NATS servers along with nsqd, as a new version label does. */
 const RESTART_NATS = '--set=nats.maxFileStore=15GB'
 
