@@ -341,7 +341,7 @@ export class QueueConnector {
   }
 
   async #declare(): Promise<void> {
-    const declaration = await declarationOf(this.#topic, this.#options)
+    const declaration = await declarationOf(this.#topic, this.#options, this.broker !== undefined)
     const clients = (this.#clients ??= await this.#connect())
     try {
       const appliedOn = Object.fromEntries(this.#appliedOn)

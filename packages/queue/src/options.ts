@@ -23,9 +23,12 @@ const DEFAULTS = {
   max_run_time: '1d',
   finish_on_shutdown: 'yes',
   dedupe_for: '1h',
-  // Partitions make an id unique in the whole cluster. nsqd applies them only with replication.
-  partitions: 6,
 }
+/**
+ * Partitions make an id unique in the whole cluster. nsqd applies them only with replication, and
+ * asking for them costs each declaration a request for the topic's statistics.
+ */
+const SERVER_DEFAULTS = { ...DEFAULTS, partitions: 6 }
 const REQUIRED = { dedupe_by: 'id', track_ids: 'yes' }
 const SETTING_OF = {
   attempts: 'max_attempts',
@@ -159,7 +162,11 @@ export function jsonOf(data: unknown): string {
 }
 
 /** @throws {ValidationError} if the data of a schedule does not match the schema. */
-export async function declarationOf(topic: string, options: AnyOptions): Promise<Declaration> {
+export async function declarationOf(
+  topic: string,
+  options: AnyOptions,
+  isEmbedded: boolean,
+): Promise<Declaration> {
   // nsqd takes only a range. It gets any other value as it was given, and says what is wrong with it.
   const isRange = String(options.retry).includes('..')
   const values = {
@@ -177,7 +184,8 @@ export async function declarationOf(topic: string, options: AnyOptions): Promise
     ...REQUIRED,
   }
   const { schema, version } = options
-  if (options.schedules === undefined) return { settings, defaults: DEFAULTS, version }
+  const usual = isEmbedded ? DEFAULTS : SERVER_DEFAULTS
+  if (options.schedules === undefined) return { settings, defaults: usual, version }
   const schedules: Record<string, Record<string, unknown>> = {}
   for (const [name, schedule] of Object.entries(options.schedules)) {
     const { data, name: jobName, priority, attempts, retry, every, maxMissed, ...rest } = schedule
@@ -197,7 +205,7 @@ export async function declarationOf(topic: string, options: AnyOptions): Promise
       max_missed: maxMissed,
     }
   }
-  const defaults = { ...DEFAULTS, ...settingsNeededBy(Object.values(options.schedules)) }
+  const defaults = { ...usual, ...settingsNeededBy(Object.values(options.schedules)) }
   return { settings, defaults, schedules, version }
 }
 
