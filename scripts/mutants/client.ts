@@ -171,7 +171,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   simulated(
     'shares one async context between handlers',
     'consumer/handling/handlers',
-    'new AsyncResource(RESOURCE_TYPE).runInAsyncScope(this.#start, undefined, message, batch)',
+    'scope.runInAsyncScope(this.#start, undefined, message, batch)',
     'this.#start(message, batch)',
   ),
   simulated(

@@ -38,8 +38,8 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: 'leases, rule 2: a run of FINs checks only its first token',
     file: 'nsqd/dist/src/session/commands/fin.js',
-    text: 'let i = TOKEN_AT;',
-    replacement: 'let i = LF_AT;',
+    text: '!hasId || !hasToken',
+    replacement: '!hasId',
     caughtBy: 'packages/nsqd/test/session/leases.test.ts',
   },
   {

@@ -159,12 +159,10 @@ export class CommandBuffer {
     const idView = (this.#idView ??= viewOf(source))
     const tokenView = this.#tokenView
     view.setInt32(at, FIN_WORD, true)
-    view.setInt32(at + 4, idView.getInt32(idStart, true), true)
-    view.setInt32(at + 8, idView.getInt32(idStart + 4, true), true)
-    view.setInt32(at + 12, idView.getInt32(idStart + 8, true), true)
-    view.setInt32(at + 16, idView.getInt32(idStart + 12, true), true)
-    view.setInt32(at + 20, tokenView.getInt32(0, true), true)
-    view.setInt32(at + 24, tokenView.getInt32(4, true), true)
+    // A double keeps its bytes unless it is NaN, which eight hexadecimal digits never are.
+    view.setFloat64(at + 4, idView.getFloat64(idStart, true), true)
+    view.setFloat64(at + 12, idView.getFloat64(idStart + 8, true), true)
+    view.setFloat64(at + 20, tokenView.getFloat64(0, true), true)
     view.setInt32(at + 28, tokenView.getInt32(8, true), true)
     view.setUint8(at + 32, LF)
     this.#end = at + LEASE_FIN_BYTES

@@ -72,6 +72,24 @@ for (const [order, damage, change] of RUNS) {
   })
 }
 
+test('a wrong byte anywhere in a lease ends a run of FINs', async (t) => {
+  const nsqd = await runNsqd(t)
+  const [client] = await open(t, nsqd.tcpAddress, HOLDER)
+  const run = 6
+  const count = run * LEASE_BYTES
+  for (let i = 0; i < count; i++) await client.publish('jobs', 'job')
+  await client.subscribe('jobs', 'workers', count)
+  const token = (await client.next()).text.slice(RESPONSE_LEASE.length)
+  const leases = (await client.take(count)).map(({ id }) => id + token)
+  for (let at = 0; at < LEASE_BYTES; at++) {
+    const [kept = '', ...others] = leases.splice(0, run)
+    const bad = `${kept.slice(0, at)}G${kept.slice(at + 1)}`
+    client.send([...others, bad].map((lease) => `FIN ${lease}\n`).join(''))
+    assert.equal(await client.request('RENEW', kept), `E_LEASE_LOST ${bad}`)
+    assert.equal(await client.response(), 'RENEWED 900000')
+  }
+})
+
 test('a holder whose lease has expired in silence gets nothing until it speaks', async (t) => {
   const nsqd = await runNsqd(t, { msgTimeoutMs: 50 })
   const [client] = await open(t, nsqd.tcpAddress, HOLDER)

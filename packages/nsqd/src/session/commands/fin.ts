@@ -44,12 +44,21 @@ function runLength({ bytes, start, next, end }: Input): number {
   // Most lines that begin no run are found without the cost of a view.
   if (bytes[next + LF_AT] !== bytes[start + LF_AT]) return 0
   const view = new DataView(bytes.buffer, bytes.byteOffset + start, max * LINE_BYTES)
+  // Four overlapping words cover all but the tail. They are read as doubles, the only words of eight
+  // bytes that need no allocation. Equal doubles have equal bytes, except for 0 and -0, which no
+  // valid line contains.
+  const head = view.getFloat64(0, true)
+  const prefix = view.getFloat64(TAIL_AT - 8, true)
+  const token = view.getFloat64(TOKEN_AT, true)
+  const ending = view.getFloat64(LINE_BYTES - 8, true)
   let count = 1
   for (let at = LINE_BYTES; count < max; at += LINE_BYTES, count++) {
-    let difference = view.getUint8(at + LF_AT) ^ view.getUint8(LF_AT)
-    for (let i = 0; i < TAIL_AT; i += 4) difference |= view.getInt32(at + i) ^ view.getInt32(i)
-    for (let i = TOKEN_AT; i < LF_AT; i += 4) difference |= view.getInt32(at + i) ^ view.getInt32(i)
-    if (difference !== 0) break
+    const hasId =
+      view.getFloat64(at, true) === head && view.getFloat64(at + TAIL_AT - 8, true) === prefix
+    const hasToken =
+      view.getFloat64(at + TOKEN_AT, true) === token &&
+      view.getFloat64(at + LINE_BYTES - 8, true) === ending
+    if (!hasId || !hasToken) break
   }
   return count
 }
