@@ -431,7 +431,7 @@ export class Consumer<Data = unknown>
     signal?.throwIfAborted()
     this.#start(
       handler,
-      (running) => running < this.#concurrency && this.#hasRoomBesideLost,
+      (running) => running < this.#concurrency && this.#hasRoomBesideLost(),
       batches,
     )
     this.#stopWatchingSignal = onAbort(signal, () => void this.#shutDown())
@@ -472,9 +472,9 @@ export class Consumer<Data = unknown>
 
   /**
    * After a reconnect, nsqd delivers `maxInFlight` messages regardless of the handlers that are
-   * still running.
+   * still running. This is no getter, because Node 20 reads a private one through a call into C++.
    */
-  get #hasRoomBesideLost(): boolean {
+  #hasRoomBesideLost(): boolean {
     const { lost, started } = this.#deliveries
     const isCounted = lost.size === 0 && this.#subscriptions.orphanCount === 0
     return isCounted || lost.size + started.length < this.maxInFlight

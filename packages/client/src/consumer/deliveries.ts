@@ -9,6 +9,7 @@
 
 import { performance } from 'node:perf_hooks'
 import { Fifo } from '../fifo.ts'
+import { objectArray } from '../object-array.ts'
 import type { Message } from './message.ts'
 
 /** Fractions of the message timeout. */
@@ -20,7 +21,7 @@ const AUTO_TOUCH_AFTER = 1 / 2
 export class Deliveries {
   readonly #waiting = new Fifo<Message>()
   /** Unordered. Each message stores its index. */
-  readonly #started: Message[] = []
+  readonly #started = objectArray<Message>()
   readonly #autoTouch: boolean
   readonly #lost = new Set<Message>()
   readonly #onLostReleased: () => void

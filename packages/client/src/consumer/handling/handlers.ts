@@ -7,6 +7,7 @@ import { performance } from 'node:perf_hooks'
 import { asError } from '@tsq/protocol'
 
 import { messageEndChannel, messageStartChannel } from '../../diagnostics.ts'
+import { objectArray } from '../../object-array.ts'
 import { isThenable } from '../../thenable.ts'
 import type { Batches } from './batches.ts'
 import { asyncStack } from './async-stack.ts'
@@ -82,6 +83,8 @@ const TIME_SLICE_MS = 10
 const QUICK_MS = 0.05
 const QUICK_STARTS = 8
 const RESOURCE_TYPE = 'TsqHandler'
+/** The defaults. Node's own object for them is a dictionary, whose properties are slow to read. */
+const RESOURCE_OPTIONS = { requireManualDestroy: false }
 /** A program may replace the global one, and V8's async stack trace follows only native promises. */
 const NativePromise = (async () => undefined)().constructor as PromiseConstructor
 
@@ -109,7 +112,7 @@ export class Handlers {
   /** The async context in which the consumer was started. */
   readonly #context = new AsyncResource(RESOURCE_TYPE)
   readonly #slots: Slot[] = []
-  readonly #free: Slot[] = []
+  readonly #free = objectArray<Slot>()
   /** The slot whose handler is on the call stack. */
   #current: Slot | undefined
   readonly #limit: RunLimit | undefined
@@ -243,7 +246,8 @@ export class Handlers {
       const message = batches === undefined ? deliveries.take(nowMs) : batch?.[0]
       if (message === undefined) return
       // With a scope of its own, a handler's `enterWith` cannot reach the next handler.
-      new AsyncResource(RESOURCE_TYPE).runInAsyncScope(this.#start, undefined, message, batch)
+      const scope = new AsyncResource(RESOURCE_TYPE, RESOURCE_OPTIONS)
+      scope.runInAsyncScope(this.#start, undefined, message, batch)
     }
   }
 

@@ -13,6 +13,7 @@ import { performance } from 'node:perf_hooks'
 import { MAX_RENEWED_LEASES } from '@tsq/protocol'
 
 import type { Address } from '../../connection/address.ts'
+import { objectArray } from '../../object-array.ts'
 import type { Message } from '../message.ts'
 import { Lease, type LeaseOwner } from './lease.ts'
 import { HolderId, type LeaseConnection, Link, type LinkTerms, type Renewal } from './link.ts'
@@ -33,9 +34,10 @@ const RENEWALS_PER_PERIOD = 4
 const SEARCH_MS = 500
 /**
  * A renewal follows this many responses as soon as no lease is held, since it then lists none. It
- * follows twice as many in any case.
+ * follows twice as many in any case. A renewal costs as much as 50 short jobs, and a higher number
+ * would leave the garbage collector more responses to copy.
  */
-const RESPONSES_PER_RENEWAL = 1_000
+const RESPONSES_PER_RENEWAL = 2_500
 /** With this many unconfirmed responses, the consumer takes no more messages. */
 const MAX_UNCONFIRMED = 50_000
 /** A renewal may wait for a partition's leader, so its connection gets at least this long. */
@@ -65,7 +67,7 @@ export class Holder implements LeaseOwner {
   /** The open connections. */
   readonly #links = new Set<Link<Lease>>()
   /** The held and overdue leases, unordered. Each stores its index. */
-  readonly #held: Lease[] = []
+  readonly #held = objectArray<Lease>()
   readonly #strays = new Set<Lease>()
   #orphanCount = 0
   #reserved = 0
@@ -277,7 +279,7 @@ export class Holder implements LeaseOwner {
       responses,
       repeated,
     }
-    link.responses = []
+    link.responses = objectArray()
     link.renewedAtMs = nowMs
     link.isUrgent = false
   }
