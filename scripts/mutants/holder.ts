@@ -3,6 +3,7 @@
 import type { Mutant } from './mutant.ts'
 
 const SIMULATION = 'packages/tsq/test/simulation/leases/simulation.full.test.ts'
+const READ_LATE = 'packages/tsq/test/simulation/leases/simulation.test.ts'
 const STAGED = 'packages/client/test/consumer/holder.full.test.ts'
 const RUN_LIMIT = 'packages/tsq/test/queue/run-limit.full.test.ts'
 
@@ -20,6 +21,20 @@ function mutant(
 const HOLDER = 'leases/holder'
 
 export const HOLDER_MUTANTS: readonly Mutant[] = [
+  mutant(
+    'does not ask nsqd about a job that it has read late',
+    HOLDER,
+    'lease.mayHaveReachedLimit(nowMs)',
+    'false',
+    READ_LATE,
+  ),
+  mutant(
+    'keeps the slot of a job that it has read late',
+    'handling/run-limit',
+    'hasReachedLimit === true',
+    'hasReachedLimit === 0',
+    READ_LATE,
+  ),
   mutant('never renews', HOLDER, 'leases.length > 0 ||', ''),
   mutant('ignores that a lease is lost', HOLDER, "why === 'elsewhere' || lease?", 'true || lease?'),
   mutant(

@@ -26,6 +26,7 @@ export interface HeldLease extends WatchedSource {
   readonly home: { readonly connection: ReadyPeer }
   readonly loss: Error | undefined
   readonly blocked: Error | undefined
+  readonly hasReachedLimit?: true
   wasStarted: boolean
   /** Call right before the response, if the time of `performance.now()` is at hand. */
   willRespond(nowMs: number): void

@@ -400,7 +400,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     if (buffer !== this.#lastRead) {
       this.#lastRead = buffer
       this.#lastReadAtMs = performance.now()
-      if (this.link !== undefined) this.#connection.checkForPause()
+      // Asking also reports a pause that no timer has detected yet.
+      if (this.link !== undefined && !this.#connection.followsPause) this.link.pausedMs = 0
     }
     if (this.link === undefined) {
       this.inFlight++

@@ -268,3 +268,22 @@ void test('it does so too for a lease that has moved to that connection', async 
   assert.deepEqual([second.link.isOpen, seen.errors], [false, []])
   assert.deepEqual(connect('a').reply(), ['FIN x', 'RENEW x'])
 })
+
+for (const [leftMs, cause] of [
+  [10_000, /ran longer than max_run_time/],
+  [10_250, /its lease had ended/],
+] as const) {
+  void test(`a lease that was read after a pause of 10 s is refused ${leftMs} ms before its limit`, async (t) => {
+    const { holder, seen, open, advance } = setUp(t)
+    const a = open('a')
+    holder.onPause(a.link, 10_000)
+    const x = a.deliver('x')
+    x.wasStarted = true
+    a.link.maxRunMs = 2_000 + leftMs
+    await advance(2_000)
+    assert.deepEqual([x.state, a.reply('lost', x)], ['held', ['RENEW x']])
+    await advance(0)
+    assert.match(x.loss!.message, cause)
+    assert.equal(seen.errors.length, x.hasReachedLimit ? 0 : 1)
+  })
+}

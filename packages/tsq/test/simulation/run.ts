@@ -7,9 +7,16 @@ import { SEED } from '@tsq/testing'
 const MAIN = fileURLToPath(new URL('main.js', import.meta.url))
 
 /** A simulation replaces the global timers and catches uncaught exceptions, so it cannot share a process with the test runner. */
-export async function simulate(defaultCount: number, ...kind: string[]): Promise<void> {
+export function simulate(defaultCount: number, ...kind: string[]): Promise<void> {
   const count = Number(process.env['TSQ_SCENARIOS'] ?? defaultCount)
-  const first = (SEED - 1) * count + 1
+  return simulateSeeds((SEED - 1) * count + 1, count, ...kind)
+}
+
+export async function simulateSeeds(
+  first: number,
+  count: number,
+  ...kind: string[]
+): Promise<void> {
   const output = await new Promise<string>((resolve) => {
     execFile(process.execPath, [MAIN, `${first}`, `${count}`, ...kind], (_, stdout, stderr) =>
       resolve(stdout + stderr),

@@ -54,6 +54,7 @@ export class RunLimit {
 
   /** @param realMs the time of `performance.now()`. */
   isOver(run: LimitedRun, realMs: number): boolean {
+    if (run.message!.heldLease?.hasReachedLimit === true) return true
     const leadMs = run.message!.watcher?.signal.aborted === true ? SIGNAL_LEAD_MS : 0
     return (this.#brokerClock?.now() ?? realMs) + leadMs >= endOf(run)
   }

@@ -185,6 +185,7 @@ export class Holder implements LeaseOwner {
   }
 
   onPause(link: Link<Lease>, pausedMs: number): void {
+    link.pausedMs = pausedMs
     if (pausedMs < link.periodMs / 2) return
     link.wokeAtMs = performance.now()
     this.#search()
@@ -192,7 +193,9 @@ export class Holder implements LeaseOwner {
 
   /** No handler starts with a lease that may have ended before its message was read. */
   checkDelivery(lease: Lease): void {
-    if (lease.home.wokeAtMs !== undefined) this.#setOverdue(lease, overdueError(lease, false))
+    const { wokeAtMs, pausedMs, periodMs } = lease.home
+    if (wokeAtMs !== undefined) this.#setOverdue(lease, overdueError(lease, false))
+    if (pausedMs > 0) lease.unreadMs = Math.min(pausedMs, periodMs)
   }
 
   checkResponseTime(lease: Lease, nowMs: number): void {
@@ -291,6 +294,8 @@ export class Holder implements LeaseOwner {
     if (link.refusals.get(key) !== 'lost') link.refusals.set(key, why)
     const lease = link.renewal?.listed.get(key)
     if (why === 'elsewhere' || lease?.isUnanswered !== true) return
+    if (lease.state === 'held' && lease.mayHaveReachedLimit(performance.now()))
+      lease.hasReachedLimit = true
     this.#reportLoss(lease)
     this.#lose(
       lease,
@@ -414,6 +419,8 @@ export class Holder implements LeaseOwner {
   #checkTime(lease: Lease, nowMs: number): void {
     const { home, message } = lease
     if (lease.state === 'held') {
+      // No run fails on an estimate, so nsqd is asked at every tick until its limit has come.
+      if (lease.mayHaveReachedLimit(nowMs)) home.isUrgent = true
       // The handler is told a tick early rather than late, except at `max_run_time`.
       const limitMs = message.receivedAtMs + home.maxRunMs
       const endMs = this.#endOf(lease, nowMs)
@@ -527,7 +534,8 @@ export class Holder implements LeaseOwner {
   }
 
   /** nsqd counts from the delivery, so its limit comes a little earlier. */
-  #isOverLimit({ message, home }: Lease): boolean {
+  #isOverLimit({ message, home, hasReachedLimit }: Lease): boolean {
+    if (hasReachedLimit === true) return true
     return performance.now() - message.receivedAtMs >= home.maxRunMs - this.#time.tickMs
   }
 

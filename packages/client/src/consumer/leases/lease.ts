@@ -51,6 +51,11 @@ export class Lease implements HeldLease {
    * that may have it. Undefined while only `home` has ever had it.
    */
   claims: Map<HolderId, number> | undefined = undefined
+  // The next two fields are added only when they are used.
+  /** For how long its message may have waited in the socket, if it was read after a pause. */
+  declare unreadMs?: number
+  /** Set if nsqd has ended it at `max_run_time` before the holder's own clock got there. */
+  declare hasReachedLimit?: true
   readonly owner: LeaseOwner
   readonly token: Buffer
   #key: string | undefined
@@ -68,6 +73,15 @@ export class Lease implements HeldLease {
 
   get isUnanswered(): boolean {
     return this.state === 'held' || this.state === 'overdue'
+  }
+
+  /**
+   * Whether nsqd may have reached `max_run_time` first. It counts from the delivery, so its time
+   * includes the wait in the socket, of which the holder knows only an upper bound.
+   */
+  mayHaveReachedLimit(nowMs: number): boolean {
+    const { unreadMs, message, home } = this
+    return unreadMs !== undefined && nowMs - message.receivedAtMs + unreadMs >= home.maxRunMs
   }
 
   /**

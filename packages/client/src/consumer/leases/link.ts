@@ -94,6 +94,8 @@ export class Link<Lease> {
    * What arrives before that reply may have waited in the socket for the whole pause.
    */
   wokeAtMs: number | undefined
+  /** The length of a pause of this process that has just ended, however short; otherwise 0. */
+  pausedMs = 0
   /** The keys that nsqd has refused since the last reply to a renewal. */
   readonly refusals = new Map<string, 'lost' | 'elsewhere'>()
 
