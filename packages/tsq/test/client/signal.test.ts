@@ -4,7 +4,7 @@ import { test } from 'node:test'
 
 import { until } from '@tsq/testing'
 
-import type { Consumer, NsqError } from '../../src/index.ts'
+import type { Consumer, Message, NsqError } from '../../src/index.ts'
 import { openFixture } from './fixture.ts'
 
 /** Its handlers resolve when their signal aborts. Returns the codes of the reasons so far. */
@@ -53,6 +53,24 @@ test('it aborts when close() gives up', async () => {
   await consumer.close()
   await until('the abort', () => codes.length > 0)
   assert.deepEqual([codes, consumer.stats.messagesFinished], [['ERR_CLOSED'], 0])
+})
+
+test('a lease that is finished only after close() has given up is delivered again', async () => {
+  await using fixture = await openFixture()
+  await fixture.producer.publish('orders', 'late')
+  const consumer = fixture.consumer({ leases: true, closeTimeoutMs: 0 })
+  const received: Message[] = []
+  consumer.run((message) => {
+    message.disableAutoResponse()
+    received.push(message)
+  })
+  await until('the delivery', () => received.length === 1)
+  await consumer.close()
+  received[0]!.finish()
+  fixture.consumer().run((message) => received.push(message))
+  await fixture.broker.advance(120_000)
+  await until('the redelivery', () => received.length === 2)
+  assert.equal(received[1]!.id, received[0]!.id)
 })
 
 test('it never aborts after a response', async () => {

@@ -56,6 +56,8 @@ class Worker {
   readonly #running = new Map<Message, Trace>()
   /** The messages that the schema has seen and no handler has. */
   readonly #validated = new Set<Trace>()
+  /** The messages whose tasks have yet to respond, which they do a moment after their work. */
+  readonly #unanswered = new Set<Trace>()
   readonly #aborter = new AbortController()
   /** The shutdowns that handlers have started and not awaited. */
   readonly #shutdowns: Promise<void>[] = []
@@ -215,7 +217,8 @@ class Worker {
   #onClosing(): void {
     this.#closedAtMs ??= this.#context.loop.runningMs
     if (this.#options.closeTimeoutMs >= 1_000) return
-    for (const trace of [...this.#running.values(), ...this.#validated]) trace.wasLate = true
+    for (const trace of [...this.#running.values(), ...this.#validated, ...this.#unanswered])
+      trace.wasLate = true
   }
 
   /** @param isAlone whether no other worker runs this function, which would make a plain `close()` ambiguous. */
@@ -253,8 +256,10 @@ class Worker {
   async #iterateWithTasks(): Promise<void> {
     const { random, loop, history } = this.#context
     const task = async (message: Message<Job>): Promise<void> => {
+      this.#unanswered.add(history.traces[message.data.n]!)
       const trace = await this.#work(message)
       await loop.sleep(1)
+      this.#unanswered.delete(trace)
       this.#finish(message, trace)
     }
     this.#hasTasks = true
