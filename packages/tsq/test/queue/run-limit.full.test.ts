@@ -181,3 +181,15 @@ test('close() does not wait for a run that has failed at its limit', async (t) =
   void queue.close().then(() => (isClosed = true))
   await until('the queue is closed', () => isClosed)
 })
+
+test('a run whose signal has aborted for another cause loses its slot at its limit too', async (t) => {
+  const { queue, runs, started, advance } = await setUp(t, 1, { attempts: 1 })
+  await queue.addBulk([{ data: 0 }, { data: 1 }])
+  await started(1)
+  const { signal, message } = runs[0]!.job
+  const { watcher } = message as unknown as { watcher: { abort(reason: Error): void } }
+  watcher.abort(new Error('overdue'))
+  await advance(LIMIT_MS)
+  await started(2)
+  assert.deepEqual([String(signal.reason), message.hasResponded], ['Error: overdue', true])
+})

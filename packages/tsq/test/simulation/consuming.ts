@@ -28,9 +28,14 @@ function isPoison({ n }: Job): boolean {
   return n % 7 === 3
 }
 
-/** A run that has failed at `max_run_time` has no slot, and `close()` does not wait for it. */
+/**
+ * A run that has failed at `max_run_time` has no slot, and `close()` does not wait for it. Its signal
+ * may name another cause: a connection that was lost earlier, or a blocked event loop.
+ */
 function isAbandoned(message: Message): boolean {
-  return message.hasResponded && RUN_LIMIT.test(String(message.signal.reason))
+  if (!message.hasResponded || !message.signal.aborted) return false
+  const isOverLimit = performance.now() >= message.receivedAtMs + message.runLimitMs
+  return isOverLimit || RUN_LIMIT.test(String(message.signal.reason))
 }
 
 /** The messages of a handler's first call, which later calls get in parts. */
@@ -61,8 +66,8 @@ class Worker {
   readonly #aborter = new AbortController()
   /** The shutdowns that handlers have started and not awaited. */
   readonly #shutdowns: Promise<void>[] = []
-  /** Calls of handlers and loop bodies that have not returned. */
-  #calls = 0
+  /** The messages of each call of a handler that has not returned. */
+  readonly #calls = new Set<readonly Message[]>()
   readonly #runningBatches = new Set<readonly Message[]>()
   #closedAtMs: number | undefined
   #lastStartMs = 0
@@ -124,7 +129,7 @@ class Worker {
     else if (!random.chance(0.7))
       iterating = random.chance(0.7) ? this.#iterate(isAlone) : this.#iterateWithTasks()
     else
-      consumer.run((message) => this.#counted(this.#handle(message)), {
+      consumer.run((message) => this.#counted([message], this.#handle(message)), {
         signal: this.#aborter.signal,
       })
     await this.#operate()
@@ -165,12 +170,12 @@ class Worker {
     return this.#context.loop.runningMs - this.#closedAtMs! >= this.#options.closeTimeoutMs * 0.9
   }
 
-  async #counted(call: Promise<void>): Promise<void> {
-    this.#calls++
+  async #counted(messages: readonly Message[], call: Promise<void>): Promise<void> {
+    this.#calls.add(messages)
     try {
       await call
     } finally {
-      this.#calls--
+      this.#calls.delete(messages)
     }
   }
 
@@ -188,7 +193,8 @@ class Worker {
     let hasEnded = false
     const shutDown = async (): Promise<void> => {
       await this.#close()
-      const isQuiet = hasEnded && this.#calls === 0
+      const isQuiet =
+        (hasEnded || isAbandoned(message)) && [...this.#calls].every((one) => one.some(isAbandoned))
       history.check(
         isQuiet || this.#mayTimeOut(),
         'close() waits for a handler that does not await it',
@@ -357,7 +363,11 @@ class Worker {
       }
     }
     const { signal } = this.#aborter
-    this.#consumer.runBatch((messages) => this.#counted(handle(messages)), { size, waitMs, signal })
+    this.#consumer.runBatch((messages) => this.#counted([...messages], handle(messages)), {
+      size,
+      waitMs,
+      signal,
+    })
   }
 
   #markLate(messages: readonly Message<Job>[]): void {
