@@ -3,7 +3,7 @@
 import type { Mutant } from './mutant.ts'
 
 const SIMULATION = 'packages/tsq/test/simulation/leases/simulation.full.test.ts'
-const READ_LATE = 'packages/tsq/test/simulation/leases/simulation.test.ts'
+const RARE = 'packages/tsq/test/simulation/leases/rare-seeds.full.test.ts'
 const STAGED = 'packages/client/test/consumer/holder.full.test.ts'
 const RUN_LIMIT = 'packages/tsq/test/queue/run-limit.full.test.ts'
 
@@ -26,14 +26,28 @@ export const HOLDER_MUTANTS: readonly Mutant[] = [
     HOLDER,
     'lease.mayHaveReachedLimit(nowMs)',
     'false',
-    READ_LATE,
+    RARE,
   ),
   mutant(
     'keeps the slot of a job that it has read late',
     'handling/run-limit',
     'hasReachedLimit === true',
     'hasReachedLimit === 0',
-    READ_LATE,
+    RARE,
+  ),
+  mutant(
+    'lets a job wait for most of its run time',
+    'subscription',
+    'this.#maxWaitWithin(Number(value))',
+    'this.maxWaitMs',
+    RARE,
+  ),
+  mutant(
+    'forgets why it has given a message back',
+    HOLDER,
+    'message.watcher.signal.reason',
+    'undefined',
+    RARE,
   ),
   mutant('never renews', HOLDER, 'leases.length > 0 ||', ''),
   mutant('ignores that a lease is lost', HOLDER, "why === 'elsewhere' || lease?", 'true || lease?'),

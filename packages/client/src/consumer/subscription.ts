@@ -92,7 +92,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   readonly msgTimeoutMs: number
   readonly maxMsgTimeoutMs: number
   readonly maxRunMs: number
-  readonly maxWaitMs: number
+  maxWaitMs: number
   readonly hasHeaders: boolean
   readonly clock: Clock | undefined
   inFlight = 0
@@ -110,6 +110,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   readonly #events: SubscriptionEvents
   readonly #hasRequeueFlags: boolean
   readonly #hasDeadLetters: boolean
+  /** nsqd's --max-msg-timeout. */
+  readonly #serverLimitMs: number
   #highestReady = 0
   /**
    * Once the FINs for half of RDY are buffered, they are sent without waiting for the end of the
@@ -135,16 +137,20 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     this.address = connection.address.key
     this.maxRdyCount = server?.maxRdyCount ?? 1
     this.msgTimeoutMs = server?.msgTimeoutMs ?? 60_000
-    const serverLimitMs = server?.maxMsgTimeoutMs ?? 900_000
-    this.maxMsgTimeoutMs = events.channelLimits?.maxRunTimeMs ?? serverLimitMs
+    this.#serverLimitMs = server?.maxMsgTimeoutMs ?? 900_000
+    this.maxMsgTimeoutMs = events.channelLimits?.maxRunTimeMs ?? this.#serverLimitMs
     // An nsqd without leases does not report `max_run_time`, and no run fails on a guess.
     const isLimited = events.holder !== undefined && events.channelLimits !== undefined
     this.maxRunMs = isLimited ? Math.max(this.maxMsgTimeoutMs, this.msgTimeoutMs) : Infinity
-    // That jobs may run for a day is no reason to keep one waiting behind a handler that hangs.
-    this.maxWaitMs =
-      Math.max(Math.min(this.maxMsgTimeoutMs, serverLimitMs), this.msgTimeoutMs) *
-      (this.#hasRequeueFlags ? MAX_WAIT : MAX_WAIT_ON_NSQ)
+    this.maxWaitMs = this.#maxWaitWithin(this.maxMsgTimeoutMs)
     this.hasHeaders = server?.headers ?? false
+  }
+
+  /** How long a message may wait for a handler, if it may be in flight for `limitMs` in all. */
+  #maxWaitWithin(limitMs: number): number {
+    // That jobs may run for a day is no reason to keep one waiting behind a handler that hangs.
+    const allMs = Math.max(Math.min(limitMs, this.#serverLimitMs), this.msgTimeoutMs)
+    return allMs * (this.#hasRequeueFlags ? MAX_WAIT : MAX_WAIT_ON_NSQ)
   }
 
   /**
@@ -422,8 +428,10 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     const { link } = this
     if (link === undefined) return false
     const value = text.slice(text.indexOf(' ') + 1)
-    if (text.startsWith(RESPONSE_RENEWED) && Number(value) > 0)
+    if (text.startsWith(RESPONSE_RENEWED) && Number(value) > 0) {
+      this.maxWaitMs = this.#maxWaitWithin(Number(value))
       return this.#events.holder!.onRenewed(link, Number(value))
+    }
     if (text.startsWith(RESPONSE_LEASE) && TOKEN.test(value))
       this.#token = Buffer.from(value, 'latin1')
     else if (text === RESPONSE_STOPPING) link.keepsPeriod = true

@@ -30,10 +30,11 @@ function isPoison({ n }: Job): boolean {
 
 /**
  * A run that has failed at `max_run_time` has no slot, and `close()` does not wait for it. Its signal
- * may name another cause: a connection that was lost earlier, or a blocked event loop.
+ * may name another cause: a connection that was lost earlier, or a blocked event loop. It names none
+ * if the handler had already responded.
  */
 function isAbandoned(message: Message): boolean {
-  if (!message.hasResponded || !message.signal.aborted) return false
+  if (!message.hasResponded) return false
   const isOverLimit = performance.now() >= message.receivedAtMs + message.runLimitMs
   return isOverLimit || RUN_LIMIT.test(String(message.signal.reason))
 }

@@ -434,7 +434,11 @@ export class Holder implements LeaseOwner {
     // Code that answers by itself need not do so after an abort. A loop's body is known to be
     // running, and `close()` waits for it only while its message is unsettled.
     const isGivenUp = message.isAutoResponseDisabled && message.watcher?.signal.aborted === true
-    if (isGivenUp && !this.#events.isInLoopBody(message)) message.drop()
+    if (isGivenUp && !this.#events.isInLoopBody(message)) {
+      message.drop()
+      // That response is not the handler's, for which the message stays stale.
+      lease.loss = message.watcher!.signal.reason as Error
+    }
   }
 
   #giveUpStrays(): void {
