@@ -387,3 +387,12 @@ for (const name of WITHOUT_DEPENDENCIES) {
     assert.deepEqual(others, [])
   })
 }
+
+test('a hot file has no private accessor, for which Node 20 calls into C++', () => {
+  const hot = Object.keys(ARROWS)
+    .flatMap((name) => sourcesIn(at(`${name}/src`)))
+    .filter((file) => readFileSync(file, 'utf8').startsWith('// Hot'))
+  assert.ok(hot.length > 50)
+  const slow = hot.filter((file) => /^\s*(static )?[gs]et #/m.test(readFileSync(file, 'utf8')))
+  assert.deepEqual(slow, [])
+})

@@ -170,7 +170,7 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   faults(
     'waits for a frozen leader',
     `${REMOTE}/subscription.js`,
-    'broker.alarms.set(this, this.#fetchEndMs);',
+    'broker.alarms.set(this, this.#fetchEndMs());',
     '',
   ),
   faults(

@@ -116,7 +116,7 @@ export class ClientSide implements Reader {
       }
     }
     this.cursor.offset += from
-    if (this.#isBetween) this.cursor.start = this.cursor.offset
+    if (this.#isBetween()) this.cursor.start = this.cursor.offset
     else if (this.#session.isResyncing) this.#session.resync.confidence.onPartialRead()
     return from
   }
@@ -142,7 +142,7 @@ export class ClientSide implements Reader {
   }
 
   /** Whether the next byte begins a command. */
-  get #isBetween(): boolean {
+  #isBetween(): boolean {
     return this.#state === LINE && this.#heldLength === 0
   }
 

@@ -122,11 +122,11 @@ export class DiskReserve {
     this.#cancelPoll?.()
   }
 
-  get #marginBytes(): number {
+  #marginBytes(): number {
     return Math.min(this.bytes * MARGIN_SHARE, MAX_MARGIN_BYTES)
   }
 
-  get #logBytes(): number {
+  #logBytes(): number {
     return this.#compactor.topics.reduce((sum, { log }) => sum + log.diskBytes, 0)
   }
 
@@ -140,12 +140,12 @@ export class DiskReserve {
     }
     while (this.#freeBytes - bytes < this.bytes * share) {
       if (!mayFree || clock.now() > endMs) return false
-      const capacity = this.#freeBytes + this.#logBytes
+      const capacity = this.#freeBytes + this.#logBytes()
       const hasFreed = disk.makeRoom()
       this.#measure()
       if (!hasFreed) return this.#freeBytes - bytes >= this.bytes * share
       // Some file systems report freed blocks late. Count them now, or more history would go.
-      this.#freeBytes = Math.max(this.#freeBytes, capacity - this.#logBytes)
+      this.#freeBytes = Math.max(this.#freeBytes, capacity - this.#logBytes())
     }
     return true
   }
@@ -161,19 +161,19 @@ export class DiskReserve {
     }
     // The program that shares the reserve may be unable to use the blocks reserved for root.
     if (this.#sharedBytes > 0) this.#freeBytes = space.freeBytes
-    const capacity = this.#freeBytes + this.#logBytes
+    const capacity = this.#freeBytes + this.#logBytes()
     this.bytes = Math.floor(
       diskReserve > 0
         ? Math.min(diskReserve, space.totalBytes / 2)
         : Math.min(capacity * DEFAULT_SHARE, MAX_DEFAULT_BYTES),
     )
     this.bytes += this.#sharedBytes
-    this.#bytesUntilMeasured = this.#marginBytes
+    this.#bytesUntilMeasured = this.#marginBytes()
     const ballast = (this.#compactor.ballast ??= new Ballast(
       this.#context.openFiles.files,
       dataPath,
     ))
-    if (Math.min(this.#logBytes, this.#freeBytes - this.bytes) >= BALLAST_FROM_BYTES) {
+    if (Math.min(this.#logBytes(), this.#freeBytes - this.bytes) >= BALLAST_FROM_BYTES) {
       const before = ballast.bytes
       ballast.fill()
       this.#freeBytes -= ballast.bytes - before
@@ -214,7 +214,7 @@ export class DiskReserve {
   }
 
   #poll(): void {
-    const wantedBytes = Math.max(this.#marginBytes, Math.min(this.#refusedBytes, this.bytes))
+    const wantedBytes = Math.max(this.#marginBytes(), Math.min(this.#refusedBytes, this.bytes))
     this.#refusedBytes = 0
     if (!this.#hasRoom(wantedBytes, FOR_PUBLISH, true)) return
     this.failure = undefined

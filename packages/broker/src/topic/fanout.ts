@@ -55,7 +55,7 @@ export class Fanout {
     return (this.#unreleasedBytes ??= new UnreadBytes(this.#part.log))
   }
 
-  get #isBlocked(): boolean {
+  #isBlocked(): boolean {
     return this.isPaused || this.isOnHold || this.#part.channels.size === 0
   }
 
@@ -93,7 +93,7 @@ export class Fanout {
 
   #release(count: number, deferred: readonly Deferred[]): void {
     const { log, channels, isEphemeral } = this.#part
-    if (this.#isBlocked) {
+    if (this.#isBlocked()) {
       if (isEphemeral) this.#dropUnread()
       else if (channels.size === 0) log.dropDrained(Infinity)
       this.dropOldest()
@@ -146,7 +146,7 @@ export class Fanout {
    * no channel.
    */
   releaseAll(): void {
-    if (this.#isBlocked) return
+    if (this.#isBlocked()) return
     this.releaseTo(this.endSequence)
   }
 

@@ -76,14 +76,14 @@ export class LeaseResponses {
     const { broker, replication } = this.#host
     const passed = leases.filter((_, i) => local[i] === 'elsewhere')
     if (passed.length === 0) return local.map((outcome) => outcomeOf(outcome, action))
-    const wasWhole = this.#isClusterWhole
+    const wasWhole = this.#isClusterWhole()
     const endMs = broker.clock.now() + TRY_MS
     const verdicts = await replication!.coordinator?.leaseCalls.send(
       { topic: origin.topic, channel: origin.channel, action },
       passed,
       () => broker.clock.now() < endMs,
     )
-    const isWhole = wasWhole && this.#isClusterWhole
+    const isWhole = wasWhole && this.#isClusterWhole()
     return leases.map((lease, i) => {
       const verdict = local[i] === 'elsewhere' ? verdicts?.get(lease) : local[i]
       if (verdict !== undefined) return outcomeOf(verdict, action)
@@ -92,7 +92,7 @@ export class LeaseResponses {
   }
 
   /** Whether every shard has a leader that this node reaches. */
-  get #isClusterWhole(): boolean {
+  #isClusterWhole(): boolean {
     const { broker, replication } = this.#host
     if (broker.isStopping || replication!.whyNotDelivering !== undefined) return false
     return replication!.coordinator!.reachesAllShards

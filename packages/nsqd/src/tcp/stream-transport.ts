@@ -113,28 +113,31 @@ export class StreamTransport implements Transport {
   }
 
   get unreadBytes(): number {
-    return this.#stream.writableLength + this.#steppedBytes
+    return this.#stream.writableLength + this.#steppedBytes()
   }
 
   get heldSlices(): readonly Uint8Array[] | undefined {
-    return this.#unsent?.within(this.#uncopiedBytes)
+    return this.#unsent?.within(this.#uncopiedBytes())
   }
 
-  get #steppedBytes(): number {
+  #steppedBytes(): number {
     return this.#stepped?.bytes ?? 0
   }
 
-  get #copiesOutput(): boolean {
+  #copiesOutput(): boolean {
     return this.#layer !== undefined || this.tls !== undefined
   }
 
   /** How much of the output waits in the buffers that it was written from. */
-  get #uncopiedBytes(): number {
-    return this.#copiesOutput ? this.#steppedBytes : this.#stream.writableLength
+  #uncopiedBytes(): number {
+    return this.#copiesOutput() ? this.#steppedBytes() : this.#stream.writableLength
   }
 
   write(pieces: readonly Uint8Array[], written: () => void): void {
-    if (this.#copiesOutput && (this.#steppedBytes > 0 || this.#events.isMemoryShort?.() === true)) {
+    if (
+      this.#copiesOutput() &&
+      (this.#steppedBytes() > 0 || this.#events.isMemoryShort?.() === true)
+    ) {
       this.#stepped ??= new SteppedWrites({
         write: (step, done) => this.#writeNow(step, done),
         end: () => this.#endNow(),
@@ -143,7 +146,7 @@ export class StreamTransport implements Transport {
     } else {
       this.#writeNow(pieces, written)
     }
-    if (this.#uncopiedBytes > 0) (this.#unsent ??= new UnsentSlices()).add(pieces)
+    if (this.#uncopiedBytes() > 0) (this.#unsent ??= new UnsentSlices()).add(pieces)
   }
 
   #writeNow(pieces: readonly Uint8Array[], written: () => void): void {

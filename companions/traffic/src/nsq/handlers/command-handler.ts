@@ -129,7 +129,7 @@ export class CommandHandler {
   onNopOrCls(command: 'NOP' | 'CLS', at: number): void {
     const session = this.#session
     if (command === 'CLS') session.addCommand(command, '', at)
-    else if (session.isResyncing && this.#awaitsNop) {
+    else if (session.isResyncing && this.#awaitsNop()) {
       session.resync.confirm(at, ({ kind }) => kind === 'heartbeat')
     }
     if (!session.client.isSure) return this.#holdNopOrCls(command, at)
@@ -152,7 +152,7 @@ export class CommandHandler {
   }
 
   /** Whether the last thing that nsqd sent is a heartbeat. */
-  get #awaitsNop(): boolean {
+  #awaitsNop(): boolean {
     const session = this.#session
     if (session.server.isSure) return !Number.isNaN(session.heartbeatAt)
     return session.server.isBetween && session.resync.backlog.endsWithHeartbeat

@@ -92,7 +92,7 @@ export class Replayer {
   /** Resolves when every publish is accounted for. @param open restarts the input for each round */
   async run(open: () => Publishes): Promise<void> {
     try {
-      for (; this.#round < this.#options.rounds && !this.#isStopped; this.#round++) {
+      for (; this.#round < this.#options.rounds && !this.#isStopped(); this.#round++) {
         this.#plan = undefined
         this.account.beginRound()
         await this.#play(open())
@@ -106,13 +106,13 @@ export class Replayer {
     }
   }
 
-  get #isStopped(): boolean {
+  #isStopped(): boolean {
     return this.#stop.signal.aborted
   }
 
   async #play(publishes: Publishes): Promise<void> {
     for await (const run of publishes) {
-      if (this.#isStopped) return
+      if (this.#isStopped()) return
       for (const outcome of run) {
         this.account.recorded += 1
         this.#elapsedUs = this.account.clock.elapsedUs(outcome.publish.at)
@@ -125,7 +125,7 @@ export class Replayer {
           const pending = this.#publishNow(outcome, selection, lanes)
           if (pending !== undefined) await pending
         }
-        if (this.#isStopped) return
+        if (this.#isStopped()) return
       }
     }
   }
@@ -211,9 +211,9 @@ export class Replayer {
       if (isApart) await lane.settled()
       for (let room = lane.room(); room !== undefined; room = lane.room()) {
         await this.#waitFor(room, latestMs)
-        if (this.#isStopped || performance.now() > latestMs) break
+        if (this.#isStopped() || performance.now() > latestMs) break
       }
-      if (this.#isStopped) return
+      if (this.#isStopped()) return
       this.#burstMs = performance.now()
       this.#send(outcome, selection, lane, dueMs, this.#burstMs)
       if (isApart) await lane.settled()

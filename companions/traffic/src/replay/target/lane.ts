@@ -66,7 +66,7 @@ export class Lane {
   }
 
   /** A dry run never needs it. */
-  get #producer(): Producer {
+  #producer(): Producer {
     return (this.#opened ??= this.#newProducer())
   }
 
@@ -95,7 +95,9 @@ export class Lane {
 
   /** Resolves after the first connection attempt, even if it fails. */
   async connect(): Promise<void> {
-    await this.#producer.connect().catch(() => {})
+    await this.#producer()
+      .connect()
+      .catch(() => {})
   }
 
   /** Returns undefined if another publish may be sent, and otherwise a promise after which to check again. */
@@ -139,7 +141,7 @@ export class Lane {
     tally.acked += 1
     onAcked?.()
     const hasHeaders = messages[0]?.headers !== undefined
-    if (hasHeaders && this.#producer.server?.headers === false) {
+    if (hasHeaders && this.#producer().server?.headers === false) {
       this.#account.withoutHeaders += messages.length
     }
     this.#end(outgoing)
@@ -197,7 +199,7 @@ export class Lane {
   ): Promise<void> {
     const { channels } = this.#options
     // A target that is down must not be taken for one without an HTTP API.
-    await this.#producer.connect()
+    await this.#producer().connect()
     if (await channels.isAvailable()) {
       for (const message of messages) await channels.publish(topic, channel, message)
       return
@@ -218,17 +220,17 @@ export class Lane {
         delayMs === undefined && headers === undefined
           ? undefined
           : { delayMs, headers: verbatim(headers) }
-      return this.#producer.publish(topic, body, options)
+      return this.#producer().publish(topic, body, options)
     }
     const same = stringifyJson(first?.headers)
     if (messages.every(({ headers }) => stringifyJson(headers) === same)) {
       const bodies = messages.map(({ body }) => body)
-      return this.#producer.publishMany(topic, bodies, { headers: verbatim(first?.headers) })
+      return this.#producer().publishMany(topic, bodies, { headers: verbatim(first?.headers) })
     }
     // The client gives all messages of a batch the same headers.
     return Promise.all(
       messages.map(({ body, headers }) =>
-        this.#producer.publish(topic, body, { headers: verbatim(headers) }),
+        this.#producer().publish(topic, body, { headers: verbatim(headers) }),
       ),
     )
   }

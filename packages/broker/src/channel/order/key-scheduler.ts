@@ -127,7 +127,7 @@ export class KeyScheduler implements Order {
    * Whether every message is indexed as soon as possible. That is needed to compare the keys of the whole backlog, or to compare
    * them with those of another log. Otherwise a message is indexed only if it has to wait, or if `Lookahead` says so.
    */
-  get #indexesAll(): boolean {
+  #indexesAll(): boolean {
     const { fairKey, usage, onKeyDone, entries } = this.index
     return (
       fairKey !== undefined ||
@@ -146,7 +146,7 @@ export class KeyScheduler implements Order {
     if (this.#reweighFrom < Infinity) this.#reweigh()
     if (this.#unblockFrom < Infinity) this.#unblockSome()
     this.#indexer.beginTurn()
-    this.#runIndexer(this.#indexesAll ? this.#indexer.maxReadyKeys : 0)
+    this.#runIndexer(this.#indexesAll() ? this.#indexer.maxReadyKeys : 0)
   }
 
   /** Messages that the topic has withheld may belong before a delayed publish that joined its key meanwhile. */
@@ -165,7 +165,7 @@ export class KeyScheduler implements Order {
     const unread = this.#released - window.cursor
     const hasConsumers = this.#context.hasConsumers()
     this.#runIndexer(
-      this.#indexesAll
+      this.#indexesAll()
         ? this.#indexer.maxReadyKeys
         : this.lookahead.limit(this.index.readyKeys, unread, hasConsumers),
     )
@@ -190,7 +190,7 @@ export class KeyScheduler implements Order {
 
   /** Whether the message at the cursor goes next if its key is free. It does when no indexed message is ready. */
   get canDeliverAtCursor(): boolean {
-    if (this.#indexesAll || this.index.lanes.readyCount > 0 || !this.allowsDelivery) return false
+    if (this.#indexesAll() || this.index.lanes.readyCount > 0 || !this.allowsDelivery) return false
     return this.#indexer.isComplete && this.#indexer.canAdd()
   }
 

@@ -71,7 +71,7 @@ export class Forwarder implements ShardQueue {
 
   /** Undefined while the leader confirms this node's publishes, or there are none. */
   get stall(): Stall | undefined {
-    if (this.#current === undefined && this.#isFailureOver) return undefined
+    if (this.#current === undefined && this.#isFailureOver()) return undefined
     const { clock, peers } = this.#context
     const { term, sinceMs = Infinity, failure } = this.#unconfirmed ?? {}
     const ms = clock.now() - sinceMs
@@ -80,7 +80,7 @@ export class Forwarder implements ShardQueue {
   }
 
   /** A failure while this node was cut off says nothing about the leader. */
-  get #isFailureOver(): boolean {
+  #isFailureOver(): boolean {
     const { clock, peers } = this.#context
     const atMs = this.#unconfirmed?.failure?.atMs ?? Infinity
     return atMs <= peers.returnedMs || clock.now() - atMs > FAILURE_KEPT_MS
@@ -151,7 +151,7 @@ export class Forwarder implements ShardQueue {
         : undefined
       const batch = this.#waiting.shift()!
       this.#current = batch
-      if (this.#isFailureOver) this.#unconfirmed = undefined
+      if (this.#isFailureOver()) this.#unconfirmed = undefined
       const { senders, numbers } = batch
       try {
         if (batch.probes !== undefined) await batch.probes.done()

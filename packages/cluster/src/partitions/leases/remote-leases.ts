@@ -164,7 +164,7 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     }
     const leases = [...all].filter((lease) => this.#renewHere(lease))
     const { holder, name, msgTimeoutMs } = this.#sender
-    const reclaims = holder.connection > 1 && this.#mayHaveLeases
+    const reclaims = holder.connection > 1 && this.#mayHaveLeases()
     if (leases.length > 0 || reclaims) {
       this.#openRenewals += 1
       this.#call(
@@ -190,7 +190,7 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     return plain === undefined
   }
 
-  get #mayHaveLeases(): boolean {
+  #mayHaveLeases(): boolean {
     return this.#hasHeld || this.#context.topic.router !== undefined
   }
 

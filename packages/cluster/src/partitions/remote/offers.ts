@@ -56,23 +56,23 @@ export class Offers implements RemoteConsumers {
     if (this.#takers.size === 0) setRemoteConsumers(this.channel, undefined)
   }
 
-  get #isServedLocally(): boolean {
+  #isServedLocally(): boolean {
     return this.#waitedTicks < STALLED_TICKS && this.own.subscribers.some(isReady)
   }
 
-  get #isBehind(): boolean {
+  #isBehind(): boolean {
     return this.channel.deliverableCount > 0 && !this.own.subscribers.some(hasRoom)
   }
 
   isOpenTo({ summary }: OfferTaker): boolean {
-    return !this.#isServedLocally || (this.#behindTicks >= BEHIND_TICKS && summary.hasRoom)
+    return !this.#isServedLocally() || (this.#behindTicks >= BEHIND_TICKS && summary.hasRoom)
   }
 
   offerFor(taker: OfferTaker): Offer {
-    return this.isOpenTo(taker) ? this.#offer : NO_OFFER
+    return this.isOpenTo(taker) ? this.#offer() : NO_OFFER
   }
 
-  get #offer(): Offer {
+  #offer(): Offer {
     const count = this.channel.deliverableCount
     if (count === 0) return NO_OFFER
     const { suspectCount } = this.channel
@@ -83,17 +83,17 @@ export class Offers implements RemoteConsumers {
     const all = Array.from(this.#takers, ({ summary }) => summary)
     return {
       count: all.reduce((sum, { count }) => sum + count, 0),
-      hasRoom: !this.#isServedLocally && all.some((one) => one.hasRoom),
-      isWorking: !this.#isServedLocally && all.some(({ isWorking }) => isWorking),
+      hasRoom: !this.#isServedLocally() && all.some((one) => one.hasRoom),
+      isWorking: !this.#isServedLocally() && all.some(({ isWorking }) => isWorking),
     }
   }
 
   dispatched(count: number): void {
     if (count > 0) this.#waitedTicks = 0
     this.#taken += count
-    if (this.#behindTicks > 0 && !this.#isBehind) this.#behindTicks = 0
-    if (this.#isServedLocally && this.#behindTicks < BEHIND_TICKS) return
-    const offer = this.#offer
+    if (this.#behindTicks > 0 && !this.#isBehind()) this.#behindTicks = 0
+    if (this.#isServedLocally() && this.#behindTicks < BEHIND_TICKS) return
+    const offer = this.#offer()
     if (offer.count === 0) return
     for (const taker of this.#takers) if (this.isOpenTo(taker)) taker.offer(offer)
   }
@@ -103,7 +103,7 @@ export class Offers implements RemoteConsumers {
     const isFull = !this.own.subscribers.some(hasRoom)
     if (isFull || this.channel.deliverableCount > 0) this.#waitedTicks += 1
     else this.#waitedTicks = 0
-    this.#behindTicks = this.#taken <= FAST_COUNT && this.#isBehind ? this.#behindTicks + 1 : 0
+    this.#behindTicks = this.#taken <= FAST_COUNT && this.#isBehind() ? this.#behindTicks + 1 : 0
     this.#taken = 0
     this.dispatched(0)
   }

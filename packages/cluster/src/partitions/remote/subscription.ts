@@ -71,7 +71,7 @@ export class Subscription implements AlarmTarget {
     const identity = { consumer, name, msgTimeoutMs, sampleRate, takesHeaders, mayDiscard, holder }
     this.#open = { count, takesSuspect, sentMs: broker.clock.now(), limitMs: queue.fetchMs }
     this.#reserve(count)
-    broker.alarms.set(this, this.#fetchEndMs)
+    broker.alarms.set(this, this.#fetchEndMs())
     identity.msgTimeoutMs += this.#open.limitMs - FETCH_MS
     queue.send('fetch', watch, { ...identity, fetch: ++this.#lastFetch, count, takesSuspect })
   }
@@ -160,13 +160,13 @@ export class Subscription implements AlarmTarget {
 
   /** Frees RDY even if the leader has died. */
   wake(nowMs: number): number {
-    if (nowMs >= this.#fetchEndMs) this.#accept(0)
+    if (nowMs >= this.#fetchEndMs()) this.#accept(0)
     const next = this.#ids.expire(nowMs)
     this.#recount()
-    return Math.min(next, this.#fetchEndMs)
+    return Math.min(next, this.#fetchEndMs())
   }
 
-  get #fetchEndMs(): number {
+  #fetchEndMs(): number {
     return this.#open === undefined ? Infinity : this.#open.sentMs + this.#open.limitMs
   }
 

@@ -329,7 +329,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
       }
       // Closed meanwhile, so publishes must stay refused.
       if (this.#isOver) return
-      this.#groupCommit.acknowledged(this.#demand, this.#clock.now() - this.#writingSinceMs)
+      this.#groupCommit.acknowledged(this.#demand(), this.#clock.now() - this.#writingSinceMs)
       if (batches !== undefined) this.#batches! -= batches
       this.#acked(draft, record)
     }
@@ -337,7 +337,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
   }
 
   /** What group commit waits for. A shard gets one batch from each node per record, and their sizes vary too much to count bytes. */
-  get #demand(): number {
+  #demand(): number {
     return this.#batches ?? this.#draftBytes
   }
 
@@ -359,7 +359,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
     if (!hasDraft) return undefined
     if (this.#sealed.length === 0) {
       // After a wait it would be the fragments' turn again, for as long as there are any.
-      if (this.#fragments.isEmpty && this.#groupCommit.shouldWait(this.#demand)) return undefined
+      if (this.#fragments.isEmpty && this.#groupCommit.shouldWait(this.#demand())) return undefined
       this.#seal()
     }
     this.#sent += 1
@@ -413,19 +413,19 @@ export class StreamWriter implements EntrySink, Dispatchable {
     if (waitedMs >= WARN_AFTER_MS && !this.#isWaitingLong) {
       this.#isWaitingLong = true
       const text = `no quorum for ${seconds(waitedMs)} s`
-      this.#events.logger.warn(this.#isAdopted ? text : `${text}: publishes wait`)
+      this.#events.logger.warn(this.#isAdopted() ? text : `${text}: publishes wait`)
     }
     if (waitedMs < this.#quorumTimeoutMs || this.#noQuorum !== undefined) return
     const reason = this.#replicaStreams?.error ? ` (${this.#replicaStreams.error})` : ''
     this.#noQuorum = `no quorum: NATS has not acknowledged for ${seconds(waitedMs)} s${reason}`
-    if (!this.#isAdopted) {
+    if (!this.#isAdopted()) {
       this.#events.logger.error(`${this.#noQuorum}. Publishes are refused until it does`)
     }
     this.#failAll(this.#noQuorum)
   }
 
   /** Adopted topics take no publishes. */
-  get #isAdopted(): boolean {
+  #isAdopted(): boolean {
     return this.#ownerRecord().from !== undefined
   }
 

@@ -80,7 +80,7 @@ export class FastConnection implements Responder, MemoryHolder {
 
   // ---- Input ----------------------------------------------------------------------------------------------------
 
-  get #wantsInput(): boolean {
+  #wantsInput(): boolean {
     if (this.#request === undefined) return true
     return this.#missingBytes > 0 && (this.#onBody !== undefined || this.#response !== 'pending')
   }
@@ -91,7 +91,7 @@ export class FastConnection implements Responder, MemoryHolder {
     const { scheduler } = this.#context
     const isSmall = bytes.length <= SMALL_READ_BYTES
     const mayGo = this.#isItsTurn || (scheduler.hasTime && (isSmall || !scheduler.isCrowded))
-    if (mayGo && this.#wantsInput) scheduler.spend(() => this.#read(bytes))
+    if (mayGo && this.#wantsInput()) scheduler.spend(() => this.#read(bytes))
     else this.#holdBack(bytes, isSmall)
   }
 
@@ -102,7 +102,7 @@ export class FastConnection implements Responder, MemoryHolder {
       this.#handOver(bytes)
       return
     }
-    if (at < bytes.length && this.#wantsInput) {
+    if (at < bytes.length && this.#wantsInput()) {
       const end = Math.min(bytes.length, at + this.#missingBytes)
       this.#readBodyPart(bytes.subarray(at, end))
       at = end
@@ -159,7 +159,7 @@ export class FastConnection implements Responder, MemoryHolder {
   }
 
   #resumeLater(isSmall: boolean): void {
-    if (this.#input !== 'held' || !this.#wantsInput) return
+    if (this.#input !== 'held' || !this.#wantsInput()) return
     this.#input = 'queued'
     this.#context.scheduler.wait(this.#resume, isSmall)
   }
