@@ -61,6 +61,8 @@ export class TopicFolder {
   #handle: TopicFiles | undefined
   /** Set in a view from {@link open}, unless the folder is a copy that is rebuilt after a crash. */
   #replaced: ReplacedFiles | undefined
+  /** The checkpoints' paths by channel. A busy channel needs its path every second. */
+  #channelFiles: Map<string, string> | undefined
 
   constructor(
     files: LogFiles,
@@ -85,7 +87,9 @@ export class TopicFolder {
     const identity = this.#files.identify?.(this.path)
     const isOwnFolder = (): boolean => this.#files.identify?.(this.path) === identity
     const probeFolder = (): void => files.probe(this.path)
-    const files: TopicFiles = new TopicFiles({ ...shared, isOwnFolder, probeFolder })
+    // In Node 20, adding properties after a spread gives each object a hidden class of its own. Every
+    // commit reads this context, so with many topics each of those reads would miss V8's caches.
+    const files: TopicFiles = new TopicFiles({ isOwnFolder, probeFolder, ...shared })
     this.#handle = files
     const folder = new TopicFolder(files, this.path, this.name, this.epoch, this.state, this.#sync)
     folder.#saved = this.#saved
@@ -259,6 +263,7 @@ export class TopicFolder {
   removeChannel(name: string): void {
     const files = this.#replaced ?? this.#files
     files.remove(this.#channelFile(name))
+    this.#channelFiles?.delete(name)
     // A removal also succeeds while the volume is detached.
     this.#list()
     // Otherwise a power cut could restore the channel, which would then accumulate a backlog without consumers.
@@ -267,7 +272,13 @@ export class TopicFolder {
   }
 
   #channelFile(name: string): string {
-    return path.join(this.path, encodeName(name) + CHANNEL_SUFFIX)
+    let file = this.#channelFiles?.get(name)
+    if (file === undefined) {
+      file = path.join(this.path, encodeName(name) + CHANNEL_SUFFIX)
+      this.#channelFiles ??= new Map()
+      this.#channelFiles.set(name, file)
+    }
+    return file
   }
 }
 

@@ -4,7 +4,7 @@ import type { CheckpointedChannel } from '../channel/interfaces.ts'
 import type { TopicReplica } from '../replicator.ts'
 import type { Steps } from '../steps.ts'
 import type { TopicFolder } from '../topic-folder.ts'
-import { encodeWhole, type Store } from './chain.ts'
+import { type CheckpointChain, encodeWhole, type Store } from './chain.ts'
 
 /** A channel with more listed messages than this saves only its changes. */
 const MAX_SMALL = 1_024
@@ -39,18 +39,7 @@ export function* writeChannel(
 ): Steps<WriteOutcome> {
   const { name, saves } = channel
   const { isDurable, isRoutine } = options
-  // Only the write is guarded, because an exception from encoding is not a disk failure.
-  function* attempt(write: Steps<unknown>): Steps<boolean> {
-    try {
-      yield* options.beforeWrite()
-      yield* write
-      return true
-    } catch (error) {
-      saves.file.end()
-      options.onFailure(error as Error)
-      return false
-    }
-  }
+  const attempt = (write: Steps<unknown>): Steps<boolean> => tryWrite(write, saves.file, options)
   if (channel.checkpoints.listedCount <= (options.isClosing ? MAX_PLAIN_AT_CLOSE : MAX_SMALL)) {
     const parts = yield* encodeWhole(channel.checkpoints, 'plain')
     if (!(yield* attempt(folder.writeChannelInSteps(name, parts, isDurable)))) return 'failed'
@@ -81,6 +70,29 @@ export function* writeChannel(
   if (isRoutine && saves.replicaEncodings > 0) return 'unreplicated'
   yield* replicate(channel, folder.replica, isRoutine)
   return 'written'
+}
+
+/**
+ * Returns whether a write succeeded. Encoding is not part of it, because an exception from there is
+ * not a disk failure.
+ *
+ * Keep this at the top level: V8 gives a nested generator function a new prototype each time that
+ * it is created, and every `yield*` on its result then calls the runtime.
+ */
+function* tryWrite(
+  write: Steps<unknown>,
+  file: CheckpointChain,
+  options: WriteOptions,
+): Steps<boolean> {
+  try {
+    yield* options.beforeWrite()
+    yield* write
+    return true
+  } catch (error) {
+    file.end()
+    options.onFailure(error as Error)
+    return false
+  }
 }
 
 /** An older release ignores changes, so whatever an operator or a handover waits for is sent as a whole checkpoint. */

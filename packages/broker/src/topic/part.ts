@@ -158,8 +158,8 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
       this.saver.saveSettings()
     }
     const events = {
-      ...outcomes,
       onAcked: (): void => this.#synced(),
+      onFailed: outcomes.onFailed,
       onDiskRead: (): void => this.#onDiskRead(),
       onDamagedCopy: this.leadership?.onDamage.bind(this.leadership),
       logger: this.logger,

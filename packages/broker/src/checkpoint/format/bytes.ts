@@ -82,7 +82,8 @@ export function* sealInSteps(
   header: Buffer,
   sections: readonly PartWriter[],
 ): Steps<readonly Uint8Array[]> {
-  const parts = sections.flatMap((section) => section.parts)
+  const parts: Buffer[] = []
+  for (const section of sections) if (section.length > 0) parts.push(...section.parts)
   let crc = crc32c(header.subarray(FLAGS_OFFSET))
   for (const part of parts) {
     crc = crc32c(part, crc)

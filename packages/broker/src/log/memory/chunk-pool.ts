@@ -1,4 +1,5 @@
 import { Chunk, CHUNK_BYTES, type ChunkOwner } from './chunk.ts'
+import { ChunkQueue } from './chunk-queue.ts'
 import { FrameCache } from './frame-cache.ts'
 import { FrameDirectories } from './frame-directory.ts'
 
@@ -24,7 +25,7 @@ export class ChunkPool {
   /** Free chunks above the standard size, oldest first. */
   readonly #freeLarge: Chunk[] = []
   /** Chunks in use, oldest first. */
-  readonly #live = new Set<Chunk>()
+  readonly #live = new ChunkQueue()
   #allocatedBytes = 0
 
   /** @param budgetBytes for all tails and blocks read back together. */
@@ -70,9 +71,9 @@ export class ChunkPool {
     let free = this.#takeFree(size)
     if (free !== undefined) return free
     this.#spendFree(size)
-    let tries = 0
-    for (const chunk of this.#live) {
-      if (this.#allocatedBytes + size <= this.#budgetBytes || tries++ >= MAX_EVICTION_TRIES) break
+    for (let tries = 0; tries < MAX_EVICTION_TRIES; tries++) {
+      const chunk = this.#live.oldest
+      if (chunk === undefined || this.#allocatedBytes + size <= this.#budgetBytes) break
       if (chunk.owner?.evict(chunk) !== true) {
         // A chunk that cannot be evicted moves to the end, so that the next request tries others.
         this.#live.delete(chunk)

@@ -39,6 +39,9 @@ export class Chunk implements Lender {
   length = 0
   generation = 0
   owner: ChunkOwner | undefined
+  /** The neighbours in the pool's `ChunkQueue`. */
+  older: Chunk | undefined
+  newer: Chunk | undefined
   /** The deferred messages in this chunk, ascending, and when each is due, in Unix ms. */
   readonly deferredSequences: number[] = []
   readonly deferredDueMs: number[] = []
@@ -87,11 +90,11 @@ export class Chunk implements Lender {
     this.endSequence = sequence
     this.length = 0
     this.generation += 1
-    this.deferredSequences.length = 0
-    this.deferredDueMs.length = 0
-    this.#headerBounds.length = 0
-    this.#gapBounds.length = 0
-    this.#skippedTotals.length = 0
+    clear(this.deferredSequences)
+    clear(this.deferredDueMs)
+    clear(this.#headerBounds)
+    clear(this.#gapBounds)
+    clear(this.#skippedTotals)
     this.#skipped = 0
   }
 
@@ -142,7 +145,8 @@ export class Chunk implements Lender {
   markHeaders(): void {
     const bounds = this.#headerBounds
     const sequence = this.endSequence
-    if (bounds[bounds.length - 1] === sequence) bounds[bounds.length - 1] = sequence + 1
+    if (bounds.length > 0 && bounds[bounds.length - 1] === sequence)
+      bounds[bounds.length - 1] = sequence + 1
     else bounds.push(sequence, sequence + 1)
   }
 
@@ -192,6 +196,11 @@ export class Chunk implements Lender {
     }
     return deferred[low]!
   }
+}
+
+/** Setting an array's length calls into C++, and with more topics than chunks every publish resets a chunk. */
+function clear(list: number[]): void {
+  if (list.length > 0) list.length = 0
 }
 
 function skipFrames(bytes: Buffer, offset: number, count: number): number {

@@ -347,7 +347,8 @@ export class Tail implements ChunkOwner {
   }
 
   #chunkWithRoom(frameBytes: number): Chunk {
-    const last = this.chunks[this.chunks.length - 1]
+    // Reading index -1 would make this a slow lookup by name for every topic.
+    const last = this.chunks.length === 0 ? undefined : this.chunks[this.chunks.length - 1]
     if (last !== undefined && last.length + frameBytes <= FILL_BYTES) return last
     const wanted = frameBytes <= FILL_BYTES ? CHUNK_BYTES : frameBytes
     const chunk = this.#pool.acquire(wanted, this.endSequence, this)

@@ -114,6 +114,27 @@ test('the oldest chunks are evicted when the budget is used up', () => {
   assert.equal(pool.allocatedBytes, 4 * CHUNK_BYTES)
 })
 
+test('chunks are evicted oldest first, whichever were freed in between', () => {
+  const step = fc.option(fc.nat({ max: 7 }), { freq: 2 })
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
+      const pool = new ChunkPool(8 * CHUNK_BYTES)
+      const owner = new TestOwner(pool)
+      for (const freed of [...Array.from({ length: 8 }, () => null), ...steps]) {
+        const before = [...owner.chunks]
+        if (freed === null) {
+          const taken = owner.take()
+          if (before.length === 8) assert.equal(taken, before[0])
+          assert.equal(owner.chunks.length, Math.min(before.length + 1, 8))
+        } else if (freed < before.length) {
+          owner.free(before[freed]!)
+        }
+      }
+    }),
+    { numRuns: 50 },
+  )
+})
+
 test('the pool exceeds its budget rather than fail, and then returns to it', () => {
   const pool = new ChunkPool(4 * CHUNK_BYTES)
   const owner = new TestOwner(pool)
