@@ -403,17 +403,16 @@ export class TopicSaver {
     const holes = this.#durableHoles()
     const marks = this.#topic.marks.all
     const deletedUntilMs = Math.ceil(this.#topic.retention.deletedUntilMs)
-    const quotas = [...channels].flatMap(
-      ([
-        channel,
-        {
-          scheduling: { quota },
-        },
-      ]) => (quota === undefined ? [] : [{ channel, usage: quota.usage }]),
-    )
-    const replays = [...channels]
-      .map(([channel, { admin }]) => ({ channel, history: admin.history.ranges }))
-      .filter(({ history }) => history.length > 0)
+    const quotas = []
+    const replays = []
+    // Deleting each of thousands of channels comes here, so the usual channel allocates nothing.
+    for (const { name, scheduling, admin } of channels.values()) {
+      if (scheduling.quota !== undefined)
+        quotas.push({ channel: name, usage: scheduling.quota.usage })
+      if (admin.history.sequences.isEmpty) continue
+      const history = admin.history.ranges
+      if (history.length > 0) replays.push({ channel: name, history })
+    }
     // The log has dropped these holes, but the replica may still have messages in that range.
     if (this.#topic.isReplicated) holes.unshift([1, log.firstSequence])
     return {

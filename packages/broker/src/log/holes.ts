@@ -173,6 +173,10 @@ export class Holes {
     this.#sizesBefore.splice(0, count)
   }
 
+  get isEmpty(): boolean {
+    return this.#from.length === 0
+  }
+
   ranges(): [number, number][] {
     return this.#from.map((from, i) => [from, this.#to[i]!])
   }
