@@ -135,7 +135,7 @@ async function main(): Promise<number> {
     try {
       const result = await compare(
         (side) => runsIn(checkouts[side], workload),
-        Number(values.pairs ?? workload.pairs ?? DEFAULT_PAIRS),
+        Number(values.pairs ?? DEFAULT_PAIRS),
       )
       printRow(name, describe(result))
       if (result.ratio > LIMIT) slower.push(name)

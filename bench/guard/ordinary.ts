@@ -25,7 +25,6 @@ function bytesRead(name: string, backlog: Backlog): GuardedWorkload {
   return {
     name: `bytes-read-${name}`,
     needs: backlog.setting,
-    pairs: 2,
     async *runs(nsqd: string, folder: string): Runs {
       for (;;) {
         const { readBytes, deliveredBytes } = await drain(

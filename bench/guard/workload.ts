@@ -11,8 +11,6 @@ export interface GuardedWorkload {
   readonly name: string
   /** A setting that it uses. A baseline whose manual lacks it cannot be compared. */
   readonly needs?: string
-  /** Replaces the default of `--pairs`, for a cost that does not follow the machine's speed. */
-  readonly pairs?: number
   /**
    * @param nsqd the script that starts nsqd.
    * @param folder empty, and removed afterwards.
