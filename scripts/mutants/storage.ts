@@ -15,6 +15,7 @@ const powerCuts = caughtBy('broker/test/file-faults/power-cuts.full')
 const failedCalls = caughtBy('broker/test/file-faults/failed-calls.full')
 const crashedStarts = caughtBy('broker/test/file-faults/crashed-starts.full')
 const staged = caughtBy('broker/test/checkpoint/background-syncs')
+const largeFolders = caughtBy('broker/test/topic/large-folders')
 const duplicates = caughtBy('broker/test/dedupe/duplicates')
 const simulation = caughtBy('nsqd/test/simulation/simulation')
 
@@ -31,6 +32,12 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     'dedupe/refused-originals',
     '!this.#isIntact(range)',
     'false',
+  ),
+  largeFolders(
+    'a checkpoint that a start found is replaced without being kept',
+    'topic-folder',
+    'this.#channelFile(channelOf(file));',
+    ';',
   ),
   lifecycle(
     'a deleted topic starts another sync',
@@ -102,7 +109,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   powerCuts(
     'replaces the only synced version of a file',
     'log/sync/replaced-files',
-    'state.isKept = this.#renameIfPresent(file, file + SYNCED);',
+    'state.isKept = !isNew && this.#renameIfPresent(file, file + SYNCED);',
     '',
   ),
   powerCuts(

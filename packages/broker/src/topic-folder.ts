@@ -20,7 +20,7 @@ import { isValidName, type TopicName } from '@tsq/protocol'
 import { encodeChecked } from './checked-json.ts'
 import type { TopicReplica } from './replicator.ts'
 import { readCheckpoint } from './checkpoint/format/reading.ts'
-import { listPresent } from './log/disk/absence.ts'
+import { canOpen, listPresent } from './log/disk/absence.ts'
 import type { LogFiles } from './log/files.ts'
 import {
   hasEarlierVersions,
@@ -61,7 +61,10 @@ export class TopicFolder {
   #handle: TopicFiles | undefined
   /** Set in a view from {@link open}, unless the folder is a copy that is rebuilt after a crash. */
   #replaced: ReplacedFiles | undefined
-  /** The checkpoints' paths by channel. A busy channel needs its path every second. */
+  /**
+   * The paths of the checkpoints, by channel. With {@link #replaced}, it has every checkpoint that
+   * may exist: those that {@link open} found, and those that were written since.
+   */
   #channelFiles: Map<string, string> | undefined
 
   constructor(
@@ -118,6 +121,7 @@ export class TopicFolder {
       if (name === STATE_FILE) replaced.recover(file, readState(this.#files, this.path))
       else replaced.recover(file, this.#readChannel(name, names))
     }
+    for (const file of checkpointsIn(names)) this.#channelFile(channelOf(file)!)
   }
 
   /** @param listener called when a sync in the background has failed. The file must then be written again. */
@@ -205,13 +209,14 @@ export class TopicFolder {
     checkpoint: readonly Uint8Array[],
     mustBeDurable: boolean,
   ): Steps<void> {
-    yield* this.#replace(this.#channelFile(name), checkpoint, this.#sync && mustBeDurable)
+    const isNew = this.#channelFiles?.has(name) !== true
+    yield* this.#replace(this.#channelFile(name), checkpoint, this.#sync && mustBeDurable, isNew)
   }
 
-  *#replace(file: string, parts: readonly Uint8Array[], sync: boolean): Steps<void> {
+  *#replace(file: string, parts: readonly Uint8Array[], sync: boolean, isNew = false): Steps<void> {
     if (!sync && this.#isUnchanged(file, parts)) return
     if (this.#replaced === undefined) yield* this.#files.replaceInSteps(file, parts, sync)
-    else yield* this.#replaced.replace(file, parts, sync)
+    else yield* this.#replaced.replace(file, parts, sync, isNew)
   }
 
   /** Whether changes may be appended to a checkpoint. After a failed sync only a new file can be trusted. */
@@ -263,9 +268,9 @@ export class TopicFolder {
   removeChannel(name: string): void {
     const files = this.#replaced ?? this.#files
     files.remove(this.#channelFile(name))
-    this.#channelFiles?.delete(name)
     // A removal also succeeds while the volume is detached.
-    this.#list()
+    if (!canOpen(this.#files, path.join(this.path, STATE_FILE))) this.#list()
+    this.#channelFiles?.delete(name)
     // Otherwise a power cut could restore the channel, which would then accumulate a backlog without consumers.
     if (this.#sync) this.#files.syncFolder(this.path)
     this.replica?.channelDeleted(name)

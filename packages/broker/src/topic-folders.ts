@@ -5,7 +5,7 @@ import path from 'node:path'
 import { parseTopicName, type TopicName } from '@tsq/protocol'
 
 import { decodeChecked, encodeChecked } from './checked-json.ts'
-import { listPresent } from './log/disk/absence.ts'
+import { canOpen, listPresent } from './log/disk/absence.ts'
 import type { LogFiles } from './log/files.ts'
 import type { PacedSyncs } from './log/sync/paced-syncs.ts'
 import { hasEarlierVersions, readReplaced, ReplacedFiles } from './log/sync/replaced-files.ts'
@@ -203,7 +203,8 @@ export class TopicFolders {
   draft(name: TopicName): TopicFolder {
     const half = path.join(this.root, CREATING_PREFIX + encodeName(name))
     // The topic must not be created beneath the mount point of a detached volume.
-    if (this.isMarked) listPresent(this.#files, this.root)
+    if (this.isMarked && !canOpen(this.#files, this.#runningFile))
+      listPresent(this.#files, this.root)
     this.#files.removeFolder(half)
     this.#files.makeFolder(half)
     const epoch = this.#useEpoch(this.#epochAfter(name, this.#epoch))

@@ -22,3 +22,16 @@ export function listPresent(files: Lister, folder: string): string[] {
   const message = `ENOENT: ${folder} is missing or empty; its volume may be detached`
   throw Object.assign(new Error(message), { code: 'ENOENT' })
 }
+
+/**
+ * Whether a file can be opened, which shows that its volume is there. Unlike a listing, this takes
+ * no longer in a folder with thousands of entries. False proves nothing: list the folder then.
+ */
+export function canOpen(files: Pick<LogFiles, 'open' | 'close'>, file: string): boolean {
+  try {
+    files.close(files.open(file, 'read'))
+    return true
+  } catch {
+    return false
+  }
+}

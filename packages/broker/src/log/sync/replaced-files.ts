@@ -116,8 +116,13 @@ export class ReplacedFiles {
     }
   }
 
-  /** @param sync whether to block until the new version is durable. @throws file system errors. */
-  *replace(file: string, parts: readonly Uint8Array[], sync: boolean): Steps<void> {
+  /**
+   * @param sync whether to block until the new version is durable.
+   * @param isNew whether the file is known not to exist. Finding that out here means listing its
+   *   folder, which may hold thousands of checkpoints.
+   * @throws file system errors.
+   */
+  *replace(file: string, parts: readonly Uint8Array[], sync: boolean, isNew = false): Steps<void> {
     const files = this.#files
     if (sync) {
       yield* files.replaceInSteps(file, parts, true)
@@ -136,7 +141,7 @@ export class ReplacedFiles {
     yield* files.replaceInSteps(file + NEW, parts, false)
     const state = this.#stateOf(file)
     if (!state.isKept) {
-      state.isKept = this.#renameIfPresent(file, file + SYNCED)
+      state.isKept = !isNew && this.#renameIfPresent(file, file + SYNCED)
       if (state.syncing !== undefined) state.syncing = 'gone'
     } else if (state.syncing === 'in place') {
       state.syncing = this.#renameIfPresent(file, file + SYNCING) ? 'set aside' : 'gone'

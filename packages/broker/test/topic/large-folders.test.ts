@@ -1,0 +1,75 @@
+// An operation on one topic or channel must not list all of them. With thousands, creating or
+// deleting each in turn would take quadratic time.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import type { ChannelName } from '@tsq/protocol'
+
+import { ManualClock } from '../../src/in-memory/manual-clock.ts'
+import { MemoryFiles } from '../../src/in-memory/memory-files.ts'
+import { CHANNEL, DATA_PATH, ManualBroker, TOPIC, TOPIC_FOLDER } from '../support/manual-broker.ts'
+
+const MANY = 50
+
+class CountingFiles extends MemoryFiles {
+  longestListing = 0
+
+  override list(folder: string): string[] {
+    const names = super.list(folder)
+    this.longestListing = Math.max(this.longestListing, names.length)
+    return names
+  }
+}
+
+/** A broker with many topics, one of which has many channels. */
+function crowded(): { files: CountingFiles; broker: ManualBroker } {
+  const files = new CountingFiles(new ManualClock())
+  files.makeFolder(DATA_PATH)
+  const broker = new ManualBroker(files)
+  for (let i = 0; i < MANY; i++) broker.topic(`topic-${i}`)
+  for (let i = 0; i < MANY; i++) broker.channel(TOPIC, `channel-${i}`)
+  broker.advance(10_000)
+  files.longestListing = 0
+  return { files, broker }
+}
+
+const OPERATIONS: Record<string, (broker: ManualBroker) => unknown> = {
+  'creating a topic': (broker) => broker.channel('new', CHANNEL),
+  'creating a channel': (broker) => broker.channel(TOPIC, 'new'),
+  'deleting a channel': (broker) => broker.topic(TOPIC).deleteChannel('channel-0' as ChannelName),
+  'creating a deleted channel again': (broker) => {
+    broker.topic(TOPIC).deleteChannel('channel-0' as ChannelName)
+    broker.channel(TOPIC, 'channel-0')
+  },
+}
+
+for (const [name, operate] of Object.entries(OPERATIONS)) {
+  test(`${name} lists no large folder`, () => {
+    const { files, broker } = crowded()
+    operate(broker)
+    broker.advance(10_000)
+    assert.deepEqual(broker.notes, [])
+    assert.ok(files.longestListing < MANY, `listed ${files.longestListing} names`)
+  })
+}
+
+test('a topic can be created after .running was removed', () => {
+  const { files, broker } = crowded()
+  files.remove(`${DATA_PATH}/topics/.running`)
+  assert.equal(broker.publishAndRun('new', 'm1'), 'acknowledged')
+})
+
+test('the checkpoint that a start found is kept until its successor is synced', () => {
+  const { files } = crowded()
+  const file = `${TOPIC_FOLDER}/channel-0.channel`
+  const found = files.readWhole(file)
+  assert.ok(found !== undefined)
+  const broker = new ManualBroker(files)
+  files.delay = (): void => undefined
+  broker.subscribe(TOPIC, 'channel-0')
+  broker.publishAndRun(TOPIC, 'm1')
+  broker.advance(2_000)
+  assert.notDeepEqual(files.readWhole(file), found)
+  assert.deepEqual(files.readWhole(`${file}.synced`), found)
+})
