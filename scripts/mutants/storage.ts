@@ -16,6 +16,7 @@ const failedCalls = caughtBy('broker/test/file-faults/failed-calls.full')
 const crashedStarts = caughtBy('broker/test/file-faults/crashed-starts.full')
 const staged = caughtBy('broker/test/checkpoint/background-syncs')
 const largeFolders = caughtBy('broker/test/topic/large-folders')
+const lostCheckpoint = caughtBy('broker/test/checkpoint/lost-checkpoint')
 const duplicates = caughtBy('broker/test/dedupe/duplicates')
 const simulation = caughtBy('nsqd/test/simulation/simulation')
 
@@ -32,6 +33,12 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     'dedupe/refused-originals',
     '!this.#isIntact(range)',
     'false',
+  ),
+  lostCheckpoint(
+    "a deleted channel's synced checkpoint goes before its unsynced one",
+    'log/sync/replaced-files',
+    "[NEW, '', ...EARLIER]",
+    "[NEW, ...EARLIER, '']",
   ),
   largeFolders(
     'a checkpoint that a start found is replaced without being kept',

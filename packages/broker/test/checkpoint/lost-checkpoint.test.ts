@@ -107,13 +107,37 @@ describe('a crash at any moment', () => {
     files.snapshots.length = 0
     broker.topic(TOPIC).deleteChannel(broker.channel(TOPIC, CHANNEL).name)
     assert.ok(files.snapshots.length >= 2)
-    const last = files.snapshots.at(-1)!
-    for (const snapshot of files.snapshots) {
+    assert.equal(files.readWhole(CHECKPOINT_FILE), undefined)
+    // The channel is gone from the removal of its checkpoint on.
+    const removedAt = files.snapshots.findIndex(
+      (one) => one.readWhole(CHECKPOINT_FILE) === undefined,
+    )
+    assert.ok(removedAt > 0)
+    for (const [at, snapshot] of files.snapshots.entries()) {
       const next = new ManualBroker(snapshot)
       assert.equal(next.notes.length, 1, next.notes.join('\n'))
       const exists = channelsOf(next).includes(CHANNEL)
-      assert.equal(exists, snapshot !== last)
+      assert.equal(exists, at < removedAt)
       if (exists) assert.deepEqual(bodiesOf(drain(next, TOPIC, CHANNEL)), ['m2', 'm3'])
     }
   })
+})
+
+test('a power cut while a channel is deleted does not leave only its unsynced checkpoint', () => {
+  const files = new SnapshottingFiles(new ManualClock())
+  files.makeFolder(TOPIC_FOLDER)
+  // No background sync ends, so the newest checkpoint is never durable.
+  files.delay = (): void => undefined
+  const broker = write(files)
+  assert.notEqual(files.readWhole(`${CHECKPOINT_FILE}.synced`), undefined)
+  files.snapshots.length = 0
+  broker.topic(TOPIC).deleteChannel(broker.channel(TOPIC, CHANNEL).name)
+  assert.ok(files.snapshots.length > 2)
+  for (const left of files.snapshots) {
+    if (left.readWhole(CHECKPOINT_FILE) !== undefined) left.put(CHECKPOINT_FILE, Buffer.alloc(48))
+    const restarted = new ManualBroker(left)
+    assert.doesNotMatch(restarted.notes.join('\n'), /checkpoint of channel/)
+  }
+  const names = files.allFiles().filter((file) => file.startsWith(CHECKPOINT_FILE))
+  assert.deepEqual(names, [])
 })

@@ -172,7 +172,8 @@ export class ReplacedFiles {
   /** Removes a file and its earlier versions. @throws file system errors. */
   remove(file: string): void {
     this.#drop(file)
-    for (const suffix of [NEW, ...EARLIER, '']) this.#files.remove(file + suffix)
+    // The earlier versions go last. Otherwise a power cut could leave only a version that was never synced.
+    for (const suffix of [NEW, '', ...EARLIER]) this.#files.remove(file + suffix)
   }
 
   /** Syncs all changed files now, for a shutdown. Failures go to {@link onSyncFailure}. */
