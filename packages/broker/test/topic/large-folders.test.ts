@@ -8,7 +8,14 @@ import type { ChannelName } from '@tsq/protocol'
 
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { MemoryFiles } from '../../src/in-memory/memory-files.ts'
-import { CHANNEL, DATA_PATH, ManualBroker, TOPIC, TOPIC_FOLDER } from '../support/manual-broker.ts'
+import {
+  CHANNEL,
+  DATA_PATH,
+  freshFiles,
+  ManualBroker,
+  TOPIC,
+  TOPIC_FOLDER,
+} from '../support/manual-broker.ts'
 
 const MANY = 50
 
@@ -61,10 +68,14 @@ test('a topic can be created after .running was removed', () => {
 })
 
 test('the checkpoint that a start found is kept until its successor is synced', () => {
-  const { files } = crowded()
+  const files = freshFiles()
+  const first = new ManualBroker(files)
+  first.channel(TOPIC, 'channel-0')
+  for (let i = 0; i < 10; i++) first.advance(1_000)
   const file = `${TOPIC_FOLDER}/channel-0.channel`
   const found = files.readWhole(file)
   assert.ok(found !== undefined)
+  assert.equal(files.readWhole(`${file}.synced`), undefined)
   const broker = new ManualBroker(files)
   files.delay = (): void => undefined
   broker.subscribe(TOPIC, 'channel-0')
