@@ -1,4 +1,4 @@
-// A FIN: from the 16 digits of an id to a settled cell. packages/protocol/src/ids.ts, packages/broker/src/channel/window/window.ts.
+// A FIN: from the 16 digits of an id to a settled cell. packages/protocol/src/ids.ts, packages/broker/src/window/window.ts.
 
 import { idPrefix, readSequenceBits, sequenceNear, writeMessageId } from '@tsq/protocol'
 import { Bench } from 'tinybench'

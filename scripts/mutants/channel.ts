@@ -4,14 +4,14 @@ import type { Mutant } from './mutant.ts'
 export const CHANNEL_MUTANTS: readonly Mutant[] = [
   {
     name: 'channel: does not sync periodic changes',
-    file: 'broker/dist/src/topic-folder.js',
+    file: 'broker/dist/src/storage/topic-folder.js',
     text: 'this.#replaced?.changed(file);',
     replacement: '',
     caughtBy: 'packages/broker/test/checkpoint/changes.full.test.ts',
   },
   {
     name: 'channel: confirms a cancel before it is synced',
-    file: 'broker/dist/src/checkpoint/topic-saver.js',
+    file: 'broker/dist/src/part/topic-saver.js',
     text: '< saves.confirmedEnd',
     replacement: '< 0',
     caughtBy: 'packages/broker/test/checkpoint/changes.full.test.ts',

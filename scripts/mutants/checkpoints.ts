@@ -11,7 +11,7 @@ export const CHECKPOINT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'change frames: are not synced for a pause',
-    file: 'broker/dist/src/topic-folder.js',
+    file: 'broker/dist/src/storage/topic-folder.js',
     text: 'files.sync(descriptor);',
     replacement: '',
     caughtBy: 'packages/broker/test/checkpoint/changes.full.test.ts',
@@ -25,14 +25,14 @@ export const CHECKPOINT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'change frames: overtake an older checkpoint',
-    file: 'broker/dist/src/checkpoint/channel-writer.js',
+    file: 'broker/dist/src/part/channel-writer.js',
     text: 'saves.replicaEncodings > 0',
     replacement: 'false',
     caughtBy: 'packages/broker/test/checkpoint/replica.full.test.ts',
   },
   {
     name: 'change frames: follow a delayed checkpoint',
-    file: 'broker/dist/src/checkpoint/channel-writer.js',
+    file: 'broker/dist/src/part/channel-writer.js',
     text: 'replica.takeChannel(name, parts, false);',
     replacement: 'replica.takeChannel(name, parts, isRoutine);',
     caughtBy: 'packages/broker/test/checkpoint/replica.full.test.ts',

@@ -49,7 +49,7 @@ export const LIMIT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'limits: drops the oldest of any key while the topic is paused',
-    file: 'broker/dist/src/topic/fanout.js',
+    file: 'broker/dist/src/part/fanout.js',
     text: 'keyUsageUnitOf(one) !== undefined',
     replacement: 'false',
     caughtBy: MODEL,

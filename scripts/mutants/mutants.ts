@@ -131,7 +131,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'stores a dead letter twice',
-    file: 'broker/dist/src/dead/dead-letters.js',
+    file: 'broker/dist/src/channel/dead/dead-letters.js',
     text: "if (outcome === 'pending')",
     replacement: 'if (false)',
     caughtBy: SIMULATION,
@@ -173,7 +173,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'acknowledges a cancellation before it is persisted',
-    file: 'broker/dist/src/channel/operations/cancelling.js',
+    file: 'broker/dist/src/topic/cancelling.js',
     text: 'channel.checkpoints.onceDurable(resolve)',
     replacement: 'resolve()',
     caughtBy: SIMULATION,

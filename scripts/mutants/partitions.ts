@@ -91,7 +91,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   ),
   handover(
     'gives handlers no grace period',
-    'broker/dist/src/running-handlers.js',
+    'broker/dist/src/mounts/running-handlers.js',
     'clock.now() + graceMs',
     'clock.now()',
   ),

@@ -88,7 +88,7 @@ export const RECEIVE_MUTANTS: readonly Mutant[] = [
   mutant('local partitions starve the others', CONSUMER, ['needed <= 0', 'true'], CLUSTER),
   mutant(
     'a suspect stops all workers',
-    'broker/dist/src/subscriber.js',
+    'broker/dist/src/channel/consumers/subscriber.js',
     [' || subscriber.holder?.graceMs === Infinity', ''],
     STAGED,
   ),

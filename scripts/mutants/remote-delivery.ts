@@ -53,7 +53,7 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   ),
   earlier(
     'offers earlier messages only once a second',
-    `${BROKER}/joined/join.js`,
+    `${BROKER}/topic/join.js`,
     'channel.dispatchTarget === channel',
     'false',
   ),

@@ -18,7 +18,7 @@ const local = caughtBy('packages/nsqd/test/schedules/local.test.ts')
 export const SCHEDULE_MUTANTS: readonly Mutant[] = [
   interrupted(
     'loses run marks in a failover',
-    'broker/dist/src/topic/restore.js',
+    'broker/dist/src/part/restore.js',
     'part.marks.add(mark);',
     ';',
   ),
@@ -30,7 +30,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
   ),
   interrupted(
     'trusts the mark of a lost message',
-    'broker/dist/src/topic/restore.js',
+    'broker/dist/src/part/restore.js',
     'part.marks.revoke(',
     'Boolean(',
   ),
@@ -46,7 +46,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     'entry.run === undefined ? planOf(entry, nowMs) : undefined',
     'planOf({ ...entry, run: (entry.run = undefined) }, nowMs)',
   ),
-  local('keeps a revoked mark on disk', 'broker/dist/src/topic/restore.js', '|| hasLostMarked', ''),
+  local('keeps a revoked mark on disk', 'broker/dist/src/part/restore.js', '|| hasLostMarked', ''),
   local(
     'keeps the mark of a failed write',
     'broker/dist/src/topic/part.js',

@@ -42,7 +42,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   ),
   largeFolders(
     'a checkpoint that a start found is replaced without being kept',
-    'topic-folder',
+    'storage/topic-folder',
     'this.#channelFile(channelOf(file));',
     ';',
   ),
@@ -60,13 +60,13 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   ),
   lifecycle(
     'a failed creation makes the name unusable',
-    'topic-folders',
+    'storage/topic-folders',
     'this.#files.removeFolder(final);',
     ';',
   ),
   lifecycle(
     'a failed deletion makes the name unusable',
-    'topic-folders',
+    'storage/topic-folders',
     'this.#renamed.add(folder);',
     ';',
   ),
@@ -103,7 +103,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   crashStates('ignores --sync-timeout', 'log/disk/log-writer', 'options.syncTimeoutMs', '60_000'),
   powerCuts(
     'a checkpoint does not wait for the successors of moved messages',
-    'checkpoint/channel-writer',
+    'part/channel-writer',
     'yield* options.beforeWrite();',
     '',
   ),

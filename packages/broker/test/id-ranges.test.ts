@@ -9,7 +9,7 @@ import {
   partitionIdPrefix,
   restoredIdPrefix,
   scheduleIdPrefix,
-} from '../src/id-ranges.ts'
+} from '../src/storage/id-ranges.ts'
 
 test('the logs in shards and their dead letters share no prefix, even under one node id', () => {
   const prefixes = Array.from({ length: 2_048 }, (_, i) => [

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { BrokenInvariant } from '../src/assert.ts'
+import { BrokenInvariant } from '../src/base/assert.ts'
 import { Redelivery } from '../src/channel/delivery/redelivery.ts'
-import { Window } from '../src/channel/window/window.ts'
+import { Window } from '../src/window/window.ts'
 import { Segment } from '../src/log/disk/segment.ts'
 import { Segments } from '../src/log/disk/segments.ts'
 import { freshFiles, ManualBroker } from './support/manual-broker.ts'

@@ -3,8 +3,8 @@ import { test } from 'node:test'
 
 import * as fc from '@tsq/testing/fast-check'
 
-import { JsonPointer } from '../src/json-pointer.ts'
-import { JsonValue } from '../src/json-value.ts'
+import { JsonPointer } from '../src/json/json-pointer.ts'
+import { JsonValue } from '../src/json/json-value.ts'
 import { withSettings } from './support/memory-broker.ts'
 import { checkAgainstParse } from './json-pointer.fuzz.ts'
 

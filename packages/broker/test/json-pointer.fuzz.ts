@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url'
 
 import { longRunSeed, parseNumber, Random } from '@tsq/testing'
 
-import { JsonPointer } from '../src/json-pointer.ts'
+import { JsonPointer } from '../src/json/json-pointer.ts'
 
 const NAMES = ['id', '0', 'a', 'a/b', '~', 'é', '"', '\\', '', '__proto__', '😀']
 const SCALARS = ['7', '-0', '1.5e-3', '1E+9', '0.10', 'true', 'null', '""', '"x y"', '"\\u00e9\\n"']

@@ -4,7 +4,7 @@ import { describe, test } from 'node:test'
 import { decodeCheckpoint, encodeCheckpoint } from '../src/checkpoint/checkpoint.ts'
 import { ManualClock } from '../src/in-memory/manual-clock.ts'
 import { listUnsettled } from '../src/peek/listing.ts'
-import { doAll } from '../src/steps.ts'
+import { doAll } from '../src/base/steps.ts'
 import { MemoryBroker } from './support/memory-broker.ts'
 
 const YEAR_MS = 365 * 24 * 3_600_000

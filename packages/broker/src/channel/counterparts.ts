@@ -1,8 +1,8 @@
-import type { RemoteSource } from '../joined/remote.ts'
-import type { Subscriber } from '../subscriber.ts'
+import type { RemoteSource } from './consumers/remote.ts'
+import type { Subscriber } from './consumers/subscriber.ts'
 import type { ChannelStats } from './stats/stats.ts'
-import type { ResponseOutcome, RequeueKind } from './window/outcomes.ts'
-import type { Dispatchable } from '../turn.ts'
+import type { ResponseOutcome, RequeueKind } from '../window/outcomes.ts'
+import type { Dispatchable } from '../time/turn.ts'
 
 /** The channels of the same name in a topic's other logs, which serve the same subscribers. `JoinedChannel` implements it. */
 export interface Counterparts<C> extends Dispatchable {

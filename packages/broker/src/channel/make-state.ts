@@ -13,7 +13,7 @@ import { HeldMessages } from './order/held-messages.ts'
 import { DeliveredIds } from './responses/delivered-ids.ts'
 import type { ChannelState } from './state.ts'
 import { ChannelCounts } from './stats/stats.ts'
-import { Window } from './window/window.ts'
+import { Window } from '../window/window.ts'
 
 /** Creates the state of a channel without messages, whose cursor is at `from`. */
 export function makeState(

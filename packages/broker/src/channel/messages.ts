@@ -1,7 +1,7 @@
 // Hot: every delivery and every response goes through here.
 
-import { assert } from '../assert.ts'
-import type { Owner, Subscriber } from '../subscriber.ts'
+import { assert } from '../base/assert.ts'
+import type { Owner, Subscriber } from './consumers/subscriber.ts'
 import type { Completions } from './leases/completions.ts'
 import type { LastErrors } from './leases/last-errors.ts'
 import type { Grant } from './leases/holder.ts'
@@ -18,12 +18,12 @@ import {
   isGrantId,
   SETTLED,
   WAITING,
-} from './window/cells.ts'
-import type { Order } from './window/order.ts'
-import type { ResponseOutcome } from './window/outcomes.ts'
-import type { SequenceSet } from './window/sequence-set.ts'
-import type { Stragglers } from './window/stragglers.ts'
-import type { Window } from './window/window.ts'
+} from '../window/cells.ts'
+import type { Order } from '../window/order.ts'
+import type { ResponseOutcome } from '../window/outcomes.ts'
+import type { SequenceSet } from '../window/sequence-set.ts'
+import type { Stragglers } from '../window/stragglers.ts'
+import type { Window } from '../window/window.ts'
 
 const VALID_TRANSITION = 'a message changes its state as the transition table says'
 

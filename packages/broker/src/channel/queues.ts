@@ -1,6 +1,6 @@
 // Queues over typed arrays, without an object per message.
 
-import { assert } from '../assert.ts'
+import { assert } from '../base/assert.ts'
 
 const NOTHING = new Float64Array(0)
 const MIN_CAPACITY = 16

@@ -9,7 +9,7 @@ import type { Wakeups } from './wakeups.ts'
 import type { HeldMessages } from './order/held-messages.ts'
 import type { DeliveredIds } from './responses/delivered-ids.ts'
 import type { ChannelCounts } from './stats/stats.ts'
-import type { WindowView } from './window/window.ts'
+import type { WindowView } from '../window/window.ts'
 
 /** What the components of a channel share. They change a message's state only through `messages`. */
 export interface ChannelState {

@@ -1,6 +1,14 @@
 // The states that a message may move between. docs/dev/delivery.md has the diagram.
 
-import { DEAD_LETTERING, DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from './window/cells.ts'
+import {
+  DEAD_LETTERING,
+  DEFERRED,
+  DUE,
+  HELD,
+  IN_FLIGHT,
+  SETTLED,
+  WAITING,
+} from '../window/cells.ts'
 
 /** Ahead of the cursor, and without cells. The window does not store this state. */
 export const UNREAD = 5

@@ -1,4 +1,4 @@
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../base/steps.ts'
 import { crcOf } from './format/contents.ts'
 import type { CheckpointFormat, Encoded, Snapshot } from './snapshot.ts'
 

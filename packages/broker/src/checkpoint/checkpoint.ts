@@ -1,8 +1,8 @@
 // Checkpoints as plain values, for code that inspects or edits one without a channel. `format/` has the grammars.
 
-import { countUpTo } from '../sorted.ts'
+import { countUpTo } from '../base/sorted.ts'
 import type { Range } from '../log/holes.ts'
-import { doAll } from '../steps.ts'
+import { doAll } from '../base/steps.ts'
 import type { ChannelPosition } from './format/contents.ts'
 import { PlainEncoder } from './format/plain.ts'
 import { readCheckpoint } from './format/reading.ts'

@@ -1,4 +1,4 @@
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../base/steps.ts'
 import { CheckpointChain } from './chain.ts'
 import { SaveWaiters } from './save-waiters.ts'
 

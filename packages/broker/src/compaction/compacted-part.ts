@@ -1,9 +1,9 @@
 import type { CompactedChannel } from '../channel/interfaces.ts'
-import type { TopicSaver } from '../checkpoint/topic-saver.ts'
+import type { TopicSaver } from '../part/topic-saver.ts'
 import type { LogCleaner } from '../history/log-cleaner.ts'
-import type { Moves } from '../topic/moves.ts'
+import type { Moves } from '../storage/moves.ts'
 import type { Retention } from '../history/retention.ts'
-import type { PartState } from '../topic/part-state.ts'
+import type { PartState } from '../part/part-state.ts'
 
 /** What compaction needs of a topic part. */
 export interface CompactedPart extends PartState<CompactedChannel> {

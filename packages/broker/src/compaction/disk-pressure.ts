@@ -1,4 +1,4 @@
-import type { Logger } from '../logger.ts'
+import type { Logger } from '../base/logger.ts'
 import type { LogContext } from '../log/context.ts'
 import type { RefusedWrite } from '../log/disk/disk-health.ts'
 import { writableBytesOf } from '../log/files.ts'

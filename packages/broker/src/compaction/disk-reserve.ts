@@ -2,9 +2,9 @@
 
 import type { LogContext } from '../log/context.ts'
 import { writableBytesOf } from '../log/files.ts'
-import type { Logger } from '../logger.ts'
-import type { BrokerOptions } from '../options.ts'
-import { PublishFailure } from '../publishing/outcomes.ts'
+import type { Logger } from '../base/logger.ts'
+import type { BrokerOptions } from '../settings/options.ts'
+import { PublishFailure } from '../log/outcomes.ts'
 import { Ballast, BALLAST_BYTES } from './ballast.ts'
 import type { Compactor } from './compactor.ts'
 

@@ -1,9 +1,9 @@
 import type { CompactedChannel } from '../channel/interfaces.ts'
-import { SequenceSet } from '../channel/window/sequence-set.ts'
-import { PAGE_SPAN } from '../channel/window/straggler-page.ts'
-import type { WindowView } from '../channel/window/window.ts'
+import { SequenceSet } from '../window/sequence-set.ts'
+import { PAGE_SPAN } from '../window/straggler-page.ts'
+import type { WindowView } from '../window/window.ts'
 import { Holes } from '../log/holes.ts'
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../base/steps.ts'
 import type { CompactedPart } from './compacted-part.ts'
 
 /** How many ranges of held messages are merged per step. */

@@ -6,7 +6,7 @@ import { BatchScanner } from '../log/reading/scan.ts'
 import type { Segment } from '../log/disk/segment.ts'
 import type { FrameDirectories } from '../log/memory/frame-directory.ts'
 import { framesBytes } from '../log/memory/tail.ts'
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../base/steps.ts'
 import type { LiveMessages } from './live-messages.ts'
 
 export interface RunVisitor {

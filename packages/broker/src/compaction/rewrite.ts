@@ -3,7 +3,7 @@
 
 import path from 'node:path'
 
-import { assert } from '../assert.ts'
+import { assert } from '../base/assert.ts'
 import { BATCH_HEADER_BYTES, type Batched, writeBatchHeader } from '../log/batch.ts'
 import type { LogContext } from '../log/context.ts'
 import type { LogFiles } from '../log/files.ts'

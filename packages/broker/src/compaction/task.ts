@@ -1,5 +1,5 @@
-import type { Steps } from '../steps.ts'
-import type { TimeSlicer } from '../time-slicer.ts'
+import type { Steps } from '../base/steps.ts'
+import type { TimeSlicer } from '../time/time-slicer.ts'
 
 /** A slow file system call, in its blocking and its non-blocking form. */
 export interface SlowCall {

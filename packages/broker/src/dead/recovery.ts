@@ -5,7 +5,7 @@ import { MAX_LOST_DISTANCE } from '../log/disk/recovery.ts'
 import type { BatchScanner } from '../log/reading/scan.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { TopicPart } from '../topic/part.ts'
-import { isDeadLetterTopic } from './format.ts'
+import { isDeadLetterTopic } from '../channel/dead/format.ts'
 
 /** How many of a topic's newest dead letters are scanned. */
 const MAX_LETTERS = 100_000

@@ -5,7 +5,7 @@ import { Partitioner } from '../publishing/partitioner.ts'
 import type { Publisher } from '../publishing/publisher.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
-import type { Message } from './format.ts'
+import type { Message } from '../channel/dead/format.ts'
 
 /** Chooses where the messages of one return of dead letters are published. */
 export class ReturnTargets {

@@ -3,14 +3,14 @@
 import type { ChannelName } from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
-import { LogReader } from '../peek/log-reader.ts'
+import { LogReader } from '../log/reading/log-reader.ts'
 import { checkRoomToReturn, TopicFull } from '../publishing/max-depth.ts'
-import { PublishFailure } from '../publishing/outcomes.ts'
-import type { Steps } from '../steps.ts'
+import { PublishFailure } from '../log/outcomes.ts'
+import type { Steps } from '../base/steps.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import type { DeadLetterQueue, RunSteps, Taken } from './dead-letter-queue.ts'
-import { DeadLetterFilter, type DeadLetterSelector } from './filter.ts'
+import { DeadLetterFilter, type DeadLetterSelector } from '../peek/filter.ts'
 
 /** How many messages are read per step. */
 const READ_STEP = 2_048

@@ -2,12 +2,12 @@
 
 import { type HeaderFinder, HEADERS_LENGTH_BYTES, readUint32 } from '@tsq/protocol'
 
-import { SequenceSet } from '../channel/window/sequence-set.ts'
-import type { Clock } from '../clock.ts'
-import type { JsonValue } from '../json-value.ts'
+import { SequenceSet } from '../window/sequence-set.ts'
+import type { Clock } from '../time/clock.ts'
+import type { JsonValue } from '../json/json-value.ts'
 import type { TopicValues } from '../settings/table.ts'
-import { ValueFinder } from '../value-finder.ts'
-import { WarningThreshold } from '../warning-threshold.ts'
+import { ValueFinder } from '../json/value-finder.ts'
+import { WarningThreshold } from '../base/warning-threshold.ts'
 import { CANCEL, cancelledBy, directiveIn } from './directives.ts'
 import { MAX_STAGED, PublishedIds } from './published-ids.ts'
 

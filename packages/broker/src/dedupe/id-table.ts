@@ -1,6 +1,6 @@
 // Hot: runs for every publish with an id to a topic with `track_ids`.
 
-import { murmurHash } from './murmur-hash.ts'
+import { murmurHash } from '../base/murmur-hash.ts'
 
 /** The table is split by hash, so that growing it never copies more than one part. */
 const PARTS = 256

@@ -1,9 +1,9 @@
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../time/clock.ts'
 import type { Segment } from '../log/disk/segment.ts'
 import { BATCH_SPAN_MS } from '../log/batch.ts'
 import type { LogFiles } from '../log/files.ts'
 import { BatchScanner } from '../log/reading/scan.ts'
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../base/steps.ts'
 import { type DedupeSettings, Duplicates } from './duplicates.ts'
 import { restoreBatch } from './restore-ids.ts'
 

@@ -1,7 +1,7 @@
 // Hot: runs for every message that has an id.
 
-import { assert } from '../assert.ts'
-import { murmurHash } from './murmur-hash.ts'
+import { assert } from '../base/assert.ts'
+import { murmurHash } from '../base/murmur-hash.ts'
 
 const TWO_32 = 2 ** 32
 const HASH_WORDS = 4

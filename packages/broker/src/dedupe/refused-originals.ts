@@ -6,10 +6,10 @@
 // once more, and read back. If they are intact, a retry is an ordinary duplicate. Otherwise their
 // ids are forgotten, and a retry is stored.
 
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../time/clock.ts'
 import { Holes, type Range } from '../log/holes.ts'
 import type { TopicLog } from '../log/topic-log.ts'
-import { diskFailure } from '../publishing/outcomes.ts'
+import { diskFailure } from '../log/outcomes.ts'
 
 /** As often as a failed disk is probed. */
 const CHECK_MS = 1_000

@@ -11,7 +11,7 @@ import { BATCH_SPAN_MS } from '../log/batch.ts'
 import { publishedMsAt } from '../log/reading/frame-time.ts'
 import type { BatchScanner } from '../log/reading/scan.ts'
 import type { TopicLog } from '../log/topic-log.ts'
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../base/steps.ts'
 import { CANCELLATION_MARKER } from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
 

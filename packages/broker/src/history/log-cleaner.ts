@@ -1,11 +1,11 @@
 import type { Channel } from '../channel/channel.ts'
-import { ListedSegments } from '../checkpoint/listed-segments.ts'
-import type { Hold } from '../dead/dead-letters.ts'
+import { ListedSegments } from '../part/listed-segments.ts'
+import type { Hold } from '../channel/dead/dead-letters.ts'
 import type { SegmentView } from '../log/readable-log.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Retention } from './retention.ts'
-import type { Moves } from '../topic/moves.ts'
-import type { PartTraits } from '../topic/part-kind.ts'
+import type { Moves } from '../storage/moves.ts'
+import type { PartTraits } from '../storage/part-kind.ts'
 
 interface CleanerHost {
   readonly isEphemeral: boolean

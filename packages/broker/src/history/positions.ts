@@ -13,9 +13,9 @@ import {
 } from '@tsq/protocol'
 
 import type { AdministeredChannel } from '../channel/interfaces.ts'
-import { type FoundFrame, LogReader } from '../peek/log-reader.ts'
-import type { Steps } from '../steps.ts'
-import type { PartSet, PartState } from '../topic/part-state.ts'
+import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
+import type { Steps } from '../base/steps.ts'
+import type { PartSet, PartState } from '../part/part-state.ts'
 import { countUnreadBelow, countUnreadMissingFrom } from './unread.ts'
 
 const NS_PER_MS = 1_000_000n

@@ -3,7 +3,7 @@
 
 import { readIdPrefix, readSequence, writeMessageId, MESSAGE_ID_BYTES } from '@tsq/protocol'
 
-import type { PartSet, PartState } from '../topic/part-state.ts'
+import type { PartSet, PartState } from '../part/part-state.ts'
 import { firstFrom, type ResolvedPosition } from './positions.ts'
 
 const MAX_RANGES = 64

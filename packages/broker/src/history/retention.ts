@@ -1,8 +1,8 @@
-import type { Alarms, AlarmTarget } from '../alarms.ts'
-import type { Clock } from '../clock.ts'
+import type { Alarms, AlarmTarget } from '../time/alarms.ts'
+import type { Clock } from '../time/clock.ts'
 import type { SegmentView } from '../log/readable-log.ts'
 import type { TopicLog } from '../log/topic-log.ts'
-import type { Logger } from '../logger.ts'
+import type { Logger } from '../base/logger.ts'
 import type { TopicValues } from '../settings/table.ts'
 
 // Only whole segments are deleted, so history outlasts `retain_for`. A segment covers 1/16 of that time, and sealing

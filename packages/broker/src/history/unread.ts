@@ -1,7 +1,7 @@
 // Counts the unfinished messages that a channel would lose when it is moved.
 
 import type { AdministeredChannel } from '../channel/interfaces.ts'
-import { SETTLED } from '../channel/window/cells.ts'
+import { SETTLED } from '../window/cells.ts'
 
 /** How many messages below `end` are waiting, in flight or deferred. */
 export function countUnreadBelow(channel: AdministeredChannel, end: number): number {

@@ -1,6 +1,6 @@
 import type { TimestampNs } from '@tsq/protocol'
 
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../time/clock.ts'
 
 const TWO_32 = 2n ** 32n
 /** 2026-01-01T00:00:00Z */

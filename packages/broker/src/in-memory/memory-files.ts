@@ -5,9 +5,9 @@
 
 import path from 'node:path'
 
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../time/clock.ts'
 import type { LogFiles } from '../log/files.ts'
-import { doAll, type Steps } from '../steps.ts'
+import { doAll, type Steps } from '../base/steps.ts'
 
 class MemoryFile {
   bytes = Buffer.alloc(0)

@@ -20,7 +20,7 @@ import {
   writeUint32,
 } from '@tsq/protocol'
 
-import { assert } from '../assert.ts'
+import { assert } from '../base/assert.ts'
 
 export const BATCH_HEADER_BYTES = 40
 export const BATCH_MAGIC = 0x54535142

@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../time/clock.ts'
 import type { ChunkPool } from './memory/chunk-pool.ts'
 import type { BlockingSyncs } from './disk/blocking-syncs.ts'
 import type { DiskHealth, FolderProbe } from './disk/disk-health.ts'
@@ -6,7 +6,7 @@ import type { LogMetrics } from './metrics.ts'
 import type { DiskRetryQueue } from './disk/disk-retry-queue.ts'
 import type { OpenFiles } from './disk/open-files.ts'
 import type { PacedSyncs } from './sync/paced-syncs.ts'
-import type { Logger } from '../logger.ts'
+import type { Logger } from '../base/logger.ts'
 
 export type AckAfter = 'memory' | 'write' | 'fsync'
 

@@ -1,6 +1,6 @@
 import { frameBytesAt } from '@tsq/protocol'
 
-import { isDefect } from '../assert.ts'
+import { isDefect } from '../base/assert.ts'
 import { BATCH_HEADER_BYTES, type BatchHeader, writeBatchHeader } from './batch.ts'
 import { isShortage } from './disk/disk-health.ts'
 import type { TopicLog } from './topic-log.ts'

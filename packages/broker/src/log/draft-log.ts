@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../time/clock.ts'
 import { ChunkPool } from './memory/chunk-pool.ts'
 import type { LogContext } from './context.ts'
 import { DiskHealth } from './disk/disk-health.ts'
@@ -13,7 +13,7 @@ import {
 } from './sync/paced-syncs.ts'
 import { OpenFiles } from './disk/open-files.ts'
 import { TopicLog } from './topic-log.ts'
-import { SILENT_LOGGER } from '../logger.ts'
+import { SILENT_LOGGER } from '../base/logger.ts'
 
 const TAIL_BYTES = 4 * 1024 * 1024
 const OPEN_FILES = 16

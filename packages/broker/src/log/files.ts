@@ -1,4 +1,4 @@
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../base/steps.ts'
 
 /** Only `append` creates a file, and it writes at the end. `update` is for {@link LogFiles.writevAt}. */
 export type OpenMode = 'append' | 'read' | 'update'

@@ -18,7 +18,7 @@ import type { BatchScanner } from './reading/scan.ts'
 import type { IndexBlock, Segment } from './disk/segment.ts'
 import { SegmentReader } from './reading/segment-reader.ts'
 import { Segments } from './disk/segments.ts'
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../base/steps.ts'
 import { Tail } from './memory/tail.ts'
 
 /** A read-only view of a segment, for retention and recovery. */

@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../base/steps.ts'
 import type { LogContext } from './context.ts'
 import { isAbsent } from './disk/absence.ts'
 import { DRAFT_SUFFIX } from './disk/segment.ts'

@@ -18,9 +18,9 @@
 
 import type { TimestampNs } from '@tsq/protocol'
 
-import { assert } from '../assert.ts'
-import { PublishFailure } from '../publishing/outcomes.ts'
-import type { TopicReplica } from '../replicator.ts'
+import { assert } from '../base/assert.ts'
+import { PublishFailure } from './outcomes.ts'
+import type { TopicReplica } from './replicator.ts'
 import type { LogContext, LogEvents } from './context.ts'
 import { LogWriter } from './disk/log-writer.ts'
 import { firstSafeSequence } from './disk/recovery.ts'

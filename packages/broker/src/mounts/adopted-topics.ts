@@ -1,13 +1,13 @@
 import type { TopicName } from '@tsq/protocol'
 
 import type { Broker } from '../broker.ts'
-import { PublishFailure } from '../publishing/outcomes.ts'
-import type { Replicator } from '../replicator.ts'
-import { TimeSlicer } from '../time-slicer.ts'
-import type { Steps } from '../steps.ts'
+import { PublishFailure } from '../log/outcomes.ts'
+import type { Replicator } from '../log/replicator.ts'
+import { TimeSlicer } from '../time/time-slicer.ts'
+import type { Steps } from '../base/steps.ts'
 import type { TopicPart } from '../topic/part.ts'
-import type { TopicFolder } from '../topic-folder.ts'
-import { TopicFolders } from '../topic-folders.ts'
+import type { TopicFolder } from '../storage/topic-folder.ts'
+import { TopicFolders } from '../storage/topic-folders.ts'
 import { MountedDataPath } from './mounted-data-path.ts'
 
 /** How often to check whether all messages are settled. */

@@ -2,10 +2,10 @@
 
 import { Forecast, obstacleOf } from '../channel/order/forecast.ts'
 import type { KeyIndex } from '../channel/order/index/key-index.ts'
-import { DEFERRED, HELD, IN_FLIGHT, SETTLED, WAITING } from '../channel/window/cells.ts'
-import { PAGE_SPAN } from '../channel/window/straggler-page.ts'
-import type { WindowView } from '../channel/window/window.ts'
-import type { Steps } from '../steps.ts'
+import { DEFERRED, HELD, IN_FLIGHT, SETTLED, WAITING } from '../window/cells.ts'
+import { PAGE_SPAN } from '../window/straggler-page.ts'
+import type { WindowView } from '../window/window.ts'
+import type { Steps } from '../base/steps.ts'
 
 /** The forecast may pass this many messages for each one that is listed. It passes those that are not waiting, and redeliveries. */
 const STEPS_PER_MESSAGE = 16

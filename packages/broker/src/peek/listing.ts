@@ -1,17 +1,17 @@
 // Lists the messages of a channel that are in a certain state. Reads only the channel's window and changes nothing.
 
-import { DEFERRED, HELD, IN_FLIGHT, WAITING } from '../channel/window/cells.ts'
-import { PAGE_SPAN } from '../channel/window/straggler-page.ts'
+import { DEFERRED, HELD, IN_FLIGHT, WAITING } from '../window/cells.ts'
+import { PAGE_SPAN } from '../window/straggler-page.ts'
 import type { ChannelTimes } from '../channel/time/channel-times.ts'
 import type { Deferral } from '../channel/time/deferral.ts'
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../base/steps.ts'
 import type { DueTimes } from '../channel/time/due-times.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { TimeHeap } from '../channel/queues.ts'
 import type { Redelivery } from '../channel/delivery/redelivery.ts'
 import type { HeldMessages } from '../channel/order/held-messages.ts'
 import type { KeyIndex } from '../channel/order/index/key-index.ts'
-import type { WindowView } from '../channel/window/window.ts'
+import type { WindowView } from '../window/window.ts'
 
 export const PEEK_STATES = ['waiting', 'in_flight', 'deferred'] as const
 export type PeekState = (typeof PEEK_STATES)[number]

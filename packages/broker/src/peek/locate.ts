@@ -3,7 +3,7 @@
 import type { ChannelName } from '@tsq/protocol'
 
 import { isWaiting } from '../channel/operations/dropping.ts'
-import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../channel/window/cells.ts'
+import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../window/cells.ts'
 import { checkedSequenceOf } from '../history/positions.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { Topic } from '../topic/topic.ts'

@@ -4,17 +4,17 @@
 import { frameBytesAt } from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
-import { DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from '../channel/window/cells.ts'
-import { DeadLetterFilter, type Where } from '../dead/filter.ts'
+import { DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from '../window/cells.ts'
+import { DeadLetterFilter, type Where } from './filter.ts'
 import { sequenceOf } from '../history/positions.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
-import { countUpTo } from '../sorted.ts'
-import type { Steps } from '../steps.ts'
+import { countUpTo } from '../base/sorted.ts'
+import type { Steps } from '../base/steps.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
 import type { ChannelView, Listed, PeekState } from './listing.ts'
 import { whereabouts } from './locate.ts'
-import { type FoundFrame, LogReader } from './log-reader.ts'
+import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
 import { type PeekedMessage, type PeekLimits, showMessage } from './peek.ts'
 
 const MIB = 1024 * 1024

@@ -9,12 +9,12 @@ import {
 } from '@tsq/protocol'
 
 import { isWaiting } from '../channel/operations/dropping.ts'
-import { DUE, SETTLED } from '../channel/window/cells.ts'
+import { DUE, SETTLED } from '../window/cells.ts'
 import type { TopicLog } from '../log/topic-log.ts'
-import type { Steps } from '../steps.ts'
+import type { Steps } from '../base/steps.ts'
 import { listByKey } from './delivery-order.ts'
 import { type ChannelView, type Listed, listUnsettled, type PeekState } from './listing.ts'
-import { type Found, type FoundFrame, LogReader } from './log-reader.ts'
+import { type Found, type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
 
 export interface PeekLimits {
   /** The maximum number of messages. */

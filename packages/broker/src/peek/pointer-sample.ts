@@ -3,7 +3,7 @@
 import { extensionBytesAt, frameBytesAt, HEADERS_AT, MESSAGE_BODY_OFFSET } from '@tsq/protocol'
 
 import type { TopicLog } from '../log/topic-log.ts'
-import { ValueFinder } from '../value-finder.ts'
+import { ValueFinder } from '../json/value-finder.ts'
 
 const MAX_MESSAGES = 100
 const MAX_BYTES = 256 * 1024

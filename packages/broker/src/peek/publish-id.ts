@@ -8,11 +8,11 @@ import {
   MESSAGE_ID_OFFSET,
 } from '@tsq/protocol'
 
-import { idFormsOf } from '../dead/filter.ts'
+import { idFormsOf } from './filter.ts'
 import { checkedSequenceOf } from '../history/positions.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
-import { type FoundFrame, LogReader } from './log-reader.ts'
+import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
 
 /**
  * The ids of the pending messages with a publish id, at most one per log. If there is none, those within `dedupe_for`.

@@ -10,15 +10,15 @@ import {
 } from '@tsq/protocol'
 
 import { type DiskReserve, FOR_DEAD_LETTERS, FOR_PUBLISH } from '../compaction/disk-reserve.ts'
-import { KEPT } from '../dead/format.ts'
+import { KEPT } from '../channel/dead/format.ts'
 import { CANCELLATION_MARKER } from '../dedupe/directives.ts'
 import type { TrackedPart } from '../dedupe/pending-ids.ts'
 import { HAS_HEADERS, IS_CONTINUED } from '../dedupe/tracked-publishes.ts'
 import { dueMsOf } from './due-time.ts'
 import type { PartHost } from '../topic/part-host.ts'
-import { HEADERS_FORMAT } from '../topic/stored-state.ts'
+import { HEADERS_FORMAT } from '../storage/stored-state.ts'
 import { type LimitedPart, refuseWhenFull } from './max-depth.ts'
-import { type AckWaiter, PublishFailure, type PublishOutcome } from './outcomes.ts'
+import { type AckWaiter, PublishFailure, type PublishOutcome } from '../log/outcomes.ts'
 
 export interface IntakePart extends LimitedPart, TrackedPart {
   readonly hasMaxDepth: boolean

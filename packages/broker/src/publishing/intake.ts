@@ -19,10 +19,10 @@ import {
 } from '../dedupe/tracked-publishes.ts'
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { TopicValues } from '../settings/table.ts'
-import { doAll, type Steps } from '../steps.ts'
+import { doAll, type Steps } from '../base/steps.ts'
 import type { PartHost } from '../topic/part-host.ts'
 import { Appender, type IntakePart } from './appender.ts'
-import { PublishFailure, type Replacement } from './outcomes.ts'
+import { PublishFailure, type Replacement } from '../log/outcomes.ts'
 
 /** Size of a message's length in an MPUB. */
 const SIZE_BYTES = 4

@@ -11,8 +11,8 @@ import { BATCH_HEADER_BYTES } from '../log/batch.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { type ChannelValues, channelTable } from '../settings/table.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
-import type { PartSet, PartState } from '../topic/part-state.ts'
-import { PublishFailure } from './outcomes.ts'
+import type { PartSet, PartState } from '../part/part-state.ts'
+import { PublishFailure } from '../log/outcomes.ts'
 
 /** A publish was refused because a backlog has reached `max_depth` or a limit on memory. */
 export class TopicFull extends PublishFailure {

@@ -1,7 +1,7 @@
 import type { EphemeralUsage } from '../log/memory/evacuated-messages.ts'
-import type { Logger } from '../logger.ts'
-import type { BrokerOptions } from '../options.ts'
-import type { PartState } from '../topic/part-state.ts'
+import type { Logger } from '../base/logger.ts'
+import type { BrokerOptions } from '../settings/options.ts'
+import type { PartState } from '../part/part-state.ts'
 import { TopicFull } from './max-depth.ts'
 
 /** Without `--max-deferred`, nsqd warns of a channel with this many deferred messages. */

@@ -1,7 +1,7 @@
 // Hot: runs for every message of a partitioned topic.
 
-import { murmurHash } from '../dedupe/murmur-hash.ts'
-import { ValueFinder } from '../value-finder.ts'
+import { murmurHash } from '../base/murmur-hash.ts'
+import { ValueFinder } from '../json/value-finder.ts'
 
 /**
  * Chooses a message's partition from the MurmurHash3 (x86, 128 bits, seed 0) of its order key, or

@@ -1,7 +1,7 @@
 import type { LogContext } from '../log/context.ts'
 import type { LogFiles } from '../log/files.ts'
 import type { Segment } from '../log/disk/segment.ts'
-import type { TimeSlicer } from '../time-slicer.ts'
+import type { TimeSlicer } from '../time/time-slicer.ts'
 import { SegmentWriter } from './segment-writer.ts'
 import { SegmentIterator } from './segment-iterator.ts'
 

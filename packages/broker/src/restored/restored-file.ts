@@ -1,6 +1,6 @@
 // `topics/.restored` marks a data path that `tsq restore` has created. Older versions ignore it.
 
-import { decodeChecked, encodeChecked } from '../checked-json.ts'
+import { decodeChecked, encodeChecked } from '../json/checked-json.ts'
 
 /** Relative to the data path. */
 export const RESTORED_FILE = 'topics/.restored'

@@ -9,8 +9,8 @@ import { Holes } from '../log/holes.ts'
 import { describeNote, recoverSegments } from '../log/disk/recovery.ts'
 import type { Segment } from '../log/disk/segment.ts'
 import { Backfill } from './backfill.ts'
-import type { Steps } from '../steps.ts'
-import type { TimeSlicer } from '../time-slicer.ts'
+import type { Steps } from '../base/steps.ts'
+import type { TimeSlicer } from '../time/time-slicer.ts'
 import { SegmentWriter } from './segment-writer.ts'
 
 /** How much is buffered per write. */

@@ -9,10 +9,10 @@ import type { LogFiles } from '../log/files.ts'
 import { Holes } from '../log/holes.ts'
 import { BatchScanner } from '../log/reading/scan.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
-import { countUpTo } from '../sorted.ts'
-import type { Steps } from '../steps.ts'
-import { decodeName, readState, TopicFolder } from '../topic-folder.ts'
-import { decodeState, FRESH_STATE, type TopicState } from '../topic/stored-state.ts'
+import { countUpTo } from '../base/sorted.ts'
+import type { Steps } from '../base/steps.ts'
+import { decodeName, readState, TopicFolder } from '../storage/topic-folder.ts'
+import { decodeState, FRESH_STATE, type TopicState } from '../storage/stored-state.ts'
 
 export interface StoredMessage {
   readonly sequence: number

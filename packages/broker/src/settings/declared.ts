@@ -3,7 +3,7 @@
 
 import { isObject } from '@tsq/protocol'
 
-import type { RawValue, Setting } from './kinds.ts'
+import type { RawValue, Setting } from './values/kinds.ts'
 
 export const DECLARED = 'declared'
 const VERSION = 1

@@ -3,10 +3,10 @@
 
 import { formatDuration, isEphemeralName, parseDuration } from '@tsq/protocol'
 
-import { isDeadLetterTopic } from '../dead/format.ts'
+import { isDeadLetterTopic } from '../channel/dead/format.ts'
 import { type SettingOverrides, SettingsError } from './overrides.ts'
 import type { ChannelValues, TopicValues } from './table.ts'
-import { maxDeferMs, maxInFlightMs, type TimeFlags } from './time-limits.ts'
+import { maxDeferMs, maxInFlightMs, type TimeFlags } from './values/time-limits.ts'
 
 /** What a change applies to, with the change in effect. */
 export interface SettingsScope {

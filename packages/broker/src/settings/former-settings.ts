@@ -2,14 +2,14 @@
 
 import { isEphemeralName, isObject } from '@tsq/protocol'
 
-import { decodeChecked, encodeChecked } from '../checked-json.ts'
-import type { Clock } from '../clock.ts'
+import { decodeChecked, encodeChecked } from '../json/checked-json.ts'
+import type { Clock } from '../time/clock.ts'
 import type { LogFiles } from '../log/files.ts'
-import type { Logger } from '../logger.ts'
+import type { Logger } from '../base/logger.ts'
 import { DECLARED, splitDeclared } from './declared.ts'
 import { SETTINGS, type SettingOverrides } from './overrides.ts'
 import type { TopicSettings } from './topic-settings.ts'
-import { DAY_MS } from './units.ts'
+import { DAY_MS } from './values/units.ts'
 
 export const FORMER_SETTINGS_FILE = 'topics/.former-settings'
 const FORMAT = 1

@@ -10,7 +10,7 @@ import {
   type Setting,
   type SettingLimits,
   type RawValue,
-} from './kinds.ts'
+} from './values/kinds.ts'
 import { type ChannelValues, channelTable, type TopicValues, topicTable } from './table.ts'
 
 export type SettingOverrides = Readonly<Record<string, RawValue>>

@@ -1,8 +1,8 @@
 import { EPHEMERAL_SUFFIX, MAX_NAME_BYTES, typographyHint } from '@tsq/protocol'
 
-import { DEAD } from '../dead/format.ts'
+import { DEAD } from '../channel/dead/format.ts'
 import { checkProtectable, effectWarnings } from './effects.ts'
-import type { SettingLimits } from './kinds.ts'
+import type { SettingLimits } from './values/kinds.ts'
 import {
   channelValues,
   checkSettings,

@@ -4,7 +4,7 @@
 
 import { isObject } from '@tsq/protocol'
 
-import { decodeChecked } from '../checked-json.ts'
+import { decodeChecked } from '../json/checked-json.ts'
 import { isRevision, type SharedPauses, sharedPausesIn } from './copy.ts'
 import { parseSettingsJson } from './overrides.ts'
 

@@ -14,10 +14,10 @@ import {
   source,
   span,
   yesOrNo,
-} from './kinds.ts'
-import { holdUntil, rate } from './rate.ts'
-import { DAY_MS, formatSize, formatSpan } from './units.ts'
-import { fairWeights } from './weights.ts'
+} from './values/kinds.ts'
+import { holdUntil, rate } from './values/rate.ts'
+import { DAY_MS, formatSize, formatSpan } from './values/units.ts'
+import { fairWeights } from './values/weights.ts'
 
 const MAX_DURATION_MS = 3_650 * DAY_MS
 const MIB = 1024 ** 2

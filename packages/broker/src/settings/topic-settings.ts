@@ -1,13 +1,13 @@
 import { crc32c } from '@node-rs/crc32'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
-import { encodeChecked } from '../checked-json.ts'
-import { DEAD, KEPT } from '../dead/format.ts'
-import { NO_DEAD_LIMITS, withDeadLimits } from '../dead/limits.ts'
-import { refuseNewer } from '../newer-format.ts'
+import { encodeChecked } from '../json/checked-json.ts'
+import { DEAD, KEPT } from '../channel/dead/format.ts'
+import { NO_DEAD_LIMITS, withDeadLimits } from './dead-limits.ts'
+import { refuseNewer } from '../base/newer-format.ts'
 import { type SettingsCopy, type SharedPauses, sharedPausesIn } from './copy.ts'
 import { DECLARED, splitDeclared } from './declared.ts'
-import type { RawValue } from './kinds.ts'
+import type { RawValue } from './values/kinds.ts'
 import type { TopicRules } from './rules.ts'
 import {
   mergeOverrides,
@@ -22,7 +22,7 @@ import {
 } from './overrides.ts'
 import { decodeSettings } from './settings-file.ts'
 import type { ChannelValues, TopicValues } from './table.ts'
-import type { Logger } from '../logger.ts'
+import type { Logger } from '../base/logger.ts'
 
 export const SETTINGS_FILE = 'settings.json'
 

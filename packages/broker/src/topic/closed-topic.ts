@@ -6,8 +6,8 @@ import {
 import { UnsettledMessages } from '../checkpoint/unsettled.ts'
 import { Holes } from '../log/holes.ts'
 import { describeNote, recoverSegments } from '../log/disk/recovery.ts'
-import { doAll } from '../steps.ts'
-import type { TopicFolder } from '../topic-folder.ts'
+import { doAll } from '../base/steps.ts'
+import type { TopicFolder } from '../storage/topic-folder.ts'
 import type { PartHost } from './part-host.ts'
 
 /**

@@ -1,7 +1,7 @@
 import type { Channel } from '../channel/channel.ts'
 import type { Topic } from './topic.ts'
-import { DEAD, deadTopicName } from '../dead/format.ts'
-import { NO_DEAD_LIMITS } from '../dead/limits.ts'
+import { DEAD, deadTopicName } from '../channel/dead/format.ts'
+import { NO_DEAD_LIMITS } from '../settings/dead-limits.ts'
 
 export interface Topics {
   find(name: string): Topic | undefined

@@ -1,21 +1,21 @@
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import type { Channel } from '../channel/channel.ts'
-import { KEPT } from '../dead/format.ts'
-import type { DeadLimits } from '../dead/limits.ts'
+import { KEPT } from '../channel/dead/format.ts'
+import type { DeadLimits } from '../settings/dead-limits.ts'
 import type { ResolvedPosition } from '../history/positions.ts'
-import { joinChannel, separateChannel } from '../joined/join.ts'
+import { joinChannel, separateChannel } from './join.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Intake } from '../publishing/intake.ts'
-import { addTopicStats, PublishFailure, type TopicStats } from '../publishing/outcomes.ts'
+import { addTopicStats, PublishFailure, type TopicStats } from '../log/outcomes.ts'
 import type { Publisher, Receipt, TopicRouter } from '../publishing/publisher.ts'
 import { type SettingsCopy, type SharedPauses, sharedPausesIn } from '../settings/copy.ts'
 import type { TopicSettings } from '../settings/topic-settings.ts'
-import type { TopicFolder } from '../topic-folder.ts'
+import type { TopicFolder } from '../storage/topic-folder.ts'
 import { type PartOwner, TopicPart } from './part.ts'
 import type { PartHost } from './part-host.ts'
-import type { PartSet } from './part-state.ts'
-import type { Logger } from '../logger.ts'
+import type { PartSet } from '../part/part-state.ts'
+import type { Logger } from '../base/logger.ts'
 
 export interface TopicHost extends PartHost {
   topicListed(topic: Topic): void

@@ -1,6 +1,6 @@
 // Reports what a shutdown could not write.
 
-import type { Logger } from '../logger.ts'
+import type { Logger } from '../base/logger.ts'
 import type { TopicPart } from './part.ts'
 
 /** @param failure the disk's. It counts against every topic, also if its cause is one topic's folder. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 
-import { type Cancelled, cancelMessage } from '../../src/channel/operations/cancelling.ts'
+import { type Cancelled, cancelMessage } from '../../src/topic/cancelling.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 import { bodiesOf, drain, ManualBroker } from '../support/manual-broker.ts'

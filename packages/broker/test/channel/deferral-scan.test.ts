@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { resolvePosition } from '../../src/history/positions.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import { assertCountsAddUp, type MemoryBroker, withSettings } from '../support/memory-broker.ts'
 
 const COUNT = 300

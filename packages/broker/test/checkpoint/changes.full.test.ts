@@ -3,14 +3,14 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import { cancelMessage } from '../../src/channel/operations/cancelling.ts'
+import { cancelMessage } from '../../src/topic/cancelling.ts'
 import { decodeCheckpoint } from '../../src/checkpoint/checkpoint.ts'
 import { isCheckpoint, readCheckpoint } from '../../src/checkpoint/format/reading.ts'
 import { resolvePosition } from '../../src/history/positions.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'
-import type { BrokerOptions } from '../../src/options.ts'
-import { doAll } from '../../src/steps.ts'
+import type { BrokerOptions } from '../../src/settings/options.ts'
+import { doAll } from '../../src/base/steps.ts'
 import { bodies, type Consumer } from '../support/consumer.ts'
 import {
   CHANNEL,

@@ -4,10 +4,10 @@ import { test } from 'node:test'
 import type { ChannelName } from '@tsq/protocol'
 
 import { readCheckpoint } from '../../src/checkpoint/format/reading.ts'
-import { Checkpointer } from '../../src/checkpoint/checkpointer.ts'
+import { Checkpointer } from '../../src/part/checkpointer.ts'
 import type { Channel } from '../../src/channel/channel.ts'
 import type { TopicPart } from '../../src/topic/part.ts'
-import type { Steps } from '../../src/steps.ts'
+import type { Steps } from '../../src/base/steps.ts'
 import {
   bodiesOf,
   ManualBroker,

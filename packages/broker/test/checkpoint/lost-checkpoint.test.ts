@@ -10,7 +10,7 @@ import {
   TOPIC,
   TOPIC_FOLDER,
 } from '../support/manual-broker.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 

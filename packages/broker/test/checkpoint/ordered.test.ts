@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { PAGE_SPAN } from '../../src/channel/window/straggler-page.ts'
+import { PAGE_SPAN } from '../../src/window/straggler-page.ts'
 import { encodeWhole } from '../../src/checkpoint/chain.ts'
 import { decodeCheckpoint } from '../../src/checkpoint/checkpoint.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'

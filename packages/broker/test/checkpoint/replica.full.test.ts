@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { encodeForReplica } from '../../src/checkpoint/channel-writer.ts'
+import { encodeForReplica } from '../../src/part/channel-writer.ts'
 import { type ChannelCheckpoint, decodeCheckpoint } from '../../src/checkpoint/checkpoint.ts'
-import type { Replicator } from '../../src/replicator.ts'
-import { doAll } from '../../src/steps.ts'
+import type { Replicator } from '../../src/log/replicator.ts'
+import { doAll } from '../../src/base/steps.ts'
 import type { Consumer } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 import { replicator } from '../support/null-replicator.ts'

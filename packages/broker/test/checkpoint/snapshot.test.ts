@@ -3,12 +3,12 @@ import { test } from 'node:test'
 
 import { Random, SEED } from '@tsq/testing'
 
-import { DEFERRED, IN_FLIGHT, SETTLED, WAITING } from '../../src/channel/window/cells.ts'
-import { Window } from '../../src/channel/window/window.ts'
+import { DEFERRED, IN_FLIGHT, SETTLED, WAITING } from '../../src/window/cells.ts'
+import { Window } from '../../src/window/window.ts'
 import { CheckpointChain, type Store } from '../../src/checkpoint/chain.ts'
 import { readCheckpoint } from '../../src/checkpoint/format/reading.ts'
 import { Snapshot } from '../../src/checkpoint/snapshot.ts'
-import type { Steps } from '../../src/steps.ts'
+import type { Steps } from '../../src/base/steps.ts'
 
 const OWNER = 7
 const FIRST = 2 ** 33 - 9_000

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { resolvePosition } from '../../src/history/positions.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import type { Consumer } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 

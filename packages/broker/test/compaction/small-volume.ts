@@ -1,6 +1,6 @@
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { MemoryFiles } from '../../src/in-memory/memory-files.ts'
-import type { Steps } from '../../src/steps.ts'
+import type { Steps } from '../../src/base/steps.ts'
 import { noSpace } from '../support/faulty-files.ts'
 
 /** Files in memory with a capacity. */

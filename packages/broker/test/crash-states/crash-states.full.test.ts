@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { SEED } from '@tsq/testing'
 
 import { Segments } from '../../src/log/disk/segments.ts'
-import { TopicFolder } from '../../src/topic-folder.ts'
+import { TopicFolder } from '../../src/storage/topic-folder.ts'
 import { runScenario } from './scenario.ts'
 
 const STATES = 10_000

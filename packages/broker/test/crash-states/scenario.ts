@@ -7,7 +7,7 @@ import { Random } from '@tsq/testing'
 
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { DRAFT_SUFFIX } from '../../src/log/disk/segment.ts'
-import type { BrokerOptions } from '../../src/options.ts'
+import type { BrokerOptions } from '../../src/settings/options.ts'
 import type { Topic } from '../../src/topic/topic.ts'
 import { DATA_PATH, ManualBroker, type PublishTicket } from '../support/manual-broker.ts'
 import { RecoveryCheck, type Crash, HEADERS_MARK, isCheckpointLost } from './recovery-check.ts'

@@ -8,9 +8,9 @@ import type { ChannelName } from '@tsq/protocol'
 import { Random, SEED } from '@tsq/testing'
 
 import { DeadLetterQueue, type RunSteps } from '../../src/dead/dead-letter-queue.ts'
-import { LogReader } from '../../src/peek/log-reader.ts'
+import { LogReader } from '../../src/log/reading/log-reader.ts'
 import { peekChannel } from '../../src/peek/peek.ts'
-import type { Steps } from '../../src/steps.ts'
+import type { Steps } from '../../src/base/steps.ts'
 import { type MemoryBroker, withSettings } from '../support/memory-broker.ts'
 
 const MIB = 1024 * 1024

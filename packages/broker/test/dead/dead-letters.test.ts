@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { deadTopicName } from '../../src/dead/format.ts'
-import { PublishFailure } from '../../src/publishing/outcomes.ts'
+import { deadTopicName } from '../../src/channel/dead/format.ts'
+import { PublishFailure } from '../../src/log/outcomes.ts'
 import { Random } from '@tsq/testing'
 import { drain } from '../support/manual-broker.ts'
 import { bodies, type Consumer } from '../support/consumer.ts'

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 
 import { MAX_DEAD_LETTERING } from '../../src/channel/delivery/expiry.ts'
-import { PublishFailure } from '../../src/publishing/outcomes.ts'
+import { PublishFailure } from '../../src/log/outcomes.ts'
 import { bodies } from '../support/consumer.ts'
 import { deadLetters, withSettings } from '../support/memory-broker.ts'
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'
-import type { BrokerOptions } from '../../src/options.ts'
+import type { BrokerOptions } from '../../src/settings/options.ts'
 import {
   bodiesOf,
   CHANNEL,

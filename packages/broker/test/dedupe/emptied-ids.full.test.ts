@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { MAX_RECORDED } from '../../src/dedupe/emptied-ids.ts'
+import { MAX_RECORDED } from '../../src/publishing/emptied-ids.ts'
 import { withChannels } from '../support/memory-broker.ts'
 import { add, TRACKED } from './jobs.ts'
 

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { Random, SEED } from '@tsq/testing'
 
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
-import type { BrokerOptions } from '../../src/options.ts'
+import type { BrokerOptions } from '../../src/settings/options.ts'
 import { resolvePublishId } from '../../src/peek/publish-id.ts'
 import type { Consumer, Delivery } from '../support/consumer.ts'
 import { freshFiles } from '../support/manual-broker.ts'

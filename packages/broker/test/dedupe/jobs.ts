@@ -2,8 +2,8 @@
 
 import { withHeaders } from '@tsq/protocol'
 
-import { cancelMessage } from '../../src/channel/operations/cancelling.ts'
-import { promoteMessage } from '../../src/channel/operations/promoting.ts'
+import { cancelMessage } from '../../src/topic/cancelling.ts'
+import { promoteMessage } from '../../src/topic/promoting.ts'
 import { locateMessage } from '../../src/peek/locate.ts'
 import { readContent, resolvePublishId } from '../../src/peek/publish-id.ts'
 import type { ManualBroker } from '../support/manual-broker.ts'

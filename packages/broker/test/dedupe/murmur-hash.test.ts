@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { murmurHash } from '../../src/dedupe/murmur-hash.ts'
+import { murmurHash } from '../../src/base/murmur-hash.ts'
 
 function hashOf(text: string, seed: number): string {
   const words = new Uint32Array(4)

@@ -3,7 +3,7 @@
 import path from 'node:path'
 
 import type { LogFiles } from '../../src/log/files.ts'
-import { doAll, type Steps } from '../../src/steps.ts'
+import { doAll, type Steps } from '../../src/base/steps.ts'
 import { systemError } from '../support/faulty-files.ts'
 import type { RecordingFiles } from '../support/recording-files.ts'
 

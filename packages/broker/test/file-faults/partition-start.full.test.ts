@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { withHeaders } from '@tsq/protocol'
 
 import { ShardTopics } from '../../src/mounts/shard-topics.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import { DATA_PATH } from '../support/manual-broker.ts'
 import { replicator } from '../support/null-replicator.ts'
 import { FailingFiles, type Fault } from './failing-files.ts'

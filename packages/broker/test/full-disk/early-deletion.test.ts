@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { Random, SEED } from '@tsq/testing'
 
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
-import { PublishFailure } from '../../src/publishing/outcomes.ts'
+import { PublishFailure } from '../../src/log/outcomes.ts'
 import { ManualBroker } from '../support/manual-broker.ts'
 import type { RecordingFiles } from '../support/recording-files.ts'
 import { FiniteDisk } from './finite-disk.ts'

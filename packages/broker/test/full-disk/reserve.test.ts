@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import type { BrokerOptions } from '../../src/options.ts'
+import type { BrokerOptions } from '../../src/settings/options.ts'
 import { CHANNEL, ManualBroker, TOPIC } from '../support/manual-broker.ts'
 import { FiniteDisk } from './finite-disk.ts'
 

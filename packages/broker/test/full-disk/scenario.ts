@@ -13,8 +13,8 @@ import assert from 'node:assert/strict'
 
 import { Random } from '@tsq/testing'
 
-import type { BrokerOptions } from '../../src/options.ts'
-import { PublishFailure } from '../../src/publishing/outcomes.ts'
+import type { BrokerOptions } from '../../src/settings/options.ts'
+import { PublishFailure } from '../../src/log/outcomes.ts'
 import { CHANNEL, DATA_PATH, ManualBroker, TOPIC } from '../support/manual-broker.ts'
 import type { Change, RecordingFiles } from '../support/recording-files.ts'
 import { FiniteDisk } from './finite-disk.ts'

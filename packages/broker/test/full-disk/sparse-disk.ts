@@ -2,7 +2,7 @@
 
 import type { Random } from '@tsq/testing'
 
-import type { BrokerOptions } from '../../src/options.ts'
+import type { BrokerOptions } from '../../src/settings/options.ts'
 import type { Consumer, Delivery } from '../support/consumer.ts'
 import { CHANNEL, DATA_PATH, ManualBroker, TOPIC } from '../support/manual-broker.ts'
 import { FiniteDisk } from './finite-disk.ts'

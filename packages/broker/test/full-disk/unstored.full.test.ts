@@ -4,9 +4,9 @@ import { test } from 'node:test'
 import type { ChannelName } from '@tsq/protocol'
 
 import { DeadLetterQueue, type RunSteps } from '../../src/dead/dead-letter-queue.ts'
-import type { DeadLetterSelector } from '../../src/dead/filter.ts'
+import type { DeadLetterSelector } from '../../src/peek/filter.ts'
 import { type Returned, returnFailed } from '../../src/dead/unstored.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import { CHANNEL, ManualBroker, TOPIC } from '../support/manual-broker.ts'
 import { FiniteDisk } from './finite-disk.ts'
 

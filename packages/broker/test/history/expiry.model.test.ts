@@ -7,7 +7,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { Random, SEED } from '@tsq/testing'
 
 import { parsePosition, resolvePosition } from '../../src/history/positions.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 import { seek } from '../support/seek.ts'
 

@@ -7,7 +7,7 @@ import type { ChannelName } from '@tsq/protocol'
 
 import { resolvePosition, parsePosition } from '../../src/history/positions.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import { ManualBroker } from '../support/manual-broker.ts'
 import { bodies } from '../support/consumer.ts'
 import { assertCountsAddUp, MemoryBroker } from '../support/memory-broker.ts'

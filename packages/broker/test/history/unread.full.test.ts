@@ -5,7 +5,7 @@ import type { ChannelName } from '@tsq/protocol'
 import { Random, SEED } from '@tsq/testing'
 
 import { resolvePosition, parsePosition, previewSeek } from '../../src/history/positions.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import { MemoryBroker, withSettings } from '../support/memory-broker.ts'
 
 const C = 'c' as ChannelName

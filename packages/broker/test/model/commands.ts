@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { type ChannelName, withHeaders } from '@tsq/protocol'
 import * as fc from '@tsq/testing/fast-check'
 
-import { cancelMessage } from '../../src/channel/operations/cancelling.ts'
+import { cancelMessage } from '../../src/topic/cancelling.ts'
 import type { Model } from './model.ts'
 import { bodyOf, idOf, ModelConsumer, type Harness } from './harness.ts'
 

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 
-import type { ResponseOutcome } from '../../src/channel/window/outcomes.ts'
+import type { ResponseOutcome } from '../../src/window/outcomes.ts'
 import type { ChannelStats } from '../../src/channel/stats/stats.ts'
 
 export interface ModelMessage {

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { Random, SEED } from '@tsq/testing'
 
 import { peekChannel } from '../../src/peek/peek.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import {
   body,
   drain,

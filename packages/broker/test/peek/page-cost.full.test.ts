@@ -5,7 +5,7 @@ import { test } from 'node:test'
 
 import type { PageQuery } from '../../src/peek/page.ts'
 import { peekChannel } from '../../src/peek/peek.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 import { pagesOf } from '../support/pages.ts'
 

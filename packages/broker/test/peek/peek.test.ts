@@ -4,7 +4,7 @@ import { suite, test } from 'node:test'
 import type { Channel } from '../../src/channel/channel.ts'
 import type { PeekState } from '../../src/peek/listing.ts'
 import { peekChannel, type Peeked, type PeekedMessage, peekTopic } from '../../src/peek/peek.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import { bodies } from '../support/consumer.ts'
 import { MemoryBroker, withChannels } from '../support/memory-broker.ts'
 

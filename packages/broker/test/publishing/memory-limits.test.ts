@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { BROKER_DEFAULTS } from '../../src/options.ts'
+import { BROKER_DEFAULTS } from '../../src/settings/options.ts'
 import { MemoryLimits } from '../../src/publishing/memory-limits.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 

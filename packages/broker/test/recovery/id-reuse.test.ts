@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import { parseTopicName } from '@tsq/protocol'
 
-import { TopicFolders } from '../../src/topic-folders.ts'
+import { TopicFolders } from '../../src/storage/topic-folders.ts'
 import {
   ManualBroker,
   CHANNEL,

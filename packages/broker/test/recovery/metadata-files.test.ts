@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { decodeState } from '../../src/topic/stored-state.ts'
+import { decodeState } from '../../src/storage/stored-state.ts'
 import {
   bodiesOf,
   ManualBroker,

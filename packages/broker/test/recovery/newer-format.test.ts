@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { encodeChecked } from '../../src/checked-json.ts'
-import { NewerFormat } from '../../src/newer-format.ts'
-import { FRESH_STATE } from '../../src/topic/stored-state.ts'
+import { encodeChecked } from '../../src/json/checked-json.ts'
+import { NewerFormat } from '../../src/base/newer-format.ts'
+import { FRESH_STATE } from '../../src/storage/stored-state.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 
 const FOLDER = '/data/topics/t'

@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import type { ChannelName } from '@tsq/protocol'
 import { Random, SEED } from '@tsq/testing'
 
-import type { BrokerOptions } from '../../src/options.ts'
+import type { BrokerOptions } from '../../src/settings/options.ts'
 import {
   bodiesOf,
   DATA_PATH,

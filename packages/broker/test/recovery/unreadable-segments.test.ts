@@ -17,8 +17,8 @@ import {
   systemError,
   tooManyOpenFiles,
 } from '../support/faulty-files.ts'
-import { encodeChecked } from '../../src/checked-json.ts'
-import { FRESH_STATE } from '../../src/topic/stored-state.ts'
+import { encodeChecked } from '../../src/json/checked-json.ts'
+import { FRESH_STATE } from '../../src/storage/stored-state.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 import type { Consumer, Delivery } from '../support/consumer.ts'
 

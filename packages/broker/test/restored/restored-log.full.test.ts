@@ -5,7 +5,7 @@ import { MESSAGE_BODY_OFFSET, writeMessageHeader } from '@tsq/protocol'
 import { Random, SEED } from '@tsq/testing'
 
 import { RestoredLog } from '../../src/restored/restored-log.ts'
-import { TimeSlicer } from '../../src/time-slicer.ts'
+import { TimeSlicer } from '../../src/time/time-slicer.ts'
 import { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 import {
   BATCH_HEADER_BYTES,

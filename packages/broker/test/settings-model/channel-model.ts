@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 
 import type { Channel } from '../../src/channel/channel.ts'
-import { DEAD_LETTERING } from '../../src/channel/window/cells.ts'
+import { DEAD_LETTERING } from '../../src/window/cells.ts'
 
 /**
  * - `pending`: must eventually be delivered.

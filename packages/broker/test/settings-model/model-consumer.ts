@@ -1,6 +1,6 @@
 import { readSequenceBits } from '@tsq/protocol'
 
-import { IN_FLIGHT } from '../../src/channel/window/cells.ts'
+import { IN_FLIGHT } from '../../src/window/cells.ts'
 import type { Channel } from '../../src/channel/channel.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
 import { Consumer, type ConsumerSettings, type Delivery } from '../support/consumer.ts'

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 
 import type { Channel } from '../../src/channel/channel.ts'
-import { DEAD_LETTERING } from '../../src/channel/window/cells.ts'
+import { DEAD_LETTERING } from '../../src/window/cells.ts'
 import type { LogFiles } from '../../src/log/files.ts'
 import { peekChannel, type Peeked } from '../../src/peek/peek.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import { inputOutput } from '../support/faulty-files.ts'
 
 const LIMITS = { limit: 100, maxBytes: 100 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { expectedWhere } from '../../src/dead/filter.ts'
+import { expectedWhere } from '../../src/peek/filter.ts'
 import { TopicRules } from '../../src/settings/rules.ts'
 import { checkSettings } from '../../src/settings/overrides.ts'
 

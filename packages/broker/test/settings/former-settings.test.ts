@@ -3,13 +3,13 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import type { Clock } from '../../src/clock.ts'
-import { SILENT_LOGGER } from '../../src/logger.ts'
+import type { Clock } from '../../src/time/clock.ts'
+import { SILENT_LOGGER } from '../../src/base/logger.ts'
 import { encodeDeclared } from '../../src/settings/declared.ts'
 import { FormerSettings } from '../../src/settings/former-settings.ts'
 import { TopicRules } from '../../src/settings/rules.ts'
 import { TopicSettings } from '../../src/settings/topic-settings.ts'
-import { DAY_MS } from '../../src/settings/units.ts'
+import { DAY_MS } from '../../src/settings/values/units.ts'
 
 const RULES = new TopicRules([{ match: '*', retain_for: '1h' }], { maxReqTimeoutMs: undefined })
 

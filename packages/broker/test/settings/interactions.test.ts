@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 
-import { cancelMessage } from '../../src/channel/operations/cancelling.ts'
-import { PublishFailure } from '../../src/publishing/outcomes.ts'
+import { cancelMessage } from '../../src/topic/cancelling.ts'
+import { PublishFailure } from '../../src/log/outcomes.ts'
 import { bodies } from '../support/consumer.ts'
 import { deadLetters, MemoryBroker, withSettings } from '../support/memory-broker.ts'
 import { seek } from '../support/seek.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import type { Setting } from '../../src/settings/kinds.ts'
+import type { Setting } from '../../src/settings/values/kinds.ts'
 import { channelTable, topicTable } from '../../src/settings/table.ts'
 
 const LIMITS = { maxReqTimeoutMs: 3_600_000 }

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import { encodeChecked } from '../../src/checked-json.ts'
+import { encodeChecked } from '../../src/json/checked-json.ts'
 import { SettingsError } from '../../src/settings/overrides.ts'
 import { TopicSettings } from '../../src/settings/topic-settings.ts'
 import { bodies } from '../support/consumer.ts'

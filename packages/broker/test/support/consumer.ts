@@ -10,10 +10,10 @@ import {
   readUint32,
 } from '@tsq/protocol'
 
-import type { ResponseOutcome } from '../../src/channel/window/outcomes.ts'
+import type { ResponseOutcome } from '../../src/window/outcomes.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
 import type { Channel } from '../../src/channel/channel.ts'
-import type { LeaseHolder, Subscriber } from '../../src/subscriber.ts'
+import type { LeaseHolder, Subscriber } from '../../src/channel/consumers/subscriber.ts'
 
 let lastId = 0
 

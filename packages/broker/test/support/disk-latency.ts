@@ -1,6 +1,6 @@
 import type { Random } from '@tsq/testing'
 
-import type { Clock } from '../../src/clock.ts'
+import type { Clock } from '../../src/time/clock.ts'
 
 /**
  * Returns the `delay` of a simulated disk. Each call takes its own time, so they overtake each other: half of them are about a

@@ -1,7 +1,7 @@
 import path from 'node:path'
 
 import type { LogFiles } from '../../src/log/files.ts'
-import { doAll, type Steps } from '../../src/steps.ts'
+import { doAll, type Steps } from '../../src/base/steps.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 
 /** The calls that a test can make fail. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
-import type { BrokerOptions } from '../../src/options.ts'
-import type { Replicator } from '../../src/replicator.ts'
+import type { BrokerOptions } from '../../src/settings/options.ts'
+import type { Replicator } from '../../src/log/replicator.ts'
 import { CHANNEL, DATA_PATH, ManualBroker, TOPIC, TOPIC_FOLDER } from './manual-broker.ts'
 import { RecordingFiles } from './recording-files.ts'
 

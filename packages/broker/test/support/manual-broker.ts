@@ -6,10 +6,10 @@ import { type ChannelName, type TopicName, withHeaders, writeUint32 } from '@tsq
 import { seededRandom } from '@tsq/testing'
 
 import type { Channel } from '../../src/channel/channel.ts'
-import type { Replicator } from '../../src/replicator.ts'
+import type { Replicator } from '../../src/log/replicator.ts'
 import type { Topic } from '../../src/topic/topic.ts'
-import { BROKER_DEFAULTS, type BrokerOptions } from '../../src/options.ts'
-import { PublishFailure } from '../../src/publishing/outcomes.ts'
+import { BROKER_DEFAULTS, type BrokerOptions } from '../../src/settings/options.ts'
+import { PublishFailure } from '../../src/log/outcomes.ts'
 import { Broker } from '../../src/broker.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import type { ChunkPool } from '../../src/log/memory/chunk-pool.ts'

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 
 import type { Channel } from '../../src/channel/channel.ts'
-import type { Replicator } from '../../src/replicator.ts'
+import type { Replicator } from '../../src/log/replicator.ts'
 import type { Topic } from '../../src/topic/topic.ts'
-import type { BrokerOptions } from '../../src/options.ts'
+import type { BrokerOptions } from '../../src/settings/options.ts'
 import { ManualBroker } from './manual-broker.ts'
 import type { Consumer, ConsumerSettings } from './consumer.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'

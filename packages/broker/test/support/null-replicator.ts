@@ -1,4 +1,4 @@
-import type { Replicator } from '../../src/replicator.ts'
+import type { Replicator } from '../../src/log/replicator.ts'
 
 /** A replicator that discards everything. */
 export const replicator: Replicator = {

@@ -1,7 +1,7 @@
 import type { ChannelName } from '@tsq/protocol'
 
 import { listPages, type LogPage, type PageQuery } from '../../src/peek/page.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import type { ManualBroker } from './manual-broker.ts'
 
 /** One request for a page of channel `c` of topic `t`. */

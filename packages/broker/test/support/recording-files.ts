@@ -2,9 +2,9 @@ import path from 'node:path'
 
 import type { Random } from '@tsq/testing'
 
-import type { Clock } from '../../src/clock.ts'
+import type { Clock } from '../../src/time/clock.ts'
 import type { LogFiles, OpenMode } from '../../src/log/files.ts'
-import { doAll, type Steps } from '../../src/steps.ts'
+import { doAll, type Steps } from '../../src/base/steps.ts'
 import { systemError } from './faulty-files.ts'
 import {
   type Entries,

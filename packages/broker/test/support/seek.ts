@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import type { Channel } from '../../src/channel/channel.ts'
 import { resolvePosition, parsePosition, previewSeek } from '../../src/history/positions.ts'
 import { checkRoomFrom } from '../../src/publishing/max-depth.ts'
-import { doAll } from '../../src/steps.ts'
+import { doAll } from '../../src/base/steps.ts'
 import type { MemoryBroker } from './memory-broker.ts'
 
 /**

@@ -1,6 +1,6 @@
 // Writes a log and records the byte range of each batch, for tests that truncate or corrupt it.
 
-import type { BrokerOptions } from '../../src/options.ts'
+import type { BrokerOptions } from '../../src/settings/options.ts'
 import { ManualBroker, CHANNEL, drain, filesOf, freshFiles, TOPIC } from './manual-broker.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
 

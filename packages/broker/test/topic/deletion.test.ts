@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { PublishFailure } from '../../src/publishing/outcomes.ts'
+import { PublishFailure } from '../../src/log/outcomes.ts'
 import { bodiesOf, drain, freshFiles, ManualBroker } from '../support/manual-broker.ts'
 import { bodies } from '../support/consumer.ts'
 import { FaultyFiles, noSpace } from '../support/faulty-files.ts'

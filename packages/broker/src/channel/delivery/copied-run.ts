@@ -7,7 +7,7 @@ import {
   writeAttempts,
 } from '@tsq/protocol'
 
-import type { Subscriber } from '../../subscriber.ts'
+import type { Subscriber } from '../consumers/subscriber.ts'
 import { reframe } from './reframing.ts'
 import { MIN_POOLED_BYTES, RUN_BUFFER_BYTES, RunBuffer } from './run-buffer.ts'
 

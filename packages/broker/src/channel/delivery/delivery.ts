@@ -2,12 +2,12 @@
 
 import { frameBytesAt, type TimestampNs } from '@tsq/protocol'
 
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../time/clock.ts'
 import type { Chunk } from '../../log/memory/chunk.ts'
 import { millisecondsOf, publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
-import type { Subscriber } from '../../subscriber.ts'
-import { WAITING } from '../window/cells.ts'
+import type { Subscriber } from '../consumers/subscriber.ts'
+import { WAITING } from '../../window/cells.ts'
 import type { Messages } from '../messages.ts'
 import { FOR_REDELIVERY, type Wakeups } from '../wakeups.ts'
 import { CopiedRun } from './copied-run.ts'
@@ -22,8 +22,8 @@ import type { DeliveredIds } from '../responses/delivered-ids.ts'
 import { CLIENT_MAX_ATTEMPTS, reportedAttempts } from '../responses/failures.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import type { ChannelState } from '../state.ts'
-import type { WindowView } from '../window/window.ts'
-import type { Logger } from '../../logger.ts'
+import type { WindowView } from '../../window/window.ts'
+import type { Logger } from '../../base/logger.ts'
 
 /**
  * How many of the key scheduler's choices may be skipped, for example as expired, before delivery

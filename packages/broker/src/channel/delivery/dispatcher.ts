@@ -1,12 +1,12 @@
 // Hot: runs for every slice that is delivered.
 
-import { isIdle, type Subscriber } from '../../subscriber.ts'
+import { isIdle, type Subscriber } from '../consumers/subscriber.ts'
 import type { Delivery } from './delivery.ts'
 import type { Isolation } from './isolation.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
 import { bringNearestForward } from './locality.ts'
 import type { ChannelState } from '../state.ts'
-import { WAITING } from '../window/cells.ts'
+import { WAITING } from '../../window/cells.ts'
 import type { RateLimit } from './rate.ts'
 
 /**

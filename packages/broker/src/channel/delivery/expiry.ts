@@ -2,8 +2,8 @@
 
 import { frameBytesAt } from '@tsq/protocol'
 
-import type { Clock } from '../../clock.ts'
-import { ChannelHistory } from '../../history/channel-history.ts'
+import type { Clock } from '../../time/clock.ts'
+import { ChannelHistory } from '../operations/channel-history.ts'
 import { BATCH_SPAN_MS } from '../../log/batch.ts'
 import type { Chunk } from '../../log/memory/chunk.ts'
 import { publishedMsAt } from '../../log/reading/frame-time.ts'
@@ -17,8 +17,8 @@ import type { Messages } from '../messages.ts'
 import type { Wakeups } from '../wakeups.ts'
 import type { HeldMessages } from '../order/held-messages.ts'
 import type { ChannelState } from '../state.ts'
-import { DEAD_LETTERING } from '../window/cells.ts'
-import type { WindowView } from '../window/window.ts'
+import { DEAD_LETTERING } from '../../window/cells.ts'
+import type { WindowView } from '../../window/window.ts'
 
 /** The maximum number of expired messages skipped per turn. */
 const MAX_PASSES = 8_192

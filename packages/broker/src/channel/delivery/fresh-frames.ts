@@ -7,7 +7,7 @@ import type { TopicLog } from '../../log/topic-log.ts'
 import type { Deferral } from '../time/deferral.ts'
 import type { Messages } from '../messages.ts'
 import { FOR_CURSOR, type Wakeups } from '../wakeups.ts'
-import type { WindowView } from '../window/window.ts'
+import type { WindowView } from '../../window/window.ts'
 
 /**
  * A slice ends once it has reached this size. A larger one would only delay the other subscribers.

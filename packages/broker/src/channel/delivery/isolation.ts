@@ -1,4 +1,4 @@
-import { isIdle, type Subscriber } from '../../subscriber.ts'
+import { isIdle, type Subscriber } from '../consumers/subscriber.ts'
 
 interface Suspects {
   readonly suspectCount: number

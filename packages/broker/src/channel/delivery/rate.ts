@@ -1,8 +1,8 @@
 // Hot if a rate is set: runs for every slice that is delivered.
 
-import type { Alarms, AlarmTarget } from '../../alarms.ts'
-import type { Clock } from '../../clock.ts'
-import { parseQuota, type QuotaText } from '../../settings/rate.ts'
+import type { Alarms, AlarmTarget } from '../../time/alarms.ts'
+import type { Clock } from '../../time/clock.ts'
+import { parseQuota, type QuotaText } from '../../settings/values/rate.ts'
 
 /** The bucket holds this much time's worth of tokens. */
 const BURST_MS = 100

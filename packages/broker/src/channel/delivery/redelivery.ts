@@ -1,8 +1,8 @@
-import { WAITING } from '../window/cells.ts'
+import { WAITING } from '../../window/cells.ts'
 import { FOR_REDELIVERY, type Wakeups } from '../wakeups.ts'
 import { NumberQueue } from '../queues.ts'
-import type { SequenceSet } from '../window/sequence-set.ts'
-import type { WindowView } from '../window/window.ts'
+import type { SequenceSet } from '../../window/sequence-set.ts'
+import type { WindowView } from '../../window/window.ts'
 
 /** More than any queue holds. Unlike Infinity it is a small integer, which needs no allocation. */
 const ALL = 2 ** 30 - 1

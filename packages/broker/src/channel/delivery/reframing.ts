@@ -12,7 +12,7 @@ import {
 } from '@tsq/protocol'
 
 import type { Chunk } from '../../log/memory/chunk.ts'
-import type { Subscriber } from '../../subscriber.ts'
+import type { Subscriber } from '../consumers/subscriber.ts'
 import { MIN_POOLED_BYTES, RUN_BUFFER_BYTES, RunBuffer } from './run-buffer.ts'
 
 /** Frames of this average size are converted without copying their bodies. */

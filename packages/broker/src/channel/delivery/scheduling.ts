@@ -1,5 +1,5 @@
 import { CHANNEL_DEFAULTS } from '../../settings/overrides.ts'
-import { shareOfQuota } from '../../settings/rate.ts'
+import { shareOfQuota } from '../../settings/values/rate.ts'
 import { type ChannelValues, keyUsageUnitOf } from '../../settings/table.ts'
 import { ClusterRate } from './cluster-rate.ts'
 import { Isolation } from './isolation.ts'

@@ -1,6 +1,6 @@
 // Hot: runs for every lease that is finished.
 
-import { SequenceSet } from '../window/sequence-set.ts'
+import { SequenceSet } from '../../window/sequence-set.ts'
 
 /** At least this many completions are remembered, and at most twice as many. */
 export const KEPT_COMPLETIONS = 100_000

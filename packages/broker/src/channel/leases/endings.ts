@@ -1,9 +1,9 @@
 // Decides what a lease that ends without a response means for its message.
 
-import type { Clock } from '../../clock.ts'
-import type { Owner, Subscriber } from '../../subscriber.ts'
+import type { Clock } from '../../time/clock.ts'
+import type { Owner, Subscriber } from '../consumers/subscriber.ts'
 import type { ChannelState } from '../state.ts'
-import type { ReportedFailure } from '../window/outcomes.ts'
+import type { ReportedFailure } from '../../window/outcomes.ts'
 import type { Departure, Grant } from './holder.ts'
 
 const SILENT =

@@ -1,6 +1,6 @@
 // Hot: `Grant.inFlight` changes for every leased message.
 
-import type { LeaseHolder, Owner, Subscriber } from '../../subscriber.ts'
+import type { LeaseHolder, Owner, Subscriber } from '../consumers/subscriber.ts'
 
 /** How a holder's connection closed. */
 export interface Departure {

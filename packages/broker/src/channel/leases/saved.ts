@@ -2,7 +2,7 @@
 
 import type { LeaseRun, SavedHolder, SavedLeases } from '../../checkpoint/format/leases.ts'
 import type { ChannelState } from '../state.ts'
-import { isGrantId } from '../window/cells.ts'
+import { isGrantId } from '../../window/cells.ts'
 import type { Holder } from './holder.ts'
 import type { LeaseTable } from './table.ts'
 

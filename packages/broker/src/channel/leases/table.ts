@@ -2,9 +2,9 @@
 
 import { TOKEN_LIMIT } from '@tsq/protocol'
 
-import { assert } from '../../assert.ts'
-import type { LeaseHolder, Subscriber } from '../../subscriber.ts'
-import { FIRST_GRANT } from '../window/cells.ts'
+import { assert } from '../../base/assert.ts'
+import type { LeaseHolder, Subscriber } from '../consumers/subscriber.ts'
+import { FIRST_GRANT } from '../../window/cells.ts'
 import { Grant, Holder } from './holder.ts'
 
 const LAST_GRANT = -(2 ** 31)

@@ -1,6 +1,6 @@
 // Hot: `isInCheckpoint` runs for every response to a lease.
 
-import type { Leadership } from '../../topic/leadership.ts'
+import type { Leadership } from '../../storage/leadership.ts'
 
 interface SavingChannel {
   readonly checkpoints: { onceSaved(saved: () => void): void }

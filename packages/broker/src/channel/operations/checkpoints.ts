@@ -2,15 +2,15 @@ import type { SavedChannel } from '../../checkpoint/format/contents.ts'
 import type { SavedLeases } from '../../checkpoint/format/leases.ts'
 import type { SaveState } from '../../checkpoint/save-state.ts'
 import { Snapshot } from '../../checkpoint/snapshot.ts'
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../time/clock.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import type { ChannelLimits } from '../host.ts'
 import type { Leases } from '../leases/leases.ts'
 import { countsInterruptions } from '../responses/failures.ts'
 import type { ChannelState } from '../state.ts'
-import { DEFERRED, WAITING } from '../window/cells.ts'
-import { SequenceSet } from '../window/sequence-set.ts'
+import { DEFERRED, WAITING } from '../../window/cells.ts'
+import { SequenceSet } from '../../window/sequence-set.ts'
 
 /**
  * How many turns are saved at once after a crash of a process that runs its own jobs. A job that

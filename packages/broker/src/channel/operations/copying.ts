@@ -1,8 +1,8 @@
 // Gives a channel the position of another. It copies whole arrays, which takes a twentieth of the time of a checkpoint.
 
 import type { ChannelState } from '../state.ts'
-import { DEFERRED, WAITING } from '../window/cells.ts'
-import { SequenceSet } from '../window/sequence-set.ts'
+import { DEFERRED, WAITING } from '../../window/cells.ts'
+import { SequenceSet } from '../../window/sequence-set.ts'
 
 /**
  * Copies the state of a channel below `end`. Messages in flight become waiting ones.

@@ -7,9 +7,9 @@ import {
   IN_FLIGHT,
   SETTLED,
   WAITING,
-} from '../window/cells.ts'
+} from '../../window/cells.ts'
 import type { ChannelState } from '../state.ts'
-import type { WindowView } from '../window/window.ts'
+import type { WindowView } from '../../window/window.ts'
 
 /**
  * Removes waiting messages from a channel. Messages that are in flight or being dead-lettered are not affected.

@@ -1,6 +1,6 @@
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../time/clock.ts'
 import type { ChannelState } from '../state.ts'
-import { DEFERRED, IN_FLIGHT, WAITING } from '../window/cells.ts'
+import { DEFERRED, IN_FLIGHT, WAITING } from '../../window/cells.ts'
 
 /**
  * How far a replacement is deferred at a time. The end of the run releases it at once, so this

@@ -1,6 +1,6 @@
 // Hot: checked for every message of a channel with `order_by`.
 
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../time/clock.ts'
 import { EXACT_TO_MS, publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { ChannelState } from '../state.ts'
 import { TimeHeap } from '../queues.ts'

@@ -1,7 +1,7 @@
 // Hot: most messages of a channel that schedules by key are held before they are delivered.
 
-import { SequenceSet } from '../window/sequence-set.ts'
-import type { WindowView } from '../window/window.ts'
+import { SequenceSet } from '../../window/sequence-set.ts'
+import type { WindowView } from '../../window/window.ts'
 
 /**
  * Lists the messages in the state `HELD`, which wait for the key scheduler to choose them. They outlive it: after a restart or

@@ -1,4 +1,4 @@
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../time/clock.ts'
 
 /** The cursor stops while this many keys only wait for a consumer: a further key would wait for all of them anyway. */
 export const MAX_READY_KEYS = 100_000

@@ -4,7 +4,7 @@
 import { frameBytesAt } from '@tsq/protocol'
 
 import type { TopicLog } from '../../log/topic-log.ts'
-import type { Subscriber } from '../../subscriber.ts'
+import type { Subscriber } from '../consumers/subscriber.ts'
 import { CopiedRun } from '../delivery/copied-run.ts'
 import { failedFrameOf } from './failed-frame.ts'
 

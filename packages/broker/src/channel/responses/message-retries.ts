@@ -4,7 +4,7 @@
 import { HeaderFinder } from '@tsq/protocol'
 
 import type { TopicLog } from '../../log/topic-log.ts'
-import type { Setting } from '../../settings/kinds.ts'
+import type { Setting } from '../../settings/values/kinds.ts'
 import { channelTable } from '../../settings/table.ts'
 import { failedFrameOf } from './failed-frame.ts'
 import type { RetryPolicy } from './failures.ts'

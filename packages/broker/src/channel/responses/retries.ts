@@ -1,11 +1,11 @@
 // Handles every failed delivery and every deferred message that comes due.
 
-import type { Alarms } from '../../alarms.ts'
-import type { Clock } from '../../clock.ts'
-import { DeadLetters, type DeadLetterSource, type DeadLetterHost } from '../../dead/dead-letters.ts'
+import type { Alarms } from '../../time/alarms.ts'
+import type { Clock } from '../../time/clock.ts'
+import { DeadLetters, type DeadLetterSource, type DeadLetterHost } from '../dead/dead-letters.ts'
 import type { ChannelValues } from '../../settings/table.ts'
-import type { Owner, Subscriber } from '../../subscriber.ts'
-import { DEAD_LETTERING, WAITING } from '../window/cells.ts'
+import type { Owner, Subscriber } from '../consumers/subscriber.ts'
+import { DEAD_LETTERING, WAITING } from '../../window/cells.ts'
 import type { Messages } from '../messages.ts'
 import type { Wakeups } from '../wakeups.ts'
 import {
@@ -20,13 +20,13 @@ import { LastErrors } from '../leases/last-errors.ts'
 import { LostJobs } from './lost-jobs.ts'
 import { policyOfMessage } from './message-retries.ts'
 import type { ChannelContext } from '../host.ts'
-import type { Logger } from '../../logger.ts'
-import { WarningThreshold } from '../../warning-threshold.ts'
+import type { Logger } from '../../base/logger.ts'
+import { WarningThreshold } from '../../base/warning-threshold.ts'
 import type { Redelivery } from '../delivery/redelivery.ts'
 import type { ChannelCounts } from '../stats/stats.ts'
 import type { ChannelState } from '../state.ts'
-import type { ReportedFailure } from '../window/outcomes.ts'
-import type { WindowView } from '../window/window.ts'
+import type { ReportedFailure } from '../../window/outcomes.ts'
+import type { WindowView } from '../../window/window.ts'
 
 /** The longest random delay for a suspect, as a fraction of the message timeout. */
 const SUSPECT_JITTER = 0.25

@@ -9,7 +9,7 @@ import type { KeyUsage } from '../order/index/key-usage.ts'
 import type { ChannelState } from '../state.ts'
 import { UnreadBytes } from './unread-bytes.ts'
 import { WaitingBytes } from './waiting-bytes.ts'
-import type { WindowView } from '../window/window.ts'
+import type { WindowView } from '../../window/window.ts'
 
 /** The maximum number of delivered or held messages dropped per call. */
 const MAX_AT_ONCE = 10_000

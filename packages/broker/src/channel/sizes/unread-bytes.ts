@@ -3,7 +3,7 @@ import { frameBytesAt } from '@tsq/protocol'
 import { BATCH_HEADER_BYTES } from '../../log/batch.ts'
 import type { IndexBlock } from '../../log/disk/segment.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
-import { countUpTo } from '../../sorted.ts'
+import { countUpTo } from '../../base/sorted.ts'
 import type { ChannelState } from '../state.ts'
 import { NumberQueue } from '../queues.ts'
 

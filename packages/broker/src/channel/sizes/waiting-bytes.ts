@@ -7,8 +7,8 @@ import { FrameFinder } from '../order/frame-finder.ts'
 import type { ChannelState } from '../state.ts'
 import { NumberQueue } from '../queues.ts'
 import { FOR_SIZES } from '../wakeups.ts'
-import { DEFERRED, IN_FLIGHT, SETTLED } from '../window/cells.ts'
-import { PAGE_SPAN, pageStartOf } from '../window/sequence-set.ts'
+import { DEFERRED, IN_FLIGHT, SETTLED } from '../../window/cells.ts'
+import { PAGE_SPAN, pageStartOf } from '../../window/sequence-set.ts'
 import { KeyTable } from './key-table.ts'
 
 /** How many messages are measured in one turn. */

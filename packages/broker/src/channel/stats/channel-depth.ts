@@ -1,7 +1,7 @@
 import type { Backlog } from '../sizes/backlog.ts'
 import type { ChannelHost } from '../host.ts'
 import type { ChannelState } from '../state.ts'
-import { DEAD_LETTERING, DEFERRED, DUE, WAITING } from '../window/cells.ts'
+import { DEAD_LETTERING, DEFERRED, DUE, WAITING } from '../../window/cells.ts'
 import type { ChannelStats } from './stats.ts'
 
 type DepthHost = Pick<ChannelHost<unknown>, 'log' | 'releasedSequence'>

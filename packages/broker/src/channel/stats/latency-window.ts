@@ -1,6 +1,6 @@
 import { Histogram } from '@tsq/protocol'
 
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../time/clock.ts'
 
 /**
  * End-to-end latencies over a sliding window. As in NSQ, it consists of two halves: the current and the previous one.

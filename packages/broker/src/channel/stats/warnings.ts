@@ -1,6 +1,6 @@
 import { MAX_PRIORITY } from '@tsq/protocol'
 
-import { WarningThreshold } from '../../warning-threshold.ts'
+import { WarningThreshold } from '../../base/warning-threshold.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import { MAX_HELD, MAX_KEYS } from '../order/indexer.ts'
 import type { ChannelCounts } from './stats.ts'

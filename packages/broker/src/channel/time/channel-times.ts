@@ -1,10 +1,10 @@
 // Hot: `expect` runs for every slice that is delivered, the rest for every message that times out or comes due.
 
-import { type Alarms, RETRY_MS, type AlarmTarget } from '../../alarms.ts'
-import { DEFERRED, IN_FLIGHT } from '../window/cells.ts'
+import { type Alarms, RETRY_MS, type AlarmTarget } from '../../time/alarms.ts'
+import { DEFERRED, IN_FLIGHT } from '../../window/cells.ts'
 import type { Wakeups } from '../wakeups.ts'
 import { DeadlineQueue, LargeTimeHeap, TimeHeap } from '../queues.ts'
-import type { WindowView } from '../window/window.ts'
+import type { WindowView } from '../../window/window.ts'
 
 /** The maximum number of timeouts and due messages handled per wake. A million may come due at the same moment. */
 const MAX_AT_ONCE = 1_024

@@ -1,15 +1,15 @@
 // Hot: runs for every slice that is delivered.
 
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../time/clock.ts'
 import { Holes } from '../../log/holes.ts'
 import { isForAnother } from '../../log/single-channel.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { DueTimes } from './due-times.ts'
 import type { Messages } from '../messages.ts'
 import { FOR_DEFERRED_SCAN, type Wakeups } from '../wakeups.ts'
-import { DEFERRED, DUE } from '../window/cells.ts'
-import { SequenceSet } from '../window/sequence-set.ts'
-import type { WindowView } from '../window/window.ts'
+import { DEFERRED, DUE } from '../../window/cells.ts'
+import { SequenceSet } from '../../window/sequence-set.ts'
+import type { WindowView } from '../../window/window.ts'
 
 /** When a jump skips more deferred messages than this, the rest of the set is copied instead of deleting them one by one. */
 const MAX_REMOVED = 16_384

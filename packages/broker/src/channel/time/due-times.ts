@@ -4,8 +4,8 @@
 // an earlier time than that, the channel counts on from the written time until the wall clock catches up. No message then
 // waits longer than it had left, and what the channel stores does not depend on the wrong clock.
 
-import type { Alarms, AlarmTarget } from '../../alarms.ts'
-import type { Clock } from '../../clock.ts'
+import type { Alarms, AlarmTarget } from '../../time/alarms.ts'
+import type { Clock } from '../../time/clock.ts'
 import type { ChannelTimes } from './channel-times.ts'
 import type { Messages } from '../messages.ts'
 

@@ -1,7 +1,7 @@
 import { crc32c } from '@node-rs/crc32'
 
 import { writeUint64 } from '../../log/batch.ts'
-import type { Steps } from '../../steps.ts'
+import type { Steps } from '../../base/steps.ts'
 import { CRC_OFFSET, FLAGS_OFFSET } from './contents.ts'
 
 const MIN_PART_BYTES = 256

@@ -1,8 +1,8 @@
 // What a checkpoint holds, in any format.
 
-import type { SequenceSet } from '../../channel/window/sequence-set.ts'
+import type { SequenceSet } from '../../window/sequence-set.ts'
 import type { Range } from '../../log/holes.ts'
-import type { Steps } from '../../steps.ts'
+import type { Steps } from '../../base/steps.ts'
 import type { SavedLeases } from './leases.ts'
 
 /** Where both formats keep their CRC, and the flags with which the checked bytes begin. */

@@ -20,7 +20,7 @@ import { crc32c } from '@node-rs/crc32'
 
 import { readUint64, writeUint64 } from '../../log/batch.ts'
 import type { Range } from '../../log/holes.ts'
-import type { Steps } from '../../steps.ts'
+import type { Steps } from '../../base/steps.ts'
 import { PartWriter, sealInSteps, VarintReader } from './bytes.ts'
 import {
   type ChannelPosition,

@@ -19,10 +19,10 @@
 
 import { crc32c } from '@node-rs/crc32'
 
-import { SequenceSet } from '../../channel/window/sequence-set.ts'
+import { SequenceSet } from '../../window/sequence-set.ts'
 import { readUint64, writeUint64 } from '../../log/batch.ts'
 import type { Range } from '../../log/holes.ts'
-import type { Steps } from '../../steps.ts'
+import type { Steps } from '../../base/steps.ts'
 import { PartWriter, sealInSteps } from './bytes.ts'
 import {
   type ChannelPosition,

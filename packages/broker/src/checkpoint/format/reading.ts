@@ -1,6 +1,6 @@
 // A checkpoint file is a whole checkpoint in either format (plain.ts, frame.ts), followed by any number of frames of changes.
 
-import { SequenceSet } from '../../channel/window/sequence-set.ts'
+import { SequenceSet } from '../../window/sequence-set.ts'
 import { crcOf, type MessageVisitor, type SavedChannel } from './contents.ts'
 import { Frame } from './frame.ts'
 import { plainLength, readPlain } from './plain.ts'

@@ -1,6 +1,6 @@
 // Hot: runs for every sync with `--blocking-sync`.
 
-import type { Turn } from '../../turn.ts'
+import type { Turn } from '../../time/turn.ts'
 
 /** Above this mean duration, the two thread switches that blocking saves no longer matter. */
 const FAST_MS = 1

@@ -1,5 +1,5 @@
-import { isDefect, type OnDefect, rethrow } from '../../assert.ts'
-import type { Clock } from '../../clock.ts'
+import { isDefect, type OnDefect, rethrow } from '../../base/assert.ts'
+import type { Clock } from '../../time/clock.ts'
 import type { LogFiles } from '../files.ts'
 
 const PROBE_INTERVAL_MS = 1_000

@@ -1,6 +1,6 @@
-import type { Clock } from '../../clock.ts'
-import { doAll, type Steps } from '../../steps.ts'
-import { TimeSlicer } from '../../time-slicer.ts'
+import type { Clock } from '../../time/clock.ts'
+import { doAll, type Steps } from '../../base/steps.ts'
+import { TimeSlicer } from '../../time/time-slicer.ts'
 
 const RETRY_MS = 10_000
 

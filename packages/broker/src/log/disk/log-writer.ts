@@ -1,8 +1,8 @@
 // Hot: `commit` runs once a turn for every topic that got a message.
 
-import { assert, isDefect } from '../../assert.ts'
-import type { TopicReplica } from '../../replicator.ts'
-import { PublishFailure } from '../../publishing/outcomes.ts'
+import { assert, isDefect } from '../../base/assert.ts'
+import type { TopicReplica } from '../replicator.ts'
+import { PublishFailure } from '../outcomes.ts'
 import type { AckAfter, LogContext, LogEvents } from '../context.ts'
 import { Holes } from '../holes.ts'
 import type { Segment } from './segment.ts'

@@ -1,5 +1,5 @@
-import { guarded, type OnDefect, rethrow } from '../../assert.ts'
-import type { Clock } from '../../clock.ts'
+import { guarded, type OnDefect, rethrow } from '../../base/assert.ts'
+import type { Clock } from '../../time/clock.ts'
 import type { LogFiles, OpenMode } from '../files.ts'
 import { Limiter } from './limiter.ts'
 

@@ -2,7 +2,7 @@ import path from 'node:path'
 
 import { crc32c } from '@node-rs/crc32'
 
-import { countUpTo } from '../../sorted.ts'
+import { countUpTo } from '../../base/sorted.ts'
 import { type BatchHeader, readUint64, writeUint64 } from '../batch.ts'
 import { isMissing, type LogFiles } from '../files.ts'
 import { Holes } from '../holes.ts'

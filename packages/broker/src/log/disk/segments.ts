@@ -1,6 +1,6 @@
 import path from 'node:path'
 
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../time/clock.ts'
 import { BATCH_HEADER_BYTES, MAX_SKIPPED } from '../batch.ts'
 import type { LogContext } from '../context.ts'
 import { isFull, isShortage } from './disk-health.ts'

@@ -2,8 +2,8 @@
 
 import { frameBytesAt, MESSAGE_FRAME_HEADER_BYTES } from '@tsq/protocol'
 
-import { assert } from '../../assert.ts'
-import { countUpTo } from '../../sorted.ts'
+import { assert } from '../../base/assert.ts'
+import { countUpTo } from '../../base/sorted.ts'
 
 /** Size of a pooled chunk, and the most that is read from disk at a time for a lagging channel. */
 export const CHUNK_BYTES = 256 * 1024

@@ -1,7 +1,7 @@
 import { crc32c } from '@node-rs/crc32'
 import { frameBytesAt } from '@tsq/protocol'
 
-import { countUpTo } from '../../sorted.ts'
+import { countUpTo } from '../../base/sorted.ts'
 import { BATCH_HEADER_BYTES, emptyBatchHeader, isBatchValid, readBatchHeader } from '../batch.ts'
 import type { IndexBlock, Segment } from '../disk/segment.ts'
 

@@ -11,7 +11,7 @@ import {
   writeMessageHeader,
 } from '@tsq/protocol'
 
-import { assert } from '../../assert.ts'
+import { assert } from '../../base/assert.ts'
 import { publishedMsAt } from '../reading/frame-time.ts'
 import { BATCH_HEADER_BYTES, type Batched } from '../batch.ts'
 import { type Chunk, CHUNK_BYTES, type ChunkOwner } from './chunk.ts'

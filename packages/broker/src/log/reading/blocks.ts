@@ -1,6 +1,6 @@
 import { frameBytesAt } from '@tsq/protocol'
 
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../time/clock.ts'
 import {
   BATCH_HEADER_BYTES,
   type BatchHeader,

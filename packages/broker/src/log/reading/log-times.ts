@@ -2,7 +2,7 @@
 
 import { frameBytesAt, TIMESTAMP_OFFSET } from '@tsq/protocol'
 
-import type { Steps } from '../../steps.ts'
+import type { Steps } from '../../base/steps.ts'
 import { BATCH_HEADER_BYTES, BATCH_SPAN_MS } from '../batch.ts'
 import { publishedMsAt } from './frame-time.ts'
 import type { OpenFiles } from '../disk/open-files.ts'

@@ -2,7 +2,7 @@
 
 import { frameBytesAt } from '@tsq/protocol'
 
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../time/clock.ts'
 import { BATCH_HEADER_BYTES } from '../batch.ts'
 import type { LogContext } from '../context.ts'
 import type { OpenFile, OpenFiles } from '../disk/open-files.ts'

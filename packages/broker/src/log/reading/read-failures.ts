@@ -1,5 +1,5 @@
-import type { Clock } from '../../clock.ts'
-import type { Logger } from '../../logger.ts'
+import type { Clock } from '../../time/clock.ts'
+import type { Logger } from '../../base/logger.ts'
 import { isAbsent } from '../disk/absence.ts'
 import { type DiskHealth, isShortage } from '../disk/disk-health.ts'
 import type { OpenFiles } from '../disk/open-files.ts'

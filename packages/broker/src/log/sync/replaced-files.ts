@@ -12,7 +12,7 @@
 
 import path from 'node:path'
 
-import { doAll, type Steps } from '../../steps.ts'
+import { doAll, type Steps } from '../../base/steps.ts'
 import { isAbsent } from '../disk/absence.ts'
 import { isMissing, type LogFiles } from '../files.ts'
 import type { PacedSyncs, SyncTask } from './paced-syncs.ts'

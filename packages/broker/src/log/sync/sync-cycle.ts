@@ -4,8 +4,8 @@
 //   synced or failed  syncedSequence            startedSequence             writtenSequence
 //                       in the current sync       waiting for the next one
 
-import { assert } from '../../assert.ts'
-import type { Logger } from '../../logger.ts'
+import { assert } from '../../base/assert.ts'
+import type { Logger } from '../../base/logger.ts'
 import type { LogContext } from '../context.ts'
 import type { Segments } from '../disk/segments.ts'
 import type { Tail } from '../memory/tail.ts'

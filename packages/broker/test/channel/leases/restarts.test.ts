@@ -7,7 +7,7 @@ import * as fc from '@tsq/testing/fast-check'
 import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts'
 import { FrameEncoder } from '../../../src/checkpoint/format/frame.ts'
 import type { SavedLeases } from '../../../src/checkpoint/format/leases.ts'
-import { doAll } from '../../../src/steps.ts'
+import { doAll } from '../../../src/base/steps.ts'
 import { deadLetters, MemoryBroker, withSettings } from '../../support/memory-broker.ts'
 import { GRACE_MS, holderOf, PERIOD_MS, Worker } from './worker.ts'
 

@@ -1,11 +1,11 @@
 import { formatToken } from '@tsq/protocol'
 
 import type { Channel } from '../../../src/channel/channel.ts'
-import type { LeaseOutcome, RequeueKind } from '../../../src/channel/window/outcomes.ts'
-import { HeldLeases } from '../../../src/joined/held-leases.ts'
-import type { HoldingSender, LeaseRoute } from '../../../src/joined/lease-route.ts'
+import type { LeaseOutcome, RequeueKind } from '../../../src/window/outcomes.ts'
+import { HeldLeases } from '../../../src/channel/consumers/held-leases.ts'
+import type { HoldingSender, LeaseRoute } from '../../../src/channel/consumers/lease-route.ts'
 import type { Lender } from '../../../src/log/memory/chunk.ts'
-import type { LeaseHolder } from '../../../src/subscriber.ts'
+import type { LeaseHolder } from '../../../src/channel/consumers/subscriber.ts'
 import { Consumer, type ConsumerSettings } from '../../support/consumer.ts'
 
 export const PERIOD_MS = 60_000

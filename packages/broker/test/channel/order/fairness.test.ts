@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { largestKeys } from '../../../src/channel/order/largest-keys.ts'
-import { doAll } from '../../../src/steps.ts'
+import { largestKeys } from '../../../src/peek/largest-keys.ts'
+import { doAll } from '../../../src/base/steps.ts'
 import { adopt, otherNode } from '../../support/adoption.ts'
 import type { Consumer, Delivery } from '../../support/consumer.ts'
 import { assertCountsAddUp, MemoryBroker } from '../../support/memory-broker.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { cancelMessage } from '../../../src/channel/operations/cancelling.ts'
+import { cancelMessage } from '../../../src/topic/cancelling.ts'
 import { MemoryBroker } from '../../support/memory-broker.ts'
 import {
   body,

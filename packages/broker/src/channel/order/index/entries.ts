@@ -1,8 +1,8 @@
 // Hot: every message of a channel that schedules by key has an entry, from when it is indexed until it is settled.
 
-import { assert } from '../../../assert.ts'
-import { PageMap } from '../../window/page-map.ts'
-import { countBits, PAGE_SPAN, PAGE_WORDS, pageStartOf } from '../../window/sequence-set.ts'
+import { assert } from '../../../base/assert.ts'
+import { PageMap } from '../../../window/page-map.ts'
+import { countBits, PAGE_SPAN, PAGE_WORDS, pageStartOf } from '../../../window/sequence-set.ts'
 import { ABSENT, AWAY, isTransition } from './states.ts'
 
 const VALID_TRANSITION = "an entry changes its state as the key index's transition table says"

@@ -2,10 +2,10 @@
 
 import { extensionBytesAt, frameBytesAt, HEADERS_AT, MESSAGE_BODY_OFFSET } from '@tsq/protocol'
 
-import { murmurHash } from '../../../dedupe/murmur-hash.ts'
-import { JsonValue } from '../../../json-value.ts'
+import { murmurHash } from '../../../base/murmur-hash.ts'
+import { JsonValue } from '../../../json/json-value.ts'
 import type { ChannelValues } from '../../../settings/table.ts'
-import { ValueFinder } from '../../../value-finder.ts'
+import { ValueFinder } from '../../../json/value-finder.ts'
 import type { KeyHash } from './key-records.ts'
 import type { LanePolicy } from './lanes.ts'
 

@@ -1,0 +1,97 @@
+import { type ChannelName, parseChannelName } from '@tsq/protocol'
+
+import type { Channel } from '../channel/channel.ts'
+import { readCheckpoint } from '../checkpoint/format/reading.ts'
+import type { TopicSaver } from './topic-saver.ts'
+import type { TopicFolder } from '../storage/topic-folder.ts'
+import type { Fanout } from './fanout.ts'
+import type { PartKind } from '../storage/part-kind.ts'
+import type { PartState } from './part-state.ts'
+
+interface RestoredPart extends PartState {
+  readonly kind: PartKind
+  readonly idPrefixes: number[]
+  readonly fanout: Fanout
+  readonly saver: TopicSaver
+  channelChanged(channel: Channel): void
+}
+
+/**
+ * Restores the holes, id prefixes and channels of a part whose log is open.
+ *
+ * @param uncleanStops the number of consecutive unclean shutdowns.
+ * @param make creates an empty channel, into which a checkpoint is then restored.
+ */
+export function restorePart(
+  part: RestoredPart,
+  folder: TopicFolder,
+  uncleanStops: number,
+  make: (name: ChannelName) => Channel,
+): void {
+  const { log, idPrefixes } = part
+  const { state } = folder
+  // Messages before the log's first are deleted, but after a crash an old checkpoint may still name
+  // some of them.
+  log.holes.add(1, log.firstSequence)
+  // Number new messages after every message that may ever have been published, so that no id is
+  // used twice.
+  let end = state.releasedSequence
+  for (const [from, to] of state.holes) {
+    log.holes.add(from, to)
+    end = Math.max(end, to)
+  }
+  const [ownPrefix] = idPrefixes
+  for (const prefix of folder.isStateLost ? log.readIdPrefixes() : state.idPrefixes) {
+    if (prefix !== ownPrefix) idPrefixes.push(prefix)
+  }
+  const restored: Channel[] = []
+  let released = Math.max(state.releasedSequence, log.firstSequence)
+  for (const [text, content] of folder.readChannels()) {
+    const name = parseChannelName(text)
+    if (name === undefined) continue
+    const checkpoint = content && readCheckpoint(content)
+    const channel = make(name)
+    channel.scheduling.quota?.restore(
+      state.quotas?.find((one) => one.channel === name)?.usage ?? [],
+    )
+    const replay = state.replays?.find((one) => one.channel === name)
+    channel.admin.history.sequences.addSorted(replay?.history ?? [])
+    if (checkpoint === undefined) {
+      const harm = content === undefined ? 'missing' : 'damaged'
+      part.logger.error(
+        `checkpoint of channel(${name}) is ${harm}: the channel restarts unpaused at the oldest message, so expect duplicates`,
+      )
+    } else {
+      if (checkpoint.hasDamagedChanges) {
+        part.logger.error(
+          `the latest changes in the checkpoint of channel(${name}) are damaged: the channel resumes from an earlier state, so expect duplicates`,
+        )
+      }
+      channel.checkpoints.restore(checkpoint, uncleanStops > 0)
+      // Everything below the channel's cursor was released, even if `topic.json` is older than the
+      // checkpoint.
+      released = Math.max(released, checkpoint.cursor, checkpoint.absorbed)
+    }
+    if (uncleanStops > 0) channel.checkpoints.afterCrash()
+    restored.push(channel)
+  }
+  for (const mark of state.marks ?? []) part.marks.add(mark)
+  // Revoke the marks of lost messages now. A mark is valid once the log has reached it, so skipping
+  // ahead or appending first would validate them.
+  const hasLostMarked = part.marks.revoke(Math.max(end, released, log.endSequence), Infinity)
+  log.resumeAfter(Math.max(end, released), uncleanStops)
+  const isBlocked = part.isPaused || restored.length === 0
+  part.fanout.releasedSequence = isBlocked
+    ? Math.min(released, log.committedSequence)
+    : log.committedSequence
+  for (const channel of restored) {
+    channel.deferral.scanAll(part.releasedSequence)
+    // The node's own part opens at startup, when no client waits, so it can scan at once and report
+    // exact statistics. Other parts open while clients are served.
+    if (part.kind === 'own') channel.admin.scanBelow(Infinity)
+    part.channelChanged(channel)
+  }
+  const isNewPrefix = !state.idPrefixes.includes(ownPrefix!)
+  if (isNewPrefix || hasLostMarked || restored.length !== state.channels.length)
+    part.saver.saveState()
+}

@@ -1,0 +1,182 @@
+// Selects dead letters by id, failure reason or a value in the body.
+
+import {
+  extensionBytesAt,
+  frameBytesAt,
+  HeaderFinder,
+  HEADERS_AT,
+  MESSAGE_BODY_OFFSET,
+  MESSAGE_ID_BYTES,
+} from '@tsq/protocol'
+
+import { type Failure, FAILURES } from '../channel/responses/failures.ts'
+import { JsonPointer } from '../json/json-pointer.ts'
+import { JsonValue } from '../json/json-value.ts'
+import type { FoundFrame } from '../log/reading/log-reader.ts'
+import { isPointer, pointerHint } from '../settings/values/kinds.ts'
+import { ValueFinder } from '../json/value-finder.ts'
+
+const POINTER = 'json:'
+const DEAD_ID = new HeaderFinder('##dead_id')
+const NAME = new HeaderFinder('name')
+const VALUE = new JsonValue()
+const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i
+const JSON_WORD = /^(?:true|false|null)$/
+/** The first letters of words. `JsonValue` reads only strings and numbers. */
+const LETTERS = new Set(Buffer.from('tfnNI'))
+const JSON_STRING = /^"(?:[^"\\]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"$/
+
+/** The syntax of `where=`, for error messages. */
+export const WHERE = 'json:/path=value'
+
+/** A value in the body. */
+export interface Where {
+  readonly pointer: string
+  readonly value: string
+}
+
+/** Returns undefined unless the text has the form {@link WHERE}. */
+export function parseWhere(text: string): Where | undefined {
+  const equals = text.indexOf('=')
+  const pointer = text.slice(0, equals)
+  if (equals === -1 || !isPointer(pointer)) return undefined
+  return { pointer: pointer.slice(POINTER.length), value: text.slice(equals + 1) }
+}
+
+/** Describes the expected syntax for text that {@link parseWhere} rejects, including any limit that it exceeds. */
+export function expectedWhere(text: string): string {
+  return `${WHERE}${pointerHint(text.split('=', 1)[0]!) || ', such as json:/customer/id=c7'}`
+}
+
+/** Returns undefined for an unknown failure reason. */
+export function parseFailure(text: string): Failure | undefined {
+  return FAILURES.find((known) => known === text)
+}
+
+/** Undefined criteria match everything. */
+export interface DeadLetterSelector {
+  /** Ids of dead letters or of their original messages. */
+  readonly ids?: ReadonlySet<string> | undefined
+  /** Ids that publishers gave. A dead letter needs only one of these or of `ids`. */
+  readonly publishIds?: readonly string[] | undefined
+  /** The `dedupe_by` of their topic, which may say that those ids are in the body. */
+  readonly dedupeBy?: string | undefined
+  readonly where?: Where | undefined
+  /** The header `name`, which is a job's name. */
+  readonly name?: string | undefined
+  readonly why?: Failure | undefined
+  /** The `last` of the previous removal with the same criteria. The search continues there. */
+  readonly after?: string | undefined
+}
+
+export class DeadLetterFilter {
+  readonly #choice: DeadLetterSelector
+  readonly #pointer: JsonPointer | undefined
+  readonly #publishId: ValueFinder
+  readonly #publishIds: ReadonlySet<string>
+  readonly #values: ReadonlySet<string>
+  readonly #name: string | undefined
+  readonly #why = new HeaderFinder('##dead_why')
+
+  constructor(choice: DeadLetterSelector) {
+    this.#choice = choice
+    const { where, name, publishIds = [], dedupeBy = '' } = choice
+    if (name !== undefined) this.#name = canonical(Buffer.from(JSON.stringify(name)))
+    this.#publishId = new ValueFinder(dedupeBy.startsWith(POINTER) ? dedupeBy : 'id', '##id')
+    this.#publishIds = new Set(publishIds.flatMap(idFormsOf).map((id) => id.toString('latin1')))
+    if (where !== undefined) this.#pointer = new JsonPointer(where.pointer, true)
+    // Matches the string as well as the number or word, so that users need not know the JSON type.
+    const value = where?.value ?? ''
+    const spellings = [JSON.stringify(value)]
+    if ([JSON_NUMBER, JSON_STRING, JSON_WORD].some((form) => form.test(value)))
+      spellings.push(value)
+    this.#values = new Set(spellings.map((json) => canonical(Buffer.from(json))))
+  }
+
+  /** Whether it matches every dead letter. */
+  get matchesAll(): boolean {
+    const { ids, publishIds, where, name, why } = this.#choice
+    return (ids ?? publishIds ?? where ?? name ?? why) === undefined
+  }
+
+  matches({ bytes: frames, start, hasHeaders }: FoundFrame): boolean {
+    const { ids, publishIds, why } = this.#choice
+    const at = start + MESSAGE_BODY_OFFSET
+    const body = hasHeaders ? at + extensionBytesAt(frames, at) : at
+    const end = start + frameBytesAt(frames, start)
+    const isNamed =
+      (ids ?? publishIds) === undefined ||
+      (ids !== undefined && this.#hasId(ids, frames, start, hasHeaders)) ||
+      this.#hasPublishId(frames, hasHeaders ? at + HEADERS_AT : at, body, end)
+    if (!isNamed) return false
+    if (why !== undefined && headerOf(this.#why, frames, start, hasHeaders) !== why) return false
+    if (this.#name !== undefined && nameOf(frames, start, hasHeaders) !== this.#name) return false
+    const pointer = this.#pointer
+    if (pointer === undefined) return true
+    if (!pointer.find(frames, body, end)) return false
+    return this.#values.has(canonical(frames, pointer.start, pointer.end))
+  }
+
+  /** A copy of the id that the publisher gave a dead letter's message, in canonical form. */
+  publishIdOf({ bytes, start, hasHeaders }: FoundFrame): Buffer | undefined {
+    const at = start + MESSAGE_BODY_OFFSET
+    const body = hasHeaders ? at + extensionBytesAt(bytes, at) : at
+    const end = start + frameBytesAt(bytes, start)
+    return this.#publishId.find(bytes, hasHeaders ? at + HEADERS_AT : at, body, end)
+      ? Buffer.from(textOf(this.#publishId.value), 'latin1')
+      : undefined
+  }
+
+  #hasPublishId(frames: Buffer, headers: number, body: number, end: number): boolean {
+    if (this.#publishIds.size === 0 || !this.#publishId.find(frames, headers, body, end))
+      return false
+    return this.#publishIds.has(textOf(this.#publishId.value))
+  }
+
+  #hasId(ids: ReadonlySet<string>, frames: Buffer, start: number, hasHeaders: boolean): boolean {
+    const body = start + MESSAGE_BODY_OFFSET
+    if (ids.has(frames.toString('latin1', body - MESSAGE_ID_BYTES, body))) return true
+    const deadId = deadIdOf(frames, start, hasHeaders)
+    return deadId !== undefined && ids.has(deadId)
+  }
+}
+
+/** The id of a dead letter's message. */
+export function deadIdOf(frames: Buffer, start: number, hasHeaders: boolean): string | undefined {
+  return headerOf(DEAD_ID, frames, start, hasHeaders)?.slice(0, MESSAGE_ID_BYTES)
+}
+
+/** The header `name` in canonical form, since publishers escape text in different ways. */
+function nameOf(frames: Buffer, start: number, hasHeaders: boolean): string | undefined {
+  const text = headerOf(NAME, frames, start, hasHeaders)
+  return text === undefined ? undefined : canonical(Buffer.from(`"${text}"`, 'latin1'))
+}
+
+function canonical(json: Buffer, start = 0, end = json.length): string {
+  if (LETTERS.has(json[start]!)) VALUE.set(json, start, end)
+  else VALUE.read(json, start, end)
+  return textOf(VALUE)
+}
+
+function textOf({ bytes, start, end }: JsonValue): string {
+  const buffer = Buffer.isBuffer(bytes)
+    ? bytes
+    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  return buffer.toString('latin1', start, end)
+}
+
+/** The canonical forms that a publisher's id may have. In the body it may be a number. */
+export function idFormsOf(publishId: string): Buffer[] {
+  const forms = [`"${publishId}"`, ...(/^-?\d+$/.test(publishId) ? [publishId] : [])]
+  return forms.map((text) => Buffer.from(text))
+}
+
+function headerOf(
+  finder: HeaderFinder,
+  frames: Buffer,
+  start: number,
+  hasHeaders: boolean,
+): string | undefined {
+  if (!hasHeaders || !finder.findInFrame(frames, start)) return undefined
+  return frames.toString('latin1', finder.start, finder.end)
+}

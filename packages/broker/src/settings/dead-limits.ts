@@ -1,0 +1,27 @@
+// `max_dead` and `keep_dead_for` are settings of the channel whose messages fail. They work as the
+// `max_depth` and `ttl` of the channel that keeps its dead letters. See ADR 57.
+
+import type { ChannelValues } from './table.ts'
+
+export type DeadLimits = Pick<ChannelValues, 'maxDead' | 'keepDeadForMs'>
+
+export const NO_DEAD_LIMITS: DeadLimits = { maxDead: Infinity, keepDeadForMs: 0 }
+
+/** Adds limits to the settings of a `kept` channel, unless it has its own of the same kind. */
+export function withDeadLimits(
+  kept: ChannelValues,
+  { maxDead, keepDeadForMs }: DeadLimits,
+): ChannelValues {
+  const { messages, bytes } = kept.maxDepth
+  // A `max_depth` that refuses has no effect on dead letters.
+  const limitsCount = kept.whenFull !== 'refuse' && Math.min(messages, bytes) < Infinity
+  let values = kept
+  if (maxDead < Infinity && !limitsCount)
+    values = {
+      ...values,
+      maxDepth: { messages: maxDead, bytes: Infinity },
+      whenFull: 'drop_oldest',
+    }
+  if (keepDeadForMs > 0 && typeof kept.ttl !== 'number') values = { ...values, ttl: keepDeadForMs }
+  return values
+}

@@ -1,0 +1,138 @@
+// The contents of `topic.json`.
+
+import type { QuotaUsage } from '../channel/delivery/rate.ts'
+import { decodeChecked } from '../json/checked-json.ts'
+import type { LastRetention } from '../settings/last-retention.ts'
+import { refuseNewer } from '../base/newer-format.ts'
+import { isMark, type Mark } from './marks.ts'
+
+/**
+ * The format versions in `topic.json`. A release must not open a topic with a higher version than
+ * it supports.
+ */
+export const PLAIN_FORMAT = 1
+
+/**
+ * The format of a topic whose messages may have headers, which an older release would deliver as
+ * part of the body.
+ */
+export const HEADERS_FORMAT = 2
+
+/** The persistent state of a topic, apart from its messages. */
+export interface TopicState {
+  /** The topic's format version, which never decreases. */
+  readonly version: number
+  readonly isPaused: boolean
+  /**
+   * Messages from here on have not been released to channels. Only used while the topic is paused
+   * or has no channel.
+   */
+  readonly releasedSequence: number
+  /** Ranges without messages, end exclusive. */
+  readonly holes: readonly (readonly [number, number])[]
+  /**
+   * The id prefixes that messages of this topic may have: one for each `--node-id` it ran under.
+   */
+  readonly idPrefixes: readonly number[]
+  /**
+   * Channels that have a checkpoint, so that a lost one is noticed. A name is added some time after
+   * the first checkpoint is written and removed before the file is. A crash in between leaves a
+   * checkpoint without a name, which is restored like any other.
+   */
+  readonly channels: readonly string[]
+  /**
+   * The version of the topic's catalog entry that was last applied. Older releases ignore and drop
+   * this field and the optional ones after it.
+   */
+  readonly catalogVersion?: number | undefined
+  /** A copy of the retention settings, in case `settings.json` is lost. */
+  readonly retention?: LastRetention | undefined
+  /** The marks by which publishers find out whether their last message was stored. */
+  readonly marks?: readonly Mark[] | undefined
+  /** How much of its `rate` quota each channel has used. */
+  readonly quotas?: readonly StoredQuota[] | undefined
+  /** Optional: the publish time of the newest message that a full disk has deleted early. */
+  readonly deletedUntilMs?: number | undefined
+  /** Optional: the history of each channel that has been moved. */
+  readonly replays?: readonly StoredReplay[] | undefined
+}
+
+interface StoredReplay {
+  readonly channel: string
+  readonly history: readonly (readonly [number, number])[]
+}
+
+interface StoredQuota {
+  readonly channel: string
+  readonly usage: QuotaUsage
+}
+
+export const FRESH_STATE: TopicState = {
+  version: PLAIN_FORMAT,
+  isPaused: false,
+  releasedSequence: 1,
+  holes: [],
+  idPrefixes: [],
+  channels: [],
+}
+
+/** What a topic's state file holds. */
+export interface NamedState extends TopicState {
+  readonly name: string
+  readonly epoch: number
+}
+
+/**
+ * Returns undefined if the file is missing or damaged.
+ *
+ * @throws {NewerFormat}
+ */
+export function decodeState(content: Buffer | undefined): NamedState | undefined {
+  const known = content && (decodeChecked(content) as Partial<NamedState> | null | undefined)
+  const { version, name, epoch, isPaused, releasedSequence, holes, idPrefixes, channels } =
+    known ?? {}
+  refuseNewer(`topic ${name}`, version, HEADERS_FORMAT)
+  // The first release wrote no checksum, so an edit may show only in the values.
+  if (!isCount(epoch) || !isCount(releasedSequence)) return undefined
+  if (!isListOf(holes, isRange) || !isListOf(idPrefixes, isCount)) return undefined
+  if (!isListOf(channels, (channel) => typeof channel === 'string')) return undefined
+  return {
+    version: version ?? PLAIN_FORMAT,
+    name: name ?? '',
+    epoch,
+    isPaused: isPaused === true,
+    releasedSequence,
+    holes: holes ?? [],
+    idPrefixes: idPrefixes ?? [],
+    channels: channels ?? [],
+    ...(isCount(known?.catalogVersion) ? { catalogVersion: known.catalogVersion } : {}),
+    ...(typeof known?.retention?.retainFor === 'string' ? { retention: known.retention } : {}),
+    ...(known?.marks && isListOf(known.marks, isMark) ? { marks: known.marks } : {}),
+    ...(known?.quotas && isListOf(known.quotas, isQuota) ? { quotas: known.quotas } : {}),
+    ...(isCount(known?.deletedUntilMs) ? { deletedUntilMs: known.deletedUntilMs } : {}),
+    ...(known?.replays && isListOf(known.replays, isReplay) ? { replays: known.replays } : {}),
+  }
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0
+}
+
+function isQuota(value: unknown): boolean {
+  const { channel, usage } = (value ?? {}) as Partial<StoredQuota>
+  return typeof channel === 'string' && usage !== undefined && isListOf(usage, isRange)
+}
+
+function isReplay(value: unknown): boolean {
+  const { channel, history } = (value ?? {}) as Partial<StoredReplay>
+  return typeof channel === 'string' && history !== undefined && isListOf(history, isRange)
+}
+
+function isRange(value: unknown): boolean {
+  return Array.isArray(value) && value.length === 2 && value.every(isCount)
+}
+
+/** A missing list counts as empty. */
+function isListOf(list: unknown, isItem: (item: unknown) => boolean): boolean {
+  return list === undefined || (Array.isArray(list) && list.every((item) => isItem(item)))
+}

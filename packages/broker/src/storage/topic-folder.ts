@@ -1,0 +1,334 @@
+// topics/
+//   .epoch                    no topic that was ever created here has a higher epoch
+//   .running                  exists while nsqd runs, and after a crash. Holds the number of consecutive unclean
+//                             shutdowns, optionally followed by a space and a label
+//   .schedules/<name>.json    a schedule and its progress, on a node without replication
+//   <topic>/topic.json        its name, epoch, paused state, channels
+//   <topic>/settings.json     the overrides of the topic and its channels; missing if there are none
+//   <topic>/<channel>.channel a checkpoint
+//   <topic>/<sequence>.log    a segment, and its .index; <sequence>.log.compacting while it is rewritten
+//   <topic>/<from>-<to>.refused  empty; names messages whose publishes a failed sync has refused
+//
+// `.epoch`, `topic.json` and checkpoints may have earlier versions beside them (log/sync/replaced-files.ts).
+//
+// In file names upper-case letters are percent-encoded, since some file systems ignore case, and so is a leading dot.
+
+import path from 'node:path'
+
+import { isValidName, type TopicName } from '@tsq/protocol'
+
+import { encodeChecked } from '../json/checked-json.ts'
+import type { TopicReplica } from '../log/replicator.ts'
+import { readCheckpoint } from '../checkpoint/format/reading.ts'
+import { canOpen, listPresent } from '../log/disk/absence.ts'
+import type { LogFiles } from '../log/files.ts'
+import {
+  hasEarlierVersions,
+  isBeingReplaced,
+  originalOf,
+  readReplaced,
+  ReplacedFiles,
+} from '../log/sync/replaced-files.ts'
+import type { LogContext } from '../log/context.ts'
+import { TopicFiles } from '../log/topic-files.ts'
+import { SETTINGS_FILE } from '../settings/topic-settings.ts'
+import { doAll, type Steps } from '../base/steps.ts'
+import { decodeState, type TopicState } from './stored-state.ts'
+
+const CHANNEL_SUFFIX = '.channel'
+export const STATE_FILE = 'topic.json'
+/** Relative to the data path. It is among the topics, since older versions restore nothing else from a backup. */
+export const SCHEDULES_FOLDER = 'topics/.schedules'
+
+/** The folder of one topic. Its files are replaced atomically or appended to, so a crash leaves the old content intact. */
+export class TopicFolder {
+  readonly path: string
+  readonly name: TopicName
+  readonly epoch: number
+  /** The topic's state could not be read. */
+  isStateLost = false
+  /** The replica. It receives the state and the settings after their files are written. */
+  replica: TopicReplica | undefined
+  /**
+   * Whether to skip writes that would not change a file. Comparing takes a tenth of the time of writing, which matters
+   * when nsqd shuts down with thousands of idle topics. At run time most saves do change the file.
+   */
+  skipsUnchanged = false
+  readonly #files: LogFiles
+  readonly #sync: boolean
+  /** Shared with the views that {@link open} returns. */
+  #saved: { state: TopicState }
+  #handle: TopicFiles | undefined
+  /** Set in a view from {@link open}, unless the folder is a copy that is rebuilt after a crash. */
+  #replaced: ReplacedFiles | undefined
+  /**
+   * The paths of the checkpoints, by channel. With {@link #replaced}, it has every checkpoint that
+   * may exist: those that {@link open} found, and those that were written since.
+   */
+  #channelFiles: Map<string, string> | undefined
+
+  constructor(
+    files: LogFiles,
+    folder: string,
+    name: TopicName,
+    epoch: number,
+    state: TopicState,
+    sync: boolean,
+  ) {
+    this.#files = files
+    this.path = folder
+    this.name = name
+    this.epoch = epoch
+    this.#saved = { state }
+    this.#sync = sync
+  }
+
+  /** Begins an incarnation of the topic, and revokes any earlier one. Returns its handle, and the folder as seen through it. */
+  open(shared: LogContext): { files: TopicFiles; folder: TopicFolder } {
+    this.revoke()
+    // A detached volume may uncover a folder of the same name, which an earlier nsqd has left.
+    const identity = this.#files.identify?.(this.path)
+    const isOwnFolder = (): boolean => this.#files.identify?.(this.path) === identity
+    const probeFolder = (): void => files.probe(this.path)
+    // In Node 20, adding properties after a spread gives each object a hidden class of its own. Every
+    // commit reads this context, so with many topics each of those reads would miss V8's caches.
+    const files: TopicFiles = new TopicFiles({ isOwnFolder, probeFolder, ...shared })
+    this.#handle = files
+    const folder = new TopicFolder(files, this.path, this.name, this.epoch, this.state, this.#sync)
+    folder.#saved = this.#saved
+    folder.replica = this.replica
+    if (shared.options.isRebuilt !== true) {
+      const replaced = new ReplacedFiles(files, shared.fileSyncs)
+      files.onRevoked = (): void => replaced.stop()
+      folder.#replaced = replaced
+      folder.#recover(replaced)
+    }
+    return { files, folder }
+  }
+
+  /** A folder lists as empty while its volume is detached, which must not pass for a topic without files. */
+  #list(): string[] {
+    const names = this.#files.list(this.path)
+    if (names.length === 0) listPresent(this.#files, path.dirname(this.path))
+    return names
+  }
+
+  /** Restores the files of which a crash has left earlier versions. */
+  #recover(replaced: ReplacedFiles): void {
+    const names = new Set(this.#list())
+    for (const name of new Set([...names].flatMap((one) => originalOf(one) ?? []))) {
+      const file = path.join(this.path, name)
+      if (name === STATE_FILE) replaced.recover(file, readState(this.#files, this.path))
+      else replaced.recover(file, this.#readChannel(name, names))
+    }
+    for (const file of checkpointsIn(names)) this.#channelFile(channelOf(file)!)
+  }
+
+  /** @param listener called when a sync in the background has failed. The file must then be written again. */
+  onSyncFailure(listener: (channel: string | undefined, error: Error) => void): void {
+    if (this.#replaced === undefined) return
+    this.#replaced.onSyncFailure = (file, error): void =>
+      listener(channelOf(path.basename(file)), error)
+  }
+
+  /** Syncs the files that have changed, for a shutdown. */
+  async flush(): Promise<void> {
+    await this.#replaced?.flush()
+  }
+
+  /** Revokes the latest handle. A topic that failed to open has not done that itself. */
+  revoke(): void {
+    this.#handle?.revoke()
+  }
+
+  /** The state that was last written. */
+  get state(): TopicState {
+    return this.#saved.state
+  }
+
+  /** A higher version is durable when this returns. @throws file system errors. */
+  writeState(state: TopicState): void {
+    const content = this.encode(state)
+    const sync = this.#sync || state.version > this.#saved.state.version
+    doAll(this.#replace(path.join(this.path, STATE_FILE), [content], sync))
+    this.#saved.state = state
+    this.replica?.takeState(content)
+  }
+
+  /** What `topic.json` holds for a state. */
+  encode({ version, ...state }: TopicState): Buffer {
+    const { name, epoch } = this
+    return encodeChecked({ version, name, epoch, ...state })
+  }
+
+  /** Undefined if there are none. */
+  readSettings(): Buffer | undefined {
+    return this.#files.readWhole(path.join(this.path, SETTINGS_FILE))
+  }
+
+  writeSettings(content: Buffer): void {
+    // Always synced. Otherwise a power cut soon after a small change could lose all settings.
+    this.#files.replace(path.join(this.path, SETTINGS_FILE), content, true)
+    this.replica?.takeSettings(content)
+  }
+
+  /** The checkpoints by channel; undefined for one that should be there and is not. */
+  readChannels(): Map<string, Buffer | undefined> {
+    const channels = new Map<string, Buffer | undefined>()
+    for (const name of this.#saved.state.channels) channels.set(name, undefined)
+    const names = new Set(this.#list())
+    for (const file of checkpointsIn(names)) {
+      const name = channelOf(file)
+      if (name === undefined || !isValidName(name)) continue
+      const content = this.#readChannel(file, names)
+      if (content !== undefined) channels.set(name, content)
+    }
+    return channels
+  }
+
+  /** Reads the newest intact version of a checkpoint. @param names all names in the folder. */
+  #readChannel(name: string, names: ReadonlySet<string>): Buffer | undefined {
+    const file = path.join(this.path, name)
+    if (!hasEarlierVersions(name, names)) return this.#files.readWhole(file)
+    // An earlier release leaves the earlier versions behind when it deletes a channel.
+    const exists =
+      names.has(name) ||
+      isBeingReplaced(name, names) ||
+      this.state.channels.includes(channelOf(name) ?? '')
+    return exists ? readCheckpointFile(this.#files, file) : undefined
+  }
+
+  /**
+   * Writes a channel's checkpoint. That a channel exists, and whether it is paused, must be as durable as its
+   * messages. Other checkpoints are synced in the background: a stale one only causes finished messages to be redelivered.
+   *
+   * @param mustBeDurable whether this checkpoint must survive a power cut, with `--ack-after=fsync`.
+   */
+  *writeChannelInSteps(
+    name: string,
+    checkpoint: readonly Uint8Array[],
+    mustBeDurable: boolean,
+  ): Steps<void> {
+    const isNew = this.#channelFiles?.has(name) !== true
+    yield* this.#replace(this.#channelFile(name), checkpoint, this.#sync && mustBeDurable, isNew)
+  }
+
+  *#replace(file: string, parts: readonly Uint8Array[], sync: boolean, isNew = false): Steps<void> {
+    if (!sync && this.#isUnchanged(file, parts)) return
+    if (this.#replaced === undefined) yield* this.#files.replaceInSteps(file, parts, sync)
+    else yield* this.#replaced.replace(file, parts, sync, isNew)
+  }
+
+  /** Whether changes may be appended to a checkpoint. After a failed sync only a new file can be trusted. */
+  canAppendToChannel(name: string): boolean {
+    return this.#replaced?.isDoubtful(this.#channelFile(name)) !== true
+  }
+
+  /**
+   * Adds a frame of changes to a channel's checkpoint. After a failure the checkpoint must be rewritten.
+   *
+   * @param bytes the length of the file so far.
+   */
+  appendToChannel(
+    name: string,
+    bytes: number,
+    frame: readonly Uint8Array[],
+    mustBeDurable: boolean,
+  ): void {
+    const files = this.#files
+    const file = this.#channelFile(name)
+    const descriptor = files.open(file, 'append')
+    try {
+      if (files.size(descriptor) !== bytes)
+        throw new Error(`${file} was changed by another program`)
+      const content = Buffer.concat(frame)
+      for (let at = 0; at < content.length;) at += files.writev(descriptor, [content.subarray(at)])
+      if (this.#sync && mustBeDurable) {
+        files.sync(descriptor)
+        // The rename that put the file there may not have been synced.
+        files.syncFolder(this.path)
+      }
+    } finally {
+      files.close(descriptor)
+    }
+    this.#replaced?.changed(file)
+  }
+
+  /** An unchanged file is not necessarily synced. */
+  #isUnchanged(file: string, content: readonly Uint8Array[]): boolean {
+    if (!this.skipsUnchanged || this.#replaced?.isDoubtful(file) === true) return false
+    try {
+      return this.#files.readWhole(file)?.equals(Buffer.concat(content)) === true
+    } catch {
+      // The file is written instead.
+      return false
+    }
+  }
+
+  removeChannel(name: string): void {
+    const files = this.#replaced ?? this.#files
+    files.remove(this.#channelFile(name))
+    // A removal also succeeds while the volume is detached.
+    if (!canOpen(this.#files, path.join(this.path, STATE_FILE))) this.#list()
+    this.#channelFiles?.delete(name)
+    // Otherwise a power cut could restore the channel, which would then accumulate a backlog without consumers.
+    if (this.#sync) this.#files.syncFolder(this.path)
+    this.replica?.channelDeleted(name)
+  }
+
+  #channelFile(name: string): string {
+    let file = this.#channelFiles?.get(name)
+    if (file === undefined) {
+      file = path.join(this.path, encodeName(name) + CHANNEL_SUFFIX)
+      this.#channelFiles ??= new Map()
+      this.#channelFiles.set(name, file)
+    }
+    return file
+  }
+}
+
+/** Reads the newest intact version of the `topic.json` in a folder. @throws file system errors, and `NewerFormat`. */
+export function readState(files: Pick<LogFiles, 'readWhole'>, folder: string): Buffer | undefined {
+  return readReplaced(files, path.join(folder, STATE_FILE), isState)
+}
+
+/** Reads the newest intact version of a checkpoint. @throws file system errors. */
+export function readCheckpointFile(
+  files: Pick<LogFiles, 'readWhole'>,
+  file: string,
+): Buffer | undefined {
+  return readReplaced(files, file, isIntactCheckpoint)
+}
+
+/** The checkpoint files of which a folder with these names has some version. */
+export function checkpointsIn(names: Iterable<string>): string[] {
+  const originals = new Set(Array.from(names, (name) => originalOf(name) ?? name))
+  return [...originals].filter((name) => name.endsWith(CHANNEL_SUFFIX))
+}
+
+function isState(content: Buffer): boolean {
+  return decodeState(content) !== undefined
+}
+
+function isIntactCheckpoint(content: Buffer): boolean {
+  return readCheckpoint(content) !== undefined
+}
+
+/** The channel whose checkpoint has this file name, or undefined. */
+function channelOf(file: string): string | undefined {
+  return file.endsWith(CHANNEL_SUFFIX)
+    ? decodeName(file.slice(0, -CHANNEL_SUFFIX.length))
+    : undefined
+}
+
+export function encodeName(name: string): string {
+  const text = name.replace(/[A-Z]/g, (letter) => `%${letter.charCodeAt(0).toString(16)}`)
+  // `.` and `..` are valid names of topics, but not of new folders.
+  return text.startsWith('.') ? `%2e${text.slice(1)}` : text
+}
+
+export function decodeName(file: string): string {
+  return file.replace(/%([0-9a-f]{2})/g, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  )
+}
