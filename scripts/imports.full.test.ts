@@ -287,6 +287,36 @@ function assertImportOrder(folder: string, order: readonly string[], leaves?: Re
   assert.deepEqual(upward.map(describe), [])
 }
 
+/** The folders and files of `broker/src`. Each may import only those before it. */
+const BROKER_ORDER = [
+  'base',
+  'time',
+  'json',
+  'log',
+  'in-memory',
+  'settings',
+  'window',
+  'checkpoint',
+  'storage',
+  'channel',
+  'part',
+  'history',
+  'compaction',
+  'dedupe',
+  'publishing',
+  'restored',
+  'topic',
+  'peek',
+  'dead',
+  'broker.ts',
+  'mounts',
+  'index.ts',
+]
+
+test('the folders of the broker import each other in one direction, types included', () => {
+  assertImportOrder(at('broker/src'), BROKER_ORDER)
+})
+
 /** The folders and files of `nsqd/src`. Each may import only those before it. */
 const NSQD_ORDER = [
   'version.ts',

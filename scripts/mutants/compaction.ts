@@ -107,7 +107,7 @@ export const COMPACTION_MUTANTS: readonly Mutant[] = [
   ),
   expiry(
     'a restart turns replayed history into dead letters',
-    'broker/topic/restore',
+    'broker/part/restore',
     'replay?.history ?? []',
     '[]',
   ),

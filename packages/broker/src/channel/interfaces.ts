@@ -3,11 +3,39 @@
 import type { ChannelName } from '@tsq/protocol'
 
 import type { SaveState } from '../checkpoint/save-state.ts'
-import type { ChannelView } from '../peek/listing.ts'
+import type { TopicLog } from '../log/topic-log.ts'
+import type { WindowView } from '../window/window.ts'
+import type { Redelivery } from './delivery/redelivery.ts'
 import type { Scheduling } from './delivery/scheduling.ts'
 import type { Administration } from './operations/administration.ts'
 import type { Checkpoints } from './operations/checkpoints.ts'
 import type { LogUsage } from './operations/log-usage.ts'
+import type { HeldMessages } from './order/held-messages.ts'
+import type { KeyIndex } from './order/index/key-index.ts'
+import type { ChannelTimes } from './time/channel-times.ts'
+import type { Deferral } from './time/deferral.ts'
+import type { DueTimes } from './time/due-times.ts'
+
+/** A read-only view of a channel. */
+export interface ChannelView {
+  readonly window: WindowView
+  /** Messages that wait for another delivery. */
+  readonly redelivery: Redelivery
+  readonly deferral: Pick<Deferral, 'ahead' | 'absorbedSequence' | 'scannedBelow'>
+  readonly held: Pick<HeldMessages, 'oldest' | 'oldestUndelivered'>
+  /** Undefined without `order_by` and `fair_by`. */
+  readonly index: KeyIndex | undefined
+  readonly log: TopicLog
+  /** Messages below may be delivered. */
+  readonly releasedSequence: number
+  readonly dueTimes: Pick<DueTimes, 'offsetMs'>
+  readonly times: Pick<ChannelTimes, 'searchDueTimes'>
+  readonly messages: {
+    subscriberIdOf(sequence: number): number
+    readonly completions: { has(sequence: number): boolean } | undefined
+    readonly lastErrors: { get(sequence: number, attempts: number): string | undefined } | undefined
+  }
+}
 
 /** What all of them may read. */
 export interface ObservedChannel {

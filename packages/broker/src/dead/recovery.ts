@@ -1,11 +1,11 @@
 import { frameBytesAt, HeaderFinder, readSequence } from '@tsq/protocol'
 
+import { isDeadLetterTopic } from '../base/dead-letter-names.ts'
 import type { AckAfter } from '../log/context.ts'
 import { MAX_LOST_DISTANCE } from '../log/disk/recovery.ts'
 import type { BatchScanner } from '../log/reading/scan.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { TopicPart } from '../topic/part.ts'
-import { isDeadLetterTopic } from '../channel/dead/format.ts'
 
 /** How many of a topic's newest dead letters are scanned. */
 const MAX_LETTERS = 100_000

@@ -2,8 +2,7 @@
 
 import { HEADERS_LENGTH_BYTES, readSequence } from '@tsq/protocol'
 
-import { TopicFull } from '../publishing/max-depth.ts'
-import { diskFailure, type ReplaceResult } from '../log/outcomes.ts'
+import { diskFailure, type ReplaceResult, TopicFull } from '../log/outcomes.ts'
 import { AFTER, CANCEL, directiveIn, EXPECTS, isSet, REPLACE, REUSE } from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
 import type { PendingIds } from './pending-ids.ts'

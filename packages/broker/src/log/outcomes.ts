@@ -77,6 +77,13 @@ export class PublishFailure extends Error {
   }
 }
 
+/** A publish was refused because a backlog has reached `max_depth` or a limit on memory. */
+export class TopicFull extends PublishFailure {
+  constructor(message: string) {
+    super('full', message)
+  }
+}
+
 /** A refusal that stored nothing, where any other node takes the message and keeps its key's order. */
 export class UseAnotherNode extends PublishFailure {}
 

@@ -1,10 +1,10 @@
 import type { TopicName } from '@tsq/protocol'
 
+import { isDeadLetterTopic, KEPT } from '../base/dead-letter-names.ts'
 import type { Broker } from '../broker.ts'
 import { deadLetterIdPrefix } from '../storage/id-ranges.ts'
 import type { Replicator } from '../log/replicator.ts'
 import { recoverDeadLetters } from '../dead/recovery.ts'
-import { isDeadLetterTopic, KEPT } from '../channel/dead/format.ts'
 import type { PreparedIds } from '../dedupe/prepared-ids.ts'
 import type { LogFiles } from '../log/files.ts'
 import { diskFailure, PublishFailure } from '../log/outcomes.ts'

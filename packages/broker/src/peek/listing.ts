@@ -1,41 +1,13 @@
 // Lists the messages of a channel that are in a certain state. Reads only the channel's window and changes nothing.
 
+import type { ChannelView } from '../channel/interfaces.ts'
 import { DEFERRED, HELD, IN_FLIGHT, WAITING } from '../window/cells.ts'
 import { PAGE_SPAN } from '../window/straggler-page.ts'
-import type { ChannelTimes } from '../channel/time/channel-times.ts'
-import type { Deferral } from '../channel/time/deferral.ts'
 import type { Steps } from '../base/steps.ts'
-import type { DueTimes } from '../channel/time/due-times.ts'
-import type { TopicLog } from '../log/topic-log.ts'
 import { TimeHeap } from '../channel/queues.ts'
-import type { Redelivery } from '../channel/delivery/redelivery.ts'
-import type { HeldMessages } from '../channel/order/held-messages.ts'
-import type { KeyIndex } from '../channel/order/index/key-index.ts'
-import type { WindowView } from '../window/window.ts'
 
 export const PEEK_STATES = ['waiting', 'in_flight', 'deferred'] as const
 export type PeekState = (typeof PEEK_STATES)[number]
-
-/** A read-only view of a channel. */
-export interface ChannelView {
-  readonly window: WindowView
-  /** Messages that wait for another delivery. */
-  readonly redelivery: Redelivery
-  readonly deferral: Pick<Deferral, 'ahead' | 'absorbedSequence' | 'scannedBelow'>
-  readonly held: Pick<HeldMessages, 'oldest' | 'oldestUndelivered'>
-  /** Undefined without `order_by` and `fair_by`. */
-  readonly index: KeyIndex | undefined
-  readonly log: TopicLog
-  /** Messages below may be delivered. */
-  readonly releasedSequence: number
-  readonly dueTimes: Pick<DueTimes, 'offsetMs'>
-  readonly times: Pick<ChannelTimes, 'searchDueTimes'>
-  readonly messages: {
-    subscriberIdOf(sequence: number): number
-    readonly completions: { has(sequence: number): boolean } | undefined
-    readonly lastErrors: { get(sequence: number, attempts: number): string | undefined } | undefined
-  }
-}
 
 /** A message without its content. */
 export interface Listed {

@@ -2,12 +2,12 @@
 
 import type { ChannelName } from '@tsq/protocol'
 
+import type { ChannelView } from '../channel/interfaces.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
 import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../window/cells.ts'
 import { checkedSequenceOf } from '../history/positions.ts'
 import { isForAnother, singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { Topic } from '../topic/topic.ts'
-import type { ChannelView } from './listing.ts'
 
 /** A channel does not record how it has settled a message, so `finished` also covers a dead letter that is stored. */
 export interface Whereabouts {

@@ -8,12 +8,13 @@ import {
   HEADERS_AT,
 } from '@tsq/protocol'
 
+import type { ChannelView } from '../channel/interfaces.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
 import { DUE, SETTLED } from '../window/cells.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Steps } from '../base/steps.ts'
 import { listByKey } from './delivery-order.ts'
-import { type ChannelView, type Listed, listUnsettled, type PeekState } from './listing.ts'
+import { type Listed, listUnsettled, type PeekState } from './listing.ts'
 import { type Found, type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
 
 export interface PeekLimits {

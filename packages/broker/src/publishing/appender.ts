@@ -9,13 +9,13 @@ import {
   writeMessageId,
 } from '@tsq/protocol'
 
+import { KEPT } from '../base/dead-letter-names.ts'
 import { type DiskReserve, FOR_DEAD_LETTERS, FOR_PUBLISH } from '../compaction/disk-reserve.ts'
-import { KEPT } from '../channel/dead/format.ts'
 import { CANCELLATION_MARKER } from '../dedupe/directives.ts'
 import type { TrackedPart } from '../dedupe/pending-ids.ts'
 import { HAS_HEADERS, IS_CONTINUED } from '../dedupe/tracked-publishes.ts'
 import { dueMsOf } from './due-time.ts'
-import type { PartHost } from '../topic/part-host.ts'
+import type { IntakeHost } from './host.ts'
 import { HEADERS_FORMAT } from '../storage/stored-state.ts'
 import { type LimitedPart, refuseWhenFull } from './max-depth.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from '../log/outcomes.ts'
@@ -36,7 +36,7 @@ export abstract class Appender {
   /** The messages refused because a backlog or a memory limit was reached. */
   refusedCount = 0
   readonly #topic: IntakePart
-  readonly #host: PartHost
+  readonly #host: IntakeHost
   readonly #reserve: DiskReserve | undefined
   readonly #idPrefix: number
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
@@ -49,7 +49,7 @@ export abstract class Appender {
   #brokenSequence = 0
 
   /** @param idPrefix the id prefix of new messages. */
-  constructor(topic: IntakePart, host: PartHost, idPrefix: number) {
+  constructor(topic: IntakePart, host: IntakeHost, idPrefix: number) {
     this.#topic = topic
     this.#host = host
     this.#reserve = topic.isEphemeral ? undefined : host.reserve

@@ -20,7 +20,7 @@ import {
 import { singleChannelMarkerOf } from '../log/single-channel.ts'
 import type { TopicValues } from '../settings/table.ts'
 import { doAll, type Steps } from '../base/steps.ts'
-import type { PartHost } from '../topic/part-host.ts'
+import type { IntakeHost } from './host.ts'
 import { Appender, type IntakePart } from './appender.ts'
 import { PublishFailure, type Replacement } from '../log/outcomes.ts'
 
@@ -36,7 +36,7 @@ export class Intake extends Appender {
   /** The intakes of the topic's adopted logs. An id that is pending there is taken here too. */
   adopted: readonly Intake[] = []
   readonly #topic: IntakePart
-  readonly #host: PartHost
+  readonly #host: IntakeHost
   readonly #idPrefix: number
   /** The ids published within `dedupe_for`. Undefined while `dedupe_by` is off. */
   #duplicates: Duplicates | undefined
@@ -44,7 +44,7 @@ export class Intake extends Appender {
   #refusedOriginals: RefusedOriginals | undefined
 
   /** @param idPrefix the id prefix of new messages. */
-  constructor(topic: IntakePart, host: PartHost, idPrefix: number) {
+  constructor(topic: IntakePart, host: IntakeHost, idPrefix: number) {
     super(topic, host, idPrefix)
     this.#topic = topic
     this.#host = host

@@ -12,14 +12,7 @@ import type { TopicLog } from '../log/topic-log.ts'
 import { type ChannelValues, channelTable } from '../settings/table.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
 import type { PartSet, PartState } from '../part/part-state.ts'
-import { PublishFailure } from '../log/outcomes.ts'
-
-/** A publish was refused because a backlog has reached `max_depth` or a limit on memory. */
-export class TopicFull extends PublishFailure {
-  constructor(message: string) {
-    super('full', message)
-  }
-}
+import { TopicFull } from '../log/outcomes.ts'
 
 /**
  * Checks that a channel would not be full if it began at `start`. A full channel would drop the

@@ -1,8 +1,8 @@
 import type { EphemeralUsage } from '../log/memory/evacuated-messages.ts'
 import type { Logger } from '../base/logger.ts'
+import { TopicFull } from '../log/outcomes.ts'
 import type { BrokerOptions } from '../settings/options.ts'
 import type { PartState } from '../part/part-state.ts'
-import { TopicFull } from './max-depth.ts'
 
 /** Without `--max-deferred`, nsqd warns of a channel with this many deferred messages. */
 const MANY_DEFERRED = 20_000_000

@@ -3,7 +3,7 @@
 
 import { formatDuration, isEphemeralName, parseDuration } from '@tsq/protocol'
 
-import { isDeadLetterTopic } from '../channel/dead/format.ts'
+import { isDeadLetterTopic } from '../base/dead-letter-names.ts'
 import { type SettingOverrides, SettingsError } from './overrides.ts'
 import type { ChannelValues, TopicValues } from './table.ts'
 import { maxDeferMs, maxInFlightMs, type TimeFlags } from './values/time-limits.ts'

@@ -2,7 +2,6 @@
 
 import { formatDuration, typographyHint } from '@tsq/protocol'
 
-import { CLIENT_MAX_ATTEMPTS } from '../channel/responses/failures.ts'
 import { DECLARED, declaredRow } from './declared.ts'
 import {
   hasAmbiguousPoint,
@@ -12,6 +11,9 @@ import {
   type RawValue,
 } from './values/kinds.ts'
 import { type ChannelValues, channelTable, type TopicValues, topicTable } from './table.ts'
+
+/** By default, go-nsq and pynsq discard a message whose attempt count is higher. */
+export const CLIENT_MAX_ATTEMPTS = 5
 
 export type SettingOverrides = Readonly<Record<string, RawValue>>
 

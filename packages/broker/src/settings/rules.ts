@@ -1,6 +1,6 @@
 import { EPHEMERAL_SUFFIX, MAX_NAME_BYTES, typographyHint } from '@tsq/protocol'
 
-import { DEAD } from '../channel/dead/format.ts'
+import { DEAD } from '../base/dead-letter-names.ts'
 import { checkProtectable, effectWarnings } from './effects.ts'
 import type { SettingLimits } from './values/kinds.ts'
 import {

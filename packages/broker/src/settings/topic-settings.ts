@@ -1,8 +1,8 @@
 import { crc32c } from '@node-rs/crc32'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
+import { DEAD, KEPT } from '../base/dead-letter-names.ts'
 import { encodeChecked } from '../json/checked-json.ts'
-import { DEAD, KEPT } from '../channel/dead/format.ts'
 import { NO_DEAD_LIMITS, withDeadLimits } from './dead-limits.ts'
 import { refuseNewer } from '../base/newer-format.ts'
 import { type SettingsCopy, type SharedPauses, sharedPausesIn } from './copy.ts'

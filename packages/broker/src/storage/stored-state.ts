@@ -1,6 +1,5 @@
 // The contents of `topic.json`.
 
-import type { QuotaUsage } from '../channel/delivery/rate.ts'
 import { decodeChecked } from '../json/checked-json.ts'
 import type { LastRetention } from '../settings/last-retention.ts'
 import { refuseNewer } from '../base/newer-format.ts'
@@ -61,6 +60,12 @@ interface StoredReplay {
   readonly channel: string
   readonly history: readonly (readonly [number, number])[]
 }
+
+/**
+ * How much of a `rate` quota is used. For each slice of the period, oldest first, it has the time of
+ * the last delivery in Unix ms and the number of deliveries.
+ */
+export type QuotaUsage = readonly (readonly [lastMs: number, count: number])[]
 
 interface StoredQuota {
   readonly channel: string

@@ -1,6 +1,6 @@
+import { DEAD, deadTopicName } from '../base/dead-letter-names.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Topic } from './topic.ts'
-import { DEAD, deadTopicName } from '../channel/dead/format.ts'
 import { NO_DEAD_LIMITS } from '../settings/dead-limits.ts'
 
 export interface Topics {

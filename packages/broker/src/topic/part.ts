@@ -2,6 +2,7 @@
 
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
+import { deadTopicName } from '../base/dead-letter-names.ts'
 import { TopicSaver } from '../part/topic-saver.ts'
 import { ownIdPrefix } from '../storage/id-ranges.ts'
 import type { TopicReplica } from '../log/replicator.ts'
@@ -10,7 +11,6 @@ import type { ChannelHost } from '../channel/host.ts'
 import { Intake } from '../publishing/intake.ts'
 import { Marks } from '../storage/marks.ts'
 import type { DeadLetterTopic, Hold } from '../channel/dead/dead-letters.ts'
-import { deadTopicName } from '../channel/dead/format.ts'
 import { emptyAndReleaseIds, emptyChannelAndReleaseIds } from '../publishing/emptied-ids.ts'
 import { keepLostRetention, type LastRetention, retentionOf } from '../settings/last-retention.ts'
 import { moveTo, ResolvedPosition } from '../history/positions.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
-import { deadTopicName } from '../../src/channel/dead/format.ts'
+import { deadTopicName } from '../../src/base/dead-letter-names.ts'
 import { PublishFailure } from '../../src/log/outcomes.ts'
 import { Random } from '@tsq/testing'
 import { drain } from '../support/manual-broker.ts'

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
-import { TopicFull } from '../../src/publishing/max-depth.ts'
+import { TopicFull } from '../../src/log/outcomes.ts'
 import { bodies } from '../support/consumer.ts'
 import { noSpace } from '../support/faulty-files.ts'
 import { MemoryBroker, withSettings } from '../support/memory-broker.ts'

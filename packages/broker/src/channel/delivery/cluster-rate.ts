@@ -1,9 +1,10 @@
 // A rate limit for all nodes together, for `rate_scope=cluster`. One node, the keeper, applies the
 // limit. Every node, including the keeper, asks it for permits before it delivers. See ADR 56.
 
+import type { QuotaUsage } from '../../storage/stored-state.ts'
 import type { Alarms, AlarmTarget } from '../../time/alarms.ts'
 import type { Clock } from '../../time/clock.ts'
-import { Quota, type QuotaUsage, type RateLimit } from './rate.ts'
+import { Quota, type RateLimit } from './rate.ts'
 
 /** The keeper answers a request after this long at the latest, with no permits if it has none. */
 export const MAX_PERMIT_WAIT_MS = 1_000

@@ -2,6 +2,7 @@
 
 import { frameBytesAt, type TimestampNs } from '@tsq/protocol'
 
+import { CLIENT_MAX_ATTEMPTS } from '../../settings/overrides.ts'
 import type { Clock } from '../../time/clock.ts'
 import type { Chunk } from '../../log/memory/chunk.ts'
 import { millisecondsOf, publishedMsAt } from '../../log/reading/frame-time.ts'
@@ -19,7 +20,7 @@ import type { ChannelCounts } from '../stats/stats.ts'
 import { FRESH } from '../order/index/entries.ts'
 import type { KeyScheduler } from '../order/key-scheduler.ts'
 import type { DeliveredIds } from '../responses/delivered-ids.ts'
-import { CLIENT_MAX_ATTEMPTS, reportedAttempts } from '../responses/failures.ts'
+import { reportedAttempts } from '../responses/failures.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import type { ChannelState } from '../state.ts'
 import type { WindowView } from '../../window/window.ts'

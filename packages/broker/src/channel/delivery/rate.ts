@@ -1,5 +1,6 @@
 // Hot if a rate is set: runs for every slice that is delivered.
 
+import type { QuotaUsage } from '../../storage/stored-state.ts'
 import type { Alarms, AlarmTarget } from '../../time/alarms.ts'
 import type { Clock } from '../../time/clock.ts'
 import { parseQuota, type QuotaText } from '../../settings/values/rate.ts'
@@ -75,9 +76,6 @@ export class Rate implements RateLimit, AlarmTarget {
  * A quota's period is divided into this many slices. The deliveries of one slice expire together.
  */
 const SLICES = 60
-
-/** For each slice, oldest first: its last delivery in Unix ms, and the number of deliveries. */
-export type QuotaUsage = readonly (readonly [lastMs: number, count: number])[]
 
 /** A sliding window that limits a channel's deliveries per period. */
 export class Quota implements RateLimit, AlarmTarget {

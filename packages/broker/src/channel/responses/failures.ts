@@ -19,9 +19,6 @@ export function countsInterruptions({ maxAttempts, messageRetries }: ChannelValu
   return maxAttempts === 0 && !messageRetries
 }
 
-/** By default, go-nsq and pynsq discard a message whose attempt count is higher. */
-export const CLIENT_MAX_ATTEMPTS = 5
-
 /** The attempt count that is shown to a consumer whose library may discard. */
 export function reportedAttempts(attempts: number, { maxReportedAttempts }: ChannelValues): number {
   return maxReportedAttempts > 0 ? Math.min(attempts, maxReportedAttempts) : attempts

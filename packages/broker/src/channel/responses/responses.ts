@@ -1,5 +1,6 @@
 // Hot: `finish` runs for every message.
 
+import { CLIENT_MAX_ATTEMPTS } from '../../settings/overrides.ts'
 import type { Clock } from '../../time/clock.ts'
 import { maxInFlightMs } from '../../settings/values/time-limits.ts'
 import type { ChannelValues } from '../../settings/table.ts'
@@ -15,7 +16,7 @@ import type { ReportedFailure, ResponseOutcome, RequeueKind } from '../../window
 import { IN_FLIGHT } from '../../window/cells.ts'
 import type { WindowView } from '../../window/window.ts'
 import type { DeliveredIds } from './delivered-ids.ts'
-import { CLIENT_MAX_ATTEMPTS, reportedAttempts } from './failures.ts'
+import { reportedAttempts } from './failures.ts'
 
 interface RespondingChannel {
   readonly settings: ChannelValues

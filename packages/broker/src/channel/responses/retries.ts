@@ -1,5 +1,6 @@
 // Handles every failed delivery and every deferred message that comes due.
 
+import { CLIENT_MAX_ATTEMPTS } from '../../settings/overrides.ts'
 import type { Alarms } from '../../time/alarms.ts'
 import type { Clock } from '../../time/clock.ts'
 import { DeadLetters, type DeadLetterSource, type DeadLetterHost } from '../dead/dead-letters.ts'
@@ -8,13 +9,7 @@ import type { Owner, Subscriber } from '../consumers/subscriber.ts'
 import { DEAD_LETTERING, WAITING } from '../../window/cells.ts'
 import type { Messages } from '../messages.ts'
 import type { Wakeups } from '../wakeups.ts'
-import {
-  CLIENT_MAX_ATTEMPTS,
-  countsInterruptions,
-  type Failure,
-  type RetryPolicy,
-  waitAfter,
-} from './failures.ts'
+import { countsInterruptions, type Failure, type RetryPolicy, waitAfter } from './failures.ts'
 import { Grant } from '../leases/holder.ts'
 import { LastErrors } from '../leases/last-errors.ts'
 import { LostJobs } from './lost-jobs.ts'
