@@ -44,7 +44,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'leases, rule 2: a holder is not told of a lost lease',
-    file: 'broker/dist/src/channel/consumers/held-leases.js',
+    file: 'broker/dist/src/channel/consumers/connection-leases.js',
     text: "this.#sender.refused(lease, mayExist ? outcome : 'lost');",
     replacement: "if (outcome !== 'lost') this.#sender.refused(lease, outcome);",
     caughtBy: SIMULATION,
@@ -100,7 +100,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'leases, rule 6: a renewal is confirmed before the leaders have answered',
-    file: 'broker/dist/src/channel/consumers/held-leases.js',
+    file: 'broker/dist/src/channel/consumers/connection-leases.js',
     text: 'route.renew(passed, done);',
     replacement: '{ route.renew(passed, () => {}); done(); }',
     caughtBy: STAGED,
@@ -137,7 +137,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'leases: a job that kills an embedded broker at once is never charged',
-    file: 'broker/dist/src/channel/channel.js',
+    file: 'broker/dist/src/channel/channel-log.js',
     text: 'this.#host.saveNow(this);',
     replacement: ';',
     caughtBy: RESTARTS,

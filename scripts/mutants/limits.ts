@@ -56,7 +56,7 @@ export const LIMIT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'limits: counts a shutdown as an attempt',
-    file: 'broker/dist/src/channel/channel.js',
+    file: 'broker/dist/src/channel/channel-log.js',
     text: 'this.#retries.interrupted(',
     replacement: 'this.#retries.deliverSoon(',
     caughtBy: MODEL,

@@ -81,7 +81,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'does not requeue in-flight messages on disconnect',
-    file: 'broker/dist/src/channel/channel.js',
+    file: 'broker/dist/src/channel/channel-log.js',
     text: 'this.#requeueFrom(subscriber, inFlight === 1, isInterrupted);',
     replacement: '',
     caughtBy: SIMULATION,

@@ -114,7 +114,7 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   ),
   delivery(
     'deletes an ephemeral channel that is watched',
-    `${BROKER}/channel/channel.js`,
+    `${BROKER}/channel/channel-log.js`,
     'other.remoteConsumers !== undefined',
     'false',
   ),

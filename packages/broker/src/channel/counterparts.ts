@@ -1,4 +1,4 @@
-import type { RemoteSource } from './consumers/remote.ts'
+import type { RemoteSource } from './sources/remote.ts'
 import type { Subscriber } from './consumers/subscriber.ts'
 import type { ChannelStats } from './stats/stats.ts'
 import type { ResponseOutcome, RequeueKind } from '../window/outcomes.ts'

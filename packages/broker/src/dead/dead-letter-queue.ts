@@ -2,7 +2,7 @@ import { type ChannelName, frameBytesAt } from '@tsq/protocol'
 
 import { KEPT } from '../base/dead-letter-names.ts'
 import { SETTLED } from '../window/cells.ts'
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 import { PAGE_SPAN } from '../window/straggler-page.ts'
 import { releaseDeadId } from '../topic/cancelling.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'

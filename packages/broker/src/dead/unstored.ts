@@ -2,7 +2,7 @@
 
 import type { ChannelName } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 import { LogReader } from '../log/reading/log-reader.ts'
 import { checkRoomToReturn } from '../publishing/max-depth.ts'
 import { PublishFailure, TopicFull } from '../log/outcomes.ts'

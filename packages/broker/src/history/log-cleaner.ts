@@ -1,4 +1,4 @@
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 import { ListedSegments } from '../part/listed-segments.ts'
 import type { Hold } from '../channel/dead/dead-letters.ts'
 import type { SegmentView } from '../log/readable-log.ts'

@@ -1,6 +1,6 @@
 // Hot: `committed` runs in every turn in which something was published.
 
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 import { endOfExpired } from '../channel/delivery/expiry.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
 import { keyUsageUnitOf } from '../settings/table.ts'

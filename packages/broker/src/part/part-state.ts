@@ -1,6 +1,6 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Marks } from '../storage/marks.ts'

@@ -1,6 +1,6 @@
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 import { readCheckpoint } from '../checkpoint/format/reading.ts'
 import type { TopicSaver } from './topic-saver.ts'
 import type { TopicFolder } from '../storage/topic-folder.ts'

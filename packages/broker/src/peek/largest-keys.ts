@@ -3,7 +3,7 @@
 import type { TopicLog } from '../log/topic-log.ts'
 import { LogReader } from '../log/reading/log-reader.ts'
 import type { Steps } from '../base/steps.ts'
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 import { TimeHeap } from '../channel/queues.ts'
 import type { KeyIndex } from '../channel/order/index/key-index.ts'
 import type { KeyHash } from '../channel/order/index/key-records.ts'

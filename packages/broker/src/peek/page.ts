@@ -3,7 +3,7 @@
 
 import { frameBytesAt } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 import type { ChannelView } from '../channel/interfaces.ts'
 import { DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from '../window/cells.ts'
 import { DeadLetterFilter, type Where } from './filter.ts'

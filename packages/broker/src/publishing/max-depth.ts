@@ -5,7 +5,7 @@ import {
   MESSAGE_BODY_OFFSET,
 } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 import { type ResolvedPosition, previewSeek } from '../history/positions.ts'
 import { BATCH_HEADER_BYTES } from '../log/batch.ts'
 import type { TopicLog } from '../log/topic-log.ts'

@@ -6,7 +6,7 @@ import { PublishFailure, whenStored } from '../log/outcomes.ts'
 import type { TopicPart } from './part.ts'
 import type { Topic } from './topic.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 
 export interface Cancelled {
   /** The channels that will not deliver or redeliver it. */

@@ -1,10 +1,10 @@
 // Connects a channel of the node's own part to its counterparts in the other parts.
 
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 import type { ResolvedPosition } from '../history/positions.ts'
 import type { TopicPart } from './part.ts'
-import { JoinedChannel } from '../channel/sources/joined-channel.ts'
-import type { RemoteConsumers, RemoteSource } from '../channel/consumers/remote.ts'
+import { JoinedChannel } from '../channel/sources/sources.ts'
+import type { RemoteConsumers, RemoteSource } from '../channel/sources/remote.ts'
 
 /**
  * Creates the channel in the adopted part if it is missing, and joins the two.

@@ -1,7 +1,7 @@
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import { KEPT } from '../base/dead-letter-names.ts'
-import type { Channel } from '../channel/channel.ts'
+import type { Channel } from '../channel/channel-log.ts'
 import type { DeadLimits } from '../settings/dead-limits.ts'
 import type { ResolvedPosition } from '../history/positions.ts'
 import { joinChannel, separateChannel } from './join.ts'

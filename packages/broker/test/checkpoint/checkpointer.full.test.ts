@@ -5,7 +5,7 @@ import type { ChannelName } from '@tsq/protocol'
 
 import { readCheckpoint } from '../../src/checkpoint/format/reading.ts'
 import { Checkpointer } from '../../src/part/checkpointer.ts'
-import type { Channel } from '../../src/channel/channel.ts'
+import type { Channel } from '../../src/channel/channel-log.ts'
 import type { TopicPart } from '../../src/topic/part.ts'
 import type { Steps } from '../../src/base/steps.ts'
 import {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 
-import type { Channel } from '../../src/channel/channel.ts'
+import type { Channel } from '../../src/channel/channel-log.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
 import { Consumer, type ConsumerSettings } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 
-import type { Channel } from '../../src/channel/channel.ts'
+import type { Channel } from '../../src/channel/channel-log.ts'
 import type { PeekState } from '../../src/peek/listing.ts'
 import { peekChannel, type Peeked, type PeekedMessage, peekTopic } from '../../src/peek/peek.ts'
 import { doAll } from '../../src/base/steps.ts'

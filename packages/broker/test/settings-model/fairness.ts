@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 
-import type { Channel } from '../../src/channel/channel.ts'
+import type { Channel } from '../../src/channel/channel-log.ts'
 import { type ChannelModel, isWithheld, type ModelMessage } from './channel-model.ts'
 
 type Key = string | undefined

@@ -1,7 +1,7 @@
 import { readSequenceBits } from '@tsq/protocol'
 
 import { IN_FLIGHT } from '../../src/window/cells.ts'
-import type { Channel } from '../../src/channel/channel.ts'
+import type { Channel } from '../../src/channel/channel-log.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
 import { Consumer, type ConsumerSettings, type Delivery } from '../support/consumer.ts'
 import type { ChannelModel } from './channel-model.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 
-import type { Channel } from '../../src/channel/channel.ts'
+import type { Channel } from '../../src/channel/channel-log.ts'
 import { DEAD_LETTERING } from '../../src/window/cells.ts'
 import type { LogFiles } from '../../src/log/files.ts'
 import { peekChannel, type Peeked } from '../../src/peek/peek.ts'

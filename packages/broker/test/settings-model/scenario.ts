@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 
 import { Random } from '@tsq/testing'
 
-import type { Channel } from '../../src/channel/channel.ts'
+import type { Channel } from '../../src/channel/channel-log.ts'
 import { largestKeys } from '../../src/peek/largest-keys.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'

@@ -12,7 +12,7 @@ import {
 
 import type { ResponseOutcome } from '../../src/window/outcomes.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
-import type { Channel } from '../../src/channel/channel.ts'
+import type { Channel } from '../../src/channel/channel-log.ts'
 import type { LeaseHolder, Subscriber } from '../../src/channel/consumers/subscriber.ts'
 
 let lastId = 0

@@ -1,6 +1,6 @@
 // Hot: runs for every message of an ordered channel while it has an adopted backlog.
 
-import type { Channel } from '../channel.ts'
+import type { Channel } from '../channel-log.ts'
 import type { KeyHash } from '../order/index/key-records.ts'
 
 /**

@@ -1,8 +1,8 @@
 import { formatToken } from '@tsq/protocol'
 
-import type { Channel } from '../../../src/channel/channel.ts'
+import type { Channel } from '../../../src/channel/channel-log.ts'
 import type { LeaseOutcome, RequeueKind } from '../../../src/window/outcomes.ts'
-import { HeldLeases } from '../../../src/channel/consumers/held-leases.ts'
+import { HeldLeases } from '../../../src/channel/consumers/connection-leases.ts'
 import type { HoldingSender, LeaseRoute } from '../../../src/channel/consumers/lease-route.ts'
 import type { Lender } from '../../../src/log/memory/chunk.ts'
 import type { LeaseHolder } from '../../../src/channel/consumers/subscriber.ts'

@@ -1,6 +1,6 @@
 import type { Lender } from '../../log/memory/chunk.ts'
 import { ANYWHERE, type Locality } from '../delivery/locality.ts'
-import { type LeaseHolder, type Subscriber, totalInFlight } from './subscriber.ts'
+import { type LeaseHolder, type Subscriber, totalInFlight } from '../consumers/subscriber.ts'
 
 /**
  * Represents a subscriber in a joined channel. It keeps its own in-flight count, which also uses up the subscriber's

@@ -2,7 +2,7 @@
 
 import { LEASE_BYTES } from '@tsq/protocol'
 
-import type { Channel } from '../channel.ts'
+import type { Channel } from '../channel-log.ts'
 import type { Leases } from '../leases/leases.ts'
 import type { LeaseOutcome, RequeueKind } from '../../window/outcomes.ts'
 import type { Subscriber } from './subscriber.ts'

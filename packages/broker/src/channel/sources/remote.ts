@@ -1,7 +1,7 @@
 // What a channel knows of delivery between nodes. See docs/dev/adr/0044-remote-delivery.md.
 
 import type { RequeueKind } from '../../window/outcomes.ts'
-import type { Subscriber } from './subscriber.ts'
+import type { Subscriber } from '../consumers/subscriber.ts'
 
 /** A partition that another node leads, as a source of messages for this node's subscribers. */
 export interface RemoteSource {

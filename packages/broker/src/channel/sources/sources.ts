@@ -1,11 +1,11 @@
 import type { ResponseOutcome, RequeueKind } from '../../window/outcomes.ts'
-import { Channel } from '../channel.ts'
+import { Channel } from '../channel-log.ts'
 import type { Counterparts } from '../counterparts.ts'
 import { addStats, type ChannelStats } from '../stats/stats.ts'
 import type { Subscriber } from '../consumers/subscriber.ts'
 import { AdoptedFirst } from './adopted-first.ts'
-import type { RemoteSource } from '../consumers/remote.ts'
-import { SubscriberProxy } from '../consumers/subscriber-proxy.ts'
+import type { RemoteSource } from './remote.ts'
+import { SubscriberProxy } from './subscriber-proxy.ts'
 
 /**
  * Joins one of the node's own channels with the same-named channels of adopted logs and partitions, so that they share
