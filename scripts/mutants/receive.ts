@@ -49,7 +49,7 @@ export const RECEIVE_MUTANTS: readonly Mutant[] = [
   mutant(
     'a renewal does not move the end',
     RESPONSES,
-    ['log.renewFor(listed, at, renew.by)', 'log.check(listed, at)'],
+    ['responseOf(action)', "action.renew ? { verb: 'check lease' } : responseOf(action)"],
     SIMULATION,
   ),
   mutant(

@@ -60,7 +60,7 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   delivery(
     'offers what its own consumer would take',
     `${REMOTE}/offers.js`,
-    'this.own.subscribers.some(isReady)',
+    'this.log.channel.subscribers.some(isReady)',
     'false',
   ),
   delivery(
@@ -85,7 +85,7 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   delivery(
     'does not pass on TOUCH',
     `${REMOTE}/served-watch.js`,
-    'channel.touch(subscriber, payload, 0);',
+    'log.respond(subscriber, payload, 0, TOUCH);',
     '',
   ),
   delivery(
@@ -114,8 +114,8 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   ),
   delivery(
     'deletes an ephemeral channel that is watched',
-    `${BROKER}/channel/channel-log.js`,
-    'other.remoteConsumers !== undefined',
+    `${BROKER}/channel/channel.js`,
+    'log.remoteConsumers !== undefined',
     'false',
   ),
   faults('reserves no RDY', 'nsqd/dist/src/session/session-subscriber.js', ' - this.reserved', ''),
@@ -127,9 +127,9 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   ),
   faults(
     'overlooks the consumers of a reopened topic',
-    `${REMOTE}/served-watch.js`,
-    'this.offers.own = own;',
-    '',
+    `${REMOTE}/offers.js`,
+    'this.log.channel.subscribers.some(isReady)',
+    '(this.first ??= this.log.channel).subscribers.some(isReady)',
   ),
   faults(
     'ignores a lowered RDY',
@@ -188,13 +188,13 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   faults(
     'shuts down while handlers run',
     `${BROKER}/topic/part.js`,
-    'channel.joined?.remoteInFlightCount ?? 0',
+    'this.#owner?.channels.get(channel.name)?.sources.remoteInFlightCount ?? 0',
     '0',
   ),
   faults(
     'fetches during a shutdown',
     `${REMOTE}/remote-partition.js`,
-    '!topic.own.mayDeliver(channel)',
+    '!topic.own.mayDeliver(channel.own)',
     'false',
   ),
 ]

@@ -3,6 +3,7 @@ import path from 'node:path'
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import { isDeadLetterTopic } from './base/dead-letter-names.ts'
+import type { Channel } from './channel/channel.ts'
 import { Alarms } from './time/alarms.ts'
 import { Checkpointer } from './part/checkpointer.ts'
 import { type Clock, GuardedClock } from './time/clock.ts'
@@ -11,7 +12,6 @@ import { DiskPressure } from './compaction/disk-pressure.ts'
 import { DiskReserve, FOR_DEAD_LETTERS } from './compaction/disk-reserve.ts'
 import { ClosedTopic } from './topic/closed-topic.ts'
 import type { Replicator } from './log/replicator.ts'
-import type { Channel } from './channel/channel-log.ts'
 import type { ChannelLimits } from './channel/host.ts'
 import type { HoldingSender, LeaseRoute } from './channel/consumers/lease-route.ts'
 import { MemoryLimits } from './publishing/memory-limits.ts'
@@ -396,7 +396,7 @@ export class Broker implements TopicHost {
     if (topic === undefined) return false
     const folder = this.#byTopic.get(topic)
     this.#forget(topic)
-    topic.own.exit()
+    topic.exit()
     passDeadLimits(this, topic)
     const error =
       folder &&
@@ -478,7 +478,7 @@ export class Broker implements TopicHost {
     }
     await Promise.all(replicated.map(([topic]) => this.#close(topic)))
     for (const [topic] of replicated) {
-      topic.own.exit()
+      topic.exit()
       this.watcher?.topicDeleted(topic)
     }
   }
@@ -486,7 +486,7 @@ export class Broker implements TopicHost {
   #forget(topic: Topic): void {
     this.#topics.delete(topic.name)
     this.#sorted.splice(this.#indexOf(topic.name), 1)
-    for (const channel of topic.channels.values()) this.checkpointer.drop(channel)
+    for (const log of topic.own.channels.values()) this.checkpointer.drop(log)
     this.#byTopic.delete(topic)
   }
 

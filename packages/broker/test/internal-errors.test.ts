@@ -76,7 +76,7 @@ test('an internal error in a checkpoint is not a disk failure, and other channel
   broker.logsInternalErrors = true
   const broken = broker.consume('broken')
   const other = broker.consume('other')
-  broken.channel.checkpoints.snapshot = () => {
+  broken.channel.own.checkpoints.snapshot = () => {
     throw new Error('broken')
   }
   for (const body of ['m1', 'm2']) {
@@ -86,7 +86,7 @@ test('an internal error in a checkpoint is not a disk failure, and other channel
     broker.advance(3_000)
     assert.match(broker.notes.join(), /internal error.*broken/)
     assert.equal(broker.failure(), undefined)
-    assert.equal(other.channel.checkpoints.isUnsaved, false)
+    assert.equal(other.channel.own.checkpoints.isUnsaved, false)
   }
   assert.deepEqual(broker.afterKill().consume('other').takeBodies(), [])
 })

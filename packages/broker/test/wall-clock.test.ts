@@ -98,7 +98,7 @@ test('a channel made after the clock was set back waits no longer than the delay
 
 function dueTimes(broker: MemoryBroker): (number | undefined)[] {
   return [broker.c, broker.channel('unread', 'c')]
-    .flatMap((channel) => doAll(listUnsettled(channel.view(), 'deferred', 10)))
+    .flatMap((channel) => doAll(listUnsettled(channel.own.view(), 'deferred', 10)))
     .map(({ dueMs }) => dueMs)
 }
 
@@ -110,8 +110,8 @@ async function resave(
 ): Promise<MemoryBroker> {
   await broker.close()
   const next = new MemoryBroker(options, broker.files, clock)
-  next.c.checkpoints.markChanged()
-  next.channel('unread', 'c').checkpoints.markChanged()
+  next.c.own.checkpoints.markChanged()
+  next.channel('unread', 'c').own.checkpoints.markChanged()
   return next
 }
 

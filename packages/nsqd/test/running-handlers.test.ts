@@ -29,7 +29,7 @@ test('a shutdown lets the handlers of an ordered channel finish, and starts no o
   const closed = nsqd.close()
   await post(nsqd, '/pub?topic=t', '{"key":2}')
   assert.equal((await call(nsqd.httpAddress, 'GET', '/ready')).status, 503)
-  assert.equal(channel.inFlightCount, 1)
+  assert.equal(channel.own.inFlightCount, 1)
   consumer.finish(message)
   await closed
   assert.equal(channel.stats().depth, 1)

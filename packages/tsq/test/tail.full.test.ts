@@ -56,7 +56,7 @@ test('a closed pipe is a success, and finishes no message', async (t) => {
   const { code, err } = await tsqIntoClosedPipe('tail', 'orders', '--channel=billing', flag)
   assert.equal(code, 0, err)
   assert.doesNotMatch(err, /EPIPE|backlog/)
-  assert.equal(nsqd.broker.find('orders')?.channels.get('billing' as never)?.pendingCount, 3)
+  assert.equal(nsqd.broker.find('orders')?.channels.get('billing' as never)?.own.pendingCount, 3)
 })
 
 test('without a terminal it reports the backlog that its ephemeral channel takes', async (t) => {

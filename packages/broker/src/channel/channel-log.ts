@@ -1,8 +1,10 @@
-// Hot: `finish` runs for every FIN.
+// Hot: `respond` runs for every FIN.
 
 import { type ChannelName, isEphemeralName, MAX_ATTEMPTS } from '@tsq/protocol'
 
-import { type ResponseOutcome, ChannelFull, type RequeueKind } from '../window/outcomes.ts'
+import type { Quota } from './delivery/rate.ts'
+import { type LogOwner, NoChannel } from './log-owner.ts'
+import type { AnyOutcome, AnyResponse } from './responses/verbs.ts'
 import { Backlog } from './sizes/backlog.ts'
 import type { KeyScheduler } from './order/key-scheduler.ts'
 import { SaveState } from '../checkpoint/save-state.ts'
@@ -16,7 +18,6 @@ import { Checkpoints } from './operations/checkpoints.ts'
 import { LogUsage } from './operations/log-usage.ts'
 import type { Wakeups } from './wakeups.ts'
 import { Dispatcher } from './delivery/dispatcher.ts'
-import type { ConsumerChannel } from './consumers/consumer-channel.ts'
 import type { ChannelContext, ChannelHost } from './host.ts'
 import type {
   AdministeredChannel,
@@ -27,38 +28,28 @@ import type {
 import { Scheduling } from './delivery/scheduling.ts'
 import { Settler } from './responses/settler.ts'
 import type { PartTraits } from '../storage/part-kind.ts'
-import type { Counterparts } from './counterparts.ts'
 import type { RemoteConsumers } from './sources/remote.ts'
 import { Responses } from './responses/responses.ts'
 import { Retries } from './responses/retries.ts'
 import { ChannelDepth } from './stats/channel-depth.ts'
-import { LatencyWindow } from './stats/latency-window.ts'
 import { CHANNEL_DEFAULTS, CLIENT_MAX_ATTEMPTS } from '../settings/overrides.ts'
 import type { ChannelValues } from '../settings/table.ts'
-import { type Subscriber, totalInFlight } from './consumers/subscriber.ts'
+import type { Subscriber } from './consumers/subscriber.ts'
 import { makeState } from './make-state.ts'
 import type { ChannelState } from './state.ts'
-import type { ChannelCounts, ChannelStats } from './stats/stats.ts'
-import type { Dispatchable } from '../time/turn.ts'
+import type { ChannelCounts } from './stats/stats.ts'
 import { ChannelWarnings } from './stats/warnings.ts'
 import type { WindowView } from '../window/window.ts'
 
 /**
- * A channel: a cursor in its topic's log, and a window of the unsettled messages behind the cursor.
- * This class connects the components that do the work; see docs/dev/delivery.md.
+ * A channel's position in one log of its topic: a cursor, and a window of the unsettled messages
+ * behind the cursor. This class connects the components that do the work; see docs/dev/delivery.md.
  *
- * Only the topic uses the class as a whole. The checkpointer works with {@link checkpoints},
+ * Consumers reach it through their `Channel`. The checkpointer works with {@link checkpoints},
  * compaction with {@link usage}, operators' commands with {@link admin}, and limits and statistics
  * with {@link depth}.
  */
-export class Channel
-  implements
-    ConsumerChannel,
-    CheckpointedChannel,
-    CompactedChannel,
-    AdministeredChannel,
-    Dispatchable
-{
+export class ChannelLog implements CheckpointedChannel, CompactedChannel, AdministeredChannel {
   readonly name: ChannelName
   readonly isEphemeral: boolean
   /**
@@ -67,31 +58,21 @@ export class Channel
    */
   epoch: number
   isExiting = false
-  isPaused = false
-  /** Whether the channel is scheduled for dispatch at the end of this turn. Only `Turn` sets it. */
-  isDirty = false
+  /** The channel that delivers from this log. Only `Channel` sets it. */
+  channel: LogOwner = new NoChannel(this, false)
   readonly saves = new SaveState()
   readonly checkpoints: Checkpoints
   readonly admin: Administration
   readonly usage: LogUsage
   readonly settler: Settler
-  /** Counts the messages of this channel's own log, without the channels joined to it. */
   readonly depth: ChannelDepth
-  readonly scheduling: Scheduling
   readonly deferral: Deferral
-  readonly subscribers: Subscriber[] = []
-  /**
-   * The consumers on other nodes, if its topic is partitioned and has some. They are not
-   * among {@link subscribers}.
-   */
+  /** The consumers on other nodes that fetch from this log, if there are any. */
   remoteConsumers: RemoteConsumers | undefined
-  /** The effective settings. */
+  /** The channel's settings, as far as they apply to this kind of log. */
   settings: ChannelValues = CHANNEL_DEFAULTS
-  #joined: Counterparts<Channel> | undefined
-  #dispatchTarget: Dispatchable = this
-  #latency: LatencyWindow | undefined
   #leases: Leases | undefined
-  readonly #host: ChannelHost<Channel>
+  readonly #host: ChannelHost<ChannelLog>
   readonly #shared: ChannelContext
   readonly #window: WindowView
   readonly #messages: Messages
@@ -99,28 +80,30 @@ export class Channel
   readonly #counts: ChannelCounts
   readonly #backlog: Backlog
   readonly #expiry: Expiry
+  readonly #scheduling: Scheduling
   readonly #state: ChannelState
   readonly #dispatcher: Dispatcher
-  readonly #retries: Retries<Channel>
+  readonly #retries: Retries<ChannelLog>
   readonly #responses: Responses
   readonly #warnings: ChannelWarnings
 
-  constructor(name: ChannelName, host: ChannelHost<Channel>, shared: ChannelContext, from: number) {
+  constructor(
+    name: ChannelName,
+    host: ChannelHost<ChannelLog>,
+    shared: ChannelContext,
+    from: number,
+  ) {
     this.name = name
     this.isEphemeral = isEphemeralName(name)
     this.epoch = Math.floor(shared.random() * EPOCHS)
     this.#host = host
     this.#shared = shared
-    const { latencyWindowMs } = shared.limits
-    if (latencyWindowMs !== undefined) {
-      this.#latency = new LatencyWindow(shared.clock, latencyWindowMs)
-    }
     const onChanged = (): void => this.checkpoints.markChanged()
     const warn = (text: string): void => host.logger.warn(`channel(${name}): ${text}`)
     const state = makeState(name, host, shared, from, {
       timedOut: (sequence) => this.#timedOut(sequence),
       cameDue: (sequence) => this.#cameDue(sequence),
-      schedule: () => host.channelChanged(this),
+      schedule: () => this.requestTurn(),
       onChanged,
       warn,
     })
@@ -134,15 +117,15 @@ export class Channel
     this.#state = state
     this.checkpoints = new Checkpoints(this, state, shared, () => host.channelUnsaved(this))
     this.#backlog = new Backlog(host, isMemoryBound ? shared.limits.memQueueSize : undefined, state)
-    this.#retries = new Retries<Channel>(this, host, shared, state)
+    this.#retries = new Retries<ChannelLog>(this, host, shared, state)
     this.#responses = new Responses(this, shared, state, this.#retries)
     this.depth = new ChannelDepth(host, state, this.#backlog)
     this.#expiry = new Expiry(shared.clock, state, this.#retries, onChanged)
-    this.scheduling = new Scheduling({ topic: host.name, channel: name }, shared, state, {
+    this.#scheduling = new Scheduling(shared, state, {
       limits: shared.limits,
       expiry: this.#expiry,
       clock: shared.clock,
-      hasConsumers: () => this.subscribers.length > 0 || this.remoteConsumers !== undefined,
+      hasConsumers: () => this.channel.subscribers.length > 0 || this.remoteConsumers !== undefined,
       isWithholding: () => host.isWithholding,
       releasedSequence: () => host.releasedSequence,
       onChanged,
@@ -168,55 +151,19 @@ export class Channel
 
   // ---- Subscribers ----------------------------------------------------------------------------------------------
 
-  subscribe(subscriber: Subscriber): void {
-    const limit = this.#shared.limits.maxChannelConsumers
-    if (limit > 0 && this.subscribers.length >= limit) {
-      throw new ChannelFull(`exceeds limit of ${limit}`)
-    }
-    this.subscribers.push(subscriber)
-    const { holder } = subscriber
-    // An earlier connection of the holder is half open, and its messages would reach nobody.
-    if (holder) for (const earlier of this.leases.subscribe(subscriber, holder)) earlier.close()
-    this.#joined?.subscribe(subscriber)
-  }
-
-  /**
-   * Removes a subscriber and requeues its messages in flight.
-   *
-   * @param inFlight how many messages its connection had in flight, over all joined channels.
-   */
-  unsubscribe(subscriber: Subscriber, inFlight = totalInFlight(subscriber)): void {
-    const at = this.subscribers.indexOf(subscriber)
-    if (at === -1) return
-    this.subscribers.splice(at, 1)
-    this.release(subscriber, inFlight)
-    this.#joined?.unsubscribe(subscriber, inFlight)
-    this.deleteIfAbandoned()
-  }
-
   /**
    * Requeues the messages of a subscriber that has left, except for its leases.
    *
-   * @param inFlight how many messages its connection had in flight, over all joined channels.
+   * @param inFlight how many messages its connection had in flight, from all sources.
    * @param isInterrupted whether it left because an nsqd is stopping. Its deliveries then do not
    *   count as failed.
    */
   release(subscriber: Subscriber, inFlight: number, isInterrupted = this.#host.isStopping): void {
     this.#dispatcher.forget(subscriber)
-    this.scheduling.isolation.forget(subscriber)
+    this.channel.isolation.forget(subscriber)
     this.#leases?.release(subscriber, inFlight, isInterrupted)
     if (subscriber.inFlight > 0) this.#requeueFrom(subscriber, inFlight === 1, isInterrupted)
     this.#messages.forgetOwner(subscriber)
-  }
-
-  /** Deletes an ephemeral channel that has no consumer on any node. */
-  deleteIfAbandoned(): void {
-    if (this.subscribers.length > 0 || !this.isEphemeral || this.isExiting) return
-    // A channel that follows the node's own channel is deleted together with that one.
-    if (this.#joined === undefined && this.#dispatchTarget !== this) return
-    if (this.remoteConsumers !== undefined) return
-    for (const other of this.#joined?.others ?? []) if (other.remoteConsumers !== undefined) return
-    this.#host.channelAbandoned(this)
   }
 
   #requeueFrom(subscriber: Subscriber, wasAlone: boolean, isInterrupted: boolean): void {
@@ -229,20 +176,23 @@ export class Channel
     this.checkpoints.markChanged()
   }
 
+  /** Called when a subscriber may have capacity again. */
   ready(subscriber: Subscriber): void {
     this.#dispatcher.list(subscriber)
-    if (!this.isDirty && this.#dispatcher.hasReady) this.#wakeups.requestTurn()
+    if (!this.channel.isDirty && this.#dispatcher.hasReady) this.#wakeups.requestTurn()
   }
 
-  /**
-   * Offers all subscribers to the dispatcher again. A response in a joined channel may have freed
-   * their capacity.
-   */
-  listReady(): void {
-    for (const subscriber of this.subscribers) this.#dispatcher.list(subscriber)
+  /** Like {@link ready}, but requests no turn, because the caller is about to dispatch. */
+  offer(subscriber: Subscriber): void {
+    this.#dispatcher.list(subscriber)
   }
 
   // ---- Delivery -------------------------------------------------------------------------------------------------
+
+  /** Schedules the channel for dispatch at the end of this turn. */
+  requestTurn(): void {
+    if (!this.channel.isDirty) this.#shared.turn.addChannel(this.channel)
+  }
 
   /** Called when the log has finished reading messages from disk. */
   onDiskRead(): void {
@@ -257,7 +207,7 @@ export class Channel
     } catch (error) {
       // Disconnect the consumers so that they reconnect, instead of waiting for messages that may
       // never come.
-      for (const subscriber of this.subscribers.slice()) subscriber.close()
+      for (const subscriber of this.channel.subscribers.slice()) subscriber.close()
       throw error
     }
   }
@@ -270,7 +220,7 @@ export class Channel
       this.dispatch()
     } finally {
       this.#dispatcher.forget(remote)
-      this.scheduling.isolation.forget(remote)
+      this.channel.isolation.forget(remote)
     }
   }
 
@@ -281,7 +231,7 @@ export class Channel
   get deliverableCount(): number {
     if (this.isPaused || this.isExiting || !this.#host.mayDeliver(this)) return 0
     const released = this.deferral.limit(this.#host.releasedSequence)
-    return this.#dispatcher.countDeliverable(released, this.scheduler, this.scheduling.rate)
+    return this.#dispatcher.countDeliverable(released, this.scheduler, this.channel.throttle?.limit)
   }
 
   get suspectCount(): number {
@@ -295,10 +245,11 @@ export class Channel
     if (this.#expiry.passHeld()) this.#wakeups.requestTurn()
     if (this.#host.mayDeliver(this)) {
       const released = this.deferral.limit(this.#host.releasedSequence)
-      const { keys, rate, isolation } = this.scheduling
+      const { keys } = this.#scheduling
+      const { isPaused, throttle, isolation } = this.channel
       this.#expiry.passUnread(released)
       keys?.beforeDelivery(released)
-      if (!this.isPaused) this.#dispatcher.run(released, keys, rate, isolation)
+      if (!isPaused) this.#dispatcher.run(released, keys, throttle?.limit, isolation)
       if (keys?.afterDelivery() === true && this.#dispatcher.hasReady) this.#wakeups.requestTurn()
       if (keys?.isFull === true) this.#warnings.indexIsFull()
       if (this.settings.priorities) this.#warnings.checkPriorities(keys!.index.invalidPriorities)
@@ -314,36 +265,36 @@ export class Channel
       this.checkpoints.markChanged()
       this.#wakeups.requestTurn()
     }
-    if (this.checkpoints.mustSaveNow(this.scheduling.isolation.isActive)) this.#host.saveNow(this)
+    if (this.checkpoints.mustSaveNow(this.channel.isolation.isActive)) this.#host.saveNow(this)
   }
 
   // ---- Responses ------------------------------------------------------------------------------------------------
 
-  finish(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome {
-    const other = this.#joined?.finish(subscriber, source, offset)
-    if (other === 'done') return other
-    const outcome = this.#responses.finish(subscriber, source, offset)
-    return outcome === 'done' ? outcome : (other ?? outcome)
-  }
-
-  requeue(
-    subscriber: Subscriber,
+  /** Applies a response if this log has its message. See `Channel.respond`. */
+  respond(
+    by: Subscriber | undefined,
     source: Buffer,
     offset: number,
-    delayMs: number,
-    kind: RequeueKind = 'failed',
-  ): ResponseOutcome {
-    const other = this.#joined?.requeue(subscriber, source, offset, delayMs, kind)
-    if (other === 'done') return other
-    const outcome = this.#responses.requeue(subscriber, source, offset, delayMs, kind)
-    return outcome === 'done' ? outcome : (other ?? outcome)
-  }
-
-  touch(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome {
-    const other = this.#joined?.touch(subscriber, source, offset)
-    if (other === 'done') return other
-    const outcome = this.#responses.touch(subscriber, source, offset)
-    return outcome === 'done' ? outcome : (other ?? outcome)
+    response: AnyResponse,
+  ): AnyOutcome {
+    switch (response.verb) {
+      case 'finish':
+        return by === undefined ? 'not in flight' : this.#responses.finish(by, source, offset)
+      case 'requeue':
+        if (by === undefined) return 'not in flight'
+        return this.#responses.requeue(by, source, offset, response.delayMs, response.how)
+      case 'touch':
+        return by === undefined ? 'not in flight' : this.#responses.touch(by, source, offset)
+      case 'finish lease':
+        return this.leases.finish(source, offset)
+      case 'requeue lease':
+        return this.leases.requeue(source, offset, response.delayMs, response.how)
+      case 'renew lease':
+        if (by === undefined) return this.leases.renewFor(source, offset, response.renewer)
+        return this.leases.renew(source, offset, by)
+      case 'check lease':
+        return this.leases.check(source, offset)
+    }
   }
 
   /** Undoes a delivery that never reached its consumer. */
@@ -351,7 +302,7 @@ export class Channel
     this.#responses.takeBack(subscriber, source, offset)
   }
 
-  /** The leases of this channel's own log. A channel that has no holders never creates them. */
+  /** The leases of this log. They are created at the first use, so plain consumers cost nothing. */
   get leases(): Leases {
     this.#leases ??= new Leases(this, this.#host, this.#shared, this.#state, {
       responses: this.#responses,
@@ -363,60 +314,6 @@ export class Channel
   /** How many of the messages in flight are leased. */
   get leasedCount(): number {
     return this.#leases?.count ?? 0
-  }
-
-  // ---- Joining --------------------------------------------------------------------------------------------------
-
-  /**
-   * Channels of the topic's other logs that deliver to the same subscribers; undefined if there are
-   * none.
-   */
-  get joined(): Counterparts<Channel> | undefined {
-    return this.#joined
-  }
-
-  /**
-   * The object that the turn calls to dispatch this channel: the channel itself, or its
-   * `JoinedChannel`.
-   */
-  get dispatchTarget(): Dispatchable {
-    return this.#dispatchTarget
-  }
-
-  /** The recent times from publish to FIN; undefined if latency statistics are disabled. */
-  get latency(): LatencyWindow | undefined {
-    return this.#latency
-  }
-
-  /** Links the node's own channel to the channels of the same name in the topic's other logs. */
-  setJoined(joined: Counterparts<Channel> | undefined): void {
-    this.#joined = joined
-    this.#dispatchTarget = joined ?? this
-  }
-
-  /**
-   * Makes this channel, which belongs to an adopted log or a partition, follow the node's own
-   * channel. The two then share their dispatch, latency statistics, settings and rate limit. Call
-   * it again whenever the settings change.
-   */
-  follow(own: Channel): void {
-    this.#dispatchTarget = own.#dispatchTarget
-    this.#latency = own.#latency
-    this.scheduling.isolation = own.scheduling.isolation
-    const { maxDepth } = this.traits.dropsAtMaxDepth ? own.settings : CHANNEL_DEFAULTS
-    this.apply({ ...own.settings, rate: 0, holdUntilMs: 0, maxDepth }, own)
-    this.scheduling.rate = own.scheduling.rate
-  }
-
-  /**
-   * Stops following the node's own channel, and requeues the messages in flight. This channel's
-   * counters are added to those of `own`, so that the totals never decrease.
-   */
-  unfollow(own: Channel, proxies: Iterable<Subscriber>): void {
-    this.#dispatchTarget = this
-    this.remoteConsumers?.close()
-    for (const proxy of proxies) this.unsubscribe(proxy)
-    own.#counts.add(this.#counts)
   }
 
   // ---- Time -----------------------------------------------------------------------------------------------------
@@ -440,13 +337,17 @@ export class Channel
 
   #onEmptied(): void {
     this.#retries.clear()
-    for (const subscriber of this.subscribers) this.ready(subscriber)
+    for (const subscriber of this.channel.subscribers) this.channel.ready(subscriber)
   }
 
   /**
-   * Applies new effective settings. They are cached here so that the hot path never resolves them.
+   * Applies the channel's settings. They are cached here so that the hot path never resolves them.
+   *
+   * @param keySeed the seed with which the channel's other logs hash their keys, if any.
    */
-  apply(settings: ChannelValues, own?: Channel): void {
+  apply(given: ChannelValues, keySeed?: number): void {
+    const { maxDepth } = CHANNEL_DEFAULTS
+    const settings = this.traits.dropsAtMaxDepth ? given : { ...given, maxDepth }
     this.settings = settings
     // Damaged settings may have lost a `max_attempts`. Cap the attempts that clients see, so that
     // they do not discard a message that would have been dead-lettered.
@@ -455,29 +356,37 @@ export class Channel
     this.#expiry.apply(settings)
     // The backlog may exceed the new limit.
     if (this.#backlog.apply(settings)) this.#wakeups.requestTurn()
-    this.scheduling.apply(settings, own === undefined ? undefined : own.scheduling)
-    this.#joined?.applySettings()
+    this.#scheduling.apply(settings, keySeed)
   }
 
-  setPaused(isPaused: boolean): void {
-    this.isPaused = isPaused
+  get isPaused(): boolean {
+    return this.channel.isPaused
+  }
+
+  /** The channel's quota, if its usage is stored with this log. */
+  get quota(): Quota | undefined {
+    return this.traits.recordsQuotas ? this.channel.throttle?.quota : undefined
+  }
+
+  /** Called when `hold_until` has been set to a time in the future. */
+  onTimedPause(): void {
+    this.#state.redelivery.beginHold()
+  }
+
+  onPauseChanged(): void {
     this.checkpoints.markChanged()
     this.#wakeups.requestTurn()
   }
 
-  /** Shuts down a deleted channel: stops its timers and closes its subscribers. */
+  /** Called when the log is deleted or closed. Stops its timers and disconnects its consumers. */
   exit(): void {
     this.isExiting = true
     this.remoteConsumers?.close()
     this.#state.times.stop()
     this.#state.dueTimes.stop()
-    this.scheduling.stop()
+    this.#scheduling.stop()
     this.#retries.stop()
-    for (const subscriber of this.subscribers.slice()) subscriber.close()
-  }
-
-  get maxDelayMs(): number {
-    return this.#host.maxDelayMs
+    for (const subscriber of this.channel.subscribers.slice()) subscriber.close()
   }
 
   get traits(): PartTraits {
@@ -486,7 +395,7 @@ export class Channel
 
   /** The key scheduler; undefined without `order_by`, `fair_by` and `priorities`. */
   get scheduler(): KeyScheduler | undefined {
-    return this.scheduling.keys
+    return this.#scheduling.keys
   }
 
   /** The key scheduler if it keeps each key in order; undefined without `order_by`. */
@@ -540,11 +449,5 @@ export class Channel
    */
   get isLargestUnknown(): boolean {
     return this.#backlog.isLargestUnknown(this.scheduler)
-  }
-
-  /** The statistics of this channel together with the channels joined to it. */
-  stats(): ChannelStats {
-    const own = this.depth.stats()
-    return this.#joined?.addStatsTo(own) ?? own
   }
 }

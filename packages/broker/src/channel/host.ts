@@ -1,7 +1,8 @@
-import type { TopicName } from '@tsq/protocol'
+import type { ChannelName, TopicName } from '@tsq/protocol'
 
 import type { Alarms } from '../time/alarms.ts'
 import type { Clock } from '../time/clock.ts'
+import type { Turn } from '../time/turn.ts'
 import type { DeadLetterTopic } from './dead/dead-letters.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Leadership } from '../storage/leadership.ts'
@@ -11,7 +12,14 @@ import type { Logger } from '../base/logger.ts'
 import type { PermitSource } from './delivery/cluster-rate.ts'
 import type { IndexMemory } from './order/index-memory.ts'
 
-/** What a channel of type `C` needs of its topic part. */
+/** What a `Channel` needs of its topic. */
+export interface ChannelTopic {
+  readonly name: TopicName
+  readonly own: { readonly maxDelayMs: number }
+  deleteChannel(name: ChannelName): boolean
+}
+
+/** What a `ChannelLog`, here `C`, needs of its topic part. */
 export interface ChannelHost<C> {
   readonly name: TopicName
   readonly log: TopicLog
@@ -29,20 +37,14 @@ export interface ChannelHost<C> {
   /** Set for a partition. */
   readonly leadership: Leadership | undefined
   readonly traits: PartTraits
-  /** `max_delay`. */
-  readonly maxDelayMs: number
   /** False without a lease, and during a handover. */
   mayDeliver(channel: C): boolean
-  /** The channel has messages to deliver, or a subscriber that can take some. */
-  channelChanged(channel: C): void
   /** The channel has changed since its last checkpoint. */
   channelUnsaved(channel: C): void
   /** The channel waits for its next checkpoint. */
   channelAwaitsSave(channel: C): void
   /** Writes the channel's checkpoint before returning. */
   saveNow(channel: C): void
-  /** The last subscriber of an ephemeral channel left. */
-  channelAbandoned(channel: C): void
   /** The channel's dead-letter topic. @throws {PublishFailure} */
   deadTopic(channel: C): DeadLetterTopic
   readonly logger: Logger
@@ -53,6 +55,7 @@ export interface ChannelContext {
   readonly clock: Clock
   readonly random: () => number
   readonly alarms: Alarms
+  readonly turn: Turn
   readonly limits: ChannelLimits
 }
 

@@ -5,8 +5,8 @@ import type { ChannelName } from '@tsq/protocol'
 import type { SaveState } from '../checkpoint/save-state.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { WindowView } from '../window/window.ts'
+import type { Quota } from './delivery/rate.ts'
 import type { Redelivery } from './delivery/redelivery.ts'
-import type { Scheduling } from './delivery/scheduling.ts'
 import type { Administration } from './operations/administration.ts'
 import type { Checkpoints } from './operations/checkpoints.ts'
 import type { LogUsage } from './operations/log-usage.ts'
@@ -51,7 +51,7 @@ export interface ObservedChannel {
 
 /** Reads a channel's state and records how far it is saved. It changes no message. */
 export interface CheckpointedChannel extends ObservedChannel {
-  readonly scheduling: Pick<Scheduling, 'quota'>
+  readonly quota: Quota | undefined
   readonly admin: Pick<Administration, 'history'>
   readonly isPaused: boolean
   readonly saves: SaveState

@@ -2,7 +2,7 @@ import { type ChannelName, frameBytesAt } from '@tsq/protocol'
 
 import { KEPT } from '../base/dead-letter-names.ts'
 import { SETTLED } from '../window/cells.ts'
-import type { Channel } from '../channel/channel-log.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
 import { PAGE_SPAN } from '../window/straggler-page.ts'
 import { releaseDeadId } from '../topic/cancelling.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
@@ -44,7 +44,7 @@ export interface Taken {
 
 /** A dead letter that is being removed from the queue. */
 interface Claimed {
-  readonly kept: Channel
+  readonly kept: ChannelLog
   readonly dead: TopicPart
   readonly sequence: number
 }
@@ -309,7 +309,7 @@ function lastOf(
 /** Visits each waiting dead letter from `from` on, oldest first, until a callback returns false. */
 function* eachWaiting(
   dead: TopicPart,
-  kept: Channel,
+  kept: ChannelLog,
   from: number,
   onReadError: (error: Error) => boolean,
   predicate: (sequence: number, frame: FoundFrame) => boolean,
@@ -370,7 +370,7 @@ function settled({ intake, sequence }: Returned): Promise<void> {
 function* takeInSteps(letters: readonly Claimed[], isDone: boolean): Steps<number> {
   let count = 0
   for (let start = 0; start < letters.length; start += STEP) {
-    const byChannel = new Map<Channel, number[]>()
+    const byChannel = new Map<ChannelLog, number[]>()
     for (const { kept, sequence } of letters.slice(start, start + STEP)) {
       const sequences = byChannel.get(kept)
       if (sequences === undefined) byChannel.set(kept, [sequence])
@@ -388,7 +388,7 @@ function* takeInSteps(letters: readonly Claimed[], isDone: boolean): Steps<numbe
 /** Waits for checkpoints started after this call. */
 async function allSaved(letters: readonly Claimed[]): Promise<void> {
   const channels = new Map(letters.map(({ kept, dead }) => [kept, dead]))
-  const save = (kept: Channel, dead: TopicPart): Promise<void> =>
+  const save = (kept: ChannelLog, dead: TopicPart): Promise<void> =>
     new Promise((resolve) => {
       kept.checkpoints.onceDurable(resolve)
       // A million letters take hundreds of requests, which must not each wait for the next round.

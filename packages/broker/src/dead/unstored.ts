@@ -2,7 +2,7 @@
 
 import type { ChannelName } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel-log.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
 import { LogReader } from '../log/reading/log-reader.ts'
 import { checkRoomToReturn } from '../publishing/max-depth.ts'
 import { PublishFailure, TopicFull } from '../log/outcomes.ts'
@@ -61,7 +61,7 @@ export async function returnFailed(
   }
   const waiting = countUnstored(topic, name, choice)
   // The stored ones are older, but are now at the end of the log, so these would overtake them.
-  const mustWait = stored.count > 0 && topic.channels.get(name)?.order !== undefined
+  const mustWait = stored.count > 0 && topic.channels.get(name)?.own.order !== undefined
   if (waiting > 0 && mustWait) return { ...stored, unstored: waiting }
   const inPlace =
     waiting > 0 ? await run(returnInPlace(topic, name, limit - stored.count)) : { count: 0 }
@@ -95,7 +95,7 @@ function* returnInPlace(
 }
 
 /** The oldest ones that would be delivered. A message keeps its TTL, so an expired one would be discarded without a dead letter. */
-function* chooseUnexpired(channel: Channel, limit: number): Steps<Set<number>> {
+function* chooseUnexpired(channel: ChannelLog, limit: number): Steps<Set<number>> {
   const chosen = new Set<number>()
   const reader = new LogReader(channel.view().log, Infinity)
   let steps = 0

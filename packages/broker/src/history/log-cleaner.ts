@@ -1,4 +1,4 @@
-import type { Channel } from '../channel/channel-log.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
 import { ListedSegments } from '../part/listed-segments.ts'
 import type { Hold } from '../channel/dead/dead-letters.ts'
 import type { SegmentView } from '../log/readable-log.ts'
@@ -13,7 +13,7 @@ interface CleanerHost {
   readonly log: TopicLog
   readonly retention: Retention
   readonly moves: Moves
-  readonly channels: ReadonlyMap<string, Channel>
+  readonly channels: ReadonlyMap<string, ChannelLog>
   /** Dead letters in this log that must not be deleted yet. */
   readonly deadLetterHolds: Iterable<Hold>
   /** Messages from here on have not been released to channels. */

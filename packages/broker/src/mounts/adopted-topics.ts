@@ -183,7 +183,7 @@ export class AdoptedTopics extends MountedDataPath {
 function unsettledIn(topic: TopicPart): number {
   let count = topic.stats().depth
   for (const channel of topic.channels.values()) {
-    const { depth, inFlightCount, deferredCount } = channel.stats()
+    const { depth, inFlightCount, deferredCount } = channel.depth.stats()
     count += depth + inFlightCount + deferredCount
   }
   return count

@@ -1,6 +1,5 @@
 // Hot: `committed` runs in every turn in which something was published.
 
-import type { Channel } from '../channel/channel-log.ts'
 import { endOfExpired } from '../channel/delivery/expiry.ts'
 import { UnreadBytes } from '../channel/sizes/unread-bytes.ts'
 import { keyUsageUnitOf } from '../settings/table.ts'
@@ -9,7 +8,6 @@ import { UnreleasedLimit } from './unreleased-limit.ts'
 
 interface FanoutPart extends PartState {
   readonly hasMaxDepth: boolean
-  channelChanged(channel: Channel): void
   deleteUnneeded(): void
 }
 
@@ -107,7 +105,7 @@ export class Fanout {
       for (const [sequence, dueMs] of deferred) {
         if (log.exists(sequence)) channel.deferral.register(sequence, dueMs)
       }
-      this.#part.channelChanged(channel)
+      channel.requestTurn()
       if (channel.cursor < log.tailSequence) continue
       cursor = Math.min(cursor, channel.usage.firstUndelivered(log.tailSequence))
     }
@@ -159,7 +157,7 @@ export class Fanout {
     for (const channel of this.#part.channels.values()) {
       channel.deferral.scanReleased(from, sequence)
       channel.deferral.continueScan(sequence)
-      this.#part.channelChanged(channel)
+      channel.requestTurn()
     }
   }
 

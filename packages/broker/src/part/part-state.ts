@@ -1,18 +1,19 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel-log.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Marks } from '../storage/marks.ts'
 import type { TopicSettings } from '../settings/topic-settings.ts'
-import type { PartTraits } from '../storage/part-kind.ts'
+import type { PartKind, PartTraits } from '../storage/part-kind.ts'
 
 /**
  * The state of a topic part that its components read. They import this interface instead of
  * `TopicPart`, which imports them.
  */
-export interface PartState<C = Channel> {
+export interface PartState<C = ChannelLog> {
   readonly name: TopicName
+  readonly kind: PartKind
   readonly traits: PartTraits
   readonly isEphemeral: boolean
   readonly log: TopicLog

@@ -1,19 +1,16 @@
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel-log.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
 import { readCheckpoint } from '../checkpoint/format/reading.ts'
 import type { TopicSaver } from './topic-saver.ts'
 import type { TopicFolder } from '../storage/topic-folder.ts'
 import type { Fanout } from './fanout.ts'
-import type { PartKind } from '../storage/part-kind.ts'
 import type { PartState } from './part-state.ts'
 
 interface RestoredPart extends PartState {
-  readonly kind: PartKind
   readonly idPrefixes: number[]
   readonly fanout: Fanout
   readonly saver: TopicSaver
-  channelChanged(channel: Channel): void
 }
 
 /**
@@ -26,7 +23,7 @@ export function restorePart(
   part: RestoredPart,
   folder: TopicFolder,
   uncleanStops: number,
-  make: (name: ChannelName) => Channel,
+  make: (name: ChannelName) => ChannelLog,
 ): void {
   const { log, idPrefixes } = part
   const { state } = folder
@@ -44,16 +41,14 @@ export function restorePart(
   for (const prefix of folder.isStateLost ? log.readIdPrefixes() : state.idPrefixes) {
     if (prefix !== ownPrefix) idPrefixes.push(prefix)
   }
-  const restored: Channel[] = []
+  const restored: ChannelLog[] = []
   let released = Math.max(state.releasedSequence, log.firstSequence)
   for (const [text, content] of folder.readChannels()) {
     const name = parseChannelName(text)
     if (name === undefined) continue
     const checkpoint = content && readCheckpoint(content)
     const channel = make(name)
-    channel.scheduling.quota?.restore(
-      state.quotas?.find((one) => one.channel === name)?.usage ?? [],
-    )
+    channel.quota?.restore(state.quotas?.find((one) => one.channel === name)?.usage ?? [])
     const replay = state.replays?.find((one) => one.channel === name)
     channel.admin.history.sequences.addSorted(replay?.history ?? [])
     if (checkpoint === undefined) {
@@ -89,7 +84,7 @@ export function restorePart(
     // The node's own part opens at startup, when no client waits, so it can scan at once and report
     // exact statistics. Other parts open while clients are served.
     if (part.kind === 'own') channel.admin.scanBelow(Infinity)
-    part.channelChanged(channel)
+    channel.requestTurn()
   }
   const isNewPrefix = !state.idPrefixes.includes(ownPrefix!)
   if (isNewPrefix || hasLostMarked || restored.length !== state.channels.length)

@@ -13,12 +13,10 @@ import { isSmall, writeChannel } from './channel-writer.ts'
 import type { SaveState } from '../checkpoint/save-state.ts'
 import { SaveWaiters } from '../checkpoint/save-waiters.ts'
 import type { Moves } from '../storage/moves.ts'
-import type { PartKind } from '../storage/part-kind.ts'
 import type { PartState } from './part-state.ts'
 import type { TopicFolder } from '../storage/topic-folder.ts'
 
 interface SavedPart extends PartState<CheckpointedChannel> {
-  readonly kind: PartKind
   readonly isReplicated: boolean
   readonly isExiting: boolean
   readonly moves: Moves
@@ -256,7 +254,7 @@ export class TopicSaver {
     } else {
       this.#topic.channelUnsaved(channel)
     }
-    const isQuotaUsed = channel.scheduling.quota?.isUnsaved === true
+    const isQuotaUsed = channel.quota?.isUnsaved === true
     if (isQuotaUsed || (this.#hasUnlistedChannel && !mustBeDurable)) this.saveState()
     channel.trim()
   }
@@ -387,8 +385,8 @@ export class TopicSaver {
     this.#folder?.writeState(this.#state())
     this.unsaved.delete(STATE)
     this.#hasUnlistedChannel = false
-    for (const { scheduling } of this.#topic.channels.values()) {
-      if (scheduling.quota) scheduling.quota.isUnsaved = false
+    for (const { quota } of this.#topic.channels.values()) {
+      if (quota) quota.isUnsaved = false
     }
     this.#stateWaiters.end()
   }
@@ -406,9 +404,8 @@ export class TopicSaver {
     const quotas = []
     const replays = []
     // Deleting each of thousands of channels comes here, so the usual channel allocates nothing.
-    for (const { name, scheduling, admin } of channels.values()) {
-      if (scheduling.quota !== undefined)
-        quotas.push({ channel: name, usage: scheduling.quota.usage })
+    for (const { name, quota, admin } of channels.values()) {
+      if (quota !== undefined) quotas.push({ channel: name, usage: quota.usage })
       if (admin.history.sequences.isEmpty) continue
       const history = admin.history.ranges
       if (history.length > 0) replays.push({ channel: name, history })

@@ -1,9 +1,9 @@
 // Lists the keys of a channel that have the most messages waiting. Reads only, and costs nothing until it is asked.
 
+import type { Channel } from '../channel/channel.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import { LogReader } from '../log/reading/log-reader.ts'
 import type { Steps } from '../base/steps.ts'
-import type { Channel } from '../channel/channel-log.ts'
 import { TimeHeap } from '../channel/queues.ts'
 import type { KeyIndex } from '../channel/order/index/key-index.ts'
 import type { KeyHash } from '../channel/order/index/key-records.ts'
@@ -31,7 +31,7 @@ interface KeyedLog {
  * channels too, and lists a key only if it is among the largest in one of them.
  */
 export function* largestKeys(own: Channel, limit: number): Steps<KeyBacklog[]> {
-  const logs = [own, ...(own.joined?.others ?? [])].flatMap((channel) =>
+  const logs = own.logs.flatMap((channel) =>
     channel.scheduler === undefined
       ? []
       : { index: channel.scheduler.index, log: channel.view().log },

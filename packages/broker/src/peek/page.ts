@@ -3,7 +3,7 @@
 
 import { frameBytesAt } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel-log.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
 import type { ChannelView } from '../channel/interfaces.ts'
 import { DEFERRED, DUE, HELD, IN_FLIGHT, SETTLED, WAITING } from '../window/cells.ts'
 import { DeadLetterFilter, type Where } from './filter.ts'
@@ -63,7 +63,7 @@ export interface LogPage {
 /** Lists up to `limit` messages from each log of a topic. @throws if a read fails. */
 export function* listPages(
   topic: Topic,
-  name: Channel['name'],
+  name: ChannelLog['name'],
   query: PageQuery,
 ): Steps<LogPage[]> {
   const parts = topic.partsOldestFirst
@@ -79,7 +79,7 @@ export function* listPages(
 /** One request's search of one log. The channel keeps running between its steps. */
 class LogSearch {
   readonly #part: TopicPart
-  readonly #channel: Channel
+  readonly #channel: ChannelLog
   readonly #view: ChannelView
   readonly #query: PageQuery
   readonly #reader: LogReader
@@ -90,7 +90,7 @@ class LogSearch {
   #work = 0
   #lastRead = 0
 
-  constructor(part: TopicPart, channel: Channel, query: PageQuery) {
+  constructor(part: TopicPart, channel: ChannelLog, query: PageQuery) {
     this.#part = part
     this.#channel = channel
     this.#view = channel.view()

@@ -10,7 +10,6 @@ export const MAX_RECORDED = 20_000
 
 interface EmptiedPart extends TrackedPart {
   readonly intake: Intake
-  readonly kind: string
 }
 
 /** Calls `empty`, and frees the ids of the messages that were waiting before and are gone after. */

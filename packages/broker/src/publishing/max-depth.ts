@@ -5,7 +5,7 @@ import {
   MESSAGE_BODY_OFFSET,
 } from '@tsq/protocol'
 
-import type { Channel } from '../channel/channel-log.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
 import { type ResolvedPosition, previewSeek } from '../history/positions.ts'
 import { BATCH_HEADER_BYTES } from '../log/batch.ts'
 import type { TopicLog } from '../log/topic-log.ts'
@@ -104,7 +104,12 @@ export function refuseWhenFull(topic: LimitedPart): void {
     refuse(`${topic.name}/${channel.name}`, channel.settings, waiting, channel)
   }
 
-  function refuse(where: string, limits: ChannelValues, messages: number, channel?: Channel): void {
+  function refuse(
+    where: string,
+    limits: ChannelValues,
+    messages: number,
+    channel?: ChannelLog,
+  ): void {
     const { maxDepth, whenFull } = limits
     if (whenFull !== 'refuse' && channel?.isLargestUnknown !== true) return
     let bytes = 0

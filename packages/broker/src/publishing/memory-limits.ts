@@ -30,18 +30,22 @@ export class MemoryLimits {
     this.#logger = logger
   }
 
-  /** @throws {TopicFull} if a channel of the topic has reached `--max-deferred`. */
-  checkDeferred({ name, channels }: PartState): void {
+  /**
+   * Each partition has the limit to itself. The node's own log shares it with all others.
+   *
+   * @throws {TopicFull} if a channel of the topic has reached `--max-deferred`.
+   */
+  checkDeferred({ name, kind, channels }: PartState): void {
     const max = this.#options.maxDeferred
-    for (const channel of channels.values()) {
-      const { deferredCount } = channel.stats()
+    for (const log of channels.values()) {
+      const { deferredCount } = kind === 'own' ? log.channel.stats() : log.depth.stats()
       if (deferredCount < (max || MANY_DEFERRED)) continue
-      const where = `${name}/${channel.name}`
+      const where = `${name}/${log.name}`
       if (max > 0) {
         throw new TopicFull(`${where} is full: ${deferredCount} deferred, --max-deferred is ${max}`)
       }
-      if (this.#loggedChannels.has(channel)) continue
-      this.#loggedChannels.add(channel)
+      if (this.#loggedChannels.has(log)) continue
+      this.#loggedChannels.add(log)
       this.#logger.warn(
         `${where} has ${deferredCount} deferred messages, which take about 30 bytes of memory each; set --max-deferred to refuse more`,
       )

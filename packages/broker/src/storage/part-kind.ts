@@ -14,6 +14,8 @@ export interface PartTraits {
   readonly appliesTopicSettings: boolean
   /** Whether `topic.json` repeats the retention settings, in case `settings.json` is lost. */
   readonly recordsRetention: boolean
+  /** Whether `topic.json` stores how much of its `rate` quota each channel has used. */
+  readonly recordsQuotas: boolean
   /** Whether `max_depth` may drop the part's messages. */
   readonly dropsAtMaxDepth: boolean
   /**
@@ -46,6 +48,7 @@ export const PART_TRAITS: Readonly<Record<PartKind, PartTraits>> = {
   own: {
     appliesTopicSettings: true,
     recordsRetention: true,
+    recordsQuotas: true,
     dropsAtMaxDepth: true,
     precedesOwn: false,
     keepsIdPrefix: false,
@@ -57,6 +60,7 @@ export const PART_TRAITS: Readonly<Record<PartKind, PartTraits>> = {
   adopted: {
     appliesTopicSettings: false,
     recordsRetention: false,
+    recordsQuotas: false,
     dropsAtMaxDepth: false,
     precedesOwn: true,
     keepsIdPrefix: false,
@@ -68,6 +72,7 @@ export const PART_TRAITS: Readonly<Record<PartKind, PartTraits>> = {
   partition: {
     appliesTopicSettings: true,
     recordsRetention: false,
+    recordsQuotas: false,
     dropsAtMaxDepth: true,
     precedesOwn: false,
     keepsIdPrefix: true,

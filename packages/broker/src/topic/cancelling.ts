@@ -6,7 +6,7 @@ import { PublishFailure, whenStored } from '../log/outcomes.ts'
 import type { TopicPart } from './part.ts'
 import type { Topic } from './topic.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
-import type { Channel } from '../channel/channel-log.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
 
 export interface Cancelled {
   /** The channels that will not deliver or redeliver it. */
@@ -86,7 +86,7 @@ export async function releaseDeadId(
   }
 }
 
-function saved(owner: TopicPart, channels: readonly Channel[]): Promise<unknown> {
+function saved(owner: TopicPart, channels: readonly ChannelLog[]): Promise<unknown> {
   const all = channels.map(
     (channel) => new Promise<void>((resolve) => channel.checkpoints.onceDurable(resolve)),
   )

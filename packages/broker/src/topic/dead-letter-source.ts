@@ -1,5 +1,5 @@
 import { DEAD, deadTopicName } from '../base/dead-letter-names.ts'
-import type { Channel } from '../channel/channel-log.ts'
+import type { Channel } from '../channel/channel.ts'
 import type { Topic } from './topic.ts'
 import { NO_DEAD_LIMITS } from '../settings/dead-limits.ts'
 

@@ -38,7 +38,5 @@ export interface PartHost extends IntakeHost {
    * @throws {PublishFailure}
    */
   deadTopic(name: TopicName, idPrefix: number): DeadLetterTopic
-  /** Deletes a topic. Called when an ephemeral one loses its last channel. */
-  delete(name: TopicName): void
   readonly logger: Logger
 }

@@ -3,11 +3,12 @@
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import { deadTopicName } from '../base/dead-letter-names.ts'
+import type { Channel } from '../channel/channel.ts'
 import { TopicSaver } from '../part/topic-saver.ts'
 import { ownIdPrefix } from '../storage/id-ranges.ts'
 import type { TopicReplica } from '../log/replicator.ts'
-import { Channel } from '../channel/channel-log.ts'
-import type { ChannelHost } from '../channel/host.ts'
+import { ChannelLog } from '../channel/channel-log.ts'
+import type { ChannelContext, ChannelHost } from '../channel/host.ts'
 import { Intake } from '../publishing/intake.ts'
 import { Marks } from '../storage/marks.ts'
 import type { DeadLetterTopic, Hold } from '../channel/dead/dead-letters.ts'
@@ -32,15 +33,13 @@ import type { PartState } from '../part/part-state.ts'
 import { restorePart } from '../part/restore.ts'
 import { type Logger, PrefixedLogger } from '../base/logger.ts'
 
-/**
- * The topic that a node's own part belongs to. The part creates and deletes channels through it, so
- * that the change reaches all parts.
- */
+/** The topic that a node's own part belongs to. */
 export interface PartOwner {
+  readonly channels: ReadonlyMap<ChannelName, Channel>
+  /** Creates a channel in all parts unless it exists. */
   channel(name: ChannelName): Channel
-  deleteChannel(name: ChannelName): boolean
-  channelCreated(channel: Channel): void
-  channelDeleted(channel: Channel): void
+  /** Creates the `Channel` for a log that the part has just created, or is restoring. */
+  openChannel(log: ChannelLog, context: ChannelContext): void
   list(): void
 }
 
@@ -48,7 +47,7 @@ export interface PartOwner {
  * One log of a topic, with each channel's position in it. The log of an ephemeral topic is in
  * memory only. `Topic` documents the operations and applies them to all parts.
  */
-export class TopicPart implements PartState, ChannelHost<Channel> {
+export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   readonly name: TopicName
   readonly kind: PartKind
   readonly traits: PartTraits
@@ -80,7 +79,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   readonly suspensions = new Set<object>()
   /** Dead letters and replacements in this log that must not be deleted yet. */
   readonly deadLetterHolds = new Set<Hold>()
-  readonly channels = new Map<ChannelName, Channel>()
+  readonly channels = new Map<ChannelName, ChannelLog>()
   isExiting = false
   /** Whether `max_depth` is set for the topic or a channel. */
   hasMaxDepth = false
@@ -171,7 +170,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     if (folder !== undefined) {
       this.fanout.isPaused = folder.state.isPaused
       this.retention.deletedUntilMs = folder.state.deletedUntilMs ?? 0
-      const make = (channel: ChannelName): Channel => this.#makeChannel(channel, 0)
+      const make = (channel: ChannelName): ChannelLog => this.#makeChannel(channel, 0)
       restorePart(this, folder, uncleanStops, make)
     }
     this.#apply(this.settings.forTopic())
@@ -265,7 +264,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   // ---- Channels -------------------------------------------------------------------------------------------------
 
-  channel(name: ChannelName, start?: ResolvedPosition): Channel {
+  channel(name: ChannelName, start?: ResolvedPosition): ChannelLog {
     const known = this.channels.get(name)
     if (known !== undefined) return known
     const createdAt = this.releasedSequence
@@ -276,7 +275,6 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     const channel = this.#makeChannel(name, this.releasedSequence)
     channel.checkpoints.isUnsaved = true
     channel.admin.history.createdAt = createdAt
-    this.#owner?.channelCreated(channel)
     this.logger.info(`new channel(${name})`)
     this.fanout.releaseAll()
     // Move the channel before its first save, because nothing would repeat the seek after a crash.
@@ -304,18 +302,21 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     owner.channel(name)
   }
 
-  #makeChannel(name: ChannelName, from: number): Channel {
-    const { clock, random, alarms, channelLimits } = this.#host
-    const channel = new Channel(
-      name,
-      this,
-      { clock, random, alarms, limits: channelLimits },
-      Math.max(from, this.log.firstSequence),
-    )
-    channel.apply(this.settings.forChannel(name))
+  #makeChannel(name: ChannelName, from: number): ChannelLog {
+    const { clock, random, alarms, turn, channelLimits } = this.#host
+    const context = { clock, random, alarms, turn, limits: channelLimits }
+    const channel = new ChannelLog(name, this, context, Math.max(from, this.log.firstSequence))
+    this.#owner?.openChannel(channel, context)
+    this.#applyChannelSettings(channel)
     this.channels.set(name, channel)
     this.applyTtl()
     return channel
+  }
+
+  /** The settings of the node's own part are those of the topic, and so go to the whole channel. */
+  #applyChannelSettings(log: ChannelLog): void {
+    const target = this.#owner?.channels.get(log.name) ?? log
+    target.apply(this.settings.forChannel(log.name))
   }
 
   deleteChannel(name: ChannelName): boolean {
@@ -329,12 +330,10 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     channel.exit()
     if (this.settings.forget(name)) this.saver.saveSettings()
     this.#host.checkpointer.drop(channel)
-    this.#owner?.channelDeleted(channel)
     if (!channel.isEphemeral) this.saver.removeChannel(channel)
     this.applyTtl()
     this.logger.info(`deleting channel(${name})`)
     this.deleteUnneeded()
-    if (this.channels.size === 0 && this.isEphemeral) this.#host.delete(this.name)
     return true
   }
 
@@ -344,25 +343,16 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     return false
   }
 
-  channelChanged(channel: Channel): void {
-    if (!channel.dispatchTarget.isDirty) this.#host.turn.addChannel(channel.dispatchTarget)
-  }
-
-  channelUnsaved(channel: Channel): void {
+  channelUnsaved(channel: ChannelLog): void {
     this.#host.checkpointer.add(this, channel)
   }
 
-  channelAwaitsSave(channel: Channel): void {
+  channelAwaitsSave(channel: ChannelLog): void {
     this.#host.checkpointer.saveAtOnce(this, channel)
   }
 
-  saveNow(channel: Channel): void {
+  saveNow(channel: ChannelLog): void {
     this.saver.saveChannel(channel)
-  }
-
-  channelAbandoned(channel: Channel): void {
-    const owner = this.#owner ?? this
-    owner.deleteChannel(channel.name)
   }
 
   /**
@@ -370,7 +360,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
    *
    * @throws {PublishFailure} if that topic cannot be opened or created.
    */
-  deadTopic(channel: Channel): DeadLetterTopic {
+  deadTopic(channel: ChannelLog): DeadLetterTopic {
     return this.#host.deadTopic(deadTopicName(this.name, channel.name)!, this.#idPrefix)
   }
 
@@ -380,7 +370,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   // ---- Handing over ---------------------------------------------------------------------------------------------
 
-  mayDeliver(channel: Channel): boolean {
+  mayDeliver(channel: ChannelLog): boolean {
     if (this.leadership?.mayDeliver === false || this.suspensions.size > 0) return false
     if (this.#areLeasesFrozen) return false
     return !this.#isHandingOver || !this.#delaysHandover(channel)
@@ -388,14 +378,14 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
 
   resume(suspension: object): void {
     this.suspensions.delete(suspension)
-    for (const channel of this.channels.values()) this.channelChanged(channel)
+    for (const channel of this.channels.values()) channel.requestTurn()
   }
 
   /** Starts or ends a handover. During one, the channels that it waits for deliver nothing. */
   setHandingOver(isHandingOver: boolean): void {
     if (isHandingOver === this.#isHandingOver) return
     this.#isHandingOver = isHandingOver
-    if (!isHandingOver) for (const channel of this.channels.values()) this.channelChanged(channel)
+    if (!isHandingOver) for (const channel of this.channels.values()) channel.requestTurn()
   }
 
   /** The number of messages in flight that a handover waits for. Leases outlast it. */
@@ -404,7 +394,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     for (const channel of this.channels.values()) {
       if (!this.#delaysHandover(channel)) continue
       count += channel.inFlightCount - channel.leasedCount
-      count += channel.joined?.remoteInFlightCount ?? 0
+      count += this.#owner?.channels.get(channel.name)?.sources.remoteInFlightCount ?? 0
     }
     return count
   }
@@ -435,7 +425,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.#areLeasesFrozen = false
     for (const channel of this.channels.values()) {
       if (channel.leasedCount > 0) channel.leases.resume()
-      this.channelChanged(channel)
+      channel.requestTurn()
     }
   }
 
@@ -444,7 +434,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
    * topic or channel, whose messages are not redelivered. A channel that is not replicated or
    * ordered stops at once, as in NSQ, unless it has `finish_on_shutdown`.
    */
-  #delaysHandover(channel: Channel): boolean {
+  #delaysHandover(channel: ChannelLog): boolean {
     if (this.isEphemeral || channel.isEphemeral) return false
     return this.isReplicated || channel.order !== undefined || channel.settings.finishOnShutdown
   }
@@ -473,27 +463,28 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.fanout.isPaused = isPaused
     this.fanout.releaseAll()
     // A delayed publish may be waiting for messages that the topic now withholds.
-    for (const channel of this.channels.values()) this.channelChanged(channel)
+    for (const channel of this.channels.values()) channel.requestTurn()
     this.saver.saveState()
   }
 
-  setChannelPaused(channel: Channel, isPaused: boolean, saved = (): void => {}): void {
-    channel.setPaused(isPaused)
-    this.saver.saveChannelSoon(channel, saved)
+  /** For a part that is in no topic. `Topic.setChannelPaused` saves the pause in every part. */
+  setChannelPaused(log: ChannelLog, isPaused: boolean): void {
+    log.channel.setPaused(isPaused)
+    this.saver.saveChannelSoon(log, () => {})
   }
 
   /** Saves the settings and applies them to this part and its channels. */
   settingsChanged(): void {
     this.saver.saveSettings()
     this.#reapply()
-    for (const one of this.channels.values()) one.apply(this.settings.forChannel(one.name))
+    for (const one of this.channels.values()) this.#applyChannelSettings(one)
     this.applyTtl()
     this.fanout.dropOldest()
   }
 
   /**
-   * Copies the topic settings from the node's own part. This part's channels get their settings
-   * from the channels that they are joined to.
+   * Copies the topic settings from the node's own part. Channel settings reach this part's logs
+   * through their `Channel`.
    */
   followSettings(own: TopicPart): void {
     if (this.settings.takeFrom(own.settings)) this.saver.saveSettings()
@@ -566,7 +557,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.moves.whenSynced(() => this.saver.saveState(saved))
   }
 
-  emptyChannel(channel: Channel): void {
+  emptyChannel(channel: ChannelLog): void {
     emptyChannelAndReleaseIds(this, channel, () => {
       channel.admin.empty()
       channel.saves.confirmedEnd = this.log.endSequence
@@ -575,7 +566,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
     this.deleteUnneeded()
   }
 
-  seekChannel(channel: Channel, start: ResolvedPosition): void {
+  seekChannel(channel: ChannelLog, start: ResolvedPosition): void {
     this.#move(channel, start, channel.cursor)
     this.saver.saveMoved(channel)
     this.deleteUnneeded()
@@ -586,7 +577,7 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
    *
    * @param unreadFrom the channel has read no message from here on.
    */
-  #move(channel: Channel, start: ResolvedPosition, unreadFrom: number): void {
+  #move(channel: ChannelLog, start: ResolvedPosition, unreadFrom: number): void {
     const { history } = channel.admin
     const source = start.sourceChannel && this.channels.get(start.sourceChannel)
     if (!channel.isEphemeral) history.record(source?.admin.history, unreadFrom)
@@ -673,9 +664,9 @@ export class TopicPart implements PartState, ChannelHost<Channel> {
   disconnect(): void {
     this.#isDisconnecting = true
     // Iterate over copies, because an ephemeral channel is deleted when its last subscriber leaves.
-    for (const { subscribers, remoteConsumers } of Array.from(this.channels.values())) {
+    for (const { channel, remoteConsumers } of Array.from(this.channels.values())) {
       remoteConsumers?.close()
-      for (const subscriber of subscribers.slice()) subscriber.close()
+      for (const subscriber of channel.subscribers.slice()) subscriber.close()
     }
   }
 

@@ -1,7 +1,7 @@
 // What the setting `protected` covers. See docs/dev/adr/0054-topic-life.md.
 
 import { KEPT } from '../base/dead-letter-names.ts'
-import type { Channel } from '../channel/channel-log.ts'
+import type { Channel } from '../channel/channel.ts'
 import type { Position } from '../history/positions.ts'
 import { sourceOfDeadLetters, type Topics } from './dead-letter-source.ts'
 import type { Topic } from './topic.ts'

@@ -1,10 +1,11 @@
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import { KEPT } from '../base/dead-letter-names.ts'
-import type { Channel } from '../channel/channel-log.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
+import { Channel } from '../channel/channel.ts'
+import type { ChannelContext } from '../channel/host.ts'
 import type { DeadLimits } from '../settings/dead-limits.ts'
 import type { ResolvedPosition } from '../history/positions.ts'
-import { joinChannel, separateChannel } from './join.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Intake } from '../publishing/intake.ts'
 import { addTopicStats, PublishFailure, type TopicStats } from '../log/outcomes.ts'
@@ -18,6 +19,8 @@ import type { PartSet } from '../part/part-state.ts'
 import type { Logger } from '../base/logger.ts'
 
 export interface TopicHost extends PartHost {
+  /** Deletes a topic. Called when an ephemeral one loses its last channel. */
+  delete(name: TopicName): void
   topicListed(topic: Topic): void
   settingsChanged(topic: Topic): void
   channelCreated(topic: Topic, channel: Channel): void
@@ -47,8 +50,8 @@ export class Topic implements PartSet, PartOwner, Publisher {
   readonly log: TopicLog
   readonly intake: Intake
   readonly settings: TopicSettings
-  /** The channels of {@link own}. Their subscribers get the messages of all parts. */
-  readonly channels: ReadonlyMap<ChannelName, Channel>
+  /** Each channel delivers the messages of all parts. Only this class changes the map. */
+  readonly channels = new Map<ChannelName, Channel>()
   /** Routes publishes to the partitions. Set only if the topic is partitioned. */
   router: TopicRouter | undefined
   readonly #host: TopicHost
@@ -64,14 +67,14 @@ export class Topic implements PartSet, PartOwner, Publisher {
     epoch: number,
     uncleanStops: number,
   ) {
-    const own = new TopicPart(name, host, folder, epoch, uncleanStops, this)
+    // The part calls `openChannel` while it restores its channels, which needs the name.
     this.name = name
+    const own = new TopicPart(name, host, folder, epoch, uncleanStops, this)
     this.isEphemeral = own.isEphemeral
     this.own = own
     this.log = own.log
     this.intake = own.intake
     this.settings = own.settings
-    this.channels = own.channels
     this.#host = host
     this.#parts = [own]
     if (!this.isUnlisted) return
@@ -197,7 +200,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
     if (isSettingNew) this.settingsChanged()
     this.#parts = [...this.#parts, part]
     if (part.kind === 'adopted') this.intake.adopted = [...this.intake.adopted, part.intake]
-    for (const channel of this.channels.values()) joinChannel(this.own, channel, part)
+    for (const channel of this.channels.values()) joinChannel(channel, part)
     part.followSettings(this.own)
     part.setPaused(this.isPaused)
     if (!wasOnHold) this.release()
@@ -208,7 +211,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
     this.intake.adopted = this.intake.adopted.filter((other) => other !== part.intake)
     const counts = { ...part.stats(), depth: 0, backendDepth: 0 }
     this.#formerCounts = addTopicStats(counts, this.#formerCounts)
-    for (const channel of this.channels.values()) separateChannel(channel, part)
+    for (const log of part.channels.values()) this.channels.get(log.name)?.removeLog(log)
   }
 
   /** Applies an operation to every part, the node's own first. */
@@ -216,13 +219,10 @@ export class Topic implements PartSet, PartOwner, Publisher {
     for (const part of this.#parts) apply(part)
   }
 
-  /**
-   * Applies an operation to a channel of the node's own part, and to the channel of the same name
-   * in every other part.
-   */
-  #forEachPartOf(channel: Channel, apply: (part: TopicPart, channel: Channel) => void): void {
+  /** Applies an operation to a channel's log in every part. */
+  #forEachPartOf(channel: Channel, apply: (part: TopicPart, log: ChannelLog) => void): void {
     this.#forEachPart((part) =>
-      apply(part, part === this.own ? channel : part.channel(channel.name)),
+      apply(part, part === this.own ? channel.own : part.channel(channel.name)),
     )
   }
 
@@ -345,17 +345,28 @@ export class Topic implements PartSet, PartOwner, Publisher {
   }
 
   #createChannel(name: ChannelName, start: ResolvedPosition | undefined): Channel {
-    const channel = this.own.channel(name, start)
+    this.own.channel(name, start)
+    const channel = this.channels.get(name)!
+    this.#host.channelCreated(this, channel)
     this.#forEachPart((part) => {
-      if (part !== this.own) joinChannel(this.own, channel, part, start)
+      if (part !== this.own) joinChannel(channel, part, start)
     })
     return channel
   }
 
+  openChannel(log: ChannelLog, context: ChannelContext): void {
+    this.channels.set(log.name, new Channel(this, log, context))
+  }
+
   /** Deletes the channel in every part. Returns false if there was no such channel. */
   deleteChannel(name: ChannelName): boolean {
-    if (!this.channels.has(name)) return false
+    const channel = this.channels.get(name)
+    if (channel === undefined) return false
+    this.channels.delete(name)
+    channel.throttle.stop()
     this.#forEachPart((part) => part.deleteChannel(name))
+    this.#host.channelDeleted(this, channel)
+    if (this.channels.size === 0 && this.isEphemeral) this.#host.delete(this.name)
     return true
   }
 
@@ -370,7 +381,8 @@ export class Topic implements PartSet, PartOwner, Publisher {
       left -= 1
       if (left === 0) saved()
     }
-    this.#forEachPartOf(channel, (part, one) => part.setChannelPaused(one, isPaused, savedOne))
+    channel.setPaused(isPaused)
+    this.#forEachPartOf(channel, (part, log) => part.saver.saveChannelSoon(log, savedOne))
   }
 
   emptyChannel(channel: Channel): void {
@@ -400,13 +412,25 @@ export class Topic implements PartSet, PartOwner, Publisher {
     }
   }
 
-  // ---- Events of the node's own part -----------------------------------------------------------------------------
-
-  channelCreated(channel: Channel): void {
-    this.#host.channelCreated(this, channel)
+  /** Shuts down the channels and the node's own part, when the topic is deleted or closed. */
+  exit(): void {
+    for (const { throttle } of this.channels.values()) throttle.stop()
+    this.own.exit()
   }
+}
 
-  channelDeleted(channel: Channel): void {
-    this.#host.channelDeleted(this, channel)
+/**
+ * Lets a channel deliver from another part, and creates its log there if that is missing.
+ *
+ * @param start where a new log starts.
+ */
+function joinChannel(channel: Channel, part: TopicPart, start?: ResolvedPosition): void {
+  const log = part.channel(channel.name, start)
+  const wasPaused = log.isPaused
+  channel.addLog(log)
+  if (log.isPaused !== wasPaused) {
+    log.onPauseChanged()
+    part.saver.saveChannelSoon(log, () => {})
   }
+  part.applyTtl()
 }

@@ -83,7 +83,7 @@ test('a message stays cancelled if the cursor passes it while a checkpoint is wr
   broker.mpub(bodies(1, 3))
   const id = broker.t.intake.idOf(2)
   assert.deepEqual(await cancel(broker, id), { cancelled: ['c'], late: [] })
-  const saving = broker.t.own.saver.saveChannelInSteps(broker.c, true)
+  const saving = broker.t.own.saver.saveChannelInSteps(broker.c.own, true)
   saving.next()
   const consumer = broker.consume()
   broker.run()

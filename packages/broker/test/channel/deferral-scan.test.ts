@@ -58,7 +58,7 @@ for (const [name, start] of Object.entries(STARTS)) {
 
   test(`after ${name}, a message that the scan has not reached can be cancelled`, () => {
     const broker = start({})
-    assert.deepEqual(broker.c.admin.take([COUNT], false), [COUNT])
+    assert.deepEqual(broker.c.own.admin.take([COUNT], false), [COUNT])
     assertDelivers(broker, COUNT - 1)
   })
 
@@ -69,7 +69,7 @@ for (const [name, start] of Object.entries(STARTS)) {
   test(`after ${name}, a copy of the channel continues the scan`, () => {
     const broker = start({})
     const copy = broker.channel('t', 'copy')
-    copy.admin.copy(broker.c)
+    copy.own.admin.copy(broker.c.own)
     broker.run()
     const { depth, deferredCount } = copy.stats()
     assert.deepEqual([depth, deferredCount], [1, COUNT])

@@ -249,7 +249,7 @@ test('skipping many deferred messages is spread over several turns', () => {
   const reader = broker.subscribe(TOPIC, CHANNEL)
   let turns = 0
   for (; reader.deliveries.length === 0; turns++) {
-    assert.ok(broker.clock.step(), `idle after ${turns} turns, cursor ${channel.cursor}`)
+    assert.ok(broker.clock.step(), `idle after ${turns} turns, cursor ${channel.own.cursor}`)
   }
   assert.equal(reader.deliveries[0]!.body, 'now')
   assert.ok(turns >= 3, `${turns} turns`)

@@ -55,7 +55,11 @@ test('force_retry replaces the delay of a failure, but not that of a postponemen
   assertReturnsAfter(200)
   fail(broker, consumer, 10)
   assertReturnsAfter(400)
-  broker.c.requeue(consumer, Buffer.from(consumer.newest.id), 0, 5_000, 'postponed')
+  broker.c.respond(consumer, Buffer.from(consumer.newest.id), 0, {
+    verb: 'requeue',
+    delayMs: 5_000,
+    how: 'postponed',
+  })
   assertReturnsAfter(5_000)
 })
 
@@ -94,7 +98,11 @@ test('an uncounted requeue keeps the attempt count and never dead-letters', () =
   for (let i = 0; i < 5; i++) {
     const [delivery] = consumer.take()
     assert.equal(delivery!.attempts, 1)
-    broker.c.requeue(consumer, Buffer.from(delivery!.id), 0, 0, 'postponed')
+    broker.c.respond(consumer, Buffer.from(delivery!.id), 0, {
+      verb: 'requeue',
+      delayMs: 0,
+      how: 'postponed',
+    })
     broker.run()
   }
   broker.t.changeSettings({ count_requeues: 'no' })

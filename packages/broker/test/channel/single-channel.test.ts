@@ -76,8 +76,8 @@ test('a replay delivers it in log order, and other channels still skip it', () =
   broker.pub('m3')
   const replayed = ['c', 'other'].map((name) => {
     const channel = broker.channel('t', name)
-    channel.admin.empty()
-    channel.admin.seek(1)
+    channel.own.admin.empty()
+    channel.own.admin.seek(1)
     assert.equal(channel.stats().messageCount, name === 'c' ? 8 : 6)
     const consumer = new Consumer(channel)
     broker.run()

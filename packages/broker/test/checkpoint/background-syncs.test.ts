@@ -33,7 +33,7 @@ test('a channel whose every sync is overtaken by the next checkpoint falls back 
   }
   broker.files.commitJournal()
   const after = new MemoryBroker({}, broker.files.afterPowerCut(HARSHEST_CUT))
-  assert.ok(after.c.cursor > 50, `resumes at ${after.c.cursor}`)
+  assert.ok(after.c.own.cursor > 50, `resumes at ${after.c.own.cursor}`)
 })
 
 test('a checkpoint that waits for a dead letter delays no other topic, and then follows', () => {
@@ -45,16 +45,16 @@ test('a checkpoint that waits for a dead letter delays no other topic, and then 
   broker.pass(5_000)
   const hung: (() => void)[] = []
   broker.files.delay = (finish) => void hung.push(finish)
-  const [waiting, free] = [failing.channel.saves.count, other.channel.saves.count]
+  const [waiting, free] = [failing.channel.own.saves.count, other.channel.own.saves.count]
   failing.requeue(failing.newest, 0)
   other.finishAll()
   broker.pass(10_000)
-  assert.equal(failing.channel.saves.count, waiting)
-  assert.equal(other.channel.saves.count, free + 1)
+  assert.equal(failing.channel.own.saves.count, waiting)
+  assert.equal(other.channel.own.saves.count, free + 1)
 
   for (const finish of hung) finish()
   broker.run()
-  assert.equal(failing.channel.saves.count, waiting + 1)
+  assert.equal(failing.channel.own.saves.count, waiting + 1)
 })
 
 test('a segment stays until the dead letters of its messages are synced', () => {

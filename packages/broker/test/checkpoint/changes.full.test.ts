@@ -218,13 +218,13 @@ for (const deferred of [1, DEFERRED]) {
     const afterCut = (): number => {
       // New names survive without their content, as they may on XFS.
       const files = broker.files.afterPowerCut({ ...HARSHEST_CUT, isEntryKept: () => true })
-      return new MemoryBroker({}, files, new ManualClock(broker.clock.wallMs())).c.pendingCount
+      return new MemoryBroker({}, files, new ManualClock(broker.clock.wallMs())).c.own.pendingCount
     }
     for (let i = 0; i < deferred; i++) broker.publish('t', 'd', HOUR_MS)
     save(broker)
     const cancelled = cancelMessage(broker.t, broker.t.intake.idOf(1))
     const pending: number[] = []
-    c.checkpoints.onceSaved(() => pending.push(afterCut()))
+    c.own.checkpoints.onceSaved(() => pending.push(afterCut()))
     save(broker)
     await cancelled
     broker.dpub('d', HOUR_MS)

@@ -3,9 +3,9 @@ import { test } from 'node:test'
 
 import type { ChannelName } from '@tsq/protocol'
 
+import type { ChannelLog } from '../../src/channel/channel-log.ts'
 import { readCheckpoint } from '../../src/checkpoint/format/reading.ts'
 import { Checkpointer } from '../../src/part/checkpointer.ts'
-import type { Channel } from '../../src/channel/channel-log.ts'
 import type { TopicPart } from '../../src/topic/part.ts'
 import type { Steps } from '../../src/base/steps.ts'
 import {
@@ -175,7 +175,7 @@ test('a crash during a round loses nothing', () => {
 
 /** A topic whose channel takes `steps` to save and changes again at once. Counts how often it was saved. */
 function busyTopic(checkpointer: Checkpointer, steps: number): { saved: number } {
-  const channel = { saves: { nextMs: 0 } } as Channel
+  const channel = { saves: { nextMs: 0 } } as ChannelLog
   const topic = {
     saved: 0,
     isExiting: false,
@@ -215,9 +215,9 @@ test('a slow disk does not make a small channel skip rounds', () => {
 function waitForCheckpoint(broker: ManualBroker): number {
   const waiting = broker.channel('other', 'channel')
   const saved: number[] = []
-  waiting.checkpoints.onceSaved(() => saved.push(broker.clock.now()))
-  waiting.saves.nextMs = Infinity
-  broker.topic('other').own.channelAwaitsSave(waiting)
+  waiting.own.checkpoints.onceSaved(() => saved.push(broker.clock.now()))
+  waiting.own.saves.nextMs = Infinity
+  broker.topic('other').own.channelAwaitsSave(waiting.own)
   const start = broker.clock.now()
   while (saved.length === 0) {
     assert.ok(broker.clock.now() - start < 60_000, 'it is never saved')

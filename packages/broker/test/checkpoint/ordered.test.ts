@@ -14,7 +14,7 @@ test("an ordered channel's checkpoint has no gap, whatever is finished while it 
   const others = Array.from({ length: PAGE_SPAN }, (_, i) => `{"k":${i}}`)
   broker.mpub(['{"k":"a"}', ...others, '{"k":"a"}', '{"k":"a"}'])
   const lastOther = consumer.newest
-  const steps = encodeWhole(broker.c.checkpoints, 'plain')
+  const steps = encodeWhole(broker.c.own.checkpoints, 'plain')
   let step = steps.next()
   assert.notEqual(step.done, true)
   consumer.finish(consumer.deliveries[0]!)

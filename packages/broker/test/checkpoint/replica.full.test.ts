@@ -43,7 +43,7 @@ function replicatedChannel(deferred = DEFERRED) {
   /** Returns a function that gives the states from the next save on. */
   const watchSave = (): (() => ChannelCheckpoint[]) => {
     let from: number | undefined
-    broker.c.checkpoints.onceSaved(() => (from = states.length - 1))
+    broker.c.own.checkpoints.onceSaved(() => (from = states.length - 1))
     return () => {
       assert.ok(from !== undefined, 'the save is confirmed')
       return states.slice(from).map((state) => decodeCheckpoint(state)!)
@@ -61,11 +61,11 @@ const CHANGES: Record<
   [(broker: MemoryBroker, consumer: Consumer) => unknown, (saved: ChannelCheckpoint) => boolean]
 > = {
   'a cancel of a deferred message': [
-    ({ c }) => c.admin.take([3], false),
+    ({ c }) => c.own.admin.take([3], false),
     (saved) => !lists(saved, 3),
   ],
   'a cancel of a waiting message': [
-    ({ c }) => c.admin.take([2], false),
+    ({ c }) => c.own.admin.take([2], false),
     ({ cursor }) => cursor > 2,
   ],
   'a FIN': [(_, consumer) => consumer.finish(consumer.newest), (saved) => !lists(saved, 1)],
@@ -88,7 +88,7 @@ const CHANGES: Record<
 for (const [name, [change, isIn]] of Object.entries(CHANGES)) {
   test(`${name} is not undone by a whole checkpoint that was being encoded`, () => {
     const { broker, consumer, takeChannel, watchSave } = replicatedChannel()
-    const encoding = encodeForReplica(broker.c)
+    const encoding = encodeForReplica(broker.c.own)
     assert.equal(encoding.next().done, false)
     change(broker, consumer)
     broker.run()
@@ -103,9 +103,9 @@ for (const [name, [change, isIn]] of Object.entries(CHANGES)) {
 
 test('changes are replicated again after an encoding was abandoned', () => {
   const { broker, watchSave } = replicatedChannel()
-  const encoding = encodeForReplica(broker.c)
+  const encoding = encodeForReplica(broker.c.own)
   encoding.next()
-  broker.c.admin.take([3], false)
+  broker.c.own.admin.take([3], false)
   const sinceSave = watchSave()
   broker.advance(3_000)
   encoding.return(undefined)
@@ -116,7 +116,7 @@ test('changes are replicated again after an encoding was abandoned', () => {
 test('a replica that spaces out checkpoints gets one at once if somebody waits for it', () => {
   const { broker, replica, watchSave } = replicatedChannel(10)
   replica.isSpacing = true
-  broker.c.admin.take([3], false)
+  broker.c.own.admin.take([3], false)
   const sinceSave = watchSave()
   broker.advance(3_000)
   assert.ok(sinceSave().every((saved) => !lists(saved, 3)))
@@ -128,7 +128,7 @@ test('a replica that spaces out checkpoints gets one at once if changes will fol
   for (let i = 0; i < 1_100; i++) broker.publish('t', 'later', HOUR_MS)
   broker.run()
   broker.advance(2_000)
-  broker.c.admin.take([3], false)
+  broker.c.own.admin.take([3], false)
   const sinceSave = watchSave()
   broker.advance(3_000)
   assert.ok(sinceSave().every((saved) => !lists(saved, 3)))

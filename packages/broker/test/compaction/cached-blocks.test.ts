@@ -26,7 +26,7 @@ function keepOnly(broker: MemoryBroker, kept: readonly number[]): void {
   const before = broker.t.log.diskBytes
   const isKept = new Set(kept)
   const others = SEQUENCES.filter((sequence) => !isKept.has(sequence))
-  broker.c.admin.take(others, false)
+  broker.c.own.admin.take(others, false)
   for (let i = 0; i < 30; i++) broker.advance(1_000)
   assert.ok(broker.t.log.diskBytes < before / 2, 'the log is compacted')
 }
@@ -86,5 +86,5 @@ test('an ephemeral channel replays from a block whose segment was deleted', asyn
     everyNth(3).filter((n) => delivered.has(n)),
   )
   assert.deepEqual(numbers.slice(-10), everyNth(3).slice(-10))
-  assert.equal(consumer.channel.pendingCount, 0)
+  assert.equal(consumer.channel.own.pendingCount, 0)
 })

@@ -59,7 +59,7 @@ function drain(broker: MemoryBroker, channel = 'c'): string[] {
       broker.run()
     }
   }
-  assert.equal(consumer.channel.pendingCount, 0)
+  assert.equal(consumer.channel.own.pendingCount, 0)
   return all
 }
 
@@ -122,7 +122,7 @@ describe('a few messages do not keep their segments', () => {
     const kept = broker.channel('t', 'kept')
     for (const pin of PINS) broker.mpub([pin, ...FILLER])
     const sequences = Array.from({ length: 30 * 21 }, (_, i) => i + 1)
-    kept.admin.take(
+    kept.own.admin.take(
       sequences.filter((sequence) => sequence % 21 !== 1),
       false,
     )
@@ -327,7 +327,7 @@ test('peek and seek find the remaining messages, which are loaded in one read', 
   wait(first)
   const broker = await first.reopen()
   assert.equal(
-    doAll(peekChannel(broker.c.view(), 'deferred', LIMITS, () => undefined)).messages.length,
+    doAll(peekChannel(broker.c.own.view(), 'deferred', LIMITS, () => undefined)).messages.length,
     30,
   )
   seekToBeginning(broker)

@@ -239,7 +239,7 @@ class Scenario {
   #makeChannelsLarge(): void {
     for (const { channels } of this.#broker.list()) {
       for (const channel of channels.values()) {
-        Object.defineProperty(channel.checkpoints, 'listedCount', { value: LARGE_COUNT })
+        Object.defineProperty(channel.own.checkpoints, 'listedCount', { value: LARGE_COUNT })
       }
     }
   }

@@ -62,7 +62,7 @@ test('every operation on large dead letters works in batches of a few megabytes'
   await publishesInBatches(broker, DEAD, async () => {
     for (const delivery of consumer.take()) consumer.requeue(delivery, 0)
     consumer.leave()
-    while (kept.pendingCount < count) await turn()
+    while (kept.own.pendingCount < count) await turn()
   })
 
   const find = t.mock.method(LogReader.prototype, 'find')
@@ -76,7 +76,7 @@ test('every operation on large dead letters works in batches of a few megabytes'
   }
   const queue = new DeadLetterQueue(broker.topic(DEAD), run)
   const limits = { limit: 100, maxBytes: 1 }
-  const peeked = await run(peekChannel(kept.view(), 'waiting', limits, () => undefined))
+  const peeked = await run(peekChannel(kept.own.view(), 'waiting', limits, () => undefined))
   assert.equal(peeked.messages.length, count)
   assert.equal((await queue.list({ why: 'requeued' }, limits)).messages.length, count)
 
@@ -86,5 +86,5 @@ test('every operation on large dead letters works in batches of a few megabytes'
   assert.deepEqual(first, { count: 1, left: count - 2 })
   const rest = await publishesInBatches(broker, 't', () => queue.return(broker.t, C, {}, count))
   assert.deepEqual(rest, { count: count - 2, left: 0 })
-  assert.deepEqual([broker.c.pendingCount, kept.pendingCount], [count - 1, 0])
+  assert.deepEqual([broker.c.own.pendingCount, kept.own.pendingCount], [count - 1, 0])
 })

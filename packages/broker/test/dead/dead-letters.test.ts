@@ -39,7 +39,7 @@ test('a message is dead-lettered with its failure reason after max_attempts', ()
     a: 1,
     big: 12,
     '##dead_from': 't/c',
-    '##dead_id': `${id}/${broker.c.epoch}`,
+    '##dead_id': `${id}/${broker.c.own.epoch}`,
     '##dead_attempts': '3',
     '##dead_at': new Date(broker.clock.wallMs()).toISOString(),
     '##dead_why': 'requeued',
@@ -52,7 +52,11 @@ test('a dead letter has the error of its last delivery only, and a rejection nee
   const broker = withMaxAttempts(2)
   const consumer = broker.consume()
   const report = (isRejected: boolean, error: string | undefined): void => {
-    broker.c.requeue(consumer, Buffer.from(consumer.newest.id), 0, 0, { isRejected, error })
+    broker.c.respond(consumer, Buffer.from(consumer.newest.id), 0, {
+      verb: 'requeue',
+      delayMs: 0,
+      how: { isRejected, error },
+    })
     broker.run()
   }
   for (const last of ['second', undefined]) {

@@ -22,11 +22,11 @@ for (const keys of [{}, { order_by: 'key' }, { fair_by: 'key' }]) {
       consumer.setReady(readyCount)
       broker.advance(60_000)
       assert.equal(broker.c.stats().depth, MANY.length)
-      assert.equal(broker.c.view().window.unsettled, MAX_DEAD_LETTERING)
+      assert.equal(broker.c.own.view().window.unsettled, MAX_DEAD_LETTERING)
       failing.mock.restore()
       broker.advance(2_000)
       assert.deepEqual(deadLetters(broker), MANY)
-      assert.deepEqual([broker.c.pendingCount, consumer.deliveries], [0, []])
+      assert.deepEqual([broker.c.own.pendingCount, consumer.deliveries], [0, []])
     })
   }
 }

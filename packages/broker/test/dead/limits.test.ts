@@ -23,7 +23,7 @@ function fail(broker: MemoryBroker, ...bodies: string[]): void {
   consumer.leave()
 }
 
-const kept = (broker: MemoryBroker): number => broker.channel('t.c.dead', 'kept').pendingCount
+const kept = (broker: MemoryBroker): number => broker.channel('t.c.dead', 'kept').own.pendingCount
 
 test('max_dead keeps the newest dead letters, also after a restart', async () => {
   const first = withLimits({ max_dead: 2 })
@@ -40,7 +40,7 @@ test('max_dead=none keeps none, and a kill does not bring their messages back', 
   assert.equal(kept(first), 0)
   const broker = first.afterKill()
   broker.run()
-  assert.deepEqual([kept(broker), broker.c.pendingCount], [0, 0])
+  assert.deepEqual([kept(broker), broker.c.own.pendingCount], [0, 0])
 })
 
 test('a limit applies at once to existing dead letters, and 0 lifts it', () => {

@@ -87,7 +87,7 @@ test('forged dead letters cannot exhaust the message ids', () => {
   const consumer = broker.consume()
   broker.pub('m')
   const id = consumer.take()[0]!.id
-  const forged = `${id.slice(0, 6)}7000000000/${broker.c.epoch}`
+  const forged = `${id.slice(0, 6)}7000000000/${broker.c.own.epoch}`
   broker.publish(DEAD, 'x', 0, { '##dead_from': 't/c', '##dead_id': forged })
   broker.run()
   const killed = broker.afterKill()
@@ -118,7 +118,7 @@ test('dead-lettering waits for a checkpoint before it exceeds what recovery scan
   broker.run()
   const all = bodies(1, count)
   for (let i = 0; i < count; i += 10_000) broker.mpub(all.slice(i, i + 10_000))
-  broker.t.own.saver.saveChannel(broker.c)
+  broker.t.own.saver.saveChannel(broker.c.own)
   requeueAll(consumer)
   broker.run()
   const deadLettered = deadLetterCount(broker)
@@ -206,7 +206,7 @@ test('ids recorded in dead letters are not reused, even after their channel was 
   let id = ''
   const cut = await powerCutAfter((broker, consumer) => {
     id = consumer.take()[0]!.id
-    const headers = { '##dead_from': 't/c', '##dead_id': `${id}/${broker.c.epoch + 1}` }
+    const headers = { '##dead_from': 't/c', '##dead_id': `${id}/${broker.c.own.epoch + 1}` }
     broker.publish(DEAD, 'm', 0, headers)
   })
   const next = cut.consume()

@@ -24,7 +24,7 @@ test('emptying a channel frees the ids of its waiting and deferred messages, als
   broker.run()
   broker.t.emptyChannel(broker.channel('t', 'c'))
   await settle(broker)
-  assert.deepEqual([broker.channel('t', 'c').pendingCount, broker.t.stats().depth], [0, 0])
+  assert.deepEqual([broker.channel('t', 'c').own.pendingCount, broker.t.stats().depth], [0, 0])
   for (const one of [broker.afterKill(), broker]) {
     const stored = ['waiting', 'deferred', 'waiting'].map((id) => add(one, id, id))
     assert.deepEqual(stored, [true, true, false])

@@ -233,7 +233,7 @@ class Model {
     const { files, clock, turn, t, c } = this.#broker
     replace(this.#broker, job.id, body, this.#delayMs(), random.chance(0.5) ? AFTER : {})
     if (random.chance(0.7)) turn.run()
-    if (random.chance(0.5)) t.own.saver.saveChannel(c, true)
+    if (random.chance(0.5)) t.own.saver.saveChannel(c.own, true)
     const left =
       this.#options.ackAfter === 'fsync'
         ? files.afterPowerCut(randomCut(random))
@@ -279,7 +279,7 @@ class Model {
       [],
       'lost',
     )
-    assert.equal(this.#broker.c.pendingCount, 0)
+    assert.equal(this.#broker.c.own.pendingCount, 0)
   }
 }
 

@@ -92,11 +92,11 @@ test('dead letters that outgrow the disk hold up no key, and are stored once the
   }
   broker.advance(5_000)
   assert.equal(consumer.channel.stats().finishCount, count / 2)
-  assert.ok(consumer.channel.pendingCount > 0)
+  assert.ok(consumer.channel.own.pendingCount > 0)
   disk.foreignBytes = 0
   broker.advance(5_000)
-  assert.equal(consumer.channel.pendingCount, 0)
-  assert.equal(broker.channel(`${TOPIC}.${CHANNEL}.dead`, 'kept').pendingCount, count / 2)
+  assert.equal(consumer.channel.own.pendingCount, 0)
+  assert.equal(broker.channel(`${TOPIC}.${CHANNEL}.dead`, 'kept').own.pendingCount, count / 2)
 })
 
 test('consumers empty a disk that another program has filled until it renames no file', () => {
@@ -117,6 +117,6 @@ test('consumers empty a disk that another program has filled until it renames no
       else consumer.finish(delivery)
     }
   }
-  assert.equal(consumer.channel.pendingCount, 0)
-  assert.equal(broker.channel(`${TOPIC}.${CHANNEL}.dead`, 'kept').pendingCount, 120)
+  assert.equal(consumer.channel.own.pendingCount, 0)
+  assert.equal(broker.channel(`${TOPIC}.${CHANNEL}.dead`, 'kept').own.pendingCount, 120)
 })

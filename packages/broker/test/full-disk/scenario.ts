@@ -155,7 +155,7 @@ class Scenario {
     const broker = this.#broker
     const consumer = broker.subscribe(TOPIC, CHANNEL, { readyCount: this.#random.pick([5, 200]) })
     let idleSeconds = 0
-    while (consumer.channel.pendingCount > 0 && consumer.deliveries.length < count) {
+    while (consumer.channel.own.pendingCount > 0 && consumer.deliveries.length < count) {
       broker.advance(idleSeconds > 0 ? 1_000 : this.#random.pick([0, 5, 50]))
       const deliveries = consumer.take()
       idleSeconds = deliveries.length > 0 ? 0 : idleSeconds + 1
@@ -167,7 +167,7 @@ class Scenario {
       }
       assert.ok(
         idleSeconds < MAX_IDLE_SECONDS,
-        `stuck with ${consumer.channel.pendingCount} messages`,
+        `stuck with ${consumer.channel.own.pendingCount} messages`,
       )
       for (const delivery of deliveries) {
         const n = numberOf(delivery)

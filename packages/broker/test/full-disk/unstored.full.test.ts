@@ -82,7 +82,7 @@ for (const settings of [{}, ORDERED, { fair_by: 'json:/k' }]) {
     const finished = consume(broker, 'finish')
     assert.deepEqual(ascending(finished), ALL)
     if (settings === ORDERED) assert.deepEqual(byKey(finished), byKey(ALL))
-    assert.equal(channel.pendingCount, 0)
+    assert.equal(channel.own.pendingCount, 0)
     assert.equal(broker.publishAndRun(TOPIC, BODIES[0]!), 'acknowledged')
   })
 }
@@ -124,7 +124,7 @@ for (const [what, settings, headers] of [
     assert.deepEqual(await returnAll(broker), { count: 0, left: 210, unstored: 210 })
     disk.foreignBytes = 0
     broker.advance(3_000)
-    assert.equal(broker.channel(`${TOPIC}.${CHANNEL}.dead`, 'kept').pendingCount, 210)
+    assert.equal(broker.channel(`${TOPIC}.${CHANNEL}.dead`, 'kept').own.pendingCount, 210)
   })
 }
 
@@ -134,7 +134,7 @@ for (const limit of [100, '100KB']) {
     broker.topic(TOPIC).changeSettings({ max_depth: limit, when_full: 'drop_oldest' })
     assert.deepEqual(await returnAll(broker), { count: 0, left: 210, unstored: 210, full: true })
     broker.advance(2_000)
-    assert.equal(channel.pendingCount, 210)
+    assert.equal(channel.own.pendingCount, 210)
   })
 }
 
@@ -147,5 +147,5 @@ test('dead letters are stored once there is room, even if a retry came before it
   broker.pass(3_000)
   disk.foreignBytes = 0
   broker.advance(5_000)
-  assert.equal(channel.pendingCount, 0)
+  assert.equal(channel.own.pendingCount, 0)
 })

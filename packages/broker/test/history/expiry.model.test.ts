@@ -153,7 +153,7 @@ class Scenario {
     let hasSome = false
     for (const [name, model] of this.#models) {
       const kept = this.#broker.find(`t.${name}.dead`)?.channels.get('kept' as ChannelName)
-      if (kept === undefined || kept.pendingCount === 0) continue
+      if (kept === undefined || kept.own.pendingCount === 0) continue
       hasSome = true
       const consumer = this.#broker.subscribe(`t.${name}.dead`, 'kept')
       this.#broker.run()

@@ -128,7 +128,7 @@ test('after a crash, a channel with a stale checkpoint counts only existing mess
   for (const consumer of consumers) consumer.finishAll()
   broker.run()
   // Only one of the two channels is saved. The other is past the segments in memory, so they can be deleted.
-  broker.t.own.saver.saveChannel(broker.channel('t', 'a'))
+  broker.t.own.saver.saveChannel(broker.channel('t', 'a').own)
   broker.t.own.deleteUnneeded()
   broker.run()
   const killed = broker.afterKill()

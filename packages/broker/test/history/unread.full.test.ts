@@ -44,7 +44,7 @@ function scenario(seed: number) {
       const cancelled = random.below(5 * (n + 1))
       if (
         cancelled <= n &&
-        broker.t.channel(name).admin.take([sequences[cancelled]!], false).length > 0
+        broker.t.channel(name).own.admin.take([sequences[cancelled]!], false).length > 0
       )
         unread.delete(cancelled)
     }
@@ -65,11 +65,11 @@ function scenario(seed: number) {
 function drain(broker: MemoryBroker): number[] {
   const consumer = broker.consume('c', { msgTimeoutMs: HOUR_MS })
   const received: number[] = []
-  for (let i = 0; i < 100 && broker.c.pendingCount > 0; i++) {
+  for (let i = 0; i < 100 && broker.c.own.pendingCount > 0; i++) {
     broker.advance(2_000)
     received.push(...consumer.finishAll().map((body) => JSON.parse(body).n as number))
   }
-  assert.equal(broker.c.pendingCount, 0)
+  assert.equal(broker.c.own.pendingCount, 0)
   return received.toSorted((a, b) => a - b)
 }
 
@@ -98,7 +98,7 @@ test('a seek that keeps unread messages delivers them and the replay once each, 
     const { messages, skipped } = previewSeek(broker.t, start.keepingUnread(C))
     broker.t.seekChannel(broker.c, start.keepingUnread(C))
     assert.deepEqual(
-      [messages, skipped, broker.c.pendingCount],
+      [messages, skipped, broker.c.own.pendingCount],
       [expected.length, 0, expected.length],
       `seed ${seed}`,
     )

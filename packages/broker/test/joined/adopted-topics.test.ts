@@ -350,7 +350,7 @@ void suite('an adopted backlog', () => {
     assert.equal(consumer.inFlightElsewhere, 0)
     assert.equal(consumer.finish(gone!), 'not in flight')
     assert.equal(own.c.stats().finishCount, finishCount, 'counters never fall')
-    assert.equal(own.c.joined, undefined)
+    assert.ok(own.c.sources.isSingle)
     for (const delivery of held) {
       if (delivery.body.startsWith('own')) assert.equal(consumer.finish(delivery), 'done')
     }
@@ -495,7 +495,10 @@ function orderedNodes(adoptedNames: string[], readyCount = 10) {
       .toSorted()
   }
   const finish = (name: string) => {
-    assert.equal(own.channel('t', 'c').finish(consumer, Buffer.from(held.get(name)!), 0), 'done')
+    assert.equal(
+      own.channel('t', 'c').respond(consumer, Buffer.from(held.get(name)!), 0, { verb: 'finish' }),
+      'done',
+    )
     held.delete(name)
   }
   return { own, adopted, held, next, finish }
@@ -545,7 +548,7 @@ void suite('order_by across an adoption', () => {
         assert.equal(held.size > 0, pending.size > 0, 'the channel is stalled')
         if (published.length > 0 && random.chance(0.2)) {
           const at = random.below(published.length)
-          if (own.channel('t', 'c').admin.take([at + 1], false).length > 0)
+          if (own.channel('t', 'c').own.admin.take([at + 1], false).length > 0)
             pending.delete(published[at]!)
         }
         if (held.size === 0 || random.chance(0.4)) continue

@@ -121,7 +121,7 @@ class Scenario {
         delayMs,
         ownMs < Infinity ? headers : undefined,
       )
-      const ttlMs = Math.min(ownMs, broker.c.usage.ttlMs)
+      const ttlMs = Math.min(ownMs, broker.c.own.usage.ttlMs)
       const expiresMs = broker.clock.wallMs() + delayMs + ttlMs
       const frameBytes = MESSAGE_BODY_OFFSET + body.length
       const message = { body, tenant, order, frameBytes, ttlMs, sequence, expiresMs, failures: 0 }
@@ -162,7 +162,11 @@ class Scenario {
         continue
       }
       const isRejected = response === 'rejected'
-      channel.requeue(consumer, Buffer.from(delivery.id), 0, 0, { isRejected, error: undefined })
+      channel.respond(consumer, Buffer.from(delivery.id), 0, {
+        verb: 'requeue',
+        delayMs: 0,
+        how: { isRejected, error: undefined },
+      })
       message.failures += 1
       if (isRejected || message.failures === channel.settings.maxAttempts)
         this.#dead.set(message, response)
@@ -223,7 +227,7 @@ class Scenario {
   #kill(): void {
     this.trace.push('kill')
     const checkpoint = { isSaved: false }
-    this.#broker.c.checkpoints.onceSaved(() => (checkpoint.isSaved = true))
+    this.#broker.c.own.checkpoints.onceSaved(() => (checkpoint.isSaved = true))
     while (!checkpoint.isSaved) this.#broker.advance(100)
     this.#broker = this.#broker.afterKill()
     this.#consumer = this.#connect()
@@ -231,7 +235,7 @@ class Scenario {
 
   #explainLosses(): void {
     const { c, clock } = this.#broker
-    const { window, deferral, releasedSequence } = c.view()
+    const { window, deferral, releasedSequence } = c.own.view()
     const lost = [...this.#waiting].filter(
       ({ sequence }) => !isWaiting(window, sequence, deferral.ahead.has(sequence)),
     )

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 
-import type { Channel } from '../../src/channel/channel-log.ts'
+import type { Channel } from '../../src/channel/channel.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
 import { Consumer, type ConsumerSettings } from '../support/consumer.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
@@ -102,7 +102,7 @@ export class Harness {
     assert.deepEqual([...t.channels.keys()].toSorted(), [...model.channels.keys()].toSorted())
     for (const channel of t.channels.values()) {
       // Deferred messages count as waiting until the scan of the log has found them.
-      channel.admin.scanBelow(Infinity)
+      channel.own.admin.scanBelow(Infinity)
       model.channels.get(channel.name)!.assertStats(channel.stats())
     }
     assert.equal(t.stats().depth, model.heldCount)

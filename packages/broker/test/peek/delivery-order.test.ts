@@ -27,7 +27,9 @@ const SETTINGS: Record<string, string>[] = [
 
 function peek(broker: MemoryBroker, limit = 100): string {
   const limits = { limit, maxBytes: 100 }
-  const { messages, complete } = doAll(peekChannel(broker.c.view(), 'waiting', limits, () => ''))
+  const { messages, complete } = doAll(
+    peekChannel(broker.c.own.view(), 'waiting', limits, () => ''),
+  )
   assert.ok(complete)
   const texts = messages.map(({ body_base64: text }) => Buffer.from(text, 'base64').toString())
   return texts.map((text) => /"name":"(\w+)"/.exec(text)![1]).join(' ')
@@ -46,7 +48,7 @@ for (const settings of SETTINGS) {
       }
       broker.run()
       broker.advance(100)
-      broker.c.admin.take([random.between(1, 60)], false)
+      broker.c.own.admin.take([random.between(1, 60)], false)
       // The keys are then in the middle of a round, and some messages are requeued.
       const first = broker.consume('c', { readyCount: 1 })
       const requeued = new Set<string>()
@@ -106,7 +108,7 @@ test('lists a replayed delayed publish at its place in the log', () => {
   publishLater(broker, 'x2', 10)
   publish(broker, 'x3')
   broker.advance(100)
-  broker.c.admin.seek(1)
+  broker.c.own.admin.seek(1)
   broker.run()
   assert.equal(peek(broker), 'x1 x2 x3')
   assert.equal(drain(broker), 'x1 x2 x3')

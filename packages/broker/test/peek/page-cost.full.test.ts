@@ -27,7 +27,7 @@ function measure(target: object, method: string, addsResults: boolean, work: () 
 
 test('a page of a million delayed messages costs about what it does with 100,000', (t) => {
   const broker = new MemoryBroker({ tailBytesPerTopic: 0 })
-  const { window } = broker.c.view()
+  const { window } = broker.c.own.view()
   let count = 0
   const costs = [100_000, 1_000_000].map((size) => {
     for (; count < size; count++) {
@@ -42,7 +42,9 @@ test('a page of a million delayed messages costs about what it does with 100,000
       assert.equal(pagesOf(broker, { state: 'deferred', ...query })[0]!.messages.length, expected)
     const peek = (): void => {
       const limits = { limit: 100, maxBytes: 100 }
-      const { messages } = doAll(peekChannel(broker.c.view(), 'deferred', limits, () => undefined))
+      const { messages } = doAll(
+        peekChannel(broker.c.own.view(), 'deferred', limits, () => undefined),
+      )
       assert.ok(messages.every(({ body_base64: body }) => JSON.parse(atob(body)).n < 100))
       assert.equal(messages.length, 100)
     }

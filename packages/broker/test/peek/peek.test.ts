@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { suite, test } from 'node:test'
 
-import type { Channel } from '../../src/channel/channel-log.ts'
+import type { Channel } from '../../src/channel/channel.ts'
 import type { PeekState } from '../../src/peek/listing.ts'
 import { peekChannel, type Peeked, type PeekedMessage, peekTopic } from '../../src/peek/peek.ts'
 import { doAll } from '../../src/base/steps.ts'
@@ -11,7 +11,7 @@ import { MemoryBroker, withChannels } from '../support/memory-broker.ts'
 const LIMITS = { limit: 10, maxBytes: 1_000 }
 
 function peek(channel: Channel, state: PeekState, limits = LIMITS): Peeked {
-  return doAll(peekChannel(channel.view(), state, limits, (owner) => `owner ${owner}`))
+  return doAll(peekChannel(channel.own.view(), state, limits, (owner) => `owner ${owner}`))
 }
 
 function peekMessages(

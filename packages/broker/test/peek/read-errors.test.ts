@@ -38,8 +38,8 @@ test('a peek is incomplete', async (t) => {
   const broker = await withOneOnDisk()
   failReads(t, broker)
   const incomplete = { messages: [], complete: false }
-  assert.deepEqual(doAll(peekChannel(broker.c.view(), 'waiting', LIMITS, () => '')), incomplete)
-  assert.deepEqual(doAll(peekTopic(broker.c.view().log, LIMITS)), incomplete)
+  assert.deepEqual(doAll(peekChannel(broker.c.own.view(), 'waiting', LIMITS, () => '')), incomplete)
+  assert.deepEqual(doAll(peekTopic(broker.c.own.view().log, LIMITS)), incomplete)
 })
 
 test('listing keys fails instead of leaving one out', async (t) => {
@@ -47,7 +47,7 @@ test('listing keys fails instead of leaving one out', async (t) => {
   broker.t.changeSettings({ fair_by: 'json:/k' })
   broker.run()
   assert.deepEqual(doAll(largestKeys(broker.c, 10)), [{ key: 'x', waiting: 1, inFlight: 0 }])
-  t.mock.method(broker.c.view().log, 'chunkAt', () => undefined)
+  t.mock.method(broker.c.own.view().log, 'chunkAt', () => undefined)
   failReads(t, broker)
   assert.throws(() => doAll(largestKeys(broker.c, 10)), /EIO/)
 })
@@ -128,7 +128,7 @@ test("a read that fails halfway does not leave a segment's first time as its new
   first.pub('young')
   first.pub('in the next segment')
   const broker = await first.reopen()
-  const [segment] = broker.c.view().log.segmentsBelow(Infinity)
+  const [segment] = broker.c.own.view().log.segmentsBelow(Infinity)
   failReads(t, broker, 1)
   assert.equal(segment!.newestMs(), Infinity)
   t.mock.restoreAll()

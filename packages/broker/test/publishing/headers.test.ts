@@ -127,7 +127,9 @@ void suite('messages with headers', () => {
     for (const isFromDisk of [false, true]) {
       if (isFromDisk) broker = await broker.reopen()
       const limits = { limit: 9, maxBytes: 6 }
-      const { messages } = doAll(peekChannel(broker.c.view(), 'waiting', limits, () => undefined))
+      const { messages } = doAll(
+        peekChannel(broker.c.own.view(), 'waiting', limits, () => undefined),
+      )
       assert.deepEqual(
         messages.map(({ headers, body_base64, body_bytes, truncated }) => [
           headers,

@@ -199,17 +199,17 @@ for (const kind of ['deferred', 'requeued', 'held']) {
       }
     }, /is full/)
     assert.equal(accepted, 11)
-    const bytes = broker.c.waitingBytes()
+    const bytes = broker.c.own.waitingBytes()
     broker = await broker.reopen()
     broker.run()
-    assert.equal(broker.c.waitingBytes(), bytes)
+    assert.equal(broker.c.own.waitingBytes(), bytes)
     for (const limit of [0, '100KB']) broker.t.changeSettings({ max_depth: limit })
     broker.run()
     assert.throws(() => broker.pub('m'), /is full/)
     const next = broker.consume()
     do broker.advance(30_000)
     while (next.finishAll().length > 0)
-    assert.equal(broker.c.waitingBytes(), 0)
+    assert.equal(broker.c.own.waitingBytes(), 0)
     broker.pub('m')
   })
 }
@@ -239,7 +239,7 @@ const AMONG_LARGE: Record<string, (broker: MemoryBroker) => void> = {
   },
   cancelled: (broker) => {
     broker.mpub([SMALL, LARGE])
-    broker.c.admin.take([broker.t.endSequence - 1], false)
+    broker.c.own.admin.take([broker.t.endSequence - 1], false)
   },
   'for another channel': (broker) => {
     broker.pub(SMALL)
@@ -263,8 +263,8 @@ for (const [kind, add] of Object.entries(AMONG_LARGE)) {
       broker.t.changeSettings({ fair_by: 'off', max_per_key: 0 })
       for (const depth of [31, 32]) {
         assert.equal(publishError(broker), '')
-        assert.equal(broker.c.pendingCount, depth)
-        assert.ok(broker.c.waitingBytes() > depth * 40)
+        assert.equal(broker.c.own.pendingCount, depth)
+        assert.ok(broker.c.own.waitingBytes() > depth * 40)
         broker = await broker.reopen()
       }
     })

@@ -148,7 +148,7 @@ test('an emptied topic stays empty after a crash, and its ids are not reused', (
   const first = new ManualBroker(files)
   const before = publishOne(first, 'dropped')
   first.topic(TOPIC).empty()
-  first.channel(TOPIC, CHANNEL).admin.empty()
+  first.channel(TOPIC, CHANNEL).own.admin.empty()
   first.topic(TOPIC).emptyChannel(first.channel(TOPIC, CHANNEL))
   const second = new ManualBroker(files)
   assert.deepEqual(drain(second, TOPIC, CHANNEL), [])

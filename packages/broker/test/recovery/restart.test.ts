@@ -226,6 +226,6 @@ test('a reopened replicated topic writes its files without reading them first', 
   await broker.closeReplicated()
   broker.openReplicated()
   const { mock } = t.mock.method(broker.files, 'readWhole')
-  broker.t.own.saver.saveChannel(broker.channel('t', 'c'))
+  broker.t.own.saver.saveChannel(broker.channel('t', 'c').own)
   assert.equal(mock.callCount(), 0)
 })

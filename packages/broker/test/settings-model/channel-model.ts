@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 
-import type { Channel } from '../../src/channel/channel-log.ts'
+import type { Channel } from '../../src/channel/channel.ts'
 import { DEAD_LETTERING } from '../../src/window/cells.ts'
 
 /**
@@ -47,7 +47,7 @@ function precedes(a: ModelMessage, b: ModelMessage): boolean {
 
 /** Whether the topic has yet to release a message to the channel. */
 export function isWithheld(channel: Channel, { sequence }: ModelMessage): boolean {
-  return sequence < Infinity && sequence >= channel.view().releasedSequence
+  return sequence < Infinity && sequence >= channel.own.view().releasedSequence
 }
 
 /** The state of one channel, as its consumers and operators can observe it. */
@@ -124,7 +124,7 @@ export class ChannelModel {
     this.discardedCount = droppedCount + expiredCount
     if (channel.settings.whenExpired === 'dead_letter') {
       this.discardedCount += deadCount
-      channel.view().window.forEachUnsettled((_, state) => {
+      channel.own.view().window.forEachUnsettled((_, state) => {
         if (state === DEAD_LETTERING) this.discardedCount += 1
       })
     }

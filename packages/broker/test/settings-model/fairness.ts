@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 
-import type { Channel } from '../../src/channel/channel-log.ts'
+import type { Channel } from '../../src/channel/channel.ts'
 import { type ChannelModel, isWithheld, type ModelMessage } from './channel-model.ts'
 
 type Key = string | undefined
@@ -15,14 +15,14 @@ export function assertFair(channel: Channel, model: ChannelModel, message: Model
   const key = message.keys[fairBy]
   const subject = `${model.name}: ${message.number} with key ${key}`
   assert.ok(inFlight(model, fairBy, key) < (maxPerKey || Infinity), `${subject} exceeds the limit`)
-  if (channel.view().redelivery.suspectCount > 0) return
+  if (channel.own.view().redelivery.suspectCount > 0) return
   for (const other of deliverable(channel, model)) {
     const otherKey = other.keys[fairBy]
     const violation = `${subject} went before ${other.number} with key ${otherKey}`
     if (otherKey === key) {
       const isInLogOrder = orderBy === 'off' && !message.isDelayed && !message.wasDelivered
       assert.ok(!isInLogOrder || other.number >= message.number, violation)
-    } else if (channel.scheduler!.isIndexed && other.sequence < channel.cursor) {
+    } else if (channel.own.scheduler!.isIndexed && other.sequence < channel.own.cursor) {
       assert.ok(loadOf(channel, model, key) <= loadOf(channel, model, otherKey), violation)
     }
   }
@@ -30,7 +30,7 @@ export function assertFair(channel: Channel, model: ChannelModel, message: Model
 
 /** Checks that no key waits for another while a consumer has room. The broker must be idle. */
 export function assertNothingWaits(channel: Channel, model: ChannelModel): void {
-  const { scheduler, settings } = channel
+  const { scheduler, settings } = channel.own
   if (scheduler === undefined || scheduler.isFull) return
   if (channel.isPaused || settings.rate !== 0 || model.hasHadMaxAttempts) return
   if (!channel.subscribers.some((subscriber) => subscriber.room() > 0)) return

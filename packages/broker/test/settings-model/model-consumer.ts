@@ -1,7 +1,7 @@
 import { readSequenceBits } from '@tsq/protocol'
 
+import type { Channel } from '../../src/channel/channel.ts'
 import { IN_FLIGHT } from '../../src/window/cells.ts'
-import type { Channel } from '../../src/channel/channel-log.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
 import { Consumer, type ConsumerSettings, type Delivery } from '../support/consumer.ts'
 import type { ChannelModel } from './channel-model.ts'
@@ -37,7 +37,7 @@ export class ModelConsumer extends Consumer {
   /** The messages for which nsqd no longer accepts a response. */
   timedOut(): number[] {
     if (this.held.size === 0) return []
-    const { window, messages } = this.channel.view()
+    const { window, messages } = this.channel.own.view()
     const numbers: number[] = []
     for (const [number, { sequence }] of this.held) {
       const isInFlight = window.stateOf(sequence) === IN_FLIGHT
@@ -58,7 +58,7 @@ export class ModelConsumer extends Consumer {
       if (known !== undefined) assertFair(this.channel, this.model, known)
       const message = this.model.delivered(this.channel, n, sequence, delivery.attempts, this.id)
       this.held.set(n, { ...delivery, sequence })
-      this.channel.checkpoints.onceSaved(() => {
+      this.channel.own.checkpoints.onceSaved(() => {
         if (message.queuePosition === 'delivered') message.queuePosition = 'checkpointed'
       })
     }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 
-import type { Channel } from '../../src/channel/channel-log.ts'
+import type { Channel } from '../../src/channel/channel.ts'
 import { DEAD_LETTERING } from '../../src/window/cells.ts'
 import type { LogFiles } from '../../src/log/files.ts'
 import { peekChannel, type Peeked } from '../../src/peek/peek.ts'
@@ -12,14 +12,14 @@ const LIMITS = { limit: 100, maxBytes: 100 }
 /** Checks that `/peek` lists each waiting message once, whatever state the index is in. */
 export function assertPeekIsComplete(channel: Channel): void {
   const before = channel.stats()
-  const { messages, complete } = doAll(peekChannel(channel.view(), 'waiting', LIMITS, () => ''))
+  const { messages, complete } = doAll(peekChannel(channel.own.view(), 'waiting', LIMITS, () => ''))
   assert.equal(
     new Set(messages.map(({ id }) => id)).size,
     messages.length,
     'peek repeats a message',
   )
   assert.deepEqual(channel.stats(), before)
-  const { window } = channel.view()
+  const { window } = channel.own.view()
   assert.ok(complete)
   let waiting = before.depth
   window.forEachUnsettled((_, state) => (waiting -= state === DEAD_LETTERING ? 1 : 0))
@@ -28,7 +28,7 @@ export function assertPeekIsComplete(channel: Channel): void {
 
 /** Checks that `/peek` says so if it leaves messages out because the disk cannot be read. */
 export function assertPeekReportsErrors(channel: Channel, files: LogFiles): void {
-  const peek = (): Peeked => doAll(peekChannel(channel.view(), 'waiting', LIMITS, () => ''))
+  const peek = (): Peeked => doAll(peekChannel(channel.own.view(), 'waiting', LIMITS, () => ''))
   const whole = peek()
   const read = files.read.bind(files)
   files.read = () => {

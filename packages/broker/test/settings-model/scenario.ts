@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 
 import { Random } from '@tsq/testing'
 
-import type { Channel } from '../../src/channel/channel-log.ts'
+import type { Channel } from '../../src/channel/channel.ts'
 import { largestKeys } from '../../src/peek/largest-keys.ts'
 import { ManualClock } from '../../src/in-memory/manual-clock.ts'
 import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'
@@ -137,7 +137,7 @@ class Scenario {
   }
 
   #mayRefuse(): boolean {
-    return CHANNELS.some((name) => this.#channel(name).isLargestUnknown)
+    return CHANNELS.some((name) => this.#channel(name).own.isLargestUnknown)
   }
 
   /** Publishes a single-channel message. */
@@ -162,14 +162,14 @@ class Scenario {
     const channel = this.#channel(this.#random.pick(CHANNELS))
     const model = this.#models.get(channel.name as Name)!
     const candidates = [...model.messages.values()].filter(
-      (one) => one.expectation === 'pending' && one.sequence < channel.view().releasedSequence,
+      (one) => one.expectation === 'pending' && one.sequence < channel.own.view().releasedSequence,
     )
     if (candidates.length === 0) return
     const message = this.#random.pick(candidates)
     this.#observe()
     if (
       message.expectation !== 'pending' ||
-      channel.admin.take([message.sequence], false).length === 0
+      channel.own.admin.take([message.sequence], false).length === 0
     )
       return
     this.#trace.push(`cancel ${message.number} of ${channel.name}`)
@@ -209,7 +209,7 @@ class Scenario {
     })
     if (steps < Infinity) return
     // A message waits for a timer that is due in the millisecond in which it was published.
-    if (CHANNELS.some((name) => this.#channel(name).scheduler?.isIndexed === false))
+    if (CHANNELS.some((name) => this.#channel(name).own.scheduler?.isIndexed === false))
       this.#advance(2)
     for (const [name, model] of this.#models) assertNothingWaits(this.#channel(name), model)
   }
@@ -357,7 +357,7 @@ class Scenario {
     model.hasHadMaxAttempts ||= model.maxAttempts > 0
     if (channel.settings.orderBy === model.orderBy) return
     model.orderBy = channel.settings.orderBy
-    model.forgetPositionsFrom(channel.cursor)
+    model.forgetPositionsFrom(channel.own.cursor)
   }
 
   #pause(): void {
@@ -443,13 +443,14 @@ class Scenario {
     broker.files.writeBack(() => true)
     for (const [name, model] of this.#models) {
       const channel = this.#channel(name)
-      for (const holder of channel.leasedCount > 0 ? this.#holders : []) {
-        channel.leases.disconnect(holder, undefined, true)
+      for (const holder of channel.own.leasedCount > 0 ? this.#holders : []) {
+        channel.own.leases.disconnect(holder, undefined, true)
       }
-      model.forgetPositionsFrom(channel.cursor)
+      model.forgetPositionsFrom(channel.own.cursor)
       model.discardedCount = 0
-      if (this.#isLarge) Object.defineProperty(channel.checkpoints, 'listedCount', { value: 2_000 })
-      this.#pendingAtStart.set(name, channel.pendingCount)
+      if (this.#isLarge)
+        Object.defineProperty(channel.own.checkpoints, 'listedCount', { value: 2_000 })
+      this.#pendingAtStart.set(name, channel.own.pendingCount)
     }
   }
 
@@ -470,7 +471,7 @@ class Scenario {
 
   /** The size that `max_depth` limits never includes a message that does not wait. */
   #assertBytes(name: Name, waiting: number): void {
-    const bytes = this.#channel(name).waitingBytes()
+    const bytes = this.#channel(name).own.waitingBytes()
     assert.ok(
       bytes <= waiting * MAX_STORED_BYTES,
       `${name} counts ${bytes} bytes for ${waiting} messages`,
@@ -516,7 +517,7 @@ class Scenario {
 /** A crash can bring a settled message back until the next checkpoint. */
 function settleAtCheckpoint(channel: Channel, message: ModelMessage): void {
   message.expectation = 'optional'
-  channel.checkpoints.onceSaved(() => {
+  channel.own.checkpoints.onceSaved(() => {
     if (message.expectation === 'optional') message.expectation = 'settled'
   })
 }

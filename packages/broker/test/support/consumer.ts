@@ -10,9 +10,10 @@ import {
   readUint32,
 } from '@tsq/protocol'
 
+import type { Channel } from '../../src/channel/channel.ts'
+import { FINISH, TOUCH } from '../../src/channel/responses/verbs.ts'
 import type { ResponseOutcome } from '../../src/window/outcomes.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
-import type { Channel } from '../../src/channel/channel-log.ts'
 import type { LeaseHolder, Subscriber } from '../../src/channel/consumers/subscriber.ts'
 
 let lastId = 0
@@ -132,21 +133,16 @@ export class Consumer implements Subscriber {
   }
 
   finish({ id }: { id: string }): ResponseOutcome {
-    return this.channel.finish(this, Buffer.from(id), 0)
+    return this.channel.respond(this, Buffer.from(id), 0, FINISH)
   }
 
   requeue({ id }: { id: string }, delayMs: number, isCounted = true): ResponseOutcome {
-    return this.channel.requeue(
-      this,
-      Buffer.from(id),
-      0,
-      delayMs,
-      isCounted ? 'failed' : 'postponed',
-    )
+    const how = isCounted ? 'failed' : 'postponed'
+    return this.channel.respond(this, Buffer.from(id), 0, { verb: 'requeue', delayMs, how })
   }
 
   touch({ id }: { id: string }): ResponseOutcome {
-    return this.channel.touch(this, Buffer.from(id), 0)
+    return this.channel.respond(this, Buffer.from(id), 0, TOUCH)
   }
 
   /** Finishes the deliveries since the last call, and returns the bodies. All must still be in flight. */

@@ -5,7 +5,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { type ChannelName, type TopicName, withHeaders, writeUint32 } from '@tsq/protocol'
 import { seededRandom } from '@tsq/testing'
 
-import type { Channel } from '../../src/channel/channel-log.ts'
+import type { Channel } from '../../src/channel/channel.ts'
 import type { Replicator } from '../../src/log/replicator.ts'
 import type { Topic } from '../../src/topic/topic.ts'
 import { BROKER_DEFAULTS, type BrokerOptions } from '../../src/settings/options.ts'

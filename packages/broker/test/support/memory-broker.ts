@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 
-import type { Channel } from '../../src/channel/channel-log.ts'
+import type { Channel } from '../../src/channel/channel.ts'
 import type { Replicator } from '../../src/log/replicator.ts'
 import type { Topic } from '../../src/topic/topic.ts'
 import type { BrokerOptions } from '../../src/settings/options.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 
-import type { Channel } from '../../src/channel/channel-log.ts'
+import type { Channel } from '../../src/channel/channel.ts'
 import { resolvePosition, parsePosition, previewSeek } from '../../src/history/positions.ts'
 import { checkRoomFrom } from '../../src/publishing/max-depth.ts'
 import { doAll } from '../../src/base/steps.ts'

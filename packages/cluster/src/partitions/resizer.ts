@@ -294,7 +294,7 @@ function unsettledIn(part: TopicPart): string | undefined {
   if (depth > 0) return `${depth} messages wait in the topic, which is paused or has no channel`
   for (const channel of part.channels.values()) {
     if (channel.order === undefined) continue
-    const stats = channel.stats()
+    const stats = channel.depth.stats()
     const count = stats.depth + stats.inFlightCount
     if (count > 0) return `channel ${channel.name} has ${count} unfinished messages`
     if (channel.order.mayHaveKeys) return `channel ${channel.name} has messages waiting for a retry`

@@ -1,6 +1,6 @@
 // The replication state behind `/stats` and `/metrics`.
 
-import type { Topic } from '@tsq/broker'
+import type { TopicPart } from '@tsq/broker'
 import type { Diagnosis, NatsSnapshot, ReplicationSnapshot } from '@tsq/admin/stats'
 
 import type { KnownOwner } from './adoption/known-owners.ts'
@@ -96,12 +96,12 @@ export interface SilentStream {
 }
 
 /** The backlog of an adopted stream: the sum, over its topics, of what the slowest channel has not finished. */
-export function messagesLeft(topics: Iterable<Pick<Topic, 'stats' | 'channels'>>): number {
+export function messagesLeft(topics: Iterable<TopicPart>): number {
   let left = 0
   for (const topic of topics) {
     let max = topic.stats().depth
     for (const channel of topic.channels.values()) {
-      const { depth, inFlightCount, deferredCount } = channel.stats()
+      const { depth, inFlightCount, deferredCount } = channel.depth.stats()
       max = Math.max(max, depth + inFlightCount + deferredCount)
     }
     left += max

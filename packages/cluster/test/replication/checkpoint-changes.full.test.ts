@@ -96,11 +96,11 @@ test('after a loss of quorum, publishes resume although a channel changes whenev
   // Encoding millions of messages takes longer than the time between two saves.
   const { saver } = first.broker.topic('t').own
   const channel = first.broker.channel('t', 'c')
-  const { replica } = channel.saves
+  const { replica } = channel.own.saves
   const writeWhole = replica.writeWhole.bind(replica)
   let encoded = 0
   replica.writeWhole = function* (source, format, store) {
-    if (++encoded < 10) doAll(saver.saveChannelInSteps(channel))
+    if (++encoded < 10) doAll(saver.saveChannelInSteps(channel.own))
     return yield* writeWhole(source, format, store)
   }
   replicaStreams.isAway = false
@@ -116,7 +116,7 @@ test('a cancel that is confirmed while a whole checkpoint is encoded survives a 
   const topic = first.broker.topic('t')
   for (let i = 0; i < 2 * DEFERRED; i++) first.broker.publish('t', 'later', 3_600_000)
   await pass(nodes, 5_000)
-  const encoding = encodeForReplica(first.broker.channel('t', 'c'))
+  const encoding = encodeForReplica(first.broker.channel('t', 'c').own)
   assert.equal(encoding.next().done, false)
   const cancel = { isConfirmed: false }
   void cancelMessage(topic, topic.own.intake.idOf(10))

@@ -156,7 +156,7 @@ export class ReplicatedBroker implements Replicator {
     for (const topic of this.broker.list()) {
       topic.own.saver.saveState()
       if (topic.settings.hasOverrides) topic.own.saver.saveSettings()
-      for (const channel of topic.channels.values()) topic.own.saver.saveChannel(channel)
+      for (const channel of topic.channels.values()) topic.own.saver.saveChannel(channel.own)
     }
     this.copyForward(1)
     this.write()

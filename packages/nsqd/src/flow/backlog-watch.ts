@@ -1,5 +1,6 @@
 import {
   type Channel,
+  type ChannelLog,
   type ChannelStats,
   type ConsumerSummary,
   IN_FLIGHT,
@@ -32,12 +33,12 @@ export interface Stall {
 /** Follows one channel of one log for as long as it has messages, and tells why they wait. */
 export class BacklogWatch {
   readonly #part: TopicPart
-  readonly #channel: Channel
+  readonly #log: ChannelLog
   #last: ChannelStats
   /** When a message was last finished, or none was waiting. */
   #progressMs: number
   #emptyMs: number
-  /** Both since the last progress. */
+  /** Whether a message has timed out, and when one was last requeued, since the last progress. */
   #hasTimedOut = false
   #requeuedMs = -Infinity
   /** When the latest run of requeues began. */
@@ -54,35 +55,35 @@ export class BacklogWatch {
   #keyBound: { readonly sinceMs: number; readonly finishCount: number } | undefined
   #growth: { readonly depth: number; readonly atMs: number; readonly sinceMs: number }
 
-  constructor(part: TopicPart, channel: Channel, nowMs: number) {
+  constructor(part: TopicPart, log: ChannelLog, nowMs: number) {
     this.#part = part
-    this.#channel = channel
-    this.#last = channel.depth.stats()
+    this.#log = log
+    this.#last = log.depth.stats()
     this.#progressMs = this.#emptyMs = nowMs
     // The last requeue may have been a moment ago.
     if (this.#last.requeueCount > 0) this.#firstRequeuedMs = this.#requeuedMs = nowMs
     this.#growth = { depth: this.#last.depth, atMs: nowMs, sinceMs: nowMs }
   }
 
-  /** @param own the node's own channel of that name, which has the consumers and the settings. */
-  sample(own: Channel, nowMs: number): Stall | undefined {
-    const consumers = this.#consumers(own)
-    this.#update(own, consumers, nowMs)
+  sample(channel: Channel, nowMs: number): Stall | undefined {
+    const consumers = this.#consumers(channel)
+    this.#update(channel, consumers, nowMs)
     const { depth, inFlightCount, deferredCount, heldCount } = this.#last
     const hasLasted = (sinceMs: number): boolean => nowMs - sinceMs >= MIN_STALL_MS
     const { hasRoom } = consumers
-    const isRateLimited = hasRoom && own.settings.rate !== 0 && depth > heldCount
+    const isRateLimited = hasRoom && channel.settings.rate !== 0 && depth > heldCount
     const isServed = this.#suspension === undefined && consumers.count > 0
     if (isServed && hasLasted(this.#held.sinceMs) && this.#isKeyFailing()) {
       // With max_attempts, the failing message makes way by itself.
-      const reason = own.settings.maxAttempts > 0 ? 'busy_key' : 'blocked_key'
+      const reason = channel.settings.maxAttempts > 0 ? 'busy_key' : 'blocked_key'
       if (hasRoom || !hasLasted(this.#progressMs))
         return { reason, count: heldCount, sinceMs: this.#held.sinceMs }
     }
-    const bottleneck = isServed ? this.#orderBottleneck(own, nowMs) : undefined
+    const bottleneck = isServed ? this.#orderBottleneck(channel, nowMs) : undefined
     if (bottleneck !== undefined) return bottleneck
     if (hasLasted(this.#progressMs)) {
-      const reason = this.#suspension ?? this.#whyNoProgress(own, consumers, isRateLimited, nowMs)
+      const reason =
+        this.#suspension ?? this.#whyNoProgress(channel, consumers, isRateLimited, nowMs)
       return { reason, count: depth || inFlightCount || deferredCount, sinceMs: this.#progressMs }
     }
     if (!isServed) return undefined
@@ -101,10 +102,10 @@ export class BacklogWatch {
     return nowMs - this.#backedOffMs < BACKOFF_MS && nowMs - this.#failedMs < BACKOFF_MS
   }
 
-  /** Includes those that other nodes fetch for. */
-  #consumers(own: Channel): ConsumerSummary {
-    const local = summarize(own.subscribers)
-    const remote = this.#channel.remoteConsumers?.summary
+  /** The channel's consumers, including those on other nodes that fetch from this log. */
+  #consumers(channel: Channel): ConsumerSummary {
+    const local = summarize(channel.subscribers)
+    const remote = this.#log.remoteConsumers?.summary
     if (remote === undefined) return local
     return {
       count: local.count + remote.count,
@@ -113,12 +114,12 @@ export class BacklogWatch {
     }
   }
 
-  #update(own: Channel, consumers: ConsumerSummary, nowMs: number): void {
-    const channel = this.#channel
+  #update(channel: Channel, consumers: ConsumerSummary, nowMs: number): void {
+    const log = this.#log
     const last = this.#last
-    const stats = (this.#last = channel.depth.stats())
-    const handover = this.#part.mayDeliver(channel) ? undefined : 'handover'
-    const suspension = channel.isPaused || own.scheduling.isHeld ? 'paused' : handover
+    const stats = (this.#last = log.depth.stats())
+    const handover = this.#part.mayDeliver(log) ? undefined : 'handover'
+    const suspension = log.isPaused || channel.throttle.isInTimedPause ? 'paused' : handover
     // The time of a pause does not count against the consumers.
     const isRestarted = suspension !== this.#suspension
     this.#suspension = suspension
@@ -142,7 +143,7 @@ export class BacklogWatch {
     if (hasFinished || isRestarted || !isWaiting) this.#progressMs = nowMs
     if (stats.depth === 0) this.#emptyMs = nowMs
 
-    const sequence = stats.heldCount > 0 ? channel.view().held.oldestUndelivered : Infinity
+    const sequence = stats.heldCount > 0 ? log.view().held.oldestUndelivered : Infinity
     if (isRestarted || sequence === Infinity || sequence !== this.#held.sequence)
       this.#held = { sequence, sinceMs: nowMs }
 
@@ -150,7 +151,7 @@ export class BacklogWatch {
     const hasFailed =
       stats.requeueCount > last.requeueCount || stats.timeoutCount > last.timeoutCount
     const isKeyBound =
-      own.settings.orderBy !== 'off' &&
+      channel.settings.orderBy !== 'off' &&
       stats.heldCount > 0 &&
       consumers.hasRoom &&
       stats.inFlightCount > 0
@@ -167,13 +168,13 @@ export class BacklogWatch {
   }
 
   /** One long job is no bottleneck, so messages must be finished too, unless the consumer is known to batch. */
-  #orderBottleneck(own: Channel, nowMs: number): Stall | undefined {
+  #orderBottleneck(channel: Channel, nowMs: number): Stall | undefined {
     if (this.#keyBound === undefined) return undefined
     const { sinceMs, finishCount } = this.#keyBound
     const stall = { count: this.#last.depth, sinceMs }
-    if (nowMs - sinceMs >= MIN_STALL_MS && own.subscribers.some((one) => one.finishesInBatches))
+    if (nowMs - sinceMs >= MIN_STALL_MS && channel.subscribers.some((one) => one.finishesInBatches))
       return { reason: 'batching', ...stall }
-    const isMoving = this.#last.finishCount > finishCount && own.settings.rate === 0
+    const isMoving = this.#last.finishCount > finishCount && channel.settings.rate === 0
     return isMoving && nowMs - sinceMs >= KEY_BOUND_MS
       ? { reason: 'one_per_key', ...stall }
       : undefined
@@ -185,7 +186,7 @@ export class BacklogWatch {
 
   /** Whether the oldest held message waits for one that has failed more than once. One failure may be a deploy. */
   #isKeyFailing(): boolean {
-    const { index, window } = this.#channel.view()
+    const { index, window } = this.#log.view()
     const key = index?.knownKeyOf(this.#held.sequence) ?? 0
     const first = key === 0 ? 0 : index!.keys.firstOf(key)
     if (first === 0 || first === this.#held.sequence) return false
@@ -194,7 +195,7 @@ export class BacklogWatch {
   }
 
   #whyNoProgress(
-    own: Channel,
+    channel: Channel,
     { count, hasRoom, isWorking }: ConsumerSummary,
     isRateLimited: boolean,
     nowMs: number,
@@ -208,7 +209,7 @@ export class BacklogWatch {
     if (hasRoom && this.#last.heldCount > 0) return 'busy_key'
     if (nowMs - this.#requeuedMs < BACKOFF_MS) {
       const spanMs = this.#requeuedMs - Math.max(this.#firstRequeuedMs, this.#progressMs)
-      return own.settings.countRequeues && spanMs >= FAILING_MS ? 'failing' : 'retrying'
+      return channel.settings.countRequeues && spanMs >= FAILING_MS ? 'failing' : 'retrying'
     }
     if (isWorking) return 'busy'
     return hasRoom ? 'unknown' : 'not_ready'

@@ -1,4 +1,4 @@
-import type { Channel, Topic } from '@tsq/broker'
+import type { Channel, ChannelLog, Topic } from '@tsq/broker'
 import type { StallReason } from '@tsq/admin/stats'
 
 import { FAILING_MS, type Stall } from './backlog-watch.ts'
@@ -36,7 +36,7 @@ interface Streak {
  */
 export class FailureStreaks {
   /** By the channel of one log. */
-  readonly #seen = new WeakMap<Channel, Counters>()
+  readonly #seen = new WeakMap<ChannelLog, Counters>()
   /** By the node's own channel. */
   readonly #streaks = new WeakMap<Channel, Streak>()
 

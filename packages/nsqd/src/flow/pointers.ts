@@ -53,7 +53,7 @@ export class Pointers {
 
 function usesOf(topic: Topic): Use[] {
   const channels = [...topic.channels.values()]
-  const isKeyed = channels.some(({ scheduler }) => scheduler !== undefined)
+  const isKeyed = channels.some(({ own }) => own.scheduler !== undefined)
   if (channels.length > 0 && !isKeyed && !topic.intake.deduplicates) return []
   const inherited = topic.settings.forChannel()
   const uses: Use[] = [

@@ -1,4 +1,4 @@
-import type { Channel, Topic } from '@tsq/broker'
+import type { ChannelLog, Topic } from '@tsq/broker'
 import type { StallReason, StallSnapshot } from '@tsq/admin/stats'
 
 import { BacklogWatch, MIN_STALL_MS, type Stall } from './backlog-watch.ts'
@@ -18,7 +18,7 @@ const SYMPTOMS_OF_FAILURE = new Set<StallReason>([
 
 /** Finds the messages that do not move. Each log is watched on its own, so that a busy partition cannot hide a stalled one. */
 export class Stalls {
-  readonly #watches = new WeakMap<Channel, BacklogWatch>()
+  readonly #watches = new WeakMap<ChannelLog, BacklogWatch>()
   readonly #streaks = new FailureStreaks()
   readonly #withheld = new WeakMap<Topic, Stall>()
 
@@ -36,18 +36,18 @@ export class Stalls {
     const unstored = new Map<string, number>()
     add('', this.#ofTopic(topic, nowMs))
     for (const part of topic.parts) {
-      for (const channel of part.channels.values()) {
-        if (channel.pendingCount === 0) {
-          this.#watches.delete(channel)
+      for (const log of part.channels.values()) {
+        const channel = topic.channels.get(log.name)
+        if (channel === undefined || log.pendingCount === 0) {
+          this.#watches.delete(log)
           continue
         }
-        const watch = this.#watches.get(channel) ?? new BacklogWatch(part, channel, nowMs)
-        this.#watches.set(channel, watch)
-        add(channel.name, watch.sample(topic.channels.get(channel.name) ?? channel, nowMs))
-        if (watch.backsOff(nowMs)) backingOff.add(channel.name)
-        const { unstoredCount } = channel.admin
-        if (unstoredCount > 0)
-          unstored.set(channel.name, unstoredCount + (unstored.get(channel.name) ?? 0))
+        const watch = this.#watches.get(log) ?? new BacklogWatch(part, log, nowMs)
+        this.#watches.set(log, watch)
+        add(log.name, watch.sample(channel, nowMs))
+        if (watch.backsOff(nowMs)) backingOff.add(log.name)
+        const { unstoredCount } = log.admin
+        if (unstoredCount > 0) unstored.set(log.name, unstoredCount + (unstored.get(log.name) ?? 0))
       }
     }
     for (const channel of topic.channels.values()) {

@@ -1,5 +1,6 @@
 import {
   type Channel,
+  type ChannelLog,
   peekChannel,
   type Peeked,
   type PeekLimits,
@@ -69,8 +70,8 @@ async function peekMessages(nsqd: HttpHost, request: HttpRequest): Promise<Peeke
     return nsqd.slicer.run(peekAll(parts, limits, ({ log }, rest) => peekTopic(log, rest)))
   }
   const clientOf = (owner: number): string | undefined => clientName(nsqd, owner)
-  const channels = [...(channel.joined?.others ?? []), channel]
-  const peek = (one: Channel, rest: PeekLimits): Steps<Peeked> =>
+  const channels = [...channel.logs.slice(1), channel.own]
+  const peek = (one: ChannelLog, rest: PeekLimits): Steps<Peeked> =>
     peekChannel(one.view(), state, rest, clientOf)
   return nsqd.slicer.run(peekAll(channels, limits, peek))
 }

@@ -1,7 +1,7 @@
 // Hot: runs for every token that a client sends back.
 
-import type { LeaseOutcome, Leases, TopicPart } from '@tsq/broker'
-import { allPartitions, channelIn, type LeaseAction } from '@tsq/cluster'
+import type { LeaseOutcome } from '@tsq/broker'
+import { allPartitions, channelIn, type LeaseAction, responseOf } from '@tsq/cluster'
 import { LEASE_BYTES, readIdPrefix } from '@tsq/protocol'
 
 import type { ReceiveHost } from './host.ts'
@@ -34,23 +34,13 @@ export class LeaseResponses {
     return outcomes
   }
 
-  #partsOf({ topic, channel }: Origin): TopicPart[] {
-    return this.#host.broker.find(topic)?.parts.filter((one) => one.channels.has(channel)) ?? []
-  }
-
   #applyHere(origin: Origin, leases: readonly string[], action: LeaseAction): LeaseOutcome[] {
     const listed = Buffer.from(leases.join(''), 'latin1')
-    const outcomes = leases.map((): LeaseOutcome => 'elsewhere')
-    for (const part of this.#partsOf(origin)) {
-      const log = part.channels.get(origin.channel)!.leases
-      for (let i = 0; i < leases.length; i++) {
-        // A restored log accepts the ids of its original too, so a refusal is not final.
-        if (outcomes[i] === 'done' || outcomes[i] === 'unsaved') continue
-        const outcome = applyTo(log, action, listed, i * LEASE_BYTES)
-        if (outcome !== 'elsewhere') outcomes[i] = outcome
-      }
-    }
-    return outcomes
+    const channel = this.#host.broker.find(origin.topic)?.channels.get(origin.channel)
+    const response = responseOf(action)
+    return leases.map(
+      (_, i) => channel?.respond(undefined, listed, i * LEASE_BYTES, response) ?? 'elsewhere',
+    )
   }
 
   /** For a topic whose logs no other node can serve. */
@@ -64,7 +54,8 @@ export class LeaseResponses {
 
   #hasLog(origin: Origin, lease: string): boolean {
     const prefix = prefixOf(lease)
-    return this.#partsOf(origin).some(({ idPrefixes }) => idPrefixes.includes(prefix))
+    const parts = this.#host.broker.find(origin.topic)?.parts ?? []
+    return parts.some((one) => one.channels.has(origin.channel) && one.idPrefixes.includes(prefix))
   }
 
   async #askCluster(
@@ -116,16 +107,6 @@ export class LeaseResponses {
 /** For a lease whose log has answered. */
 function outcomeOf(outcome: LeaseOutcome, { renew }: LeaseAction): Outcome {
   return outcome === 'done' || (outcome === 'unsaved' && renew === undefined) ? 'ok' : 'lost'
-}
-
-function applyTo(
-  log: Leases,
-  { requeue, renew }: LeaseAction,
-  listed: Buffer,
-  at: number,
-): LeaseOutcome {
-  if (requeue !== undefined) return log.requeue(listed, at, requeue.delayMs, requeue.how)
-  return renew === undefined ? log.finish(listed, at) : log.renewFor(listed, at, renew.by)
 }
 
 function prefixOf(lease: string): number {

@@ -4,18 +4,20 @@ import {
   ANYWHERE,
   type Channel,
   type Clock,
+  type ConsumerChannel,
+  FINISH,
   HeldLeases,
   type HoldingSender,
   type LeaseHolder,
   type LeaseOutcome,
-  type LeaseSender,
   type LeaseRoute,
-  type ResponseOutcome,
-  type ConsumerChannel,
+  type LeaseSender,
   type Lender,
   type Locality,
   type RequeueKind,
+  type ResponseOutcome,
   totalInFlight,
+  TOUCH,
 } from '@tsq/broker'
 import {
   encodeError,
@@ -211,7 +213,7 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
       if (totalInFlight(this) < before) this.finishCount += 1
       return 'done'
     }
-    const outcome = this.#channel!.finish(this, source, offset)
+    const outcome = this.#channel!.respond(this, source, offset, FINISH)
     if (outcome === 'done') this.finishCount += 1
     return outcome
   }
@@ -235,13 +237,14 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
       if (totalInFlight(this) < before) this.requeueCount += 1
       return 'done'
     }
-    const outcome = this.#channel!.requeue(this, source, offset, delayMs, kind)
+    const response = { verb: 'requeue', delayMs, how: kind } as const
+    const outcome = this.#channel!.respond(this, source, offset, response)
     if (outcome === 'done') this.requeueCount += 1
     return outcome
   }
 
   touch(source: Buffer, offset: number): ResponseOutcome {
-    return this.#channel!.touch(this, source, offset)
+    return this.#channel!.respond(this, source, offset, TOUCH)
   }
 
   /** @param listed the holder's leases, one after another; borrowed for the call. */

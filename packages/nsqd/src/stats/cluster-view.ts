@@ -118,15 +118,15 @@ export function countedBacklog(
 function backlogOf(part: TopicPart, lags: Lags): Partial<PartitionSnapshot> {
   let { depth } = part.stats()
   const ages = [lags.ofPart(part, depth).oldestMs]
-  const channels = Array.from(part.channels.values(), (channel) => {
-    const stats = channel.stats()
+  const channels = Array.from(part.channels.values(), (log) => {
+    const stats = log.depth.stats()
     depth += stats.depth
-    ages.push(lags.ofChannel(channel, stats).oldestMs)
+    ages.push(lags.ofLog(log, stats).oldestMs)
     return {
-      channel_name: channel.name,
+      channel_name: log.name,
       depth: stats.depth,
       in_flight_count: stats.inFlightCount,
-      client_count: channel.subscribers.length || (channel.remoteConsumers?.summary.count ?? 0),
+      client_count: log.channel.subscribers.length || (log.remoteConsumers?.summary.count ?? 0),
     }
   })
   const known = ages.filter((ms) => ms !== undefined)

@@ -2,6 +2,7 @@
 
 import type {
   Channel,
+  ChannelLog,
   ChannelStats,
   ChannelView,
   Clock,
@@ -26,7 +27,7 @@ export interface Lag {
 /** The lag of every channel and topic of a process. */
 export class Lags {
   readonly #clock: Clock
-  readonly #meters = new WeakMap<Channel | TopicPart, Meter>()
+  readonly #meters = new WeakMap<ChannelLog | TopicPart, Meter>()
   readonly #times = new PublishTimes()
 
   constructor(clock: Clock) {
@@ -34,13 +35,16 @@ export class Lags {
   }
 
   /** @param stats the channel's current stats. */
-  ofChannel(channel: Channel, { depth, inFlightCount }: ChannelStats): Lag {
-    const view = channel.view()
+  ofChannel({ own, logs }: Channel, stats: ChannelStats): Lag {
+    const lag = this.ofLog(own, stats)
+    const others = logs.slice(1).map((log) => this.ofLog(log, log.depth.stats()))
+    return others.length === 0 ? lag : withOldestOf(lag, others)
+  }
+
+  ofLog(log: ChannelLog, { depth, inFlightCount }: ChannelStats): Lag {
+    const view = log.view()
     const oldest = depth === 0 ? undefined : oldestWaiting(view)
-    const lag = this.#lag(channel, view.log, { depth, unfinished: depth + inFlightCount, oldest })
-    if (channel.joined === undefined) return lag
-    const adopted = Array.from(channel.joined.others, (one) => this.ofChannel(one, one.stats()))
-    return withOldestOf(lag, adopted)
+    return this.#lag(log, view.log, { depth, unfinished: depth + inFlightCount, oldest })
   }
 
   /** The lag of messages that no channel has been given yet. */
@@ -57,7 +61,7 @@ export class Lags {
     return this.#lag(part, log, { depth, unfinished: depth, oldest })
   }
 
-  #lag(of: Channel | TopicPart, log: TopicLog, { depth, unfinished, oldest }: Waiting): Lag {
+  #lag(of: ChannelLog | TopicPart, log: TopicLog, { depth, unfinished, oldest }: Waiting): Lag {
     let meter = this.#meters.get(of)
     if (meter === undefined) {
       meter = { trend: new DepthTrend(), sequence: -1, publishedMs: undefined }

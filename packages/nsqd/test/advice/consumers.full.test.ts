@@ -24,7 +24,7 @@ function work({ broker, pass }: Node, consumer: Consumer, seconds = 10, each?: (
     broker.run()
     for (const one of consumer.take()) consumer.finish(one)
   })
-  assert.equal(consumer.channel.pendingCount, 0)
+  assert.equal(consumer.channel.own.pendingCount, 0)
 }
 
 testAdvice('NO_CONSUMER.start', async (follow) => {
@@ -210,6 +210,7 @@ testAdvice('DRAINING.consume', async (follow) => {
   node.broker.isDraining = true
   const volume = { free: 1e12, size: 1e12 }
   // A drained node exits once it has no messages.
-  const look = () => findingsOf(consumer.channel.pendingCount === 0 ? [] : [{ ...node, volume }])
+  const look = () =>
+    findingsOf(consumer.channel.own.pendingCount === 0 ? [] : [{ ...node, volume }])
   await follow(look, () => work(node, consumer))
 })

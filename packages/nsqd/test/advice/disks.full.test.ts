@@ -298,7 +298,7 @@ testAdvice('SEGMENT_UNREADABLE.repair', async (follow) => {
     () => {
       files.heal()
       work()
-      assert.equal(node.broker.channel('t', 'c').pendingCount, 0)
+      assert.equal(node.broker.channel('t', 'c').own.pendingCount, 0)
     },
   )
 })

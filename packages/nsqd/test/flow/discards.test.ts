@@ -44,7 +44,7 @@ test('a cancelled message is not a discard', () => {
   const { broker, pass, status } = monitored({})
   const channel = broker.channel('t', 'c')
   broker.pub('m')
-  assert.ok(channel.admin.cancel([1]))
+  assert.ok(channel.own.admin.cancel([1]))
   pass(20)
   assert.deepEqual([channel.stats().droppedCount, status()], [1, ''])
 })

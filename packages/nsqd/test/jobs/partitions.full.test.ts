@@ -79,7 +79,7 @@ test('an id is reused, and a replacement waits for its run, also under a new lea
     for (const node of cluster.listening)
       node.broker
         .find(TOPIC)!
-        .own.channels.get(CHANNEL)!
+        .channels.get(CHANNEL)!
         .subscribers.slice()
         .forEach((one) => one.close())
     if (first === 0) leaderOf(cluster)!.kill()

@@ -218,7 +218,7 @@ test('a node that has stopped taking requests still applies their finishes', asy
   const finish = tokensIn(await receive())
   consumers.close()
   const { status, message } = await receive({ finish })
-  assert.deepEqual([status, message, channel.pendingCount], [503, 'EXITING', 0])
+  assert.deepEqual([status, message, channel.own.pendingCount], [503, 'EXITING', 0])
 })
 
 test('the number of waiting requests is limited', async () => {

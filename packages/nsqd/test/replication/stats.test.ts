@@ -142,7 +142,7 @@ describe('an adopted stream', () => {
     await post(nsqd, '/pub?topic=orders&defer=60000', 'later')
     await post(nsqd, '/channel/empty?topic=orders&channel=fast')
     await post(nsqd, '/pub?topic=without-a-channel', 'x')
-    assert.equal(messagesLeft(nsqd.broker.list()), 5)
+    assert.equal(messagesLeft(nsqd.broker.list().map(({ own }) => own)), 5)
   })
 
   it('is listed for an hour after it is settled, up to a limit', () => {

@@ -53,7 +53,7 @@ describe('/metrics', () => {
     const on = nsqd.broker.find('on')!
     on.log.seal()
     await until('the messages have expired', () => {
-      on.channels.get('c' as ChannelName)!.usage.passExpired()
+      on.channels.get('c' as ChannelName)!.own.usage.passExpired()
       return on.channels.get('c' as ChannelName)!.stats().expiredCount === 2
     })
     const consumer = await Client.open(nsqd.tcpAddress)

@@ -30,7 +30,7 @@ async function channel(
 }
 
 function depthOf(nsqd: Nsqd, name: string): number | undefined {
-  return nsqd.broker.find('orders')?.channels.get(name as never)?.pendingCount
+  return nsqd.broker.find('orders')?.channels.get(name as never)?.own.pendingCount
 }
 
 test('tsq channel create starts in the past, but does not move an existing channel', async (t) => {
@@ -59,7 +59,7 @@ test('tsq channel copy replaces a backlog only with --force, and creates none if
   nsqd.broker
     .find('orders')!
     .channels.get('test' as never)!
-    .admin.empty()
+    .own.admin.empty()
   const [refused, advice] = await channel(nsqd, 'copy', 'orders', 'test', 'slow')
   assert.deepEqual([refused, depthOf(nsqd, 'slow')], [1, 3])
   assert.match(advice, /already exists.*--force/)

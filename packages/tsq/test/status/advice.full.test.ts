@@ -192,7 +192,7 @@ testAdvice('ORDER_BOTTLENECK.one_per_key', async (follow, t) => {
     assert.equal(level, 'notice')
     await run(commands[0]!)
     await rounds(1, 30, () => consumer.finishAll())
-    assert.equal(channel.pendingCount, 0)
+    assert.equal(channel.own.pendingCount, 0)
   })
 })
 

@@ -17,7 +17,9 @@ async function start(t: TestContext) {
     await fetch(`http://${httpAddress}/mpub?topic=orders`, { method: 'POST', body: 'a\nb' })
   }
   const backlog = () =>
-    nodes.map(({ broker }) => broker.find('orders')?.channels.get('billing' as never)?.pendingCount)
+    nodes.map(
+      ({ broker }) => broker.find('orders')?.channels.get('billing' as never)?.own.pendingCount,
+    )
   return {
     nodes,
     flag,

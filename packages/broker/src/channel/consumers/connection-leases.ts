@@ -2,16 +2,15 @@
 
 import { LEASE_BYTES } from '@tsq/protocol'
 
-import type { Channel } from '../channel-log.ts'
-import type { Leases } from '../leases/leases.ts'
+import type { Channel } from '../channel.ts'
 import type { LeaseOutcome, RequeueKind } from '../../window/outcomes.ts'
-import type { Subscriber } from './subscriber.ts'
+import { FINISH_LEASE, RENEW_LEASE } from '../responses/verbs.ts'
 import type { HoldingSender, LeaseRoute } from './lease-route.ts'
 
 /**
- * Takes one holder's responses and renewals to the log that has the lease: the node's own, a joined
- * one, or a partition on another node. The sender is told of each lease that none of them accepts.
- * Methods read a lease from the 28 bytes at `offset` of `source`.
+ * Handles the responses and renewals of one connection that uses leases. Each goes to the channel
+ * first, and to the other nodes if no log here knows the lease. The sender is told of each lease
+ * that is not accepted. Methods read a lease from the 28 bytes at `offset` of `source`.
  */
 export class HeldLeases {
   readonly #channel: Channel
@@ -21,7 +20,6 @@ export class HeldLeases {
   #route: LeaseRoute | undefined
 
   /**
-   * @param channel of the node's own log.
    * @param isShared whether other nodes may serve this node's logs, and this node theirs.
    * @param openRoute called whenever a route is needed, until it returns one.
    */
@@ -39,15 +37,12 @@ export class HeldLeases {
 
   /** How long a handler may run. Even a short `max_run_time` leaves a lease its first period. */
   get longestMs(): number {
-    const { leases, settings } = this.#channel
-    return leases.longestMs(settings.maxRunTimeMs > 0 ? 0 : this.#sender.msgTimeoutMs)
+    const { own, settings } = this.#channel
+    return own.leases.longestMs(settings.maxRunTimeMs > 0 ? 0 : this.#sender.msgTimeoutMs)
   }
 
   finish(source: Buffer, offset: number): void {
-    const outcome =
-      this.#channel.joined === undefined
-        ? this.#channel.leases.finish(source, offset)
-        : this.#tryAll((leases) => leases.finish(source, offset))
+    const outcome = this.#channel.respond(this.#sender, source, offset, FINISH_LEASE)
     if (outcome === 'done') return
     const lease = leaseAt(source, offset)
     this.#routeFor(lease, outcome)?.finish(lease)
@@ -55,16 +50,17 @@ export class HeldLeases {
 
   /** Whether the leases are probably those of the node's own log, which alone takes runs. */
   get takesRuns(): boolean {
-    return this.#channel.joined === undefined && this.#route === undefined
+    return this.#channel.sources.isSingle && this.#route === undefined
   }
 
   /** See `Leases.finishRun`. */
   finishRun(source: Buffer, offset: number, stride: number, count: number): number {
-    return this.#channel.leases.finishRun(source, offset, stride, count)
+    return this.#channel.own.leases.finishRun(source, offset, stride, count)
   }
 
   requeue(source: Buffer, offset: number, delayMs: number, kind: RequeueKind): void {
-    const outcome = this.#tryAll((leases) => leases.requeue(source, offset, delayMs, kind))
+    const response = { verb: 'requeue lease', delayMs, how: kind } as const
+    const outcome = this.#channel.respond(this.#sender, source, offset, response)
     if (outcome === 'done') return
     const lease = leaseAt(source, offset)
     this.#routeFor(lease, outcome)?.requeue(lease, delayMs, kind)
@@ -79,14 +75,13 @@ export class HeldLeases {
   renew(listed: Buffer, done: () => void): void {
     const passed: string[] = []
     for (let at = 0; at < listed.length; at += LEASE_BYTES) {
-      const outcome = this.#tryAll((leases, by) => leases.renew(listed, at, by))
+      const outcome = this.#channel.respond(this.#sender, listed, at, RENEW_LEASE)
       if (outcome === 'done') continue
       const lease = leaseAt(listed, at)
       if (this.#routeFor(lease, outcome) !== undefined) passed.push(lease)
     }
     const { holder } = this.#sender
-    this.#channel.leases.reclaim(holder)
-    for (const other of this.#channel.joined?.others ?? []) other.leases.reclaim(holder)
+    for (const log of this.#channel.logs) log.leases.reclaim(holder)
     const route = this.#openRoute()
     if (route === undefined) done()
     else route.renew(passed, done)
@@ -97,24 +92,11 @@ export class HeldLeases {
     this.#openRoute()?.close()
   }
 
-  /** Tries each log, since a restored one may accept the ids of another. */
-  #tryAll(act: (leases: Leases, subscriber: Subscriber | undefined) => LeaseOutcome): LeaseOutcome {
-    const { joined, leases } = this.#channel
-    let outcome = act(leases, this.#sender)
-    if (outcome === 'done' || joined === undefined) return outcome
-    for (const other of joined.others) {
-      const found = act(other.leases, joined.proxyOf(other, this.#sender))
-      if (found === 'done' || found === 'unsaved') return found
-      if (found === 'lost') outcome = found
-    }
-    return outcome
-  }
-
   /** The route for a lease that no log here has confirmed. Without one, the sender is told. */
   #routeFor(lease: string, outcome: Exclude<LeaseOutcome, 'done'>): LeaseRoute | undefined {
     const route = outcome === 'elsewhere' ? this.#openRoute() : undefined
     if (route !== undefined) return route
-    const mayExist = this.#isShared || !this.#channel.leases.isServed
+    const mayExist = this.#isShared || !this.#channel.own.leases.isServed
     this.#sender.refused(lease, mayExist ? outcome : 'lost')
     return undefined
   }

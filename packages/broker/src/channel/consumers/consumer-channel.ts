@@ -1,10 +1,11 @@
 import type { ChannelName } from '@tsq/protocol'
 
 import type { ChannelValues } from '../../settings/table.ts'
+import type { PlainResponse } from '../responses/verbs.ts'
 import type { Subscriber } from './subscriber.ts'
-import type { RequeueKind, ResponseOutcome } from '../../window/outcomes.ts'
+import type { ResponseOutcome } from '../../window/outcomes.ts'
 
-/** All that a consumer's connection may do with a channel. Ids are the 16 bytes at `offset` of `source`, borrowed for the call. */
+/** All that a consumer's connection may do with a channel. */
 export interface ConsumerChannel {
   readonly name: ChannelName
   readonly settings: ChannelValues
@@ -16,14 +17,6 @@ export interface ConsumerChannel {
   unsubscribe(subscriber: Subscriber): void
   /** Called when the subscriber may have capacity again. */
   ready(subscriber: Subscriber): void
-  finish(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome
-  /** @param delayMs 0…maxReqTimeoutMs; 0 means the `retry` backoff, or no delay without one. */
-  requeue(
-    subscriber: Subscriber,
-    source: Buffer,
-    offset: number,
-    delayMs: number,
-    kind?: RequeueKind,
-  ): ResponseOutcome
-  touch(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome
+  /** @param source has the message's id at `offset`, and is borrowed for the call. */
+  respond(by: Subscriber, source: Buffer, offset: number, response: PlainResponse): ResponseOutcome
 }

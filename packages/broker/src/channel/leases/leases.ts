@@ -10,6 +10,7 @@ import { type LeaseHolder, type Subscriber, totalInFlight } from '../consumers/s
 import type { Leadership } from '../../storage/leadership.ts'
 import type { ChannelContext, ChannelLimits } from '../host.ts'
 import type { Responses } from '../responses/responses.ts'
+import type { Renewer } from '../responses/verbs.ts'
 import type { ChannelState } from '../state.ts'
 import { isGrantId } from '../../window/cells.ts'
 import type { LeaseOutcome, RequeueKind } from '../../window/outcomes.ts'
@@ -34,8 +35,6 @@ interface LeasingChannel {
   }
   ready(subscriber: Subscriber): void
 }
-
-type Renewer = Pick<Subscriber, 'holder' | 'name' | 'msgTimeoutMs'>
 
 interface LeaseHost {
   readonly idPrefixes: readonly number[]

@@ -19,9 +19,10 @@ import { SequenceSet } from '../../window/sequence-set.ts'
 const SAVES_AFTER_CRASH = 1_000
 
 /** What a checkpoint stores of the channel itself, and whether it needs one. */
-interface SavingChannel {
+interface SavingLog {
   epoch: number
-  isPaused: boolean
+  readonly channel: { isPaused: boolean }
+  readonly isPaused: boolean
   readonly isEphemeral: boolean
   readonly isExiting: boolean
   readonly saves: SaveState
@@ -34,7 +35,7 @@ interface SavingChannel {
 export class Checkpoints {
   /** Whether the channel has changed since its last checkpoint. Cleared by the saver. */
   isUnsaved = false
-  readonly #channel: SavingChannel
+  readonly #channelLog: SavingLog
   readonly #state: ChannelState
   readonly #clock: Clock
   readonly #hasLocalHolders: boolean
@@ -43,12 +44,12 @@ export class Checkpoints {
 
   /** @param onUnsaved called for the first change after each checkpoint. */
   constructor(
-    channel: SavingChannel,
+    channelLog: SavingLog,
     state: ChannelState,
     { clock, limits }: { clock: Clock; limits: ChannelLimits },
     onUnsaved: () => void,
   ) {
-    this.#channel = channel
+    this.#channelLog = channelLog
     this.#state = state
     this.#clock = clock
     this.#hasLocalHolders = limits.hasLocalHolders === true
@@ -64,7 +65,7 @@ export class Checkpoints {
 
   /** Calls back once a checkpoint started after this call is written, or immediately if the channel has no checkpoints. */
   onceSaved(saved: () => void): void {
-    const { isExiting, isEphemeral, saves } = this.#channel
+    const { isExiting, isEphemeral, saves } = this.#channelLog
     if (isExiting || isEphemeral || this.#state.log.isEphemeral) {
       saved()
       return
@@ -75,7 +76,7 @@ export class Checkpoints {
 
   /** Like {@link onceSaved}, for an operation that is confirmed to a client. With `--ack-after=fsync` it survives a power cut. */
   onceDurable(saved: () => void): void {
-    this.#channel.saves.confirmedEnd = this.#state.log.endSequence
+    this.#channelLog.saves.confirmedEnd = this.#state.log.endSequence
     this.onceSaved(saved)
   }
 
@@ -111,22 +112,24 @@ export class Checkpoints {
 
   snapshot(): Snapshot {
     const { window, deferral } = this.#state
-    const { isPaused, epoch, leasedCount } = this.#channel
+    const { isPaused, epoch, leasedCount } = this.#channelLog
     const { cursor } = window
     const offsetMs = this.wallOffsetMs
     const writtenMs = Math.floor(this.#clock.now() + offsetMs)
-    const leases = leasedCount > 0 && { leases: this.#channel.leases.save(this.#savesAtOnce > 0) }
+    const leases = leasedCount > 0 && {
+      leases: this.#channelLog.leases.save(this.#savesAtOnce > 0),
+    }
     const absorbed = deferral.absorbedSequence
     const position = { cursor, absorbed, isPaused, epoch, writtenMs, ...leases }
-    return new Snapshot(window, position, offsetMs, countsInterruptions(this.#channel.settings))
+    return new Snapshot(window, position, offsetMs, countsInterruptions(this.#channelLog.settings))
   }
 
   /** Resumes from a checkpoint. Messages that were in flight are queued again, unless leased. */
   restore(saved: SavedChannel, hasCrashed = false): void {
     const { log, window, messages, deferral, dueTimes, redelivery } = this.#state
-    this.#channel.isPaused = saved.isPaused
-    this.#channel.saves.isPaused = saved.isPaused
-    this.#channel.epoch = saved.epoch
+    this.#channelLog.channel.isPaused = saved.isPaused
+    this.#channelLog.saves.isPaused = saved.isPaused
+    this.#channelLog.epoch = saved.epoch
     messages.reset(saved.cursor)
     deferral.absorbedSequence = saved.absorbed
     // Skip messages that no longer exist, which count as holes. A crash may have truncated the log.
@@ -157,8 +160,8 @@ export class Checkpoints {
     })
     redelivery.pushAllFirst(waiting)
     if (leases === undefined) return
-    this.#channel.leases.restore(leases, (sequence) => stillLeased.delete(sequence))
-    if (this.#hasLocalHolders) this.#channel.leases.failRestored(leases)
+    this.#channelLog.leases.restore(leases, (sequence) => stillLeased.delete(sequence))
+    if (this.#hasLocalHolders) this.#channelLog.leases.failRestored(leases)
   }
 }
 

@@ -18,9 +18,9 @@ import type { WindowView } from '../../window/window.ts'
 import type { DeliveredIds } from './delivered-ids.ts'
 import { reportedAttempts } from './failures.ts'
 
-interface RespondingChannel {
+interface RespondingLog {
   readonly settings: ChannelValues
-  readonly latency: LatencyWindow | undefined
+  readonly channel: { readonly latency: LatencyWindow | undefined }
   readonly checkpoints: { markChanged(): void }
   ready(subscriber: Subscriber): void
 }
@@ -42,7 +42,7 @@ interface Failures {
  * id from the 16 bytes at `offset` of `source`.
  */
 export class Responses {
-  readonly #channel: RespondingChannel
+  readonly #channelLog: RespondingLog
   readonly #ids: DeliveredIds
   readonly #clock: Clock
   readonly #limits: ChannelLimits
@@ -52,12 +52,12 @@ export class Responses {
   readonly #retries: Failures
 
   constructor(
-    channel: RespondingChannel,
+    channelLog: RespondingLog,
     shared: { readonly clock: Clock; readonly limits: ChannelLimits },
     state: ChannelState,
     retries: Failures,
   ) {
-    this.#channel = channel
+    this.#channelLog = channelLog
     this.#ids = state.ids
     this.#clock = shared.clock
     this.#limits = shared.limits
@@ -68,7 +68,7 @@ export class Responses {
   }
 
   finish(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome {
-    const { latency } = this.#channel
+    const { latency } = this.#channelLog.channel
     const sequence = this.#sequenceAt(source, offset)
     const publishedAt = latency === undefined ? 0 : this.#window.publishedAtOf(sequence)
     if (this.#counts.hasExceededClientLimit) this.#countIfGivenUp(subscriber, sequence)
@@ -88,7 +88,7 @@ export class Responses {
 
   /** Returns false unless the message is in flight under this grant. */
   finishLease(sequence: number, grant: Grant): boolean {
-    const { latency } = this.#channel
+    const { latency } = this.#channelLog.channel
     const publishedAt = latency === undefined ? Number.NaN : this.#window.publishedAtOf(sequence)
     if (this.#messages.finish(sequence, grant) !== 'done') return false
     this.#messages.completions ??= new Completions()
@@ -100,7 +100,7 @@ export class Responses {
 
   /** Like {@link finishLease} for up to `max` consecutive messages. Returns how many it has finished. */
   finishLeases(first: number, max: number, grant: Grant): number {
-    if (this.#channel.latency !== undefined) {
+    if (this.#channelLog.channel.latency !== undefined) {
       let done = 0
       while (done < max && this.finishLease(first + done, grant)) done += 1
       return done
@@ -120,7 +120,7 @@ export class Responses {
    */
   #countIfGivenUp(subscriber: Subscriber, sequence: number): void {
     if (subscriber.mayDiscard !== true || this.#checkOwner(subscriber, sequence) !== 'done') return
-    const attempts = reportedAttempts(this.#window.attemptsOf(sequence), this.#channel.settings)
+    const attempts = reportedAttempts(this.#window.attemptsOf(sequence), this.#channelLog.settings)
     if (attempts === CLIENT_MAX_ATTEMPTS + 1) this.#counts.givenUp += 1
   }
 
@@ -150,7 +150,7 @@ export class Responses {
       this.#window.uncount(sequence)
       this.#retries.deliverSoon(sequence)
     } else {
-      const { countRequeues, forceRetry, retry } = this.#channel.settings
+      const { countRequeues, forceRetry, retry } = this.#channelLog.settings
       const isAttempt = kind !== 'postponed' && countRequeues
       const waitMs = kind !== 'postponed' && forceRetry && retry !== 'off' ? 0 : delayMs
       const report = typeof kind === 'string' ? undefined : kind
@@ -163,7 +163,7 @@ export class Responses {
     const outcome = this.#checkOwner(subscriber, sequence)
     if (outcome !== 'done') return outcome
     // --msg-timeout may exceed --max-msg-timeout, and a TOUCH must not shorten it.
-    const limitMs = maxInFlightMs(this.#limits, this.#channel.settings.maxRunTimeMs)
+    const limitMs = maxInFlightMs(this.#limits, this.#channelLog.settings.maxRunTimeMs)
     const longestMs = Math.max(limitMs, subscriber.msgTimeoutMs)
     const cap = this.#window.deliveredAtOf(sequence) + longestMs
     this.#window.setDeadline(sequence, Math.min(this.#clock.now() + subscriber.msgTimeoutMs, cap))
@@ -197,8 +197,8 @@ export class Responses {
   }
 
   #responded(subscriber: Subscriber | undefined): void {
-    this.#channel.checkpoints.markChanged()
-    if (subscriber !== undefined) this.#channel.ready(subscriber)
+    this.#channelLog.checkpoints.markChanged()
+    if (subscriber !== undefined) this.#channelLog.ready(subscriber)
   }
 
   #sequenceAt(source: Buffer, offset: number): number {

@@ -29,9 +29,9 @@ const SUSPECT_JITTER = 0.25
 /** `isSilent` is set if nsqd itself reports the failure, for a worker that has fallen silent. */
 type Report = ReportedFailure & { readonly isSilent?: boolean }
 
-interface RetryingChannel extends DeadLetterSource {
+interface RetryingLog extends DeadLetterSource {
   readonly isEphemeral: boolean
-  readonly subscribers: readonly Subscriber[]
+  readonly channel: { readonly subscribers: readonly Subscriber[] }
   readonly settings: ChannelValues
 }
 
@@ -41,8 +41,8 @@ interface RetryingHost<C> extends DeadLetterHost<C> {
 }
 
 /** Decides whether a failed message is redelivered now, redelivered later or dead-lettered. */
-export class Retries<C extends RetryingChannel> {
-  readonly #channel: C
+export class Retries<C extends RetryingLog> {
+  readonly #channelLog: C
   readonly #host: RetryingHost<C>
   readonly #clock: Clock
   readonly #alarms: Alarms
@@ -60,8 +60,8 @@ export class Retries<C extends RetryingChannel> {
   /** Defined while some worker is still to be told of one. */
   #lost: LostJobs | undefined
 
-  constructor(channel: C, host: RetryingHost<C>, shared: ChannelContext, state: ChannelState) {
-    this.#channel = channel
+  constructor(channelLog: C, host: RetryingHost<C>, shared: ChannelContext, state: ChannelState) {
+    this.#channelLog = channelLog
     this.#host = host
     this.#clock = shared.clock
     this.#alarms = shared.alarms
@@ -162,7 +162,7 @@ export class Retries<C extends RetryingChannel> {
 
   /** nsqd stops serving the log while the message is in flight. */
   interrupted(sequence: number): void {
-    if (!countsInterruptions(this.#channel.settings)) this.#window.uncount(sequence)
+    if (!countsInterruptions(this.#channelLog.settings)) this.#window.uncount(sequence)
     this.deliverSoon(sequence)
   }
 
@@ -172,7 +172,7 @@ export class Retries<C extends RetryingChannel> {
   }
 
   #policyOf(sequence: number): RetryPolicy {
-    const { settings, name } = this.#channel
+    const { settings, name } = this.#channelLog
     if (!settings.messageRetries) return settings
     return policyOfMessage(this.#host.log, sequence, settings, this.#maxDelayMs, (row) => {
       if (!this.#invalidHeaders.advance(++this.#invalidCount)) return
@@ -187,11 +187,11 @@ export class Retries<C extends RetryingChannel> {
    * message may have a limit of its own.
    */
   #repeatLastAttempt(sequence: number): void {
-    if (this.#channel.settings.messageRetries) this.#window.uncount(sequence)
+    if (this.#channelLog.settings.messageRetries) this.#window.uncount(sequence)
   }
 
   #backoffMs(attempts: number, policy: RetryPolicy): number {
-    const { settings } = this.#channel
+    const { settings } = this.#channelLog
     const share = settings.retryJitter > 0 ? 1 - settings.retryJitter * this.#random() : 1
     return waitAfter(attempts, policy) * share
   }
@@ -231,7 +231,7 @@ export class Retries<C extends RetryingChannel> {
   // ---- Dead letters ---------------------------------------------------------------------------------------------
 
   get storesDeadLetters(): boolean {
-    return !this.#channel.isEphemeral && !this.#host.log.isEphemeral
+    return !this.#channelLog.isEphemeral && !this.#host.log.isEphemeral
   }
 
   expired(sequence: number): void {
@@ -240,7 +240,7 @@ export class Retries<C extends RetryingChannel> {
 
   #deadLetter(sequence: number, why: Failure, consumer: Owner | undefined, report?: Report): void {
     if (!this.storesDeadLetters) {
-      this.#channel.settler.settleDead(sequence, false)
+      this.#channelLog.settler.settleDead(sequence, false)
       return
     }
     const state = {
@@ -249,7 +249,7 @@ export class Retries<C extends RetryingChannel> {
       clock: this.#clock,
       alarms: this.#alarms,
     }
-    this.#dead ??= new DeadLetters(this.#channel, this.#host, state)
+    this.#dead ??= new DeadLetters(this.#channelLog, this.#host, state)
     this.#dead.add(sequence, why, consumer, report)
     const isLost = why === 'connection lost' || report?.isSilent === true
     if (isLost && consumer instanceof Grant) {
@@ -267,7 +267,7 @@ export class Retries<C extends RetryingChannel> {
   /** Publishes pending dead letters. */
   sendDeadLetters(): void {
     this.#dead?.send()
-    if (this.#lost?.report(this.#channel.subscribers) === true) this.#lost = undefined
+    if (this.#lost?.report(this.#channelLog.channel.subscribers) === true) this.#lost = undefined
   }
 
   get unstoredCount(): number {

@@ -1,6 +1,6 @@
 // Hot: runs for every message of an ordered channel while it has an adopted backlog.
 
-import type { Channel } from '../channel-log.ts'
+import type { ChannelLog } from '../channel-log.ts'
 import type { KeyHash } from '../order/index/key-records.ts'
 
 /**
@@ -9,17 +9,17 @@ import type { KeyHash } from '../order/index/key-records.ts'
  * The keys of messages that an adopted channel has not read yet are unknown, so until it has read them every key waits.
  */
 export class AdoptedFirst {
-  readonly #own: Channel
-  #adopted: readonly Channel[] = []
+  readonly #own: ChannelLog
+  #adopted: readonly ChannelLog[] = []
   /** Whether keys may be blocked that no adopted channel will report as done. */
   #mustRecheck = false
 
-  constructor(own: Channel) {
+  constructor(own: ChannelLog) {
     this.#own = own
   }
 
   /** Must be called when the adopted channels or the settings change. */
-  link(adopted: readonly Channel[]): void {
+  link(adopted: readonly ChannelLog[]): void {
     this.#adopted = adopted
     const { order } = this.#own
     if (order === undefined) return
@@ -56,6 +56,6 @@ export class AdoptedFirst {
   }
 }
 
-function hasUnknownKeys(channel: Channel): boolean {
+function hasUnknownKeys(channel: ChannelLog): boolean {
   return channel.usage.hasUnread || channel.order?.isIndexed === false
 }

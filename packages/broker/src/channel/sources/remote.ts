@@ -2,13 +2,14 @@
 
 import type { RequeueKind } from '../../window/outcomes.ts'
 import type { Subscriber } from '../consumers/subscriber.ts'
+import type { AnyResponse } from '../responses/verbs.ts'
 
 /** A partition that another node leads, as a source of messages for this node's subscribers. */
 export interface RemoteSource {
   readonly inFlightCount: number
   /** Takes its turn. Returns whether it has reserved capacity of a subscriber. */
   dispatch(): boolean
-  /** @param inFlight how many its connection had, from all sources. */
+  /** @param inFlight how many messages the subscriber had in flight, from all sources. */
   unsubscribe(subscriber: Subscriber, inFlight: number): void
   /** Like the other responses, returns whether the subscriber had the message from this source. */
   finish(subscriber: Subscriber, source: Buffer, offset: number): boolean
@@ -20,6 +21,32 @@ export interface RemoteSource {
     kind: RequeueKind,
   ): boolean
   touch(subscriber: Subscriber, source: Buffer, offset: number): boolean
+}
+
+/**
+ * Passes a response to a remote source, and returns whether the subscriber had the message from it.
+ * A lease is never passed this way. It outlasts its source, and so travels on a `LeaseRoute`.
+ */
+export function respondRemotely(
+  remote: RemoteSource,
+  by: Subscriber,
+  source: Buffer,
+  offset: number,
+  response: AnyResponse,
+): boolean {
+  switch (response.verb) {
+    case 'finish':
+      return remote.finish(by, source, offset)
+    case 'requeue':
+      return remote.requeue(by, source, offset, response.delayMs, response.how)
+    case 'touch':
+      return remote.touch(by, source, offset)
+    case 'finish lease':
+    case 'requeue lease':
+    case 'renew lease':
+    case 'check lease':
+      return false
+  }
 }
 
 export interface ConsumerSummary {
@@ -40,7 +67,7 @@ export function summarize(subscribers: readonly Subscriber[]): ConsumerSummary {
 
 /** The consumers on other nodes of a partition that this node leads. */
 export interface RemoteConsumers {
-  /** As their nodes last reported it. */
+  /** The state of the consumers, as their nodes last reported it. */
   readonly summary: ConsumerSummary
   /** This node's subscribers have had their turn, and have taken `count` messages. */
   dispatched(count: number): void

@@ -1,225 +1,207 @@
-import type { ResponseOutcome, RequeueKind } from '../../window/outcomes.ts'
-import { Channel } from '../channel-log.ts'
-import type { Counterparts } from '../counterparts.ts'
-import { addStats, type ChannelStats } from '../stats/stats.ts'
-import type { Subscriber } from '../consumers/subscriber.ts'
+// Hot: `respond` runs for every response in a channel with several sources.
+
+import { assert } from '../../base/assert.ts'
+import type { ChannelLog } from '../channel-log.ts'
+import { type Subscriber, totalInFlight } from '../consumers/subscriber.ts'
+import type { AnyOutcome, AnyResponse } from '../responses/verbs.ts'
 import { AdoptedFirst } from './adopted-first.ts'
-import type { RemoteSource } from './remote.ts'
-import { SubscriberProxy } from './subscriber-proxy.ts'
+import { LogSource } from './log-source.ts'
+import { type RemoteSource, respondRemotely } from './remote.ts'
+
+type Source = LogSource | RemoteSource
 
 /**
- * Joins one of the node's own channels with the same-named channels of adopted logs and partitions, so that they share
- * subscribers. Each keeps its own log, window and deadlines. Only dispatch is coordinated. Partitions that other nodes lead
- * take their turns too.
+ * Where a channel's messages come from: its logs on this node, and the partitions that other nodes
+ * lead. This class lets them take turns, and finds the one that a response is for.
  */
-export class JoinedChannel implements Counterparts<Channel> {
-  isDirty = false
-  readonly #own: Channel
-  /** For each joined channel, the proxy of each subscriber. */
-  readonly #adopted = new Map<Channel, Map<Subscriber, SubscriberProxy>>()
-  /** Round-robin order. A channel that has delivered moves to the end, so that a long backlog cannot starve the others. */
-  readonly #order: (Channel | RemoteSource)[]
-  /** Oldest first, which is the order of the responses to a message that two leaders have delivered. */
+export class Sources {
+  /** The logs on this node, starting with the node's own. The array is replaced when they change. */
+  logs: readonly ChannelLog[]
+  /** Whether the node's own log is the only source. */
+  isSingle = true
+  readonly #subscribers: readonly Subscriber[]
+  /** One for each of {@link logs}, in the same order. */
+  #local: readonly LogSource[]
+  /** Oldest first, which is the order of the responses to a message that two leaders delivered. */
   readonly #remotes: RemoteSource[] = []
-  readonly #adoptedFirst: AdoptedFirst
+  /**
+   * The order of turns. A source that has delivered moves to the end, so that a long backlog cannot
+   * starve the others.
+   */
+  readonly #order: Source[]
+  /** Undefined until the channel gets a second log. */
+  #adoptedFirst: AdoptedFirst | undefined
 
-  constructor(own: Channel) {
-    this.#own = own
-    this.#order = [own]
-    this.#adoptedFirst = new AdoptedFirst(own)
-    own.setJoined(this)
+  /** @param subscribers the channel's own list, which the channel keeps up to date. */
+  constructor(own: ChannelLog, subscribers: readonly Subscriber[]) {
+    this.logs = [own]
+    this.#subscribers = subscribers
+    this.#local = [new LogSource(own, subscribers, false)]
+    this.#order = [...this.#local]
   }
 
-  get others(): Iterable<Channel> {
-    return this.#adopted.keys()
+  // ---- Adding and removing --------------------------------------------------------------------------------------
+
+  /** Part of `Channel.addLog`, which must have applied the channel's settings to the log. */
+  addLog(log: ChannelLog): void {
+    const source = new LogSource(log, this.#subscribers, true)
+    this.#adoptedFirst ??= new AdoptedFirst(this.logs[0]!)
+    this.#add(source)
+    this.#setLocal([...this.#local, source])
+    for (const subscriber of this.#subscribers) source.subscribe(subscriber)
   }
 
-  add(channel: Channel): void {
-    const proxies = new Map<Subscriber, SubscriberProxy>()
-    this.#adopted.set(channel, proxies)
-    this.#order.push(channel)
-    channel.follow(this.#own)
-    this.#linkKeys()
-    for (const subscriber of this.#own.subscribers) attach(subscriber, channel, proxies)
+  /** Part of `Channel.removeLog`. */
+  removeLog(log: ChannelLog): void {
+    const source = this.#local[this.logs.indexOf(log)]!
+    this.#remove(source)
+    this.#setLocal(this.#local.filter((other) => other !== source))
+    log.remoteConsumers?.close()
+    for (const one of this.#subscribers) source.unsubscribe(one, totalInFlight(one))
   }
 
   addRemote(source: RemoteSource): void {
+    this.#add(source)
     this.#remotes.push(source)
-    this.#order.push(source)
   }
 
   removeRemote(source: RemoteSource): void {
+    this.#remove(source)
     this.#remotes.splice(this.#remotes.indexOf(source), 1)
-    this.#order.splice(this.#order.indexOf(source), 1)
-    this.endIfAlone()
   }
 
-  endIfAlone(): void {
-    if (this.#order.length > 1 || this.#own.remoteConsumers !== undefined) return
-    this.#own.setJoined(undefined)
+  #add(source: Source): void {
+    this.#order.push(source)
+    this.isSingle = false
   }
 
+  #remove(source: Source): void {
+    const at = this.#order.indexOf(source)
+    assert(at !== -1, 'a source is removed once')
+    this.#order.splice(at, 1)
+    this.isSingle = this.#order.length === 1
+  }
+
+  #setLocal(local: readonly LogSource[]): void {
+    this.#local = local
+    this.logs = local.map(({ log }) => log)
+    this.linkKeys()
+  }
+
+  /**
+   * Connects the logs' key schedulers, so that `order_by` and `max_per_key` apply across them. Call
+   * it after a change of settings, which may have replaced the schedulers.
+   */
+  linkKeys(): void {
+    if (this.#adoptedFirst === undefined) return
+    this.#adoptedFirst.link(this.logs.filter(({ traits }) => traits.precedesOwn))
+    const fair = this.#order.filter(isLocal).filter(({ log }) => log.settings.fairBy !== 'off')
+    const lanes = fair.map(({ log }) => log.scheduler!.index.lanes)
+    for (const [i, source] of fair.entries()) {
+      lanes[i]!.setPeers(lanes)
+      // Otherwise one log could take every slot that a key at its limit frees.
+      lanes[i]!.onPeerFreed = () => this.#moveToEnd(source)
+    }
+  }
+
+  // ---- Subscribers ----------------------------------------------------------------------------------------------
+
+  subscribe(subscriber: Subscriber): void {
+    for (const source of this.#local) source.subscribe(subscriber)
+  }
+
+  /** @param inFlight how many messages the subscriber had in flight, from all sources. */
+  unsubscribe(subscriber: Subscriber, inFlight: number): void {
+    for (const source of this.#local) source.unsubscribe(subscriber, inFlight)
+    for (const source of this.#remotes) source.unsubscribe(subscriber, inFlight)
+  }
+
+  /** The object by which one of the {@link logs} knows a subscriber, if it does. */
+  proxyOf(log: ChannelLog, subscriber: Subscriber): Subscriber | undefined {
+    return this.#local[this.logs.indexOf(log)]?.proxyOf(subscriber)
+  }
+
+  /** The number of messages that the subscribers have from other nodes. */
   get remoteInFlightCount(): number {
     return this.#remotes.reduce((sum, source) => sum + source.inFlightCount, 0)
   }
 
-  applySettings(): void {
-    for (const channel of this.others) channel.follow(this.#own)
-    this.#linkKeys()
-  }
+  // ---- Turns ----------------------------------------------------------------------------------------------------
 
-  #linkKeys(): void {
-    this.#adoptedFirst.link([...this.others].filter(({ traits }) => traits.precedesOwn))
-    const fair = this.#order
-      .filter((one) => one instanceof Channel)
-      .filter(({ settings }) => settings.fairBy !== 'off')
-    const lanes = fair.map(({ scheduler }) => scheduler!.index.lanes)
-    for (const [i, channel] of fair.entries()) {
-      lanes[i]!.setPeers(lanes)
-      // Otherwise one log could take every slot that a key at its limit frees.
-      lanes[i]!.onPeerFreed = () => this.#moveToEnd(channel)
-    }
-  }
-
-  #moveToEnd(channel: Channel | RemoteSource): void {
-    this.#order.push(...this.#order.splice(this.#order.indexOf(channel), 1))
-  }
-
-  /** Detaches a channel and requeues its messages in flight. */
-  remove(channel: Channel): void {
-    const proxies = this.#adopted.get(channel)
-    if (proxies === undefined) return
-    this.#adopted.delete(channel)
-    this.#order.splice(this.#order.indexOf(channel), 1)
-    this.#linkKeys()
-    channel.unfollow(this.#own, proxies.values())
-    this.endIfAlone()
-  }
-
-  subscribe(subscriber: Subscriber): void {
-    for (const [channel, proxies] of this.#adopted) attach(subscriber, channel, proxies)
-  }
-
-  unsubscribe(subscriber: Subscriber, inFlight: number): void {
-    for (const [channel, proxies] of this.#adopted) {
-      const proxy = proxies.get(subscriber)
-      proxies.delete(subscriber)
-      if (proxy !== undefined) channel.unsubscribe(proxy, inFlight)
-    }
-    for (const remote of this.#remotes) remote.unsubscribe(subscriber, inFlight)
-  }
-
-  proxyOf(channel: Channel, subscriber: Subscriber): Subscriber | undefined {
-    return this.#adopted.get(channel)?.get(subscriber)
-  }
-
-  addStatsTo(own: ChannelStats): ChannelStats {
-    return [...this.others].reduce((sum, adopted) => addStats(sum, adopted.stats()), own)
-  }
-
-  dispatch(): void {
-    for (const channel of this.#own.settings.priorities
-      ? this.#byPriority()
-      : this.#order.slice()) {
+  dispatch(hasPriorities: boolean): void {
+    for (const source of hasPriorities ? this.#byPriority() : this.#order.slice()) {
       let hasDelivered = true
       try {
-        hasDelivered = channel instanceof Channel ? dispatchLocal(channel) : channel.dispatch()
+        hasDelivered = source.dispatch()
       } finally {
-        // A channel that threw also moves to the end.
-        if (hasDelivered) this.#moveToEnd(channel)
+        // A source that threw also moves to the end.
+        if (hasDelivered) this.#moveToEnd(source)
       }
     }
-    this.#adoptedFirst.update()
+    this.#adoptedFirst?.update()
   }
 
-  /** The round-robin order, in which this node's logs have swapped places by their next priority. */
-  #byPriority(): (Channel | RemoteSource)[] {
+  #moveToEnd(source: Source): void {
+    this.#order.push(...this.#order.splice(this.#order.indexOf(source), 1))
+  }
+
+  /** The order of turns, in which this node's logs have swapped places by their next priority. */
+  #byPriority(): Source[] {
     const local = this.#order
-      .filter((one) => one instanceof Channel)
+      .filter(isLocal)
       .toSorted(
         (a, b) =>
           Number(nextPriorityOf(a) > nextPriorityOf(b)) -
           Number(nextPriorityOf(a) < nextPriorityOf(b)),
       )
-    return this.#order.map((one) => (one instanceof Channel ? local.shift()! : one))
+    return this.#order.map((one) => (isLocal(one) ? local.shift()! : one))
   }
 
-  // ---- Responses: undefined if no adopted channel has the message in flight -------------------------------------
-  //
-  // The adopted channels are tried first. If the node's own log was restored from a backup of an adopted log, it still
-  // accepts that log's id prefix, but has different messages under the same sequence numbers.
+  // ---- Responses ------------------------------------------------------------------------------------------------
 
-  finish(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome | undefined {
-    const outcome = this.#respond(subscriber, (channel, proxy) =>
-      channel.finish(proxy, source, offset),
-    )
-    if (outcome === 'done') return outcome
-    for (const remote of this.#remotes) if (remote.finish(subscriber, source, offset)) return 'done'
-    return outcome
-  }
-
-  requeue(
-    subscriber: Subscriber,
+  /**
+   * Offers a response to each source until one accepts it. If none does, the refusal of a log that
+   * knows the message is preferred to that of one that does not.
+   *
+   * An id does not identify its log. A log that was restored from a backup still accepts the id
+   * prefix of the original, which this node may serve too, but has different messages under the
+   * same sequence numbers. So no refusal is final, and the node's own log, which is the one that may
+   * have been restored, is asked last.
+   */
+  respond(
+    by: Subscriber | undefined,
     source: Buffer,
     offset: number,
-    delayMs: number,
-    kind: RequeueKind,
-  ): ResponseOutcome | undefined {
-    const outcome = this.#respond(subscriber, (channel, proxy) =>
-      channel.requeue(proxy, source, offset, delayMs, kind),
-    )
-    if (outcome === 'done') return outcome
+    response: AnyResponse,
+  ): AnyOutcome {
+    const local = this.#local
+    let best: AnyOutcome | undefined
+    for (let i = 1; i < local.length && !isAccepted(best); i++) {
+      best = betterOf(best, local[i]!.respond(by, source, offset, response))
+    }
+    // After a failover, the subscriber may have the message from both leaders. It will finish each
+    // copy in turn, but a TOUCH must extend them all.
     for (const remote of this.#remotes) {
-      if (remote.requeue(subscriber, source, offset, delayMs, kind)) return 'done'
+      if (by === undefined || (isAccepted(best) && response.verb !== 'touch')) break
+      if (respondRemotely(remote, by, source, offset, response)) best = 'done'
     }
-    return outcome
-  }
-
-  touch(subscriber: Subscriber, source: Buffer, offset: number): ResponseOutcome | undefined {
-    let outcome = this.#respond(subscriber, (channel, proxy) =>
-      channel.touch(proxy, source, offset),
-    )
-    // After a failover, the subscriber may have the message from both leaders.
-    for (const remote of this.#remotes)
-      if (remote.touch(subscriber, source, offset)) outcome = 'done'
-    return outcome
-  }
-
-  #respond(
-    subscriber: Subscriber,
-    respond: (channel: Channel, proxy: SubscriberProxy) => ResponseOutcome,
-  ): ResponseOutcome | undefined {
-    let outcome: ResponseOutcome | undefined
-    for (const [channel, proxies] of this.#adopted) {
-      const proxy = proxies.get(subscriber)
-      const found = proxy === undefined ? 'not in flight' : respond(channel, proxy)
-      if (found === 'done') return found
-      if (found === 'not owned') outcome = found
-    }
-    return outcome
+    return isAccepted(best) ? best : betterOf(best, local[0]!.respond(by, source, offset, response))
   }
 }
 
-function nextPriorityOf({ scheduler }: Channel): number {
-  return scheduler!.index.lanes.nextPriority
+function isAccepted(outcome: AnyOutcome | undefined): outcome is 'done' | 'unsaved' {
+  return outcome === 'done' || outcome === 'unsaved'
 }
 
-/** Returns whether it has delivered. */
-function dispatchLocal(channel: Channel): boolean {
-  const before = channel.inFlightCount
-  channel.listReady()
-  channel.dispatch()
-  const count = Math.max(channel.inFlightCount - before, 0)
-  channel.remoteConsumers?.dispatched(count)
-  return count > 0
+/** Keeps an earlier refusal if the next log does not know the message. */
+function betterOf(refusal: AnyOutcome | undefined, next: AnyOutcome): AnyOutcome {
+  return next === 'not in flight' || next === 'elsewhere' ? (refusal ?? next) : next
 }
 
-function attach(
-  subscriber: Subscriber,
-  channel: Channel,
-  proxies: Map<Subscriber, SubscriberProxy>,
-): void {
-  const proxy = new SubscriberProxy(subscriber)
-  channel.subscribe(proxy)
-  proxies.set(subscriber, proxy)
+function isLocal(source: Source): source is LogSource {
+  return source instanceof LogSource
+}
+
+function nextPriorityOf({ log }: LogSource): number {
+  return log.scheduler!.index.lanes.nextPriority
 }

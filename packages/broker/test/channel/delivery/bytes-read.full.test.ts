@@ -45,7 +45,7 @@ function inBatches(size: number, make: (n: number) => string, count = COUNT) {
 /** Requeues first attempts for `delayOf` ms, if that is given, and finishes the rest. Returns all deliveries. */
 function drain(broker: MemoryBroker, delayOf?: (n: number) => number, settings = {}) {
   const consumer = broker.consume('c', { readyCount: 300, ...settings })
-  for (let turns = 0; broker.c.pendingCount > 0; turns++) {
+  for (let turns = 0; broker.c.own.pendingCount > 0; turns++) {
     assert.ok(turns < 20_000, 'the channel is stuck')
     broker.advance(10)
     for (const one of consumer.take()) {
@@ -128,7 +128,7 @@ test('the retries of a compacted log become dead letters', async () => {
   const publish = inBatches(500, (n) => bodyOf(n, 0), 4 * COUNT)
   const { broker } = await backlog({ max_attempts: 2 }, publish)
   const consumer = broker.consume('c', { readyCount: 300 })
-  for (let turns = 0; broker.c.pendingCount > 0 && turns < 20_000; turns++) {
+  for (let turns = 0; broker.c.own.pendingCount > 0 && turns < 20_000; turns++) {
     broker.advance(100)
     for (const one of consumer.take()) {
       if (JSON.parse(one.body).n % 10 !== 0) consumer.finish(one)

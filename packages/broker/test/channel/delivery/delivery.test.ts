@@ -173,7 +173,7 @@ test('a sampling subscriber gets its percentage, the rest is dropped and counted
   assert.equal(stats.depth, 0)
   const finished = consumer.finishAll()
   assert.equal(new Set(finished).size, count)
-  assert.equal(broker.c.usage.floor, broker.c.cursor)
+  assert.equal(broker.c.own.usage.floor, broker.c.own.cursor)
 })
 
 test('sampling also applies to redeliveries', () => {

@@ -180,8 +180,8 @@ test('messages that expired in a paused topic do not return after a crash', () =
   broker.dpub('deferred', 1_000)
   broker.mpub(bodies(1, 10))
   while (broker.t.stats().depth > 0) broker.advance(100)
-  const before = broker.c.saves.count
-  while (broker.c.saves.count === before) broker.advance(100)
+  const before = broker.c.own.saves.count
+  while (broker.c.own.saves.count === before) broker.advance(100)
   assert.equal(broker.c.stats().depth, 1)
   const next = broker.afterKill()
   assert.deepEqual([next.t.stats().depth, next.c.stats().depth], [0, 1])

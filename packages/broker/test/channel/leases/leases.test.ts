@@ -50,8 +50,8 @@ describe('tokens', () => {
   test('an empty, a replay and a deletion void them', () => {
     const moves: ((broker: MemoryBroker) => void)[] = [
       (broker) => broker.t.emptyChannel(broker.c),
-      (broker) => broker.c.admin.seek(1),
-      (broker) => broker.c.admin.copy(broker.c),
+      (broker) => broker.c.own.admin.seek(1),
+      (broker) => broker.c.own.admin.copy(broker.c.own),
       (broker) => broker.t.deleteChannel('c' as ChannelName),
     ]
     for (const move of moves) {
@@ -126,7 +126,7 @@ describe('reconnecting', () => {
       worker.renew(a!)
       broker.pass(1_000)
     }
-    const reads = mock.method(broker.c.view().window, 'deadlineOf')
+    const reads = mock.method(broker.c.own.view().window, 'deadlineOf')
     broker.pass(GRACE_MS)
     reads.mock.resetCalls()
     worker.renew(a!)
@@ -173,7 +173,7 @@ describe('the end of a lease', () => {
     broker.pub('a')
     poll.leave()
     broker.advance(PERIOD_MS - 1)
-    assert.equal(broker.c.leases.renew(Buffer.from(poll.takeLeased()[0]!.lease), 0), 'done')
+    assert.equal(broker.c.own.leases.renew(Buffer.from(poll.takeLeased()[0]!.lease), 0), 'done')
     broker.advance(PERIOD_MS - 1)
     assert.equal(broker.c.stats().leasedCount, 1)
     broker.advance(LATE_MS)
@@ -253,15 +253,15 @@ describe('handing over', () => {
     broker.pub('a', 'b', 'c', 'd')
     const [a, b, c, d] = plain.take()
     const relay = holderOf(9, 1, 0)
-    broker.c.leases.convert(plain, holderOf(8, 1, 0))
-    const { token, sequences } = broker.c.leases.convert(plain, relay)
+    broker.c.own.leases.convert(plain, holderOf(8, 1, 0))
+    const { token, sequences } = broker.c.own.leases.convert(plain, relay)
     assert.deepEqual([sequences, plain.inFlight], [[1, 2, 3, 4], 4])
     assert.deepEqual(
       [plain.finish(a!), plain.touch(b!), plain.finish(b!)],
       ['done', 'done', 'done'],
     )
     assert.deepEqual(
-      broker.c.leases.heldBy(plain),
+      broker.c.own.leases.heldBy(plain),
       [3, 4].map((sequence) => ({ sequence, token })),
     )
     broker.t.own.disconnect()
@@ -270,9 +270,9 @@ describe('handing over', () => {
     const successor = await broker.reopen()
     const next = successor.consume()
     successor.run()
-    assert.equal(successor.c.leases.finish(Buffer.from(c!.id + formatToken(token)), 0), 'done')
+    assert.equal(successor.c.own.leases.finish(Buffer.from(c!.id + formatToken(token)), 0), 'done')
     assert.deepEqual(next.take(), [])
-    successor.c.leases.disconnect(relay)
+    successor.c.own.leases.disconnect(relay)
     successor.run()
     assert.deepEqual(
       next.take().map(({ id, attempts }) => [id, attempts]),

@@ -73,7 +73,7 @@ describe('a restart', () => {
     worker.req(ended!, 'failed', HOUR_MS)
     first.pub('running')
     first.pass(CHECKPOINT_MS)
-    assert.ok(first.c.saves.file.added.bytes > 0)
+    assert.ok(first.c.own.saves.file.added.bytes > 0)
     const broker = first.afterKill()
     const next = new Worker(broker.c, holderOf(1, 2))
     assert.deepEqual(next.renew(ended!, ...worker.takeLeased()), ['lost', 'done'])
@@ -90,7 +90,7 @@ describe('a crash does not bring back the lease of a job', () => {
     worker.req(worker.takeLeased()[0]!)
     first.run()
     const broker = first.afterKill()
-    assert.deepEqual([broker.c.pendingCount, deadLetters(broker)], [0, ['a']])
+    assert.deepEqual([broker.c.own.pendingCount, deadLetters(broker)], [0, ['a']])
   })
 
   test('that was replaced after it had failed', () => {

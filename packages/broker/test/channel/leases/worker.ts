@@ -1,6 +1,6 @@
 import { formatToken } from '@tsq/protocol'
 
-import type { Channel } from '../../../src/channel/channel-log.ts'
+import type { Channel } from '../../../src/channel/channel.ts'
 import type { LeaseOutcome, RequeueKind } from '../../../src/window/outcomes.ts'
 import { HeldLeases } from '../../../src/channel/consumers/connection-leases.ts'
 import type { HoldingSender, LeaseRoute } from '../../../src/channel/consumers/lease-route.ts'

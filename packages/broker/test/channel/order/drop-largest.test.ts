@@ -13,7 +13,7 @@ test('a flood is found behind more keys than a channel otherwise looks ahead', (
   broker.mpub(Array.from({ length: keys }, (_, k) => JSON.stringify({ k })))
   publish(broker, ...flood(50))
   assert.equal(broker.c.stats().droppedCount, 45)
-  assert.equal(broker.c.view().window.held.countIn(1, keys + 1), keys)
+  assert.equal(broker.c.own.view().window.held.countIn(1, keys + 1), keys)
 })
 
 test('a channel whose index is smaller than max_depth refuses publishes instead of guessing', () => {

@@ -37,7 +37,7 @@ test('messages whose keys are free are sent as a slice of the log, and are not i
   const consumer = broker.consume()
   publish(broker, 'a1', 'b1', 'c1', 'a2', 'd1')
   assert.deepEqual(consumer.slices, [3, 1])
-  assert.equal(broker.c.scheduler!.index.entries.count, 1)
+  assert.equal(broker.c.own.scheduler!.index.entries.count, 1)
 })
 
 test('a message that stays in flight while many others pass still holds its key', () => {

@@ -60,7 +60,7 @@ export function kill(broker: MemoryBroker): MemoryBroker {
 /** Advances the clock until a checkpoint is written. */
 export function checkpoint(broker: MemoryBroker): void {
   let isSaved = false
-  broker.c.checkpoints.onceSaved(() => {
+  broker.c.own.checkpoints.onceSaved(() => {
     isSaved = true
   })
   for (let i = 0; i < 30; i++) broker.advance(100)

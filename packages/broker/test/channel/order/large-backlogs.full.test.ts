@@ -44,7 +44,7 @@ for (const [layout, keyOf] of Object.entries(layouts)) {
           assert.ok(n > (last.get(k) ?? -1))
           last.set(k, n)
         }
-      } while (broker.c.pendingCount > 0)
+      } while (broker.c.own.pendingCount > 0)
       assert.equal(consumer.deliveries.length, KEYS * EACH)
       assert.ok(reads < (KEYS * EACH) / 25, `${reads} reads`)
     })
@@ -64,7 +64,7 @@ test('a drain in log order soon stops copying frames to the frame cache', async 
   do {
     broker.run()
     consumer.finishAll()
-  } while (broker.c.pendingCount > 0)
+  } while (broker.c.own.pendingCount > 0)
   assert.equal(consumer.deliveries.length, KEYS * EACH)
   const copied = mock.calls.reduce((sum, { arguments: [, start, end] }) => sum + end - start, 0)
   assert.ok(copied <= 2 * CHUNK_BYTES, `${copied} bytes`)
@@ -77,7 +77,7 @@ test('distinct keys are indexed only so far ahead, and none waits for another', 
   for (let i = 0; i < count; i += 10_000) {
     broker.mpub(Array.from({ length: 10_000 }, (_, j) => `{"k":"customer-${i + j}"}`))
   }
-  const { records } = broker.c.scheduler!.index.keys
+  const { records } = broker.c.own.scheduler!.index.keys
   assert.equal(records.count, MANY_KEYS)
   const consumer = broker.consume('c', { readyCount: 1 })
   broker.advance(0)
@@ -95,7 +95,7 @@ test('the backlog of an idle ordered channel is indexed on request', () => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ order_by: 'json:/k' }, broker.c.name)
   broker.mpub(Array.from({ length: 3 * MANY_KEYS }, (_, k) => `{"k":${k}}`))
-  const scheduler = broker.c.scheduler!
+  const scheduler = broker.c.own.scheduler!
   assert.equal(scheduler.isCaughtUp, false)
   scheduler.indexBacklog()
   broker.run()
@@ -106,7 +106,7 @@ test('a fast consumer gets a backlog of many keys from the cursor', (t) => {
   const broker = new MemoryBroker()
   broker.t.changeSettings({ order_by: 'json:/k' }, broker.c.name)
   for (let i = 0; i < 3; i++) broker.mpub(Array.from({ length: 10_000 }, (_, k) => `{"k":${k}}`))
-  const { mock } = t.mock.method(broker.c.scheduler!.index, 'add')
+  const { mock } = t.mock.method(broker.c.own.scheduler!.index, 'add')
   const consumer = broker.consume('c', { readyCount: 300 })
   do broker.advance(10)
   while (consumer.finishAll().length > 0)
@@ -123,7 +123,7 @@ for (const setting of ['order_by', 'fair_by']) {
       Object.assign(broker.channelLimits.indexMemory, { maxBytes })
       broker.mpub(Array.from({ length: 1_000 }, (_, i) => `{"k":${i}}`))
       const bytes = names.reduce((sum, name) => {
-        const { entries, keys, lanes } = broker.channel('t', name).scheduler!.index
+        const { entries, keys, lanes } = broker.channel('t', name).own.scheduler!.index
         return sum + entries.count * 16 + keys.records.bytes + lanes.records.bytes
       }, 0)
       assert.ok(bytes > maxBytes / 2 && bytes < maxBytes * 1.1, `${bytes} bytes`)

@@ -62,7 +62,7 @@ class Scenario {
   }
 
   drain(): void {
-    while (this.#broker.c.pendingCount > 0) {
+    while (this.#broker.c.own.pendingCount > 0) {
       this.#setReady(300)
       this.#broker.advance(this.#inFlight.length === 0 ? 1_000 : 1)
       this.#receive()
@@ -134,7 +134,7 @@ class Scenario {
       .flatMap((numbers) => [...numbers.values()])
       .filter(() => this.#random.chance(share))
     const taken = new Set(
-      this.#broker.c.admin.take(
+      this.#broker.c.own.admin.take(
         chosen.toSorted((a, b) => a - b),
         false,
       ),

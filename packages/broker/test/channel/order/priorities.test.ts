@@ -110,7 +110,7 @@ for (const settings of [{}, { fair_by: 'json:/k', max_per_key: 2, fair_weights: 
     const random = new Random(SEED)
     const broker = rankedBroker(settings)
     const consumer = broker.consume('c', { readyCount: 0 })
-    const { index } = broker.c.scheduler!
+    const { index } = broker.c.own.scheduler!
     const priorities = new Map<string, number>()
     const waiting = new Set<string>()
     const running: string[] = []
@@ -133,7 +133,7 @@ for (const settings of [{}, { fair_by: 'json:/k', max_per_key: 2, fair_weights: 
       } else if (action === 'cancel' && waiting.size > 0) {
         const name = random.pick([...waiting])
         waiting.delete(name)
-        broker.c.admin.cancel([broker.t.own.log.firstSequence + Number(name.slice(1))])
+        broker.c.own.admin.cancel([broker.t.own.log.firstSequence + Number(name.slice(1))])
       } else if (running.length > 0) {
         const [name] = running.splice(random.below(running.length), 1) as [string]
         if (action === 'finish') finish(consumer, name)

@@ -122,7 +122,7 @@ test('a message delivered ahead of the cursor before ordering began has its plac
   finish(consumer, '1')
   broker.run()
   assert.equal(nameOf(consumer.newest), 'x1')
-  assert.equal(c.cursor, 2, 'it is ahead of the cursor')
+  assert.equal(c.own.cursor, 2, 'it is ahead of the cursor')
   consumer.requeue(consumer.newest, 20_000)
   broker.t.changeSettings(ORDER)
   consumer.setReady(10)
@@ -142,10 +142,10 @@ test('order holds after a seek', () => {
   const consumer = broker.consume()
   publish(broker, 'x1', 'x2', 'x3')
   assert.equal(received(broker, consumer), 'x1')
-  broker.c.admin.seek(1)
+  broker.c.own.admin.seek(1)
   assert.equal(received(broker, consumer), 'x1')
   assert.equal(broker.c.stats().heldCount, 2)
-  broker.c.admin.empty()
+  broker.c.own.admin.empty()
   publish(broker, 'x4', 'x5')
   assert.equal(received(broker, consumer), 'x4')
 })
@@ -179,7 +179,7 @@ const INTERRUPTIONS: Record<
     return broker
   },
   'a seek': (broker) => {
-    broker.c.admin.seek(1)
+    broker.c.own.admin.seek(1)
     return broker
   },
 }
@@ -281,7 +281,7 @@ test('listing the keys does not give the next indexed message the key of another
   publish(broker, 'x1', 'x2', 'y1')
   assert.equal(received(broker, consumer), 'x1 y1')
   assert.deepEqual(doAll(largestKeys(broker.c, 10)), [{ key: 'x', waiting: 1, inFlight: 1 }])
-  broker.c.admin.seek(3)
+  broker.c.own.admin.seek(3)
   publish(broker, 'y2')
   assert.equal(received(broker, consumer), 'y1')
 })

@@ -31,7 +31,7 @@ test("cancelling a held message leaves its key's queue intact", async () => {
   finish(consumer, 'x1')
   assert.equal(received(broker, consumer), 'x3')
   finish(consumer, 'x3')
-  assert.equal(broker.c.pendingCount, 0)
+  assert.equal(broker.c.own.pendingCount, 0)
 })
 
 test('due messages are delivered even if the cursor jumps over expired ones', () => {
@@ -45,7 +45,7 @@ test('due messages are delivered even if the cursor jumps over expired ones', ()
   const consumer = broker.consume('c', { readyCount: 0 })
   broker.advance(3_700_000)
   publish(broker, 'z1')
-  c.usage.passExpired()
+  c.own.usage.passExpired()
   consumer.setReady(100)
   assert.deepEqual(received(broker, consumer).split(' ').toSorted(), ['x2', 'z1'])
 })
@@ -142,7 +142,7 @@ test('the queue of a stalled key stays bounded while its oldest messages are dro
   }
   const { depth, droppedCount } = broker.c.stats()
   assert.deepEqual([depth, droppedCount], [100, 9_900])
-  assert.equal(broker.c.scheduler!.index.entries.count, 100)
+  assert.equal(broker.c.own.scheduler!.index.entries.count, 100)
   finish(consumer, 'x0')
   consumer.take()
   assert.equal(received(broker, consumer), 'x9901')

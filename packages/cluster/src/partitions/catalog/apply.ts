@@ -3,17 +3,31 @@
 import {
   doAll,
   type Position,
+  type ResolvedPosition,
   resolvePosition,
   SettingsError,
   type Topic,
   type TopicPart,
 } from '@tsq/broker'
 
+import type { ChannelName } from '@tsq/protocol'
 import { withoutOwnOrder } from './changes.ts'
 import { channelIn, type Operation, settingsOf, settingsSince, type TopicEntry } from './entry.ts'
 
 /** A topic with all its logs, or one log that is not part of a topic yet. */
 type Target = Topic | TopicPart
+
+/**
+ * The channels of a target. A topic has `Channel`s and a single log has `ChannelLog`s, and each
+ * takes back only what it has given out.
+ */
+interface Channels<C = { readonly name: ChannelName; readonly isPaused: boolean }> {
+  readonly channels: ReadonlyMap<ChannelName, C>
+  channel(name: ChannelName): C
+  setChannelPaused(channel: C, isPaused: boolean): void
+  emptyChannel(channel: C): void
+  seekChannel(channel: C, start: ResolvedPosition): void
+}
 
 /** Whether a deletion, an empty or a seek of this version may be applied to a log. */
 export type MayDiscard = (part: TopicPart, version: number) => boolean
@@ -108,6 +122,7 @@ function applySettings(target: Target, entry: TopicEntry, since: number): boolea
 }
 
 function applyChannels(target: Target, entry: TopicEntry, since: number): void {
+  const owner: Channels = target
   const wasOnHold = ownOf(target).fanout.isOnHold
   // So that all new channels begin with the same message.
   target.hold()
@@ -117,9 +132,9 @@ function applyChannels(target: Target, entry: TopicEntry, since: number): void {
   for (const { name, created = 0, paused, settings } of entry.channels) {
     const versions = [paused, ...Object.values(settings)].map((one) => one?.version ?? 0)
     if (created === 0 || Math.max(created, ...versions) <= since) continue
-    const channel = target.channel(name)
+    const channel = owner.channel(name)
     if (paused !== undefined && paused.version > since && paused.value !== channel.isPaused) {
-      target.setChannelPaused(channel, paused.value)
+      owner.setChannelPaused(channel, paused.value)
     }
   }
   if (!wasOnHold) target.release()
@@ -130,10 +145,11 @@ function applyOperation(target: Target, operation: Operation): void {
     target.empty()
     return
   }
-  const channel = target.channels.get(operation.channel)
+  const owner: Channels = target
+  const channel = owner.channels.get(operation.channel)
   if (channel === undefined) return
   if (operation.kind === 'empty') {
-    target.emptyChannel(channel)
+    owner.emptyChannel(channel)
     return
   }
   const parts = 'own' in target ? target : { own: target, parts: [target] }
@@ -143,5 +159,5 @@ function applyOperation(target: Target, operation: Operation): void {
   let start = doAll(find(place))
   if (publishedMs !== undefined) start ??= doAll(find({ kind: 'time', ms: publishedMs }))
   if (start === undefined) return
-  target.seekChannel(channel, keepsUnread ? start.keepingUnread(channel.name) : start)
+  owner.seekChannel(channel, keepsUnread ? start.keepingUnread(channel.name) : start)
 }

@@ -8,7 +8,6 @@ export interface HolderContext {
   readonly broker: Broker
   readonly calls: LeaseCalls
   readonly topic: Topic
-  /** The channel of the node's own log, which has the subscribers. */
   readonly channel: Channel
 }
 

@@ -1,6 +1,12 @@
 // The bodies of the records about leases. Only nodes with the feature `leases` get them.
 
-import type { LeaseHolder, LeaseOutcome, RequeueKind } from '@tsq/broker'
+import {
+  FINISH_LEASE,
+  type LeaseHolder,
+  type LeaseOutcome,
+  type LeaseResponse,
+  type RequeueKind,
+} from '@tsq/broker'
 import type { ChannelName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
@@ -18,6 +24,14 @@ export interface LeaseAction {
   readonly requeue?: Requeue | undefined
   readonly renew?: Renewal | undefined
   readonly disconnect?: Disconnect | undefined
+}
+
+/** What an action means for each lease of its call. A disconnect only asks whether they are valid. */
+export function responseOf({ finish, requeue, renew }: LeaseAction): LeaseResponse {
+  if (finish !== undefined) return FINISH_LEASE
+  if (requeue !== undefined)
+    return { verb: 'requeue lease', delayMs: requeue.delayMs, how: requeue.how }
+  return renew === undefined ? { verb: 'check lease' } : { verb: 'renew lease', renewer: renew.by }
 }
 
 interface Requeue {
@@ -40,7 +54,7 @@ interface Renewer {
 
 interface Disconnect {
   readonly holder: LeaseHolder
-  /** On its whole connection. */
+  /** The number of messages in flight on the holder's connection, from all sources. */
   readonly inFlight: number
   /** Whether its node has closed the connection in order to stop. */
   readonly isInterrupted: boolean

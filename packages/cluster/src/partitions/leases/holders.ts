@@ -1,6 +1,6 @@
 // Leases across nodes. See docs/dev/adr/0055-handovers-with-leases.md.
 
-import type { Channel, HoldingSender, Subscriber, Topic, TopicPart } from '@tsq/broker'
+import type { Channel, ChannelLog, HoldingSender, Subscriber, Topic, TopicPart } from '@tsq/broker'
 import { SEQUENCE_MODULUS } from '@tsq/protocol'
 
 import type { RemoteContext } from '../remote/context.ts'
@@ -52,14 +52,14 @@ export class Holders {
   }
 
   /** Turns a plain subscriber's messages in flight into leases. */
-  convert(part: TopicPart, channel: Channel, subscriber: Subscriber): Moved {
+  convert(part: TopicPart, log: ChannelLog, subscriber: Subscriber): Moved {
     const { random } = this.#context.broker
     const half = (): string =>
       Math.floor(random() * 2 ** 32)
         .toString(16)
         .padStart(8, '0')
     const holder = { id: half() + half(), connection: 1, graceMs: 0 }
-    const { token, sequences } = channel.leases.convert(subscriber, holder)
+    const { token, sequences } = log.leases.convert(subscriber, holder)
     const bits = sequences.map((sequence) => sequence % SEQUENCE_MODULUS)
     return { holder, token, prefixes: part.idPrefixes, sequences: bits }
   }
@@ -75,7 +75,7 @@ export class Holders {
       const own = topic.channels.get(channel.name)
       if (own === undefined || channel.isEphemeral) continue
       for (const subscriber of own.subscribers) {
-        const proxy = own.joined?.proxyOf(channel, subscriber)
+        const proxy = own.sources.proxyOf(channel, subscriber)
         if (proxy === undefined || proxy.inFlight === 0) continue
         if (subscriber.holder === undefined) {
           this.hold(topic, own, subscriber, this.convert(part, channel, proxy))

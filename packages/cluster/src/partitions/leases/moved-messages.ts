@@ -1,10 +1,4 @@
-import {
-  type AlarmTarget,
-  joinRemote,
-  type RemoteSource,
-  type RequeueKind,
-  type Subscriber,
-} from '@tsq/broker'
+import type { AlarmTarget, RemoteSource, RequeueKind, Subscriber } from '@tsq/broker'
 import { readSequence } from '@tsq/protocol'
 
 import { formatLease, type HolderContext } from './context.ts'
@@ -52,7 +46,7 @@ export class MovedMessages implements RemoteSource, AlarmTarget {
   join(onEnd: () => void): void {
     this.#onEnd = onEnd
     this.#isSubscribed = true
-    joinRemote(this.#context.channel, this)
+    this.#context.channel.sources.addRemote(this)
   }
 
   get inFlightCount(): number {
@@ -132,7 +126,7 @@ export class MovedMessages implements RemoteSource, AlarmTarget {
       this.#delete(sequence)
     }
     if (this.#onEnd === undefined) return Infinity
-    this.#context.channel.joined!.removeRemote(this)
+    this.#context.channel.sources.removeRemote(this)
     this.#onEnd()
     this.#onEnd = undefined
     return Infinity

@@ -31,7 +31,7 @@ interface Held {
   readonly deadline: number
   /** Whether the holder is known to have it. It then has it no more once a renewal omits it. */
   readonly isListed: boolean
-  /** Set if it only looks like a lease. That source counts it towards RDY. */
+  /** Set if the leader runs 0.4.0 and has no leases. That source counts it towards RDY. */
   readonly plain?: PlainSource | undefined
 }
 
@@ -114,10 +114,10 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     this.#held.delete(lease)
     if (held === undefined || held.plain !== undefined) return held?.plain
     this.#sender.inFlightElsewhere -= 1
-    const { topic, channel } = this.#context
+    const { channel } = this.#context
     if (this.#isClosed) return undefined
     channel.ready(this.#sender)
-    topic.own.channelChanged(channel)
+    channel.own.requestTurn()
     return undefined
   }
 

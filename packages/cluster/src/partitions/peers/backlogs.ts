@@ -92,7 +92,7 @@ export class Backlogs {
 function backlogOf(shard: number, part: TopicPart): Backlog {
   const channels = [...part.channels.values()]
     .filter(({ isEphemeral }) => !isEphemeral)
-    .map((channel) => [channel.name, channel.stats().depth + channel.inFlightCount] as const)
+    .map((channel) => [channel.name, channel.depth.stats().depth + channel.inFlightCount] as const)
     .filter(([, depth]) => depth > 0)
   return { topic: part.name, shard, depth: part.stats().depth, channels }
 }

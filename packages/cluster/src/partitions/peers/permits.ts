@@ -62,7 +62,7 @@ export class PermitRequests implements PermitSource {
 
   #grant(request: PermitRequest): Promise<Permits> {
     const channel = this.#broker.find(request.topic)?.channels.get(request.channel as ChannelName)
-    const rate = channel?.scheduling.clusterRate
+    const rate = channel?.throttle.clusterRate
     if (rate !== undefined) return rate.grant(request)
     return Promise.reject(new NotDelivered('this node does not have the rate limit'))
   }

@@ -1,12 +1,6 @@
 // Hot: `dispatched` runs in every turn of a partition's channel that has consumers on other nodes.
 
-import {
-  type Channel,
-  type ConsumerSummary,
-  type RemoteConsumers,
-  setRemoteConsumers,
-  type Subscriber,
-} from '@tsq/broker'
+import type { ChannelLog, ConsumerSummary, RemoteConsumers, Subscriber } from '@tsq/broker'
 
 import { NO_OFFER, type Offer } from './records.ts'
 
@@ -32,19 +26,16 @@ const hasRoom = (subscriber: Subscriber): boolean => subscriber.room() > 0
 
 /** On a leader: decides when one channel of a partition or an earlier log has messages for other nodes. */
 export class Offers implements RemoteConsumers {
-  readonly channel: Channel
-  /** The node's own channel, which has its subscribers. It changes when the node reopens its replicated topics. */
-  own: Channel
+  readonly log: ChannelLog
   readonly #takers = new Set<OfferTaker>()
   #waitedTicks = 0
   #behindTicks = 0
-  /** By this node's subscribers, since the last tick. */
+  /** How many messages this node's subscribers have taken since the last tick. */
   #taken = 0
 
-  constructor(own: Channel, channel: Channel) {
-    this.own = own
-    this.channel = channel
-    setRemoteConsumers(channel, this)
+  constructor(log: ChannelLog) {
+    this.log = log
+    log.remoteConsumers = this
   }
 
   add(taker: OfferTaker): void {
@@ -53,15 +44,15 @@ export class Offers implements RemoteConsumers {
 
   delete(taker: OfferTaker): void {
     this.#takers.delete(taker)
-    if (this.#takers.size === 0) setRemoteConsumers(this.channel, undefined)
+    if (this.#takers.size === 0) this.log.remoteConsumers = undefined
   }
 
   #isServedLocally(): boolean {
-    return this.#waitedTicks < STALLED_TICKS && this.own.subscribers.some(isReady)
+    return this.#waitedTicks < STALLED_TICKS && this.log.channel.subscribers.some(isReady)
   }
 
   #isBehind(): boolean {
-    return this.channel.deliverableCount > 0 && !this.own.subscribers.some(hasRoom)
+    return this.log.deliverableCount > 0 && !this.log.channel.subscribers.some(hasRoom)
   }
 
   isOpenTo({ summary }: OfferTaker): boolean {
@@ -73,9 +64,9 @@ export class Offers implements RemoteConsumers {
   }
 
   #offer(): Offer {
-    const count = this.channel.deliverableCount
+    const count = this.log.deliverableCount
     if (count === 0) return NO_OFFER
-    const { suspectCount } = this.channel
+    const { suspectCount } = this.log
     return { count: suspectCount || count, isSuspect: suspectCount > 0 }
   }
 
@@ -100,8 +91,8 @@ export class Offers implements RemoteConsumers {
 
   /** Call once a second. */
   tick(): void {
-    const isFull = !this.own.subscribers.some(hasRoom)
-    if (isFull || this.channel.deliverableCount > 0) this.#waitedTicks += 1
+    const isFull = !this.log.channel.subscribers.some(hasRoom)
+    if (isFull || this.log.deliverableCount > 0) this.#waitedTicks += 1
     else this.#waitedTicks = 0
     this.#behindTicks = this.#taken <= FAST_COUNT && this.#isBehind() ? this.#behindTicks + 1 : 0
     this.#taken = 0

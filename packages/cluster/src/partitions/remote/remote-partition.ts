@@ -4,7 +4,6 @@ import {
   type Broker,
   type Channel,
   isIdle,
-  joinRemote,
   type RemoteSource,
   type RequeueKind,
   type Subscriber,
@@ -70,7 +69,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
     this.#holders = holders
     this.watch = watch
     this.watched = watched
-    joinRemote(watched.channel, this)
+    watched.channel.sources.addRemote(this)
   }
 
   get queue(): RecordQueue {
@@ -136,7 +135,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
   }
 
   requestTurn(): void {
-    this.watched.topic.own.channelChanged(this.watched.channel)
+    this.watched.channel.own.requestTurn()
   }
 
   dispatch(): boolean {
@@ -147,7 +146,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
     if (this.#hasHeld && !this.#isSuspect) this.#offered += this.#finishedCount
     this.#finishedCount = 0
     if (this.#offered === 0) return false
-    const { subscribers, scheduling } = this.watched.channel
+    const { subscribers, isolation } = this.watched.channel
     const isSuspect = this.#isSuspect
     const ready: number[] = []
     for (let i = 0; i < subscribers.length && ready.length < this.#offered; i++) {
@@ -155,7 +154,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
       const subscriber = subscribers[at]!
       if (subscriber.room() <= 0 || this.#subscriptions.get(subscriber.id)?.isFetching === true)
         continue
-      if (isSuspect) scheduling.isolation.drain(subscriber, this)
+      if (isSuspect) isolation.drain(subscriber, this)
       if (this.mayDeliverTo(subscriber, isSuspect)) ready.push(at)
     }
     for (const [i, at] of ready.entries()) {
@@ -171,12 +170,12 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
 
   mayDeliverTo(subscriber: Subscriber, isSuspect: boolean): boolean {
     const { topic, channel } = this.watched
-    if (!this.#isWatching || channel.isPaused || !topic.own.mayDeliver(channel)) return false
-    return isSuspect ? isIdle(subscriber) : !channel.scheduling.isolation.isReserved(subscriber)
+    if (!this.#isWatching || channel.isPaused || !topic.own.mayDeliver(channel.own)) return false
+    return isSuspect ? isIdle(subscriber) : !channel.isolation.isReserved(subscriber)
   }
 
   deliveredSuspect(subscriber: Subscriber): void {
-    this.watched.channel.scheduling.isolation.hold(subscriber)
+    this.watched.channel.isolation.hold(subscriber)
   }
 
   #subscriptionOf(subscriber: Subscriber): Subscription {
@@ -220,6 +219,6 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
 
   close(): void {
     for (const subscription of this.#subscriptions.values()) subscription.close()
-    this.watched.channel.joined!.removeRemote(this)
+    this.watched.channel.sources.removeRemote(this)
   }
 }

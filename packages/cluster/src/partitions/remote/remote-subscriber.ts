@@ -1,6 +1,6 @@
 // Hot: takes every run of messages that another node fetches.
 
-import type { Channel, LeaseHolder, Lender, Subscriber } from '@tsq/broker'
+import type { ChannelLog, LeaseHolder, Lender, Subscriber } from '@tsq/broker'
 import { frameBytesAt, MESSAGE_ID_OFFSET } from '@tsq/protocol'
 
 import { type Fetch, FETCH_MS } from './records.ts'
@@ -24,7 +24,7 @@ export class RemoteSubscriber implements Subscriber {
   inFlightElsewhere = 0
   isListed = false
   unconfirmedSinceMs = Infinity
-  readonly #channel: Channel
+  readonly #log: ChannelLog
   /** The last fetch, and its frames until the relay has accepted them. */
   #fetch = 0
   #runs: Buffer[] = []
@@ -32,9 +32,9 @@ export class RemoteSubscriber implements Subscriber {
   #count = 0
   #room = 0
 
-  constructor(id: number, channel: Channel, fetch: Fetch) {
+  constructor(id: number, log: ChannelLog, fetch: Fetch) {
     this.id = id
-    this.#channel = channel
+    this.#log = log
     this.name = fetch.name
     this.sampleRate = fetch.sampleRate
     this.takesHeaders = fetch.takesHeaders
@@ -52,7 +52,7 @@ export class RemoteSubscriber implements Subscriber {
     // The channel gives a suspect only to a subscriber with nothing in flight.
     this.inFlightElsewhere = takesSuspect ? 0 : 1
     try {
-      this.#channel.dispatchTo(this)
+      this.#log.dispatchTo(this)
     } finally {
       this.#room = 0
     }
@@ -60,7 +60,7 @@ export class RemoteSubscriber implements Subscriber {
   }
 
   /** The first `count` messages of the fetch have reached the consumer, and the others never will. */
-  accept(fetch: number, count: number, owner: Pick<Channel, 'takeBack'> = this.#channel): void {
+  accept(fetch: number, count: number, owner: Pick<ChannelLog, 'takeBack'> = this.#log): void {
     if (fetch !== this.#fetch) return
     let seen = 0
     this.forEachUnaccepted((run, idOffset) => {

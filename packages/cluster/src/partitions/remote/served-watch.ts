@@ -4,10 +4,12 @@ import {
   type Channel,
   type ConsumerSummary,
   doAll,
+  FINISH,
   parsePosition,
   resolvePosition,
   type Topic,
   type TopicPart,
+  TOUCH,
 } from '@tsq/broker'
 import { isEphemeralName, MESSAGE_ID_BYTES, readSequence } from '@tsq/protocol'
 
@@ -54,7 +56,7 @@ export class ServedWatch implements OfferTaker {
   #watch: Watch | undefined
   #untilMs = 0
   /** The channel that it has kept alive, if that is ephemeral. */
-  #kept: { readonly topic: Topic; readonly own: Channel } | undefined
+  #kept: { readonly topic: Topic; readonly channel: Channel } | undefined
   /** The relay learns of changes to an offer by fetching. */
   #hasOffer = false
 
@@ -95,7 +97,7 @@ export class ServedWatch implements OfferTaker {
     }
     if (!this.isOver) return
     this.detach()
-    if (this.#kept?.topic.isExiting === false) this.#kept.own.deleteIfAbandoned()
+    if (this.#kept?.topic.isExiting === false) this.#kept.channel.deleteIfAbandoned()
   }
 
   #attach(watch: Watch): void {
@@ -103,13 +105,12 @@ export class ServedWatch implements OfferTaker {
     const topic = broker.find(watch.topic)
     const part = signal.aborted ? undefined : this.#partOf(watch)
     if (part === undefined || topic?.parts.includes(part) !== true) return
-    const own = topic.channels.get(watch.channel) ?? this.#createEphemeral(topic, watch)
-    const channel = part.channels.get(watch.channel)
-    if (own === undefined || channel === undefined) return
-    const known = channel.remoteConsumers
-    this.#kept = { topic, own }
-    this.offers = known instanceof Offers ? known : new Offers(own, channel)
-    this.offers.own = own
+    const channel = topic.channels.get(watch.channel) ?? this.#createEphemeral(topic, watch)
+    const log = part.channels.get(watch.channel)
+    if (channel === undefined || log === undefined) return
+    const known = log.remoteConsumers
+    this.#kept = { topic, channel }
+    this.offers = known instanceof Offers ? known : new Offers(log)
     this.offers.add(this)
   }
 
@@ -143,13 +144,13 @@ export class ServedWatch implements OfferTaker {
   /** Keeps what the relay's consumers have in flight from a log, if this watch is on it. */
   handOver(part: TopicPart): void {
     const { holders, peers, queueOf } = this.#context
-    const channel = this.offers?.channel
-    if (channel === undefined || channel.isEphemeral) return
-    if (part.channels.get(channel.name) !== channel) return
-    const context = holders.contextOf(this.#kept!.topic, this.#kept!.own)
+    const log = this.offers?.log
+    if (log === undefined || log.isEphemeral) return
+    if (part.channels.get(log.name) !== log) return
+    const context = holders.contextOf(this.#kept!.topic, this.#kept!.channel)
     const relay = peers.find(this.#node)
     for (const [consumer, subscriber] of this.#subscribers) {
-      const moved = unacceptedLeases(part, subscriber) ?? holders.convert(part, channel, subscriber)
+      const moved = unacceptedLeases(part, subscriber) ?? holders.convert(part, log, subscriber)
       if (moved.sequences.length === 0) continue
       this.former ??= new FormerDeliveries()
       this.former.add(consumer, subscriber, new MovedMessages(context, subscriber, moved))
@@ -160,7 +161,7 @@ export class ServedWatch implements OfferTaker {
   }
 
   #release(consumer: number, inFlight: number, isInterrupted: boolean): void {
-    this.offers!.channel.release(this.#subscribers.get(consumer)!, inFlight, isInterrupted)
+    this.offers!.log.release(this.#subscribers.get(consumer)!, inFlight, isInterrupted)
     this.#subscribers.delete(consumer)
   }
 
@@ -179,7 +180,7 @@ export class ServedWatch implements OfferTaker {
     const context = this.#context
     const subscriber =
       this.#subscribers.get(fetch.consumer) ??
-      new RemoteSubscriber(context.nextSubscriberId(), offers.channel, fetch)
+      new RemoteSubscriber(context.nextSubscriberId(), offers.log, fetch)
     this.#subscribers.set(fetch.consumer, subscriber)
     subscriber.setTimeout(fetch)
     const { count, runs } = subscriber.fetch(fetch, context.broker.clock.now())
@@ -187,7 +188,7 @@ export class ServedWatch implements OfferTaker {
     const current = offers.offerFor(this)
     // Repeating an offer that came to nothing would make the relay spin. The channel's next turn renews it.
     const next = count > 0 || current.isSuspect !== fetch.takesSuspect ? current : NO_OFFER
-    const hasHeld = (count > 0 && (offers.channel.scheduler?.heldCount ?? 0) > 0) || undefined
+    const hasHeld = (count > 0 && (offers.log.scheduler?.heldCount ?? 0) > 0) || undefined
     this.#answer(fetch, { count, leaseMs, token: subscriber.token, hasHeld, next }, runs)
   }
 
@@ -214,20 +215,24 @@ export class ServedWatch implements OfferTaker {
     this.former?.apply(record)
     const subscriber = this.#subscribers.get(body.consumer)
     if (subscriber === undefined) return
-    const { channel } = this.offers!
+    const { log } = this.offers!
     switch (kind) {
       case 'accept':
         subscriber.accept(body.fetch, body.count)
         break
       case 'finish':
         for (let at = 0; at < payload.length; at += MESSAGE_ID_BYTES)
-          channel.finish(subscriber, payload, at)
+          log.respond(subscriber, payload, at, FINISH)
         break
       case 'requeue':
-        channel.requeue(subscriber, payload, 0, body.delayMs, body.how)
+        log.respond(subscriber, payload, 0, {
+          verb: 'requeue',
+          delayMs: body.delayMs,
+          how: body.how,
+        })
         break
       case 'touch':
-        channel.touch(subscriber, payload, 0)
+        log.respond(subscriber, payload, 0, TOUCH)
         break
       case 'leave':
         subscriber.isSilent = body.isSilent === true

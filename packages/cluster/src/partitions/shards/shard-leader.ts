@@ -389,8 +389,8 @@ export class ShardLeader implements Leadership {
   get hasPlainSubscribers(): boolean {
     const channels = this.#servedParts.flatMap((part) => [...part.channels.values()])
     return channels.some(
-      ({ isEphemeral, subscribers }) =>
-        !isEphemeral && subscribers.some(({ holder }) => holder === undefined),
+      ({ isEphemeral, channel }) =>
+        !isEphemeral && channel.subscribers.some(({ holder }) => holder === undefined),
     )
   }
 

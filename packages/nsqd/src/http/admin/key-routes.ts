@@ -32,7 +32,7 @@ export function keyRoutes(nsqd: AdminHost): Route[] {
 
 /** An ordered channel with many keys indexes its backlog only on demand. */
 async function indexBacklog(own: Channel, clock: Clock): Promise<void> {
-  const schedulers = [own, ...(own.joined?.others ?? [])].flatMap((one) => one.scheduler ?? [])
+  const schedulers = own.logs.flatMap((one) => one.scheduler ?? [])
   const behind = schedulers.filter(({ isCaughtUp }) => !isCaughtUp)
   for (const scheduler of behind) scheduler.indexBacklog()
   for (let ms = 0; ms < MAX_WAIT_MS; ms += POLL_MS) {

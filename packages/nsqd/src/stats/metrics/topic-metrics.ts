@@ -121,7 +121,7 @@ const channelGauges: readonly MetricDefinition<Channel, ChannelStats>[] = [
     'nsqd_channel_held',
     'messages waiting for an earlier message with the same key',
     (stats) => stats.heldCount,
-    (channel) => channel.scheduler !== undefined,
+    (channel) => channel.own.scheduler !== undefined,
   ],
   [
     'nsqd_channel_oldest_message_age_seconds',
@@ -156,13 +156,13 @@ const channelCounters: readonly MetricDefinition<Channel, ChannelStats>[] = [
     'messages not delivered because they were older than their ttl',
     (stats) => stats.expiredCount,
     // Messages may have a ttl of their own.
-    (channel, count) => channel.usage.ttlMs < Infinity || count > 0,
+    (channel, count) => channel.own.usage.ttlMs < Infinity || count > 0,
   ],
   [
     'nsqd_channel_missing_key_total',
     'messages without a value for order_by or fair_by',
     (stats) => stats.missingKeyCount,
-    (channel) => channel.scheduler !== undefined,
+    (channel) => channel.own.scheduler !== undefined,
   ],
   [
     'nsqd_channel_dead_total',

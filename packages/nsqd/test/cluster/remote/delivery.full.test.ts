@@ -76,7 +76,7 @@ test('REQ, TOUCH, FIN and the timeout of the connection apply on the leader', as
     consumer.respond('TOUCH')
   }
   assert.deepEqual(consumer.seen(), ['1/1', '1/2'])
-  assert.equal(channel.stats().timeoutCount, 0)
+  assert.equal(channel.depth.stats().timeoutCount, 0)
   await pass(3_300)
   consumer.respond('FIN')
   consumer.respond('FIN')
@@ -85,7 +85,7 @@ test('REQ, TOUCH, FIN and the timeout of the connection apply on the leader', as
   assert.match(consumer.errors.join(), /^E_FIN_FAILED [^,]*$/)
   consumer.respond('REQ', ' 0 dead')
   await pass(1_000)
-  const { requeueCount, timeoutCount, finishCount, deadCount } = channel.stats()
+  const { requeueCount, timeoutCount, finishCount, deadCount } = channel.depth.stats()
   assert.deepEqual([requeueCount, timeoutCount, finishCount, deadCount], [2, 1, 1, 1])
 })
 

@@ -52,10 +52,11 @@ test('one node delivers the earlier messages of all, without pauses, and then st
   }
   await pass(4_000)
   for (const node of nodes) {
-    assert.equal(channelAt(node)!.pendingCount, 0)
+    assert.equal(channelAt(node)!.own.pendingCount, 0)
     assert.equal(node.coordinator.peers.self.earlierLogs, undefined)
   }
-  assert.equal(channelAt(holder)!.joined, undefined)
+  assert.ok(channelAt(holder)!.sources.isSingle)
+  assert.equal(channelAt(holder)!.own.remoteConsumers, undefined)
 })
 
 test("adopted messages are fetched before the adopter's own of the same key", async () => {
@@ -84,7 +85,7 @@ test('a node that stops waits for the handlers of its earlier messages on anothe
   await cluster.timeline.wait(stopped)
   const restarted = cluster.restart(holder)
   await pass(5_000)
-  assert.equal(channelAt(restarted)!.pendingCount, 0)
+  assert.equal(channelAt(restarted)!.own.pendingCount, 0)
   assert.equal(consumer.received.length, 3)
 })
 

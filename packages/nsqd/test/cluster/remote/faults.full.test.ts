@@ -128,7 +128,7 @@ for (const command of ['RDY 0', 'CLS', 'a disconnect']) {
     const next = consumerOn(other)
     await pass(200)
     assert.deepEqual([remote.seen(), next.seen()], [[], ['1/1']])
-    assert.equal(channel.stats().requeueCount, 0)
+    assert.equal(channel.depth.stats().requeueCount, 0)
     assert.deepEqual(cluster.history.violations, [])
   })
 }

@@ -219,7 +219,7 @@ void test('a failed message whose dead letter has no room is counted and returne
   const { id } = await client.next()
   client.command(`REQ ${id} 0`)
   const [channel] = topic.channels.values()
-  await until('its dead letter is refused', () => channel!.admin.unstoredCount === 1)
+  await until('its dead letter is refused', () => channel!.own.admin.unstoredCount === 1)
 
   const listed = { messages: [], left: 0, unstored: 1 }
   assert.deepEqual(await getJson(nsqd, `/dead/list?${BILLING}`), listed)

@@ -98,7 +98,7 @@ describe('a check of a data path', () => {
     const topic = broker.find('Orders')!
     topic.deleteChannel('billing' as never)
     const dropped = Array.from({ length: MESSAGES }, (_, i) => i + 1).filter((one) => one % 8 !== 1)
-    topic.channel('audit' as never).admin.take(dropped, false)
+    topic.channel('audit' as never).own.admin.take(dropped, false)
     await until('the merge', () => {
       clock.advance(1_000)
       clock.run()

@@ -54,7 +54,7 @@ function startAgain(world: World, random: Random): string {
 /** Whether nsqd still has the job in flight. */
 function isInFlight(world: World, { lease }: Job): boolean {
   const sequence = Number.parseInt(lease!.slice(6, 16), 16)
-  return world.channel.view().window.stateOf(sequence) === IN_FLIGHT
+  return world.channel.own.view().window.stateOf(sequence) === IN_FLIGHT
 }
 
 export const LEASE_OPERATIONS: Readonly<Record<string, LeaseOperation>> = {
@@ -133,7 +133,7 @@ export const LEASE_OPERATIONS: Readonly<Record<string, LeaseOperation>> = {
       world.settle()
       const { own } = world.topic
       own.freezeLeases()
-      own.saver.saveChannel(world.channel)
+      own.saver.saveChannel(world.channel.own)
       const handed = world.files.clone()
       for (const worker of world.workers.filter((one) => world.nowMs >= one.blockedUntilMs)) {
         for (const run of worker.running.values())

@@ -159,7 +159,7 @@ function returnDeadLetters(
   const deadLetterReturn = new DeadLetterReturn(
     model,
     owner,
-    channel.epoch,
+    channel.own.epoch,
     deadLetters.slice(0, ids.length),
     ids,
   )

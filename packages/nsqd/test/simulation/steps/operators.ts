@@ -133,7 +133,7 @@ export const OPERATOR_OPERATIONS: Operations = {
       const { messages } = doAll(
         random.chance(0.2)
           ? peekTopic(topic.log, limits)
-          : peekChannel(channel.view(), random.pick(PEEK_STATES), limits, () => undefined),
+          : peekChannel(channel.own.view(), random.pick(PEEK_STATES), limits, () => undefined),
       )
       if (messages.length === 0) return undefined
       const { id, body_base64: body } = random.pick(messages)

@@ -1,0 +1,38 @@
+// Everything that a consumer can say about a message in flight. `Channel.respond` finds the log that
+// has the message, and `ChannelLog.respond` carries the response out.
+
+import type { LeaseOutcome, RequeueKind, ResponseOutcome } from '../../window/outcomes.ts'
+import type { Subscriber } from '../consumers/subscriber.ts'
+
+interface Requeue {
+  /** 0 means the `retry` backoff, or no delay without one. */
+  readonly delayMs: number
+  readonly how: RequeueKind
+}
+
+/** A connection, to this node or another, that takes over the leases that it renews. */
+export type Renewer = Pick<Subscriber, 'holder' | 'name' | 'msgTimeoutMs'>
+
+/** Names its message by the id. Only the subscriber that has the message may send it. */
+export type PlainResponse =
+  | { readonly verb: 'finish' }
+  | ({ readonly verb: 'requeue' } & Requeue)
+  | { readonly verb: 'touch' }
+
+/** Names its message by the id and a token. Anyone who knows the token may send it. */
+export type LeaseResponse =
+  | { readonly verb: 'finish lease' }
+  | ({ readonly verb: 'requeue lease' } & Requeue)
+  /** If a subscriber sends the renewal, it takes the lease over instead of `renewer`. */
+  | { readonly verb: 'renew lease'; readonly renewer?: Renewer | undefined }
+  /** Changes nothing. Its outcome tells whether the lease is valid. */
+  | { readonly verb: 'check lease' }
+
+export type AnyResponse = PlainResponse | LeaseResponse
+export type AnyOutcome = ResponseOutcome | LeaseOutcome
+
+// The responses without arguments are constants, so that sending one allocates nothing.
+export const FINISH: PlainResponse = { verb: 'finish' }
+export const TOUCH: PlainResponse = { verb: 'touch' }
+export const FINISH_LEASE: LeaseResponse = { verb: 'finish lease' }
+export const RENEW_LEASE: LeaseResponse = { verb: 'renew lease' }
