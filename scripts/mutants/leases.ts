@@ -80,7 +80,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: 'leases, rule 4: the period begins before nsqd can be reached',
     file: 'broker/dist/src/broker.js',
-    text: 'own.resumeLeases();',
+    text: 'own.gate.resumeLeases();',
     replacement: ';',
     caughtBy: SIMULATION,
   },

@@ -187,14 +187,14 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   ),
   faults(
     'shuts down while handlers run',
-    `${BROKER}/topic/part.js`,
-    'this.#owner?.channels.get(channel.name)?.sources.remoteInFlightCount ?? 0',
+    `${BROKER}/part/delivery-gate.js`,
+    'channel.sources.remoteInFlightCount',
     '0',
   ),
   faults(
     'fetches during a shutdown',
     `${REMOTE}/remote-partition.js`,
-    '!topic.own.mayDeliver(channel.own)',
+    '!topic.own.gate.isOpen(channel.own)',
     'false',
   ),
 ]

@@ -244,7 +244,7 @@ export class Broker implements TopicHost {
    */
   setReachable(isReachable: boolean): void {
     this.isUnreachable = !isReachable
-    if (isReachable) for (const { own } of this.#sorted) own.resumeLeases()
+    if (isReachable) for (const { own } of this.#sorted) own.gate.resumeLeases()
   }
 
   get size(): number {

@@ -48,6 +48,7 @@ export { checkRoomFrom, checkRoomToReturn } from './publishing/max-depth.ts'
 export { TopicFull } from './log/outcomes.ts'
 export { PublishFailure, UseAnotherNode } from './log/outcomes.ts'
 export type { AckWaiter, PublishOutcome, TopicStats } from './log/outcomes.ts'
+export type { StopReason } from './part/delivery-gate.ts'
 export type { TopicPart } from './topic/part.ts'
 export type { Topic } from './topic/topic.ts'
 

@@ -229,7 +229,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
    * keys. It is 0 if a ready subscriber would get nothing.
    */
   get deliverableCount(): number {
-    if (this.isPaused || this.isExiting || !this.#host.mayDeliver(this)) return 0
+    if (this.isPaused || this.isExiting || !this.#host.gate.isOpen(this)) return 0
     const released = this.deferral.limit(this.#host.releasedSequence)
     return this.#dispatcher.countDeliverable(released, this.scheduler, this.channel.throttle?.limit)
   }
@@ -243,7 +243,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#messages.replacedRuns?.endRuns()
     if (!this.deferral.isComplete) this.deferral.continueScan(this.#host.releasedSequence)
     if (this.#expiry.passHeld()) this.#wakeups.requestTurn()
-    if (this.#host.mayDeliver(this)) {
+    if (this.#host.gate.isOpen(this)) {
       const released = this.deferral.limit(this.#host.releasedSequence)
       const { keys } = this.#scheduling
       const { isPaused, throttle, isolation } = this.channel

@@ -19,6 +19,14 @@ export interface ChannelTopic {
   deleteChannel(name: ChannelName): boolean
 }
 
+/** Whether a part of a topic is being served. `DeliveryGate` has the reasons. */
+export interface Gate<C> {
+  /** Whether responses to leases would reach a checkpoint that the log's next owner reads. */
+  readonly servesLeases: boolean
+  /** Whether the channel may read the log's messages, to index them or, unless paused, deliver them. */
+  isOpen(log: C): boolean
+}
+
 /** What a `ChannelLog`, here `C`, needs of its topic part. */
 export interface ChannelHost<C> {
   readonly name: TopicName
@@ -26,19 +34,16 @@ export interface ChannelHost<C> {
   readonly moves: Moves
   /** The possible prefixes of its message ids, starting with the prefix of new messages. Fixed once it has a channel. */
   readonly idPrefixes: readonly number[]
-  /** Messages below may be delivered; fixed while the topic is paused. */
+  /** Messages below this sequence number may be delivered. It stands still during a topic's pause. */
   readonly releasedSequence: number
   /** Whether it may take long until {@link releasedSequence} moves: the topic is paused or on hold. */
   readonly isWithholding: boolean
   /** Whether subscribers are being disconnected by a shutdown. */
   readonly isStopping: boolean
-  /** Whether responses to leases would reach a checkpoint that the log's next owner reads. */
-  readonly servesLeases: boolean
   /** Set for a partition. */
   readonly leadership: Leadership | undefined
   readonly traits: PartTraits
-  /** False without a lease, and during a handover. */
-  mayDeliver(channel: C): boolean
+  readonly gate: Gate<C>
   /** The channel has changed since its last checkpoint. */
   channelUnsaved(channel: C): void
   /** The channel waits for its next checkpoint. */

@@ -2,6 +2,7 @@
 
 import { extensionBytesAt, frameBytesAt, HEADERS_AT, MESSAGE_BODY_OFFSET } from '@tsq/protocol'
 
+import type { DeliveryGate } from '../part/delivery-gate.ts'
 import { SequenceSet } from '../window/sequence-set.ts'
 import type { TopicSaver } from '../part/topic-saver.ts'
 import type { Hold } from '../channel/dead/dead-letters.ts'
@@ -28,8 +29,7 @@ export interface TrackedPart extends PartState {
   readonly isExiting: boolean
   readonly deadLetterHolds: Set<Hold>
   /** While it has members, the channels deliver nothing. */
-  readonly suspensions: Set<object>
-  resume(suspension: object): void
+  readonly gate: DeliveryGate
 }
 
 /** The ids of a log's pending messages. Nothing is stored for it: it follows from the log and the checkpoints. */

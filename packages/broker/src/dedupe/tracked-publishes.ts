@@ -49,7 +49,7 @@ export class TrackedPublishes {
   readonly pending: PendingIds
   readonly #duplicates: Duplicates
   readonly #intake: Appender
-  /** Those of this turn. */
+  /** Replacements and cancellations that are not committed yet. */
   #uncommitted: Successor[] = []
   /** Those whose earlier message is in an adopted log. That has a stream of its own, so the removal waits for this one. */
   #unreplicated: Successor[] = []
@@ -176,7 +176,7 @@ export class TrackedPublishes {
       return
     }
     for (const one of all.filter(({ owner }) => owner !== pending)) {
-      one.owner.part.suspensions.add(one)
+      one.owner.part.gate.beginReplacement()
       this.#unreplicated.push(one)
     }
     pending.drop(
@@ -194,7 +194,7 @@ export class TrackedPublishes {
       const one = this.#unreplicated.shift()!
       if (one.owner.part.isExiting) continue
       one.owner.drop([one.earlier], this.pending.part.log, [one.sequence, one.sequence + 1])
-      one.owner.part.resume(one)
+      one.owner.part.gate.endReplacement()
     }
   }
 }

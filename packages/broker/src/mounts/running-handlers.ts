@@ -32,7 +32,7 @@ export function finishHandlers(
 }
 
 function holdAndCount(parts: readonly TopicPart[], awaited: AwaitedLeases): number {
-  for (const part of parts) part.setHandingOver(true)
+  for (const part of parts) part.gate.setHandingOver(true)
   return runningHandlers(parts, awaited)
 }
 
@@ -50,8 +50,8 @@ export function runningHandlers(
 ): number {
   let count = 0
   for (const part of parts) {
-    count += part.awaitedCount
-    if (awaited === 'all') count += part.leasedCount
+    count += part.gate.awaitedCount
+    if (awaited === 'all') count += part.gate.leasedCount
     if (awaited !== 'of plain consumers') continue
     for (const channel of part.channels.values()) {
       if (channel.leasedCount > 0) count += channel.leases.plainCount

@@ -171,7 +171,7 @@ export class ShardTopics extends MountedDataPath {
    * meanwhile, so each gets a whole period.
    */
   resumeDelivery(): void {
-    for (const part of this.parts) part.resumeLeases()
+    for (const part of this.parts) part.gate.resumeLeases()
   }
 
   /** Stops serving, sends a last checkpoint of every channel to the stream unless that is lost, and closes the files. */

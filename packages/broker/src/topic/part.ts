@@ -4,6 +4,7 @@ import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol
 
 import { deadTopicName } from '../base/dead-letter-names.ts'
 import type { Channel } from '../channel/channel.ts'
+import { DeliveryGate } from '../part/delivery-gate.ts'
 import { TopicSaver } from '../part/topic-saver.ts'
 import { ownIdPrefix } from '../storage/id-ranges.ts'
 import type { TopicReplica } from '../log/replicator.ts'
@@ -61,6 +62,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   readonly log: TopicLog
   readonly intake: Intake
   readonly fanout: Fanout
+  readonly gate: DeliveryGate
   readonly saver: TopicSaver
   readonly settings: TopicSettings
   readonly retention: Retention
@@ -72,11 +74,6 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    * The sequence numbers of the dead letters in this log that are being returned to their channel.
    */
   readonly returning = new Set<number>()
-  /**
-   * One token for each operation that has suspended delivery. The channels deliver nothing until
-   * {@link resume} has removed every token.
-   */
-  readonly suspensions = new Set<object>()
   /** Dead letters and replacements in this log that must not be deleted yet. */
   readonly deadLetterHolds = new Set<Hold>()
   readonly channels = new Map<ChannelName, ChannelLog>()
@@ -103,8 +100,6 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    */
   #earlyChannels: Set<ChannelName> | undefined
   #isDisconnecting = false
-  #isHandingOver = false
-  #areLeasesFrozen = false
 
   /**
    * @param folder where the topic is kept; undefined for an ephemeral one.
@@ -127,6 +122,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.#host = host
     this.#owner = owner
     this.leadership = host.leadership
+    this.gate = new DeliveryGate(this, host)
     this.catalogVersion = folder?.state.catalogVersion
     const keptPrefix = this.traits.keepsIdPrefix ? folder?.state.idPrefixes[0] : undefined
     this.#idPrefix = keptPrefix ?? ownIdPrefix(host.nodeId, epoch)
@@ -366,77 +362,6 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   get isStopping(): boolean {
     return this.#isDisconnecting || this.#host.isStopping
-  }
-
-  // ---- Handing over ---------------------------------------------------------------------------------------------
-
-  mayDeliver(channel: ChannelLog): boolean {
-    if (this.leadership?.mayDeliver === false || this.suspensions.size > 0) return false
-    if (this.#areLeasesFrozen) return false
-    return !this.#isHandingOver || !this.#delaysHandover(channel)
-  }
-
-  resume(suspension: object): void {
-    this.suspensions.delete(suspension)
-    for (const channel of this.channels.values()) channel.requestTurn()
-  }
-
-  /** Starts or ends a handover. During one, the channels that it waits for deliver nothing. */
-  setHandingOver(isHandingOver: boolean): void {
-    if (isHandingOver === this.#isHandingOver) return
-    this.#isHandingOver = isHandingOver
-    if (!isHandingOver) for (const channel of this.channels.values()) channel.requestTurn()
-  }
-
-  /** The number of messages in flight that a handover waits for. Leases outlast it. */
-  get awaitedCount(): number {
-    let count = 0
-    for (const channel of this.channels.values()) {
-      if (!this.#delaysHandover(channel)) continue
-      count += channel.inFlightCount - channel.leasedCount
-      count += this.#owner?.channels.get(channel.name)?.sources.remoteInFlightCount ?? 0
-    }
-    return count
-  }
-
-  /** The number of leases that a handover waits for too, if the successor knows no leases. */
-  get leasedCount(): number {
-    let count = 0
-    for (const one of this.channels.values())
-      if (this.#delaysHandover(one)) count += one.leasedCount
-    return count
-  }
-
-  get servesLeases(): boolean {
-    if (this.isExiting || this.#areLeasesFrozen || this.#host.isUnreachable === true) return false
-    return this.leadership?.mayDeliver !== false
-  }
-
-  /**
-   * Stops leases from beginning, ending or being answered. Call it before the last checkpoint, since
-   * the next owner would not learn of that.
-   */
-  freezeLeases(): void {
-    this.#areLeasesFrozen = true
-  }
-
-  /** Undoes {@link freezeLeases}, and gives every lease a whole period. */
-  resumeLeases(): void {
-    this.#areLeasesFrozen = false
-    for (const channel of this.channels.values()) {
-      if (channel.leasedCount > 0) channel.leases.resume()
-      channel.requestTurn()
-    }
-  }
-
-  /**
-   * Whether a handover waits for the channel's messages in flight. It never waits for an ephemeral
-   * topic or channel, whose messages are not redelivered. A channel that is not replicated or
-   * ordered stops at once, as in NSQ, unless it has `finish_on_shutdown`.
-   */
-  #delaysHandover(channel: ChannelLog): boolean {
-    if (this.isEphemeral || channel.isEphemeral) return false
-    return this.isReplicated || channel.order !== undefined || channel.settings.finishOnShutdown
   }
 
   // ---- Operating ------------------------------------------------------------------------------------------------

@@ -86,7 +86,7 @@ test('a shutdown waits for a channel with finish_on_shutdown', () => {
     const broker = withSettings({ finish_on_shutdown })
     broker.consume()
     broker.pub('job')
-    return broker.t.own.awaitedCount
+    return broker.t.own.gate.awaitedCount
   })
   assert.deepEqual(awaited, [0, 1])
 })

@@ -4,6 +4,7 @@ import {
   type ChannelStats,
   type ConsumerSummary,
   IN_FLIGHT,
+  type StopReason,
   summarize,
   type TopicPart,
 } from '@tsq/broker'
@@ -21,6 +22,21 @@ const STEADY_MS = 300_000
 
 /** Order limits the throughput if keys have kept ready consumers waiting for this long. */
 const KEY_BOUND_MS = 60_000
+
+/**
+ * The name in `/stats` of each reason that stops a channel. What stops only the topic is no stall of
+ * the channel, which goes on with the messages that it has.
+ */
+const STALL_OF: Readonly<Record<StopReason, StallReason | undefined>> = {
+  'channel paused': 'paused',
+  'timed pause': 'paused',
+  'no mandate': 'handover',
+  'replacement pending': 'handover',
+  'leases frozen': 'handover',
+  handover: 'handover',
+  'topic paused': undefined,
+  'fanout suspended': undefined,
+}
 
 const NOT_ABANDONED = { firstMs: Infinity, lastMs: -Infinity }
 
@@ -118,8 +134,8 @@ export class BacklogWatch {
     const log = this.#log
     const last = this.#last
     const stats = (this.#last = log.depth.stats())
-    const handover = this.#part.mayDeliver(log) ? undefined : 'handover'
-    const suspension = log.isPaused || channel.throttle.isInTimedPause ? 'paused' : handover
+    const stop = this.#part.gate.whyNotDelivering(log)
+    const suspension = stop && STALL_OF[stop]
     // The time of a pause does not count against the consumers.
     const isRestarted = suspension !== this.#suspension
     this.#suspension = suspension

@@ -38,7 +38,7 @@ interface LeasingChannel {
 
 interface LeaseHost {
   readonly idPrefixes: readonly number[]
-  readonly servesLeases: boolean
+  readonly gate: { readonly servesLeases: boolean }
   readonly isStopping: boolean
   readonly leadership: Leadership | undefined
 }
@@ -92,7 +92,7 @@ export class Leases {
 
   /** Whether responses and renewals are applied. A response after the last checkpoint would be lost. */
   get isServed(): boolean {
-    return this.#host.servesLeases && !this.#channel.isExiting
+    return this.#host.gate.servesLeases && !this.#channel.isExiting
   }
 
   /** How long renewals can keep a lease with this period after its delivery. */

@@ -230,18 +230,18 @@ describe('the end of a lease', () => {
 describe('handing over', () => {
   test('only plain messages are waited for', () => {
     const [broker] = leasing({ finish_on_shutdown: true }, 'a', 'b')
-    assert.deepEqual([broker.t.own.awaitedCount, broker.t.own.leasedCount], [0, 2])
+    assert.deepEqual([broker.t.own.gate.awaitedCount, broker.t.own.gate.leasedCount], [0, 2])
   })
 
   test('a frozen log applies nothing and lets nothing expire', () => {
     const [broker, worker, a] = leasing({}, 'a')
-    broker.t.own.freezeLeases()
+    broker.t.own.gate.freezeLeases()
     broker.pub('b')
     const next = new Worker(broker.c, holderOf(1, 2))
     assert.deepEqual([next.fin(a!), next.req(a!), ...next.renew()], ['elsewhere', 'elsewhere'])
     broker.pass(3 * PERIOD_MS)
     assert.deepEqual([...worker.takeRuns(), ...next.takeRuns()], [])
-    broker.t.own.resumeLeases()
+    broker.t.own.gate.resumeLeases()
     broker.pass(GRACE_MS - 1)
     assert.equal(next.fin(a!), 'done')
     assert.deepEqual(next.takeRuns(), ['b#1'])

@@ -170,7 +170,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
 
   mayDeliverTo(subscriber: Subscriber, isSuspect: boolean): boolean {
     const { topic, channel } = this.watched
-    if (!this.#isWatching || channel.isPaused || !topic.own.mayDeliver(channel.own)) return false
+    if (!this.#isWatching || channel.isPaused || !topic.own.gate.isOpen(channel.own)) return false
     return isSuspect ? isIdle(subscriber) : !channel.isolation.isReserved(subscriber)
   }
 

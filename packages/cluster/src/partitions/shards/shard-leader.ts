@@ -371,12 +371,12 @@ export class ShardLeader implements Leadership {
   /** Durable channels deliver nothing more. Publishes and responses are still taken. */
   holdDeliveries(): void {
     if (this.#term.setFinishing(true)) this.onChange()
-    for (const part of this.#servedParts) part.setHandingOver(true)
+    for (const part of this.#servedParts) part.gate.setHandingOver(true)
   }
 
   resumeDeliveries(): void {
     if (this.#term.setFinishing(false)) this.onChange()
-    for (const part of this.#servedParts) part.setHandingOver(false)
+    for (const part of this.#servedParts) part.gate.setHandingOver(false)
   }
 
   /** Holds back deliveries and waits for those in flight. Returns how many are left at `endMs`. */

@@ -35,7 +35,7 @@ test('a job counts towards the RDY of a connection that reclaims it during a han
   await publish([1])
   const part = leader.coordinator.shards.led.get(0)!.find(TOPIC)!
   for (const node of cluster.listening) node.coordinator.shards.standsDown = () => node !== relay
-  assert.ok(await cluster.timeline.until(() => !part.servesLeases, 20_000, 1))
+  assert.ok(await cluster.timeline.until(() => !part.gate.servesLeases, 20_000, 1))
   at.node = relay
   worker.reconnect()
   await moveTo(cluster, relay)

@@ -132,7 +132,7 @@ export const LEASE_OPERATIONS: Readonly<Record<string, LeaseOperation>> = {
     run: (world, random) => {
       world.settle()
       const { own } = world.topic
-      own.freezeLeases()
+      own.gate.freezeLeases()
       own.saver.saveChannel(world.channel.own)
       const handed = world.files.clone()
       for (const worker of world.workers.filter((one) => world.nowMs >= one.blockedUntilMs)) {

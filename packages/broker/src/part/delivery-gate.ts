@@ -1,0 +1,166 @@
+// Hot: `isOpen` runs in every turn of every channel.
+
+import type { ChannelName } from '@tsq/protocol'
+
+import { assert } from '../base/assert.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
+import { Channel } from '../channel/channel.ts'
+import type { Gate } from '../channel/host.ts'
+import type { Leadership } from '../storage/leadership.ts'
+import type { Fanout } from './fanout.ts'
+
+/** The reasons for which a channel neither delivers from a log nor reads ahead in it. */
+type LogReason =
+  /** The node cannot be sure that it is the partition's only leader. */
+  | 'no mandate'
+  /** One of the log's messages is being replaced by one in another log, which is not stored yet. */
+  | 'replacement pending'
+  /** The log's last checkpoint is being taken, so its next owner would not learn of a delivery. */
+  | 'leases frozen'
+  /** A shutdown or the move of a shard waits for the messages in flight. */
+  | 'handover'
+
+/**
+ * Every reason for which a channel's delivery from a log is stopped. A channel that only waits for
+ * a consumer, a key, the disk or its rate limit is not stopped.
+ */
+export type StopReason =
+  | 'channel paused'
+  /** `hold_until` is in the future. */
+  | 'timed pause'
+  | LogReason
+  /** The channel gets no new messages, but still delivers those that it has. */
+  | 'topic paused'
+  /** Like a pause of the topic, while the broker creates channels that must start together. */
+  | 'fanout suspended'
+
+interface GatedPart {
+  readonly isEphemeral: boolean
+  readonly isReplicated: boolean
+  readonly isExiting: boolean
+  readonly leadership: Leadership | undefined
+  readonly fanout: Fanout
+  readonly channels: ReadonlyMap<ChannelName, ChannelLog>
+}
+
+/** Stops the delivery from one part of a topic, and says why a channel is not delivering from it. */
+export class DeliveryGate implements Gate<ChannelLog> {
+  readonly #part: GatedPart
+  readonly #host: { readonly isUnreachable?: boolean }
+  #pendingReplacements = 0
+  #isHandingOver = false
+  #areLeasesFrozen = false
+
+  constructor(part: GatedPart, host: { readonly isUnreachable?: boolean }) {
+    this.#part = part
+    this.#host = host
+  }
+
+  /**
+   * Why a channel is not delivering from this part; undefined if nothing stops it. Of several
+   * reasons it returns the first of {@link StopReason}, so what a user has set on the channel is not
+   * hidden by a passing condition.
+   */
+  whyNotDelivering(log: ChannelLog): StopReason | undefined {
+    if (log.isPaused) return 'channel paused'
+    if (log.channel.throttle?.isInTimedPause === true) return 'timed pause'
+    const reason = this.#whyClosed(log)
+    if (reason !== undefined) return reason
+    const { isPaused, isOnHold } = this.#part.fanout
+    if (isPaused) return 'topic paused'
+    return isOnHold ? 'fanout suspended' : undefined
+  }
+
+  isOpen(log: ChannelLog): boolean {
+    return this.#whyClosed(log) === undefined
+  }
+
+  #whyClosed(log: ChannelLog): LogReason | undefined {
+    if (this.#part.leadership?.mayDeliver === false) return 'no mandate'
+    if (this.#pendingReplacements > 0) return 'replacement pending'
+    if (this.#areLeasesFrozen) return 'leases frozen'
+    return this.#isHandingOver && this.#delaysHandover(log) ? 'handover' : undefined
+  }
+
+  #wakeChannels(): void {
+    for (const log of this.#part.channels.values()) log.requestTurn()
+  }
+
+  // ---- Replacements ---------------------------------------------------------------------------------------------
+
+  /** Stops delivery until {@link endReplacement} has been called as often as this. */
+  beginReplacement(): void {
+    this.#pendingReplacements += 1
+  }
+
+  endReplacement(): void {
+    assert(this.#pendingReplacements > 0, 'a replacement ends once')
+    this.#pendingReplacements -= 1
+    this.#wakeChannels()
+  }
+
+  // ---- Handovers ------------------------------------------------------------------------------------------------
+
+  /** Starts or ends a handover. During one, the channels that it waits for deliver nothing. */
+  setHandingOver(isHandingOver: boolean): void {
+    if (isHandingOver === this.#isHandingOver) return
+    this.#isHandingOver = isHandingOver
+    if (!isHandingOver) this.#wakeChannels()
+  }
+
+  /** The number of messages in flight that a handover waits for. Leases outlast it. */
+  get awaitedCount(): number {
+    let count = 0
+    for (const log of this.#part.channels.values()) {
+      if (!this.#delaysHandover(log)) continue
+      count += log.inFlightCount - log.leasedCount
+      // The messages that this node's subscribers have from other nodes count with its own log.
+      const { channel } = log
+      if (channel instanceof Channel && channel.own === log)
+        count += channel.sources.remoteInFlightCount
+    }
+    return count
+  }
+
+  /** The number of leases that a handover waits for too, if the successor knows no leases. */
+  get leasedCount(): number {
+    let count = 0
+    for (const log of this.#part.channels.values()) {
+      if (this.#delaysHandover(log)) count += log.leasedCount
+    }
+    return count
+  }
+
+  /**
+   * Whether a handover waits for the channel's messages in flight. It never waits for an ephemeral
+   * topic or channel, whose messages are not redelivered. A channel that is not replicated or
+   * ordered stops at once, as in NSQ, unless it has `finish_on_shutdown`.
+   */
+  #delaysHandover(log: ChannelLog): boolean {
+    if (this.#part.isEphemeral || log.isEphemeral) return false
+    return this.#part.isReplicated || log.order !== undefined || log.settings.finishOnShutdown
+  }
+
+  // ---- Leases ---------------------------------------------------------------------------------------------------
+
+  get servesLeases(): boolean {
+    if (this.#part.isExiting || this.#areLeasesFrozen || this.#host.isUnreachable === true)
+      return false
+    return this.#part.leadership?.mayDeliver !== false
+  }
+
+  /**
+   * Stops leases from beginning, ending or being answered. Call it before the last checkpoint, since
+   * the next owner would not learn of that.
+   */
+  freezeLeases(): void {
+    this.#areLeasesFrozen = true
+  }
+
+  /** Undoes {@link freezeLeases}, and gives every lease a whole period. */
+  resumeLeases(): void {
+    this.#areLeasesFrozen = false
+    for (const log of this.#part.channels.values()) if (log.leasedCount > 0) log.leases.resume()
+    this.#wakeChannels()
+  }
+}
