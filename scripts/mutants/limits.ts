@@ -7,14 +7,14 @@ export const LIMIT_MUTANTS: readonly Mutant[] = [
   {
     name: 'limits: checks only the first message of a slice for expiry',
     file: 'broker/dist/src/channel/delivery/delivery.js',
-    text: 'this.#expiry.unexpiredIn(Math.min(wanted, limit - sequence))',
+    text: 'this.#screening.countDeliverable(Math.min(wanted, limit - sequence))',
     replacement: 'Math.min(wanted, limit - sequence)',
     caughtBy: MODEL,
   },
   {
     name: 'limits: drops expired segments despite when_expired',
     file: 'broker/dist/src/channel/delivery/expiry.js',
-    text: 'this.#unreadEnd = end;',
+    text: 'this.unreadEnd = end;',
     replacement: 'this.#deferral.jumpTo(end);',
     caughtBy: MODEL,
   },

@@ -3,6 +3,7 @@
 import { type ChannelName, isEphemeralName, MAX_ATTEMPTS } from '@tsq/protocol'
 
 import type { Quota } from './delivery/rate.ts'
+import { Screening } from './delivery/screening.ts'
 import { type LogOwner, NoChannel } from './log-owner.ts'
 import type { AnyOutcome, AnyResponse } from './responses/verbs.ts'
 import { Backlog } from './sizes/backlog.ts'
@@ -80,6 +81,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   readonly #counts: ChannelCounts
   readonly #backlog: Backlog
   readonly #expiry: Expiry
+  readonly #screening: Screening
   readonly #scheduling: Scheduling
   readonly #state: ChannelState
   readonly #dispatcher: Dispatcher
@@ -121,9 +123,10 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#responses = new Responses(this, shared, state, this.#retries)
     this.depth = new ChannelDepth(host, state, this.#backlog)
     this.#expiry = new Expiry(shared.clock, state, this.#retries, onChanged)
+    this.#screening = new Screening(state, this.#expiry, shared, onChanged)
     this.#scheduling = new Scheduling(shared, state, {
       limits: shared.limits,
-      expiry: this.#expiry,
+      screening: this.#screening,
       clock: shared.clock,
       hasConsumers: () => this.channel.subscribers.length > 0 || this.remoteConsumers !== undefined,
       isWithholding: () => host.isWithholding,
@@ -140,7 +143,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     })
     this.usage = new LogUsage(this, state, host, this.#expiry)
     this.settler = new Settler(state, onChanged)
-    const delivery = new Delivery(this, host, shared, state, this.#expiry)
+    const delivery = new Delivery(this, host, shared.clock, state, this.#screening)
     this.#dispatcher = new Dispatcher(
       state,
       delivery,
@@ -247,7 +250,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
       const released = this.deferral.limit(this.#host.releasedSequence)
       const { keys } = this.#scheduling
       const { isPaused, throttle, isolation } = this.channel
-      this.#expiry.passUnread(released)
+      this.#screening.passExpiredSegments(released)
       keys?.beforeDelivery(released)
       if (!isPaused) this.#dispatcher.run(released, keys, throttle?.limit, isolation)
       if (keys?.afterDelivery() === true && this.#dispatcher.hasReady) this.#wakeups.requestTurn()

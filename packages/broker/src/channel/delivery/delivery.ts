@@ -12,7 +12,6 @@ import { WAITING } from '../../window/cells.ts'
 import type { Messages } from '../messages.ts'
 import { FOR_REDELIVERY, type Wakeups } from '../wakeups.ts'
 import { CopiedRun } from './copied-run.ts'
-import type { Expiry } from './expiry.ts'
 import type { FreshFrames } from './fresh-frames.ts'
 import type { Redelivery } from './redelivery.ts'
 import { deliverReframed, deliverReframedInParts } from './reframing.ts'
@@ -25,6 +24,7 @@ import type { ChannelValues } from '../../settings/table.ts'
 import type { ChannelState } from '../state.ts'
 import type { WindowView } from '../../window/window.ts'
 import type { Logger } from '../../base/logger.ts'
+import type { Screening, Verdict } from './screening.ts'
 
 /**
  * How many of the key scheduler's choices may be skipped, for example as expired, before delivery
@@ -46,14 +46,13 @@ export class Delivery {
   readonly #channel: { readonly settings: ChannelValues }
   readonly #host: DeliveryHost
   readonly #clock: Clock
-  readonly #random: () => number
   readonly #window: WindowView
   readonly #messages: Messages
   readonly #fresh: FreshFrames
   readonly #redelivery: Redelivery
   readonly #ids: DeliveredIds
   readonly #counts: ChannelCounts
-  readonly #expiry: Expiry
+  readonly #screening: Screening
   readonly #stamp: TimestampNs = { high: 0, low: 0 }
   readonly #wakeups: Wakeups
   readonly #run = new CopiedRun()
@@ -63,21 +62,20 @@ export class Delivery {
   constructor(
     channel: { readonly settings: ChannelValues },
     host: DeliveryHost,
-    shared: { clock: Clock; random: () => number },
+    clock: Clock,
     state: ChannelState,
-    expiry: Expiry,
+    screening: Screening,
   ) {
     this.#channel = channel
     this.#host = host
-    this.#clock = shared.clock
-    this.#random = shared.random
+    this.#clock = clock
     this.#window = state.window
     this.#messages = state.messages
     this.#fresh = state.fresh
     this.#redelivery = state.redelivery
     this.#ids = state.ids
     this.#counts = state.counts
-    this.#expiry = expiry
+    this.#screening = screening
     this.#wakeups = state.wakeups
   }
 
@@ -85,8 +83,7 @@ export class Delivery {
   deliverFresh(subscriber: Subscriber, wanted: number, released: number): boolean {
     const fresh = this.#fresh
     const previous = fresh.chunk
-    const found = fresh.seek(released)
-    const end = found === 0 ? 0 : this.#expiry.passFresh(found, released)
+    const end = this.#screening.seek(released)
     if (end === 0) return false
     const turn = this.#redelivery.nextTurn()
     // The seek moved the cursor to where a requeued message goes first.
@@ -96,12 +93,12 @@ export class Delivery {
     const chunkEnd = chunk.endSequence
     const sequence = this.#window.cursor
     const start = fresh.offset
-    const count = fresh.take(this.#expiry.unexpiredIn(Math.min(wanted, limit - sequence)))
-    // The first message has expired since `passFresh` checked it.
+    const count = fresh.take(this.#screening.countDeliverable(Math.min(wanted, limit - sequence)))
+    // The first message has expired since `seek` checked it.
     if (count === 0) return false
     const { log } = this.#host
     const isFromMemory = sequence >= log.tailSequence
-    if (subscriber.sampleRate > 0) this.#deliverSample(subscriber, chunk, start, count)
+    if (!this.#screening.takesAll(subscriber)) this.#deliverSample(subscriber, chunk, start, count)
     else this.#send(subscriber, chunk, start, fresh.offset, count)
     if (isFromMemory) this.#counts.handedOut.add(subscriber, count)
     // Prefetch last: to make room for the read-ahead, the pool may evict this very chunk.
@@ -122,14 +119,13 @@ export class Delivery {
     const fresh = this.#fresh
     const window = this.#window
     const previous = fresh.chunk
-    const found = fresh.seek(released)
-    const end = found === 0 ? 0 : this.#expiry.passFresh(found, released)
+    const end = this.#screening.seek(released)
     if (end === 0) return
     const chunk = fresh.chunk!
     const { generation, endSequence } = chunk
     const { log } = this.#host
     let left = wanted
-    let unexpiredEnd = 0
+    let deliverableEnd = 0
     // Indexing may start a disk read, for which the pool may evict this chunk.
     while (
       left > 0 &&
@@ -140,10 +136,11 @@ export class Delivery {
     ) {
       const start = fresh.offset
       const isFromMemory = window.cursor >= log.tailSequence
-      if (window.cursor >= unexpiredEnd) {
-        unexpiredEnd = window.cursor + this.#expiry.unexpiredIn(Math.min(left, end - window.cursor))
+      if (window.cursor >= deliverableEnd) {
+        deliverableEnd =
+          window.cursor + this.#screening.countDeliverable(Math.min(left, end - window.cursor))
       }
-      const max = subscriber.sampleRate > 0 ? 0 : unexpiredEnd - window.cursor
+      const max = this.#screening.takesAll(subscriber) ? deliverableEnd - window.cursor : 0
       const count = scheduler.claimAtCursor(chunk, start, max)
       fresh.take(Math.max(count, 1))
       if (count === 0) {
@@ -203,21 +200,18 @@ export class Delivery {
     let at = start
     for (let i = 0; i < count; i++) {
       const next = at + frameBytesAt(chunk.bytes, at)
-      if (this.#isSampled(subscriber)) {
+      const verdict = this.#screening.sample(subscriber)
+      if (verdict === 'deliver') {
         runCount += 1
       } else {
         if (runCount > 0) this.#send(subscriber, chunk, runStart, at, runCount)
         runStart = next
         runCount = 0
-        this.#messages.discardNext(1, 'dropped')
+        this.#screening.rejectNext(1, verdict)
       }
       at = next
     }
     if (runCount > 0) this.#send(subscriber, chunk, runStart, at, runCount)
-  }
-
-  #isSampled(subscriber: Subscriber): boolean {
-    return subscriber.sampleRate === 0 || this.#random() * 100 < subscriber.sampleRate
   }
 
   /**
@@ -241,18 +235,14 @@ export class Delivery {
       const chunk = this.#chunkFor(sequence)
       if (chunk === undefined) continue
       const start = chunk.offsetOf(sequence)
-      if (this.#expiry.hasExpired(chunk, sequence, start)) {
-        this.#expiry.expire(redelivery.shift())
-        continue
-      }
-      if (!run.reserve(chunk.bytes, start, Math.min(wanted, redelivery.length))) break
+      const { bytes } = chunk
+      if (!run.reserve(bytes, start, Math.min(wanted, redelivery.length))) break
+      const hasHeaders = chunk.hasHeaders(sequence)
+      const dueMs = chunk.dueMsOf(sequence)
+      const verdict = this.#screening.verdictFor(subscriber, bytes, start, hasHeaders, dueMs)
       redelivery.shift()
-      this.#counts.handedOut.add(subscriber, 1)
-      if (!this.#isSampled(subscriber)) {
-        this.#messages.settle(sequence, 'dropped')
-        continue
-      }
-      run.copy(subscriber, chunk.bytes, start, chunk.hasHeaders(sequence))
+      if (!this.#admit(sequence, subscriber, verdict)) continue
+      run.copy(subscriber, bytes, start, hasHeaders)
       this.#keep(sequence, subscriber, now)
     }
     this.#logLost()
@@ -275,7 +265,7 @@ export class Delivery {
       if (run.count === count) skipped += 1
     }
     this.#logLost()
-    const waitsForDeadLetters = run.count === 0 && this.#expiry.room === 0
+    const waitsForDeadLetters = run.count === 0 && this.#screening.roomTo('expire') === 0
     run.send(subscriber)
     scheduler.frames.prefetch()
     if (skipped < MAX_SKIPPED) return !waitsForDeadLetters
@@ -309,21 +299,22 @@ export class Delivery {
       return true
     }
     const { bytes, offset, hasHeaders } = frames
-    if (this.#expiry.isExpired(bytes, offset, hasHeaders, frames.dueMs)) {
-      if (this.#expiry.room === 0) return false
-      this.#expiry.expire(sequence)
-      return true
-    }
     if (!this.#run.reserve(bytes, offset, wanted)) return false
-    this.#counts.handedOut.add(subscriber, 1)
-    if (!this.#isSampled(subscriber)) {
-      messages.settle(sequence, 'dropped')
-      return true
-    }
+    const verdict = this.#screening.verdictFor(subscriber, bytes, offset, hasHeaders, frames.dueMs)
+    if (verdict !== 'deliver' && this.#screening.roomTo(verdict) === 0) return false
+    if (!this.#admit(sequence, subscriber, verdict)) return true
     this.#run.copy(subscriber, bytes, offset, hasHeaders)
     this.#keep(sequence, subscriber, now)
     index.take(sequence)
     return true
+  }
+
+  /** Returns whether a message is to be copied for the subscriber, and removes it otherwise. */
+  #admit(sequence: number, subscriber: Subscriber, verdict: Verdict): boolean {
+    // As in NSQ, a message that sampling skips counts as handed out.
+    if (verdict !== 'expire') this.#counts.handedOut.add(subscriber, 1)
+    if (verdict !== 'deliver') this.#screening.reject(sequence, verdict)
+    return verdict === 'deliver'
   }
 
   /** Puts the message that was copied last in flight, and makes its frame part of the run. */

@@ -1,16 +1,12 @@
 // Hot if a channel or its messages have a TTL: runs for every slice that is delivered.
 
-import { frameBytesAt } from '@tsq/protocol'
-
 import type { Clock } from '../../time/clock.ts'
 import { ChannelHistory } from '../operations/channel-history.ts'
 import { BATCH_SPAN_MS } from '../../log/batch.ts'
-import type { Chunk } from '../../log/memory/chunk.ts'
 import { publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import type { ChannelValues } from '../../settings/table.ts'
 import type { Deferral } from '../time/deferral.ts'
-import { type FreshFrames, MAX_SLICE_BYTES } from './fresh-frames.ts'
 import { ownTtlAt } from './own-ttl.ts'
 import type { Redelivery } from './redelivery.ts'
 import type { Messages } from '../messages.ts'
@@ -20,8 +16,8 @@ import type { ChannelState } from '../state.ts'
 import { DEAD_LETTERING } from '../../window/cells.ts'
 import type { WindowView } from '../../window/window.ts'
 
-/** The maximum number of expired messages skipped per turn. */
-const MAX_PASSES = 8_192
+/** The maximum number of unread or held messages that are removed per turn. */
+export const MAX_PASSES = 8_192
 /** The maximum number of messages awaiting redelivery that expire per call. */
 const MAX_DROPPED = 65_536
 /**
@@ -59,18 +55,32 @@ export function endOfExpired(
   return end
 }
 
-function isOver(bytes: Buffer, offset: number, ttlMs: number, now: number, dueMs: number): boolean {
+/** Whether a TTL has passed since the frame at `offset` was published, or came due at `dueMs`. */
+export function isOver(
+  bytes: Buffer,
+  offset: number,
+  ttlMs: number,
+  now: number,
+  dueMs: number,
+): boolean {
   return now - Math.max(publishedMsAt(bytes, offset), dueMs) > ttlMs
 }
 
-/** Drops or dead-letters the messages that have outlived their TTL. */
+/**
+ * Drops or dead-letters the messages that have outlived their TTL. `Screening` finds them when their
+ * turn comes, and this class finds whole segments of them in a channel that does not deliver.
+ */
 export class Expiry {
   readonly history: ChannelHistory
+  /**
+   * Unread messages below this sequence number have expired and need dead letters. It is 0 once
+   * they have all been handled.
+   */
+  unreadEnd = 0
   readonly #log: TopicLog
   readonly #clock: Clock
   readonly #window: WindowView
   readonly #deferral: Deferral
-  readonly #fresh: FreshFrames
   readonly #redelivery: Redelivery
   readonly #held: HeldMessages
   readonly #messages: Messages
@@ -85,11 +95,6 @@ export class Expiry {
    * they have all been handled.
    */
   #heldEnd = 0
-  /**
-   * Unread messages below this sequence number have expired and need dead letters. It is 0 once
-   * they have all been handled.
-   */
-  #unreadEnd = 0
   #makesDeadLetters = false
 
   constructor(clock: Clock, channel: ChannelState, retries: DeadLettering, onExpired: () => void) {
@@ -99,7 +104,6 @@ export class Expiry {
     this.#clock = clock
     this.#window = channel.window
     this.#deferral = channel.deferral
-    this.#fresh = channel.fresh
     this.#redelivery = channel.redelivery
     this.#held = channel.held
     this.#messages = channel.messages
@@ -109,7 +113,7 @@ export class Expiry {
 
   apply({ ttl, whenExpired }: ChannelValues): void {
     this.#makesDeadLetters = whenExpired === 'dead_letter' && this.#retries.storesDeadLetters
-    this.#unreadEnd = 0
+    this.unreadEnd = 0
     this.#ttlMs = typeof ttl === 'number' ? ttl : Infinity
     this.#isOff = ttl === 'off'
     this.#heldEnd = 0
@@ -129,103 +133,19 @@ export class Expiry {
     return Math.max(0, MAX_DEAD_LETTERING - this.#messages.countOf(DEAD_LETTERING))
   }
 
-  /**
-   * Moves the cursor past expired messages.
-   *
-   * @param end the end of the run of frames at the cursor, as returned by `FreshFrames.seek`.
-   * @returns the end of the next run whose first message has not expired, or 0 if none is available
-   *   now. The run's later messages must still be checked with {@link unexpiredIn}.
-   */
-  passFresh(end: number, released: number): number {
-    let left = MAX_PASSES
-    let runEnd = end
-    while (runEnd !== 0) {
-      const count = this.#expiredIn(runEnd, left)
-      if (count === 0) return runEnd
-      if (this.room === 0) {
-        this.#wakeups.restCursor()
-        return 0
-      }
-      const passed = this.#fresh.take(Math.min(count, this.room))
-      this.#expireNext(passed)
-      left -= passed
-      if (left <= 0) {
-        this.#wakeups.yieldCursor()
-        return 0
-      }
-      runEnd = this.#fresh.seek(released)
-    }
-    return 0
-  }
-
-  /** The number of expired messages at the start of the run at the cursor, up to `max`. */
-  #expiredIn(runEnd: number, max: number): number {
-    const { chunk, offset } = this.#fresh
-    const { cursor } = this.#window
-    const hasOwn = !this.#isOff && chunk!.hasHeaders(cursor)
-    if (this.#ttlAt(chunk!.bytes, offset, hasOwn) === Infinity) return 0
-    const now = this.#clock.wallMs()
-    const end = Math.min(runEnd, cursor + max)
-    let sequence = cursor
-    let at = offset
-    while (sequence < end && this.#isOver(chunk!.bytes, at, hasOwn, now, 0)) {
-      at += frameBytesAt(chunk!.bytes, at)
-      sequence += 1
-    }
-    return sequence - cursor
-  }
-
-  /**
-   * Counts how many of the `max` messages at the cursor come before the first expired one. The
-   * count may stop at the end of a slice. Every message is checked, since their TTLs may differ and
-   * the clock may have been set back between them.
-   */
-  unexpiredIn(max: number): number {
-    const { chunk, offset } = this.#fresh
-    const hasHeaders = chunk!.hasHeaders(this.#window.cursor)
-    if (!this.#mayExpire(hasHeaders)) return max
-    const { bytes } = chunk!
-    // Most messages with headers have no TTL, and then the clock need not be read.
-    let now = 0
-    let count = 0
-    for (let at = offset; count < max && at - offset < MAX_SLICE_BYTES; count++) {
-      const ttlMs = this.#ttlAt(bytes, at, hasHeaders)
-      if (ttlMs < Infinity && isOver(bytes, at, ttlMs, (now ||= this.#clock.wallMs()), 0)) break
-      at += frameBytesAt(bytes, at)
-    }
-    return count
-  }
-
-  /** Whether a message that waits for another delivery has expired. */
-  hasExpired(chunk: Chunk, sequence: number, offset: number): boolean {
-    const hasHeaders = chunk.hasHeaders(sequence)
-    if (!this.#mayExpire(hasHeaders)) return false
-    return this.isExpired(chunk.bytes, offset, hasHeaders, chunk.dueMsOf(sequence))
-  }
-
   /** Whether the message whose frame begins at `offset` has expired. */
   isExpired(bytes: Buffer, offset: number, hasHeaders: boolean, dueMs: number): boolean {
-    if (!this.#mayExpire(hasHeaders)) return false
-    return this.#isOver(bytes, offset, hasHeaders, this.#clock.wallMs(), dueMs)
+    return isOver(bytes, offset, this.ttlAt(bytes, offset, hasHeaders), this.#clock.wallMs(), dueMs)
   }
 
-  #mayExpire(hasHeaders: boolean): boolean {
+  mayExpire(hasHeaders: boolean): boolean {
     return !this.#isOff && (hasHeaders || this.#ttlMs < Infinity)
   }
 
-  /**
-   * Whether the TTL of the frame at `offset` has passed.
-   *
-   * @param hasOwn whether the frame has headers, which may set a shorter TTL.
-   * @param dueMs when a deferred message came due, in Unix ms. Its TTL starts then.
-   */
-  #isOver(bytes: Buffer, offset: number, hasOwn: boolean, now: number, dueMs: number): boolean {
-    const ttlMs = this.#ttlAt(bytes, offset, hasOwn)
-    return ttlMs < Infinity && isOver(bytes, offset, ttlMs, now, dueMs)
-  }
-
-  #ttlAt(bytes: Buffer, offset: number, hasOwn: boolean): number {
-    return hasOwn ? Math.min(this.#ttlMs, ownTtlAt(bytes, offset)) : this.#ttlMs
+  /** The TTL of the frame at `offset`, or Infinity. Its headers may shorten the channel's. */
+  ttlAt(bytes: Buffer, offset: number, hasHeaders: boolean): number {
+    if (this.#isOff || !hasHeaders) return this.#ttlMs
+    return Math.min(this.#ttlMs, ownTtlAt(bytes, offset))
   }
 
   /**
@@ -241,7 +161,7 @@ export class Expiry {
     const { cursor, droppedAhead } = this.#window
     if (end <= cursor) return
     if (this.#makesDeadLetters) {
-      this.#unreadEnd = end
+      this.unreadEnd = end
       this.#wakeups.requestTurn()
       return
     }
@@ -251,15 +171,6 @@ export class Expiry {
       this.#log.countBetween(cursor, end) - ahead + this.#deferral.aheadCount,
       'expired',
     )
-    this.#onExpired()
-  }
-
-  /** Dead-letters some of the unread messages in the segments that {@link passSegments} found. */
-  passUnread(released: number): void {
-    if (this.#unreadEnd === 0 || !this.#wakeups.mayMoveCursor) return
-    const end = Math.min(this.#unreadEnd, released)
-    const hasUnexpired = this.passFresh(this.#fresh.seek(end), end) !== 0
-    if (hasUnexpired || this.#window.cursor >= end) this.#unreadEnd = 0
     this.#onExpired()
   }
 
@@ -331,7 +242,7 @@ export class Expiry {
   }
 
   /** Expires the `count` messages at the cursor. */
-  #expireNext(count: number): void {
+  expireNext(count: number): void {
     const { sequences: history } = this.history
     const end = this.#window.cursor + count
     for (let from = this.#window.cursor; from < end;) {

@@ -6,7 +6,7 @@ import type { Clock } from '../../time/clock.ts'
 import type { Chunk } from '../../log/memory/chunk.ts'
 import { publishedMsAt } from '../../log/reading/frame-time.ts'
 import type { Steps } from '../../base/steps.ts'
-import type { Expiry } from '../delivery/expiry.ts'
+import type { Screening } from '../delivery/screening.ts'
 import type { ChannelLimits } from '../host.ts'
 import type { ChannelState } from '../state.ts'
 import { NumberQueue } from '../queues.ts'
@@ -41,7 +41,7 @@ const STEP = 16_384
 export interface IndexerContext {
   readonly limits: Pick<ChannelLimits, 'maxHeld' | 'indexMemory'>
   readonly clock: Clock
-  readonly expiry: Expiry
+  readonly screening: Screening
   hasConsumers(): boolean
   /** See `ChannelHost.isWithholding`. */
   isWithholding(): boolean
@@ -320,11 +320,10 @@ export class Indexer {
 
   /** Holds up to `count` unread messages. */
   #moveCursor(released: number, count: number): boolean {
-    const { window, messages, wakeups, fresh } = this.#state
+    const { window, messages, wakeups } = this.#state
     if (count <= 0 || !wakeups.mayMoveCursor) return false
     this.#budget -= OVERHEAD
-    const found = fresh.seek(released)
-    const end = found === 0 ? 0 : this.#context.expiry.passFresh(found, released)
+    const end = this.#context.screening.seek(released)
     // Messages with cells that the cursor has passed go first.
     if (!this.isComplete) return true
     if (end === 0) return window.cursor >= released

@@ -1,0 +1,183 @@
+// Hot: runs for every slice that is delivered.
+
+import { frameBytesAt } from '@tsq/protocol'
+
+import type { Clock } from '../../time/clock.ts'
+import type { Subscriber } from '../consumers/subscriber.ts'
+import type { ChannelState } from '../state.ts'
+import { type Expiry, isOver, MAX_PASSES } from './expiry.ts'
+import { MAX_SLICE_BYTES } from './fresh-frames.ts'
+
+/** A skipped message is dropped. An expired one is dropped or dead-lettered, by `when_expired`. */
+export type Verdict = 'deliver' | 'skip' | 'expire'
+type Rejection = Exclude<Verdict, 'deliver'>
+
+/**
+ * Decides whether a message whose turn has come is delivered, skipped or expired, and removes those
+ * that are not delivered. First deliveries, redeliveries and the key index all ask here.
+ *
+ * A rule that depends only on the message belongs in `#judge` and `#mayReject`, and then applies on
+ * every path. Sampling depends on the subscriber, so it applies only once one has been chosen.
+ */
+export class Screening {
+  readonly #state: ChannelState
+  readonly #expiry: Expiry
+  readonly #clock: Clock
+  readonly #random: () => number
+  readonly #onChanged: () => void
+  /**
+   * The wall clock for the current run of messages, or 0 if it has not been read yet. Most messages
+   * with headers have no TTL, and then it need not be read at all.
+   */
+  #nowMs = 0
+
+  /** @param onChanged called when the channel needs a new checkpoint. */
+  constructor(
+    state: ChannelState,
+    expiry: Expiry,
+    shared: { readonly clock: Clock; readonly random: () => number },
+    onChanged: () => void,
+  ) {
+    this.#state = state
+    this.#expiry = expiry
+    this.#clock = shared.clock
+    this.#random = shared.random
+    this.#onChanged = onChanged
+  }
+
+  // ---- The rules ------------------------------------------------------------------------------------------------
+
+  /** False if `#judge` would deliver every such message. A run is then sent without being read. */
+  #mayReject(hasHeaders: boolean): boolean {
+    return this.#expiry.mayExpire(hasHeaders)
+  }
+
+  /**
+   * The verdict on the frame at `offset`, for any subscriber.
+   *
+   * @param dueMs when a deferred message came due, in Unix ms. Its TTL starts then.
+   */
+  #judge(bytes: Buffer, offset: number, hasHeaders: boolean, dueMs: number): Verdict {
+    const ttlMs = this.#expiry.ttlAt(bytes, offset, hasHeaders)
+    if (ttlMs === Infinity) return 'deliver'
+    this.#nowMs ||= this.#clock.wallMs()
+    return isOver(bytes, offset, ttlMs, this.#nowMs, dueMs) ? 'expire' : 'deliver'
+  }
+
+  /** Whether every message that passes the other rules is for this subscriber. */
+  takesAll(subscriber: Subscriber): boolean {
+    return subscriber.sampleRate === 0
+  }
+
+  /** The verdict on a message that has passed the other rules. Each call draws anew, as in NSQ. */
+  sample(subscriber: Subscriber): Verdict {
+    const isTaken = this.takesAll(subscriber) || this.#random() * 100 < subscriber.sampleRate
+    return isTaken ? 'deliver' : 'skip'
+  }
+
+  // ---- Single messages ------------------------------------------------------------------------------------------
+
+  /** The verdict on a message that is held, or waits for another delivery. */
+  verdictFor(
+    subscriber: Subscriber,
+    bytes: Buffer,
+    offset: number,
+    hasHeaders: boolean,
+    dueMs: number,
+  ): Verdict {
+    this.#nowMs = 0
+    const verdict = this.#judge(bytes, offset, hasHeaders, dueMs)
+    return verdict === 'deliver' ? this.sample(subscriber) : verdict
+  }
+
+  /**
+   * How many more unread or held messages may be rejected in this way now. The channel gets a turn
+   * whenever the number grows.
+   */
+  roomTo(rejection: Rejection): number {
+    return rejection === 'expire' ? this.#expiry.room : Infinity
+  }
+
+  /** Removes a message that is held, or has been taken from the redelivery queue. */
+  reject(sequence: number, rejection: Rejection): void {
+    if (rejection === 'expire') this.#expiry.expire(sequence)
+    else this.#state.messages.settle(sequence, 'dropped')
+    this.#onChanged()
+  }
+
+  // ---- Runs at the cursor ---------------------------------------------------------------------------------------
+
+  /** Removes the `count` messages at the cursor. */
+  rejectNext(count: number, rejection: Rejection): void {
+    if (rejection === 'expire') this.#expiry.expireNext(count)
+    else this.#state.messages.discardNext(count, 'dropped')
+    this.#onChanged()
+  }
+
+  /**
+   * Moves the cursor to the next message to deliver, and removes the rejected ones on its way.
+   *
+   * @returns the end of the run of frames that begins there, or 0 if none is available now. The
+   *   run's later messages must still be checked with {@link countDeliverable}.
+   */
+  seek(released: number): number {
+    const { fresh, window, wakeups } = this.#state
+    for (let left = MAX_PASSES; left > 0;) {
+      const end = fresh.seek(released)
+      if (end === 0) return 0
+      const chunk = fresh.chunk!
+      const hasHeaders = chunk.hasHeaders(window.cursor)
+      this.#nowMs = 0
+      const verdict = this.#judge(chunk.bytes, fresh.offset, hasHeaders, 0)
+      if (verdict === 'deliver') return end
+      const max = Math.min(end - window.cursor, left, this.roomTo(verdict))
+      if (max === 0) {
+        wakeups.restCursor()
+        return 0
+      }
+      const count = fresh.take(this.#countAlike(verdict, hasHeaders, max))
+      this.rejectNext(count, verdict)
+      left -= count
+    }
+    wakeups.yieldCursor()
+    return 0
+  }
+
+  /**
+   * Counts how many of the `max` messages at the cursor come before the first rejected one. The
+   * count may stop at the end of a slice.
+   */
+  countDeliverable(max: number): number {
+    const { fresh, window } = this.#state
+    const hasHeaders = fresh.chunk!.hasHeaders(window.cursor)
+    if (!this.#mayReject(hasHeaders)) return max
+    this.#nowMs = 0
+    return this.#countAlike('deliver', hasHeaders, max)
+  }
+
+  /**
+   * Counts the consecutive messages at the cursor that get this verdict, within one slice. Each is
+   * checked, since their TTLs may differ and the clock may have been set back between them.
+   */
+  #countAlike(verdict: Verdict, hasHeaders: boolean, max: number): number {
+    const { chunk, offset } = this.#state.fresh
+    const { bytes } = chunk!
+    let count = 0
+    for (let at = offset; count < max && at - offset < MAX_SLICE_BYTES; count++) {
+      if (this.#judge(bytes, at, hasHeaders, 0) !== verdict) break
+      at += frameBytesAt(bytes, at)
+    }
+    return count
+  }
+
+  /** Dead-letters some of the unread messages in expired segments, without waiting for a consumer. */
+  passExpiredSegments(released: number): void {
+    const expiry = this.#expiry
+    const { window, wakeups } = this.#state
+    if (expiry.unreadEnd === 0 || !wakeups.mayMoveCursor) return
+    const end = Math.min(expiry.unreadEnd, released)
+    const hasDeliverable = this.seek(end) !== 0
+    if (hasDeliverable || window.cursor >= end) expiry.unreadEnd = 0
+    this.#onChanged()
+  }
+}
