@@ -191,4 +191,4 @@ export {
   type PermitRequest,
   type Permits,
   type PermitSource,
-} from './channel/delivery/cluster-rate.ts'
+} from './channel/rate/cluster-rate.ts'

@@ -2,7 +2,7 @@
 
 import { type ChannelName, isEphemeralName, MAX_ATTEMPTS } from '@tsq/protocol'
 
-import type { Quota } from './delivery/rate.ts'
+import type { Quota } from './rate/rate.ts'
 import { Screening } from './delivery/screening.ts'
 import { type LogOwner, NoChannel } from './log-owner.ts'
 import type { AnyOutcome, AnyResponse } from './responses/verbs.ts'
@@ -26,7 +26,7 @@ import type {
   CheckpointedChannel,
   CompactedChannel,
 } from './interfaces.ts'
-import { Scheduling } from './delivery/scheduling.ts'
+import { Scheduling } from './order/scheduling.ts'
 import { Settler } from './responses/settler.ts'
 import type { PartTraits } from '../storage/part-kind.ts'
 import type { RemoteConsumers } from './sources/remote.ts'

@@ -9,7 +9,7 @@ import type { Leadership } from '../storage/leadership.ts'
 import type { Moves } from '../storage/moves.ts'
 import type { PartTraits } from '../storage/part-kind.ts'
 import type { Logger } from '../base/logger.ts'
-import type { PermitSource } from './delivery/cluster-rate.ts'
+import type { PermitSource } from './rate/cluster-rate.ts'
 import type { IndexMemory } from './order/index-memory.ts'
 
 /** What a `Channel` needs of its topic. */

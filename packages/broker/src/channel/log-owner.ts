@@ -1,7 +1,7 @@
 import type { Dispatchable } from '../time/turn.ts'
 import type { Subscriber } from './consumers/subscriber.ts'
 import { Isolation } from './delivery/isolation.ts'
-import type { Throttle } from './delivery/throttle.ts'
+import type { Throttle } from './rate/throttle.ts'
 import type { LatencyWindow } from './stats/latency-window.ts'
 import type { ChannelStats } from './stats/stats.ts'
 

@@ -7,7 +7,7 @@ import type { KeyScheduler } from '../order/key-scheduler.ts'
 import { bringNearestForward } from './locality.ts'
 import type { ChannelState } from '../state.ts'
 import { WAITING } from '../../window/cells.ts'
-import type { RateLimit } from './rate.ts'
+import type { RateLimit } from '../rate/rate.ts'
 
 /**
  * How many held messages are queued for delivery at a time after a channel's key scheduler was

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import type { ChannelName } from '@tsq/protocol'
 
 import { Alarms } from '../../../src/time/alarms.ts'
-import { Rate } from '../../../src/channel/delivery/rate.ts'
+import { Rate } from '../../../src/channel/rate/rate.ts'
 import { ManualClock } from '../../../src/in-memory/manual-clock.ts'
 import { adopt, otherNode } from '../../support/adoption.ts'
 import { bodies } from '../../support/consumer.ts'

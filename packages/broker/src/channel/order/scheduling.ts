@@ -1,7 +1,7 @@
 import { CHANNEL_DEFAULTS } from '../../settings/overrides.ts'
 import { type ChannelValues, keyUsageUnitOf } from '../../settings/table.ts'
 import type { ChannelContext } from '../host.ts'
-import { KeyScheduler, type SchedulerContext } from '../order/key-scheduler.ts'
+import { KeyScheduler, type SchedulerContext } from './key-scheduler.ts'
 import type { ChannelState } from '../state.ts'
 
 /** Creates, updates and replaces the key scheduler of one log as the channel's settings change. */

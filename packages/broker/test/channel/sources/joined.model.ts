@@ -4,11 +4,11 @@ import assert from 'node:assert/strict'
 
 import * as fc from '@tsq/testing/fast-check'
 
-import type { AdoptedTopics } from '../../src/mounts/adopted-topics.ts'
-import type { Lender } from '../../src/log/memory/chunk.ts'
-import { adopt, adoptAgain, otherNode } from '../support/adoption.ts'
-import { Consumer } from '../support/consumer.ts'
-import { MemoryBroker } from '../support/memory-broker.ts'
+import type { AdoptedTopics } from '../../../src/mounts/adopted-topics.ts'
+import type { Lender } from '../../../src/log/memory/chunk.ts'
+import { adopt, adoptAgain, otherNode } from '../../support/adoption.ts'
+import { Consumer } from '../../support/consumer.ts'
+import { MemoryBroker } from '../../support/memory-broker.ts'
 
 const MAX_NODES = 3
 const MSG_TIMEOUT_MS = 1_000

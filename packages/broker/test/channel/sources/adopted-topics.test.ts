@@ -4,11 +4,11 @@ import { suite, test } from 'node:test'
 import type { ChannelName } from '@tsq/protocol'
 import { Random, SEED } from '@tsq/testing'
 
-import { adopt, adoptAgain, otherNode } from '../support/adoption.ts'
-import { bodies, type Consumer } from '../support/consumer.ts'
-import { replicator } from '../support/null-replicator.ts'
-import { MemoryBroker, withChannels } from '../support/memory-broker.ts'
-import { seek } from '../support/seek.ts'
+import { adopt, adoptAgain, otherNode } from '../../support/adoption.ts'
+import { bodies, type Consumer } from '../../support/consumer.ts'
+import { replicator } from '../../support/null-replicator.ts'
+import { MemoryBroker, withChannels } from '../../support/memory-broker.ts'
+import { seek } from '../../support/seek.ts'
 
 /** A surviving node and one that will fail, each with messages in channel `c` of topic `t`. */
 function twoNodes(ownCount: number, deadCount: number): { own: MemoryBroker; dead: MemoryBroker } {
