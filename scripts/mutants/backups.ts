@@ -92,7 +92,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
   otherTopics(
     "ignores a fenced leader's lease",
     `${BACKUP}/shard-writer.js`,
-    'clock.now() < leaseEndMs',
+    'clock.now() < mandateEndMs',
     'false',
   ),
   otherTopics(

@@ -44,7 +44,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   failover(
     'waits for a killed leader as long as for a frozen one',
     'partitions/shards/times.js',
-    'disconnected: LEASE_MS,',
+    'disconnected: MANDATE_MS,',
     'disconnected: 6_000,',
   ),
   failover(
@@ -92,13 +92,13 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   vacancies(
     'delivers during the former lease',
     'partitions/shards/shard-leader.js',
-    'this.#hasLease && this.#hasFormerLeaseEnded',
-    'this.#hasLease',
+    'this.#hasMandate && this.#hasFormerMandateEnded',
+    'this.#hasMandate',
   ),
   vacancies(
     'releases a shard during the former lease',
     'partitions/shards/shard-leader.js',
-    'await this.#waitOutFormerLease();',
+    'await this.#waitOutFormerMandate();',
     ';',
   ),
   vacancies(

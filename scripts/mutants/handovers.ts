@@ -65,7 +65,7 @@ export const HANDOVER_MUTANTS: readonly Mutant[] = [
   workers(
     'frees the RDY of leases that have moved',
     'leases/holders',
-    'of channel.leases.heldBy(proxy)',
+    'of channel.leases.leasedTo(proxy)',
     'of []',
   ),
   workers(

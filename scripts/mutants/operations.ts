@@ -149,7 +149,7 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
   reported(
     'reports a loss without a lease',
     `${CLUSTER}/shards/shard-leader.js`,
-    '!this.#hasLease && hasHadLog',
+    '!this.#hasMandate && hasHadLog',
     'false && hasHadLog',
   ),
   missed(

@@ -80,7 +80,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   leadership(
     'delivers without a lease',
     `${CLUSTER}/shards/shard-leader.js`,
-    'this.takesPublishes && this.#hasLease',
+    'this.takesPublishes && this.#hasMandate',
     'this.takesPublishes',
   ),
   handover(

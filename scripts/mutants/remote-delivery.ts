@@ -53,9 +53,9 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   ),
   earlier(
     'offers earlier messages only once a second',
-    `${BROKER}/topic/join.js`,
-    'channel.dispatchTarget === channel',
-    'false',
+    `${BROKER}/channel/channel.js`,
+    ' && this.own.remoteConsumers === undefined',
+    '',
   ),
   delivery(
     'offers what its own consumer would take',
@@ -146,13 +146,13 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   faults(
     'delivers an expired fetch',
     `${REMOTE}/subscription.js`,
-    'Math.min(open.limitMs, messages.leaseMs)',
-    'messages.leaseMs',
+    'Math.min(open.limitMs, messages.mandateMs)',
+    'messages.mandateMs',
   ),
   faults(
-    'delivers after the lease',
+    'delivers after the mandate',
     `${REMOTE}/subscription.js`,
-    'Math.min(open.limitMs, messages.leaseMs)',
+    'Math.min(open.limitMs, messages.mandateMs)',
     'open.limitMs',
   ),
   faults(
@@ -164,7 +164,7 @@ export const REMOTE_DELIVERY_MUTANTS: readonly Mutant[] = [
   faults(
     'releases keys for a silence of its own making',
     `${REMOTE}/served-relay.js`,
-    'led.leaseLeftMs > 0',
+    'led.mandateLeftMs > 0',
     'true',
   ),
   faults(

@@ -327,7 +327,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
   }
 
   #cameDue(sequence: number): void {
-    if (this.#messages.replacedRuns?.holdsBack(sequence) !== true) this.#retries.cameDue(sequence)
+    if (this.#messages.replacedRuns?.postpones(sequence) !== true) this.#retries.cameDue(sequence)
     this.checkpoints.markChanged()
   }
 
@@ -373,7 +373,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
 
   /** Called when `hold_until` has been set to a time in the future. */
   onTimedPause(): void {
-    this.#state.redelivery.beginHold()
+    this.#state.redelivery.beginTimedPause()
   }
 
   onPauseChanged(): void {

@@ -36,7 +36,7 @@ export interface ChannelHost<C> {
   readonly idPrefixes: readonly number[]
   /** Messages below this sequence number may be delivered. It stands still during a topic's pause. */
   readonly releasedSequence: number
-  /** Whether it may take long until {@link releasedSequence} moves: the topic is paused or on hold. */
+  /** Whether it may take long until {@link releasedSequence} moves: the topic is paused or its fanout is suspended. */
   readonly isWithholding: boolean
   /** Whether subscribers are being disconnected by a shutdown. */
   readonly isStopping: boolean

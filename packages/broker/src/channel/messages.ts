@@ -47,10 +47,10 @@ export interface SizeObserver {
   clear(): void
 }
 
-/** Holds back the replacements of messages that were replaced while in flight. */
+/** Postpones the replacements of messages that were replaced while in flight. */
 export interface RunWatcher {
   add(run: number, successor: number): void
-  holdsBack(sequence: number): boolean
+  postpones(sequence: number): boolean
   leftFlight(sequence: number): void
   endRuns(): void
 }

@@ -12,7 +12,7 @@ export const FOR_SIZES = 64
 /**
  * Knows why a channel is waiting, and runs it again.
  *
- * A channel works only in `Channel.dispatch`. A component that stops with work left over must say why, in one of the ways
+ * A channel works only in `ChannelLog.dispatch`. A component that stops with work left over must say why, in one of the ways
  * below, and is then certain to run again. No component keeps or clears a flag of its own.
  */
 export class Wakeups {

@@ -86,7 +86,7 @@ export class TopicCompaction {
 
   /** Rewrites sparse segments and merges small ones, once they are no longer in use. */
   *pass(): Task<void> {
-    this.isWaiting = this.#topic.cleaner.hasHolds
+    this.isWaiting = this.#topic.cleaner.hasPins
     const end = this.#topic.cleaner.compactableEnd
     const ready = this.#candidates(end, this.#smallBytes).filter((segment) =>
       this.#isQuiet(segment),

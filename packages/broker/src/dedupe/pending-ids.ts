@@ -5,7 +5,7 @@ import { extensionBytesAt, frameBytesAt, HEADERS_AT, MESSAGE_BODY_OFFSET } from 
 import type { DeliveryGate } from '../part/delivery-gate.ts'
 import { SequenceSet } from '../window/sequence-set.ts'
 import type { TopicSaver } from '../part/topic-saver.ts'
-import type { Hold } from '../channel/dead/dead-letters.ts'
+import type { Pin } from '../channel/dead/dead-letters.ts'
 import { Holes, type Range } from '../log/holes.ts'
 import type { SegmentView } from '../log/readable-log.ts'
 import { publishedMsAt } from '../log/reading/frame-time.ts'
@@ -27,7 +27,7 @@ export interface TrackedPart extends PartState {
   readonly moves: Moves
   readonly replica: TopicReplica | undefined
   readonly isExiting: boolean
-  readonly deadLetterHolds: Set<Hold>
+  readonly pins: Set<Pin>
   /** While it has members, the channels deliver nothing. */
   readonly gate: DeliveryGate
 }
@@ -117,7 +117,7 @@ export class PendingIds {
    * @param range includes their successors, which are in `successors`.
    */
   drop(sequences: readonly number[], successors: SuccessorLog, range: Range): void {
-    const { log, channels, releasedSequence, saver, moves, deadLetterHolds } = this.part
+    const { log, channels, releasedSequence, saver, moves, pins } = this.part
     // Until the removal is saved, the successors in this log are its only record.
     const from = successors === log ? range[0] : Infinity
     const all = sequences
@@ -125,21 +125,21 @@ export class PendingIds {
       .toSorted((a, b) => a - b)
     const released = all.filter((one) => one < releasedSequence)
     for (const one of all) moves.add(one, successors, range[0], range[1])
-    const hold = (): (() => void) => {
+    const pin = (): (() => void) => {
       const one = { from }
-      deadLetterHolds.add(one)
-      return () => deadLetterHolds.delete(one)
+      pins.add(one)
+      return () => pins.delete(one)
     }
     for (const channel of released.length > 0 ? channels.values() : []) {
-      if (channel.admin.cancel(released)) channel.checkpoints.onceDurable(hold())
+      if (channel.admin.cancel(released)) channel.checkpoints.onceDurable(pin())
     }
     if (released.length === all.length) return
     for (const one of all.slice(released.length)) log.holes.add(one, one + 1)
-    const release = hold()
+    const release = pin()
     moves.whenSynced(() => saver.saveState(release))
   }
 
-  /** Makes each channel hold a committed replacement back while it has one of `runs` in flight. */
+  /** Makes each channel postpone a committed replacement while it has one of `runs` in flight. */
   deliverAfter(runs: readonly number[], successor: number): void {
     for (const channel of this.part.channels.values())
       for (const run of runs) channel.admin.deliverAfter(run, successor)

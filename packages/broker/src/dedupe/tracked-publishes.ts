@@ -107,7 +107,7 @@ export class TrackedPublishes {
       }
     }
     const isRunning = earlier > 0 && owner.isRunning(earlier)
-    // A channel can hold a message back only for a run in its own log.
+    // A channel can postpone a message only for a run in its own log.
     const mayWait = directive === REPLACE && earlier > 0 && owner === pending
     const waits = mayWait && isRunning && isSet(AFTER, source, headers, body)
     if (isRunning && !waits && (flags & WANTS_RESULT) !== 0) {

@@ -1,6 +1,6 @@
 import type { ChannelLog } from '../channel/channel-log.ts'
 import { ListedSegments } from '../part/listed-segments.ts'
-import type { Hold } from '../channel/dead/dead-letters.ts'
+import type { Pin } from '../channel/dead/dead-letters.ts'
 import type { SegmentView } from '../log/readable-log.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Retention } from './retention.ts'
@@ -15,7 +15,7 @@ interface CleanerHost {
   readonly moves: Moves
   readonly channels: ReadonlyMap<string, ChannelLog>
   /** Dead letters in this log that must not be deleted yet. */
-  readonly deadLetterHolds: Iterable<Hold>
+  readonly pins: Iterable<Pin>
   /** Messages from here on have not been released to channels. */
   readonly releasedSequence: number
 }
@@ -49,7 +49,7 @@ export class LogCleaner {
 
   /** Deletes the messages that all channels have consumed and that are not retained as history. */
   deleteUnneeded(): void {
-    const { channels, deadLetterHolds, log, retention } = this.#topic
+    const { channels, pins, log, retention } = this.#topic
     if (this.#end < this.#lastEnd) this.listed.reset()
     this.#lastEnd = this.#end
     let end = retention.startOf(this.#lastEnd)
@@ -57,7 +57,7 @@ export class LogCleaner {
     const current = log.segments?.list.findLast(({ firstSequence }) => firstSequence < end)
     const isPartlyPast = current !== undefined && current.endSequence > end
     this.#retainedSequence = isPartlyPast ? current.firstSequence : end
-    for (const { from } of deadLetterHolds) end = Math.min(end, from)
+    for (const { from } of pins) end = Math.min(end, from)
     const isNeeded = (from: number, to: number, isLast: boolean): boolean => {
       if (this.#topic.moves.keeps(from, to)) return true
       for (const channel of channels.values()) {
@@ -80,17 +80,17 @@ export class LogCleaner {
   /** Compaction must not touch messages from here on: history, the deduplication window, and unreleased messages. */
   get compactableEnd(): number {
     if (this.keepsAll) return this.#end
-    const { deadLetterHolds, releasedSequence, retention } = this.#topic
+    const { pins, releasedSequence, retention } = this.#topic
     let end = retention.startOf(this.#end)
     // Segments that a channel has not passed yet may become history.
     if (end === this.#end) end = retention.startOf(releasedSequence)
-    for (const { from } of deadLetterHolds) end = Math.min(end, from)
+    for (const { from } of pins) end = Math.min(end, from)
     return end
   }
 
   /** Whether dead letters must stay until the channel they came from is saved. */
-  get hasHolds(): boolean {
-    for (const { from } of this.#topic.deadLetterHolds) if (from < Infinity) return true
+  get hasPins(): boolean {
+    for (const { from } of this.#topic.pins) if (from < Infinity) return true
     return false
   }
 

@@ -28,10 +28,10 @@ export function finishHandlers(
   endMs: number,
   awaited: AwaitedLeases = 'none',
 ): Promise<number> {
-  return untilNone(clock, () => holdAndCount(parts(), awaited), endMs)
+  return untilNone(clock, () => stopAndCount(parts(), awaited), endMs)
 }
 
-function holdAndCount(parts: readonly TopicPart[], awaited: AwaitedLeases): number {
+function stopAndCount(parts: readonly TopicPart[], awaited: AwaitedLeases): number {
   for (const part of parts) part.gate.setHandingOver(true)
   return runningHandlers(parts, awaited)
 }
@@ -77,7 +77,7 @@ export async function waitOutGrace(
   const endMs = clock.now() + graceMs
   const running = (): number => {
     const staying = allParts(broker).filter(({ kind }) => kind !== 'partition')
-    return holdAndCount(staying, 'none') + (shards?.runningHandlers ?? 0)
+    return stopAndCount(staying, 'none') + (shards?.runningHandlers ?? 0)
   }
   const count = running()
   if (count > 0) {

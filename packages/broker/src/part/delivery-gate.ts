@@ -66,9 +66,9 @@ export class DeliveryGate implements Gate<ChannelLog> {
     if (log.channel.throttle?.isInTimedPause === true) return 'timed pause'
     const reason = this.#whyClosed(log)
     if (reason !== undefined) return reason
-    const { isPaused, isOnHold } = this.#part.fanout
+    const { isPaused, isSuspended } = this.#part.fanout
     if (isPaused) return 'topic paused'
-    return isOnHold ? 'fanout suspended' : undefined
+    return isSuspended ? 'fanout suspended' : undefined
   }
 
   isOpen(log: ChannelLog): boolean {

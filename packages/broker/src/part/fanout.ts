@@ -14,7 +14,7 @@ interface FanoutPart extends PartState {
 type Deferred = readonly [sequence: number, dueMs: number]
 
 /**
- * Releases a log's committed messages to its channels. While the topic is paused, is on hold or has
+ * Releases a log's committed messages to its channels. While the topic is paused, is suspended or has
  * no channel, it applies the limits on size and age to the messages that accumulate.
  */
 export class Fanout {
@@ -22,10 +22,10 @@ export class Fanout {
   releasedSequence: number
   isPaused = false
   /**
-   * Whether the broker itself withholds new messages. A hold works like a pause, but is not
+   * Whether the broker itself withholds new messages. That works like a pause, but is not
    * persisted.
    */
-  isOnHold = false
+  isSuspended = false
   /**
    * The numbers of messages that were dropped, or expired, while there was no channel to count
    * them.
@@ -54,7 +54,7 @@ export class Fanout {
   }
 
   #isBlocked(): boolean {
-    return this.isPaused || this.isOnHold || this.#part.channels.size === 0
+    return this.isPaused || this.isSuspended || this.#part.channels.size === 0
   }
 
   /**
@@ -114,8 +114,8 @@ export class Fanout {
   }
 
   /**
-   * Limits an ephemeral topic that is paused, is on hold or has no channel to its newest
-   * `--mem-queue-size` unreleased messages. If it is only on hold, the older messages are released
+   * Limits an ephemeral topic that is paused, is suspended or has no channel to its newest
+   * `--mem-queue-size` unreleased messages. If it is only suspended, the older messages are released
    * to its channels. Otherwise they are dropped.
    */
   #dropUnread(): void {
@@ -140,7 +140,7 @@ export class Fanout {
   }
 
   /**
-   * Releases all messages below {@link endSequence}, unless the topic is paused, is on hold or has
+   * Releases all messages below {@link endSequence}, unless the topic is paused, is suspended or has
    * no channel.
    */
   releaseAll(): void {
@@ -164,7 +164,7 @@ export class Fanout {
   /** Applies `max_depth` to unreleased messages if every channel would drop the oldest. */
   dropOldest(): void {
     const { channels, log, settings } = this.#part
-    if (!this.#part.hasMaxDepth || this.isOnHold || this.#part.isEphemeral) return
+    if (!this.#part.hasMaxDepth || this.isSuspended || this.#part.isEphemeral) return
     const durable = [...channels.values()].filter(({ isEphemeral }) => !isEphemeral)
     const all = channels.size === 0 ? [settings.forChannel()] : durable.map((one) => one.settings)
     if (all.length === 0 || all.some(({ whenFull }) => whenFull === 'refuse')) return

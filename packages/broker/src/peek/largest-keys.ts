@@ -27,8 +27,8 @@ interface KeyedLog {
 }
 
 /**
- * The keys of `fair_by`, or without it those of `order_by`, with the most waiting messages first. Covers the joined
- * channels too, and lists a key only if it is among the largest in one of them.
+ * The keys of `fair_by`, or without it those of `order_by`, with the most waiting messages first. Covers all of
+ * the channel's logs, and lists a key only if it is among the largest in one of them.
  */
 export function* largestKeys(own: Channel, limit: number): Steps<KeyBacklog[]> {
   const logs = own.logs.flatMap((channel) =>

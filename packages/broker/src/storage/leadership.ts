@@ -1,6 +1,6 @@
 /** A node's term as the leader of a shard, as the logs in that shard see it. */
 export interface Leadership {
-  /** False once the lease has expired, since another node may lead the shard by now. */
+  /** False once the mandate has expired, since another node may lead the shard by now. */
   readonly mayDeliver: boolean
   /** Whether dead letters can be stored although the disk refuses publishes. */
   readonly takesDeadLetters: boolean

@@ -12,7 +12,7 @@ import { ChannelLog } from '../channel/channel-log.ts'
 import type { ChannelContext, ChannelHost } from '../channel/host.ts'
 import { Intake } from '../publishing/intake.ts'
 import { Marks } from '../storage/marks.ts'
-import type { DeadLetterTopic, Hold } from '../channel/dead/dead-letters.ts'
+import type { DeadLetterTopic, Pin } from '../channel/dead/dead-letters.ts'
 import { emptyAndReleaseIds, emptyChannelAndReleaseIds } from '../publishing/emptied-ids.ts'
 import { keepLostRetention, type LastRetention, retentionOf } from '../settings/last-retention.ts'
 import { moveTo, ResolvedPosition } from '../history/positions.ts'
@@ -75,7 +75,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    */
   readonly returning = new Set<number>()
   /** Dead letters and replacements in this log that must not be deleted yet. */
-  readonly deadLetterHolds = new Set<Hold>()
+  readonly pins = new Set<Pin>()
   readonly channels = new Map<ChannelName, ChannelLog>()
   isExiting = false
   /** Whether `max_depth` is set for the topic or a channel. */
@@ -366,17 +366,17 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   // ---- Operating ------------------------------------------------------------------------------------------------
 
-  hold(): void {
-    this.fanout.isOnHold = true
+  suspendFanout(): void {
+    this.fanout.isSuspended = true
   }
 
-  release(): void {
-    this.fanout.isOnHold = false
+  resumeFanout(): void {
+    this.fanout.isSuspended = false
     if (!this.isExiting) this.fanout.releaseAll()
   }
 
   get isWithholding(): boolean {
-    return this.fanout.isPaused || this.fanout.isOnHold
+    return this.fanout.isPaused || this.fanout.isSuspended
   }
 
   get reachableSequence(): number {

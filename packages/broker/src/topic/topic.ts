@@ -185,10 +185,10 @@ export class Topic implements PartSet, PartOwner, Publisher {
    *   settings.
    */
   addPart(part: TopicPart, isNew: boolean): void {
-    const wasOnHold = this.own.fanout.isOnHold
-    // Hold both logs, so that all channels created below begin with the same message.
-    this.hold()
-    part.hold()
+    const wasSuspended = this.own.fanout.isSuspended
+    // Suspend both fanouts, so that all channels created below begin with the same message.
+    this.suspendFanout()
+    part.suspendFanout()
     if (isNew) this.setPaused(part.isPaused)
     let isSettingNew = isNew && this.settings.takeFrom(part.settings)
     for (const { name, isPaused } of part.channels.values()) {
@@ -203,7 +203,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
     for (const channel of this.channels.values()) joinChannel(channel, part)
     part.followSettings(this.own)
     part.setPaused(this.isPaused)
-    if (!wasOnHold) this.release()
+    if (!wasSuspended) this.resumeFanout()
   }
 
   removePart(part: TopicPart): void {
@@ -229,15 +229,15 @@ export class Topic implements PartSet, PartOwner, Publisher {
   // ---- Topic operations ------------------------------------------------------------------------------------------
 
   /**
-   * Holds back new messages until {@link release}, so that all channels created meanwhile begin
+   * Releases no new messages until {@link resumeFanout}, so that all channels created meanwhile begin
    * with the same one. Publishes are acknowledged as usual.
    */
-  hold(): void {
-    this.#forEachPart((part) => part.hold())
+  suspendFanout(): void {
+    this.#forEachPart((part) => part.suspendFanout())
   }
 
-  release(): void {
-    this.#forEachPart((part) => part.release())
+  resumeFanout(): void {
+    this.#forEachPart((part) => part.resumeFanout())
   }
 
   /**

@@ -3,7 +3,7 @@ import { versionText } from '@tsq/daemon'
 import { within } from '../partitions/deadline.ts'
 import { TAKE } from '../partitions/peers/messages.ts'
 import type { Status } from '../partitions/peers/peers.ts'
-import { LEASE_MS, RELEASE_GRACE_MS } from '../partitions/shards/times.ts'
+import { MANDATE_MS, RELEASE_GRACE_MS } from '../partitions/shards/times.ts'
 import * as json from '../json-codec.ts'
 import {
   ENTRY,
@@ -49,7 +49,7 @@ interface Taken {
   /** The node that led the shard. */
   readonly former: Status | undefined
   /** Until when that node may still deliver. */
-  readonly leaseEndMs: number
+  readonly mandateEndMs: number
 }
 
 /**
@@ -116,10 +116,10 @@ export class ShardWriter {
   /** Ends the term, so that a node can claim the shard at once. Entries that were not flushed are dropped. */
   async release(): Promise<void> {
     const { clock } = this.#context
-    const { claim, key, history, former, leaseEndMs } = this.#taken
+    const { claim, key, history, former, mandateEndMs } = this.#taken
     try {
-      // The next leader waits for no lease after a release.
-      if (clock.now() < leaseEndMs) await pause(clock, leaseEndMs - clock.now(), NEVER_ABORTED)
+      // The next leader waits for no mandate after a release.
+      if (clock.now() < mandateEndMs) await pause(clock, mandateEndMs - clock.now(), NEVER_ABORTED)
       this.#isEnding = true
       this.#record.clear()
       this.#record.add(
@@ -200,5 +200,11 @@ async function takeOver(
   )
   if (claim === undefined) throw new Error('its leader does not release it')
   const isFree = owner === undefined || owner.ownerRecord.waitMs !== undefined
-  return { claim, key: view.key, history, former, leaseEndMs: isFree ? 0 : clock.now() + LEASE_MS }
+  return {
+    claim,
+    key: view.key,
+    history,
+    former,
+    mandateEndMs: isFree ? 0 : clock.now() + MANDATE_MS,
+  }
 }

@@ -58,7 +58,7 @@ export class NewTopics {
   async createChannels(topic: Topic): Promise<void> {
     // Replicated topics also come here when they are opened again. A channel that begins late must not get their history.
     const isNew = topic.own.log.committedSequence === topic.own.log.firstSequence
-    topic.hold()
+    topic.suspendFanout()
     this.#deleted.set(topic, new Set())
     try {
       const signal = this.#timeout()
@@ -69,14 +69,14 @@ export class NewTopics {
       ])
       if (isKnown || !isNew || topic.own.isEphemeral || !this.#isWanted(topic)) return
       topic.own.keepForLateChannels(true)
-      topic.release()
+      topic.resumeFanout()
       await this.#askUntilKnown(topic)
     } finally {
       this.#deleted.delete(topic)
       this.#totalBytes -= this.#keptBytes.get(topic) ?? 0
       this.#keptBytes.delete(topic)
       topic.own.keepForLateChannels(false)
-      topic.release()
+      topic.resumeFanout()
     }
   }
 

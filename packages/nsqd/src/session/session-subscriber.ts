@@ -6,7 +6,7 @@ import {
   type Clock,
   type ConsumerChannel,
   FINISH,
-  HeldLeases,
+  ConnectionLeases,
   type HoldingSender,
   type LeaseHolder,
   type LeaseOutcome,
@@ -77,7 +77,7 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   #channel: ConsumerChannel | undefined
   #prompter: ResponsePrompter | undefined
   /** Undefined for a plain connection. */
-  #leases: HeldLeases | undefined
+  #leases: ConnectionLeases | undefined
   /** The token that was sent last. */
   #token = -1
 
@@ -123,7 +123,12 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
     const { userAgent, holder } = this.#connection.identity
     this.holder = holder
     if (isHolding(this))
-      this.#leases = new HeldLeases(channel, this, sharesLeases, openRoute.bind(undefined, this))
+      this.#leases = new ConnectionLeases(
+        channel,
+        this,
+        sharesLeases,
+        openRoute.bind(undefined, this),
+      )
     this.mayDiscard = mayDiscard(userAgent)
     this.finishesInBatches = finishesInBatches(userAgent)
     if (buffersResponses(userAgent)) this.#prompter = new ResponsePrompter(this.#clock, this)

@@ -92,7 +92,7 @@ export class PlainWorld extends World {
     await until('the topics deliver', () =>
       this.nodes.every(
         ({ nsqd, isRunning }) =>
-          !isRunning || nsqd.broker.list().every(({ own }) => !own.fanout.isOnHold),
+          !isRunning || nsqd.broker.list().every(({ own }) => !own.fanout.isSuspended),
       ),
     )
     const wanted = (): string =>

@@ -69,9 +69,9 @@ async function startCluster(t: TestContext, discovery: string, count: number) {
 /** Returns the topic's overrides at the moment at which it stops holding the message back. */
 async function publish({ httpAddress, broker }: Nsqd) {
   const topic = broker.topic('orders' as never)
-  const release = topic.release.bind(topic)
+  const release = topic.resumeFanout.bind(topic)
   const atRelease = new Promise<ReturnType<typeof topic.settings.copy>>((resolve) => {
-    topic.release = () => {
+    topic.resumeFanout = () => {
       resolve(topic.settings.copy())
       release()
     }

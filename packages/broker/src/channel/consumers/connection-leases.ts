@@ -12,7 +12,7 @@ import type { HoldingSender, LeaseRoute } from './lease-route.ts'
  * first, and to the other nodes if no log here knows the lease. The sender is told of each lease
  * that is not accepted. Methods read a lease from the 28 bytes at `offset` of `source`.
  */
-export class HeldLeases {
+export class ConnectionLeases {
   readonly #channel: Channel
   readonly #sender: HoldingSender
   readonly #isShared: boolean

@@ -41,9 +41,9 @@ export interface Subscriber {
   readonly isSilent?: boolean
   /** Whether it has messages in flight. Set only if the counts below may lack some. */
   readonly isWorking?: boolean
-  /** Its messages in flight in this channel. Maintained by the channel. */
+  /** The number of its messages in flight from one log, which maintains it. See `LogSource`. */
   inFlight: number
-  /** Its messages in flight in joined channels. */
+  /** The number of its messages in flight from the channel's other sources. */
   inFlightElsewhere: number
   /** Its RDY count. Absent unless it is a connection to this node. */
   readonly readyCount?: number
@@ -83,7 +83,7 @@ export function isIdle(subscriber: Subscriber): boolean {
   return totalInFlight(subscriber) === 0 || subscriber.holder?.graceMs === Infinity
 }
 
-/** Messages in flight on the subscriber's connection, over all joined channels. */
+/** Messages in flight on the subscriber's connection, from all sources. */
 export function totalInFlight(subscriber: Subscriber): number {
   return subscriber.inFlight + subscriber.inFlightElsewhere
 }

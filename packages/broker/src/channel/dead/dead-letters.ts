@@ -29,7 +29,7 @@ const MAX_UNSAVED = 50_000
 const FIELDS = 4
 
 /** Prevents the deletion of dead letters from this sequence number on. */
-export interface Hold {
+export interface Pin {
   from: number
 }
 
@@ -37,7 +37,7 @@ export interface Hold {
 export interface DeadLetterTopic {
   readonly endSequence: number
   readonly log: SuccessorLog
-  readonly deadLetterHolds: Set<Hold>
+  readonly pins: Set<Pin>
   readonly intake: {
     publishDeadLetter(letter: Buffer): void
     awaitAck(waiter: AckWaiter): void
@@ -91,7 +91,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   readonly #consumers = new Map<number, string>()
   readonly #errors = new ErrorTexts()
   #topic: DeadLetterTopic | undefined
-  #hold: Hold = { from: Infinity }
+  #pin: Pin = { from: Infinity }
   /** The number of dead letters whose messages may still be listed in the last checkpoint. */
   #unsaved = 0
   #retryAt = 0
@@ -202,10 +202,10 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   #moveTo(topic: DeadLetterTopic): void {
     if (topic === this.#topic) return
     this.acked()
-    this.#topic?.deadLetterHolds.delete(this.#hold)
+    this.#topic?.pins.delete(this.#pin)
     this.#topic = topic
-    this.#hold = { from: Infinity }
-    topic.deadLetterHolds.add(this.#hold)
+    this.#pin = { from: Infinity }
+    topic.pins.add(this.#pin)
   }
 
   #sendSome(topic: DeadLetterTopic): void {
@@ -234,7 +234,7 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
       })
       const number = topic.endSequence
       topic.intake.publishDeadLetter(letter)
-      this.#hold.from = Math.min(this.#hold.from, number)
+      this.#pin.from = Math.min(this.#pin.from, number)
       this.#unsaved += 1
       bytes += letter.length
       this.#sent.push(number)
@@ -287,10 +287,10 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   }
 
   #releaseOnceSaved(count: number, last: number): void {
-    const hold = this.#hold
+    const pin = this.#pin
     this.#channel.checkpoints.onceSaved(() => {
       this.#unsaved -= count
-      hold.from = this.#unsaved === 0 ? Infinity : last + 1
+      pin.from = this.#unsaved === 0 ? Infinity : last + 1
       if (this.#waiting.length > 0) this.#wakeups.requestTurn()
     })
     if (this.#unsaved >= MAX_UNSAVED) this.#host.channelAwaitsSave(this.#channel)
@@ -321,13 +321,13 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     this.#fullSinceMs = Infinity
     this.#sent.clear()
     this.#errors.clear()
-    if (this.#unsaved === 0) this.#hold.from = Infinity
+    if (this.#unsaved === 0) this.#pin.from = Infinity
   }
 
   /** The channel is deleted. */
   stop(): void {
     this.clear()
     this.#alarms.drop(this)
-    this.#topic?.deadLetterHolds.delete(this.#hold)
+    this.#topic?.pins.delete(this.#pin)
   }
 }

@@ -158,7 +158,7 @@ export class Dispatcher {
       this.#onChanged()
       const delivered = subscriber.inFlight - before
       rate?.take(delivered)
-      if (delivered > 0) isolation.hold(subscriber)
+      if (delivered > 0) isolation.reserve(subscriber)
       hasChanged ||= delivered > 0
     }
     return hasChanged

@@ -8,11 +8,11 @@ interface Suspects {
  * Reserves connections for suspects: messages that may have crashed a consumer. A suspect is the
  * only message in flight on its connection, so the next crash can be attributed to it.
  *
- * Joined channels share one instance, because they share their connections.
+ * A channel has one instance for all its sources, because they share its connections.
  */
 export class Isolation {
   /** Ids of the subscribers that were given a suspect. */
-  #holders: Set<number> | undefined
+  #reserved: Set<number> | undefined
   /**
    * The subscriber that gets no messages, so that it becomes idle and can take a suspect. Only one
    * is drained at a time, so that the others keep working.
@@ -20,12 +20,12 @@ export class Isolation {
   #draining: { readonly subscriber: Subscriber; readonly queue: Suspects } | undefined
 
   get isActive(): boolean {
-    return this.#holders !== undefined || this.#draining !== undefined
+    return this.#reserved !== undefined || this.#draining !== undefined
   }
 
   /** Whether the subscriber must not get regular messages. */
   isReserved({ id }: Subscriber): boolean {
-    return this.#holders?.has(id) === true || this.#drainingId() === id
+    return this.#reserved?.has(id) === true || this.#drainingId() === id
   }
 
   /**
@@ -38,22 +38,22 @@ export class Isolation {
   }
 
   /** Reserves a subscriber that was given a suspect, until {@link release}. */
-  hold(subscriber: Subscriber): void {
+  reserve(subscriber: Subscriber): void {
     this.forget(subscriber)
-    this.#holders ??= new Set()
-    this.#holders.add(subscriber.id)
+    this.#reserved ??= new Set()
+    this.#reserved.add(subscriber.id)
   }
 
   /** Releases a subscriber whose suspect is no longer in flight. Returns whether it did. */
   release(subscriber: Subscriber): boolean {
-    if (this.#holders?.has(subscriber.id) !== true || !isIdle(subscriber)) return false
+    if (this.#reserved?.has(subscriber.id) !== true || !isIdle(subscriber)) return false
     this.forget(subscriber)
     return true
   }
 
   forget({ id }: Subscriber): void {
-    this.#holders?.delete(id)
-    if (this.#holders?.size === 0) this.#holders = undefined
+    this.#reserved?.delete(id)
+    if (this.#reserved?.size === 0) this.#reserved = undefined
     if (this.#draining?.subscriber.id === id) this.#draining = undefined
   }
 

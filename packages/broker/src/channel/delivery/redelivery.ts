@@ -66,14 +66,14 @@ export class Redelivery {
   }
 
   /**
-   * Called when a hold begins. The messages that are ahead of the backlog when it ends, such as the
+   * Called when a timed pause begins. The messages that are ahead of the backlog when it ends, such as the
    * one that asked for it, then all go before any new one.
    */
-  beginHold(): void {
+  beginTimedPause(): void {
     this.#urgentCount = ALL
   }
 
-  /** Whether such a message is left. Must not be called during the hold. */
+  /** Whether such a message is left. Must not be called during the pause. */
   hasUrgent(): boolean {
     if (this.#urgentCount === 0) return false
     this.#urgentCount = Math.min(this.#urgentCount, this.#first.length)

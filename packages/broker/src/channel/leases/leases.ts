@@ -20,7 +20,7 @@ import { restoreLeases, saveLeases } from './saved.ts'
 import { LeaseTable } from './table.ts'
 import { UnsavedResponses } from './unsaved-responses.ts'
 
-/** The results of `#find` that are no sequence numbers. */
+/** What `#find` returns instead of a sequence number if a lease is not valid. */
 const LOST = -1
 const ELSEWHERE = -2
 const UNSAVED = -3
@@ -85,7 +85,7 @@ export class Leases {
     return this.#table.count
   }
 
-  /** How many of them a handover has made of the messages of plain connections. */
+  /** The number of leases that were plain deliveries until a handover converted them. */
   get plainCount(): number {
     return this.#table.plainCount
   }
@@ -232,7 +232,7 @@ export class Leases {
     return this.#table.grantOf(this.#state.window.ownerOf(sequence))
   }
 
-  /** Ascending. */
+  /** The sequence numbers of a holder's leases, ascending. */
   #sequencesOf(holder: Holder): number[] {
     if (holder.count === 0) return []
     const isOwn = (owner: number): boolean =>
@@ -253,7 +253,7 @@ export class Leases {
   /**
    * Separates a subscriber that has left from its leases, which stay.
    *
-   * @param inFlight how many messages its connection had in flight, over all joined channels.
+   * @param inFlight how many messages its connection had in flight, from all sources.
    * @param isInterrupted whether it left because of an nsqd. Its leases then keep their ends.
    */
   release(subscriber: Subscriber, inFlight: number, isInterrupted: boolean): void {
@@ -321,7 +321,7 @@ export class Leases {
   }
 
   /** The leases that count towards a subscriber, ascending. */
-  heldBy(subscriber: Subscriber): { sequence: number; token: number }[] {
+  leasedTo(subscriber: Subscriber): { sequence: number; token: number }[] {
     const holder = this.#table.linkedTo(subscriber)
     const sequences = holder === undefined ? [] : this.#sequencesOf(holder)
     return sequences.map((sequence) => ({ sequence, token: this.#grantOf(sequence).token }))

@@ -75,7 +75,7 @@ export class Administration {
     return state === IN_FLIGHT || state === DEAD_LETTERING
   }
 
-  /** For a delayed publish it may be true too early. */
+  /** Whether a message has outlived its TTL. A delay is ignored, so the answer may come too early. */
   mayHaveExpired({ bytes, start, hasHeaders }: FoundFrame): boolean {
     return this.#context.expiry.isExpired(bytes, start, hasHeaders, 0)
   }
@@ -86,12 +86,12 @@ export class Administration {
     return this.#context.retries.unstoredCount
   }
 
-  /** A copy, ascending. */
+  /** The sequence numbers of those messages, ascending. Later changes do not affect the result. */
   unstored(): Iterable<number> {
     return this.#context.retries.unstored()
   }
 
-  /** Returns how many still waited. No checkpoint has to be awaited, since the last one has them as pending too. */
+  /** Delivers those of the messages again whose dead letters are still not stored, and returns their number. The caller need not wait for a checkpoint, since the last one lists them as pending too. */
   returnUnstored(sequences: ReadonlySet<number>): number {
     this.#channel.checkpoints.markChanged()
     return this.#context.retries.returnUnstored(sequences)
@@ -131,7 +131,7 @@ export class Administration {
   }
 
   /**
-   * If `run` is in flight, holds its deferred replacement back until it no longer is, and then
+   * If `run` is in flight, postpones its deferred replacement until it no longer is, and then
    * cancels `run` unless that has finished.
    */
   deliverAfter(run: number, successor: number): void {

@@ -6,7 +6,7 @@ import { DEFERRED, IN_FLIGHT, WAITING } from '../../window/cells.ts'
  * How far a replacement is deferred at a time. The end of the run releases it at once, so this
  * matters only where a checkpoint is opened without the run.
  */
-const HOLD_MS = 5_000
+const POSTPONE_MS = 5_000
 
 /**
  * The messages that were replaced while in flight, and the replacements that wait for them. When
@@ -37,15 +37,15 @@ export class ReplacedRuns {
     this.#successorOf.set(run, successor)
     this.#isDue.set(successor, false)
     if (window.stateOf(successor) !== WAITING) return
-    this.holdsBack(successor)
+    this.postpones(successor)
     redelivery.drop()
   }
 
   /** Called when a message comes due. Defers it again and returns true if it waits for a run. */
-  holdsBack(sequence: number): boolean {
+  postpones(sequence: number): boolean {
     if (!this.#isDue.has(sequence)) return false
     this.#isDue.set(sequence, true)
-    this.#state.messages.defer(sequence, this.#clock.now() + HOLD_MS)
+    this.#state.messages.defer(sequence, this.#clock.now() + POSTPONE_MS)
     return true
   }
 

@@ -161,7 +161,7 @@ export class Quota implements RateLimit, AlarmTarget {
 }
 
 /** Allows no delivery before a time, and then applies the channel's rate limit, if it has one. */
-export class Hold implements RateLimit, AlarmTarget {
+export class TimedPause implements RateLimit, AlarmTarget {
   alarmAt = Infinity
   alarmSlot = -1
   /** In Unix ms; 0 once it has passed. */

@@ -3,7 +3,7 @@ import type { ChannelValues } from '../../settings/table.ts'
 import { shareOfQuota } from '../../settings/values/rate.ts'
 import type { ChannelContext } from '../host.ts'
 import { ClusterRate } from './cluster-rate.ts'
-import { Hold, Quota, Rate, type RateLimit } from './rate.ts'
+import { TimedPause, Quota, Rate, type RateLimit } from './rate.ts'
 
 interface Names {
   readonly topic: string
@@ -28,7 +28,7 @@ export class Throttle {
   /** Defined if there is a `rate` with `rate_scope=cluster`. */
   clusterRate: ClusterRate | undefined
   #rate: RateLimit | undefined
-  #timedPause: Hold | undefined
+  #timedPause: TimedPause | undefined
   #settings: ChannelValues = CHANNEL_DEFAULTS
   readonly #names: Names
   readonly #context: ChannelContext
@@ -84,7 +84,7 @@ export class Throttle {
     if (isInTimedPause) onTimedPause()
     this.#timedPause?.stop()
     this.#timedPause = isInTimedPause
-      ? new Hold(holdUntilMs, rate, this.#context, onRoom)
+      ? new TimedPause(holdUntilMs, rate, this.#context, onRoom)
       : undefined
     this.limit = this.#timedPause ?? rate
     onRoom()

@@ -261,7 +261,7 @@ describe('handing over', () => {
       ['done', 'done', 'done'],
     )
     assert.deepEqual(
-      broker.c.own.leases.heldBy(plain),
+      broker.c.own.leases.leasedTo(plain),
       [3, 4].map((sequence) => ({ sequence, token })),
     )
     broker.t.own.disconnect()

@@ -2,7 +2,7 @@ import { formatToken } from '@tsq/protocol'
 
 import type { Channel } from '../../../src/channel/channel.ts'
 import type { LeaseOutcome, RequeueKind } from '../../../src/window/outcomes.ts'
-import { HeldLeases } from '../../../src/channel/consumers/connection-leases.ts'
+import { ConnectionLeases } from '../../../src/channel/consumers/connection-leases.ts'
 import type { HoldingSender, LeaseRoute } from '../../../src/channel/consumers/lease-route.ts'
 import type { Lender } from '../../../src/log/memory/chunk.ts'
 import type { LeaseHolder } from '../../../src/channel/consumers/subscriber.ts'
@@ -26,7 +26,7 @@ export function holderOf(number: number, connection = 1, graceMs = GRACE_MS): Le
 export class Worker extends Consumer implements HoldingSender {
   declare readonly holder: LeaseHolder
   route: LeaseRoute | undefined
-  readonly leases: HeldLeases
+  readonly leases: ConnectionLeases
   isSilent = false
   readonly #leased: Leased[] = []
   #token = -1
@@ -34,7 +34,7 @@ export class Worker extends Consumer implements HoldingSender {
 
   constructor(channel: Channel, holder = holderOf(1), settings: ConsumerSettings = {}) {
     super(channel, { msgTimeoutMs: PERIOD_MS, ...settings, holder })
-    this.leases = new HeldLeases(channel, this, true, () => this.route)
+    this.leases = new ConnectionLeases(channel, this, true, () => this.route)
   }
 
   leased(token: number): void {

@@ -123,9 +123,9 @@ function applySettings(target: Target, entry: TopicEntry, since: number): boolea
 
 function applyChannels(target: Target, entry: TopicEntry, since: number): void {
   const owner: Channels = target
-  const wasOnHold = ownOf(target).fanout.isOnHold
+  const wasSuspended = ownOf(target).fanout.isSuspended
   // So that all new channels begin with the same message.
-  target.hold()
+  target.suspendFanout()
   if (entry.paused !== undefined && entry.paused.version > since) {
     target.setPaused(entry.paused.value)
   }
@@ -137,7 +137,7 @@ function applyChannels(target: Target, entry: TopicEntry, since: number): void {
       owner.setChannelPaused(channel, paused.value)
     }
   }
-  if (!wasOnHold) target.release()
+  if (!wasSuspended) target.resumeFanout()
 }
 
 function applyOperation(target: Target, operation: Operation): void {

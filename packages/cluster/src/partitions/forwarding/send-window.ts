@@ -12,7 +12,7 @@ const EXPIRY_MS = 2_000
 
 /**
  * Limits the large batches that a node has in flight to all shards, like TCP's congestion window. On a slow link, one for each
- * shard would delay the leaders' heartbeats until their leases end.
+ * shard would delay the leaders' heartbeats until their mandates end.
  */
 export class SendWindow {
   readonly #clock: Pick<Clock, 'now' | 'after'>

@@ -44,7 +44,7 @@ export class Holders {
   }
 
   /** Becomes the holder of a plain subscriber's messages. */
-  hold(topic: Topic, channel: Channel, subscriber: Subscriber, moved: Moved): void {
+  trackMoved(topic: Topic, channel: Channel, subscriber: Subscriber, moved: Moved): void {
     if (moved.sequences.length === 0) return
     const messages = new MovedMessages(this.contextOf(topic, channel), subscriber, moved)
     this.#moved.add(messages)
@@ -78,11 +78,11 @@ export class Holders {
         const proxy = own.sources.proxyOf(channel, subscriber)
         if (proxy === undefined || proxy.inFlight === 0) continue
         if (subscriber.holder === undefined) {
-          this.hold(topic, own, subscriber, this.convert(part, channel, proxy))
+          this.trackMoved(topic, own, subscriber, this.convert(part, channel, proxy))
           continue
         }
         const leases = this.leasesOf(topic, own, subscriber)
-        for (const { sequence, token } of channel.leases.heldBy(proxy)) {
+        for (const { sequence, token } of channel.leases.leasedTo(proxy)) {
           leases.moved(formatLease(part.idPrefixes[0]!, sequence, token))
         }
       }

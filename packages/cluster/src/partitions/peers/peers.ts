@@ -94,7 +94,7 @@ export interface ShardStatus {
   /** 0 while it is being claimed. */
   readonly term: number
   readonly isServing: boolean
-  /** Set while it serves without a lease, and so delivers to no node. */
+  /** Set while it serves without a mandate, and so delivers to no node. */
   readonly isStalled?: boolean | undefined
 }
 

@@ -75,8 +75,8 @@ export interface Fetch extends OfFetch {
 
 /** The payload is their frames. */
 export interface Messages extends OfFetch {
-  /** What is left of the leader's lease on the shard. */
-  readonly leaseMs: number
+  /** What is left of the leader's mandate on the shard. */
+  readonly mandateMs: number
   /** Set if the messages are leased to the consumer. */
   readonly token?: number | undefined
   /** Set if further messages wait for their keys, so that finishing these may free some. */
@@ -175,7 +175,7 @@ const FETCH = json.object<Fetch>({
 
 const MESSAGES = json.object<Messages>({
   ...ofFetch,
-  leaseMs: ['leaseMs', json.number],
+  mandateMs: ['leaseMs', json.number],
   token: ['token', json.optional(json.number)],
   hasHeld: ['hasHeld', json.optional(json.boolean)],
   next: ['next', OFFER],

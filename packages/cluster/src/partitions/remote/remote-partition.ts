@@ -127,7 +127,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
     const subscription = this.#subscriptions.get(consumer)
     if (subscription === undefined) return
     const subscriber = channel.subscribers.find(({ id }) => id === consumer)!
-    this.#holders.hold(topic, channel, subscriber, subscription.takeMoved(moved))
+    this.#holders.trackMoved(topic, channel, subscriber, subscription.takeMoved(moved))
   }
 
   leasesOf(subscriber: Subscriber): RemoteLeases {
@@ -175,7 +175,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
   }
 
   deliveredSuspect(subscriber: Subscriber): void {
-    this.watched.channel.isolation.hold(subscriber)
+    this.watched.channel.isolation.reserve(subscriber)
   }
 
   #subscriptionOf(subscriber: Subscriber): Subscription {

@@ -120,10 +120,10 @@ export class ServedWatch implements OfferTaker {
     return log === undefined ? undefined : earlierLogs.find(log, topic)
   }
 
-  /** An earlier log has no lease, so only the time limit of a fetch applies. */
-  #leaseLeftMs({ shard }: Watch): number {
+  /** An earlier log has no mandate, so only the time limit of a fetch applies. */
+  #mandateLeftMs({ shard }: Watch): number {
     if (shard === undefined) return SLOW_FETCH_MS
-    return Math.floor(this.#context.shards.led.get(shard)?.leaseLeftMs ?? 0)
+    return Math.floor(this.#context.shards.led.get(shard)?.mandateLeftMs ?? 0)
   }
 
   /** Durable channels come from the catalog. */
@@ -184,18 +184,18 @@ export class ServedWatch implements OfferTaker {
     this.#subscribers.set(fetch.consumer, subscriber)
     subscriber.setTimeout(fetch)
     const { count, runs } = subscriber.fetch(fetch, context.broker.clock.now())
-    const leaseMs = this.#leaseLeftMs(this.#watch)
+    const mandateMs = this.#mandateLeftMs(this.#watch)
     const current = offers.offerFor(this)
     // Repeating an offer that came to nothing would make the relay spin. The channel's next turn renews it.
     const next = count > 0 || current.isSuspect !== fetch.takesSuspect ? current : NO_OFFER
     const hasHeld = (count > 0 && (offers.log.scheduler?.heldCount ?? 0) > 0) || undefined
-    this.#answer(fetch, { count, leaseMs, token: subscriber.token, hasHeld, next }, runs)
+    this.#answer(fetch, { count, mandateMs, token: subscriber.token, hasHeld, next }, runs)
   }
 
   /** Answers a fetch without messages. */
   decline(fetch: Fetch): void {
     const next = this.#watch && this.offers?.offerFor(this)
-    this.#answer(fetch, { count: 0, leaseMs: 0, next: next ?? NO_OFFER }, [])
+    this.#answer(fetch, { count: 0, mandateMs: 0, next: next ?? NO_OFFER }, [])
   }
 
   #answer(

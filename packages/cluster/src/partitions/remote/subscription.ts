@@ -87,7 +87,7 @@ export class Subscription implements AlarmTarget {
     const host = this.#host
     const subscriber = this.#subscriber
     const nowMs = host.broker.clock.now()
-    const isInTime = nowMs - open.sentMs < Math.min(open.limitMs, messages.leaseMs)
+    const isInTime = nowMs - open.sentMs < Math.min(open.limitMs, messages.mandateMs)
     // Not `room()`: a full socket can queue one more fetch.
     const room = Math.max((subscriber.readyCount ?? 0) - totalInFlight(subscriber), 0)
     const mayDeliver = isInTime && host.mayDeliverTo(subscriber, open.takesSuspect)

@@ -111,10 +111,10 @@ export class Moves {
     this.#stop = { prepareEndMs, graceEndMs }
     const ids = successors([...led.keys()], this.#peers.others)
     // At once, so that every handler has the whole grace period.
-    for (const one of led.values()) if (!this.#takesLeases(ids.get(one.shard))) one.holdDeliveries()
+    for (const one of led.values()) if (!this.#takesLeases(ids.get(one.shard))) one.stopDeliveries()
     // This node's plain connections end with it, so a slow successor must not use up their grace.
     const cancel = this.#context.clock.after(READ_MS, () => {
-      for (const one of led.values()) if (one.hasPlainSubscribers) one.holdDeliveries()
+      for (const one of led.values()) if (one.hasPlainSubscribers) one.stopDeliveries()
     })
     await Promise.all(Array.from(led.values(), (one) => this.#move(one, ids.get(one.shard))))
     cancel()

@@ -25,7 +25,7 @@ import type { Position } from '../../replication/term/position-file.ts'
 import type { LocalCopy } from './local-copy.ts'
 import type { ShardContext } from './context.ts'
 import { renewedPrefixes } from './stream-instances.ts'
-import { CHECK_MS, LEASE_MS, MAX_UNREADABLE_POLLS } from './times.ts'
+import { CHECK_MS, MANDATE_MS, MAX_UNREADABLE_POLLS } from './times.ts'
 
 /** One term of this node as the leader of a shard. It sends heartbeats from the claim on, and takes publishes while `serving` or `finishing`. */
 export class ShardLeader implements Leadership {
@@ -37,7 +37,7 @@ export class ShardLeader implements Leadership {
   readonly #context: ShardContext
   readonly #claim: Claim
   /** Until then the former leader may still deliver. */
-  readonly #formerLeaseEndMs: number
+  readonly #formerMandateEndMs: number
   readonly #term: StreamTerm
   readonly #slicer: TimeSlicer
   #topics: ShardTopics | undefined
@@ -51,40 +51,40 @@ export class ShardLeader implements Leadership {
     localCopy: LocalCopy,
     claim: Claim,
     history: History,
-    formerLeaseEndMs: number,
+    formerMandateEndMs: number,
   ) {
     this.shard = localCopy.shard
     this.localCopy = localCopy
     this.#context = context
     this.#claim = claim
-    this.#formerLeaseEndMs = formerLeaseEndMs
+    this.#formerMandateEndMs = formerMandateEndMs
     this.#slicer = new TimeSlicer(context.clock)
     this.history = history
     this.#term = new StreamTerm(context, claim, () => ({ ...context.ownerRecord(), history }))
     this.#term.onLost = () => this.#abandon('another node has taken over')
-    this.#term.onRecord = () => this.#resumeHeldDelivery()
-    void this.#waitOutFormerLease().then(() => this.#resumeHeldDelivery())
+    this.#term.onRecord = () => this.#resumeStoppedDelivery()
+    void this.#waitOutFormerMandate().then(() => this.#resumeStoppedDelivery())
   }
 
-  #resumeHeldDelivery(): void {
+  #resumeStoppedDelivery(): void {
     if (!this.#isDeliveryHeld || this.#hasEnded) return
     this.#isDeliveryHeld = false
     this.#topics?.resumeDelivery()
   }
 
-  get #hasFormerLeaseEnded(): boolean {
-    return this.#context.clock.now() >= this.#formerLeaseEndMs
+  get #hasFormerMandateEnded(): boolean {
+    return this.#context.clock.now() >= this.#formerMandateEndMs
   }
 
-  #waitOutFormerLease(): Promise<void> {
-    return this.#waitFor(() => this.#hasFormerLeaseEnded, Infinity)
+  #waitOutFormerMandate(): Promise<void> {
+    return this.#waitFor(() => this.#hasFormerMandateEnded, Infinity)
   }
 
   get state(): TermState {
     return this.#term.state
   }
 
-  /** Whether the term ended by {@link release}, so that no lease remains. */
+  /** Whether the term ended by {@link release}, so that no mandate remains. */
   get isReleased(): boolean {
     return this.#term.outcome === 'stopped'
   }
@@ -139,25 +139,25 @@ export class ShardLeader implements Leadership {
     return this.takesPublishes && !this.#hasFailed
   }
 
-  get #hasLease(): boolean {
+  get #hasMandate(): boolean {
     const sinceMs = this.#context.clock.now() - this.#term.writer.lastConfirmedMs
-    return sinceMs < LEASE_MS && !this.#hasFailed
+    return sinceMs < MANDATE_MS && !this.#hasFailed
   }
 
   /** For at least this long, no node that takes the shard from this one delivers. */
-  get leaseLeftMs(): number {
-    return this.#term.writer.lastConfirmedMs + LEASE_MS - this.#context.clock.now()
+  get mandateLeftMs(): number {
+    return this.#term.writer.lastConfirmedMs + MANDATE_MS - this.#context.clock.now()
   }
 
-  /** Set while it serves without a lease, and so neither delivers nor takes publishes. */
+  /** Set while it serves without a mandate, and so neither delivers nor takes publishes. */
   get stall(): Stall | undefined {
     const ms = this.#context.clock.now() - this.#term.writer.lastConfirmedMs
-    if (!this.takesPublishes || ms < LEASE_MS) return undefined
+    if (!this.takesPublishes || ms < MANDATE_MS) return undefined
     return { ms, reason: 'NATS does not acknowledge the writes of its leader' }
   }
 
   get mayDeliver(): boolean {
-    if (this.takesPublishes && this.#hasLease && this.#hasFormerLeaseEnded) return true
+    if (this.takesPublishes && this.#hasMandate && this.#hasFormerMandateEnded) return true
     this.#isDeliveryHeld = true
     return false
   }
@@ -230,7 +230,7 @@ export class ShardLeader implements Leadership {
     if (this.state !== 'restoring') return
     const { pageFailure } = this.localCopy
     if (pageFailure === undefined) this.#unreadablePolls = 0
-    else if (this.#hasLease && ++this.#unreadablePolls >= MAX_UNREADABLE_POLLS) {
+    else if (this.#hasMandate && ++this.#unreadablePolls >= MAX_UNREADABLE_POLLS) {
       this.localCopy.giveUp(`this node cannot read from NATS: ${pageFailure}`)
     }
   }
@@ -267,9 +267,9 @@ export class ShardLeader implements Leadership {
     }
     const partition = entry?.layout?.partitions.find(({ shard }) => shard === this.shard)
     if (part === undefined && partition !== undefined) {
-      if (!this.#hasLease && hasHadLog(entry!, this.shard)) {
+      if (!this.#hasMandate && hasHadLog(entry!, this.shard)) {
         // Another node may lead by now, so a log that this copy lacks need not be missing from the stream.
-        void this.#waitFor(() => this.#hasLease, Infinity).then(() => this.update(name))
+        void this.#waitFor(() => this.#hasMandate, Infinity).then(() => this.update(name))
         return
       }
       const isLost = hasHadLog(entry!, this.shard)
@@ -319,7 +319,7 @@ export class ShardLeader implements Leadership {
     this.#checkServing()
     if ((catalog.get(topic)?.version ?? 0) < version) throw new NotDelivered('its catalog lags')
     // It could still deliver from a channel that was paused or emptied, and would take a confirmed partition that it lacks for lost.
-    if (!this.#hasFormerLeaseEnded) throw new NotDelivered('its former leader may still deliver')
+    if (!this.#hasFormerMandateEnded) throw new NotDelivered('its former leader may still deliver')
     this.update(topic)
     await this.#term.writer.written()
     if (this.#hasFailed) throw new NotDelivered('its leader is stepping down')
@@ -340,7 +340,7 @@ export class ShardLeader implements Leadership {
   /** Appends a forwarded batch. @throws {NotDelivered} if nothing was appended. */
   async append(batch: Buffer): Promise<Buffer> {
     this.#checkServing()
-    if (!this.#hasLease) throw new NotDelivered('its leader has no quorum of NATS servers')
+    if (!this.#hasMandate) throw new NotDelivered('its leader has no quorum of NATS servers')
     this.#openBatches += 1
     this.#term.writer.countBatch()
     try {
@@ -369,7 +369,7 @@ export class ShardLeader implements Leadership {
   // ---- End ------------------------------------------------------------------------------------------------------
 
   /** Durable channels deliver nothing more. Publishes and responses are still taken. */
-  holdDeliveries(): void {
+  stopDeliveries(): void {
     if (this.#term.setFinishing(true)) this.onChange()
     for (const part of this.#servedParts) part.gate.setHandingOver(true)
   }
@@ -381,7 +381,7 @@ export class ShardLeader implements Leadership {
 
   /** Holds back deliveries and waits for those in flight. Returns how many are left at `endMs`. */
   finishHandlers(endMs: number, awaited: AwaitedLeases): Promise<number> {
-    this.holdDeliveries()
+    this.stopDeliveries()
     return finishHandlers(this.#context.clock, () => this.#servedParts, endMs, awaited)
   }
 
@@ -410,7 +410,7 @@ export class ShardLeader implements Leadership {
    */
   async release(beforeCheckpoint?: (parts: readonly TopicPart[]) => void): Promise<void> {
     // The next leader delivers at once.
-    if (!this.#hasFormerLeaseEnded) await this.#waitOutFormerLease()
+    if (!this.#hasFormerMandateEnded) await this.#waitOutFormerMandate()
     if (!this.#term.beginClosing()) return
     this.onChange()
     await this.#waitFor(() => this.#openBatches === 0, this.#context.quorumTimeoutMs)

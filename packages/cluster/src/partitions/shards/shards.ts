@@ -75,7 +75,7 @@ export class Shards implements VacanciesHost {
     requests.handle('take', async (shard, body) => {
       this.#checkAvailable()
       const take = json.parse(TAKE, body)
-      this.startClaim(shard, async () => ({ ...take, leaseEndMs: -Infinity }))
+      this.startClaim(shard, async () => ({ ...take, mandateEndMs: -Infinity }))
     })
     requests.handle('follow', async (shard, body) => {
       this.#checkAvailable()
@@ -281,7 +281,7 @@ export class Shards implements VacanciesHost {
     const context = this.#context
     const { shard } = state
     const vacancy = await find()
-    const { last, term, leaseEndMs } = vacancy
+    const { last, term, mandateEndMs } = vacancy
     // A claim waits for NATS no longer than a leader does. A node with a faulty link may never get
     // the response, and while it announces its claim the others wait longer before they make theirs.
     const endMs = context.clock.now() + context.quorumTimeoutMs
@@ -297,7 +297,7 @@ export class Shards implements VacanciesHost {
     // Its leader is alive, or another node was faster.
     if (claim === undefined) return
     const localCopy = this.#readAhead.take(shard, vacancy)
-    const led = new ShardLeader(context, localCopy, claim, history, leaseEndMs)
+    const led = new ShardLeader(context, localCopy, claim, history, mandateEndMs)
     state.beginTerm(led)
     led.onChange = () => {
       if (led.state === 'ended' && state.leader === led) {

@@ -1,9 +1,12 @@
-// Every time that governs the roles of a shard. Only the lease matters for safety: a wrong value elsewhere costs a failover or a delay.
+// Every time that governs the roles of a shard. Only the mandate matters for safety: a wrong value elsewhere costs a failover or a delay.
 
 /** How often a node lists the shards and announces itself, and a leader tells its standby how far to read. */
 export const POLL_MS = 1_000
-/** How long a leader may deliver after it sent a record that was then acknowledged. No later leader delivers sooner. */
-export const LEASE_MS = 4_000
+/**
+ * A leader's mandate: how long it may deliver after it sent a record that was then acknowledged. No
+ * later leader delivers sooner. Other systems call this a leader lease; here a lease is a delivery.
+ */
+export const MANDATE_MS = 4_000
 /** By then the other nodes have heard of a change, even if announcements were lost. */
 export const ANNOUNCED_MS = 3 * POLL_MS
 /** After a failed restore a node claims no shard for this long, and after a failed handover it tries no other. */
@@ -22,7 +25,7 @@ const ELECTION_MS = 8_000
 /** How long a leader must have shown no sign of life before its shard is claimed. */
 export const SILENT_MS = {
   /** NATS has no connection to its process. A successor could not deliver any sooner. */
-  disconnected: LEASE_MS,
+  disconnected: MANDATE_MS,
   /** Enough for a leader to leave a frozen NATS server, and announce itself through another. */
   connected: 6_000,
 }
@@ -78,8 +81,8 @@ export const CAUGHT_UP_MS = 200
 /** How long successors may read ahead when this node stops, and otherwise. One that is behind also gets the grace period. */
 export const STOP_PREPARE_MS = 10_000
 export const MOVE_PREPARE_MS = 600_000
-/** What a shutdown allows for the release after that, which may have to wait out the former leader's lease. */
-export const RELEASE_MS = LEASE_MS
+/** What a shutdown allows for the release after that, which may have to wait out the former leader's mandate. */
+export const RELEASE_MS = MANDATE_MS
 /** What a shutdown allows for the handover and its forwarded publishes together, once handlers have finished. */
 export const HANDOVER_MS = STOP_PREPARE_MS + RELEASE_MS
 /** An optional move holds back deliveries for at most this long, and is then postponed. */

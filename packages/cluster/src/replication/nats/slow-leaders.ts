@@ -2,7 +2,7 @@
 // elect another. A node tells that from its own slowness, and from a stall of all servers, by its
 // writes to other streams.
 
-/** A shard's lease of 4 s must cover two writes and the pause between them. */
+/** A shard's mandate of 4 s must cover two writes and the pause between them. */
 const SLOW_MS = 1_000
 const SLOW_WRITES = 2
 /** A larger record may be slow because of its size. */

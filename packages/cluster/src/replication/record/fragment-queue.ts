@@ -43,7 +43,7 @@ export class FragmentQueue {
   }
 
   /** Whether a new entry must queue behind others of its topic. */
-  holdsBack(kind: EntryKind, topic: number): boolean {
+  postpones(kind: EntryKind, topic: number): boolean {
     const queue = this.#byTopic.get(topic)
     if (queue === undefined) return false
     return kind !== ENTRY.batch || !this.#isPassable(queue)

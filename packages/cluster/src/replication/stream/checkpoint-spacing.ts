@@ -30,7 +30,7 @@ export class CheckpointSpacing {
   }
 
   /** Whether a checkpoint is too early. If so, {@link addDue} reports its channel later. */
-  holdsBack(epoch: number, name: string): boolean {
+  postpones(epoch: number, name: string): boolean {
     const rest = this.#rests.get(keyOf(epoch, name))
     if (rest === undefined || this.#clock.now() >= rest.untilMs) return false
     rest.isLate = true

@@ -107,7 +107,7 @@ export class ReplicatedTopic implements TopicReplica, Acknowledged {
   takeChannel(name: string, checkpoint: readonly Uint8Array[], isRoutine: boolean): void {
     const writer = this.#writer
     if (writer.isRefusing) writer.changes.addChannel(this.#epoch, name)
-    else if (!isRoutine || !writer.spacing.holdsBack(this.#epoch, name)) {
+    else if (!isRoutine || !writer.spacing.postpones(this.#epoch, name)) {
       writer.add(ENTRY.channel, this.#epoch, [channelHead(name), ...checkpoint])
     }
   }
@@ -121,7 +121,7 @@ export class ReplicatedTopic implements TopicReplica, Acknowledged {
 
   rewriteChannel(name: string): void {
     const { spacing, changes } = this.#writer
-    if (!spacing.holdsBack(this.#epoch, name)) changes.addChannel(this.#epoch, name)
+    if (!spacing.postpones(this.#epoch, name)) changes.addChannel(this.#epoch, name)
   }
 
   channelDeleted(name: string): void {

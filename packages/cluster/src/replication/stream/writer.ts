@@ -227,7 +227,7 @@ export class StreamWriter implements EntrySink, Dispatchable {
     for (const part of parts) bytes += part.length
     const isBurst =
       kind === ENTRY.batch && this.#sealed.length > 1 && this.#draftBytes > BURST_BYTES
-    if (bytes > this.#partBytes || isBurst || this.#fragments.holdsBack(kind, topic)) {
+    if (bytes > this.#partBytes || isBurst || this.#fragments.postpones(kind, topic)) {
       if (kind === ENTRY.channel && bytes > this.#partBytes) {
         this.spacing.sent(topic, channelNameIn(Buffer.from(parts[0]!))!, bytes)
       }
@@ -400,9 +400,9 @@ export class StreamWriter implements EntrySink, Dispatchable {
       if (!this.changes.isEmpty) this.#events.onChanges()
     }
     if (this.#writingSinceMs === undefined) {
-      // A shard's lease counts from when a record was sent, so a slow one must not delay the next.
-      const isLeased = this.#batches !== undefined && this.lastConfirmedMs > -Infinity
-      const lastMs = isLeased ? this.lastConfirmedMs : this.lastAckedMs
+      // A shard's mandate counts from when a record was sent, so a slow one must not delay the next.
+      const hasMandate = this.#batches !== undefined && this.lastConfirmedMs > -Infinity
+      const lastMs = hasMandate ? this.lastConfirmedMs : this.lastAckedMs
       // Half a poll early, since the next one may come late.
       if (now - lastMs < this.#heartbeatMs - POLL_MS / 2) return
       this.#seal()

@@ -11,7 +11,7 @@ export const ROUND_TRIP_MS = 50
 
 export const ELECTION_MS = 8_000
 export const HEARTBEAT_MS = 3_000
-export const LEASE_MS = 4_000
+export const MANDATE_MS = 4_000
 const ADOPT_AFTER_MS = 15_000
 const ADOPT_STOPPED_AFTER_MS = 300_000
 const QUORUM_TIMEOUT_MS = 15_000
@@ -74,7 +74,7 @@ export const FAILOVER_WITH_ELECTION = range(
 /** From the end of an outage that cut off the successor too. It notices that end at the next announcement. */
 export const FAILOVER_AFTER_OUTAGE = range(6_000, 6_000 + SHARD_POLL_MS + PROBE_MS, 6)
 /** From a leader's death until its successor delivers: the lease, from the poll that shows the last record. */
-export const DELIVERY_AFTER_KILL = range(LEASE_MS - SHARD_POLL_MS, LEASE_MS + SHARD_POLL_MS, 6)
+export const DELIVERY_AFTER_KILL = range(MANDATE_MS - SHARD_POLL_MS, MANDATE_MS + SHARD_POLL_MS, 6)
 /** From sending a publish until it fails, on a node that cannot reach the partition's leader. */
 export const FORWARDED_REFUSAL = range(QUORUM_TIMEOUT_MS, QUORUM_TIMEOUT_MS + 3_000, 1)
 /** The longest wait of a publish during a planned handover of a small shard, which needs no poll and at most one retransmission. */

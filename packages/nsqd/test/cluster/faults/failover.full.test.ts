@@ -14,7 +14,7 @@ import {
   FAILOVER_WITH_ELECTION,
   FORWARDED_REFUSAL,
   HANDOVER,
-  LEASE_MS,
+  MANDATE_MS,
   type Range,
   ROUND_TRIP_MS,
 } from './documented.ts'
@@ -112,7 +112,7 @@ test('network: a leader that only its clients reach stops delivering with its le
   load.handlerMs = 1
   await cluster.timeline.pass(startMs + 45_000 - cluster.now)
   const last = load.deliveries.findLast(({ node }) => node === victim)!
-  assertWithin('its last delivery', last.atMs - startMs, [0, LEASE_MS])
+  assertWithin('its last delivery', last.atMs - startMs, [0, MANDATE_MS])
   const late = (one: Publish) => one.node === victim && one.sentMs >= startMs
   assert.equal(load.acknowledged.filter(late).length, 0)
   const first = load.failed.find(({ node }) => node === victim)!

@@ -151,7 +151,7 @@ test("a relay delivers nothing after the leader's lease has ended", async () => 
   await pass(200)
   const led = leader.coordinator.shards.led.get(0)!
   cluster.nats.noQuorumUntilMs = Infinity
-  await cluster.timeline.until(() => led.leaseLeftMs < 300, 5_000, 10)
+  await cluster.timeline.until(() => led.mandateLeftMs < 300, 5_000, 10)
   remote.connection.send('RDY 1\n')
   await untilFetched()
   relay.clock.pauseFor(500)

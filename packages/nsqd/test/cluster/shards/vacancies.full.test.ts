@@ -12,7 +12,7 @@ import {
   FAILOVER,
   FAILOVER_AFTER_OUTAGE,
   FAILOVER_OF_KILLED,
-  LEASE_MS,
+  MANDATE_MS,
 } from '../faults/documented.ts'
 import type { SimulatedCluster } from '../simulation/cluster.ts'
 import { clusterWith, idsOf, leaderOf, publishTo, subscribe } from '../support.ts'
@@ -46,7 +46,7 @@ test('a new leader takes publishes at once, and delivers when the former lease h
   assert.ok(await publishTo(cluster, cluster.listening[0]!, { id: 2, key: 0 }))
   assertWithin('publishing', timeline.now - seenMs, [0, 2_000])
   await timeline.until(() => deliveries.length > 0, 10_000, 10)
-  assertWithin('delivering', timeline.now - seenMs, [LEASE_MS, LEASE_MS + 400])
+  assertWithin('delivering', timeline.now - seenMs, [MANDATE_MS, MANDATE_MS + 400])
 })
 
 test('it does not pass the shard on before that', async () => {
@@ -54,14 +54,14 @@ test('it does not pass the shard on before that', async () => {
   await timeline.until(() => leaderOf(cluster) !== undefined, 2_000, 10)
   void leaderOf(cluster)!.stop()
   await timeline.until(() => deliveries.length > 0, 10_000, 10)
-  assertWithin('delivering', timeline.now - seenMs, [LEASE_MS, LEASE_MS + 1_000])
+  assertWithin('delivering', timeline.now - seenMs, [MANDATE_MS, MANDATE_MS + 1_000])
 })
 
 test('it confirms no change before that, so a former leader with a lease sees none', async () => {
   const { cluster, timeline, seenMs } = await afterLostMachine()
   await timeline.until(() => leaderOf(cluster) !== undefined, 2_000, 10)
   await cluster.change({ kind: 'create', channel: 'other' as ChannelName })
-  assertWithin('confirming', timeline.now - seenMs, [LEASE_MS, LEASE_MS + 1_000])
+  assertWithin('confirming', timeline.now - seenMs, [MANDATE_MS, MANDATE_MS + 1_000])
 })
 
 test('the election of another stream delays no failover', async () => {

@@ -12,7 +12,7 @@ import type { TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 import { Timeline } from '@tsq/testing/simulation'
 
-import { LEASE_MS } from '../faults/documented.ts'
+import { MANDATE_MS } from '../faults/documented.ts'
 import { type ClientContext, TOPIC } from './clients.ts'
 import { History } from './history.ts'
 import { type Flags, SimulatedNode } from './node.ts'
@@ -113,7 +113,7 @@ export class SimulatedCluster implements ClientContext {
     if (this.#claimantOf(shard) === node.name) return false
     // A fenced leader gets no more acknowledgements, so it cannot go on for longer than one lease.
     if (!seen.fenced.has(term)) seen.fenced.set(term, this.timeline.now)
-    return this.timeline.now - seen.fenced.get(term)! >= LEASE_MS
+    return this.timeline.now - seen.fenced.get(term)! >= MANDATE_MS
   }
 
   #claimantOf(shard: number): string | undefined {

@@ -1,5 +1,5 @@
 import type { StreamView } from '../../../replication/stream/replica-streams.ts'
-import { LEASE_MS, MAX_GAP_MS } from '../times.ts'
+import { MANDATE_MS, MAX_GAP_MS } from '../times.ts'
 
 /** What this node has seen of one shard's stream. The durations end when the latest poll was sent, so they do not grow without polls. */
 export class StreamWatch {
@@ -76,8 +76,8 @@ export class StreamWatch {
     return this.sentMs - this.#steadySinceMs
   }
 
-  /** When the lease from the last record in {@link view} has certainly ended. */
-  get leaseEndMs(): number {
-    return this.#seenMs + LEASE_MS
+  /** When the mandate from the last record in {@link view} has certainly ended. */
+  get mandateEndMs(): number {
+    return this.#seenMs + MANDATE_MS
   }
 }

@@ -13,7 +13,7 @@ import { PROBE_MS, STALE_MS, STANDBY_AWAY_MS, STEADY_MS } from '../times.ts'
 /** Where to claim a shard. */
 export interface Vacancy extends Take {
   /** Until then its former leader may deliver. */
-  readonly leaseEndMs: number
+  readonly mandateEndMs: number
 }
 
 export interface VacanciesHost {
@@ -150,7 +150,7 @@ export class Vacancies {
     this.#host.startClaim(shard, async () => {
       const key = view?.key ?? Math.floor(broker.random() * 2 ** 48).toString(16)
       if (view === undefined) await replicaStreams.create(String(shard), broker.nodeId, key)
-      return { key, last: 0, term: 0, leaseEndMs: -Infinity }
+      return { key, last: 0, term: 0, mandateEndMs: -Infinity }
     })
   }
 
@@ -230,10 +230,10 @@ export class Vacancies {
       reachableMs: watch.sentMs - this.#peers.returnedMs,
     })
     if (!isDue) return
-    const leaseEndMs = isReleased ? -Infinity : watch.leaseEndMs
+    const mandateEndMs = isReleased ? -Infinity : watch.mandateEndMs
     const { term, writer } = former
     const { history } = former.ownerRecord
-    const vacancy = { key, last, term, writer, history, leaseEndMs }
+    const vacancy = { key, last, term, writer, history, mandateEndMs }
     const { watched } = this.#context.table.of(shard)
     const isWithdrawable = watched !== undefined && !this.#isAnnounced(shard)
     const withdrawal = isWithdrawable ? (watched.withdrawal ??= new AbortController()) : undefined
