@@ -76,9 +76,9 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
   ),
   missing(
     'accepts publishes while the catalog is unavailable',
-    'broker/dist/src/broker.js',
-    'const cause = this.replicator',
-    'return undefined; const cause = this.replicator',
+    'broker/dist/src/topic/replicated-topics.js',
+    'const cause = this.#broker.replicator',
+    'return undefined; const cause = this.#broker.replicator',
   ),
   missing(
     'keeps settings that were changed while NATS was down',

@@ -10,7 +10,6 @@ import { type Clock, GuardedClock } from './time/clock.ts'
 import { Compactor } from './compaction/compactor.ts'
 import { DiskPressure } from './compaction/disk-pressure.ts'
 import { DiskReserve, FOR_DEAD_LETTERS } from './compaction/disk-reserve.ts'
-import { ClosedTopic } from './topic/closed-topic.ts'
 import type { Replicator } from './log/replicator.ts'
 import type { ChannelLimits } from './channel/host.ts'
 import type { HoldingSender, LeaseRoute } from './channel/consumers/lease-route.ts'
@@ -19,6 +18,8 @@ import { INDEX_SHARE } from './channel/order/index-memory.ts'
 import { MAX_HELD } from './channel/order/indexer.ts'
 import { recoverDeadLetters } from './dead/recovery.ts'
 import { passDeadLimits, sourceOfDeadLetters } from './topic/dead-letter-source.ts'
+import type { CatalogHooks, TopicWatcher } from './topic/observers.ts'
+import { ReplicatedTopics } from './topic/replicated-topics.ts'
 import { Topic, type TopicHost } from './topic/topic.ts'
 import type { TopicPart } from './topic/part.ts'
 import { logUnsaved, lostChangesOf } from './topic/unsaved-at-close.ts'
@@ -59,34 +60,6 @@ interface Mount {
   close(): Promise<void>
 }
 
-/** Applies the cluster's catalog to logs before they are served. */
-export interface CatalogHooks {
-  /** Whether the topic exists in the cluster. */
-  has(name: TopicName): boolean
-  topicCreated(topic: Topic): void
-  /** The topic has been read from disk. It may be deleted in this call. */
-  topicOpened(topic: Topic): void
-  /**
-   * Applies the catalog to an adopted log that has been read from disk. If it returns `deleted`,
-   * the log's host must delete it.
-   *
-   * @param hasFollowed whether the node that wrote the log applied the catalog.
-   */
-  catchUp(part: TopicPart, hasFollowed: boolean): 'deleted' | undefined
-  /** Why a topic that has the setting `partitions` but no router must not store publishes itself. */
-  refusalOf(topic: Topic): string | undefined
-}
-
-/** Observes topics and channels that are created or deleted after startup. */
-export interface TopicWatcher {
-  /** For an unlisted topic it is called again when that is listed. */
-  topicCreated(topic: Topic): void
-  /** The channels of the topic are deleted with it and not reported one by one. */
-  topicDeleted(topic: Topic): void
-  channelCreated(topic: Topic, channel: Channel): void
-  channelDeleted(topic: Topic, channel: Channel): void
-}
-
 /**
  * Owns all topics and their shared resources: memory, files, timers and the turn. The file system, clock and randomness
  * are injected, so a broker runs in a daemon, embedded in a program or in a test.
@@ -108,6 +81,7 @@ export class Broker implements TopicHost {
   readonly nodeId: number
   readonly logger: Logger
   readonly replicator: Replicator | undefined
+  readonly replicated: ReplicatedTopics
   /** The logs served in addition to the node's own topics: one entry per adopted node and per shard. */
   readonly mounts = new Set<Mount>()
   watcher: TopicWatcher | undefined
@@ -122,8 +96,6 @@ export class Broker implements TopicHost {
   readonly #sorted: Topic[] = []
   readonly #byTopic = new Map<Topic, TopicFolder>()
   readonly #newTopicChannels: readonly ChannelName[]
-  /** The folders of replicated topics that are currently closed. */
-  readonly #closed = new Map<TopicName, TopicFolder>()
   readonly #uncleanStops: number
   #nextDefectMs = 0
   #hasDataPathMoved = false
@@ -139,7 +111,7 @@ export class Broker implements TopicHost {
    * Opens the data at `options.dataPath`, which the caller has locked.
    *
    * @param context the injected dependencies. `random` returns numbers in [0, 1). With a `replicator`, replicated topics stay
-   * closed until {@link openReplicated}. Brokers in one process can share a `pool`.
+   * closed until `replicated.open()`. Brokers in one process can share a `pool`.
    * @throws file system errors.
    * @throws {SettingsError} if `options.topics` is invalid.
    * @throws {NewerFormat} if the data was written in a format that this version would misread.
@@ -229,12 +201,19 @@ export class Broker implements TopicHost {
     this.#uncleanStops = this.#folders.begin((label) => replicator?.keepsRunLabel?.(label) === true)
     if (this.#uncleanStops > 0) this.logger.warn('unclean shutdown detected on this data path')
     this.#watchDisk(options.dataPath)
+    this.replicated = new ReplicatedTopics(this, this.#folders, {
+      folders: this.#byTopic,
+      open: (folder) => this.#open(folder, this.#uncleanStops),
+      recover: () => this.#recoverDeadLetters(),
+      forget: (topic) => this.#forget(topic),
+      close: (topic) => this.#close(topic),
+    })
     const damaged = (text: string): void => this.logger.error(text)
     for (const folder of this.#folders.open(damaged)) {
-      if (replicator?.isReplicated(folder.name) === true) this.#closed.set(folder.name, folder)
+      if (replicator?.isReplicated(folder.name) === true) this.replicated.addClosed(folder)
       else this.#open(folder, this.#uncleanStops)
     }
-    if (this.#uncleanStops > 0) this.#recoverDeadLetters()
+    this.#recoverDeadLetters()
     this.reserve.start()
   }
 
@@ -416,71 +395,10 @@ export class Broker implements TopicHost {
     return this.logContext.retryQueue.errorOf(removalOf(name))
   }
 
-  // ---- Replicated topics ----------------------------------------------------------------------------------------
-
-  /** The highest epoch given to a topic so far. */
-  get lastEpoch(): number {
-    return this.#folders.lastEpoch
-  }
-
-  /** The number of closed replicated topics. */
-  get closedCount(): number {
-    return this.#closed.size
-  }
-
-  *closedTopics(): Iterable<ClosedTopic> {
-    for (const folder of this.#closed.values()) yield new ClosedTopic(folder, this)
-  }
-
-  /**
-   * Labels this run on disk. Every version of nsqd overwrites the label before it accepts a publish, so a label that is found after
-   * a crash proves that no other kind of run came in between.
-   *
-   * @throws file system errors.
-   */
-  labelRun(label: string): void {
-    this.#folders.setLabel(label)
-  }
-
-  /** The label of this run, or the one it kept from a crashed run; empty if there is none. */
-  get runLabel(): string {
-    return this.#folders.label
-  }
-
-  /**
-   * Opens the replicated topics.
-   *
-   * @param renews whether they get new epochs, because another log may use their message ids.
-   * @throws file system errors. Topics that have not been opened by then stay closed.
-   */
-  openReplicated(renews = false): void {
-    for (const closed of this.#closed.values()) {
-      const topic = this.#open(renews ? this.#folders.renew(closed) : closed, this.#uncleanStops)
-      this.#closed.delete(closed.name)
-      this.watcher?.topicCreated(topic)
-    }
-    if (this.#uncleanStops > 0) this.#recoverDeadLetters()
-    for (const topic of this.list()) if (topic.isReplicated) this.catalog?.topicOpened(topic)
-  }
-
   #recoverDeadLetters(): void {
+    if (this.#uncleanStops === 0) return
     const parts = this.#sorted.map(({ own }) => own)
     recoverDeadLetters(parts, this.logContext.options.ackAfter)
-  }
-
-  /** Persists and closes the replicated topics. Pending publishes are resolved and subscribers are disconnected. */
-  async closeReplicated(): Promise<void> {
-    const replicated = [...this.#byTopic].filter(([topic]) => topic.isReplicated)
-    for (const [topic, folder] of replicated) {
-      this.#closed.set(topic.name, folder)
-      this.#forget(topic)
-      topic.own.disconnect()
-    }
-    await Promise.all(replicated.map(([topic]) => this.#close(topic)))
-    for (const [topic] of replicated) {
-      topic.exit()
-      this.watcher?.topicDeleted(topic)
-    }
   }
 
   #forget(topic: Topic): void {
@@ -491,16 +409,6 @@ export class Broker implements TopicHost {
   }
 
   // ---- Callbacks from topics ------------------------------------------------------------------------------------
-
-  get isAwaitingReplication(): boolean {
-    return this.replicator?.closedBecause !== undefined
-  }
-
-  refusalOf(topic: Topic): string | undefined {
-    if (this.catalog !== undefined) return this.catalog.refusalOf(topic)
-    const cause = this.replicator ? 'has not reached NATS yet' : 'runs without --replicate-to'
-    return `topic ${topic.name} is partitioned, and this nsqd ${cause}: it cannot keep order and deduplication`
-  }
 
   topicListed(topic: Topic): void {
     this.watcher?.topicCreated(topic)
@@ -603,7 +511,7 @@ export class Broker implements TopicHost {
     this.lostChanges = unsaved.flatMap(lostChangesOf)
     if (unsaved.length > 0) return
     // Topics that never opened have not recovered from the last crash yet.
-    if (this.#closed.size > 0 && this.#uncleanStops > 0) return
+    if (this.replicated.closedCount > 0 && this.#uncleanStops > 0) return
     try {
       this.#folders.end()
     } catch (error) {

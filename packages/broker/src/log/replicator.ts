@@ -10,7 +10,7 @@ export interface Replicator {
   /** Why replicated topics are closed; undefined while they are open. */
   readonly closedBecause: string | undefined
   isReplicated(name: TopicName): boolean
-  /** Whether the label of a crashed run (`Broker.labelRun`) also describes this run. If not, it is removed. */
+  /** Whether the label of a crashed run (`Broker.replicated.labelRun`) also describes this run. If not, it is removed. */
   keepsRunLabel?(label: string): boolean
   /**
    * The epoch for a new topic, larger than `last`. Together with the node id it makes message ids unique, even if this disk is lost.

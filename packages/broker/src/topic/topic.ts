@@ -25,10 +25,14 @@ export interface TopicHost extends PartHost {
   settingsChanged(topic: Topic): void
   channelCreated(topic: Topic, channel: Channel): void
   channelDeleted(topic: Topic, channel: Channel): void
-  /** Why the topic refuses publishes now; undefined if it accepts them. See `CatalogHooks`. */
-  refusalOf(topic: Topic): string | undefined
+  readonly replicated: ReplicationState
+}
+
+export interface ReplicationState {
   /** Whether the node is configured to replicate, but has not opened its replicated topics yet. */
-  readonly isAwaitingReplication: boolean
+  readonly areClosed: boolean
+  /** Why a partitioned topic without a router refuses publishes; undefined if it accepts them. */
+  refusalOf(topic: Topic): string | undefined
 }
 
 /**
@@ -134,7 +138,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
    */
   openPublisher(): Publisher {
     if (this.router !== undefined) return this.router.openPublisher()
-    const refusal = this.settings.isPartitioned ? this.#host.refusalOf(this) : undefined
+    const refusal = this.settings.isPartitioned ? this.#host.replicated.refusalOf(this) : undefined
     if (refusal !== undefined) throw new PublishFailure('replication', refusal)
     return this
   }
@@ -147,7 +151,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
   refusalOfChannel(name: ChannelName): string | undefined {
     if (this.router !== undefined || !this.settings.isPartitioned) return undefined
     if (this.channels.has(name) || isEphemeralName(name)) return undefined
-    return this.#host.isAwaitingReplication ? this.#host.refusalOf(this) : undefined
+    return this.#host.replicated.areClosed ? this.#host.replicated.refusalOf(this) : undefined
   }
 
   get isStale(): boolean {

@@ -33,7 +33,7 @@ function replicatedChannel(deferred = DEFERRED) {
   }
 
   const broker = new MemoryBroker({}, undefined, undefined, recording)
-  broker.openReplicated()
+  broker.replicated.open()
   const consumer = broker.consume('c', { readyCount: 1 })
   broker.pub('in flight', 'waiting')
   consumer.setReady(0)

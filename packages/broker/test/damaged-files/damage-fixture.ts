@@ -66,7 +66,7 @@ export class DamageFixture {
     this.#batches = batches
     this.#finished = new Set(received.slice(0, FINISHED).map(({ body }) => body))
     this.#wallMs = broker.clock.wallMs()
-    this.#lastEpoch = broker.lastEpoch
+    this.#lastEpoch = broker.replicated.lastEpoch
   }
 
   content(file: string): Buffer {

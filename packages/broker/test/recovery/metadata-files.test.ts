@@ -122,7 +122,10 @@ test('a flipped bit in topic.json or .epoch is either logged or harmless', () =>
       const read = decodeState(damaged.readWhole(STATE))
       if (read !== undefined) assert.deepEqual(read, state, `byte ${at}`)
       const broker = new ManualBroker(damaged)
-      assert.ok(broker.topic('new').own.epoch > previous.lastEpoch, `byte ${at} of ${file}`)
+      assert.ok(
+        broker.topic('new').own.epoch > previous.replicated.lastEpoch,
+        `byte ${at} of ${file}`,
+      )
     }
   }
 })

@@ -221,10 +221,10 @@ test('a shutdown does not rewrite the files of idle topics', async () => {
 
 test('a reopened replicated topic writes its files without reading them first', async (t) => {
   const broker = new MemoryBroker({}, undefined, undefined, replicator)
-  broker.openReplicated()
+  broker.replicated.open()
   broker.channel('t', 'c')
-  await broker.closeReplicated()
-  broker.openReplicated()
+  await broker.replicated.close()
+  broker.replicated.open()
   const { mock } = t.mock.method(broker.files, 'readWhole')
   broker.t.own.saver.saveChannel(broker.channel('t', 'c').own)
   assert.equal(mock.callCount(), 0)

@@ -11,7 +11,7 @@ export function lostPartitions({ name, settings }: Topic): string {
 /** Undefined unless the topic's partitions are missing on this node. */
 export function missingPartitions(broker: Broker, topic: Topic): string | undefined {
   if (topic.router !== undefined || !topic.settings.isPartitioned) return undefined
-  const refusal = broker.refusalOf(topic)
+  const refusal = broker.replicated.refusalOf(topic)
   return refusal === undefined
     ? `topic ${topic.name} was deleted in the cluster: this node stores new messages itself, and order and deduplication hold only here`
     : `publishes are refused: ${refusal}`

@@ -43,7 +43,7 @@ export class ReplicatedBroker implements Replicator {
     files.makeFolder('/data')
     files.syncFolder('/')
     this.broker = new MemoryBroker(options, files, undefined, this)
-    this.broker.openReplicated()
+    this.broker.replicated.open()
   }
 
   isReplicated(): boolean {

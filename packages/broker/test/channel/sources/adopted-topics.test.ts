@@ -380,21 +380,21 @@ void suite('an adopted backlog', () => {
   void test('survives the loss of the local topics, and is served alongside their replacements', async () => {
     const { dead } = twoNodes(0, 2)
     const own = new MemoryBroker({}, undefined, undefined, replicator)
-    own.openReplicated()
+    own.replicated.open()
     const adopted = adopt(own, dead)
     own.pub('lost')
     const consumer = own.consume()
     own.run()
     assert.equal(consumer.take().length, 3)
     const working = setInterval(() => own.run(), 1)
-    const closing = own.closeReplicated()
+    const closing = own.replicated.close()
     consumer.leave()
     await closing
     clearInterval(working)
-    for (const topic of own.closedTopics()) {
+    for (const topic of own.replicated.closedTopics()) {
       for (const name of topic.checkpoints.keys()) topic.settleChannel(name, topic.end())
     }
-    own.openReplicated(true)
+    own.replicated.open(true)
     own.advance(1_000)
     assert.equal(adopted.unsettled, 2)
     const next = own.consume()

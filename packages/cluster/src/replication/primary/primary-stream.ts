@@ -113,7 +113,7 @@ export class PrimaryStream implements Replicator {
   }
 
   #isContinuous(streamName: string): boolean {
-    return this.#broker.runLabel === this.#runLabel(streamName)
+    return this.#broker.replicated.runLabel === this.#runLabel(streamName)
   }
 
   // ---- Called by adoptions and shards ---------------------------------------------------------------------------
@@ -332,7 +332,7 @@ export class PrimaryStream implements Replicator {
       )
     } else {
       const wasSelected = topicFilter(patterns ?? this.#patterns)
-      for (const topic of this.#broker.closedTopics()) {
+      for (const topic of this.#broker.replicated.closedTopics()) {
         if (wasSelected(topic.folder.name))
           discardCovered(topic, coverage, this.#isContinuous(streamName))
       }
@@ -355,7 +355,7 @@ export class PrimaryStream implements Replicator {
     const isReselected = (saved.patterns ?? this.#patterns) !== this.#patterns
     const at = isReselected ? last + 1 : owner.ownerRecord.reselectedAt?.[saved.streamName]
     this.#reselectedAt = at === undefined ? undefined : { [saved.streamName]: at }
-    this.#epochs = new Epochs(this.#broker.lastEpoch, 0, () => this.#writeOwnerRecord())
+    this.#epochs = new Epochs(this.#broker.replicated.lastEpoch, 0, () => this.#writeOwnerRecord())
     const ownerRecord = this.#primaryOwnerRecord()
     const request = { streamName: saved.streamName, last, term: owner.term + 1 }
     const claim = await claimStream(this.#context, request, ownerRecord, this.#signal)
@@ -376,7 +376,7 @@ export class PrimaryStream implements Replicator {
         clear: () => {
           throw new Diverged('it was compacted after these files were written')
         },
-        end: (tail) => check.checkTopics(tail, this.#broker.closedTopics()),
+        end: (tail) => check.checkTopics(tail, this.#broker.replicated.closedTopics()),
       }
       // On a full disk the records are compared in memory. Usually the logs have all of them.
       const prefix = path.join(this.#node.dataPath, 'topics', CREATING_PREFIX)
@@ -416,8 +416,10 @@ export class PrimaryStream implements Replicator {
     const { nodeId } = this.#node
     const inheritedStates = (await allOwners(replicaStreams)).map(({ ownerRecord }) => ownerRecord)
     this.#inherited = mergeInheritedStates(this.#inherited, ...inheritedStates)
-    const used = Math.max(this.#broker.lastEpoch, this.#inherited.epochs[nodeId] ?? 0)
-    this.#epochs = new Epochs(used, this.#broker.closedCount, () => this.#writeOwnerRecord())
+    const used = Math.max(this.#broker.replicated.lastEpoch, this.#inherited.epochs[nodeId] ?? 0)
+    this.#epochs = new Epochs(used, this.#broker.replicated.closedCount, () =>
+      this.#writeOwnerRecord(),
+    )
     this.#key = randomBytes(8).toString('hex')
     const name = `${nodeId}_${randomName()}`
     await replicaStreams.create(name, nodeId, this.#key)
@@ -459,7 +461,7 @@ export class PrimaryStream implements Replicator {
     try {
       this.closedBecause = undefined
       if (isOpen && before !== undefined) term.inherit(before)
-      else this.#broker.openReplicated(renews)
+      else this.#broker.replicated.open(renews)
       const source = new BrokerSource(() => this.#broker.list().map(({ own }) => own))
       term.begin(streamIndex, source, {
         key: this.#key,
@@ -471,7 +473,7 @@ export class PrimaryStream implements Replicator {
       term.savePositionIn(path.dirname(this.#file), term.name)
     } catch (error) {
       this.closedBecause = (error as Error).message
-      await this.#broker.closeReplicated()
+      await this.#broker.replicated.close()
       term.close()
       throw error
     }
@@ -486,7 +488,7 @@ export class PrimaryStream implements Replicator {
   /** A resumed stream can do without the label on a full disk: the next start then only discards less. */
   #labelRun({ name, writer }: StreamTerm): void {
     try {
-      this.#broker.labelRun(this.#runLabel(name))
+      this.#broker.replicated.labelRun(this.#runLabel(name))
     } catch (error) {
       if (writer.term === 1 || !isFull(error as Error)) throw error
     }
@@ -505,7 +507,7 @@ export class PrimaryStream implements Replicator {
     this.closedBecause = 'this node is starting a new replica stream'
     const lost = { streamName: this.#term!.name, coverage: this.#term!.coverage() }
     await this.#retryLogged(async () => {
-      await this.#broker.closeReplicated()
+      await this.#broker.replicated.close()
       await this.#leave(lost)
     })
   }

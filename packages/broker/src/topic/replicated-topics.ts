@@ -1,0 +1,120 @@
+import type { TopicName } from '@tsq/protocol'
+
+import type { TopicFolder } from '../storage/topic-folder.ts'
+import type { TopicFolders } from '../storage/topic-folders.ts'
+import { ClosedTopic } from './closed-topic.ts'
+import type { CatalogHooks, TopicWatcher } from './observers.ts'
+import type { PartHost } from './part-host.ts'
+import type { ReplicationState, Topic } from './topic.ts'
+
+interface ReplicatingBroker extends PartHost {
+  readonly watcher: TopicWatcher | undefined
+  readonly catalog: CatalogHooks | undefined
+  list(): Topic[]
+}
+
+/** The broker's set of open topics. */
+interface OpenTopics {
+  readonly folders: ReadonlyMap<Topic, TopicFolder>
+  /** @throws file system errors. */
+  open(folder: TopicFolder): Topic
+  /** After a crash, settles the messages whose dead letters had been stored. */
+  recover(): void
+  forget(topic: Topic): void
+  close(topic: Topic): Promise<void>
+}
+
+/**
+ * Opens and closes a broker's replicated topics for the cluster layer. They stay closed until the
+ * node has compared them with their replica, and close again if it loses the replica.
+ */
+export class ReplicatedTopics implements ReplicationState {
+  readonly #broker: ReplicatingBroker
+  readonly #folders: TopicFolders
+  readonly #topics: OpenTopics
+  readonly #closed = new Map<TopicName, TopicFolder>()
+
+  constructor(broker: ReplicatingBroker, folders: TopicFolders, topics: OpenTopics) {
+    this.#broker = broker
+    this.#folders = folders
+    this.#topics = topics
+  }
+
+  /** Adds a topic that the broker has found at its start. */
+  addClosed(folder: TopicFolder): void {
+    this.#closed.set(folder.name, folder)
+  }
+
+  /** The highest epoch given to a topic so far. */
+  get lastEpoch(): number {
+    return this.#folders.lastEpoch
+  }
+
+  /** The number of closed replicated topics. */
+  get closedCount(): number {
+    return this.#closed.size
+  }
+
+  *closedTopics(): Iterable<ClosedTopic> {
+    for (const folder of this.#closed.values()) yield new ClosedTopic(folder, this.#broker)
+  }
+
+  /**
+   * Labels this run on disk. Every version of nsqd overwrites the label before it accepts a publish, so a label that is found after
+   * a crash proves that no other kind of run came in between.
+   *
+   * @throws file system errors.
+   */
+  labelRun(label: string): void {
+    this.#folders.setLabel(label)
+  }
+
+  /** The label of this run, or the one it kept from a crashed run; empty if there is none. */
+  get runLabel(): string {
+    return this.#folders.label
+  }
+
+  /**
+   * Opens the replicated topics.
+   *
+   * @param renews whether they get new epochs, because another log may use their message ids.
+   * @throws file system errors. Topics that have not been opened by then stay closed.
+   */
+  open(renews = false): void {
+    for (const closed of this.#closed.values()) {
+      const topic = this.#topics.open(renews ? this.#folders.renew(closed) : closed)
+      this.#closed.delete(closed.name)
+      this.#broker.watcher?.topicCreated(topic)
+    }
+    this.#topics.recover()
+    for (const topic of this.#broker.list())
+      if (topic.isReplicated) this.#broker.catalog?.topicOpened(topic)
+  }
+
+  /** Persists and closes the replicated topics. Pending publishes are resolved and subscribers are disconnected. */
+  async close(): Promise<void> {
+    const replicated = [...this.#topics.folders].filter(([topic]) => topic.isReplicated)
+    for (const [topic, folder] of replicated) {
+      this.#closed.set(topic.name, folder)
+      this.#topics.forget(topic)
+      topic.own.disconnect()
+    }
+    await Promise.all(replicated.map(([topic]) => this.#topics.close(topic)))
+    for (const [topic] of replicated) {
+      topic.exit()
+      this.#broker.watcher?.topicDeleted(topic)
+    }
+  }
+
+  get areClosed(): boolean {
+    return this.#broker.replicator?.closedBecause !== undefined
+  }
+
+  refusalOf(topic: Topic): string | undefined {
+    if (this.#broker.catalog !== undefined) return this.#broker.catalog.refusalOf(topic)
+    const cause = this.#broker.replicator
+      ? 'has not reached NATS yet'
+      : 'runs without --replicate-to'
+    return `topic ${topic.name} is partitioned, and this nsqd ${cause}: it cannot keep order and deduplication`
+  }
+}
