@@ -2,6 +2,7 @@
 
 import { type ChannelName, isEphemeralName, MAX_ATTEMPTS } from '@tsq/protocol'
 
+import { assert } from '../base/assert.ts'
 import type { Quota } from './rate/rate.ts'
 import { Screening } from './delivery/screening.ts'
 import { type LogOwner, NoChannel } from './log-owner.ts'
@@ -423,10 +424,25 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     return { ...state, index: this.scheduler?.index, log, releasedSequence }
   }
 
-  /** Frees memory allocated for a burst. */
-  trim(): void {
+  /**
+   * Called after each checkpoint, which is often enough and off the hot path. Frees the memory of a
+   * burst, and checks the invariants. A violation is only reported, so that saving goes on.
+   */
+  afterSave(): void {
     this.#window.trim()
     this.scheduler?.trim()
+    try {
+      this.#checkInvariants()
+    } catch (error) {
+      this.#shared.onDefect(error)
+    }
+  }
+
+  #checkInvariants(): void {
+    const { floor, cursor, held } = this.#window
+    assert(floor <= cursor, 'the window lies behind the cursor')
+    assert(held.next(cursor) === Infinity, 'the cursor has passed each message that it holds')
+    this.#messages.checkCounts()
   }
 
   get inFlightCount(): number {

@@ -1,5 +1,6 @@
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
+import type { OnDefect } from '../base/assert.ts'
 import type { Alarms } from '../time/alarms.ts'
 import type { Clock } from '../time/clock.ts'
 import type { Turn } from '../time/turn.ts'
@@ -61,6 +62,7 @@ export interface ChannelContext {
   readonly random: () => number
   readonly alarms: Alarms
   readonly turn: Turn
+  readonly onDefect: OnDefect
   readonly limits: ChannelLimits
 }
 

@@ -56,7 +56,7 @@ export interface CheckpointedChannel extends ObservedChannel {
   readonly isPaused: boolean
   readonly saves: SaveState
   readonly checkpoints: Omit<Checkpoints, 'restore'>
-  trim(): void
+  afterSave(): void
 }
 
 /** Finds the messages that a channel still needs, and tells it which ones are gone. */

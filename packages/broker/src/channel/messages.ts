@@ -370,6 +370,20 @@ export class Messages {
 
   // ---- All messages ---------------------------------------------------------------------------------------------
 
+  /** Checks the counts of the invariants above against each other. It reads no single message. */
+  checkCounts(): void {
+    const withCells = this.#inState.reduce((sum, count) => sum + count)
+    assert(withCells === this.#window.unsettled, 'each message with cells is counted in one state')
+    const { delayed, retried } = this.#held
+    assert(this.countOf(HELD) === delayed.count + retried.count, 'each held message is listed once')
+    let owned = 0
+    for (const owner of this.#owners.values()) {
+      owned += owner.inFlight - (this.leases?.linkedTo(owner)?.count ?? 0)
+    }
+    const leased = this.leases?.count ?? 0
+    assert(owned + leased === this.inFlightCount, 'each message in flight counts towards one owner')
+  }
+
   /** Forgets all messages without counting them, and puts the cursor at `sequence`. */
   reset(sequence: number): void {
     this.#window.reset(sequence)

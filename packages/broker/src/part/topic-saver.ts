@@ -256,7 +256,7 @@ export class TopicSaver {
     }
     const isQuotaUsed = channel.quota?.isUnsaved === true
     if (isQuotaUsed || (this.#hasUnlistedChannel && !mustBeDurable)) this.saveState()
-    channel.trim()
+    channel.afterSave()
   }
 
   /**

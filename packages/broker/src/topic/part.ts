@@ -300,7 +300,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
 
   #makeChannel(name: ChannelName, from: number): ChannelLog {
     const { clock, random, alarms, turn, channelLimits } = this.#host
-    const context = { clock, random, alarms, turn, limits: channelLimits }
+    const onDefect = (error: unknown): void => this.#host.onDefect(error)
+    const context = { clock, random, alarms, turn, onDefect, limits: channelLimits }
     const channel = new ChannelLog(name, this, context, Math.max(from, this.log.firstSequence))
     this.#owner?.openChannel(channel, context)
     this.#applyChannelSettings(channel)
