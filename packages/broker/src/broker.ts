@@ -314,7 +314,7 @@ export class Broker implements TopicHost {
   }
 
   deadTopic(name: TopicName): TopicPart {
-    // Its files must not take the last blocks, which compaction needs.
+    // A new topic's files must not take the last blocks, which compaction needs.
     if (!this.#topics.has(name)) this.reserve.admit(0, FOR_DEAD_LETTERS)
     return this.internalTopic(name).own
   }
@@ -519,7 +519,7 @@ export class Broker implements TopicHost {
     }
   }
 
-  /** A few at a time, since each may wait for the disk. */
+  /** Closes topics in small concurrent groups, since each may wait for the disk. */
   async #closeAll(topics: readonly Topic[]): Promise<void> {
     for (let at = 0; at < topics.length; at += CLOSED_AT_ONCE) {
       const some = topics.slice(at, at + CLOSED_AT_ONCE)

@@ -33,11 +33,17 @@ export interface ChannelHost<C> {
   readonly name: TopicName
   readonly log: TopicLog
   readonly moves: Moves
-  /** The possible prefixes of its message ids, starting with the prefix of new messages. Fixed once it has a channel. */
+  /**
+   * The possible prefixes of its message ids, starting with the prefix of new messages. Fixed once
+   * it has a channel.
+   */
   readonly idPrefixes: readonly number[]
   /** Messages below this sequence number may be delivered. It stands still during a topic's pause. */
   readonly releasedSequence: number
-  /** Whether it may take long until {@link releasedSequence} moves: the topic is paused or its fanout is suspended. */
+  /**
+   * Whether it may take long until {@link releasedSequence} moves: the topic is paused or its
+   * fanout is suspended.
+   */
   readonly isWithholding: boolean
   /** Whether subscribers are being disconnected by a shutdown. */
   readonly isStopping: boolean

@@ -1,4 +1,4 @@
-// What the checkpointer, compaction and admin operations may do with a channel. Sessions have `ConsumerChannel`.
+// What the checkpointer, compaction and admin operations may do with a `ChannelLog`.
 
 import type { ChannelName } from '@tsq/protocol'
 
@@ -23,10 +23,10 @@ export interface ChannelView {
   readonly redelivery: Redelivery
   readonly deferral: Pick<Deferral, 'ahead' | 'absorbedSequence' | 'scannedBelow'>
   readonly held: Pick<HeldMessages, 'oldest' | 'oldestUndelivered'>
-  /** Undefined without `order_by` and `fair_by`. */
+  /** The key index; undefined without `order_by`, `fair_by` and `priorities`. */
   readonly index: KeyIndex | undefined
   readonly log: TopicLog
-  /** Messages below may be delivered. */
+  /** Messages below this sequence number may be delivered. */
   readonly releasedSequence: number
   readonly dueTimes: Pick<DueTimes, 'offsetMs'>
   readonly times: Pick<ChannelTimes, 'searchDueTimes'>
@@ -37,7 +37,7 @@ export interface ChannelView {
   }
 }
 
-/** What all of them may read. */
+/** What the checkpointer, compaction and admin operations may all read. */
 export interface ObservedChannel {
   readonly name: ChannelName
   readonly isEphemeral: boolean

@@ -70,7 +70,7 @@ export interface RunWatcher {
  */
 export class Messages {
   /**
-   * Is told when messages are settled or leave flight; undefined without `order_by` and `fair_by`.
+   * The key scheduler, if there is one. It is told when messages are settled or leave flight.
    */
   order: Order | undefined
   /** Measures the backlog in bytes; undefined unless `max_depth` is a size. */

@@ -31,7 +31,10 @@ export class Wakeups {
     this.#schedule()
   }
 
-  /** The cursor has skipped as many messages as a turn allows. It stays where it is until the next one. */
+  /**
+   * The cursor has skipped as many messages as a turn allows. It stays where it is until the next
+   * one.
+   */
   yieldCursor(): void {
     this.#hasCursorYielded = true
     this.#schedule()
@@ -64,7 +67,10 @@ export class Wakeups {
     this.#hasCursorYielded = false
   }
 
-  /** The log has finished a read, or may retry one. It does not say which, so every reader looks again. */
+  /**
+   * The log has finished a read, or may retry one. It does not say which, so every reader looks
+   * again.
+   */
   onDiskRead(): void {
     this.#diskReaders = 0
     this.#schedule()

@@ -80,7 +80,7 @@ export class AdoptedTopics extends MountedDataPath {
     return this.own.deadTopic(name)
   }
 
-  /** There may be thousands. */
+  /** Opens the topics one step at a time, since there may be thousands. */
   *#openAll(): Steps<void> {
     for (const [name, folder] of this.folders) {
       const serve = (): void => this.#serve(folder)

@@ -31,7 +31,7 @@ export interface ShardTopicsOptions {
   readonly files: LogFiles
   readonly replicator: Replicator
   readonly leadership: Leadership
-  /** Asks the catalog. */
+  /** Whether the catalog lists the topic as partitioned. */
   readonly isPartitioned: (name: TopicName) => boolean
   /** The version of a topic's entry in the catalog; 0 if there is none. */
   readonly catalogVersionOf: (name: TopicName) => number
@@ -77,7 +77,7 @@ export class ShardTopics extends MountedDataPath {
       const isRenewed = prefix !== undefined
       if (isRenewed) folder.writeState({ ...state, idPrefixes: [prefix, ...state.idPrefixes] })
       const part = this.openPart(folder)
-      // The stream gets it before any message.
+      // Save the new prefix now, so that the stream has it before any message that uses it.
       if (isRenewed) part.saver.saveState()
       yield
       yield* part.intake.restoreIds(part.settings.forTopic(), preparedIds?.get(part.epoch))
@@ -144,7 +144,7 @@ export class ShardTopics extends MountedDataPath {
     try {
       if (part === undefined) {
         part = this.create(name, deadLetterIdPrefix(idPrefix))
-        // So that no earlier deletion or empty applies to it.
+        // Start at the current version, so that no earlier deletion or empty applies to the new log.
         part.setCatalogVersion(this.#catalogVersionOf(name))
       }
     } catch (error) {

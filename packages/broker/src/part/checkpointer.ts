@@ -38,7 +38,7 @@ const DELAY_MS_PER_STEP = 4
  * short time slices, so that deliveries never wait long. A channel with many unsettled messages skips
  * rounds, and a channel that does not change costs nothing.
  *
- * A checkpoint may have to pause until the successors of moved messages are synced (`topic/moves.ts`).
+ * A checkpoint may have to pause until the successors of moved messages are synced (`storage/moves.ts`).
  * The round then goes on with the other channels.
  */
 export class Checkpointer {

@@ -27,7 +27,7 @@ export interface BrokerOptions {
   readonly maxDeferred: number
   /** Publishes to ephemeral topics are refused while they take this much memory together; 0 for no limit. */
   readonly maxEphemeralBytes: number
-  /** Undefined if not set, like the next two. See `settings/time-limits.ts`. */
+  /** Undefined if not set, like the next two. See `values/time-limits.ts`. */
   readonly maxMsgTimeoutMs: number | undefined
   readonly maxReqTimeoutMs: number | undefined
   readonly maxDeferTimeoutMs?: number | undefined

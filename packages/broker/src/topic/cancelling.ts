@@ -96,7 +96,10 @@ function saved(owner: TopicPart, channels: readonly ChannelLog[]): Promise<unkno
   return Promise.all(all)
 }
 
-/** Otherwise the next publish with its id would be discarded as a duplicate. A full disk must not prevent a cancellation. */
+/**
+ * Otherwise the next publish with its id would be discarded as a duplicate. A full disk must not
+ * prevent a cancellation.
+ */
 async function releaseId(owner: TopicPart, sequence: number): Promise<void> {
   try {
     const cancellation = owner.intake.releaseId(sequence)

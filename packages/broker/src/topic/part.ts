@@ -247,7 +247,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     this.leadership?.onStorageFailure()
   }
 
-  /** Resolves once a publisher's marked message is durable. The publisher may then record that it is stored. @throws file system errors. */
+  /**
+   * Resolves once a publisher's marked message is durable. The publisher may then record that it is
+   * stored. @throws file system errors.
+   */
   async syncMarked(publisher: string): Promise<void> {
     const mark = this.marks.all.find((one) => one.publisher === publisher)
     if (mark === undefined) return
@@ -499,7 +502,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   }
 
   /**
-   * The caller must save the checkpoint.
+   * Moves a channel to a position. The caller must save the checkpoint.
    *
    * @param unreadFrom the channel has read no message from here on.
    */
@@ -508,7 +511,8 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     const source = start.sourceChannel && this.channels.get(start.sourceChannel)
     if (!channel.isEphemeral) history.record(source?.admin.history, unreadFrom)
     moveTo(start, this, channel)
-    // Before the checkpoint, so that no crash leaves a replay without the record of its history.
+    // Save the topic's state before the checkpoint, so that no crash leaves a replay without the
+    // record of its history.
     if (history.sequences.nextFrom(channel.usage.floor) < Infinity) this.saver.saveState()
   }
 

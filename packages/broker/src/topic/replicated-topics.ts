@@ -91,7 +91,10 @@ export class ReplicatedTopics implements ReplicationState {
       if (topic.isReplicated) this.#broker.catalog?.topicOpened(topic)
   }
 
-  /** Persists and closes the replicated topics. Pending publishes are resolved and subscribers are disconnected. */
+  /**
+   * Persists and closes the replicated topics. Pending publishes are resolved and subscribers are
+   * disconnected.
+   */
   async close(): Promise<void> {
     const replicated = [...this.#topics.folders].filter(([topic]) => topic.isReplicated)
     for (const [topic, folder] of replicated) {

@@ -69,7 +69,7 @@ export class ConnectionLeases {
   /**
    * Renews the listed leases, and ends the others of the holder's earlier connections.
    *
-   * @param listed all that the holder has, one after another; borrowed for the call.
+   * @param listed all leases that the holder has, one after another; borrowed for the call.
    * @param done called once this and all earlier calls are applied or refused.
    */
   renew(listed: Buffer, done: () => void): void {
@@ -92,7 +92,10 @@ export class ConnectionLeases {
     this.#openRoute()?.close()
   }
 
-  /** The route for a lease that no log here has confirmed. Without one, the sender is told. */
+  /**
+   * Returns the route to other nodes for a lease that no log here has accepted. If the lease cannot
+   * be valid elsewhere or there is no route, it tells the sender instead.
+   */
   #routeFor(lease: string, outcome: Exclude<LeaseOutcome, 'done'>): LeaseRoute | undefined {
     const route = outcome === 'elsewhere' ? this.#openRoute() : undefined
     if (route !== undefined) return route

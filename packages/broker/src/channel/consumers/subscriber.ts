@@ -49,11 +49,17 @@ export interface Subscriber {
   readonly readyCount?: number
   /** Capacity that is set aside for messages on their way from other nodes. */
   reserved?: number
-  /** For a consumer on another node: messages delivered at or after this time may not have reached it. */
+  /**
+   * For a consumer on another node: messages delivered at or after this time may not have reached
+   * it.
+   */
   readonly unconfirmedSinceMs?: number
   /** Whether it is in the channel's list of ready subscribers. Set by the channel. */
   isListed: boolean
-  /** Its remaining capacity: the ready count minus all messages in flight or reserved, or 0 while its socket is full. */
+  /**
+   * Its remaining capacity: the ready count minus all messages in flight or reserved, or 0 while
+   * its socket is full.
+   */
   room(): number
   /** Receives the token of the leases that are delivered next. It is often the same as before. */
   leased?(token: number): void
@@ -67,9 +73,15 @@ export interface Subscriber {
    * subscriber owns them.
    */
   deliver(frames: Uint8Array, count: number, lender: Lender | undefined): void
-  /** Receives one frame in two parts, so that a large body need not be copied. It owns `head`, and borrows `body`. */
+  /**
+   * Receives one frame in two parts, so that a large body need not be copied. It owns `head`, and
+   * borrows `body`.
+   */
   readonly deliverParts?: ((head: Uint8Array, body: Uint8Array, lender: Lender) => void) | undefined
-  /** Tells a holder of a message that was dead-lettered because its worker was lost. The frame is borrowed for the call. */
+  /**
+   * Tells a holder of a message that was dead-lettered because its worker was lost. The frame is
+   * borrowed for the call.
+   */
   readonly reportDead?: ((frame: Buffer) => void) | undefined
   /** Called when the channel is deleted or has hit an internal error. */
   close(): void

@@ -80,7 +80,10 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
   readonly #window: WindowView
   readonly #clock: Clock
   readonly #alarms: Alarms
-  /** For each message without a dead letter yet: sequence number, failure reason, failure time and consumer id. */
+  /**
+   * For each message without a dead letter yet: sequence number, failure reason, failure time and
+   * consumer id.
+   */
   readonly #waiting = new NumberQueue()
   /**
    * For each dead letter that is not acknowledged yet: its sequence number, followed by its
@@ -125,7 +128,10 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     return this.#waiting.length / FIELDS + this.#sent.length / (FIELDS + 1)
   }
 
-  /** Adds a message, whose state must be `DEAD_LETTERING`. @param consumer the subscriber of its last delivery. */
+  /**
+   * Adds a message, whose state must be `DEAD_LETTERING`. @param consumer the subscriber of its
+   * last delivery.
+   */
   add(sequence: number, why: Failure, consumer: Owner | undefined, report?: ErrorText): void {
     if (this.count === 0) this.#consumers.clear()
     this.#errors.set(sequence, report)
@@ -150,7 +156,10 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
     return Float64Array.from({ length: this.unstoredCount }, at).toSorted()
   }
 
-  /** Forgets those of the messages whose dead letters are not written yet, and returns them. The caller must rebuild the index. */
+  /**
+   * Forgets those of the messages whose dead letters are not written yet, and returns them. The
+   * caller must rebuild the index.
+   */
   withdraw(sequences: ReadonlySet<number>): number[] {
     const waiting = this.#waiting
     const withdrawn: number[] = []

@@ -66,7 +66,7 @@ export class Dispatcher {
   /**
    * Dispatches the available messages below `released`.
    *
-   * @param keys undefined without `order_by` and `fair_by`.
+   * @param keys undefined without `order_by`, `fair_by` and `priorities`.
    * @param rate undefined without a rate limit.
    */
   run(

@@ -29,11 +29,17 @@ interface AdministrationContext {
     unstored(): Iterable<number>
     returnUnstored(sequences: ReadonlySet<number>): number
   }
-  /** All messages have been forgotten, including those in flight and on their way to the dead-letter topic. */
+  /**
+   * All messages have been forgotten, including those in flight and on their way to the dead-letter
+   * topic.
+   */
   onEmptied(): void
 }
 
-/** Moves a channel, or removes messages from it, without a consumer's response. The caller saves the result. */
+/**
+ * Moves a channel, or removes messages from it, without a consumer's response. The caller saves the
+ * result.
+ */
 export class Administration {
   /** The end of the log at the last seek. Messages with a lower sequence number are being replayed. */
   replayEnd = 0
@@ -60,7 +66,10 @@ export class Administration {
     this.#state.deferral.scanBelow(end, this.#released)
   }
 
-  /** Whether an existing message is unsettled. Without {@link scanBelow}, a settled deferred one may count too. */
+  /**
+   * Whether an existing message is unsettled. Without {@link scanBelow}, a settled deferred one may
+   * count too.
+   */
   isPending(sequence: number): boolean {
     const { window, deferral } = this.#state
     return (
@@ -91,7 +100,11 @@ export class Administration {
     return this.#context.retries.unstored()
   }
 
-  /** Delivers those of the messages again whose dead letters are still not stored, and returns their number. The caller need not wait for a checkpoint, since the last one lists them as pending too. */
+  /**
+   * Delivers those of the messages again whose dead letters are still not stored, and returns their
+   * number. The caller need not wait for a checkpoint, since the last one lists them as pending
+   * too.
+   */
   returnUnstored(sequences: ReadonlySet<number>): number {
     this.#channel.checkpoints.markChanged()
     return this.#context.retries.returnUnstored(sequences)
@@ -143,7 +156,10 @@ export class Administration {
     messages.replacedRuns.add(run, successor)
   }
 
-  /** Settles messages whose dead letters were stored before a crash. Returns those that were pending. */
+  /**
+   * Settles messages whose dead letters were stored before a crash. Returns those that were
+   * pending.
+   */
   settleDeadLettered(sequences: readonly number[]): readonly number[] {
     return this.#drop(sequences, 'recovered')
   }
@@ -171,7 +187,10 @@ export class Administration {
     return true
   }
 
-  /** Restarts at `sequence`, as if the channel had been created there. Messages in flight are forgotten. */
+  /**
+   * Restarts at `sequence`, as if the channel had been created there. Messages in flight are
+   * forgotten.
+   */
   seek(sequence: number): void {
     const { messages, deferral, wakeups } = this.#state
     this.#resetForSeek()
@@ -198,7 +217,10 @@ export class Administration {
     wakeups.requestTurn()
   }
 
-  /** Empties the channel and increments its epoch, so that a replayed message can be dead-lettered again. */
+  /**
+   * Empties the channel and increments its epoch, so that a replayed message can be dead-lettered
+   * again.
+   */
   #resetForSeek(): void {
     const { log, deferral } = this.#state
     this.empty()

@@ -63,7 +63,10 @@ export class Checkpoints {
     this.#onUnsaved()
   }
 
-  /** Calls back once a checkpoint started after this call is written, or immediately if the channel has no checkpoints. */
+  /**
+   * Calls back once a checkpoint started after this call is written, or immediately if the channel
+   * has no checkpoints.
+   */
   onceSaved(saved: () => void): void {
     const { isExiting, isEphemeral, saves } = this.#channelLog
     if (isExiting || isEphemeral || this.#state.log.isEphemeral) {
@@ -74,7 +77,10 @@ export class Checkpoints {
     this.markChanged()
   }
 
-  /** Like {@link onceSaved}, for an operation that is confirmed to a client. With `--ack-after=fsync` it survives a power cut. */
+  /**
+   * Like {@link onceSaved}, for an operation that is confirmed to a client. With
+   * `--ack-after=fsync` it survives a power cut.
+   */
   onceDurable(saved: () => void): void {
     this.#channelLog.saves.confirmedEnd = this.#state.log.endSequence
     this.onceSaved(saved)
@@ -98,7 +104,10 @@ export class Checkpoints {
     return true
   }
 
-  /** About how many entries a checkpoint has. Messages in flight do not count, since they are mostly consecutive. */
+  /**
+   * About how many entries a checkpoint has. Messages in flight do not count, since they are mostly
+   * consecutive.
+   */
   get listedCount(): number {
     const { window, messages } = this.#state
     const { unsettled, held, droppedAhead, cursor } = window
@@ -173,7 +182,10 @@ function leasedIn(leases: SavedLeases | undefined): SequenceSet {
   return leased
 }
 
-/** Earlier releases did not store the time. The publish time of the newest message is the best substitute. */
+/**
+ * Earlier releases did not store the time. The publish time of the newest message is the best
+ * substitute.
+ */
 function writtenMsOf(saved: SavedChannel, log: TopicLog): number {
   if (saved.writtenMs !== undefined) return saved.writtenMs
   let hasDueTimes = false

@@ -31,7 +31,10 @@ export const MAX_KEYS = 5_000_000
  */
 export const MIN_HELD = 256
 
-/** The work of one turn, in bytes of messages: about 3 ms. It is more than a publisher can add in a turn. */
+/**
+ * The work of one turn, in bytes of messages: about 3 ms. It is more than a publisher can add in a
+ * turn.
+ */
 const BUDGET = 2 * 1024 * 1024
 /** What a message costs apart from its bytes. */
 const OVERHEAD = 192
@@ -69,7 +72,10 @@ export class Indexer {
   readonly #inFlight = new NumberQueue()
   /** The messages with cells that are indexed at their place in the log. */
   readonly #earlier = new SequenceSet()
-  /** Messages with cells that have been held since the rebuild began, and have no entry. Most are delayed publishes that came due. */
+  /**
+   * Messages with cells that have been held since the rebuild began, and have no entry. Most are
+   * delayed publishes that came due.
+   */
   readonly #arrivals = new NumberQueue()
   /** Every message of `Window.held` with a lower sequence number is indexed. */
   #indexedEnd = 0
@@ -159,7 +165,10 @@ export class Indexer {
     if (this.#budget <= 0) this.#state.wakeups.requestTurn()
   }
 
-  /** Indexes the messages behind the cursor. Then moves the cursor towards `released` until `readyKeys` keys are ready. */
+  /**
+   * Indexes the messages behind the cursor. Then moves the cursor towards `released` until
+   * `readyKeys` keys are ready.
+   */
   run(released: number, readyKeys: number): void {
     while (this.#hasCollected && this.#budget > 0) {
       if (this.#state.redelivery.hasRegular) this.#takeRedelivery()

@@ -98,7 +98,10 @@ export class Responses {
     return true
   }
 
-  /** Like {@link finishLease} for up to `max` consecutive messages. Returns how many it has finished. */
+  /**
+   * Like {@link finishLease} for up to `max` consecutive messages. Returns how many it has
+   * finished.
+   */
   finishLeases(first: number, max: number, grant: Grant): number {
     if (this.#channelLog.channel.latency !== undefined) {
       let done = 0

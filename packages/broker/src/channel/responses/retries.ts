@@ -57,7 +57,7 @@ export class Retries<C extends RetryingLog> {
   #invalidCount = 0
   /** Created for the first dead letter. */
   #dead: DeadLetters<C> | undefined
-  /** Defined while some worker is still to be told of one. */
+  /** The dead letters of crashed workers that no other worker has been told of yet. */
   #lost: LostJobs | undefined
 
   constructor(channelLog: C, host: RetryingHost<C>, shared: ChannelContext, state: ChannelState) {
@@ -133,7 +133,7 @@ export class Retries<C extends RetryingLog> {
     }
     if (due <= this.#clock.now()) this.deliverSoon(sequence)
     else this.#messages.defer(sequence, due)
-    // Last, because the mark replaces the owner.
+    // Mark the message last, because the mark overwrites its owner.
     if (isSuspect) this.#window.markSuspect(sequence)
   }
 
@@ -278,7 +278,10 @@ export class Retries<C extends RetryingLog> {
     return this.#dead?.unstored() ?? []
   }
 
-  /** Delivers messages again, with their attempts reset, unless their dead letters are written. Returns how many. */
+  /**
+   * Delivers messages again, with their attempts reset, unless their dead letters are written.
+   * Returns how many.
+   */
   returnUnstored(sequences: ReadonlySet<number>): number {
     const withdrawn = this.#dead?.withdraw(sequences) ?? []
     for (const sequence of withdrawn.toSorted((a, b) => a - b)) {
@@ -295,7 +298,7 @@ export class Retries<C extends RetryingLog> {
     this.#dead?.clear()
   }
 
-  /** The channel is deleted. */
+  /** Called when the channel is deleted. */
   stop(): void {
     this.#dead?.stop()
   }

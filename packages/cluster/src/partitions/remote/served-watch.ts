@@ -50,14 +50,14 @@ export class ServedWatch implements OfferTaker {
   readonly #context: WatchContext
   readonly #node: string
   readonly #id: number
-  /** By their ids on the relay. */
+  /** The relay's consumers, by their ids there. */
   readonly #subscribers = new Map<number, RemoteSubscriber>()
-  /** Undefined once it has ended. */
+  /** The relay's last request; undefined once the watch has ended. */
   #watch: Watch | undefined
   #untilMs = 0
-  /** The channel that it has kept alive, if that is ephemeral. */
+  /** The watched channel. If it is ephemeral, the watch keeps it from being deleted. */
   #kept: { readonly topic: Topic; readonly channel: Channel } | undefined
-  /** The relay learns of changes to an offer by fetching. */
+  /** Whether the relay has an open offer. It needs no other then, since each fetch updates it. */
   #hasOffer = false
 
   constructor(context: WatchContext, node: string, id: number) {
@@ -77,7 +77,7 @@ export class ServedWatch implements OfferTaker {
   renew(watch: Watch): void {
     this.#watch = watch.count > 0 ? watch : undefined
     this.#untilMs = this.#context.broker.clock.now() + EXPIRY_MS
-    // The last one may have been lost.
+    // The last offer may have been lost, so send it again.
     this.#hasOffer = false
     this.update()
     this.offers?.dispatched(0)
@@ -126,7 +126,7 @@ export class ServedWatch implements OfferTaker {
     return Math.floor(this.#context.shards.led.get(shard)?.mandateLeftMs ?? 0)
   }
 
-  /** Durable channels come from the catalog. */
+  /** Creates the watched channel if it is ephemeral. Durable channels come from the catalog. */
   #createEphemeral(topic: Topic, { channel, from }: Watch): Channel | undefined {
     if (!isEphemeralName(channel)) return undefined
     if (from === undefined) return topic.channel(channel)
