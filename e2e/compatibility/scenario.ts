@@ -7,7 +7,8 @@ import path from 'node:path'
 import { Consumer, type Message } from '@tsq/client'
 import { DaemonProcess, until } from '@tsq/testing'
 
-export const FIXTURES = path.resolve(import.meta.dirname, '../../compatibility/fixtures')
+import { FIXTURES } from './archives/fixture.ts'
+
 export const THIS_CHECKOUT = path.resolve(import.meta.dirname, '../../..')
 /** Long enough that nothing in a fixture comes due or expires. */
 export const TEN_YEARS_MS = 3_650 * 86_400_000

@@ -3,13 +3,14 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { cpSync, readdirSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
 import { postgresMissing, TestPostgres } from '@tsq/testing/postgres'
 import { type DaemonProcess, TempFolder, until } from '@tsq/testing'
 
+import { readFixtures } from './archives/fixture.ts'
 import { checkCheckpoints } from './parts/checkpoints.ts'
 import { checkConfiguration } from './parts/configuration.ts'
 import { checkDelivery } from './parts/delivery.ts'
@@ -39,7 +40,6 @@ import {
   DEFERRED_IDS,
   deferredBodies,
   drain,
-  FIXTURES,
   ORDERS,
   post,
   readFeed,
@@ -60,8 +60,6 @@ const NEED_POSTGRES = [
   'outbox-options',
   'feeds-migration',
 ]
-/** The releases that are named after their commits, oldest first. They precede those with a version. */
-const UNNUMBERED = ['314bde86', '9684ef57', '5452364f']
 
 async function checkFeeds(dataPath: string, store: string, release: string) {
   await using nsqd = await startNsqd(THIS_CHECKOUT, dataPath)
@@ -201,32 +199,20 @@ const CHECKS: Record<string, (folder: string, release: string) => Promise<void> 
   },
 }
 
-/** By part, the fixtures that have it, oldest first. */
-function releasesByPart(): Map<string, string[]> {
-  const numbered = readdirSync(FIXTURES, { withFileTypes: true })
-    .filter((entry) => entry.isDirectory() && !UNNUMBERED.includes(entry.name))
-    .map(({ name }) => name)
-    .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))
-  const byPart = new Map<string, string[]>()
-  for (const release of [...UNNUMBERED, ...numbered]) {
-    for (const part of readdirSync(path.join(FIXTURES, release)))
-      byPart.set(part, [...(byPart.get(part) ?? []), release])
-  }
-  return byPart
-}
-
 /** Declares a test for the chosen fixtures of each part. */
 export function testFixtures(chosen: 'oldest and newest' | 'in between'): void {
-  for (const [part, releases] of releasesByPart()) {
+  const all = readFixtures()
+  for (const part of new Set(all.flatMap(({ parts }) => parts))) {
     if (NEED_NATS.includes(part)) continue
-    for (const [i, release] of releases.entries()) {
-      const isBetween = i > 0 && i < releases.length - 1
+    const fixtures = all.filter(({ parts }) => parts.includes(part))
+    for (const [i, fixture] of fixtures.entries()) {
+      const isBetween = i > 0 && i < fixtures.length - 1
       if (isBetween !== (chosen === 'in between')) continue
       const skip = NEED_POSTGRES.includes(part) && postgresMissing()
-      test(`${part} of ${release} opens whole`, { skip }, async () => {
+      test(`${part} of ${fixture.name} opens whole`, { skip }, async () => {
         using copy = new TempFolder('compatibility')
-        cpSync(path.join(FIXTURES, release, part), copy.path, { recursive: true })
-        await CHECKS[part]!(copy.path, release)
+        fixture.unpack(part, copy.path)
+        await CHECKS[part]!(copy.path, fixture.name)
       })
     }
   }

@@ -7,21 +7,14 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import {
-  cpSync,
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 
 import { TestPostgres } from '@tsq/testing/postgres'
 import { TempFolder, until } from '@tsq/testing'
 
 import { natsProgram } from '../replication/nats-program.ts'
+import { archiveOf, packFixture } from './archives/fixture.ts'
 import { writeCluster } from './cluster.ts'
 import { writePartitions } from './partitions.ts'
 import { writeCheckpoints } from './parts/checkpoints.ts'
@@ -53,7 +46,6 @@ import {
   createChannel,
   DEAD_ORDERS,
   DEFERRED_IDS,
-  FIXTURES,
   handle,
   ORDERS,
   post,
@@ -68,7 +60,7 @@ import {
 
 const [release = '', name = '', ...chosen] = process.argv.slice(2)
 assert.ok(name !== '', 'usage: write-fixture.js <checkout> <name> [part...]')
-assert.ok(!existsSync(path.join(FIXTURES, name)), `the fixture ${name} exists, and never changes`)
+assert.ok(!existsSync(archiveOf(name)), `the fixture ${name} exists, and never changes`)
 using work = new TempFolder('fixture')
 /** The first release had only the log. */
 const hasFeeds = ['companions/feeds', 'packages/feeds'].some((one) =>
@@ -273,9 +265,4 @@ for (const part of possible.filter((one) => chosen.length === 0 || chosen.includ
   process.stdout.write(`writing ${part}\n`)
   await WRITERS[part]![1](folder(part))
 }
-cpSync(work.path, path.join(FIXTURES, name), {
-  recursive: true,
-  force: false,
-  errorOnExist: true,
-  filter: (file) => !lstatSync(file).isSocket() && path.basename(file) !== 'LOG',
-})
+packFixture(work.path, archiveOf(name))
