@@ -18,19 +18,22 @@ import { watchPartitions } from './leaders.ts'
 import { type FindOptions, given, statusIn, totalStatus } from './messages.ts'
 
 interface Described {
-  /** Its TCP address. */
+  /** The node's TCP address. */
   readonly address: string
   readonly isDraining: boolean
-  /** The other replicated nodes that it hears. */
+  /** The other replicated nodes that this node is in contact with. */
   readonly peers: readonly string[] | undefined
 }
 
-/** Where a topic's ids can be. */
+/** The nodes on which to look for a topic's publish ids. */
 export interface Search {
   readonly nodes: readonly OnNode<Described>[]
   readonly addresses: readonly string[]
   readonly isPartitioned: boolean
-  /** What cannot be searched now, or has moved since the first call. */
+  /**
+   * Why the search may be incomplete: a log is unreachable, or has moved since the first call of
+   * this method. Undefined if every log can be searched.
+   */
   doubt(): Promise<string | undefined>
 }
 
@@ -97,7 +100,7 @@ export async function replace(
       topic,
       publish_id: publishId,
       token,
-      // An older nsqd refuses it, instead of ignoring it as it would the header.
+      // An older nsqd refuses this parameter, whereas it would silently ignore a header.
       after_run: afterRun === true ? 'true' : undefined,
       if_id: ifId,
       key,
@@ -131,7 +134,7 @@ async function nodeFor(
   const { addresses } = search
   if (search.isPartitioned) {
     operation.failed.length = 0
-    // Any node forwards it, unless it is cut off from the others.
+    // Any node forwards the replacement, unless that node is cut off from the others.
     const heardBy = ({ peers = [] }: Described): number => peers.length
     return accepting(search.nodes).toSorted((a, b) => heardBy(b) - heardBy(a))[0]!.node
   }
@@ -155,7 +158,10 @@ async function nodeFor(
   return (holder ?? homeOf(key, accepting(having))!).node
 }
 
-/** Those that are not draining. If all are, one of them is to say so. */
+/**
+ * The nodes that are not draining. If every node is draining, returns them all, so that one reports
+ * the refusal.
+ */
 function accepting(nodes: Search['nodes']): Search['nodes'] {
   const open = nodes.filter(({ isDraining }) => !isDraining)
   return open.length > 0 ? open : nodes
@@ -169,7 +175,7 @@ export async function onAll<T>(
   ask: (nodes: readonly string[]) => Promise<T[]>,
 ): Promise<T[]> {
   const search = await searchOf(operation, topic)
-  // Before and after, since a log may have moved in between.
+  // Check both before and after the search, since a log may have moved in between.
   const doubt = await search.doubt()
   const found = await ask(search.addresses)
   if (found.length > 0 || operation.failed.length > 0) return found
@@ -192,7 +198,7 @@ function refuseDoubt(operation: Operation, publishId: string, doubt: string | un
   )
 }
 
-/** One replicated node stands for its cluster. */
+/** Finds the nodes to search. A replicated node names its peers, which are searched too. */
 export async function searchOf(operation: Operation, topic: string): Promise<Search> {
   operation.absentCodes.add('MESSAGE_NOT_FOUND')
   const describe = (addresses: readonly string[]) =>

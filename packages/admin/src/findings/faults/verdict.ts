@@ -23,7 +23,7 @@ export interface Verdict {
   readonly brokenNetwork: string | undefined
   /** The NATS servers that are reached, and that the broken part of the network does not touch. */
   readonly untouchedServers: readonly string[]
-  /** For each nsqd that answers other nodes, their addresses. */
+  /** For each nsqd that answers other nodes, the addresses of those nodes. */
   readonly witnesses: ReadonlyMap<string, readonly string[]>
 }
 
@@ -37,7 +37,7 @@ const isAnswered = ({ result }: Link): boolean => result === 'ok' || result === 
 const isTurnedAway = ({ result }: Link): boolean =>
   ['refused', 'silent', 'rejected'].includes(result)
 
-/** @param nodes those that responded. */
+/** @param nodes the nodes that responded. */
 export function verdictOf(nodes: readonly Diagnosed[]): Verdict {
   const tested = linksOf(nodes)
   const slow = slowNodesOf(nodes)
@@ -53,7 +53,7 @@ export function verdictOf(nodes: readonly Diagnosed[]): Verdict {
     result !== 'unreachable' &&
     !witnesses.has(to.address) &&
     !nodes.some(({ address }) => address === to.address)
-  // A process that stutters fails its own tests and those of its ports, on a network that works.
+  // Tests from and to a slow process fail even if the network works.
   const isLate = (one: Link): boolean =>
     slow.includes(one.from.address) ||
     (slow.includes(one.to.address) && one.result !== 'unreachable' && !isSound(one))
@@ -125,7 +125,10 @@ function nameFindings(links: readonly Link[]): Finding[] {
   })
 }
 
-/** Its machine answers, the server does not, and that is not the word of one node that reaches nothing. */
+/**
+ * Whether a NATS server fails every test although its machine answers. A lone report from a node
+ * that reaches no other server is ignored, unless no node reaches any server.
+ */
 function isServerDown(address: string, links: readonly Link[]): boolean {
   const clients = links.filter((one) => involvesNats(one) && one.from.kind === 'nsqd')
   const tests = clients.filter(({ to }) => to.address === address)
@@ -188,7 +191,10 @@ function linkFault(faults: readonly Link[]): NetworkFault {
   return { ...found, part, machines: machinesOf(faults[0]!) }
 }
 
-/** The machine that all faults involve, unless what fails there works towards some other machine. */
+/**
+ * Finds the machine that all faults involve. It is not blamed if the kind of link that fails works
+ * between it and some other machine.
+ */
 function machineFault(
   faults: readonly Link[],
   links: readonly Link[],
@@ -300,7 +306,7 @@ function diskFindings({ address, replication }: Diagnosed): Finding[] {
 
 // ---- Slow nodes -------------------------------------------------------------------------------------------------
 
-/** The nodes that two others find slow, while those two are quick together. */
+/** The nodes that two others find slow, while one of those two does not find the other slow. */
 function slowNodesOf(nodes: readonly Diagnosed[]): string[] {
   const namers = (address: string): Diagnosed[] =>
     nodes.filter((one) => namedBy(one).includes(address))
@@ -315,7 +321,7 @@ function namedBy({ replication }: Diagnosed): readonly string[] {
   return replication?.diagnosis?.slow_nodes ?? []
 }
 
-/** A notice: the others do its work, and it takes that back if one of them fails. */
+/** Only a notice: other nodes do the slow node's work, and it takes over again if one fails. */
 function slowFinding(address: string): Finding {
   return finding('NODE_SLOW', {
     cause: `nsqd ${address} keeps answering the other nodes late, so they take over its shards and consumers.`,
