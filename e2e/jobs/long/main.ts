@@ -1,5 +1,5 @@
 // Running jobs through a rollback and an upgrade:
-// node e2e/dist/jobs/long/main.js <folder of a tsq without leases that is built>
+// node e2e/dist/jobs/long/main.js <folder of an older tsq that is built>
 
 import path from 'node:path'
 

@@ -70,7 +70,8 @@ export async function afterKilledWorker(): Promise<number> {
 
 /**
  * Replaces nsqd with another release's while the first wave runs, and changes back during the
- * second. Jobs may repeat, but every one must finish. Returns the number of runs.
+ * second. Every job must finish, and may repeat only after a kill or if that release has no leases.
+ * Returns the number of runs.
  *
  * @param workers the checkout whose `Queue` the workers use.
  */
@@ -97,12 +98,16 @@ export async function throughRollback(
     await first.end(signal)
   })
   await using second = await start(older)
-  await runsAgain(KEY_COUNT)
+  // A release with leases lets the running jobs continue, so they do not start again.
+  const { features } = JSON.parse(await second.get('/info')) as { features: string[] }
+  const hasLeases = features.includes('leases')
+  if (!hasLeases) await runsAgain(KEY_COUNT)
   await jobs.endWave()
   await jobs.during(() => second.end(signal))
   const before = jobs.runs.length
   await using _third = await start(ROOT)
-  await runsAgain(before)
+  if (!hasLeases) await runsAgain(before)
   await jobs.finish()
+  if (hasLeases && signal === 'SIGTERM') assert.deepEqual(jobs.violations(), [])
   return jobs.runs.length
 }

@@ -1,5 +1,5 @@
 // Running jobs in a cluster of two releases:
-// node e2e/dist/jobs/long/three-nodes-main.js <folder of a tsq without leases that is built>
+// node e2e/dist/jobs/long/three-nodes-main.js <folder of an older tsq that is built>
 
 import { throughMixedReleases } from './three-nodes.ts'
 
