@@ -53,6 +53,21 @@ test('a quota holds for any period, also across a kill and a change', () => {
   assert.deepEqual([after(0), after(30 * MINUTE - 100), after(200)], [1, 0, 6])
 })
 
+test('the use of a quota is saved although the quota changes before the next checkpoint', () => {
+  const broker = withSettings({ rate: '10/h' })
+  broker.consume()
+  // A channel's first checkpoint saves the topic's state in any case.
+  broker.pub('first')
+  broker.advance(MINUTE)
+  broker.mpub(bodies(1, 50))
+  broker.t.changeSettings({ rate: '8/h' })
+  broker.advance(MINUTE)
+  const restarted = broker.afterKill()
+  const consumer = restarted.consume()
+  restarted.advance(1)
+  assert.deepEqual(consumer.takeBodies(), [])
+})
+
 test('max_run_time lifts the default of --max-msg-timeout, but not a value that is set', () => {
   const minutes = [undefined, 15 * MINUTE].map((maxMsgTimeoutMs) => {
     const broker = withSettings({ max_run_time: '2h' }, { maxMsgTimeoutMs })

@@ -68,9 +68,10 @@ export class Throttle {
       this.quota = undefined
       this.#rate = rate > 0 ? new Rate(rate / nodes, clock, alarms, onMore) : undefined
     } else {
-      const usage = this.quota?.usage ?? []
+      const { usage = [], isUnsaved = false } = this.quota ?? {}
       this.quota = new Quota(shareOfQuota(rate, nodes), this.#context, onMore, onQuotaUsed)
       this.quota.restore(usage)
+      this.quota.isUnsaved = isUnsaved
       this.#rate = this.quota
     }
     const shared = rateScope === 'cluster' ? this.#rate : undefined
