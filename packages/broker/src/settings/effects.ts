@@ -39,7 +39,10 @@ export function effectWarnings(change: SettingOverrides, scope: SettingsScope): 
       'max_depth does not refuse dead letters; set when_full=drop_oldest to limit them',
     ],
     [
-      names('force_retry', 'retry') && channel.forceRetry && channel.retry === 'off',
+      names('force_retry', 'retry') &&
+        channel.forceRetry &&
+        channel.retry === 'off' &&
+        !channel.messageRetries,
       'force_retry has no effect without retry',
     ],
     [

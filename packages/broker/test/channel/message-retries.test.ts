@@ -74,3 +74,20 @@ test('a crash uses up the own attempts of a message, whose last run alone keeps 
   broker.pass(GRACE_MS + 100)
   assert.deepEqual(deadLetters(broker), ['poison'])
 })
+
+test("force_retry follows a message's own retry instead of the channel's", () => {
+  const cases = [
+    { retry: 'off', own: '1s..1s', waitMs: 1_000 },
+    { retry: '1s..1s', own: 'off', waitMs: 5_000 },
+  ]
+  for (const { retry, own, waitMs } of cases) {
+    const broker = withSettings({ ...SETTINGS, retry, force_retry: 'yes' })
+    const consumer = broker.consume()
+    publish(broker, 'm', { '##retry': own })
+    consumer.requeue(consumer.take()[0]!, 5_000)
+    broker.advance(waitMs - 1)
+    assert.deepEqual(consumer.takeBodies(), [], `##retry ${own}`)
+    broker.advance(1)
+    assert.deepEqual(consumer.takeBodies(), ['m'], `##retry ${own}`)
+  }
+})

@@ -33,6 +33,7 @@ interface Failures {
     delayMs?: number,
     counts?: boolean,
     report?: ReportedFailure,
+    forcesBackoff?: boolean,
   ): void
   deliverSoon(sequence: number): void
 }
@@ -153,11 +154,11 @@ export class Responses {
       this.#window.uncount(sequence)
       this.#retries.deliverSoon(sequence)
     } else {
-      const { countRequeues, forceRetry, retry } = this.#channelLog.settings
+      const { countRequeues, forceRetry } = this.#channelLog.settings
       const isAttempt = kind !== 'postponed' && countRequeues
-      const waitMs = kind !== 'postponed' && forceRetry && retry !== 'off' ? 0 : delayMs
+      const forcesBackoff = kind !== 'postponed' && forceRetry
       const report = typeof kind === 'string' ? undefined : kind
-      this.#retries.failed(sequence, 'requeued', owner, waitMs, isAttempt, report)
+      this.#retries.failed(sequence, 'requeued', owner, delayMs, isAttempt, report, forcesBackoff)
     }
   }
 

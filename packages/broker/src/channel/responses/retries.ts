@@ -80,6 +80,7 @@ export class Retries<C extends RetryingLog> {
    * @param consumer the subscriber that had it, if known.
    * @param delayMs the requested delay; 0 means the `retry` backoff, or no delay without one.
    * @param counts whether the failure counts as an attempt.
+   * @param forcesBackoff whether the message's backoff, if it has one, replaces `delayMs`.
    */
   failed(
     sequence: number,
@@ -88,6 +89,7 @@ export class Retries<C extends RetryingLog> {
     delayMs = 0,
     counts = true,
     report?: Report,
+    forcesBackoff = false,
   ): void {
     const attempts = this.#window.attemptsOf(sequence)
     const policy = this.#policyOf(sequence)
@@ -103,7 +105,8 @@ export class Retries<C extends RetryingLog> {
       this.#messages.lastErrors ??= new LastErrors()
       this.#messages.lastErrors.add(sequence, this.#window.attemptsOf(sequence), report.error)
     }
-    const waitMs = delayMs > 0 ? delayMs : this.#backoffMs(attempts, policy)
+    const isReplaced = forcesBackoff && policy.retry !== 'off'
+    const waitMs = delayMs > 0 && !isReplaced ? delayMs : this.#backoffMs(attempts, policy)
     if (waitMs > 0) this.#messages.defer(sequence, this.#clock.now() + waitMs)
     else this.#deliverLater(sequence)
   }
