@@ -203,5 +203,6 @@ function isLocal(source: Source): source is LogSource {
 }
 
 function nextPriorityOf({ log }: LogSource): number {
-  return log.scheduler!.index.lanes.nextPriority
+  // A deleted channel has no scheduler, but may still get a turn that it had requested.
+  return log.scheduler?.index.lanes.nextPriority ?? Infinity
 }
