@@ -13,3 +13,7 @@ test('a channel discards only what its limits say, and delivers nothing that the
 test('nothing is dropped while the index is catching up after a kill or a pause', async () => {
   for (const seed of [3_040, 4_705]) await runScenario(seed)
 })
+
+test('priorities, retries, timed pauses, rates and limits on dead letters have exactly their effect', async () => {
+  for (let i = 0; i < 2 * SCENARIOS; i++) await runScenario(SEED + i, { hasJobOptions: true })
+})

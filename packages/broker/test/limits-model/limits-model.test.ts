@@ -7,3 +7,7 @@ import { runScenario } from './scenario.ts'
 test('a channel keeps to its limits in a few scenarios', async () => {
   for (let seed = SEED; seed < SEED + 8; seed++) await runScenario(seed)
 })
+
+test('the settings of a job queue hold in a few scenarios', async () => {
+  for (let seed = SEED; seed < SEED + 4; seed++) await runScenario(seed, { hasJobOptions: true })
+})

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 
 import type { Channel } from '../../src/channel/channel.ts'
 import { DEAD_LETTERING } from '../../src/window/cells.ts'
+import type { JobHeaders } from '../support/job-headers.ts'
 
 /**
  * - `pending`: must eventually be delivered.
@@ -18,6 +19,7 @@ export interface ModelMessage {
   readonly number: number
   /** Its key under each value of `order_by` and `fair_by`. */
   readonly keys: Readonly<Record<string, string | undefined>>
+  readonly headers: JobHeaders
   /** Published with a delay. It joins its key's queue when it is due. */
   readonly isDelayed: boolean
   /** In Unix ms. `dueMs` is 0 unless it has a real delay. */
@@ -36,6 +38,8 @@ export interface ModelMessage {
   deliveredBy?: string
   /** Whether the channel has discarded messages since it was published. That can happen before it is acknowledged. */
   mayBeDiscarded?: boolean
+  /** Whether its limit of attempts has changed since its first delivery. */
+  hasNewLimit?: boolean
 }
 
 /** The order of two messages of a key that were never delivered. It depends on nothing that happened to the channel. */
@@ -56,6 +60,9 @@ export class ChannelModel {
   readonly messages = new Map<number, ModelMessage>()
   orderBy = 'off'
   maxAttempts = 0
+  messageRetries = false
+  /** In Unix ms. */
+  holdUntilMs = 0
   /** Whether there may be suspects, which are delivered alone. */
   hasHadMaxAttempts = false
   /** How many messages have been dropped or have expired since nsqd's start. */
@@ -63,6 +70,22 @@ export class ChannelModel {
 
   constructor(name: string) {
     this.name = name
+  }
+
+  /** 0 for unlimited. */
+  maxAttemptsOf({ headers }: ModelMessage): number {
+    const own = this.messageRetries ? headers['##max_attempts'] : undefined
+    return Number(own ?? this.maxAttempts)
+  }
+
+  limitAttempts(maxAttempts: number, messageRetries: boolean): void {
+    const delivered = [...this.messages.values()].filter(({ wasDelivered }) => wasDelivered)
+    const before = delivered.map((message) => this.maxAttemptsOf(message))
+    this.maxAttempts = maxAttempts
+    this.messageRetries = messageRetries
+    this.hasHadMaxAttempts ||= maxAttempts > 0 || messageRetries
+    for (const [i, message] of delivered.entries())
+      message.hasNewLimit ||= this.maxAttemptsOf(message) !== before[i]
   }
 
   /** Checks and records a delivery. */
@@ -77,9 +100,11 @@ export class ChannelModel {
     assert.ok(message !== undefined, `${this.name} got ${number}, which was never published`)
     assert.notEqual(message.expectation, 'settled', `${this.name} got ${number} again`)
     assert.notEqual(message.expectation, 'in flight', `${this.name} got ${number} twice`)
-    const maxAttempts = this.maxAttempts || Infinity
+    const maxAttempts = this.maxAttemptsOf(message) || Infinity
+    // With `message_retries` the limit is read at a failure, so a lowered one applies at the next.
+    const mayExceed = this.messageRetries && message.hasNewLimit === true
     assert.ok(
-      attempts <= maxAttempts,
+      attempts <= maxAttempts || mayExceed,
       `delivery ${attempts} of ${number}, max_attempts is ${maxAttempts}`,
     )
     this.#assertOrder(channel, message)

@@ -1,15 +1,16 @@
-// The guarantees of `fair_by`, `max_per_key` and `fair_weights`.
+// The guarantees of `fair_by`, `max_per_key`, `fair_weights` and `priorities`.
 
 import assert from 'node:assert/strict'
 
 import type { Channel } from '../../src/channel/channel.ts'
+import { priorityOf } from '../support/job-headers.ts'
 import { type ChannelModel, isWithheld, type ModelMessage } from './channel-model.ts'
 
 type Key = string | undefined
 
 /** Checks a delivery before the model records it. */
 export function assertFair(channel: Channel, model: ChannelModel, message: ModelMessage): void {
-  const { fairBy, orderBy, maxPerKey } = channel.settings
+  const { fairBy, orderBy, maxPerKey, priorities } = channel.settings
   // A suspect is chosen some time before a connection is free for it.
   if (fairBy === 'off' || (message.wasDelivered && model.hasHadMaxAttempts)) return
   const key = message.keys[fairBy]
@@ -17,15 +18,37 @@ export function assertFair(channel: Channel, model: ChannelModel, message: Model
   assert.ok(inFlight(model, fairBy, key) < (maxPerKey || Infinity), `${subject} exceeds the limit`)
   if (channel.own.view().redelivery.suspectCount > 0) return
   for (const other of deliverable(channel, model)) {
+    // Fairness applies among equal priorities.
+    if (priorities && priorityOf(other.headers) !== priorityOf(message.headers)) continue
     const otherKey = other.keys[fairBy]
     const violation = `${subject} went before ${other.number} with key ${otherKey}`
     if (otherKey === key) {
       const isInLogOrder = orderBy === 'off' && !message.isDelayed && !message.wasDelivered
       assert.ok(!isInLogOrder || other.number >= message.number, violation)
-    } else if (channel.own.scheduler!.isIndexed && other.sequence < channel.own.cursor) {
+    } else if (isIndexed(channel, other)) {
       assert.ok(loadOf(channel, model, key) <= loadOf(channel, model, otherKey), violation)
     }
   }
+}
+
+/** Checks that no indexed message is more urgent, before the model records a delivery. */
+export function assertMostUrgent(
+  channel: Channel,
+  model: ChannelModel,
+  message: ModelMessage,
+): void {
+  // A suspect is chosen some time before a connection is free for it.
+  if (!channel.settings.priorities || (message.wasDelivered && model.hasHadMaxAttempts)) return
+  for (const other of deliverable(channel, model)) {
+    assert.ok(
+      !isIndexed(channel, other) || priorityOf(message.headers) <= priorityOf(other.headers),
+      `${model.name}: ${message.number} went before the more urgent ${other.number}`,
+    )
+  }
+}
+
+function isIndexed(channel: Channel, { sequence }: ModelMessage): boolean {
+  return channel.own.scheduler!.isIndexed && sequence < channel.own.cursor
 }
 
 /** Checks that no key waits for another while a consumer has room. The broker must be idle. */

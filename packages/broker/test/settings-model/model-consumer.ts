@@ -5,7 +5,7 @@ import { IN_FLIGHT } from '../../src/window/cells.ts'
 import type { Lender } from '../../src/log/memory/chunk.ts'
 import { Consumer, type ConsumerSettings, type Delivery } from '../support/consumer.ts'
 import type { ChannelModel } from './channel-model.ts'
-import { assertFair } from './fairness.ts'
+import { assertFair, assertMostUrgent } from './fairness.ts'
 
 interface HeldDelivery extends Delivery {
   readonly sequence: number
@@ -55,7 +55,10 @@ export class ModelConsumer extends Consumer {
       const sequence = sequenceOf(delivery.id)
       this.#hooks.beforeDelivery()
       const known = this.model.messages.get(n)
-      if (known !== undefined) assertFair(this.channel, this.model, known)
+      if (known !== undefined) {
+        assertFair(this.channel, this.model, known)
+        assertMostUrgent(this.channel, this.model, known)
+      }
       const message = this.model.delivered(this.channel, n, sequence, delivery.attempts, this.id)
       this.held.set(n, { ...delivery, sequence })
       this.channel.own.checkpoints.onceSaved(() => {

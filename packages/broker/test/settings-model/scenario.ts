@@ -13,9 +13,11 @@ import { doAll } from '../../src/base/steps.ts'
 import type { LeaseHolder } from '../../src/channel/consumers/subscriber.ts'
 import { freshFiles, type PublishTicket } from '../support/manual-broker.ts'
 import type { Delivery } from '../support/consumer.ts'
+import { type JobHeaders, MAX_JOB_HEADER_BYTES, randomJobHeaders } from '../support/job-headers.ts'
 import { MemoryBroker } from '../support/memory-broker.ts'
 import { type ModelMessage, ChannelModel, isWithheld } from './channel-model.ts'
 import { assertNothingWaits } from './fairness.ts'
+import { assertDeadAtMost, DEAD_LETTERS_GONE_MS, randomJobOption } from './job-options.ts'
 import { ModelConsumer } from './model-consumer.ts'
 import { assertPeekIsComplete, assertPeekReportsErrors } from './peeking.ts'
 
@@ -32,14 +34,19 @@ const KEYS = ['x', 'x', 'y', 'z', undefined] as const
 
 type Step = () => void | Promise<void>
 
-/** Runs one scenario and returns its number of steps. */
-export async function runScenario(seed: number): Promise<number> {
-  await new Scenario(seed).run()
+/**
+ * Runs one scenario and returns its number of steps.
+ *
+ * @param hasJobOptions whether the settings in job-options.ts and their headers take part.
+ */
+export async function runScenario(seed: number, { hasJobOptions = false } = {}): Promise<number> {
+  await new Scenario(seed, hasJobOptions).run()
   return STEPS
 }
 
 class Scenario {
   readonly #seed: number
+  readonly #hasJobOptions: boolean
   readonly #random: Random
   readonly #maxHeld: number
   /** The memory that the indexes of all channels share. */
@@ -59,7 +66,8 @@ class Scenario {
   /** The pending counts of the channels when they were opened. */
   readonly #pendingAtStart = new Map<string, number>()
 
-  constructor(seed: number) {
+  constructor(seed: number, hasJobOptions: boolean) {
+    this.#hasJobOptions = hasJobOptions
     this.#seed = seed
     this.#random = new Random(seed)
     this.#isLarge = seed % 3 === 0
@@ -78,6 +86,7 @@ class Scenario {
     this.#maxIndexBytes = this.#random.pick([1, 40_000, Infinity])
     this.#attach(this.#broker)
     this.#broker.advance(1)
+    if (hasJobOptions) for (let i = 0; i < 8; i++) this.#changeJobOption()
   }
 
   async run(): Promise<void> {
@@ -114,6 +123,8 @@ class Scenario {
       [1, () => this.#empty()],
       [1, () => this.#restart()],
       [1, () => this.#kill()],
+      [this.#hasJobOptions ? 3 : 0, () => this.#changeJobOption()],
+      [this.#hasJobOptions ? 8 : 0, () => this.#publishJobs()],
     ])
     await run()
     this.#assertCountsAddUp()
@@ -121,18 +132,28 @@ class Scenario {
 
   // ---- Steps ----------------------------------------------------------------------------------------------------
 
-  #publish(count: number, delayMs: number): void {
+  #publishJobs(): void {
+    const random = this.#random
+    for (let left = random.between(1, 4); left > 0; left--)
+      this.#publish(1, random.pick([0, 0, 0, 500]), randomJobHeaders(random))
+  }
+
+  /** @param headers only for a single message. */
+  #publish(count: number, delayMs: number, headers?: JobHeaders): void {
     if (this.#mayRefuse()) return
     const numbers: number[] = []
     const bodies = Array.from({ length: count }, () => {
       this.#published += 1
       numbers.push(this.#published)
-      return this.#addMessage(this.#published, delayMs > 0, delayMs)
+      return this.#addMessage(this.#published, delayMs > 0, delayMs, headers)
     })
     this.#trace.push(`publish ${bodies.join(' ')}${delayMs > 0 ? ` in ${delayMs} ms` : ''}`)
+    if (headers !== undefined) this.#trace.push(`  with ${JSON.stringify(headers)}`)
     const broker = this.#broker
     const ticket =
-      count === 1 ? broker.publish(TOPIC, bodies[0]!, delayMs) : broker.publishMany(TOPIC, bodies)
+      count === 1
+        ? broker.publish(TOPIC, bodies[0]!, delayMs, headers)
+        : broker.publishMany(TOPIC, bodies)
     this.#unacknowledged.push({ ticket, numbers })
   }
 
@@ -177,7 +198,7 @@ class Scenario {
   }
 
   /** Adds a message with random keys to every model, and returns its body. */
-  #addMessage(number: number, isDelayed: boolean, delayMs = 0): string {
+  #addMessage(number: number, isDelayed: boolean, delayMs = 0, headers: JobHeaders = {}): string {
     const publishedMs = this.#broker.clock.wallMs()
     const k = this.#random.pick(KEYS)
     const j = this.#random.pick(KEYS)
@@ -186,6 +207,7 @@ class Scenario {
       model.messages.set(number, {
         number,
         keys,
+        headers,
         isDelayed,
         publishedMs,
         dueMs: delayMs > 0 ? publishedMs + delayMs : 0,
@@ -211,7 +233,14 @@ class Scenario {
     // A message waits for a timer that is due in the millisecond in which it was published.
     if (CHANNELS.some((name) => this.#channel(name).own.scheduler?.isIndexed === false))
       this.#advance(2)
-    for (const [name, model] of this.#models) assertNothingWaits(this.#channel(name), model)
+    for (const [name, model] of this.#models) {
+      if (!this.#isInTimedPause(model)) assertNothingWaits(this.#channel(name), model)
+      assertDeadAtMost(this.#broker, model, this.#channel(name).settings.maxDead)
+    }
+  }
+
+  #isInTimedPause({ holdUntilMs }: ChannelModel): boolean {
+    return this.#broker.clock.wallMs() < holdUntilMs
   }
 
   #advance(ms: number): void {
@@ -260,7 +289,7 @@ class Scenario {
     const message = consumer.model.messages.get(number)!
     if (message.expectation !== 'in flight' || message.owner !== consumer.id) return
     // It may have been dead-lettered by now.
-    message.expectation = consumer.model.maxAttempts > 0 ? 'optional' : 'pending'
+    message.expectation = consumer.model.maxAttemptsOf(message) > 0 ? 'optional' : 'pending'
   }
 
   #subscribe(): void {
@@ -278,12 +307,15 @@ class Scenario {
     const holder = { id: count.toString(16).padStart(16, '0'), connection: 1, graceMs: 0 }
     this.#holders.push(holder)
     const settings = { readyCount, msgTimeoutMs, holder: count % 2 === 0 ? holder : undefined }
+    const model = this.#models.get(name)!
     const hooks = {
-      beforeDelivery: (): void => this.#observe(),
+      beforeDelivery: (): void => {
+        assert.ok(!this.#isInTimedPause(model), `${name} delivers before hold_until`)
+        this.#observe()
+      },
       onTimeout: (consumer: ModelConsumer, number: number): void =>
         this.#deliveryFailed(consumer, number),
     }
-    const model = this.#models.get(name)!
     this.#consumers.push(new ModelConsumer(this.#channel(name), model, settings, hooks))
   }
 
@@ -348,13 +380,18 @@ class Scenario {
     this.#changeSettings(this.#random.pick(CHANNELS), change)
   }
 
+  #changeJobOption(): void {
+    const change = randomJobOption(this.#random, this.#broker.clock.wallMs())
+    this.#changeSettings(this.#random.pick(CHANNELS), change)
+  }
+
   #changeSettings(name: Name, change: Record<string, string | number>): void {
     this.#trace.push(`${name} ${JSON.stringify(change)}`)
     const channel = this.#channel(name)
     this.#broker.t.changeSettings(change, channel.name)
     const model = this.#models.get(name)!
-    model.maxAttempts = channel.settings.maxAttempts
-    model.hasHadMaxAttempts ||= model.maxAttempts > 0
+    model.limitAttempts(channel.settings.maxAttempts, channel.settings.messageRetries)
+    model.holdUntilMs = channel.settings.holdUntilMs
     if (channel.settings.orderBy === model.orderBy) return
     model.orderBy = channel.settings.orderBy
     model.forgetPositionsFrom(channel.own.cursor)
@@ -473,7 +510,7 @@ class Scenario {
   #assertBytes(name: Name, waiting: number): void {
     const bytes = this.#channel(name).own.waitingBytes()
     assert.ok(
-      bytes <= waiting * MAX_STORED_BYTES,
+      bytes <= waiting * (MAX_STORED_BYTES + (this.#hasJobOptions ? MAX_JOB_HEADER_BYTES : 0)),
       `${name} counts ${bytes} bytes for ${waiting} messages`,
     )
   }
@@ -504,6 +541,9 @@ class Scenario {
       const { depth, inFlightCount, deferredCount, heldCount } = this.#channel(name).stats()
       const counts = [depth, inFlightCount, deferredCount, heldCount]
       assert.deepEqual(counts, [0, 0, 0, 0], `left in ${name}`)
+      if (this.#channel(name).settings.keepDeadForMs === 0) continue
+      this.#broker.pass(DEAD_LETTERS_GONE_MS)
+      assertDeadAtMost(this.#broker, model, 0)
     }
     const notes = this.#broker.notes.filter((note) => !note.includes('unclean shutdown'))
     assert.deepEqual(

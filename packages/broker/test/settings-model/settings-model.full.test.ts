@@ -10,3 +10,8 @@ test('under any changes of settings, every pending message is delivered accordin
   let steps = 0
   for (let seed = SEED; steps < STEPS; seed++) steps += await runScenario(seed)
 })
+
+test('the settings of a job queue hold together with all others', async () => {
+  for (let seed = SEED, steps = 0; steps < STEPS; seed++)
+    steps += await runScenario(seed, { hasJobOptions: true })
+})
