@@ -26,6 +26,7 @@ import { REMOTE_DELIVERY_MUTANTS } from './remote-delivery.ts'
 import { REPLAY_MUTANTS } from './replay.ts'
 import { ROLLBACK_MUTANTS } from './rollback.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
+import { SETTING_MUTANTS } from './settings.ts'
 import { STORAGE_MUTANTS } from './storage.ts'
 
 const SIMULATION = 'packages/nsqd/test/simulation/simulation.test.ts'
@@ -55,6 +56,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...LEASE_MUTANTS,
   ...RECEIVE_MUTANTS,
   ...LIMIT_MUTANTS,
+  ...SETTING_MUTANTS,
   ...PADDING_MUTANTS,
   ...STORAGE_MUTANTS,
   ...FILE_FAULT_MUTANTS,

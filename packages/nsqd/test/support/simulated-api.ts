@@ -95,11 +95,12 @@ export class SimulatedApi {
     }
     this.#node = node
     this.#consumers = httpConsumers
-    this.#routes = awaitReplication(nsqdRoutes(host as never), replication).map(withSocket)
+    this.#routes = awaitReplication(nsqdRoutes(host as never), replication)
   }
 
-  request(method: string, target: string, body?: string): Promise<HttpResponse> {
-    return callRoute(this.#routes, method, target, body)
+  request(method: string, target: string, body?: string, headers = {}): Promise<HttpResponse> {
+    const routes = this.#routes.map((route) => withConnection(route, headers))
+    return callRoute(routes, method, target, body)
   }
 
   stop(): Promise<void> {
@@ -108,12 +109,16 @@ export class SimulatedApi {
   }
 }
 
-/** `/receive` watches its request's connection. */
-function withSocket(route: Route): Route {
+/** Gives each request its headers, and a socket for `/receive` to watch. */
+function withConnection(route: Route, headers: Readonly<Record<string, string>>): Route {
   return {
     ...route,
     handle: (request) => {
-      Object.assign(request.raw, { socket: new Socket() })
+      Object.assign(request.raw, {
+        socket: new Socket(),
+        headers,
+        rawHeaders: Object.entries(headers).flat(),
+      })
       return route.handle(request)
     },
   }

@@ -3,6 +3,7 @@
 // Another tenth partitions a topic that has a backlog.
 // Two tenths run long jobs, with planned events only or with faults: `leases` and `leasesAndFaults`.
 // One tenth has HTTP consumers, likewise: `receives` and `receivesAndFaults`.
+// `rates` runs a channel with `rate_scope=cluster` and `hold_until`, and only when it is named.
 // TSQ_TRACE=1 prints the nodes' logs.
 
 import { longRunSeed, parseNumber } from '@tsq/testing'
@@ -10,6 +11,7 @@ import { longRunSeed, parseNumber } from '@tsq/testing'
 import { ACTIONS } from './actions/index.ts'
 import { runEarlierMessages } from './earlier/scenario.ts'
 import { runLeases } from './leases/scenario.ts'
+import { runRates } from './rates/scenario.ts'
 import { runReceives } from './receive/scenario.ts'
 import { runRollback } from './rollback/scenario.ts'
 import { type Outcome, runScenario } from './scenario.ts'
@@ -19,16 +21,17 @@ const actions = process.argv.length > 4 ? process.argv.slice(4) : undefined
 const isRollback = actions?.join() === 'rollBack'
 const LEASES = ['leases', 'leasesAndFaults']
 const RECEIVES = ['receives', 'receivesAndFaults']
-const isAlone = isRollback || [...LEASES, ...RECEIVES].includes(actions?.join() ?? '')
+const isAlone = isRollback || [...LEASES, ...RECEIVES, 'rates'].includes(actions?.join() ?? '')
 if (!isAlone && actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
   console.error(
-    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES].join(' ')}`,
+    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES, 'rates'].join(' ')}`,
   )
   process.exit(2)
 }
 
 async function run(seed: number): Promise<Outcome> {
   const kind = actions?.join() ?? LEASES[(seed % 10) - 7]
+  if (kind === 'rates') return { ...(await runRates(seed)), judged: { refusals: 0, stalls: 0 } }
   if (kind !== undefined && LEASES.includes(kind))
     return { ...(await runLeases(seed, kind === 'leases')), judged: { refusals: 0, stalls: 0 } }
   const receives = actions?.join() ?? (seed % 10 === 9 ? RECEIVES[Math.floor(seed / 10) % 2]! : '')
