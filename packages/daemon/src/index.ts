@@ -69,6 +69,7 @@ export {
   hostPort,
   isHostPort,
   listen,
+  ListenError,
   parseListenAddress,
   plainHost,
 } from './net/listen-address.ts'
@@ -83,6 +84,8 @@ export { printLast } from './process/standard-output.ts'
 
 export { exists } from './files/exists.ts'
 export { putFile } from './files/put-file.ts'
+export { chownCommand, giveEntriesTo, giveTo, otherOwnerOf } from './files/ownership.ts'
+export type { Owner } from './files/ownership.ts'
 export { DataPathError, lockDataPath, lockDataPathForReading } from './files/data-path-lock.ts'
 export type { DataPathLock } from './files/data-path-lock.ts'
 

@@ -1,9 +1,12 @@
+import { createServer, type Server } from 'node:net'
+
 import type { Clock } from '@tsq/broker'
 import type { ConnectionMemory } from '@tsq/daemon'
 import {
   clientCertificateGate,
   type FastPathCounts,
   HttpServer,
+  listen,
   type Logger,
   plainHttpGate,
   type Route,
@@ -125,6 +128,21 @@ export class Listeners {
       this.http?.close(answered),
       this.https?.close(answered),
     ])
+  }
+}
+
+/** Binds the node's addresses and releases them, without serving anyone. @throws {ListenError} */
+export async function checkAddresses(options: NsqdOptions, hasTls: boolean): Promise<void> {
+  const optional = [options.httpAddress, hasTls ? options.httpsAddress : '']
+  const servers: Server[] = []
+  try {
+    for (const address of [options.tcpAddress, ...optional.filter((one) => one !== '')]) {
+      const server = createServer((socket) => socket.destroy())
+      await listen(server, address)
+      servers.push(server)
+    }
+  } finally {
+    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
   }
 }
 

@@ -7,7 +7,7 @@ import {
   type FastPathCounts,
   hostPort,
   HttpClient,
-  lockDataPath,
+  ListenError,
   type Logger,
   openFilesLimit,
   silentLogger,
@@ -19,7 +19,7 @@ import {
 
 import { Access, type LoadedUsers, loadUsers } from './auth/access.ts'
 import { Discovery } from './discovery.ts'
-import { Listeners, routesOf } from './listeners.ts'
+import { checkAddresses, Listeners, routesOf } from './listeners.ts'
 import { pushStatistics } from './stats/push.ts'
 import { stayAlive, SystemClock } from './system/system-clock.ts'
 import { maxWaitingRequests, segmentLimit, shareDescriptors } from './system/descriptors.ts'
@@ -28,6 +28,8 @@ import { warnOfLostOptions } from './embedded/saved-options.ts'
 import { FlowMonitor } from './flow/monitor.ts'
 import { reportUnfinishedRestore, unfinishedRestoreIn } from './offline/backup/staging.ts'
 import { importAtStart } from './offline/import/at-start.ts'
+import { hasNsqFiles } from './offline/import/nsq/queue-files.ts'
+import { lockForWriting, ownershipAdvice } from './offline/owned-data-path.ts'
 import type { HttpHost } from './http/host.ts'
 import { memoryBytes } from './system/memory.ts'
 import { NodeFiles } from './system/node-files.ts'
@@ -116,10 +118,13 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     const gossip = await gossipFor(options, logger)
     // 2. Lock the data path, import NSQ's files, and recover the topics.
     const dataPath = options.dataPath === '' ? process.cwd() : options.dataPath
-    const lock = await lockDataPath(dataPath)
+    const lock = await lockForWriting(dataPath)
     let nsqd: Nsqd
     try {
       const hadUnfinishedRestore = reportUnfinishedRestore(lock.path, logger)
+      // If this start fails, NSQ may run here again. It should fail before a long import, and before
+      // the backlog is copied to NATS, from where other nodes would deliver it too.
+      if (hasNsqFiles(lock.path)) await checkAddresses(options, tls.server !== undefined)
       await importAtStart(lock, options, logger)
       const resolved = { ...options, dataPath }
       const identity = (): NodeAddresses => nsqd.addresses
@@ -128,9 +133,9 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       nsqd.#hadUnfinishedRestore = hadUnfinishedRestore
     } catch (error) {
       await lock.release()
-      throw new StartupError(`failed to open data-path: ${explainFailedStart(error as Error)}`, {
-        cause: error,
-      })
+      if (error instanceof ListenError) throw error
+      const reason = explainFailedStart(error as Error) + ownershipAdvice(error, lock.path)
+      throw new StartupError(`failed to open data-path: ${reason}`, { cause: error })
     }
     try {
       await nsqd.#serve(stopping)

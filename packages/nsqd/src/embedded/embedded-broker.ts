@@ -7,7 +7,6 @@ import {
   createLogger,
   type DataPathLock,
   type HttpResponse,
-  lockDataPath,
   type Logger,
   makeFolder,
   type Route,
@@ -17,6 +16,7 @@ import {
 
 import { reportUnfinishedRestore } from '../offline/backup/staging.ts'
 import { importAtStart } from '../offline/import/at-start.ts'
+import { lockForWriting } from '../offline/owned-data-path.ts'
 import { DiskSpace } from '../stats/disk-space.ts'
 import { memoryBytes } from '../system/memory.ts'
 import { NodeFiles } from '../system/node-files.ts'
@@ -216,7 +216,7 @@ export async function openDurable(given: Partial<NsqdOptions>): Promise<Embedded
   const logger = problemLogger()
   const configured = await readConfigured(options, logger)
   makeFolder(dataPath)
-  const lock = await lockDataPath(dataPath)
+  const lock = await lockForWriting(dataPath)
   let broker: EmbeddedBroker
   try {
     reportUnfinishedRestore(lock.path, logger)

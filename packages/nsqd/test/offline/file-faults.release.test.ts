@@ -72,6 +72,22 @@ test('an import is complete, or fails and can be repeated', async () => {
   })
 })
 
+test('a second import replaces the first, or fails and can be repeated', async () => {
+  await enumerate(async (injector) => {
+    using folder = new TempFolder('import-faults')
+    const dataPath = folder.at('data')
+    writeNsqFiles(dataPath)
+    const run = (): ReturnType<typeof importDataPath> => importDataPath(dataPath, OPTIONS)
+    await run()
+    writeQueue(dataPath, 'orders', { '000000.dat': nsqRecord(nsqMessage(4)) })
+    const report = (await attempt(dataPath, injector, run)) ?? (await run())
+    assert.deepEqual(report?.leftOut ?? [], [])
+    assert.deepEqual(await contentOf(dataPath), [
+      ['orders', 3, ['billing', false, 3], ['idle', true, 1]],
+    ])
+  })
+})
+
 test('a backup is complete or fails, and so does its restore', async () => {
   using source = new TempFolder('backup-faults')
   const dataPath = source.at('data')

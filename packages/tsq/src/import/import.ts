@@ -1,35 +1,79 @@
 // `tsq import`: imports the data path of an nsqd 1.x.
 
-import { argument, defineVerb, print } from '@tsq/daemon/command'
-import { importDataPath, type ImportReport, importState, nsqdOptions } from '@tsq/nsqd'
+import { boolean, StartupError } from '@tsq/daemon'
+import { argument, defineVerb, print, UsageError } from '@tsq/daemon/command'
+import {
+  describeDoubt,
+  doubtfulFiles,
+  importDataPath,
+  type ImportReport,
+  importState,
+  nsqdOptions,
+  removeOldFiles,
+} from '@tsq/nsqd'
 
 import { counted, withProgress } from '../common/output.ts'
 
-/** Why there was nothing to import, by what the data path held before. */
+/** Why there was nothing to import, by what the data path holds. */
 const WHY_NOTHING = {
   nothing: 'nothing to import: there are no files of nsqd 1.x',
   wanted: 'nothing to import',
   done: 'nothing to import: it was imported before, and the old files have not changed since',
   changed:
-    'nothing imported: it was imported before, and nsqd 1.x has run on it since. The newer files were left unchanged',
+    'nothing to import: it was imported before. The old files have changed since, but hold no new messages',
 } as const
 
 export const importNsq = defineVerb({
-  options: { nodeId: nsqdOptions.nodeId, maxBytesPerFile: nsqdOptions.maxBytesPerFile },
+  options: {
+    nodeId: nsqdOptions.nodeId,
+    maxBytesPerFile: nsqdOptions.maxBytesPerFile,
+    recover: boolean({
+      flag: 'recover',
+      default: false,
+      doc: 'also import the files that NSQ no longer reads, such as *.bad; this can bring back finished messages and deleted channels',
+    }),
+    removeOldFiles: boolean({
+      flag: 'remove-old-files',
+      default: false,
+      doc: "instead of importing, check which of NSQ's queue files have been imported, and delete those; tsq's nsqd may be running",
+    }),
+  },
   args: { 'data-path': argument('the data directory of a stopped nsqd 1.x') },
-  examples: ['/var/lib/nsq'],
-  notes: ['The exit code is 1 if anything was unreadable or left out.'],
+  examples: ['/var/lib/nsq', '--remove-old-files /var/lib/nsq'],
+  notes: [
+    'If NSQ has run since an earlier import, that import is replaced, unless tsq has used it.',
+    'The exit code is 1 if anything was unreadable or left out. Files that NSQ no longer reads are listed as "left alone", and do not count.',
+  ],
   async run({ options, args: { 'data-path': dataPath } }) {
-    const state = importState(dataPath)
+    if (options.removeOldFiles) {
+      if (options.recover) throw new UsageError('use either --recover or --remove-old-files')
+      return remove(dataPath)
+    }
     const report = await withProgress((show) => importDataPath(dataPath, options, show))
-    print(report === undefined ? WHY_NOTHING[state] : describe(report))
+    const doubtful = doubtfulFiles(dataPath)
+    if (doubtful.length > 0) throw new StartupError(`${dataPath} ${describeDoubt(doubtful)}`)
+    print(report === undefined ? WHY_NOTHING[importState(dataPath)] : describe(report))
     const { topics = [], leftOut = [] } = report ?? {}
     return leftOut.length === 0 && topics.every(({ unread }) => unread.length === 0)
   },
 })
 
-function describe({ topics, leftOut }: ImportReport): string {
-  const lines: string[] = []
+/** Returns false if a file had to be kept because it was not imported whole. */
+function remove(dataPath: string): boolean {
+  const { removed, leftAlone, notImported } = removeOldFiles(dataPath)
+  for (const name of leftAlone) print(`left alone: ${name}`)
+  if (leftAlone.length > 0)
+    print('NSQ would not deliver those files either. Delete them unless you want to recover them')
+  for (const name of notImported)
+    print(
+      `kept: ${name} is damaged, was left out of the import, or belongs to a topic that is gone`,
+    )
+  print(`removed ${counted(removed.length, 'queue file')} of NSQ`)
+  return notImported.length === 0
+}
+
+function describe({ topics, leftOut, leftAlone, replaced }: ImportReport): string {
+  const lines = [...replaced]
   for (const topic of topics) {
     lines.push(`${topic.name}: ${counted(topic.messages, 'message')}`)
     for (const { name, pending } of topic.channels)
@@ -39,6 +83,9 @@ function describe({ topics, leftOut }: ImportReport): string {
     }
   }
   for (const sentence of leftOut) lines.push(`left out: ${sentence}`)
+  for (const name of leftAlone) lines.push(`left alone: ${name}`)
+  if (leftAlone.length > 0)
+    lines.push('NSQ would not deliver those files either. --recover imports them')
   lines.push(`imported ${counted(topics.length, 'topic')}; the old files are unchanged`)
   return lines.join('\n')
 }

@@ -3,7 +3,10 @@ import path from 'node:path'
 import {
   type DataPathLock,
   hostPort,
+  giveEntriesTo,
   lockDataPath,
+  otherOwnerOf,
+  type Owner,
   makeFolder,
   openPortAlias,
   StartupError,
@@ -35,6 +38,8 @@ import { StateWriter } from './state-writer.ts'
 import { type ProcessEvents, SupervisedProcess } from './supervised.ts'
 
 const STATE_FILE = 'tsq-up.json'
+/** What a cluster leaves in its data folder. */
+const OWN_ENTRIES = /^(?:nsqd-\d+|nats-\d+|feeds|\.tsq-lock-file)$/
 const BINARIES = path.join(packageFolder, 'bin')
 /** The channel of the archive. Every nsqd creates it with each new topic, so that the archive misses no message. */
 const ARCHIVE_CHANNEL = 'archive'
@@ -90,6 +95,7 @@ export class Cluster {
   /** Where the nsqds gossip, `host:port`; none without `--gossip`. */
   #gossip: readonly string[] = []
   readonly #lock: DataPathLock
+  readonly #owner: Owner | undefined
   readonly #options: ClusterOptions
   readonly #events: ProcessEvents
   readonly #stateWriter: StateWriter
@@ -136,6 +142,7 @@ export class Cluster {
   ) {
     this.#options = options
     this.dataFolder = dataFolder
+    this.#owner = otherOwnerOf(dataFolder)
     this.host = options.bind
     this.#lock = lock
     this.#stateWriter = new StateWriter(stateFile(dataFolder), () => this.state)
@@ -355,6 +362,7 @@ export class Cluster {
     await Promise.all(used.map((process) => process.stop()))
     this.#alias?.[Symbol.dispose]()
     this.#stateWriter.remove()
+    giveEntriesTo(this.#owner, this.dataFolder, OWN_ENTRIES)
     await this.#lock.release()
   }
 

@@ -4,11 +4,12 @@ import path from 'node:path'
 
 import { encodeRestored, RESTORED_FILE } from '@tsq/broker'
 import { BackupError, BackupReader, type OnProgress } from '@tsq/cluster'
-import { lockDataPath } from '@tsq/daemon'
+import { giveTo, type Owner } from '@tsq/daemon'
 import { formatSize } from '@tsq/protocol'
 
 import { checkDataPath } from '../check/data-path.ts'
 import type { Finding } from '../check/report.ts'
+import { lockForWriting } from '../owned-data-path.ts'
 import { NodeFiles } from '../../system/node-files.ts'
 import { type Manifest, readManifest } from './format.ts'
 import { writeIndexes } from './indexes.ts'
@@ -53,7 +54,7 @@ export async function restoreBackup(
   const manifest = await readManifest(reader)
   const files = new NodeFiles()
   files.makeFolder(dataPath)
-  await using lock = await lockDataPath(dataPath)
+  await using lock = await lockForWriting(dataPath)
   checkEmpty(lock.path)
   const staging = path.join(lock.path, STAGING)
   files.removeFolder(staging)
@@ -73,14 +74,15 @@ export async function restoreBackup(
     )
   }
   try {
-    await unpack(reader, manifest, staging, onProgress)
+    await unpack(reader, manifest, staging, lock.owner, onProgress)
     const { findings } = await checkDataPath(staging, onProgress)
     writeIndexes(staging, files)
     const restored = new Map(topicsIn(manifest.files).map((name) => [name, null]))
     files.replace(path.join(staging, RESTORED_FILE), encodeRestored(restored), true)
     // `topics` last, since it makes the folder a data path.
     for (const name of hasAdopted ? ['adopted', 'topics'] : ['topics']) {
-      finish(path.join(staging, name), fs.statSync(lock.path), files)
+      giveTo(lock.owner, path.join(staging, name))
+      syncFolders(path.join(staging, name), files)
       files.rename(path.join(staging, name), path.join(lock.path, name))
     }
     files.syncFolder(lock.path)
@@ -103,12 +105,15 @@ async function unpack(
   reader: BackupReader,
   manifest: Manifest,
   folder: string,
+  owner: Owner | undefined,
   onProgress: OnProgress | undefined,
 ): Promise<void> {
   const count = progressOf(manifest, onProgress)
   for (const file of manifest.files) {
     const target = path.join(folder, file.path)
-    fs.mkdirSync(path.dirname(target), { recursive: true })
+    const created = fs.mkdirSync(path.dirname(target), { recursive: true })
+    // The owner must be able to remove what a killed restore has left.
+    if (created !== undefined) giveTo(owner, created)
     const handle = await open(target, 'ax', 0o600)
     try {
       for await (const chunk of reader.content(file.bytes)) {
@@ -123,12 +128,9 @@ async function unpack(
   await reader.end()
 }
 
-/** Syncs the folders. Files that root restored go to the owner of the data path, so that its nsqd can read them. */
-function finish(root: string, owner: fs.Stats, files: NodeFiles): void {
-  const isRoot = process.getuid?.() === 0
+function syncFolders(root: string, files: NodeFiles): void {
   for (const name of ['', ...fs.readdirSync(root, { recursive: true, encoding: 'utf8' })]) {
     const entry = path.join(root, name)
-    if (isRoot && owner.uid !== 0) fs.chownSync(entry, owner.uid, owner.gid)
     if (fs.statSync(entry).isDirectory()) files.syncFolder(entry)
   }
 }

@@ -7,8 +7,8 @@ import type { OnProgress } from '@tsq/cluster'
 import { lockDataPathForReading, StartupError } from '@tsq/daemon'
 import { parseTopicName } from '@tsq/protocol'
 
-import { importState } from '../import/import-data-path.ts'
-import { hasNsqFiles, METADATA_FILE } from '../import/queue-files.ts'
+import { importState } from '../import/records.ts'
+import { hasNsqFiles, METADATA_FILE } from '../import/nsq/queue-files.ts'
 import { NodeFiles } from '../../system/node-files.ts'
 import type { DataPathReport, Finding, TopicReport } from './report.ts'
 import { TopicCheck } from './topic-check.ts'
@@ -51,7 +51,12 @@ async function inspect(
     const text = 'shows an unclean shutdown: on startup, nsqd skips ahead in sequence numbers'
     findings.push({ severity: 'note', where: 'topics/.running', text })
   }
-  if (isDeep && importState(dataPath) === 'wanted') {
+  const state = isDeep ? importState(dataPath) : undefined
+  if (state === 'changed') {
+    const text = 'or the queue files have changed since their import: run "tsq import"'
+    findings.push({ severity: 'note', where: METADATA_FILE, text })
+  }
+  if (state === 'wanted') {
     const text = 'and the queue files are from NSQ: on startup, nsqd imports them'
     findings.push({ severity: 'note', where: METADATA_FILE, text })
   }

@@ -1,21 +1,24 @@
-import type { DataPathLock, Logger } from '@tsq/daemon'
+import type { Logger } from '@tsq/daemon'
 
 import type { NsqdOptions } from '../../options/options.ts'
-import { importLocked, importState, MARKER_FILE } from './import-data-path.ts'
+import type { OwnedDataPath } from '../owned-data-path.ts'
+import { importLocked, needsImport } from './import-data-path.ts'
+import { listSome } from './nsq/queue-files.ts'
+import { describeDoubt, doubtfulFiles } from './old-files.ts'
+import { importState, MARKER_FILE } from './records.ts'
 
 const LOG_INTERVAL_MS = 5_000
 
 /** Imports the files that NSQ's nsqd left on the data path, before topics are opened. */
 export async function importAtStart(
-  lock: DataPathLock,
+  lock: OwnedDataPath,
   { nodeId, maxBytesPerFile }: NsqdOptions,
   logger: Logger,
 ): Promise<void> {
-  const state = importState(lock.path)
-  if (state === 'changed') {
-    logger.warn(`IMPORT: nsqd.dat has changed since it was imported; the changes are ignored`)
+  if (!needsImport(lock.path)) {
+    if (importState(lock.path) === 'changed') reportChanges(lock.path, logger)
+    return
   }
-  if (state !== 'wanted') return
   logger.info('IMPORT: importing topics and queues from NSQ; its files are not modified')
   let loggedAtMs = performance.now()
   const report = await importLocked(lock, { nodeId, maxBytesPerFile }, (progress) => {
@@ -24,13 +27,34 @@ export async function importAtStart(
     const { topic, doneBytes, totalBytes } = progress
     logger.info(`IMPORT: ${Math.floor((doneBytes / totalBytes) * 100)} %, at topic ${topic}`)
   })
-  for (const { name, messages, channels, unread } of report?.topics ?? []) {
+  for (const { name, messages, channels, unread } of report.topics) {
     const depths = channels.map((channel) => `${channel.name} ${channel.pending}`).join(', ')
     logger.info(`IMPORT: TOPIC(${name}): ${messages} messages; channels: ${depths || 'none'}`)
     for (const { file, fromByte, toByte } of unread) {
       logger.error(`IMPORT: bytes ${fromByte}-${toByte} of ${file} hold no readable message`)
     }
   }
-  for (const text of report?.leftOut ?? []) logger.warn(`IMPORT: ${text}`)
+  for (const text of [...report.replaced, ...report.leftOut]) logger.warn(`IMPORT: ${text}`)
+  if (report.leftAlone.length > 0) {
+    logger.warn(
+      `IMPORT: left alone, since NSQ would not deliver them either: ${listSome(report.leftAlone)}; see --recover in "tsq import --help"`,
+    )
+  }
   logger.info(`IMPORT: done; recorded in ${MARKER_FILE}`)
+}
+
+/** Never throws: a data path that an earlier release has imported must open, even if NSQ's files cannot be read. */
+function reportChanges(dataPath: string, logger: Logger): void {
+  try {
+    const doubtful = doubtfulFiles(dataPath)
+    if (doubtful.length > 0) logger.error(`IMPORT: ${dataPath} ${describeDoubt(doubtful)}`)
+    else
+      logger.warn(
+        "IMPORT: NSQ's files have changed since they were imported, but hold no new messages; the changes are ignored",
+      )
+  } catch (error) {
+    logger.error(
+      `IMPORT: NSQ's files have changed since they were imported, and cannot be read: ${(error as Error).message}`,
+    )
+  }
 }

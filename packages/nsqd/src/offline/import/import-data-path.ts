@@ -1,98 +1,144 @@
-import fs from 'node:fs'
 import path from 'node:path'
 
-import { CREATING_PREFIX, type LogFiles, TopicFolders } from '@tsq/broker'
+import { CREATING_PREFIX, type LogFiles, type TopicFolder, TopicFolders } from '@tsq/broker'
 import type { OnProgress } from '@tsq/cluster'
-import { DataPathError, type DataPathLock, exists, lockDataPath } from '@tsq/daemon'
-import { isEphemeralName, parseTopicName, type TopicName } from '@tsq/protocol'
+import { exists, giveTo, StartupError } from '@tsq/daemon'
 
 import { NodeFiles } from '../../system/node-files.ts'
-import { flockHolder } from './flock.ts'
+import { lockForWriting, type OwnedDataPath } from '../owned-data-path.ts'
+import { isOutdated, isUnused, removeTopic, retireOutdated } from './earlier-import.ts'
+import { takeFingerprints, writtenSince } from './nsq/fingerprints.ts'
+import { refuseWhileNsqRuns } from './nsq/flock.ts'
+import { listSome, unreadBytes } from './nsq/queue-files.ts'
+import { type ImportPlan, planImport, sourceOf, type TopicPlan } from './plan.ts'
 import {
-  type DiskQueue,
-  findQueues,
-  hasNsqFiles,
-  METADATA_FILE,
-  type NsqTopic,
-  readMetadata,
-  unreadBytes,
-} from './queue-files.ts'
+  IMPORTED_FILE,
+  type ImportedTopic,
+  type ImportReport,
+  importState,
+  MARKER_FILE,
+  metadataTimeOf,
+  newerFiles,
+  readMarker,
+  readTopicRecord,
+  topicFolderOf,
+  writeRecord,
+} from './records.ts'
 import { checkSpace, ImportSpaceError, minBytesOf } from './space.ts'
-import { IMPORTED_FILE, type ImportedTopic, TopicImport } from './topic-import.ts'
+import { TopicImport } from './topic-import.ts'
 
-/** Records that the files of NSQ's nsqd have been imported, and the result. */
-export const MARKER_FILE = path.join('topics', '.imported')
+/** Going on could lose messages of NSQ or of tsq. */
+export class ImportError extends StartupError {
+  override readonly name = 'ImportError'
+
+  constructor(dataPath: string, problem: string) {
+    super(`${dataPath} ${problem}`)
+  }
+}
 
 export interface ImportOptions {
   readonly nodeId: number
   readonly maxBytesPerFile: number
-}
-
-export interface ImportReport {
-  readonly topics: readonly ImportedTopic[]
-  /** Messages that say what was skipped, and why. */
-  readonly leftOut: readonly string[]
-  /** Modification time of `nsqd.dat`. If it changes, NSQ's nsqd has run again. */
-  readonly metadataTimeMs: number
-}
-
-/** Whether files of NSQ's nsqd still have to be imported, or have changed since they were. */
-export function importState(dataPath: string): 'nothing' | 'wanted' | 'done' | 'changed' {
-  if (!hasNsqFiles(dataPath)) return 'nothing'
-  const marker = path.join(dataPath, MARKER_FILE)
-  if (!exists(marker)) return 'wanted'
-  const content = fs.readFileSync(marker, 'utf8')
-  try {
-    const { metadataTimeMs } = JSON.parse(content) as ImportReport
-    return metadataTimeMs === timeOf(dataPath) ? 'done' : 'changed'
-  } catch {
-    // A damaged marker still shows that the import was done.
-    return 'changed'
-  }
+  /** Whether to import the files that NSQ has abandoned too, such as `.bad` ones. */
+  readonly recover?: boolean
 }
 
 /**
  * Imports the files that NSQ's nsqd left on a data path, and does not change them. Each topic is imported completely or not at all, so
- * an interrupted import can simply be run again. One that fails removes what it has written.
+ * an interrupted import can simply be run again. One that fails removes what it has written. Returns undefined if there is nothing to import.
  *
- * @throws {DataPathError} while an nsqd runs there; {MetadataError}; {ImportSpaceError}; or an error of the file system.
+ * @throws {DataPathError} while an nsqd runs there; {ImportError}; {MetadataError}; {ImportSpaceError}; or an error of the file system.
  */
 export async function importDataPath(
   dataPath: string,
   options: ImportOptions,
   onProgress?: OnProgress,
 ): Promise<ImportReport | undefined> {
-  await using lock = await lockDataPath(dataPath)
+  await using lock = await lockForWriting(dataPath)
+  if (!needsImport(lock.path, options.recover)) return undefined
   return await importLocked(lock, options, onProgress)
 }
 
-/** Like {@link importDataPath}, for a caller that holds the lock. Undefined if there is nothing to import. */
+/**
+ * Whether NSQ's files have not been imported yet, or must replace an import that tsq has not used.
+ *
+ * @throws {ImportError} if there are messages to import, but tsq has used the earlier import.
+ */
+export function needsImport(dataPath: string, recovers = false): boolean {
+  const state = importState(dataPath)
+  if (state === 'nothing') return false
+  const marker = readMarker(dataPath)
+  if (marker === undefined) return true
+  // Without fingerprints, a copied data path looks like one on which NSQ has run.
+  if (marker.files === undefined) return false
+  const wantsRecovery =
+    recovers && (marker.leftAlone ?? []).some((name) => exists(path.join(dataPath, name)))
+  if (state === 'done' && !wantsRecovery) return false
+  if (isUnused(new NodeFiles(), dataPath, marker)) return true
+  const newer = newerFiles(dataPath, marker.files)
+  if (newer.length > 0) {
+    throw new ImportError(
+      dataPath,
+      `has been used by both tsq and NSQ since it was imported, and NSQ has left messages that tsq lacks, in ${listSome(newer)}. Nothing was changed. ${HOW_TO_SEPARATE}`,
+    )
+  }
+  if (!wantsRecovery) return false
+  throw new ImportError(
+    dataPath,
+    'has been used by tsq since it was imported, so nothing can be added. Move the files to recover into a new directory, run "tsq import --recover" on that, and drain it with a second nsqd',
+  )
+}
+
+export const HOW_TO_SEPARATE =
+  'With NSQ stopped, move *.diskqueue.* to a new directory and copy nsqd.dat there. Then start this nsqd, and drain that directory with a second one ("If both have run" in the guide "Move from NSQ")'
+
+/** Like {@link importDataPath}, for a caller that holds the lock and has asked {@link needsImport}. */
 export async function importLocked(
-  { path: dataPath }: Pick<DataPathLock, 'path'>,
+  lock: OwnedDataPath,
   options: ImportOptions,
   onProgress?: OnProgress,
-): Promise<ImportReport | undefined> {
-  if (importState(dataPath) !== 'wanted') return undefined
-  const holder = flockHolder(dataPath)
-  if (holder !== undefined) {
-    throw new DataPathError(dataPath, `is in use by another nsqd (process ${holder})`)
-  }
+): Promise<ImportReport> {
+  const dataPath = lock.path
+  refuseWhileNsqRuns(dataPath)
+  const plan = planImport(dataPath, options.recover === true)
   const files = new NodeFiles()
   const root = path.join(dataPath, 'topics')
+  const marker = path.join(dataPath, MARKER_FILE)
   removeDrafts(files, root)
+  if (exists(marker)) {
+    // From here on, the data path is like one whose first import was interrupted.
+    files.remove(marker)
+    files.syncFolder(root)
+  }
+  const replaced = retireOutdated(files, dataPath, plan)
   const before = new Set(files.list(root))
   try {
-    return await importTopics(files, dataPath, options, onProgress)
-  } catch (error) {
-    // Complete topics go too. They take space, and would be out of date if NSQ ran again before the next attempt.
-    removeDrafts(files, root)
-    files.remove(path.join(dataPath, MARKER_FILE))
-    for (const entry of files.list(root)) {
-      if (before.has(entry) || entry.startsWith('.')) continue
-      // A kill during the removal must not leave part of a topic under its name.
-      files.rename(path.join(root, entry), path.join(root, CREATING_PREFIX + entry))
+    const { topics, leftOut } = await importTopics(files, lock, plan, options, onProgress)
+    refuseWhileNsqRuns(dataPath)
+    if (writtenSince(plan.files, takeFingerprints(dataPath, plan.files)).length > 0) {
+      throw new ImportError(
+        dataPath,
+        'was changed by NSQ during the import: stop NSQ and try again',
+      )
     }
+    const { leftAlone } = plan
+    const report = {
+      topics,
+      leftOut,
+      leftAlone,
+      replaced,
+      metadataTimeMs: metadataTimeOf(dataPath),
+    }
+    writeRecord(files, marker, { ...report, files: plan.files })
+    giveTo(lock.owner, root)
+    return report
+  } catch (error) {
+    // Complete topics go too, since NSQ may need the space if it runs again.
     removeDrafts(files, root)
+    files.remove(marker)
+    for (const entry of files.list(root)) {
+      if (!before.has(entry) && !entry.startsWith('.')) removeTopic(files, path.join(root, entry))
+    }
     const { code, message } = error as NodeJS.ErrnoException
     const isFull = !(error instanceof ImportSpaceError) && (code === 'ENOSPC' || code === 'EDQUOT')
     throw isFull ? new ImportSpaceError(message, error) : error
@@ -107,101 +153,52 @@ function removeDrafts(files: LogFiles, root: string): void {
 
 async function importTopics(
   files: LogFiles,
-  dataPath: string,
+  { path: dataPath, owner }: OwnedDataPath,
+  plan: ImportPlan,
   options: ImportOptions,
   onProgress: OnProgress | undefined,
-): Promise<ImportReport> {
-  const { topics, queues, leftOut } = plan(dataPath)
+): Promise<Pick<ImportReport, 'topics' | 'leftOut'>> {
   const folders = new TopicFolders(files, dataPath, true)
-  const queuesOf = (name: TopicName): DiskQueue[] => queues.filter(({ topic }) => topic === name)
-  const missing = topics.filter(({ name }) => folders.find(name) === undefined)
-  const minBytes = missing.reduce((sum, { name }) => sum + minBytesOf(queuesOf(name)), 0)
+  // The owner gets each part at once, so that it can continue an import by root that was killed.
+  giveTo(owner, folders.root)
+  const missing = [...plan.topics.values()].filter(({ name }) => folders.find(name) === undefined)
+  const minBytes = missing.reduce((sum, { queues }) => sum + minBytesOf(queues), 0)
   checkSpace(files, dataPath, 'the import', minBytes)
-  const totalBytes = 2 * queues.reduce((sum, queue) => sum + unreadBytes(queue.files), 0)
+  const totalBytes =
+    2 * unreadBytes(missing.flatMap(({ queues }) => queues).flatMap((queue) => queue.files))
   let doneBytes = 0
-  const imported: ImportedTopic[] = []
-  for (const { name, source } of topics) {
-    const existing = folders.find(name)
-    if (existing !== undefined) {
-      // The topic is complete. It comes from an interrupted import, or was created here.
-      const content = files.readWhole(path.join(existing, IMPORTED_FILE))
-      if (content === undefined)
-        leftOut.push(`topic ${name} already exists: its NSQ files were not imported`)
-      else imported.push(JSON.parse(content.toString()) as ImportedTopic)
-      continue
+  const fill = async (draft: TopicFolder, topic: TopicPlan): Promise<ImportedTopic> => {
+    const onStep = (bytes: number): void => {
+      doneBytes += bytes
+      onProgress?.({ topic: topic.name, doneBytes, totalBytes })
     }
-    const draft = folders.draft(name)
-    const steps = new TopicImport(draft, source, queuesOf(name), { files, ...options }).run()
-    let step = await steps.next()
-    while (step.done !== true) {
-      doneBytes += step.value
-      onProgress?.({ topic: name, doneBytes, totalBytes })
-      step = await steps.next()
-    }
+    using topicImport = new TopicImport(draft, topic, { files, onStep, ...options })
+    return await topicImport.run()
+  }
+  for (const topic of missing) {
+    const draft = folders.draft(topic.name)
+    for (const entry of [draft.path, path.join(folders.root, '.epoch')]) giveTo(owner, entry)
+    const record = { ...(await fill(draft, topic)), source: sourceOf(topic, plan.files) }
+    writeRecord(files, path.join(draft.path, IMPORTED_FILE), record)
+    giveTo(owner, draft.path)
     files.syncFolder(draft.path)
     folders.adopt(draft)
-    imported.push(step.value)
   }
-  const report = { topics: imported, leftOut, metadataTimeMs: timeOf(dataPath) }
-  writeMarker(files, dataPath, report)
-  return report
+  return resultsOf(dataPath, plan)
 }
 
-function writeMarker(files: LogFiles, dataPath: string, report: ImportReport): void {
-  const text = `${JSON.stringify(report, undefined, 2)}\n`
-  files.replace(path.join(dataPath, MARKER_FILE), Buffer.from(text), true)
-}
-
-function timeOf(dataPath: string): number {
-  const stat = fs.statSync(path.join(dataPath, METADATA_FILE), { throwIfNoEntry: false })
-  return stat?.mtimeMs ?? 0
-}
-
-/** The topics and channels in `nsqd.dat`, and those that only have queue files. */
-function plan(dataPath: string): {
-  topics: { name: TopicName; source: NsqTopic }[]
-  queues: DiskQueue[]
-  leftOut: string[]
-} {
-  const { queues: found, invalidNames } = findQueues(dataPath)
-  const leftOut = invalidNames.map((name) => `${name} was skipped: invalid topic or channel name`)
-  const topics = new Map<TopicName, NsqTopic>()
-  for (const source of readMetadata(dataPath)) {
-    const name = parseTopicName(source.name)
-    if (name === undefined) leftOut.push(`"${source.name}" is not a valid topic name`)
-    else if (!isEphemeralName(name)) topics.set(name, withoutInvalidChannels(source, leftOut))
-  }
-  const queues: DiskQueue[] = []
-  for (const queue of found) {
-    const name = queue.topic as TopicName
-    if (isEphemeralName(name) || (queue.channel !== undefined && isEphemeralName(queue.channel))) {
-      if (queue.files.length > 0)
-        leftOut.push(`the queue of ${titleOf(queue)} was skipped: it is ephemeral`)
-      continue
+/** Reads the result from the topics' folders, since an interrupted import may have made some of them. */
+function resultsOf(dataPath: string, plan: ImportPlan): Pick<ImportReport, 'topics' | 'leftOut'> {
+  const topics: ImportedTopic[] = []
+  const leftOut = [...plan.leftOut]
+  for (const name of plan.topics.keys()) {
+    const record = readTopicRecord(topicFolderOf(dataPath, name))
+    if (record === undefined || isOutdated(record, plan)) {
+      leftOut.push(`topic ${name} already exists: its NSQ files were not imported`)
+    } else {
+      const { source: _, ...topic } = record
+      topics.push(topic)
     }
-    queues.push(queue)
-    const source = topics.get(name) ?? { name, isPaused: false, channels: [] }
-    const { channel } = queue
-    const isKnown = channel === undefined || source.channels.some((known) => known.name === channel)
-    topics.set(
-      name,
-      isKnown
-        ? source
-        : { ...source, channels: [...source.channels, { name: channel, isPaused: false }] },
-    )
   }
-  return { topics: Array.from(topics, ([name, source]) => ({ name, source })), queues, leftOut }
-}
-
-function withoutInvalidChannels(source: NsqTopic, leftOut: string[]): NsqTopic {
-  const channels = source.channels.filter(({ name }) => {
-    const isInvalid = parseTopicName(name) === undefined
-    if (isInvalid) leftOut.push(`"${name}" is not a valid channel name`)
-    return !isInvalid && !isEphemeralName(name)
-  })
-  return { ...source, channels }
-}
-
-function titleOf({ topic, channel }: DiskQueue): string {
-  return channel === undefined ? `topic ${topic}` : `channel ${topic}/${channel}`
+  return { topics, leftOut }
 }

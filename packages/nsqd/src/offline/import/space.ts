@@ -1,7 +1,7 @@
 import type { LogFiles } from '@tsq/broker'
 import { formatSize } from '@tsq/protocol'
 
-import { type DiskQueue, unreadBytes } from './queue-files.ts'
+import { type DiskQueue, unreadBytes } from './nsq/queue-files.ts'
 
 /** Left for indexes, checkpoints and the first publishes. */
 const HEADROOM_BYTES = 1024 * 1024

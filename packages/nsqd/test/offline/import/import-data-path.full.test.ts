@@ -11,6 +11,7 @@ import {
   type NsqMessage,
   nsqRecord,
   nsqRecords,
+  range,
   type NsqTopicEntry,
   writeMetadata,
   writeQueue,
@@ -20,10 +21,6 @@ import { post } from '../../support/http.ts'
 import { runNsqd, temporaryFolder } from '../../support/nsqd.ts'
 
 const OPTIONS = { nodeId: 5, maxBytesPerFile: 2_048 }
-
-function range(from: number, to: number, attempts = 0): NsqMessage[] {
-  return Array.from({ length: to - from }, (_, i) => nsqMessage(from + i, attempts))
-}
 
 /** Names and contents of the files in a folder itself. */
 function filesIn(folder: string): Map<string, string> {
@@ -176,7 +173,7 @@ describe('an import from nsqd 1.x', () => {
     client.close()
   })
 
-  it('starts at the read position, and includes .bad files and files without metadata', async (t) => {
+  it('starts at the read position, and includes files without metadata', async (t) => {
     const dataPath = await temporaryFolder(t)
     writeMetadata(dataPath, [{ name: 't', channels: [{ name: 'c' }, { name: 'd' }] }])
     const readTo = nsqRecords(range(10, 12)).length
@@ -195,12 +192,94 @@ describe('an import from nsqd 1.x', () => {
     writeQueue(dataPath, 'orphan:x', { '000000.dat': nsqRecords(range(30, 31)) })
     await importDataPath(dataPath, OPTIONS)
     const nsqd = await runNsqd(t, { dataPath })
-    assert.deepEqual(
-      bodies(await drain(nsqd, 't', 'c')),
-      bodies([...range(0, 3), ...range(12, 18)]),
-    )
+    assert.deepEqual(bodies(await drain(nsqd, 't', 'c')), bodies(range(12, 18)))
     assert.deepEqual(bodies(await drain(nsqd, 't', 'd')), bodies(range(20, 22)))
     assert.deepEqual(bodies(await drain(nsqd, 'orphan', 'x')), bodies(range(30, 31)))
+  })
+
+  it('leaves alone and names the files that NSQ has abandoned, unless it is to recover them', async (t) => {
+    const dataPath = await temporaryFolder(t)
+    writeMetadata(dataPath, [{ name: 't', channels: [{ name: 'c' }] }])
+    const live = nsqRecords(range(3, 5))
+    const files = {
+      '000000.dat.bad': nsqRecords(range(0, 3)),
+      '000007.dat': nsqRecords(range(5, 6)),
+    }
+    writeQueue(dataPath, 't:c', { ...files, '000001.dat': live }, `2\n1,0\n1,${live.length}\n`)
+    writeQueue(dataPath, 't:deleted', files, null)
+    writeQueue(dataPath, 'deleted', files, null)
+    const report = (await importDataPath(dataPath, OPTIONS))!
+    assert.deepEqual(
+      report.topics.map(({ channels }) => channels),
+      [[{ name: 'c', pending: 2 }]],
+    )
+    assert.deepEqual(report.leftOut, [])
+    assert.deepEqual(
+      report.leftAlone,
+      ['deleted', 't:c', 't:deleted'].flatMap((base) =>
+        Object.keys(files).map((suffix) => `${base}.diskqueue.${suffix}`),
+      ),
+    )
+    const recovered = (await importDataPath(dataPath, { ...OPTIONS, recover: true }))!
+    assert.deepEqual(recovered.leftAlone, [])
+    const nsqd = await runNsqd(t, { dataPath })
+    assert.deepEqual(bodies(await drain(nsqd, 't', 'c')), bodies(range(0, 6)))
+    assert.equal((await drain(nsqd, 't', 'deleted')).length, 4)
+    assert.equal(nsqd.broker.find('deleted')!.stats().depth, 4)
+  })
+
+  it('gives a large backlog with gaps a small checkpoint', async (t) => {
+    const dataPath = await temporaryFolder(t)
+    const all = range(0, 150_000)
+    const some = all.filter((_, i) => i % 10 !== 3)
+    writeQueue(dataPath, 't:all', { '000000.dat': nsqRecords(all) })
+    // At a stop, NSQ appends the oldest messages, which it had in memory.
+    writeQueue(dataPath, 't:some', {
+      '000000.dat': nsqRecords([...some.slice(50), ...some.slice(0, 50)]),
+    })
+    await importDataPath(dataPath, { ...OPTIONS, maxBytesPerFile: 2 ** 30 })
+    const folder = path.join(dataPath, 'topics', 't')
+    assert.ok(fs.statSync(path.join(folder, 'some.channel')).size < some.length / 4)
+    assert.deepEqual(
+      fs.readdirSync(folder).filter((name) => name.endsWith('.tmp')),
+      [],
+    )
+    const nsqd = await runNsqd(t, { dataPath })
+    assert.equal(
+      nsqd.broker
+        .find('t')!
+        .channel('some' as never)
+        .stats().depth,
+      some.length,
+    )
+    const client = await Client.open(nsqd.tcpAddress)
+    await client.subscribe('t', 'all', 100)
+    const first = await client.take(100)
+    assert.deepEqual(
+      first.map(({ text }) => text),
+      all.slice(0, 100).map(({ body }) => body),
+    )
+    client.close()
+  })
+
+  it("keeps a key's order across the gaps of a backlog", async (t) => {
+    const dataPath = await temporaryFolder(t)
+    const all = Array.from({ length: 40 }, (_, id) => ({
+      ...nsqMessage(id),
+      body: JSON.stringify({ id, key: 'a' }),
+    }))
+    const some = all.filter((_, i) => i % 10 !== 3)
+    writeQueue(dataPath, 't:all', { '000000.dat': nsqRecords(all) })
+    writeQueue(dataPath, 't:some', { '000000.dat': nsqRecords(some.toReversed()) })
+    const nsqd = await runNsqd(t, { dataPath, topics: [{ match: '*', order_by: 'json:/key' }] })
+    const client = await Client.open(nsqd.tcpAddress)
+    await client.subscribe('t', 'some', 10)
+    for (const { body } of some) {
+      const [message] = await client.take(1)
+      assert.equal(message!.text, body)
+      client.finish(message!)
+    }
+    client.close()
   })
 
   it('skips damage and reports where it is', async (t) => {

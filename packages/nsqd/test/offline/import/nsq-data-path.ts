@@ -23,6 +23,11 @@ export function nsqMessage(number: number, attempts = 0): NsqMessage {
   }
 }
 
+/** The messages with the numbers `from`…`to`, exclusive. */
+export function range(from: number, to: number): NsqMessage[] {
+  return Array.from({ length: to - from }, (_, i) => nsqMessage(from + i))
+}
+
 export function nsqRecord(message: NsqMessage): Buffer {
   const { id, body, timestampNs = FIRST_NS, attempts = 0 } = message
   const header = Buffer.alloc(30)

@@ -1,12 +1,21 @@
 import fs from 'node:fs'
 
+import { DataPathError } from '@tsq/daemon'
+
 const LOCK = /^\d+: FLOCK +\S+ +\S+ +(-?\d+) +([0-9a-f]+):([0-9a-f]+):(\d+) /
+
+/** @throws {DataPathError} if NSQ's nsqd is known to be running on the data path. */
+export function refuseWhileNsqRuns(dataPath: string): void {
+  const holder = flockHolder(dataPath)
+  if (holder === undefined) return
+  throw new DataPathError(dataPath, `is in use by another nsqd (process ${holder})`)
+}
 
 /**
  * Finds the process that holds a file lock on a folder, as NSQ's nsqd does on its data path. Undefined if there is none, or if the
  * system has no `/proc/locks`.
  */
-export function flockHolder(folder: string): number | undefined {
+function flockHolder(folder: string): number | undefined {
   let locks: string
   try {
     locks = fs.readFileSync('/proc/locks', 'latin1')

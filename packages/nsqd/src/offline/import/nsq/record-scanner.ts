@@ -9,7 +9,7 @@ export const RECORD_ATTEMPTS_OFFSET = LENGTH_BYTES + TIMESTAMP_BYTES
 export const RECORD_ID_OFFSET = RECORD_ATTEMPTS_OFFSET + 2
 export const RECORD_HEADER_BYTES = LENGTH_BYTES + MESSAGE_HEADER_BYTES
 const MIN_LENGTH = MESSAGE_HEADER_BYTES + 1
-const WINDOW_BYTES = 1024 * 1024
+const WINDOW_BYTES = 128 * 1024
 /** The first byte of a timestamp in ns, in 2006 and in 2099. */
 const EARLIEST = 0x10
 const LATEST = 0x38
@@ -35,7 +35,7 @@ export class RecordScanner {
   readonly #descriptor: number
   readonly #bytes: number
   #next: number
-  #window = Buffer.allocUnsafe(WINDOW_BYTES)
+  readonly #window = Buffer.allocUnsafe(WINDOW_BYTES)
   #windowStart = 0
   #windowLength = 0
 
@@ -93,7 +93,7 @@ export class RecordScanner {
   #hasHeader(offset: number): boolean {
     const at = this.#load(offset, RECORD_HEADER_BYTES)
     const year = this.#window[at + LENGTH_BYTES]!
-    return year >= EARLIEST && year <= LATEST && isHex(this.#window, at + RECORD_ID_OFFSET)
+    return year >= EARLIEST && year <= LATEST && isHexId(this.#window, at + RECORD_ID_OFFSET)
   }
 
   #search(from: number): number {
@@ -124,7 +124,7 @@ export function readFully(descriptor: number, target: Buffer, position: number):
   return length
 }
 
-function isHex(bytes: Buffer, offset: number): boolean {
+export function isHexId(bytes: Buffer, offset: number): boolean {
   for (let i = offset; i < offset + MESSAGE_ID_BYTES; i++) {
     const byte = bytes[i]!
     const isDigit = byte >= 0x30 && byte <= 0x39

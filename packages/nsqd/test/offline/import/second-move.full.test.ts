@@ -1,0 +1,262 @@
+// A first attempt to move goes wrong, NSQ runs on the data path again, and the operator tries again.
+
+import assert from 'node:assert/strict'
+import fs from 'node:fs'
+import path from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+
+import { Client, NsqdProcess } from '@tsq/testing'
+
+import { describeDataPath, importDataPath, type Nsqd, removeOldFiles } from '../../../src/index.ts'
+import { ScheduleService } from '../../../src/schedules/service.ts'
+import { post } from '../../support/http.ts'
+import { runNsqd, temporaryFolder } from '../../support/nsqd.ts'
+import { nsqRecords, range, writeMetadata, writeQueue } from './nsq-data-path.ts'
+
+const OPTIONS = { nodeId: 5, maxBytesPerFile: 2_048 }
+const DATA_FILE = 't:c.diskqueue.000000.dat'
+const META_FILE = 't:c.diskqueue.meta.dat'
+const BOTH_HAVE_RUN = /used by both tsq and NSQ.*t:c\.diskqueue\.000000\.dat.*new directory/
+
+/** Leaves the files of an NSQ that has taken `published` messages and delivered the first ones. */
+function runNsq(dataPath: string, finished: number, published: number): void {
+  writeMetadata(dataPath, [{ name: 't', channels: [{ name: 'c' }] }])
+  const records = nsqRecords(range(0, published))
+  const meta = `${published - finished}\n0,${nsqRecords(range(0, finished)).length}\n0,${records.length}\n`
+  writeQueue(dataPath, 't:c', { '000000.dat': records }, meta)
+}
+
+/** With a backlog of three messages. */
+async function nsqPath(t: TestContext): Promise<string> {
+  const dataPath = await temporaryFolder(t)
+  runNsq(dataPath, 0, 3)
+  return dataPath
+}
+
+async function importedPath(t: TestContext): Promise<string> {
+  const dataPath = await nsqPath(t)
+  await importDataPath(dataPath, OPTIONS)
+  return dataPath
+}
+
+/** @param use by default, publishes a fourth message. */
+async function servedPath(
+  t: TestContext,
+  use = (nsqd: Nsqd): Promise<unknown> => post(nsqd, '/pub?topic=t', 'to tsq'),
+): Promise<string> {
+  const dataPath = await nsqPath(t)
+  await using nsqd = await runNsqd(t, { dataPath })
+  await use(nsqd)
+  return dataPath
+}
+
+async function depthAfterStart(
+  t: TestContext,
+  dataPath: string,
+  log: string[] = [],
+): Promise<number> {
+  await using nsqd = await runNsqd(t, { dataPath }, (line) => log.push(line))
+  return nsqd.broker
+    .find('t')!
+    .channel('c' as never)
+    .stats().depth
+}
+
+function queueFiles(dataPath: string): string[] {
+  return fs
+    .readdirSync(dataPath)
+    .filter((name) => name.includes('.diskqueue.'))
+    .toSorted()
+}
+
+/** Removes what release 0.5.0 did not record. */
+function makeLegacy(dataPath: string): void {
+  const added = new Set(['files', 'source', 'leftAlone', 'replaced'])
+  for (const name of ['.imported', 't/imported.json']) {
+    const file = path.join(dataPath, 'topics', name)
+    const record: unknown = JSON.parse(fs.readFileSync(file, 'utf8'))
+    fs.writeFileSync(
+      file,
+      JSON.stringify(record, (key, value: unknown) => (added.has(key) ? undefined : value)),
+    )
+  }
+}
+
+const UNUSED: Record<string, (t: TestContext, dataPath: string) => Promise<unknown>> = {
+  'an import alone': (_, dataPath) => importDataPath(dataPath, OPTIONS),
+  'an import that was killed before its marker': async (_, dataPath) => {
+    await importDataPath(dataPath, OPTIONS)
+    fs.rmSync(path.join(dataPath, 'topics', '.imported'))
+  },
+  'a start that failed in its last step': async (t, dataPath) => {
+    t.mock.method(ScheduleService.prototype, 'start', () => Promise.reject(new Error('EIO')), {
+      times: 1,
+    })
+    await assert.rejects(runNsqd(t, { dataPath }), /EIO/)
+  },
+  'a start that could not bind its gossip port': async (t, dataPath) => {
+    const { tcpAddress } = await runNsqd(t)
+    await assert.rejects(runNsqd(t, { dataPath, gossipAddress: tcpAddress }), /in use/)
+  },
+  'an nsqd that no client reached': depthAfterStart,
+  'an nsqd that was killed and started again': async (t, dataPath) => {
+    await (await NsqdProcess.start({ dataPath })).end('SIGKILL')
+    await depthAfterStart(t, dataPath)
+  },
+}
+
+const USES: Record<string, (nsqd: Nsqd) => Promise<unknown>> = {
+  'taken a message': (nsqd) => post(nsqd, '/pub?topic=t', 'new'),
+  'taken a deferred message': (nsqd) => post(nsqd, '/pub?topic=t&defer=60000', 'new'),
+  'taken a message for another topic': (nsqd) => post(nsqd, '/pub?topic=other', 'new'),
+  'created a channel': (nsqd) => post(nsqd, '/channel/create?topic=t&channel=d'),
+  'deleted the topic': (nsqd) => post(nsqd, '/topic/delete?topic=t'),
+  'exchanged the backlog for one of the same depth': async (nsqd) => {
+    await post(nsqd, '/channel/empty?topic=t&channel=c')
+    await post(nsqd, '/mpub?topic=t', 'a\nb\nc')
+  },
+  'had a message finished': async (nsqd) => {
+    const client = await Client.open(nsqd.tcpAddress)
+    await client.subscribe('t', 'c', 1)
+    client.finish((await client.take(1))[0]!)
+    await client.take(1)
+    client.close()
+  },
+  'begun a replica stream': ({ options }) =>
+    fs.promises.writeFile(path.join(options.dataPath, 'topics', '.home'), ''),
+}
+
+describe('when NSQ has run since an import', () => {
+  for (const [name, attempt] of Object.entries(UNUSED)) {
+    it(`nsqd imports again after ${name}`, async (t) => {
+      const dataPath = await nsqPath(t)
+      await attempt(t, dataPath)
+      assert.ok(fs.existsSync(path.join(dataPath, 'topics', 't')))
+      runNsq(dataPath, 2, 9)
+      assert.throws(() => removeOldFiles(dataPath), /has not been imported/)
+      const log: string[] = []
+      assert.equal(await depthAfterStart(t, dataPath, log), 7)
+      assert.match(log.join(''), /topic t was unused and has been replaced/)
+    })
+  }
+
+  for (const [name, use] of Object.entries(USES)) {
+    it(`nsqd stops and changes nothing if it has ${name}`, async (t) => {
+      const dataPath = await servedPath(t, use)
+      runNsq(dataPath, 2, 9)
+      const before = await describeDataPath(dataPath)
+      await assert.rejects(runNsqd(t, { dataPath }), BOTH_HAVE_RUN)
+      await assert.rejects(importDataPath(dataPath, OPTIONS), BOTH_HAVE_RUN)
+      assert.throws(() => removeOldFiles(dataPath), BOTH_HAVE_RUN)
+      assert.deepEqual(await describeDataPath(dataPath), before)
+      assert.deepEqual(queueFiles(dataPath), [DATA_FILE, META_FILE])
+    })
+  }
+
+  it('nsqd starts if NSQ has no unread messages', async (t) => {
+    const dataPath = await servedPath(t)
+    runNsq(dataPath, 9, 9)
+    assert.equal(await depthAfterStart(t, dataPath), 4)
+  })
+
+  it('deleting the marker loses the messages of neither', async (t) => {
+    const dataPath = await servedPath(t)
+    runNsq(dataPath, 2, 9)
+    fs.rmSync(path.join(dataPath, 'topics', '.imported'))
+    assert.equal(await depthAfterStart(t, dataPath), 4)
+    assert.deepEqual(removeOldFiles(dataPath).notImported, [DATA_FILE])
+  })
+
+  it('an unused import is kept if its queue files were deleted by hand', async (t) => {
+    const dataPath = await importedPath(t)
+    for (const name of queueFiles(dataPath)) fs.rmSync(path.join(dataPath, name))
+    assert.equal(await depthAfterStart(t, dataPath), 3)
+    writeQueue(dataPath, 't:c', { '000000.dat': nsqRecords(range(10, 15)) })
+    const { replaced } = (await importDataPath(dataPath, OPTIONS))!
+    assert.equal(await depthAfterStart(t, dataPath), 5)
+    assert.equal(await depthAfterStart(t, /moved to (\S+),/.exec(replaced[0]!)![1]!), 3)
+  })
+
+  it('a data path that an earlier release has imported opens, with an error in the log', async (t) => {
+    const dataPath = await importedPath(t)
+    makeLegacy(dataPath)
+    runNsq(dataPath, 2, 9)
+    fs.utimesSync(path.join(dataPath, 'nsqd.dat'), 1, 1)
+    const log: string[] = []
+    assert.equal(await depthAfterStart(t, dataPath, log), 3)
+    assert.match(log.join(''), /ERROR.*tsq may lack messages in t:c/)
+    assert.throws(() => removeOldFiles(dataPath), /tsq may lack messages/)
+  })
+})
+
+describe('a first import', () => {
+  for (const option of ['tcpAddress', 'httpAddress']) {
+    it(`does not begin if the ${option} is taken`, async (t) => {
+      const dataPath = await nsqPath(t)
+      const { tcpAddress } = await runNsqd(t)
+      await assert.rejects(runNsqd(t, { dataPath, [option]: tcpAddress }), { code: 'ERR_LISTEN' })
+      assert.deepEqual(fs.readdirSync(dataPath).toSorted(), ['nsqd.dat', DATA_FILE, META_FILE])
+    })
+  }
+
+  it('fails if NSQ writes meanwhile', async (t) => {
+    const dataPath = await nsqPath(t)
+    const importing = importDataPath(dataPath, OPTIONS, () => runNsq(dataPath, 0, 5))
+    await assert.rejects(importing, /changed by NSQ during the import/)
+    assert.equal(await depthAfterStart(t, dataPath), 5)
+  })
+
+  it('stays valid in a copy with other modification times', async (t) => {
+    const dataPath = await servedPath(t)
+    for (const name of fs.readdirSync(dataPath)) fs.utimesSync(path.join(dataPath, name), 1, 1)
+    const log: string[] = []
+    assert.equal(await depthAfterStart(t, dataPath, log), 4)
+    assert.doesNotMatch(log.join(''), /IMPORT/)
+  })
+})
+
+describe('removing the old files', () => {
+  it('keeps those that were not imported whole, while nsqd runs', async (t) => {
+    const dataPath = await nsqPath(t)
+    const records = nsqRecords(range(20, 23))
+    writeQueue(dataPath, 'deleted', { '000000.dat.bad': records }, null)
+    writeQueue(dataPath, 'torn', { '000000.dat': records.subarray(0, -3) })
+    const nsqd = await runNsqd(t, { dataPath })
+    const kept = {
+      leftAlone: ['deleted.diskqueue.000000.dat.bad'],
+      notImported: ['torn.diskqueue.000000.dat'],
+    }
+    assert.deepEqual(removeOldFiles(dataPath), { ...kept, removed: [DATA_FILE, META_FILE] })
+    assert.deepEqual(removeOldFiles(dataPath), { ...kept, removed: [] })
+    await nsqd.close()
+    await assert.rejects(importDataPath(dataPath, { ...OPTIONS, recover: true }), /new directory/)
+    assert.equal(await depthAfterStart(t, dataPath), 3)
+  })
+
+  it('keeps those of a topic whose imported copy is gone', async (t) => {
+    const dataPath = await importedPath(t)
+    fs.rmSync(path.join(dataPath, 'topics', 't'), { recursive: true })
+    assert.deepEqual(removeOldFiles(dataPath).removed, [])
+  })
+
+  it('makes an unused import final', async (t) => {
+    const dataPath = await importedPath(t)
+    removeOldFiles(dataPath)
+    runNsq(dataPath, 0, 9)
+    await assert.rejects(runNsqd(t, { dataPath }), BOTH_HAVE_RUN)
+  })
+
+  it('works after an import by an earlier release', async (t) => {
+    const dataPath = await importedPath(t)
+    makeLegacy(dataPath)
+    assert.deepEqual(removeOldFiles(dataPath).removed, [DATA_FILE, META_FILE])
+    assert.equal(await depthAfterStart(t, dataPath), 3)
+  })
+
+  it('is refused if the marker is damaged, and nsqd still starts', async (t) => {
+    const dataPath = await importedPath(t)
+    fs.truncateSync(path.join(dataPath, 'topics', '.imported'), 9)
+    assert.throws(() => removeOldFiles(dataPath), /tsq may lack messages/)
+    assert.equal(await depthAfterStart(t, dataPath), 3)
+  })
+})
