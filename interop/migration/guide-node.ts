@@ -61,6 +61,11 @@ export class GuideNode {
     return this.#command[0] ?? ''
   }
 
+  /** Of the unit's latest process; undefined while it runs. */
+  get exitCode(): number | undefined {
+    return this.#process?.exitCode ?? undefined
+  }
+
   /** Runs commands of the guide; throws where one fails. */
   async run(t: TestContext, commands: string): Promise<void> {
     const path = [this.#folder.path, dirname(process.execPath), process.env['PATH']].join(delimiter)

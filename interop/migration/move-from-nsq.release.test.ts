@@ -61,6 +61,42 @@ void test('the guide moves a cluster from NSQ and back, nothing missing', option
   t.diagnostic(`${publisher.published.length} messages`)
 })
 
+void test('the guide recovers from moves that go wrong, nothing missing', options, async (t) => {
+  const lookupd = await prepareOrSkip(t, () => ReferenceDaemon.start('nsqlookupd'))
+  if (lookupd === undefined) return
+  t.after(() => lookupd[Symbol.asyncDispose]())
+  const node = await GuideNode.start(t, lookupd)
+  const guide = readGuide()
+  const follow = (section: string): Promise<void> =>
+    node.run(t, guide.get(section) ?? assert.fail(section))
+  const publisher = new Publisher([node])
+  const publishSome = async (): Promise<void> => {
+    for (let i = 0; i < 150; i++) await publisher.publish()
+  }
+  await publisher.createChannels()
+  // No client uses the first tsq. The second takes messages, and NSQ is started on its data path by mistake.
+  await publishSome()
+  await follow('Move a node')
+  await follow('If the move fails')
+  await publishSome()
+  await assert.rejects(follow('When the old files may go'), /in use by another nsqd/)
+  await follow('Move a node')
+  await publishSome()
+  await follow('If the move fails')
+  await publishSome()
+  const move = guide.get('Move a node')!
+  await node.run(t, move.slice(0, move.indexOf('curl')))
+  await until('nsqd refuses to start', () => node.exitCode === 1, ARRIVAL)
+  await assert.rejects(follow('When the old files may go'), /used by both tsq and NSQ/)
+
+  const archive = await consume(t, lookupd, 'orders', 'archive')
+  const billing = await consume(t, lookupd, 'orders', 'billing')
+  const report = await consume(t, lookupd, 'events', 'report')
+  await follow('If both have run')
+  await arrival(publisher.published, { archive, billing, report })
+  await follow('When the old files may go')
+})
+
 /** The commands under each of the guide's headings. */
 function readGuide(): ReadonlyMap<string, string> {
   const guide = readFileSync(
