@@ -7,6 +7,7 @@
 // store is the one that readers and caches have seen, and a write that is based on their reads is right.
 
 import type { Logger } from '@tsq/daemon'
+import { named } from '@tsq/protocol/system-errors'
 
 import type { Change, Entry, Range, Store } from './store.ts'
 
@@ -142,5 +143,5 @@ export class RecoveringStore implements Store {
 }
 
 function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
+  return error instanceof Error ? named(error).message : String(error)
 }

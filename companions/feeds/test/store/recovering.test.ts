@@ -99,12 +99,13 @@ test('whichever call fails, the store has exactly the acknowledged writes, and r
           ])
           .then(
             () => acknowledged.set(key, key).set('last', key),
-            () => assert.match(store.problem!, /^the store cannot be written: .*(injected|staged)/),
+            () =>
+              assert.match(store.problem!, /^the store cannot be written: .*(E[A-Z]+: |staged)/),
           )
       const read = (): Promise<void> =>
         store.get(keys).then(
           (values) => assert.deepEqual(values, expected()),
-          ({ message }: Error) => assert.match(message, /injected|store is closed/),
+          ({ message }: Error) => assert.match(message, /E[A-Z]+: |store is closed/),
         )
       /** Lets a recovery run, with reads before and during it. */
       const wait = async (): Promise<void> => {

@@ -1,6 +1,7 @@
 import path from 'node:path'
 
-import { codeOf } from '../log/disk/disk-health.ts'
+import { isOverQuota } from '@tsq/protocol/system-errors'
+
 import { paddingOf } from '../log/disk/padding.ts'
 import { writeFully } from '../log/disk/write-batches.ts'
 import type { LogFiles } from '../log/files.ts'
@@ -58,7 +59,7 @@ export class Ballast {
       }
       return false
     } catch (error) {
-      return codeOf(error as Error) === 'EDQUOT'
+      return isOverQuota(error)
     }
   }
 

@@ -1,3 +1,5 @@
+import { isFromNewName, isFromSync, isOverQuota } from '@tsq/protocol/system-errors'
+
 import type { Logger } from '../base/logger.ts'
 import type { LogContext } from '../log/context.ts'
 import type { RefusedWrite } from '../log/disk/disk-health.ts'
@@ -13,8 +15,6 @@ const MAX_CHECK_BYTES = 16 * 1024 * 1024
 const BACKOFF_FACTOR = 20
 /** A file system may refuse writes with this much free space. XFS keeps a few hundred KiB. */
 const UNUSABLE_BYTES = 1024 * 1024
-const NAMING_CALLS: ReadonlySet<string> = new Set(['open', 'mkdir', 'rename'])
-const SYNCING_CALLS: ReadonlySet<string> = new Set(['fsync', 'fdatasync'])
 const WARN_INTERVAL_MS = 60_000
 const LOST_IDS =
   'A restart will forget the ids of these messages, although dedupe_for has not passed'
@@ -83,9 +83,8 @@ export class DiskPressure {
    * inodes, so only a refused write to an existing file counts.
    */
   #lacksBlocks({ error, bytes }: RefusedWrite): boolean {
-    const { code, syscall = '' } = error as NodeJS.ErrnoException
-    if (code === 'EDQUOT')
-      return !NAMING_CALLS.has(syscall) || this.#compactor.ballast?.isOverQuota() === true
+    if (isOverQuota(error))
+      return !isFromNewName(error) || this.#compactor.ballast?.isOverQuota() === true
     const space = this.#context.openFiles.files.space?.(this.#dataPath)
     return space !== undefined && space.freeBytes < bytes + UNUSABLE_BYTES
   }
@@ -95,8 +94,7 @@ export class DiskPressure {
    * volume is full. Compaction would copy segments in every attempt, and fail to sync them too.
    */
   #isPoolFull(refused: RefusedWrite): boolean {
-    const { syscall = '' } = refused.error as NodeJS.ErrnoException
-    if (!SYNCING_CALLS.has(syscall)) return false
+    if (!isFromSync(refused.error)) return false
     const isMeasured = this.#context.openFiles.files.space?.(this.#dataPath) !== undefined
     return isMeasured && !this.#lacksBlocks(refused)
   }

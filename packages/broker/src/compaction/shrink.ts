@@ -1,7 +1,8 @@
 import path from 'node:path'
 
+import { isFull } from '@tsq/protocol/system-errors'
+
 import type { LogContext } from '../log/context.ts'
-import { isFull } from '../log/disk/disk-health.ts'
 import type { Segment } from '../log/disk/segment.ts'
 import { writableBytesOf } from '../log/files.ts'
 import type { Ballast } from './ballast.ts'
@@ -78,7 +79,7 @@ export class Shrink {
           yield* this.take(step)
           if (step.name === 'rewrite') return
         } catch (error) {
-          if (!isFull(error as Error) || this.#triedBytes === 0) throw error
+          if (!isFull(error) || this.#triedBytes === 0) throw error
           const isCreation = (error as NodeJS.ErrnoException).syscall === 'open'
           if (isCreation && this.#mayOverwrite && !this.#spare.hasDraftFile && !this.#lacksFile) {
             this.#lacksFile = true

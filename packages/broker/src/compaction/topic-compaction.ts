@@ -1,9 +1,10 @@
 import path from 'node:path'
 
+import { isFull } from '@tsq/protocol/system-errors'
+
 import { isDefect } from '../base/assert.ts'
 import { MAX_SKIPPED } from '../log/batch.ts'
 import type { LogContext } from '../log/context.ts'
-import { isFull } from '../log/disk/disk-health.ts'
 import type { Segment } from '../log/disk/segment.ts'
 import type { Segments } from '../log/disk/segments.ts'
 import { writableBytesOf } from '../log/files.ts'

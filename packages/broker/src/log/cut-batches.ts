@@ -1,8 +1,8 @@
 import { frameBytesAt } from '@tsq/protocol'
+import { isShortage } from '@tsq/protocol/system-errors'
 
 import { isDefect } from '../base/assert.ts'
 import { BATCH_HEADER_BYTES, type BatchHeader, writeBatchHeader } from './batch.ts'
-import { isShortage } from './disk/disk-health.ts'
 import type { TopicLog } from './topic-log.ts'
 
 /**
@@ -18,7 +18,7 @@ export function* batchesBetween(log: TopicLog, from: number, to: number): Iterab
     try {
       yield* batchesFrom(log, Math.max(first, from), to)
     } catch (error) {
-      if (isDefect(error) || isShortage(error as Error)) throw error
+      if (isDefect(error) || isShortage(error)) throw error
     }
   }
 }

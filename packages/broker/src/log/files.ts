@@ -68,11 +68,6 @@ export function writableBytesOf(space: DiskSpace | undefined): number {
   return space?.writableBytes ?? space?.freeBytes ?? Infinity
 }
 
-/** The error alone proves nothing, since a detached volume gives it too. See `disk/absence.ts`. */
-export function isMissing(error: unknown): boolean {
-  return (error as NodeJS.ErrnoException).code === 'ENOENT'
-}
-
 /** A system error in reading a file. Node's own message names the file only if it cannot be opened. */
 export class UnreadableFile extends Error {
   override readonly name = 'UnreadableFile'

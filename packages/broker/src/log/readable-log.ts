@@ -1,5 +1,7 @@
 // Hot: chunkAt runs for every slice. topic-log.ts explains the positions in a log.
 
+import { isDeviceFailure, isShortage } from '@tsq/protocol/system-errors'
+
 import { Blocks } from './reading/blocks.ts'
 import type { Chunk } from './memory/chunk.ts'
 import type { FrameCache } from './memory/frame-cache.ts'
@@ -11,7 +13,6 @@ import { EXACT_TO_MS, publishedMsAt } from './reading/frame-time.ts'
 import { readPublishedMs } from './reading/publish-time.ts'
 import { RandomReads } from './reading/random-reads.ts'
 import { ReadFailures, type UnreadableSegment } from './reading/read-failures.ts'
-import { isShortage } from './disk/disk-health.ts'
 import { describeNote, type Recovered, recoverSegments } from './disk/recovery.ts'
 import { RefusedRanges } from './disk/refused-ranges.ts'
 import type { BatchScanner } from './reading/scan.ts'
@@ -113,7 +114,7 @@ export abstract class ReadableLog {
     try {
       return recoverSegments(this.context.openFiles.files, folder, this.holes)
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'EIO') this.#events.onDamagedCopy?.(folder)
+      if (isDeviceFailure(error)) this.#events.onDamagedCopy?.(folder)
       throw error
     }
   }
@@ -306,7 +307,7 @@ export abstract class ReadableLog {
     if (segment === undefined || cause.code === undefined) return cause
     const { file } = segment
     if (!isShortage(cause)) this.#stopAppending(segment)
-    if (cause.code === 'EIO') this.#events.onDamagedCopy?.(file)
+    if (isDeviceFailure(cause)) this.#events.onDamagedCopy?.(file)
     return unreadable(file, cause)
   }
 

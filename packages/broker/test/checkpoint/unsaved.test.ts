@@ -16,7 +16,7 @@ function withDeniedCheckpoint() {
   }
   work()
   broker.pass(3_000)
-  files.fail('replace', () => systemError('EACCES', 'permission denied'), /^t\.channel/)
+  files.fail('replace', () => systemError('EACCES', 'open'), /^t\.channel/)
   const unsaved = (topic: string): string[] => [...broker.topic(topic).own.saver.unsaved.keys()]
   return { files, broker, work, unsaved }
 }

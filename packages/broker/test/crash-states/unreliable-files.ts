@@ -1,7 +1,7 @@
 import type { Random } from '@tsq/testing'
 
 import type { DiskSpace, OpenMode } from '../../src/log/files.ts'
-import { inputOutput, noSpace, tooManyOpenFiles } from '../support/faulty-files.ts'
+import { inputOutput, noSpace, SYSCALLS, tooManyOpenFiles } from '../support/faulty-files.ts'
 import { RecordingFiles } from '../support/recording-files.ts'
 
 export const FAILING_CALLS = [
@@ -29,7 +29,9 @@ export class UnreliableFiles extends RecordingFiles {
     if (this.fault?.calls.includes(call) !== true || !this.fault.random.chance(this.fault.rate))
       return null
     this.onError()
-    return call === 'open' || call === 'readWhole' ? tooManyOpenFiles() : inputOutput()
+    return call === 'open' || call === 'readWhole'
+      ? tooManyOpenFiles()
+      : inputOutput(call === 'write' ? call : SYSCALLS[call])
   }
 
   #check(call: FailingCall): void {

@@ -59,7 +59,7 @@ test("the node is unhealthy for as long as a topic's folder refuses its segments
   const last = cases.filter(
     ({ outcome }, i) => cases.findLastIndex((one) => one.outcome === outcome) === i,
   )
-  assert.equal(last.length, 2)
+  assert.equal(last.length, 3)
   await runCases(last)
 })
 

@@ -48,7 +48,7 @@ export function casesOf(level: Level, calls: readonly Recorded[]): Case[] {
 /** A volume is away as a whole. A topic's folder may have its own owner, or its own quota. */
 function extentsOf(call: Recorded, outcome: Outcome): readonly Fault['extent'][] {
   if (outcome === 'ENOENT') return ['all files']
-  const isOfFolder = topicOf(call) !== undefined && (outcome === 'EACCES' || outcome === 'ENOSPC')
+  const isOfFolder = topicOf(call) !== undefined && ['EACCES', 'ENOSPC', 'EDQUOT'].includes(outcome)
   return EXTENTS.filter((extent) => extent !== 'that folder' || isOfFolder)
 }
 

@@ -4,7 +4,7 @@ import path from 'node:path'
 
 import type { LogFiles } from '../../src/log/files.ts'
 import { doAll, type Steps } from '../../src/base/steps.ts'
-import { systemError } from '../support/faulty-files.ts'
+import { SYSCALLS, systemError } from '../support/faulty-files.ts'
 import type { RecordingFiles } from '../support/recording-files.ts'
 
 /** `later` calls back when it is done. `descriptor` needs a new one. `grows` needs space. */
@@ -43,9 +43,10 @@ const CALLS: Readonly<Record<Call, readonly Trait[]>> = {
 /** Each outcome, with the traits of the calls that can have it. One in capitals is an error code. */
 export const OUTCOMES = {
   ENOSPC: ['grows'],
+  EDQUOT: ['grows'],
   'short write': ['writes'],
   EACCES: ['named'],
-  EROFS: ['changes'],
+  EROFS: ['changes', 'syncs'],
   EMFILE: ['descriptor'],
   EIO: ['reads', 'changes', 'syncs'],
   /** The pool beneath a thin volume is full. Only syncs notice it, and report `ENOSPC`. */
@@ -82,10 +83,6 @@ export function topicOf({ file }: Pick<Recorded, 'file'>): string | undefined {
 }
 
 const ROOMY = { freeBytes: 2 ** 34, totalBytes: 2 ** 35 }
-
-function poolError(file: string): Error {
-  return Object.assign(systemError('ENOSPC', `sync ${file}`), { syscall: 'fdatasync' })
-}
 
 export class FailingFiles {
   /** For the broker. */
@@ -167,8 +164,13 @@ export class FailingFiles {
       return perform()
     }
     if (traits.includes('syncs') && typeof target === 'number') this.#inner.dropUnsynced(target)
-    const error =
-      outcome === 'full pool' ? poolError(file) : systemError(outcome, `${name} ${file}`)
+    // A folder is opened before it is synced.
+    const failsToOpen = traits.includes('syncs') && ['EACCES', 'EMFILE', 'ENOENT'].includes(outcome)
+    const error = systemError(
+      outcome === 'full pool' ? 'ENOSPC' : outcome,
+      failsToOpen ? 'open' : SYSCALLS[name],
+      ...(traits.includes('named') ? [file] : []),
+    )
     if (!traits.includes('later')) throw error
     const done = args.at(-1) as (error: Error, bytesRead: number) => void
     return this.#inner.clock.soon(() => done(error, 0))

@@ -48,12 +48,11 @@ export class FiniteDisk extends RecordingFiles {
   }
 
   #create(): void {
-    if (this.bytesToCreate > 0 && this.space().freeBytes < this.bytesToCreate)
-      throw Object.assign(noSpace(), { syscall: 'open' })
+    if (this.bytesToCreate > 0 && this.space().freeBytes < this.bytesToCreate) throw noSpace('open')
   }
 
   override rename(from: string, to: string): void {
-    if (this.space().freeBytes < this.bytesToRename) throw noSpace()
+    if (this.space().freeBytes < this.bytesToRename) throw noSpace('rename')
     super.rename(from, to)
   }
 

@@ -3,9 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { errorCodeOf } from '@tsq/protocol/system-errors'
+
 import type { DiskSpace, OpenMode } from '../../src/log/files.ts'
 import { CHANNEL, DATA_PATH, ManualBroker, TOPIC } from '../support/manual-broker.ts'
 import { FiniteDisk } from './finite-disk.ts'
+import { systemError } from '../support/faulty-files.ts'
 
 const MIB = 1024 * 1024
 
@@ -18,7 +21,7 @@ class RefusingDisk extends FiniteDisk {
   }
 
   override writev(descriptor: number, buffers: readonly Uint8Array[]): number {
-    if (this.code !== undefined) throw Object.assign(new Error(this.code), { code: this.code })
+    if (this.code !== undefined) throw systemError(this.code, 'write')
     return super.writev(descriptor, buffers)
   }
 }
@@ -30,18 +33,14 @@ class QuotaDisk extends FiniteDisk {
 
   override open(file: string, mode: OpenMode): number {
     if (this.isExceeded && mode === 'append' && this.readWhole(file) === undefined)
-      throw overQuota('open')
+      throw systemError('EDQUOT', 'open')
     return super.open(file, mode)
   }
 
   override writevAt(descriptor: number, buffers: readonly Uint8Array[], position: number): number {
-    if (this.lacksBlocks) throw overQuota('write')
+    if (this.lacksBlocks) throw systemError('EDQUOT', 'write')
     return super.writevAt(descriptor, buffers, position)
   }
-}
-
-function overQuota(syscall: string): Error {
-  return Object.assign(new Error('EDQUOT'), { code: 'EDQUOT', syscall })
 }
 
 function keepsHistory(code: string, reported: Partial<DiskSpace>, bodyBytes = 10): boolean {
@@ -69,7 +68,7 @@ function withHistory(disk: FiniteDisk, diskReserve: number): ManualBroker {
 function survivesRefusal(broker: ManualBroker, code: string, bodyBytes = 10): boolean {
   broker.publish('other', 'x'.repeat(bodyBytes))
   broker.pass(5_000)
-  assert.equal(broker.failure()?.message, code)
+  assert.equal(errorCodeOf(broker.failure()), code)
   return broker.topic(TOPIC).log.diskBytes > 0
 }
 
@@ -97,4 +96,16 @@ test('a quota that refuses a new file deletes history only if it refuses blocks 
       assert.equal(disk.readWhole(ballast)?.length, hasBallast ? 0 : undefined)
     }
   }
+})
+
+test('a quota that also refuses to truncate the failed write, as on btrfs, is still a quota', (t) => {
+  const disk = new RefusingDisk(100 * MIB)
+  const broker = withHistory(disk, 0)
+  broker.publishAndRun('other', 'stored')
+  disk.code = 'EDQUOT'
+  t.mock.method(disk, 'truncate', () => {
+    throw systemError('EDQUOT', 'ftruncate')
+  })
+  assert.match(broker.publishAndRun('other', 'refused'), /incomplete batch/)
+  assert.equal(errorCodeOf(broker.failure()), 'EDQUOT')
 })

@@ -11,7 +11,7 @@ import { Random } from '@tsq/testing'
 
 import { CUTTING_STEPS, type Step } from '../../src/compaction/next-step.ts'
 import { Shrink } from '../../src/compaction/shrink.ts'
-import { inputOutput } from '../support/faulty-files.ts'
+import { inputOutput, SYSCALLS } from '../support/faulty-files.ts'
 import { CHANNEL, ManualBroker, TOPIC } from '../support/manual-broker.ts'
 import type { RecordingFiles } from '../support/recording-files.ts'
 import { numberOf, type Plan, planOf, SparseDisk } from './sparse-disk.ts'
@@ -141,14 +141,14 @@ class Run {
       const original = disk[call].bind(disk)
       disk[call] = (...args) => {
         if (this.step === undefined || state.isInCall) return original(...args)
-        if (state.isFailing) throw inputOutput()
+        if (state.isFailing) throw inputOutput(SYSCALLS[call])
         onCall(call, state.calls)
         const fails = state.calls++ === failure?.at
         state.isFailing = fails && failure.lasts
         state.isInCall = true
         try {
           const result = !fails || failure.takesEffect ? original(...args) : undefined
-          if (fails) throw inputOutput()
+          if (fails) throw inputOutput(SYSCALLS[call])
           return result
         } finally {
           state.isInCall = false

@@ -140,7 +140,7 @@ test('a preview does not take a later message for one that it cannot read', asyn
   broker.pub('in memory')
   failReads(t, broker)
   const start = doAll(resolvePosition(broker.t, { kind: 'beginning' }))!
-  const unknown = { from: null, time: null, unreadable: 'EIO: i/o error' }
+  const unknown = { from: null, time: null, unreadable: 'EIO: i/o error, read' }
   assert.deepEqual(previewSeek(broker.t, start), { ...unknown, messages: 10, skipped: 0 })
 })
 

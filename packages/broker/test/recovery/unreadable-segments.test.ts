@@ -83,7 +83,7 @@ function advanceInSteps(broker: ManualBroker, ms: number): void {
 describe('a segment that cannot be read', () => {
   for (const at of [0, 1, 3]) {
     test(`is waited for and reported, however long that takes (number ${at})`, () => {
-      for (const error of [inputOutput, (): Error => systemError('EACCES', 'permission denied')]) {
+      for (const error of [inputOutput, (): Error => systemError('EACCES', 'open')]) {
         const { faulty, segments, bodies } = writeBacklog()
         const broker = new ManualBroker(faulty, SMALL)
         for (const call of ['open', 'read', 'readLater'] as const) {
@@ -93,7 +93,7 @@ describe('a segment that cannot be read', () => {
         advanceInSteps(broker, 120_000)
         assert.deepEqual(namesOf(consumer.deliveries), bodies.slice(0, at).flat().toSorted())
         assert.deepEqual(broker.unreadableSegments(), [
-          { file: segments[at], error: error().message },
+          { file: segments[at], error: error('open').message },
         ])
         assert.equal(broker.notes.filter((note) => note.includes('cannot read')).length, 1)
 
@@ -218,7 +218,7 @@ test('a data path that has moved refuses publishes although open files work, unt
   const faulty = new FaultyFiles(freshFiles())
   const broker = new ManualBroker(faulty)
   assert.equal(broker.publishAndRun(TOPIC, 'before'), 'acknowledged')
-  const moved = systemError('ESTALE', 'moved')
+  const moved = systemError('ESTALE', 'open')
   faulty.fail('open', () => moved)
   for (let i = 0; i < 2; i++) {
     broker.dataPathMoved(moved)

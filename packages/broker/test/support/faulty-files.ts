@@ -1,5 +1,8 @@
 import path from 'node:path'
 
+import { named } from '@tsq/protocol/system-errors'
+import { nodeError } from '@tsq/testing'
+
 import type { LogFiles } from '../../src/log/files.ts'
 import { doAll, type Steps } from '../../src/base/steps.ts'
 import type { MemoryFiles } from '../../src/in-memory/memory-files.ts'
@@ -22,20 +25,47 @@ export type FailingCall =
   | 'remove'
   | 'removeFolderLater'
 
-export function systemError(code: string, text: string): Error {
-  return Object.assign(new Error(`${code}: ${text}`), { code })
+/** The system call whose error each method of `LogFiles` reports. */
+export const SYSCALLS = {
+  makeFolder: 'mkdir',
+  list: 'scandir',
+  open: 'open',
+  append: 'open',
+  close: 'close',
+  size: 'fstat',
+  writev: 'writev',
+  writevAt: 'writev',
+  read: 'read',
+  readLater: 'read',
+  readWhole: 'open',
+  truncate: 'ftruncate',
+  sync: 'fdatasync',
+  syncLater: 'fdatasync',
+  syncFolder: 'fsync',
+  syncFolderLater: 'fsync',
+  replace: 'write',
+  rename: 'rename',
+  remove: 'unlink',
+  removeLater: 'unlink',
+  removeFolder: 'rmdir',
+  removeFolderLater: 'rmdir',
+} as const
+
+/** What nsqd's file system throws: Node's error, with the system's name for it. */
+export function systemError(code: string, syscall: string, ...paths: string[]): Error {
+  return named(nodeError(code, syscall, ...paths))
 }
 
-export const noSpace = (): Error => systemError('ENOSPC', 'no space left on device')
-export const tooManyOpenFiles = (): Error => systemError('EMFILE', 'too many open files')
-export const inputOutput = (): Error => systemError('EIO', 'i/o error')
-export const readOnly = (): Error => systemError('EROFS', 'read-only file system')
+export const noSpace = (syscall = 'write'): Error => systemError('ENOSPC', syscall)
+export const tooManyOpenFiles = (): Error => systemError('EMFILE', 'open')
+export const inputOutput = (syscall = 'read'): Error => systemError('EIO', syscall)
+export const readOnly = (syscall = 'write'): Error => systemError('EROFS', syscall)
 
 /** A file system with fault injection. */
 export class FaultyFiles implements LogFiles {
   readonly #inner: MemoryFiles
   readonly #names = new Map<number, string>()
-  readonly #failures = new Map<FailingCall, { error: () => Error; file: RegExp }>()
+  readonly #failures = new Map<FailingCall, { error: (syscall: string) => Error; file: RegExp }>()
   /** Bytes that the device can no longer read. A read returns what comes before them, or fails. */
   badPage: { readonly file: string; readonly fromByte: number; readonly toByte: number } | undefined
   /** The remaining capacity in bytes. A write beyond it is cut short, and the next one fails. */
@@ -54,7 +84,7 @@ export class FaultyFiles implements LogFiles {
   }
 
   /** Makes the call fail for files whose name matches. */
-  fail(call: FailingCall, error: () => Error, file = /./): void {
+  fail(call: FailingCall, error: (syscall: string) => Error, file = /./): void {
     this.#failures.set(call, { error, file })
   }
 
@@ -73,7 +103,9 @@ export class FaultyFiles implements LogFiles {
 
   #errorOf(call: FailingCall, file: string): Error | undefined {
     const failure = this.#failures.get(call)
-    return failure?.file.test(path.basename(file)) === true ? failure.error() : undefined
+    return failure?.file.test(path.basename(file)) === true
+      ? failure.error(SYSCALLS[call])
+      : undefined
   }
 
   #check(call: FailingCall, file: string): void {

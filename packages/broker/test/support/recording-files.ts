@@ -128,12 +128,12 @@ export class RecordingFiles implements LogFiles {
   open(file: string, mode: OpenMode): number {
     let node = this.#find(file)
     if (node === undefined) {
-      if (mode !== 'append') throw systemError('ENOENT', file)
+      if (mode !== 'append') throw systemError('ENOENT', 'open', file)
       node = new StoredFile()
       this.#setEntry(file, node)
       this.onChange({ kind: 'create', file })
     }
-    if (node instanceof StoredFolder) throw systemError('EISDIR', file)
+    if (node instanceof StoredFolder) throw systemError('EISDIR', 'open', file)
     this.#descriptors += 1
     this.#open.set(this.#descriptors, { file, node })
     return this.#descriptors
@@ -231,7 +231,7 @@ export class RecordingFiles implements LogFiles {
 
   readWhole(file: string): Buffer | undefined {
     const node = this.#find(file)
-    if (node instanceof StoredFolder) throw systemError('EISDIR', file)
+    if (node instanceof StoredFolder) throw systemError('EISDIR', 'open', file)
     return node && Buffer.from(node.content)
   }
 
@@ -289,10 +289,10 @@ export class RecordingFiles implements LogFiles {
 
   rename(from: string, to: string): void {
     const node = this.#find(from)
-    if (node === undefined) throw systemError('ENOENT', from)
+    if (node === undefined) throw systemError('ENOENT', 'rename', from, to)
     const target = this.#find(to)
     if (target instanceof StoredFolder && target.entries.size > 0) {
-      throw systemError('ENOTEMPTY', to)
+      throw systemError('ENOTEMPTY', 'rename', from, to)
     }
     if (target instanceof StoredFile && node instanceof StoredFile) {
       if (this.disk.writesBeforeReplacing) node.sync()()
@@ -347,7 +347,7 @@ export class RecordingFiles implements LogFiles {
   #folder(folder: string): StoredFolder {
     const node = this.#find(folder)
     if (node instanceof StoredFolder) return node
-    throw systemError('ENOENT', folder)
+    throw systemError('ENOENT', 'open', folder)
   }
 
   #setEntry(file: string, node: StoredNode | undefined): void {
@@ -357,7 +357,7 @@ export class RecordingFiles implements LogFiles {
 
   #opened(descriptor: number): { readonly file: string; readonly node: StoredFile } {
     const open = this.#open.get(descriptor)
-    if (open === undefined) throw systemError('EBADF', String(descriptor))
+    if (open === undefined) throw systemError('EBADF', 'fstat')
     return open
   }
 }

@@ -1,5 +1,7 @@
 // The runner: finds a command in the table, parses its command line, runs it and sets the exit code.
 
+import { named } from '@tsq/protocol/system-errors'
+
 import { standardLog } from '../log/standard-streams.ts'
 import { nearest } from '../options/nearest.ts'
 import { resolveOptions } from '../options/resolve.ts'
@@ -55,7 +57,7 @@ async function dispatch(
     else if (verb === undefined) throw unknownCommand(table, entry.name, line.words[0])
     else if ((await runVerb(entry.name, verb, line, warn, log)) === false) io.exitCode = 1
   } catch (error) {
-    warn(error instanceof Error ? error.message : String(error))
+    warn(error instanceof Error ? named(error).message : String(error))
     io.exitCode = error instanceof UsageError ? 2 : 1
     if (!(error instanceof UsageError)) return
     const usage = verb ? `Usage: ${synopsis(entry.name, verb)}` : `\n${commandHelp(table, entry)}`

@@ -23,6 +23,8 @@ import * as nodeFs from 'node:fs'
 import { connect, createServer } from 'node:net'
 import type { Server } from 'node:net'
 import { basename, join, resolve as resolvePath } from 'node:path'
+
+import { errorCodeOf, isFull, named } from '@tsq/protocol/system-errors'
 import { lockFile } from './file-lock.ts'
 import { StartupError } from '../process/startup-error.ts'
 
@@ -453,7 +455,7 @@ function contended(folder: Folder): DataPathError {
 
 function unusable(path: string, error: unknown): DataPathError {
   const code = codeOf(error)
-  const reason = error instanceof Error ? error.message : String(error)
+  const reason = error instanceof Error ? named(error).message : String(error)
   if (code === 'EACCES' || code === 'EROFS') {
     const hint = code === 'EACCES' ? ownerHint(path) : ''
     return new DataPathError(path, `is not writable - ${reason}${hint}`, error)
@@ -491,10 +493,6 @@ async function closeServers(servers: readonly Server[]): Promise<void> {
   await Promise.all(closed)
 }
 
-function isFull(error: unknown): boolean {
-  return ['ENOSPC', 'EDQUOT'].includes(codeOf(error))
-}
-
 function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : ''
+  return errorCodeOf(error) ?? ''
 }

@@ -1,6 +1,8 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import path from 'node:path'
 
+import { named } from '@tsq/protocol/system-errors'
+
 import { StartupError } from '../process/startup-error.ts'
 
 /**
@@ -15,7 +17,7 @@ export function makeFolder(folder: string): void {
     for (const one of missing) mkdirSync(one)
   } catch (error) {
     // Another process may have created it in the meantime.
-    if (!isFolder(folder)) throw failure(folder, (error as Error).message, error)
+    if (!isFolder(folder)) throw failure(folder, named(error as Error).message, error)
   }
   if (!isFolder(folder)) throw failure(folder, 'a file with this name exists')
 }

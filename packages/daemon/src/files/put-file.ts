@@ -9,6 +9,8 @@ import {
 } from 'node:fs'
 import path from 'node:path'
 
+import { named } from '@tsq/protocol/system-errors'
+
 interface PutOptions {
   readonly mode?: number
   /** Fails with `EEXIST` instead of replacing a file. */
@@ -33,6 +35,8 @@ export function putFile(file: string, content: string | Buffer, options: PutOpti
     }
     if (isNew) linkSync(draft, file)
     else renameSync(draft, file)
+  } catch (error) {
+    throw named(error)
   } finally {
     rmSync(draft, { force: true })
   }

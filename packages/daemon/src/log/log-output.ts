@@ -6,6 +6,8 @@
 // - A line that was written in part is completed first, so that the output has only whole lines.
 // - The next line reports the loss. Lost lines are always the oldest, so it stands in their place.
 
+import { named } from '@tsq/protocol/system-errors'
+
 /** Returns how many of the bytes it has written. @throws `EAGAIN` instead of blocking. */
 export type Sink = (bytes: Buffer) => number
 
@@ -76,7 +78,7 @@ export class LogOutput {
       clearTimeout(this.#retry)
       this.#retry = undefined
     } catch (error) {
-      const { code, message } = error as NodeJS.ErrnoException
+      const { code, message } = named(error) as NodeJS.ErrnoException
       if (code === 'EAGAIN') {
         this.#failure = undefined
         this.#blockedAtMs ??= performance.now()

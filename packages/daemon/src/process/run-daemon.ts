@@ -1,3 +1,5 @@
+import { named } from '@tsq/protocol/system-errors'
+
 import { createLogger } from '../log/logger.ts'
 import type { Logger } from '../log/logger.ts'
 import { maskSecretsIn } from '../log/mask-secrets.ts'
@@ -66,7 +68,7 @@ function exitReporterFor(logger: Logger, program: string): ExitReporter {
     notStarted: (error) => {
       if (error instanceof StartupError)
         logger.fatal(notInstantiated(program, maskSecretsIn(error.message)))
-      else if (error instanceof Error) logger.fatal(error.message, { stack: error.stack })
+      else if (error instanceof Error) logger.fatal(named(error).message, { stack: error.stack })
       else logger.fatal(String(error))
     },
     notClosed: (error) => logger.fatal('failed to stop cleanly', { err: error }),

@@ -47,7 +47,7 @@ test('whichever write fails, every line is written whole or counted in its place
         for (let i = 0; i < count; i++) output.write(`línea ${logged++}\n`, format)
         output.flush()
       }
-      if (isFailing && output.lostLines > 0) assert.match(output.problem!, /injected/)
+      if (isFailing && output.lostLines > 0) assert.match(output.problem!, /E[A-Z]+: .*, write/)
 
       const callsBefore = injector.calls.length
       for (let ms = 0; ms < 60_000; ms += 100) t.mock.timers.tick(100)

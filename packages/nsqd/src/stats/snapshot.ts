@@ -1,4 +1,4 @@
-import { type Broker, type ConsumerChannel, isFull, protectorOf, type Topic } from '@tsq/broker'
+import { type Broker, type ConsumerChannel, protectorOf, type Topic } from '@tsq/broker'
 import {
   type Coordinator,
   missingPartitions,
@@ -16,6 +16,7 @@ import type {
   TopicSnapshot,
 } from '@tsq/admin/stats'
 import { logLosses, processStats } from '@tsq/daemon'
+import { isFull } from '@tsq/protocol/system-errors'
 
 import { isRestoring, partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
 import type { Lag, Lags } from './lag.ts'

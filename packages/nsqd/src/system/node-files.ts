@@ -1,7 +1,8 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
-import { doAll, isMissing, type LogFiles, type OpenMode, type Steps, unreadable } from '@tsq/broker'
+import { doAll, type LogFiles, type OpenMode, type Steps, unreadable } from '@tsq/broker'
+import { isMissing, named } from '@tsq/protocol/system-errors'
 
 import type { PinnedVolume } from './pinned-volume.ts'
 import { type VolumeSpace, volumeSpace } from './volume-space.ts'
@@ -10,7 +11,31 @@ import { type VolumeSpace, volumeSpace } from './volume-space.ts'
 const MAX_STEP_BYTES = 512 * 1024
 const OPEN_FLAGS = { append: 'a+', read: 'r', update: 'r+' } as const
 
-/** The real file system. */
+/** Makes a file call, and names its error. */
+function call<T>(run: () => T): T {
+  try {
+    return run()
+  } catch (error) {
+    throw named(error)
+  }
+}
+
+/**
+ * Node's `recursive` option reports a quota, a read-only volume and a failed device as `ENOENT`.
+ * Repeating the call without it gives the real error.
+ */
+function makeWithParents(folder: string): void {
+  try {
+    fs.mkdirSync(folder, { recursive: true })
+  } catch (error) {
+    const parent = path.dirname(folder)
+    if (!isMissing(error) || parent === folder) throw named(error)
+    makeWithParents(parent)
+    call(() => fs.mkdirSync(folder))
+  }
+}
+
+/** The real file system. Its errors have the system's name, even where Node knows none. */
 export class NodeFiles implements LogFiles {
   readonly #volume: PinnedVolume | undefined
 
@@ -21,7 +46,7 @@ export class NodeFiles implements LogFiles {
 
   makeFolder(folder: string): void {
     this.#volume?.check()
-    fs.mkdirSync(folder, { recursive: true })
+    makeWithParents(folder)
   }
 
   list(folder: string): string[] {
@@ -30,42 +55,50 @@ export class NodeFiles implements LogFiles {
       return fs.readdirSync(folder)
     } catch (error) {
       if (isMissing(error)) return []
-      throw error
+      throw named(error)
     }
   }
 
   identify(folder: string): string {
-    const { dev, ino } = fs.statSync(folder, { bigint: true })
+    const { dev, ino } = call(() => fs.statSync(folder, { bigint: true }))
     return `${dev}:${ino}`
   }
 
   open(file: string, mode: OpenMode): number {
     this.#volume?.check()
-    return fs.openSync(file, OPEN_FLAGS[mode], 0o600)
+    return call(() => fs.openSync(file, OPEN_FLAGS[mode], 0o600))
   }
 
   close(descriptor: number): void {
-    fs.closeSync(descriptor)
+    call(() => fs.closeSync(descriptor))
   }
 
   size(descriptor: number): number {
-    return fs.fstatSync(descriptor).size
+    return call(() => fs.fstatSync(descriptor)).size
   }
 
   writev(descriptor: number, buffers: readonly Uint8Array[]): number {
-    return buffers.length === 1
-      ? fs.writeSync(descriptor, buffers[0]!)
-      : fs.writevSync(descriptor, buffers)
+    try {
+      return buffers.length === 1
+        ? fs.writeSync(descriptor, buffers[0]!)
+        : fs.writevSync(descriptor, buffers)
+    } catch (error) {
+      throw named(error)
+    }
   }
 
   writevAt(descriptor: number, buffers: readonly Uint8Array[], position: number): number {
-    return buffers.length === 1
-      ? fs.writeSync(descriptor, buffers[0]!, 0, buffers[0]!.length, position)
-      : fs.writevSync(descriptor, buffers, position)
+    try {
+      return buffers.length === 1
+        ? fs.writeSync(descriptor, buffers[0]!, 0, buffers[0]!.length, position)
+        : fs.writevSync(descriptor, buffers, position)
+    } catch (error) {
+      throw named(error)
+    }
   }
 
   read(descriptor: number, target: Uint8Array, length: number, position: number): number {
-    return fs.readSync(descriptor, target, 0, length, position)
+    return call(() => fs.readSync(descriptor, target, 0, length, position))
   }
 
   readLater(
@@ -75,35 +108,35 @@ export class NodeFiles implements LogFiles {
     position: number,
     done: (error: Error | null, bytesRead: number) => void,
   ): void {
-    fs.read(descriptor, target, 0, length, position, done)
+    fs.read(descriptor, target, 0, length, position, (error, bytes) => done(named(error), bytes))
   }
 
   truncate(descriptor: number, bytes: number): void {
-    fs.ftruncateSync(descriptor, bytes)
+    call(() => fs.ftruncateSync(descriptor, bytes))
   }
 
   sync(descriptor: number): void {
-    fs.fdatasyncSync(descriptor)
+    call(() => fs.fdatasyncSync(descriptor))
   }
 
   syncLater(descriptor: number, done: (error: Error | null) => void): void {
-    fs.fdatasync(descriptor, done)
+    fs.fdatasync(descriptor, (error) => done(named(error)))
   }
 
   syncFolder(folder: string): void {
-    const descriptor = fs.openSync(folder, 'r')
+    const descriptor = call(() => fs.openSync(folder, 'r'))
     try {
-      fs.fsyncSync(descriptor)
+      call(() => fs.fsyncSync(descriptor))
     } finally {
-      fs.closeSync(descriptor)
+      call(() => fs.closeSync(descriptor))
     }
   }
 
   syncFolderLater(folder: string, done: (error: Error | null) => void): void {
     fs.open(folder, 'r', (openError, descriptor) => {
       if (openError === null)
-        fs.fsync(descriptor, (error) => fs.close(descriptor, () => done(error)))
-      else done(openError)
+        fs.fsync(descriptor, (error) => fs.close(descriptor, () => done(named(error))))
+      else done(named(openError))
     })
   }
 
@@ -126,7 +159,7 @@ export class NodeFiles implements LogFiles {
       return fs.readFileSync(file)
     } catch (error) {
       if (isMissing(error)) return undefined
-      throw unreadable(file, error as Error)
+      throw unreadable(file, named(error as Error))
     }
   }
 
@@ -137,7 +170,7 @@ export class NodeFiles implements LogFiles {
   *replaceInSteps(file: string, parts: readonly Uint8Array[], sync: boolean): Steps<void> {
     this.#volume?.check()
     const temporary = `${file}.tmp`
-    const descriptor = fs.openSync(temporary, 'w', 0o600)
+    const descriptor = call(() => fs.openSync(temporary, 'w', 0o600))
     let isWhole = false
     try {
       let stepBytes = 0
@@ -148,33 +181,33 @@ export class NodeFiles implements LogFiles {
             yield
           }
           const length = Math.min(part.length - written, MAX_STEP_BYTES)
-          written += fs.writeSync(descriptor, part, written, length)
+          written += call(() => fs.writeSync(descriptor, part, written, length))
           stepBytes += length
         }
       }
-      if (sync) fs.fsyncSync(descriptor)
+      if (sync) call(() => fs.fsyncSync(descriptor))
       isWhole = true
     } finally {
-      fs.closeSync(descriptor)
-      if (!isWhole) fs.rmSync(temporary, { force: true })
+      call(() => fs.closeSync(descriptor))
+      if (!isWhole) call(() => fs.rmSync(temporary, { force: true }))
     }
-    fs.renameSync(temporary, file)
+    call(() => fs.renameSync(temporary, file))
     if (sync) this.syncFolder(path.dirname(file))
   }
 
   rename(from: string, to: string): void {
     this.#volume?.check()
-    fs.renameSync(from, to)
+    call(() => fs.renameSync(from, to))
   }
 
   remove(file: string): void {
     this.#volume?.check()
     // Most such files are missing. `rmSync` finds that out by an exception, which costs far more.
-    if (fs.lstatSync(file, { throwIfNoEntry: false }) === undefined) return
+    if (call(() => fs.lstatSync(file, { throwIfNoEntry: false })) === undefined) return
     try {
       fs.unlinkSync(file)
     } catch (error) {
-      if (!isMissing(error)) throw error
+      if (!isMissing(error)) throw named(error)
     }
   }
 
@@ -184,7 +217,7 @@ export class NodeFiles implements LogFiles {
 
   removeFolder(folder: string): void {
     this.#volume?.check()
-    fs.rmSync(folder, { recursive: true, force: true })
+    call(() => fs.rmSync(folder, { recursive: true, force: true }))
   }
 
   removeFolderLater(folder: string): void {
@@ -195,7 +228,7 @@ export class NodeFiles implements LogFiles {
   #removeLater(target: string, recursive: boolean, done: (error: Error | null) => void): void {
     try {
       this.#volume?.check()
-      fs.rm(target, { recursive, force: true }, done)
+      fs.rm(target, { recursive, force: true }, (error) => done(named(error)))
     } catch (error) {
       setImmediate(done, error as Error)
     }

@@ -13,6 +13,8 @@ import {
   MemoryBroker,
   noSpace,
 } from '@tsq/broker/testing'
+import { named } from '@tsq/protocol/system-errors'
+import { nodeError } from '@tsq/testing'
 
 import { FlowMonitor } from '../../src/flow/monitor.ts'
 import { findingsOf } from '../support/status.ts'
@@ -204,7 +206,7 @@ test('a full disk is not blamed for a backlog of messages that have not failed',
 
 // ---- Errors ----
 
-const errorOf = (code: string) => () => Object.assign(new Error(`${code}: refused`), { code })
+const errorOf = (code: string) => (syscall: string) => named(nodeError(code, syscall))
 
 const ERRORS: [AdviceId, code: string][] = [
   ['DISK_FAILING.owner', 'EACCES'],

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync } from 'node:fs'
+import fs, { readdirSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 
-import { TempFolder } from '@tsq/testing'
+import { nodeError, TempFolder } from '@tsq/testing'
 
 import { NodeFiles } from '../../src/system/node-files.ts'
 
@@ -47,4 +47,29 @@ test('an abandoned replacement leaves the old content and no temporary file', ()
   steps.return()
   assert.equal(readFileSync(file, 'latin1'), 'new')
   assert.deepEqual(readdirSync(folder.path), ['a.channel'])
+})
+
+test('a quota is reported as EDQUOT, whatever Node calls it', (t) => {
+  using folder = new TempFolder('quota')
+  const files = new NodeFiles()
+  for (const call of ['open', 'write', 'writev', 'ftruncate', 'rename', 'fdatasync'] as const) {
+    t.mock.method(fs, `${call}Sync`, () => {
+      throw nodeError('EDQUOT', call)
+    })
+  }
+  t.mock.method(fs, 'mkdirSync', (at: string, options?: { recursive: boolean }) => {
+    if (at !== folder.path) throw nodeError(options?.recursive ? 'ENOENT' : 'EDQUOT', 'mkdir', at)
+  })
+  const [file, byte] = [folder.at('a'), Buffer.alloc(1)]
+  const calls: (() => unknown)[] = [
+    () => files.makeFolder(folder.at('a/b')),
+    () => files.open(file, 'append'),
+    () => files.writev(-1, [byte]),
+    () => files.writevAt(-1, [byte, byte], 0),
+    () => files.truncate(-1, 0),
+    () => files.sync(-1),
+    () => files.rename(file, file),
+    () => files.replace(file, byte, false),
+  ]
+  for (const call of calls) assert.throws(call, { code: 'EDQUOT', message: /^EDQUOT: disk quota/ })
 })

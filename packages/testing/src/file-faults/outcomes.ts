@@ -2,6 +2,8 @@
 
 import { setImmediate as turn } from 'node:timers/promises'
 
+import { nodeError } from './node-errors.ts'
+
 /** What a call does to the file system. `create` is an open that may create or change the file. */
 export type CallKind =
   | 'open'
@@ -29,6 +31,15 @@ export interface Outcome {
   readonly failures: number
 }
 
+/** The system calls that are not named like their kind. */
+const SYSCALLS: Partial<Record<CallKind, string>> = {
+  create: 'open',
+  sync: 'fsync',
+  truncate: 'ftruncate',
+  list: 'scandir',
+  remove: 'unlink',
+}
+const BY_DESCRIPTOR: ReadonlySet<CallKind> = new Set(['read', 'write', 'sync', 'truncate'])
 const NAME_CHANGES = ['create', 'mkdir', 'rename', 'link', 'remove'] as const
 const READS = ['open', 'read', 'stat', 'list'] as const
 
@@ -38,6 +49,7 @@ function error(code: string, ...kinds: readonly CallKind[]): Outcome {
 
 export const OUTCOMES: readonly Outcome[] = [
   error('ENOSPC', 'create', 'write', 'sync', 'mkdir', 'rename', 'link'),
+  error('EDQUOT', 'create', 'write', 'truncate', 'mkdir', 'rename', 'link'),
   { name: 'a short write', code: 'ENOSPC', kinds: ['write'], isShort: true, failures: 0 },
   { name: 'a torn write', code: 'ENOSPC', kinds: ['write'], isShort: true, failures: 1 },
   error('EACCES', 'open', 'stat', 'list', ...NAME_CHANGES),
@@ -143,8 +155,8 @@ export class Injector {
     if (isFirst && outcome.isShort === true) return 'short'
     if (this.#failuresLeft === 0) return 'whole'
     this.#failuresLeft -= 1
-    const { code } = outcome
-    throw Object.assign(new Error(`${code}: injected, ${kind} '${subject}'`), { code })
+    const paths = BY_DESCRIPTOR.has(kind) ? [] : [subject]
+    throw nodeError(outcome.code, SYSCALLS[kind] ?? kind, ...paths)
   }
 }
 

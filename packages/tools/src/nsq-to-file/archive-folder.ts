@@ -4,6 +4,7 @@ import { constants, type FileHandle, link, mkdir, open, stat, unlink } from 'nod
 import path from 'node:path'
 
 import type { Logger } from '@tsq/daemon'
+import { named } from '@tsq/protocol/system-errors'
 
 import { FatalError } from '../common/fatal-error.ts'
 import { ArchiveFile } from './archive-file.ts'
@@ -84,7 +85,7 @@ export class ArchiveFolder {
     })
     if (!this.#hasWorkDir) return
     await this.#move(archive).catch((error: Error) => {
-      this.#reportLeft(archive, error.message)
+      this.#reportLeft(archive, named(error).message)
       throw error
     })
   }
@@ -98,7 +99,10 @@ export class ArchiveFolder {
     await file.abandon()
     if (!this.#hasWorkDir || file.remains === 'nothing') return
     if (file.remains === 'unknown') this.#reportLeft(archive, 'its end may be incomplete')
-    else await this.#move(archive).catch((error: Error) => this.#reportLeft(archive, error.message))
+    else
+      await this.#move(archive).catch((error: Error) =>
+        this.#reportLeft(archive, named(error).message),
+      )
   }
 
   #reportLeft({ file }: OpenArchive, reason: string): void {

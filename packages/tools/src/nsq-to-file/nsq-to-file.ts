@@ -1,4 +1,5 @@
 import { createLogger, type Logger, MAX_TIMER_MS } from '@tsq/daemon'
+import { named } from '@tsq/protocol/system-errors'
 
 import { checkPort, makeConsumer } from '../common/clients.ts'
 import type { ToolContext } from '../common/run-tool.ts'
@@ -79,7 +80,7 @@ export class NsqToFile {
         archiver.start()
       } catch (error) {
         // The other topics continue. A discovered topic is retried after the next poll.
-        const reason = error instanceof Error ? error.message : String(error)
+        const reason = error instanceof Error ? named(error).message : String(error)
         this.#logger.error(`couldn't create logger for new topic ${topic}: ${reason}`)
       }
     }
@@ -103,7 +104,7 @@ export class NsqToFile {
       { autoTouch: true },
     )
     const onFatal = (error: unknown): void => {
-      logger.fatal(`${subject}${error instanceof Error ? error.message : String(error)}`)
+      logger.fatal(`${subject}${error instanceof Error ? named(error).message : String(error)}`)
       this.#hasFailed = true
       this.#context.end()
     }

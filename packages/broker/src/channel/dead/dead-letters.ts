@@ -1,4 +1,5 @@
 import { type ChannelName, frameBytesAt, type TopicName } from '@tsq/protocol'
+import { isFull } from '@tsq/protocol/system-errors'
 
 import { RETRY_MS, type Alarms, type AlarmTarget } from '../../time/alarms.ts'
 import { type Failure, FAILURES } from '../responses/failures.ts'
@@ -6,7 +7,6 @@ import { NumberQueue } from '../queues.ts'
 import { FOR_DEAD_LETTER, type Wakeups } from '../wakeups.ts'
 import type { WindowView } from '../../window/window.ts'
 import type { Clock } from '../../time/clock.ts'
-import { isFull } from '../../log/disk/disk-health.ts'
 import type { TopicLog } from '../../log/topic-log.ts'
 import { type AckWaiter, PublishFailure, type PublishOutcome } from '../../log/outcomes.ts'
 import type { Owner } from '../consumers/subscriber.ts'

@@ -1,3 +1,5 @@
+import { errorCodeOf, isFull } from '@tsq/protocol/system-errors'
+
 import { isDefect, type OnDefect, rethrow } from '../../base/assert.ts'
 import type { Clock } from '../../time/clock.ts'
 import type { LogFiles } from '../files.ts'
@@ -178,17 +180,7 @@ export function probeWith(files: LogFiles, file: string): Probe {
   }
 }
 
-/** Whether the disk works, but is full. */
-export function isFull(error: Error | undefined): boolean {
-  const code = codeOf(error)
-  return code === 'ENOSPC' || code === 'EDQUOT'
-}
-
-/** Whether the error is a temporary lack of descriptors or memory. */
-export function isShortage(error: Error): boolean {
-  return ['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN'].includes(codeOf(error) ?? '')
-}
-
+/** Equal for errors with the same cause, so that it is logged once. */
 export function codeOf(error: Error | undefined): string | undefined {
-  return error === undefined ? undefined : ((error as NodeJS.ErrnoException).code ?? error.message)
+  return errorCodeOf(error) ?? error?.message
 }

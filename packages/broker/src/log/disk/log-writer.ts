@@ -7,7 +7,7 @@ import type { AckAfter, LogContext, LogEvents } from '../context.ts'
 import { Holes } from '../holes.ts'
 import type { Segment } from './segment.ts'
 import { Padder } from './padder.ts'
-import type { Segments } from './segments.ts'
+import { type Segments, TornWriteError } from './segments.ts'
 import type { Tail } from '../memory/tail.ts'
 import { SyncCycle } from '../sync/sync-cycle.ts'
 
@@ -143,6 +143,8 @@ export class LogWriter {
         this.#segments.write(runs, runCount)
         return
       } catch (error) {
+        // The sealed segment may hold some of these batches, so they must not be written again.
+        if (error instanceof TornWriteError) throw error
         const isWorthATry =
           triesLeft > 1 && this.#context.disk.makeRoomAfter(error as Error, pendingBytes)
         if (!isWorthATry) throw error

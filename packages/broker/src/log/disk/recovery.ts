@@ -1,5 +1,7 @@
 import path from 'node:path'
 
+import { isReadOnly } from '@tsq/protocol/system-errors'
+
 import { type LogFiles, unreadable } from '../files.ts'
 import type { Holes } from '../holes.ts'
 import { findPadding } from './padding.ts'
@@ -134,7 +136,7 @@ function openLast(files: LogFiles, { file }: Segment): number {
   try {
     return files.open(file, 'append')
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EROFS') throw error
+    if (!isReadOnly(error)) throw error
     return files.open(file, 'read')
   }
 }

@@ -1,10 +1,11 @@
 import path from 'node:path'
 
 import { crc32c } from '@node-rs/crc32'
+import { isMissing } from '@tsq/protocol/system-errors'
 
 import { countUpTo } from '../../base/sorted.ts'
 import { type BatchHeader, readUint64, writeUint64 } from '../batch.ts'
-import { isMissing, type LogFiles } from '../files.ts'
+import type { LogFiles } from '../files.ts'
 import { Holes } from '../holes.ts'
 import { publishedMsAt } from '../reading/frame-time.ts'
 import { BatchScanner, type Damage, type ScanRange } from '../reading/scan.ts'

@@ -1,12 +1,12 @@
 import path from 'node:path'
 
+import { errorCodeOf, isFull, isMissing, isShortage } from '@tsq/protocol/system-errors'
+
 import type { Clock } from '../../time/clock.ts'
 import { BATCH_HEADER_BYTES, MAX_SKIPPED } from '../batch.ts'
 import type { LogContext } from '../context.ts'
-import { isFull, isShortage } from './disk-health.ts'
 import type { DiskRetryQueue } from './disk-retry-queue.ts'
 import type { OpenFile, OpenFiles } from './open-files.ts'
-import { isMissing } from '../files.ts'
 import { isAbsent, listPresent } from './absence.ts'
 import type { FrameDirectories } from '../memory/frame-directory.ts'
 import { paddingOf } from './padding.ts'
@@ -15,9 +15,15 @@ import { GONE_SUFFIX, Segment } from './segment.ts'
 import { AT_END, writeBatches, writeFully, type WrittenRun } from './write-batches.ts'
 
 /** A write failed, and the part that was written could not be removed from the file. */
-class TornWriteError extends Error {
+export class TornWriteError extends Error {
   override readonly name = 'TornWriteError'
-  readonly code = 'E_TORN_WRITE'
+  /** That of the write. A quota, a read-only volume and a failed device refuse the truncation too. */
+  readonly code: string
+
+  constructor(file: string, cause: Error) {
+    super(`${cause.message}, and ${file} ends in an incomplete batch`, { cause })
+    this.code = errorCodeOf(cause) ?? 'E_TORN_WRITE'
+  }
 }
 
 /** The segment files of one topic. They are written at the end and deleted from the front. */
@@ -217,10 +223,7 @@ export class Segments {
       }
     } catch {
       canContinue = false
-      const { message } = cause
-      throw new TornWriteError(`${message}, and ${segment.file} ends in an incomplete batch`, {
-        cause,
-      })
+      throw new TornWriteError(segment.file, cause)
     } finally {
       if (!canContinue) this.seal()
     }

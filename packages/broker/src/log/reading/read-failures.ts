@@ -1,10 +1,11 @@
+import { isMissing, isShortage } from '@tsq/protocol/system-errors'
+
 import type { Clock } from '../../time/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { isAbsent } from '../disk/absence.ts'
-import { type DiskHealth, isShortage } from '../disk/disk-health.ts'
+import type { DiskHealth } from '../disk/disk-health.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
 import type { Segment } from '../disk/segment.ts'
-import { isMissing } from '../files.ts'
 
 /** The delay before each retry. The last one is repeated. */
 const PAUSES_MS = [1_000, 2_000, 4_000]

@@ -1,9 +1,10 @@
 import path from 'node:path'
 
+import { isMissing } from '@tsq/protocol/system-errors'
+
 import { isAbsent } from '../disk/absence.ts'
 import type { OpenFiles } from '../disk/open-files.ts'
 import type { Segment } from '../disk/segment.ts'
-import { isMissing } from '../files.ts'
 
 type Done = (error: Error | null) => void
 

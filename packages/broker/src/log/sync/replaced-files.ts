@@ -12,9 +12,11 @@
 
 import path from 'node:path'
 
+import { isMissing } from '@tsq/protocol/system-errors'
+
 import { doAll, type Steps } from '../../base/steps.ts'
 import { isAbsent } from '../disk/absence.ts'
-import { isMissing, type LogFiles } from '../files.ts'
+import type { LogFiles } from '../files.ts'
 import type { PacedSyncs, SyncTask } from './paced-syncs.ts'
 import { type Done, syncFileLater, syncFolderLater } from './sync-later.ts'
 

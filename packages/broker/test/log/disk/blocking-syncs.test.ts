@@ -95,7 +95,7 @@ test('after a stall, no sync blocks for a hundred times as long', (t) => {
 test('a blocking sync that fails acknowledges nothing, and ends its segment', (t) => {
   const disk = blocking(t)
   const { mock } = t.mock.method(disk.files, 'sync', () => {
-    throw inputOutput()
+    throw inputOutput('fdatasync')
   })
   assert.match(disk.send(), /EIO/)
   mock.restore()

@@ -36,7 +36,7 @@ function assertAllStored({ files, acknowledged }: LonePublisher): void {
 }
 
 for (const ackAfter of ['fsync', 'write'] as const) {
-  for (const error of [null, inputOutput()]) {
+  for (const error of [null, inputOutput('fdatasync')]) {
     const outcome = error === null ? 'succeeds' : 'fails'
     test(`with ${ackAfter}, a deleted topic changes no file when its sync ${outcome}`, () => {
       const lone = new LonePublisher({ ackAfter, syncEvery: 1 })
@@ -64,7 +64,7 @@ test('a failed sync of a deleted topic is reported, and leaves the messages of i
   const endSync = deleteDuringSync(lone)
   createAgain(lone)
   lone.publish(2 * STREAK)
-  endSync(inputOutput())
+  endSync(inputOutput('fdatasync'))
   assert.match(lone.broker.notes.join(), /sync failed/)
   assertAllStored(lone)
 })

@@ -34,7 +34,7 @@ test('with few active connections, the end of a sync sends the response itself',
 
 test('a failed sync is reported in the same way', () => {
   const { responses, endSync } = awaitSync(1)
-  endSync(inputOutput())
+  endSync(inputOutput('fdatasync'))
   assert.match(responses.join(), /EIO/)
 })
 

@@ -1,4 +1,5 @@
-import { type Broker, isFull, type LogFiles } from '@tsq/broker'
+import type { Broker, LogFiles } from '@tsq/broker'
+import { isFull } from '@tsq/protocol/system-errors'
 
 import { SPILL_BYTES, SpillFiles } from '../../replication/spill/spill-files.ts'
 import { POLL_MS } from './times.ts'

@@ -6,11 +6,11 @@ import {
   type Replicator,
   type ReplicaEvents,
   CREATING_PREFIX,
-  isFull,
   type TopicReplica,
 } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 import type { TopicName } from '@tsq/protocol'
+import { isFull } from '@tsq/protocol/system-errors'
 
 import { claimStream } from '../term/claim.ts'
 import { Epochs } from './epochs.ts'
@@ -490,7 +490,7 @@ export class PrimaryStream implements Replicator {
     try {
       this.#broker.replicated.labelRun(this.#runLabel(name))
     } catch (error) {
-      if (writer.term === 1 || !isFull(error as Error)) throw error
+      if (writer.term === 1 || !isFull(error)) throw error
     }
   }
 

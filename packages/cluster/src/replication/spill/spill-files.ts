@@ -1,6 +1,7 @@
 import path from 'node:path'
 
-import { type Clock, doAll, isFull, isMissing, type LogFiles, type Steps } from '@tsq/broker'
+import { type Clock, doAll, type LogFiles, type Steps } from '@tsq/broker'
+import { isFull, isMissing } from '@tsq/protocol/system-errors'
 
 import { SpilledFile } from './spilled-file.ts'
 
@@ -74,7 +75,7 @@ export class SpillFiles implements LogFiles {
 
   /** Rethrows an error unless it means that the disk has no room for this path, or lacks its folder for that reason. */
   #expectFull(error: unknown, at: string): void {
-    if (isFull(error as Error) || (isMissing(error) && this.#folders.has(path.dirname(at)))) return
+    if (isFull(error) || (isMissing(error) && this.#folders.has(path.dirname(at)))) return
     throw error
   }
 
@@ -162,7 +163,7 @@ export class SpillFiles implements LogFiles {
       try {
         return this.#disk.writev(this.#onDisk(handle), buffers)
       } catch (error) {
-        if (!isFull(error as Error)) throw error
+        if (!isFull(error)) throw error
         handle.file.diskBytes = this.size(number)
       }
     }
@@ -260,7 +261,7 @@ export class SpillFiles implements LogFiles {
     try {
       this.#disk.rename(from, to)
     } catch (error) {
-      if (!this.#mayKeep(to) || !(isFull(error as Error) || isMissing(error))) throw error
+      if (!this.#mayKeep(to) || !(isFull(error) || isMissing(error))) throw error
       this.#takeOffDisk(from, error)
       this.#disk.removeFolder(from)
     }
@@ -315,7 +316,7 @@ export class SpillFiles implements LogFiles {
     try {
       this.#disk.makeFolder(folder)
     } catch (error) {
-      if (!isFull(error as Error) || !this.#mayKeep(folder)) throw error
+      if (!isFull(error) || !this.#mayKeep(folder)) throw error
       for (let at = folder; at !== path.dirname(at); at = path.dirname(at)) this.#folders.add(at)
       this.#options.onSpill?.()
     }

@@ -1,7 +1,8 @@
 // `topics/.home` records a data path's replica stream and the index of that stream. The saved purge ranges end at `record`,
 // because the local disk may not have synced the content of later records.
 
-import { type Clock, doAll, isFull, type LogFiles, type Steps, TimeSlicer } from '@tsq/broker'
+import { type Clock, doAll, type LogFiles, type Steps, TimeSlicer } from '@tsq/broker'
+import { isFull } from '@tsq/protocol/system-errors'
 
 import { StreamIndex, PurgeRange } from '../compaction/stream-index.ts'
 import type { ReplicationSource } from '../compaction/source.ts'
@@ -164,7 +165,7 @@ export class StreamStateFile {
     try {
       this.#replace(record)
     } catch (error) {
-      if (!isFull(error as Error)) throw error
+      if (!isFull(error)) throw error
       this.#parts.onFailure(error)
     }
   }

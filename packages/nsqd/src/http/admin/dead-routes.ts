@@ -4,7 +4,6 @@ import {
   deadTopicName,
   type DeadLetterSelector,
   DeadLetterQueue,
-  isFull,
   KEPT,
   PublishFailure,
   returnFailed,
@@ -14,6 +13,7 @@ import {
 } from '@tsq/broker'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
+import { isFull } from '@tsq/protocol/system-errors'
 
 import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
 import { messagesReply } from '../peek-routes.ts'
@@ -60,8 +60,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
           return { returned: count, ...rest }
         } catch (error) {
           if (!(error instanceof PublishFailure)) throw error
-          const isDiskFull = (error.cause as NodeJS.ErrnoException | undefined)?.code === 'ENOSPC'
-          const next = isDiskFull
+          const next = isFull(error.cause)
             ? '; the remaining dead letters are kept, so repeat this once consumers have finished some messages'
             : ''
           throw new HttpError(503, 'EXITING', {}, error.message + next)

@@ -1,7 +1,8 @@
 // Keeps a route from reporting success for a change that could not be saved.
 
-import { isFull, type Topic, type TopicPart } from '@tsq/broker'
+import type { Topic, TopicPart } from '@tsq/broker'
 import { HttpError, withTimeout } from '@tsq/daemon'
+import { isFull } from '@tsq/protocol/system-errors'
 
 import type { AdminHost } from '../params.ts'
 

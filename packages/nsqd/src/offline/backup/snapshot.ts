@@ -20,7 +20,6 @@ import {
   findPadding,
   FORMER_SETTINGS_FILE,
   isCompacted,
-  isMissing,
   isRefusedRangeName,
   parseSegmentName,
   readCheckpointFile,
@@ -32,6 +31,7 @@ import {
 } from '@tsq/broker'
 import { BackupError } from '@tsq/cluster'
 import { parseTopicName } from '@tsq/protocol'
+import { isMissing } from '@tsq/protocol/system-errors'
 
 import { NodeFiles } from '../../system/node-files.ts'
 

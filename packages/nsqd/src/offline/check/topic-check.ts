@@ -8,7 +8,6 @@ import {
   FRESH_STATE,
   Holes,
   isCompacted,
-  isMissing,
   isSuperseded,
   type LogFiles,
   NewerFormat,
@@ -23,6 +22,7 @@ import {
   type TopicState,
 } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
+import { isMissing } from '@tsq/protocol/system-errors'
 
 import { Ranges } from './ranges.ts'
 import type { ChannelReport, Finding, TopicReport } from './report.ts'

@@ -1,5 +1,5 @@
-import { isFull } from '@tsq/broker'
 import type { Metrics, MetricSample } from '@tsq/daemon'
+import { isFull } from '@tsq/protocol/system-errors'
 
 import { NSQ_VERSION } from '../../version.ts'
 import type { MetricsHost } from './metrics-host.ts'
