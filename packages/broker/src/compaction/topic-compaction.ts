@@ -44,6 +44,10 @@ interface SegmentState {
   cursor: number
   sinceMs: number
   retryAtMs: number
+  /** When routine compaction may try again after its draft did not fit. */
+  rewriteAtMs: number
+  /** The last attempt to shrink it. One that succeeds replaces the segment, and so its state. */
+  attempt: { readonly conditions: string; readonly freeBytes: number } | undefined
   /** The last measurement. `count` is how many messages may have been live at `atMs`. */
   measured: (LiveSize & { readonly count: number; readonly atMs: number }) | undefined
 }
@@ -125,9 +129,10 @@ export class TopicCompaction {
       if (isEnough()) return
       const liveBytes = yield* this.#sizeIfSparse(segment, live, end, true)
       if (liveBytes === undefined) continue
+      const state = this.#stateOf(segment)
+      const isSteady = this.#context.clock.now() >= state.measured!.atMs + GRACE_MS
+      if (!this.#isNewAttempt(segment, state, isSteady)) continue
       try {
-        const isSteady =
-          this.#context.clock.now() >= this.#stateOf(segment).measured!.atMs + GRACE_MS
         yield* new Shrink(this.#topic, this.#context, segment, liveBytes, live, ballast).run(
           isSteady,
         )
@@ -135,6 +140,29 @@ export class TopicCompaction {
         this.#failed([segment], error as Error)
       }
     }
+  }
+
+  /**
+   * Records an attempt to shrink a segment. False if it would fail like the last one, after reading
+   * the segment several times. The free space does not show a quota, so a successful write to any
+   * log counts as a change too.
+   */
+  #isNewAttempt(segment: Segment, state: SegmentState, isSteady: boolean): boolean {
+    const { disk, metrics } = this.#context
+    const conditions = [
+      state.measured!.count,
+      state.retryAtMs,
+      isSteady,
+      disk.isRoomWanted,
+      metrics.commits,
+      metrics.compactions,
+      this.#segments.list.length,
+    ].join()
+    const freeBytes = this.#freeBytes(segment)
+    if (state.attempt?.conditions === conditions && freeBytes <= state.attempt.freeBytes)
+      return false
+    state.attempt = { conditions, freeBytes }
+    return true
   }
 
   #freeBytes({ file }: Segment): number {
@@ -184,7 +212,15 @@ export class TopicCompaction {
     let state = this.#states.get(segment)
     if (state?.end !== segment.endSequence) {
       const sinceMs = this.#context.clock.now()
-      state = { end: segment.endSequence, cursor: 0, sinceMs, retryAtMs: 0, measured: undefined }
+      state = {
+        end: segment.endSequence,
+        cursor: 0,
+        sinceMs,
+        retryAtMs: 0,
+        rewriteAtMs: 0,
+        attempt: undefined,
+        measured: undefined,
+      }
       this.#states.set(segment, state)
     }
     return state
@@ -260,9 +296,14 @@ export class TopicCompaction {
     // The draft must not take the room that publishes need. `reclaim` handles a nearly full disk.
     if (this.#freeBytes(sources[0]!) < 2 * liveBytes) return
     this.isWaiting = true
+    const { clock, disk } = this.#context
+    const state = this.#stateOf(sources[0]!)
+    // The free space shows neither a quota nor a full thin pool.
+    if (isFull(disk.failure) || clock.now() < state.rewriteAtMs) return
     try {
       yield* new Rewrite(this.#topic, this.#context, sources, live, false).run()
     } catch (error) {
+      state.rewriteAtMs = clock.now() + RETRY_MS
       this.#failed(sources, error as Error)
     }
   }
