@@ -75,7 +75,8 @@ export const DISK_ADVICE = {
     "Raise the disk quota of nsqd's user, for blocks or inodes, or let consumers catch up; nsqd then recovers by itself.",
   missing:
     'Check that the volume is mounted, and that nothing has removed its folders; nsqd then recovers by itself.',
-  device: 'Check the kernel log, and repair the disk; nsqd then recovers by itself.',
+  device:
+    'Check the kernel log, and repair the disk. If the file system has shut down, as XFS does after an error, stop nsqd, unmount the volume, mount it again and start nsqd. Otherwise nsqd recovers by itself.',
   moved:
     'Do not restart nsqd yet: it would not find its messages. If its volume was detached, mount it again. If a volume was mounted over its data, unmount that one. nsqd then recovers by itself. Drain it before you change volumes; that moves no schedules, settings or history.',
   read_only:
@@ -235,7 +236,7 @@ export const FINDINGS = {
     alerts: ['NsqdCannotRead'],
     advice: {
       repair:
-        "Correct the file's owner and mode, or repair the disk; nsqd then continues by itself.",
+        "Correct the file's owner and mode, or repair the disk; nsqd then continues by itself. If the volume has to be unmounted for that, stop nsqd first.",
     },
   },
   DISK_STALLED: {
@@ -257,7 +258,7 @@ export const FINDINGS = {
     entry: READING,
     alerts: ['NsqdMessagesLost', 'NsqdCopiesLost'],
     advice: {
-      disk: "Check the disk; nsqd's log names the files. Restore a backup, or publish the messages again. A restart of nsqd ends this report.",
+      disk: "Check the disk, and that no job removes *.log files from the data path; nsqd's log names the files. Restore a backup, or publish the messages again. A restart of nsqd ends this report.",
       restore:
         'Run "tsq restore" again into an empty directory, and start an nsqd there. Messages published since are only in the present data path. To end this warning, delete {folder}.',
       nats: 'Acknowledged messages may be missing, unless "tsq stranded deliver" recovers them. Otherwise restore a backup or publish them again. Check the disks of NATS.',
