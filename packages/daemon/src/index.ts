@@ -86,7 +86,13 @@ export { exists } from './files/exists.ts'
 export { putFile } from './files/put-file.ts'
 export { chownCommand, giveEntriesTo, giveTo, otherOwnerOf } from './files/ownership.ts'
 export type { Owner } from './files/ownership.ts'
-export { DataPathError, lockDataPath, lockDataPathForReading } from './files/data-path-lock.ts'
+export {
+  DataPathError,
+  LOCK_FILE_NAME,
+  LOCK_NAME,
+  lockDataPath,
+  lockDataPathForReading,
+} from './files/data-path-lock.ts'
 export type { DataPathLock } from './files/data-path-lock.ts'
 
 export { openFilesLimit } from './process/open-files-limit.ts'

@@ -28,8 +28,8 @@ import { errorCodeOf, isFull, named } from '@tsq/protocol/system-errors'
 import { lockFile } from './file-lock.ts'
 import { StartupError } from '../process/startup-error.ts'
 
-const LOCK_NAME = '.tsq-lock'
-const LOCK_FILE_NAME = '.tsq-lock-file'
+export const LOCK_NAME = '.tsq-lock'
+export const LOCK_FILE_NAME = '.tsq-lock-file'
 /** `sun_path` holds 108 bytes with the final zero on Linux, 104 on others. */
 const MAX_SOCKET_PATH_BYTES = process.platform === 'linux' ? 107 : 103
 const MAX_ATTEMPTS = 20

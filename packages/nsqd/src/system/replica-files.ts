@@ -1,6 +1,6 @@
-import { statSync } from 'node:fs'
 import path from 'node:path'
 
+import { shareSpace } from './mounts.ts'
 import { NodeFiles } from './node-files.ts'
 import { PinnedVolume } from './pinned-volume.ts'
 import type { VolumeSpace } from './volume-space.ts'
@@ -33,7 +33,7 @@ export class ReplicaFiles extends NodeFiles {
     // NATS usually runs as another user, whose folders cannot be entered.
     for (let at = folder, levels = 0; at !== path.dirname(at); at = path.dirname(at), levels++) {
       try {
-        const isShared = statSync(at).dev === statSync(this.#dataPath).dev
+        const isShared = shareSpace(at, this.#dataPath)
         // Above `store_dir`, another volume may be one that only hides the path from this process.
         const space = isShared || levels <= 1 ? super.space(at) : undefined
         return space && { ...space, isShared }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import fs, { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 
@@ -18,6 +18,7 @@ type Unguarded =
   | 'read'
   | 'readLater'
   | 'size'
+  | 'sizeAt'
   | 'space'
   | 'sync'
   | 'syncFolder'
@@ -60,17 +61,24 @@ test('no file is read or changed while the data path is on another volume', asyn
   assert.equal(readFileSync(file, 'latin1'), 'new')
 })
 
-test('a new device number alone, or a new inode number alone, is the same volume', () => {
-  let identity = { dev: 1, ino: 2 }
-  const volume = new PinnedVolume('/data', () => identity)
-  for (identity of [
-    { dev: 5, ino: 2 },
-    { dev: 5, ino: 6 },
-  ])
-    volume.check()
-  identity = { dev: 1, ino: 7 }
-  assert.throws(() => volume.check(), /ESTALE: [/]data is no longer on the volume/)
-})
+for (const [what, dev, ino, lockedNs, mountIds, isSame] of [
+  ['the volume under a new device number', 5, 2, 1n, ['new'], true],
+  ['the folder under a new inode number', 1, 6, 1n, ['old'], true],
+  ['another ext4 over the volume', 5, 2, 2n, ['old', 'new'], false],
+  ['another ext4 in place of the volume', 5, 2, 2n, ['new'], false],
+  ['a snapshot over the volume', 5, 2, 1n, ['old', 'new'], false],
+  ['a copy on the same volume', 1, 6, 2n, ['old'], false],
+] as const) {
+  test(`${what} is ${isSame ? 'accepted' : 'refused'}`, (t) => {
+    const now = { dev: 1, ino: 2, lockedNs: 1n, mountIds: ['old'] }
+    t.mock.method(fs, 'statSync', () => ({ ...now, birthtimeNs: now.lockedNs }))
+    const volume = new PinnedVolume('/', undefined, () =>
+      now.mountIds.map((id) => ({ id, point: '/', pool: id })),
+    )
+    Object.assign(now, { dev, ino, lockedNs, mountIds })
+    assert.equal(volume.findMove() === undefined, isSame)
+  })
+}
 
 test('the measuring of free space reports a data path that leads elsewhere or nowhere', async () => {
   using folder = new TempFolder('moved')
