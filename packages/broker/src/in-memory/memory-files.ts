@@ -191,6 +191,11 @@ export class MemoryFiles implements LogFiles {
     return this.#file(descriptor).length
   }
 
+  sizeAt(file: string, descriptor: number): number | undefined {
+    const open = this.#file(descriptor)
+    return this.#find(file) === open ? open.length : undefined
+  }
+
   writev(descriptor: number, buffers: readonly Uint8Array[]): number {
     const file = this.#file(descriptor)
     let bytes = 0

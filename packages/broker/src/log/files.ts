@@ -52,6 +52,8 @@ export interface LogFiles {
   closeLater?(descriptor: number): void
   /** A value that differs once another folder has this path. @throws if there is none. */
   identify?(folder: string): unknown
+  /** The size of an open file, if `file` is still its name. Undefined if it was removed, renamed or replaced. */
+  sizeAt?(file: string, descriptor: number): number | undefined
   /** The size of the volume that holds a folder; undefined if it is unknown. */
   space?(folder: string): DiskSpace | undefined
 }

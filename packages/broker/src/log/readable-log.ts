@@ -7,7 +7,7 @@ import type { Chunk } from './memory/chunk.ts'
 import type { FrameCache } from './memory/frame-cache.ts'
 import type { LogContext, LogEvents } from './context.ts'
 import { unreadable } from './files.ts'
-import { LogHoles } from './holes.ts'
+import { LogHoles, type Range } from './holes.ts'
 import { LogTimes } from './reading/log-times.ts'
 import { EXACT_TO_MS, publishedMsAt } from './reading/frame-time.ts'
 import { readPublishedMs } from './reading/publish-time.ts'
@@ -44,6 +44,8 @@ export abstract class ReadableLog {
   committedSequence: number
   /** Undefined for an ephemeral topic. */
   readonly segments: Segments | undefined
+  /** The segments whose files were gone when the log was opened. */
+  readonly missing: readonly Segment[] = []
   protected readonly tail: Tail
   protected readonly blocks: Blocks | undefined
   protected readonly readFailures: ReadFailures | undefined
@@ -73,6 +75,8 @@ export abstract class ReadableLog {
         else events.logger[note.what === 'cut' ? 'warn' : 'error'](describeNote(note))
       }
       this.segments = new Segments(folder, recovered.segments, context, isReplicated)
+      this.segments.onInterference = (text): void => events.logger.error(text)
+      if (events.onDamagedCopy === undefined) this.missing = recovered.missing
       const refused = new RefusedRanges(openFiles.files, folder, recovered.names)
       this.refused = refused
       this.#times = new LogTimes(this.segments, openFiles)
@@ -125,6 +129,19 @@ export abstract class ReadableLog {
    */
   #stopAppending(segment: Segment): void {
     if (segment === this.segments?.active) this.segments.seal()
+  }
+
+  /** Counts the unfinished messages of a {@link missing} segment as lost, and removes its index so that this happens once. */
+  reportMissing({ file, indexFile }: Segment, unfinished: readonly Range[]): void {
+    const { metrics, openFiles, retryQueue } = this.context
+    let lost = 0
+    for (const [from, to] of unfinished) lost += to - from - this.refused!.countIn(from, to)
+    this.lostCount += lost
+    metrics.lostMessages += lost
+    this.#events.logger[lost > 0 ? 'error' : 'warn'](
+      `${file} is missing or empty: ${lost} unfinished messages are lost`,
+    )
+    retryQueue.attempt(indexFile, () => openFiles.files.remove(indexFile))
   }
 
   abstract get isClosed(): boolean

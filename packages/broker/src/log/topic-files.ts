@@ -20,7 +20,8 @@ type ReadDone = (error: Error | null, bytesRead: number) => void
 export class TopicFiles implements LogFiles {
   /** The shared context, with open files and retries that belong to this handle. */
   readonly context: LogContext
-  /** These two exist if the file system has them. */
+  /** These exist if the file system has them. */
+  readonly sizeAt?: NonNullable<LogFiles['sizeAt']>
   readonly writevAt?: NonNullable<LogFiles['writevAt']>
   readonly syncFolderLater?: NonNullable<LogFiles['syncFolderLater']>
   /** Cancels other work that is pending for this handle. */
@@ -37,6 +38,7 @@ export class TopicFiles implements LogFiles {
       openFiles: shared.openFiles.through(this),
       retryQueue: shared.retryQueue.scope(),
     }
+    if (files.sizeAt !== undefined) this.sizeAt = files.sizeAt.bind(files)
     if (files.writevAt !== undefined) {
       this.writevAt = (descriptor, buffers, position): number =>
         files.writevAt!(descriptor, buffers, position)

@@ -19,7 +19,7 @@
 import type { TimestampNs } from '@tsq/protocol'
 
 import { assert } from '../base/assert.ts'
-import { PublishFailure } from './outcomes.ts'
+import { diskFailure, type PublishFailure } from './outcomes.ts'
 import type { TopicReplica } from './replicator.ts'
 import type { LogContext, LogEvents } from './context.ts'
 import { LogWriter } from './disk/log-writer.ts'
@@ -29,6 +29,7 @@ import type { Range } from './holes.ts'
 import { ReadableLog } from './readable-log.ts'
 import { RangeSyncs, type WriteProgress } from './sync/range-syncs.ts'
 import type { Done } from './sync/sync-later.ts'
+import { probeOfFailedSync } from './sync/failed-syncs.ts'
 
 /**
  * The durable log of one topic; for an ephemeral topic, only its tail in memory. This class
@@ -65,6 +66,11 @@ export class TopicLog extends ReadableLog {
     }
     const hasDurableName = context.options.ackAfter === 'fsync' || replica !== undefined
     this.#ranges = new RangeSyncs(folder, this.segments, context, progress, hasDurableName)
+    writer.onUnsynced = (from, to): void => {
+      const rewrite = (range: Range, done: Done): void =>
+        this.isClosed ? done(null) : this.syncRangeLater(range, done)
+      context.disk.recoverAfter(probeOfFailedSync(this.segments!, [from, to], rewrite))
+    }
   }
 
   get isClosed(): boolean {
@@ -102,7 +108,8 @@ export class TopicLog extends ReadableLog {
    * acknowledged without a sync.
    */
   resumeAfter(end: number, uncleanStops: number): void {
-    const known = Math.max(end, this.tail.endSequence, this.refused?.endSequence ?? 0)
+    const ends = this.missing.map(({ endSequence }) => endSequence)
+    const known = Math.max(end, this.tail.endSequence, this.refused?.endSequence ?? 0, ...ends)
     const next = uncleanStops === 0 ? known : firstSafeSequence(known, uncleanStops)
     // If the last messages were refused and later read as zeros, nothing else shows where they
     // end, and the skipped numbers would count as lost messages.
@@ -126,7 +133,7 @@ export class TopicLog extends ReadableLog {
    *
    * @param source borrowed for the call; the body is copied.
    * @param dueMs Unix ms for a deferred message, a marker from `single-channel.ts`, or 0.
-   * @throws {PublishFailure} if the disk does not work and the tail is full.
+   * @throws {PublishFailure} if the disk is known not to store it.
    */
   append(
     source: Buffer,
@@ -136,7 +143,7 @@ export class TopicLog extends ReadableLog {
     prefix: number,
     dueMs: number,
   ): void {
-    if (this.failure !== undefined) this.#refuseWhenFull(end - start)
+    if (this.failure !== undefined) this.#refuseUnsafe(end - start)
     this.tail.append(source, start, end, timestamp, prefix, dueMs)
   }
 
@@ -152,7 +159,7 @@ export class TopicLog extends ReadableLog {
     prefix: number,
     dueMs: number,
   ): void {
-    if (this.failure !== undefined) this.#refuseWhenFull(end - start)
+    if (this.failure !== undefined) this.#refuseUnsafe(end - start)
     this.tail.appendWithHeaders(source, start, end, timestamp, prefix, dueMs)
   }
 
@@ -164,13 +171,15 @@ export class TopicLog extends ReadableLog {
     timestamp: TimestampNs,
     prefix: number,
   ): void {
-    if (this.failure !== undefined) this.#refuseWhenFull(0)
+    if (this.failure !== undefined) this.#refuseUnsafe(0)
     this.tail.appendMany(source, start, count, timestamp, prefix)
   }
 
-  #refuseWhenFull(bytes: number): void {
-    if (this.tail.pendingBytes + bytes <= this.context.options.tailBytes) return
-    throw new PublishFailure('disk', this.failure?.message ?? 'full', { cause: this.failure })
+  /** While the disk fails, a message is appended only if its acknowledgement depends on what fails. */
+  #refuseUnsafe(bytes: number): void {
+    const isTailFull = this.tail.pendingBytes + bytes > this.context.options.tailBytes
+    if (isTailFull || (this.needsSyncs && this.#writer!.wouldMissFailure))
+      throw diskFailure(this.failure!)
   }
 
   /**

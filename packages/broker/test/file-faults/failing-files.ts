@@ -23,6 +23,7 @@ const CALLS: Readonly<Record<Call, readonly Trait[]>> = {
   open: ['named', 'reads', 'descriptor'],
   close: [],
   size: ['reads'],
+  sizeAt: ['named', 'reads'],
   writev: ['changes', 'grows', 'writes'],
   writevAt: ['changes', 'grows', 'writes'],
   read: ['reads'],
@@ -156,6 +157,7 @@ export class FailingFiles {
     // nsqd's file system does not report ENOENT for these.
     if (outcome === 'ENOENT') {
       if (name === 'list') return []
+      if (name === 'sizeAt') return undefined
       if (name === 'readWhole' || name === 'remove' || name === 'removeFolder') return undefined
     }
     if (outcome === 'short write') {

@@ -10,7 +10,7 @@ import {
   ManualBroker,
   TOPIC,
 } from '../support/manual-broker.ts'
-import { inputOutput } from '../support/faulty-files.ts'
+import { inputOutput, noSpace } from '../support/faulty-files.ts'
 import { HARSHEST_CUT } from '../../src/in-memory/memory-files.ts'
 
 const FSYNC = { ackAfter: 'fsync' } as const
@@ -63,14 +63,16 @@ test('messages written during a failed fsync are not acknowledged by a later syn
 for (const [ackAfter, zeroedFrom, lost] of [
   ['fsync', 'refused', 0],
   ['fsync', 'before', 1],
-  ['write', 'refused', 2],
+  ['write', 'refused', 1],
 ] as const) {
   test(`damage from the message "${zeroedFrom}" on loses ${lost} with --ack-after=${ackAfter}`, () => {
     const { files, faulty, broker } = faultyBroker({ ackAfter, syncEvery: 1 })
     broker.publishAndRun(TOPIC, 'before')
     faulty.fail('syncLater', inputOutput, /[.]log$/)
-    for (const body of ['refused', 'refused too']) broker.publishAndRun(TOPIC, body)
+    broker.publishAndRun(TOPIC, 'refused')
+    if (ackAfter === 'fsync') broker.publishAndRun(TOPIC, 'refused too')
     faulty.heal()
+    broker.pass(2_000)
     broker.publishAndRun(TOPIC, 'after')
     const left = files.clone()
     for (const file of filesOf(left, '.log').slice(0, -1)) {
@@ -113,7 +115,7 @@ test('a failed folder sync fails the publishes in a new segment', () => {
   })
 })
 
-test('with --ack-after=write a failed fsync shows in the health status and fails no publish', () => {
+test('with --ack-after=write a failed fsync shows in the health status and fails no earlier publish', () => {
   const { faulty, broker } = faultyBroker({ syncTimeoutMs: 100 })
   faulty.fail('syncLater', inputOutput)
   const ticket = broker.publish(TOPIC, 'written')
@@ -123,5 +125,42 @@ test('with --ack-after=write a failed fsync shows in the health status and fails
   assert.match(broker.failure()?.message ?? '', /EIO/)
   faulty.heal()
   broker.advance(3_000)
+  assert.equal(broker.failure(), undefined)
+})
+
+for (const ackAfter of ['memory', 'write'] as const) {
+  test(`with --ack-after=${ackAfter} publishes are refused until the failed messages are synced`, () => {
+    // On a full thin pool, the probe's file may get blocks that work.
+    for (const failing of [/./, /[.]log$/]) {
+      const { files, faulty, broker } = faultyBroker({ ackAfter })
+      broker.channel('other', CHANNEL)
+      faulty.fail('syncLater', noSpace, failing)
+      assert.equal(broker.publishAndRun(TOPIC, 'unsynced'), 'acknowledged')
+      broker.pass(2_500)
+      for (let i = 0; i < 20; i++) {
+        assert.match(broker.failure()?.message ?? '', /ENOSPC/)
+        for (const topic of [TOPIC, 'other'])
+          assert.throws(() => broker.publish(topic, 'refused'), /ENOSPC/)
+        assert.equal(broker.publishAndRun('live#ephemeral', 'needs no disk'), 'acknowledged')
+        broker.pass(500)
+      }
+      faulty.heal()
+      broker.pass(3_000)
+      assert.equal(broker.failure(), undefined)
+      const next = new ManualBroker(files.afterPowerCut(HARSHEST_CUT))
+      assert.deepEqual(bodiesOf(drain(next, TOPIC, CHANNEL)), ['unsynced'])
+      assert.equal(broker.publishAndRun(TOPIC, 'after'), 'acknowledged')
+    }
+  })
+}
+
+test('a segment that can never be synced stops publishes only until it is deleted', () => {
+  const { faulty, broker } = faultyBroker()
+  faulty.fail('syncLater', inputOutput, /[.]log$/)
+  broker.publishAndRun(TOPIC, 'unsynced')
+  broker.pass(10_000)
+  assert.match(broker.failure()?.message ?? '', /EIO/)
+  broker.delete(TOPIC)
+  broker.pass(3_000)
   assert.equal(broker.failure(), undefined)
 })

@@ -163,8 +163,8 @@ test('ids lost in a shutdown on an unwritable disk are not reused', async () => 
   const options = { ackAfter: 'memory' } as const
   const first = new ManualBroker(faulty, options)
   first.topic(TOPIC)
-  for (const call of ['writev', 'replace', 'open'] as const) faulty.fail(call, noSpace)
   const lost = publishOne(first, 'lost')
+  for (const call of ['writev', 'replace', 'open'] as const) faulty.fail(call, noSpace)
   await first.close()
   const second = new ManualBroker(files, options)
   assert.notEqual(publishOne(second, 'next'), lost)

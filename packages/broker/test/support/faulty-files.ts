@@ -33,6 +33,7 @@ export const SYSCALLS = {
   append: 'open',
   close: 'close',
   size: 'fstat',
+  sizeAt: 'stat',
   writev: 'writev',
   writevAt: 'writev',
   read: 'read',
@@ -151,6 +152,10 @@ export class FaultyFiles implements LogFiles {
 
   size(descriptor: number): number {
     return this.#inner.size(descriptor)
+  }
+
+  sizeAt(file: string, descriptor: number): number | undefined {
+    return this.#inner.sizeAt(file, descriptor)
   }
 
   writev(descriptor: number, buffers: readonly Uint8Array[]): number {

@@ -148,6 +148,10 @@ export class RecordingFiles implements LogFiles {
     return this.#opened(descriptor).node.content.length
   }
 
+  sizeAt(file: string, descriptor: number): number | undefined {
+    return this.#find(file) === this.#opened(descriptor).node ? this.size(descriptor) : undefined
+  }
+
   writev(descriptor: number, buffers: readonly Uint8Array[]): number {
     const { file, node } = this.#opened(descriptor)
     const whole = Buffer.concat(buffers)

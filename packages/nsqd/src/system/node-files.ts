@@ -77,6 +77,15 @@ export class NodeFiles implements LogFiles {
     return call(() => fs.fstatSync(descriptor)).size
   }
 
+  sizeAt(file: string, descriptor: number): number | undefined {
+    const found = call(() => fs.statSync(file, { throwIfNoEntry: false }))
+    const { dev, ino, size } = call(() => fs.fstatSync(descriptor))
+    if (found?.dev === dev && found.ino === ino) return size
+    // The file may only be hidden.
+    this.#volume?.check()
+    return undefined
+  }
+
   writev(descriptor: number, buffers: readonly Uint8Array[]): number {
     try {
       return buffers.length === 1

@@ -73,3 +73,16 @@ test('a quota is reported as EDQUOT, whatever Node calls it', (t) => {
   ]
   for (const call of calls) assert.throws(call, { code: 'EDQUOT', message: /^EDQUOT: disk quota/ })
 })
+
+test('an open file has a size at its name until it is replaced or removed', (t) => {
+  using folder = new TempFolder('files')
+  const [file, files] = [folder.at('a.log'), new NodeFiles()]
+  const descriptor = files.open(file, 'append')
+  t.after(() => files.close(descriptor))
+  files.writev(descriptor, [Buffer.from('abc')])
+  assert.equal(files.sizeAt(file, descriptor), 3)
+  files.replace(file, Buffer.from('abc'), false)
+  assert.equal(files.sizeAt(file, descriptor), undefined)
+  files.remove(file)
+  assert.equal(files.sizeAt(file, descriptor), undefined)
+})

@@ -1,4 +1,4 @@
-import { errorCodeOf, isFull } from '@tsq/protocol/system-errors'
+import { errorCodeOf, isFromSync, isFull } from '@tsq/protocol/system-errors'
 
 import { isDefect, type OnDefect, rethrow } from '../../base/assert.ts'
 import type { Clock } from '../../time/clock.ts'
@@ -24,6 +24,11 @@ export interface RefusedWrite {
 export class DiskHealth {
   /** The last disk error; undefined while the disk is healthy. */
   failure: Error | undefined
+  /**
+   * Whether a sync has failed since the disk was last healthy. Writes still reach the page cache
+   * then, so their success proves nothing.
+   */
+  hasFailedSync = false
   /** Frees space on a full disk. Returns whether any was freed. */
   onFull: (refused?: RefusedWrite) => boolean = () => false
   /** Runs before a log writes `bytes`, so that space can be reclaimed while compaction still has room to work. */
@@ -35,6 +40,8 @@ export class DiskHealth {
   readonly #onDefect: OnDefect
   /** For the folders in which a write has failed, until they have passed. */
   readonly #folderProbes = new Set<FolderProbe>()
+  /** See {@link recoverAfter}. */
+  readonly #syncProbes: Probe[] = []
   /** False once an attempt has freed nothing, until the next probe. */
   #canFreeSpace = true
   /** The largest write that was refused since the last probe. */
@@ -63,6 +70,7 @@ export class DiskHealth {
     }
     const shouldLog = codeOf(this.failure) !== codeOf(error)
     this.failure = error
+    this.hasFailedSync ||= isFromSync(error)
     if (probeFolder !== undefined) this.#folderProbes.add(probeFolder)
     this.suspect()
     return shouldLog
@@ -78,6 +86,12 @@ export class DiskHealth {
     const shouldLog = !this.#isProbing
     this.suspect()
     return shouldLog
+  }
+
+  /** After a failed sync: adds a probe that must pass once before the disk counts as recovered. */
+  recoverAfter(probe: Probe): void {
+    this.#syncProbes.push(probe)
+    this.suspect()
   }
 
   /** Whether space matters more than how long it takes to free it. */
@@ -130,6 +144,15 @@ export class DiskHealth {
       this.failed(error)
       return
     }
+    const [next] = this.#syncProbes
+    if (next !== undefined) {
+      this.#isProbing = true
+      next((cause) => {
+        if (cause === null) this.#syncProbes.shift()
+        this.#clock.soon(() => this.#probed(cause))
+      })
+      return
+    }
     if (this.failure === undefined) return
     try {
       for (const probeFolder of this.#folderProbes) {
@@ -138,6 +161,7 @@ export class DiskHealth {
       }
       this.onRecovered()
       this.failure = undefined
+      this.hasFailedSync = false
       this.#canFreeSpace = true
     } catch (cause) {
       this.failed(cause as Error)

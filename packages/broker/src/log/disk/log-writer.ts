@@ -1,5 +1,7 @@
 // Hot: `commit` runs once a turn for every topic that got a message.
 
+import { isFromSync, isShortage } from '@tsq/protocol/system-errors'
+
 import { assert, isDefect } from '../../base/assert.ts'
 import type { TopicReplica } from '../replicator.ts'
 import { PublishFailure } from '../outcomes.ts'
@@ -30,6 +32,8 @@ export class LogWriter {
   isWriteForced = false
   /** Called for written messages that were never acknowledged, and whose sync has failed. */
   onRefused: (from: number, to: number) => void = () => undefined
+  /** Called for acknowledged messages whose sync has failed. */
+  onUnsynced: (from: number, to: number) => void = () => undefined
   readonly syncs: SyncCycle
   readonly #tail: Tail
   readonly #segments: Segments
@@ -46,6 +50,8 @@ export class LogWriter {
   /** Why the last write or sync failed. */
   #failure: PublishFailure | undefined
   #stopTimer: (() => void) | undefined
+  /** The end of the last range that was passed to {@link onUnsynced}. */
+  #unsyncedEnd = 0
   #isStopped = false
   #onSyncDone: (() => void) | undefined
 
@@ -68,6 +74,7 @@ export class LogWriter {
     this.#events = events
     this.syncs = new SyncCycle(tail, segments, context, {
       onSyncEnd: (error, hasBlocked): void => this.#syncEnded(error, hasBlocked),
+      onAbandoned: (from, to, error): void => this.#abandoned(from, to, error),
       logger: events.logger,
     })
     const canPad = context.openFiles.files.writevAt !== undefined
@@ -75,6 +82,13 @@ export class LogWriter {
       this.#padder = new Padder(segments, context)
     this.ackedSequence = tail.endSequence
     this.#openedSequence = tail.endSequence
+  }
+
+  /** Whether the disk fails in a way that would show only after a message is acknowledged. */
+  get wouldMissFailure(): boolean {
+    const { failure, hasFailedSync } = this.#context.disk
+    if (hasFailedSync) return this.#ackAfter !== 'fsync'
+    return this.#ackAfter === 'memory' && failure !== undefined && !isShortage(failure)
   }
 
   /** The tail has moved on to `sequence`. */
@@ -183,8 +197,16 @@ export class LogWriter {
     if (this.syncs.isClosed) return
     this.#context.metrics.syncFailures += 1
     this.#segments.abandonFrom(Math.min(segment.firstSequence, this.syncs.syncedSequence))
+    this.#abandoned(this.syncs.syncedSequence, this.#tail.writtenSequence, error)
     if (this.#ackAfter === 'fsync' && this.ackedSequence < this.#tail.writtenSequence)
       this.#refuseUnsynced(error)
+  }
+
+  #abandoned(from: number, to: number, error: Error): void {
+    const first = Math.max(from, this.#unsyncedEnd)
+    if (this.#ackAfter === 'fsync' || first >= to || !isFromSync(error)) return
+    this.#unsyncedEnd = to
+    this.onUnsynced(first, to)
   }
 
   #refuseUnsynced(error: Error): void {
@@ -251,6 +273,7 @@ export class LogWriter {
       if (!this.syncs.isSyncing) break
       await new Promise<void>((resolve) => (this.#onSyncDone = resolve))
     }
+    this.#segments.checkActive()
     this.#segments.seal()
   }
 

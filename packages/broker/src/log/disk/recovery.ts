@@ -7,6 +7,7 @@ import type { Holes } from '../holes.ts'
 import { findPadding } from './padding.ts'
 import { DRAFT_SUFFIX, GONE_SUFFIX, parseSegmentName, Segment } from './segment.ts'
 import { findUnfinishedCut, isSuperseded } from './superseded.ts'
+import { findMissing, readMissing } from '../removed/missing-segments.ts'
 
 /** An upper bound on the sequence numbers that a process assigns ahead of its writes, and so on those lost in a crash. */
 const MAX_LOST = 2 ** 22
@@ -28,6 +29,8 @@ export interface Recovered {
   /** Ascending. */
   readonly segments: Segment[]
   readonly notes: readonly RecoveryNote[]
+  /** The segments of which only the index is left. */
+  readonly missing: readonly Segment[]
   /** All files that were in the folder. */
   readonly names: readonly string[]
 }
@@ -54,6 +57,7 @@ export function recoverSegments(files: LogFiles, folder: string, holes: Holes): 
   firsts.sort((a, b) => a - b)
   const segments: Segment[] = []
   const notes: RecoveryNote[] = []
+  const indexed = findMissing(files, folder, names, firsts)
   for (const [i, first] of firsts.entries()) {
     const segment = new Segment(folder, first)
     const previous = segments.at(-1)
@@ -67,6 +71,8 @@ export function recoverSegments(files: LogFiles, folder: string, holes: Holes): 
     }
     reading(segment, () => openSegment(files, segment, firsts[i + 1], notes))
     if (segment.bytes === 0) {
+      const emptied = readMissing(files, folder, first)
+      if (emptied !== undefined) indexed.push(emptied)
       tidyUp(() => removeFiles(files, segment))
       continue
     }
@@ -75,7 +81,12 @@ export function recoverSegments(files: LogFiles, folder: string, holes: Holes): 
     holes.addSorted(segment.gaps)
     segments.push(segment)
   }
-  return { segments, notes, names }
+  // A power cut can leave the index of a segment that compaction has merged into an earlier one.
+  const missing = indexed.filter(
+    ({ firstSequence: first }) =>
+      !segments.some((one) => one.firstSequence <= first && first < one.endSequence),
+  )
+  return { segments, notes, missing, names }
 }
 
 /** Names the segment in the errors of `read`. */

@@ -53,6 +53,8 @@ export class Segment {
   deferredBatches = 0
   /** Bytes that readers skip, because the file is gone. */
   readonly unreadable = new Holes()
+  /** When it was last verified that its name leads to the open file. */
+  checkedAtMs = -Infinity
   /** Whether the file's name is durable.  */
   isNameSynced = false
   /** When its first message was published, in Unix ms; 0 while that is not known (see `LogTimes`). */
@@ -311,6 +313,12 @@ function isLastBatchValid(
 export function parseSegmentName(name: string): number | undefined {
   const match = NAME.exec(name)
   return match === null ? undefined : Number(match[1])
+}
+
+/** Like {@link parseSegmentName}, for the name of an index. */
+export function parseIndexName(name: string): number | undefined {
+  if (!name.endsWith(INDEX_SUFFIX)) return undefined
+  return parseSegmentName(name.slice(0, -INDEX_SUFFIX.length) + SEGMENT_SUFFIX)
 }
 
 function segmentStem(firstSequence: number): string {

@@ -13,6 +13,11 @@ import { paddingOf } from './padding.ts'
 import { publishedMsAt } from '../reading/frame-time.ts'
 import { GONE_SUFFIX, Segment } from './segment.ts'
 import { AT_END, writeBatches, writeFully, type WrittenRun } from './write-batches.ts'
+import { putBack, SegmentGone } from '../removed/put-back.ts'
+
+/** With `--ack-after=fsync` every publish may have its own sync, and checking the file for each would slow it. */
+const CHECK_INTERVAL_MS = 100
+const REMOVAL_ADVICE = 'Exclude the data path from jobs that remove or rotate *.log files'
 
 /** A write failed, and the part that was written could not be removed from the file. */
 export class TornWriteError extends Error {
@@ -30,8 +35,10 @@ export class TornWriteError extends Error {
 export class Segments {
   /** Ascending. */
   readonly list: Segment[]
+  /** Reports that another program has removed or changed a segment's file. */
+  onInterference: (text: string) => void = () => undefined
   readonly #folder: string
-  readonly #isOfTopic: boolean
+  readonly #isOwnFolder: (() => boolean) | undefined
   readonly #open: OpenFiles
   readonly #directories: FrameDirectories
   readonly #clock: Clock
@@ -56,7 +63,7 @@ export class Segments {
    */
   constructor(folder: string, list: Segment[], context: LogContext, isReplicated = false) {
     this.#folder = folder
-    this.#isOfTopic = context.isOwnFolder !== undefined
+    this.#isOwnFolder = context.isOwnFolder
     this.list = list
     this.#open = context.openFiles
     this.#directories = context.pool.directories
@@ -119,7 +126,11 @@ export class Segments {
       writeBatches(this.#open.files, descriptor, runs, count, segment.endSequence, position)
     } catch (error) {
       this.#cutBack(segment, descriptor, error as Error)
-      throw error
+      if (!(error instanceof SegmentGone)) throw error
+      this.onInterference(`${error.message}. ${REMOVAL_ADVICE}`)
+      // The segment is sealed now, so this begins a new one.
+      this.write(runs, count)
+      return
     }
     for (let i = 0; i < count; i++) {
       const run = runs[i]!
@@ -150,9 +161,7 @@ export class Segments {
   #checkedSize(segment: Segment, descriptor: number): number {
     const bytes = this.#open.files.size(descriptor)
     if (bytes >= segment.bytes) return bytes
-    throw new Error(
-      `${segment.file} is shorter than expected; another program may have truncated it`,
-    )
+    throw new SegmentGone(segment)
   }
 
   /** How much padding the active segment has left. */
@@ -296,11 +305,64 @@ export class Segments {
   /** Replaces a folder that was removed, but never beneath the mount point of a detached volume. */
   #makeFolder(): void {
     const { files } = this.#open
-    if (this.#isOfTopic) {
+    if (this.#isOwnFolder !== undefined) {
       if (files.list(this.#folder).length > 0) return
       listPresent(files, path.dirname(this.#folder))
     }
     files.makeFolder(this.#folder)
+  }
+
+  /**
+   * Opens a segment for a sync. Writes and syncs still succeed after another program has removed an
+   * open file, so this checks that the next start would find it, and puts it back otherwise.
+   *
+   * @throws file system errors, and {@link SegmentGone}.
+   */
+  #openChecked(segment: Segment): OpenFile {
+    const file = this.#open.use(segment.file, 'append', this.#activeFile)
+    const { files } = this.#open
+    const nowMs = this.#clock.now()
+    if (files.sizeAt === undefined || nowMs < segment.checkedAtMs + CHECK_INTERVAL_MS) return file
+    let bytes: number | undefined
+    try {
+      bytes = files.sizeAt(segment.file, file.descriptor)
+    } catch {
+      // The error says nothing about the file, which must still be synced. The next sync asks again.
+      return file
+    }
+    if (bytes === undefined) return this.#putBack(segment, file)
+    if (bytes < segment.bytes && !segment.hasUnreadable) throw new SegmentGone(segment)
+    segment.checkedAtMs = nowMs
+    return file
+  }
+
+  #putBack(segment: Segment, { descriptor }: OpenFile): OpenFile {
+    const { files } = this.#open
+    const { file, firstSequence, endSequence } = segment
+    const what = `${file} was removed or replaced while it was open`
+    try {
+      if (files.list(this.#folder).length === 0) this.#makeFolder()
+      else if (this.#isOwnFolder?.() === false) throw new Error(`${this.#folder} was replaced`)
+      putBack(files, segment, descriptor)
+    } catch (error) {
+      const lost = `messages ${firstSequence}-${endSequence - 1} may be lost`
+      this.onInterference(`${what}, so ${lost} - ${(error as Error).message}`)
+      throw error
+    }
+    segment.paddedBytes = 0
+    this.#open.forget(file)
+    this.onInterference(`${what}. nsqd has written it again, and lost nothing. ${REMOVAL_ADVICE}`)
+    return this.#open.use(file, 'append')
+  }
+
+  /** Puts back the active segment if it was removed. Closing its file would end that chance. */
+  checkActive(): void {
+    if (this.#active === undefined || this.#activeFile?.isOpen !== true) return
+    try {
+      this.#openChecked(this.#active)
+    } catch {
+      // The next start finds the segment's index, and reports what is gone.
+    }
   }
 
   /** Whether {@link syncActive} is enough to sync the messages from `sequence` on. */
@@ -311,7 +373,7 @@ export class Segments {
   /** Blocks until the active segment is synced. Returns the error, like {@link syncLater}. */
   syncActive(): Error | null {
     try {
-      const file = this.#open.use(this.#active!.file, 'append', this.#activeFile)
+      const file = this.#openChecked(this.#active!)
       this.#open.files.sync(file.descriptor)
       return null
     } catch (error) {
@@ -345,7 +407,7 @@ export class Segments {
   #syncSegment(segment: Segment, done: (error: Error | null) => void): void {
     let end = done
     try {
-      const file = this.#open.use(segment.file, 'append', this.#activeFile)
+      const file = this.#openChecked(segment)
       if (this.#syncNames && !segment.isNameSynced) {
         this.#open.files.syncFolder(this.#folder)
         segment.isNameSynced = true

@@ -29,6 +29,8 @@ export interface SyncEvents {
    * @param hasBlocked whether it ended within {@link SyncCycle.due}.
    */
   onSyncEnd(error: Error | null, hasBlocked: boolean): void
+  /** A sync has failed, and none of this cycle will cover the messages `from`…`to` (exclusive). */
+  onAbandoned?(from: number, to: number, error: Error): void
   readonly logger: Logger
 }
 
@@ -171,7 +173,7 @@ export class SyncCycle {
     const row = TRANSITIONS[this.#state]
     const next = error === null ? row.success : row.failure
     if (next === CLOSED) return
-    if (error !== null) this.#abandon()
+    if (error !== null) this.#abandon(error)
     this.#syncedSequence = this.#startedSequence
     this.#syncingSinceMs = Infinity
     this.#enter(next)
@@ -185,7 +187,7 @@ export class SyncCycle {
   }
 
   /** A retry would prove nothing, because the kernel may have dropped the pages that it could not write. */
-  #abandon(): void {
+  #abandon(error: Error): void {
     const from = this.#syncedSequence
     const to = this.#tail.writtenSequence
     this.#failed ??= { from, to, sinceMs: this.#syncingSinceMs }
@@ -194,5 +196,6 @@ export class SyncCycle {
     this.#waitingCount = 0
     this.#waitingSinceMs = Infinity
     this.#segments.abandonFrom(from)
+    this.#events.onAbandoned?.(from, to, error)
   }
 }
