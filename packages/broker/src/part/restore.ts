@@ -1,11 +1,13 @@
 import { type ChannelName, parseChannelName } from '@tsq/protocol'
 
 import type { ChannelLog } from '../channel/channel-log.ts'
+import type { SavedChannel } from '../checkpoint/format/contents.ts'
 import { readCheckpoint } from '../checkpoint/format/reading.ts'
 import type { TopicSaver } from './topic-saver.ts'
 import type { TopicFolder } from '../storage/topic-folder.ts'
 import type { Fanout } from './fanout.ts'
 import type { PartState } from './part-state.ts'
+import { unfinishedIn } from './missing-messages.ts'
 
 interface RestoredPart extends PartState {
   readonly idPrefixes: number[]
@@ -42,6 +44,7 @@ export function restorePart(
     if (prefix !== ownPrefix) idPrefixes.push(prefix)
   }
   const restored: ChannelLog[] = []
+  const checkpoints: SavedChannel[] = []
   let released = Math.max(state.releasedSequence, log.firstSequence)
   for (const [text, content] of folder.readChannels()) {
     const name = parseChannelName(text)
@@ -63,6 +66,7 @@ export function restorePart(
         )
       }
       channel.checkpoints.restore(checkpoint, uncleanStops > 0)
+      if (log.missing.length > 0) checkpoints.push(checkpoint)
       // Everything below the channel's cursor was released, even if `topic.json` is older than the
       // checkpoint.
       released = Math.max(released, checkpoint.cursor, checkpoint.absorbed)
@@ -70,6 +74,8 @@ export function restorePart(
     if (uncleanStops > 0) channel.checkpoints.afterCrash()
     restored.push(channel)
   }
+  for (const segment of log.missing)
+    log.reportMissing(segment, unfinishedIn(segment, checkpoints, state))
   for (const mark of state.marks ?? []) part.marks.add(mark)
   // Revoke the marks of lost messages now. A mark is valid once the log has reached it, so skipping
   // ahead or appending first would validate them.
