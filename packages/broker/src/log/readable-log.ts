@@ -131,16 +131,33 @@ export abstract class ReadableLog {
     if (segment === this.segments?.active) this.segments.seal()
   }
 
-  /** Counts the unfinished messages of a {@link missing} segment as lost, and removes its index so that this happens once. */
-  reportMissing({ file, indexFile }: Segment, unfinished: readonly Range[]): void {
+  /**
+   * Counts the unfinished messages of a {@link missing} segment as lost, and removes its index so
+   * that this happens once.
+   *
+   * @param hasCrashed if so, the loss is not certain. A power cut may keep nsqd's own removal of a
+   * segment, and lose both the removal of its index and the last checkpoint.
+   */
+  reportMissing(
+    { file, indexFile }: Segment,
+    unfinished: readonly Range[],
+    hasCrashed: boolean,
+  ): void {
     const { metrics, openFiles, retryQueue } = this.context
+    const { logger } = this.#events
     let lost = 0
-    for (const [from, to] of unfinished) lost += to - from - this.refused!.countIn(from, to)
-    this.lostCount += lost
-    metrics.lostMessages += lost
-    this.#events.logger[lost > 0 ? 'error' : 'warn'](
-      `${file} is missing or empty: ${lost} unfinished messages are lost`,
-    )
+    for (const [first, end] of unfinished) lost += end - first - this.refused!.countIn(first, end)
+    if (lost === 0) {
+      logger.info(`${file} is gone or empty, and had no unfinished message`)
+    } else if (hasCrashed) {
+      logger.info(
+        `${file} is gone or empty: unless they were finished just before the unclean shutdown, ${lost} messages are lost`,
+      )
+    } else {
+      this.lostCount += lost
+      metrics.lostMessages += lost
+      logger.error(`${file} is gone or empty: ${lost} unfinished messages are lost`)
+    }
     retryQueue.attempt(indexFile, () => openFiles.files.remove(indexFile))
   }
 

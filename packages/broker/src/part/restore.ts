@@ -75,7 +75,7 @@ export function restorePart(
     restored.push(channel)
   }
   for (const segment of log.missing)
-    log.reportMissing(segment, unfinishedIn(segment, checkpoints, state))
+    log.reportMissing(segment, unfinishedIn(segment, checkpoints, state), uncleanStops > 0)
   for (const mark of state.marks ?? []) part.marks.add(mark)
   // Revoke the marks of lost messages now. A mark is valid once the log has reached it, so skipping
   // ahead or appending first would validate them.

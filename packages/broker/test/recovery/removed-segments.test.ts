@@ -65,13 +65,15 @@ test('a shutdown puts back the segment of a topic that had no further publish', 
   assert.deepEqual(restart(files), { bodies: ['before'], lost: 0 })
 })
 
-test('without room for the copy, the log continues in a new file and the loss is reported', () => {
+test('without room for the copy, the log continues in a new file and the loss is reported', async () => {
   const { files, faulty, broker } = after(remove, 'fsync')
   faulty.fail('writev', noSpace, /copy/)
   assert.match(broker.publishAndRun(TOPIC, 'refused'), /ENOSPC/)
   assert.match(broker.notes.join(), /messages 1-2 may be lost/)
   broker.pass(3_000)
   assert.equal(broker.publishAndRun(TOPIC, 'later'), 'acknowledged')
+  assert.equal(restart(files).lost, 0, 'after a crash the loss is not certain')
+  await broker.close()
   assert.deepEqual(restart(files), { bodies: ['later'], lost: 1 })
 })
 
