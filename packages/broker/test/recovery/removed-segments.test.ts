@@ -90,7 +90,7 @@ test('a segment that was truncated is not continued beyond its next sync', () =>
 test('a segment that was removed while it was not open costs no later publish', async () => {
   const { files, broker: first } = after(() => undefined)
   await first.close()
-  const broker = new ManualBroker(files)
+  const broker = new ManualBroker(files, { ackAfter: 'fsync' })
   files.remove(filesOf(files, '.log')[0]!)
   assert.equal(broker.publishAndRun(TOPIC, 'later'), 'acknowledged')
   assert.match(broker.notes.join(), /messages 1-1 may be lost/)

@@ -128,6 +128,8 @@ export class Segments {
       this.#cutBack(segment, descriptor, error as Error)
       if (!(error instanceof SegmentGone)) throw error
       this.onInterference(`${error.message}. ${REMOVAL_ADVICE}`)
+      // The next sync may include it, and must not fail the new messages for the same reason.
+      segment.checkedAtMs = Infinity
       // The segment is sealed now, so this begins a new one.
       this.write(runs, count)
       return
