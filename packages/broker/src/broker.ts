@@ -51,8 +51,6 @@ import { Turn } from './time/turn.ts'
 const PROBE_FILE = 'topics/.probe'
 const DEFECT_INTERVAL_MS = 1_000
 const CLOSED_AT_ONCE = 32
-const MOVED_ADVICE =
-  'A restart now would not find the stored messages. If a volume was detached, mount it again. If one was mounted over the data, unmount it, and drain this node before mounting it again'
 
 /** The topic parts adopted from one failed node, or those of a shard. */
 interface Mount {
@@ -98,7 +96,6 @@ export class Broker implements TopicHost {
   readonly #newTopicChannels: readonly ChannelName[]
   readonly #uncleanStops: number
   #nextDefectMs = 0
-  #hasDataPathMoved = false
   /** While draining, publishes are refused. */
   isDraining = false
   readonly kind = 'own'
@@ -456,20 +453,8 @@ export class Broker implements TopicHost {
   }
 
   get ownRefusal(): PublishFailure | undefined {
-    const failure = this.#folders.isMarked && !this.#hasDataPathMoved ? undefined : this.failure()
-    return failure && diskFailure(failure)
-  }
-
-  /**
-   * Reports that the data path no longer leads to the broker's files. Writes to open files would
-   * still succeed, but the next start would not find them. So publishes are refused until a probe
-   * passes.
-   */
-  dataPathMoved(error: Error): void {
-    this.logContext.disk.failed(error)
-    if (this.#hasDataPathMoved) return
-    this.#hasDataPathMoved = true
-    this.logger.error(`DISK: refusing publishes - ${error.message}. ${MOVED_ADVICE}`)
+    const { isUnusable, failure } = this.logContext.disk
+    return isUnusable ? failure && diskFailure(failure) : undefined
   }
 
   #watchDisk(dataPath: string): void {
@@ -479,13 +464,12 @@ export class Broker implements TopicHost {
     disk.onFull = (refused): boolean => pressure.makeRoom(refused)
     disk.onRecovered = (): void => {
       this.#folders.mark()
-      this.#hasDataPathMoved = false
       this.logger.info('DISK: writable again')
     }
     try {
       this.#folders.mark()
     } catch (error) {
-      disk.failed(error as Error)
+      disk.markUnusable(error as Error)
       this.logger.error(`DISK: not writable, refusing publishes - ${(error as Error).message}`)
     }
   }

@@ -221,12 +221,11 @@ test('a data path that has moved refuses publishes although open files work, unt
   const moved = systemError('ESTALE', 'open')
   faulty.fail('open', () => moved)
   for (let i = 0; i < 2; i++) {
-    broker.dataPathMoved(moved)
+    assert.equal(broker.logContext.disk.markUnusable(moved), i === 0, 'it is logged once')
     assert.throws(() => broker.publish(TOPIC, 'hidden'), /ESTALE/)
     advanceInSteps(broker, 2_000)
     assert.equal(broker.failure(), moved)
   }
-  assert.equal(broker.notes.filter((note) => note.includes('unmount')).length, 1)
   faulty.heal()
   advanceInSteps(broker, 2_000)
   assert.equal(broker.failure(), undefined)

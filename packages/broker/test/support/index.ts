@@ -1,7 +1,7 @@
 // Test helpers for packages that depend on the broker: `@tsq/broker/testing`.
 
 export { MemoryBroker } from './memory-broker.ts'
-export { ManualBroker } from './manual-broker.ts'
+export { freshFiles, ManualBroker } from './manual-broker.ts'
 export { ManualClock } from '../../src/in-memory/manual-clock.ts'
 export { Consumer } from './consumer.ts'
 export { FaultyFiles, inputOutput, noSpace, readOnly, tooManyOpenFiles } from './faulty-files.ts'

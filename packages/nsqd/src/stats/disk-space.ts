@@ -9,6 +9,8 @@ import { type VolumeSpace, volumeSpace } from '../system/volume-space.ts'
 /** How long a reading is cached. */
 const CACHE_MS = 5_000
 const WATCH_MS = 2_000
+const MOVED_ADVICE =
+  'A restart now would not find the stored messages. If a volume was detached, mount it again. If one was mounted over the data, unmount it, and drain this node before mounting it again'
 
 /**
  * Free space on the file system of the data path. It is read in the background, because a network file system may
@@ -35,10 +37,11 @@ export class DiskSpace {
    * It also tells the broker if the data path has moved. That check blocks, so it follows a reading,
    * which has shown that the volume answers.
    */
-  watch(volume: PinnedVolume, broker: Pick<Broker, 'dataPathMoved'>): void {
+  watch(volume: PinnedVolume, { logContext, logger }: Pick<Broker, 'logContext' | 'logger'>): void {
     this.#afterRead = (): void => {
       const error = volume.findMove()
-      if (error !== undefined) broker.dataPathMoved(error)
+      if (error !== undefined && logContext.disk.markUnusable(error))
+        logger.error(`DISK: refusing publishes - ${error.message}. ${MOVED_ADVICE}`)
     }
     this.#timer ??= setInterval(() => this.#read(), WATCH_MS).unref()
   }

@@ -4,7 +4,8 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 
 import { doAll } from '@tsq/broker'
-import { TempFolder } from '@tsq/testing'
+import { TempFolder, until } from '@tsq/testing'
+import { freshFiles, ManualBroker } from '@tsq/broker/testing'
 
 import { DiskSpace } from '../../src/stats/disk-space.ts'
 import { NodeFiles } from '../../src/system/node-files.ts'
@@ -89,11 +90,12 @@ test('the measuring of free space reports a data path that leads elsewhere or no
     assert.equal(volume.findMove(), undefined)
     identity = moved
     const disk = new DiskSpace(folder.path)
-    const error = await new Promise<Error>((dataPathMoved) => {
-      disk.watch(volume, { dataPathMoved })
-    })
+    const broker = new ManualBroker(freshFiles())
+    disk.watch(volume, broker)
+    await until('the report', () => broker.notes.length > 0)
     disk.close()
-    assert.match(error.message, /^ESTALE/)
+    assert.match(broker.notes.join(), /ESTALE.*unmount/)
+    assert.match(broker.refusal?.message ?? '', /^ESTALE/)
     assert.throws(() => volume.check(), { code: 'ESTALE' })
     identity = own
     volume.check()

@@ -29,6 +29,8 @@ export class DiskHealth {
    * then, so their success proves nothing.
    */
   hasFailedSync = false
+  /** See {@link markUnusable}. */
+  isUnusable = false
   /** Frees space on a full disk. Returns whether any was freed. */
   onFull: (refused?: RefusedWrite) => boolean = () => false
   /** Runs before a log writes `bytes`, so that space can be reclaimed while compaction still has room to work. */
@@ -85,6 +87,17 @@ export class DiskHealth {
     if (isDefect(error) || isFull(error)) return this.failed(error)
     const shouldLog = !this.#isProbing
     this.suspect()
+    return shouldLog
+  }
+
+  /**
+   * Reports that the next start would not find or trust what is written now, even if writes succeed:
+   * the data path has moved, or this run could not be recorded. All publishes and new topics are
+   * refused until the disk recovers. Returns whether to log it.
+   */
+  markUnusable(error: Error): boolean {
+    const shouldLog = this.failed(error) || !this.isUnusable
+    this.isUnusable = true
     return shouldLog
   }
 
@@ -162,6 +175,7 @@ export class DiskHealth {
       this.onRecovered()
       this.failure = undefined
       this.hasFailedSync = false
+      this.isUnusable = false
       this.#canFreeSpace = true
     } catch (cause) {
       this.failed(cause as Error)
