@@ -126,7 +126,9 @@ export const replayOptions = defineOptions({
     doc: 'maximum number of connections per target, or keep for one per recorded connection. Publishes and requests of one connection stay in order',
     parse: (given) => {
       const count = given === 'keep' ? Infinity : Number(given)
-      if (count === Infinity || (Number.isInteger(count) && count > 0)) return count
+      // In many locales `1.000` means a thousand.
+      const isWhole = Number.isInteger(count) && !/\.\d{3}$/.test(given)
+      if (count === Infinity || (isWhole && count > 0)) return count
       throw new OptionValueError('must be a number above 0, or keep')
     },
     format: String,
@@ -170,9 +172,9 @@ export const replayOptions = defineOptions({
       if (publishes > 0) return { ...NO_LIMIT, publishes }
       // `10k` could be meant as a count.
       const bytes = /[km]$/.test(plain) ? undefined : parseSize(plain)
-      if (bytes === undefined)
-        throw new OptionValueError('must be a size such as 100MB, or a count')
-      return { ...NO_LIMIT, bytes: Math.max(1, bytes) }
+      if (bytes === undefined || bytes === 0)
+        throw new OptionValueError('must be a size such as 100MB, or a count, above 0')
+      return { ...NO_LIMIT, bytes }
     },
     format: () => '',
     accepts: (value): value is Rate => typeof value === 'object' && value !== null,

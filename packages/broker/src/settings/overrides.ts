@@ -108,7 +108,7 @@ function hintFor(row: Setting<unknown>, raw: unknown): string {
   if (/\d[.,' ]\d{3}(?!\d)/.test(raw)) return ' (omit thousands separators)'
   if (row === channelTable.rate && /\/|per/.test(raw))
     return ', or a quota such as 30/m, 100/h or 5000/d'
-  return row.isDuration && /^[1-9]\d*$/.test(raw) ? ` (add a unit, such as ${raw}s)` : ''
+  return row.kind === 'duration' && /^[1-9]\d*$/.test(raw) ? ` (add a unit, such as ${raw}s)` : ''
 }
 
 /** Matches the strings and numbers of valid JSON. */
@@ -153,15 +153,16 @@ export function warningsOf(given: Readonly<Record<string, unknown>>): string[] {
 
 function warningFor(row: Setting<unknown>, raw: unknown): string | undefined {
   const value = row.read(raw, { maxReqTimeoutMs: Infinity })
-  if (value === undefined || typeof value === 'string' || value === 0) return undefined
+  if (value === undefined || value === 0) return undefined
   const setting = `${row.name}=${typeof raw === 'string' ? raw : shown(raw)}`
-  const caution = row.caution?.(value)
+  const caution = row.caution?.(value, raw)
   if (caution !== undefined) return `${setting}: ${caution}`
+  if (typeof value === 'string') return undefined
   if (typeof raw === 'string' && hasAmbiguousPoint(raw)) {
     return `${setting} is read as ${row.write(value)}: "." is a decimal point, not a thousands separator`
   }
   if (typeof value !== 'number') return undefined
-  if (row.isDuration && typeof raw !== 'string') {
+  if (row.kind === 'duration' && typeof raw !== 'string') {
     return `${setting} has no unit and is read as milliseconds: ${formatDuration(value)}. Write "${value}s" for seconds`
   }
   if (row !== channelTable.maxAttempts || value <= CLIENT_MAX_ATTEMPTS) return undefined

@@ -129,7 +129,7 @@ const retry: Setting<Retry | 'off'> = {
 const ttl: Setting<number | 'unset' | 'off'> = {
   name: 'ttl',
   default: 'unset',
-  isDuration: true,
+  kind: 'duration',
   allowed: `off, or a duration from 10ms to ${formatSpan(MAX_DURATION_MS)}`,
   doc: 'time after which an undelivered message expires, counted from its publish or due time; off also disables per-message TTLs',
   read: (raw) => {
@@ -153,6 +153,7 @@ const ANY_DEPTH: MaxDepth = { messages: Infinity, bytes: Infinity }
 
 const maxDepth: Setting<MaxDepth> = {
   name: 'max_depth',
+  kind: 'size',
   default: ANY_DEPTH,
   allowed: 'a number of messages such as 1000000, a size such as 20GB, or 0 for unlimited',
   doc: 'maximum backlog of a channel, in messages or bytes; requeued messages count towards it, and so do deferred ones with when_full=refuse',
@@ -178,6 +179,7 @@ const MAX_DEAD = 1_000_000_000
 /** As in the other settings, 0 lifts the limit. Keeping no dead letters therefore takes a word. */
 const maxDead: Setting<number> = {
   name: 'max_dead',
+  kind: 'integer',
   default: Infinity,
   allowed: `an integer from 1 to ${MAX_DEAD}, none to keep no dead letters, or 0 for unlimited`,
   doc: 'maximum number of dead letters kept on a node or partition; the oldest are discarded first',

@@ -1,6 +1,6 @@
 import { HttpError, type HttpRequest, isSelectorName } from '@tsq/daemon'
 import { type ChannelName, parseChannelName, parseTopicName, type TopicName } from '@tsq/protocol'
-import { typographyHint } from '@tsq/protocol/values'
+import { parseCount, typographyHint } from '@tsq/protocol/values'
 
 /** @throws {HttpError} 400 `INVALID_TOPIC` */
 export function topicIn(text: unknown): TopicName {
@@ -29,7 +29,7 @@ export function integerParam(
 ): number {
   const text = query.get(name)
   if (text === undefined || text === '') return range.default
-  const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN
+  const value = parseCount(text) ?? Number.NaN
   if (value >= range.min && value <= range.max) return value
   const detail = `${name} must be from ${range.min} to ${range.max}`
   throw new HttpError(400, `INVALID_ARG_${name.toUpperCase()}`, {}, detail)

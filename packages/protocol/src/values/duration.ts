@@ -17,11 +17,14 @@ const UNITS: readonly (readonly [RegExp, bigint])[] = [
 ]
 
 const PART = /(\d*)(?:\.(\d*))?\s*([a-z\u00b5\u03bc]+)\s*/iy
+/** How Python prints a `timedelta`. */
+const CLOCK = /^(?:(\d+) days?, )?(\d+):(\d\d):(\d\d(?:\.\d+)?)$/
+const ISO_8601 = /^P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/i
 const MAX_LENGTH = 256
 
 /**
- * Parses Go's notation (`1h30m`, `-1.5s`, `100µs`), days, weeks and spelled-out units (`7d`, `1w`, `30 min`).
- * Only `0` may omit the unit. A day is always 24 hours.
+ * Parses Go's notation (`1h30m`, `-1.5s`, `100µs`), days, weeks and spelled-out units (`7d`, `1w`, `30 min`),
+ * Python's `0:01:30` and ISO 8601's `PT1M30S`. Only `0` may omit the unit. A day is always 24 hours.
  *
  * @returns milliseconds, which may be negative or fractional.
  */
@@ -30,6 +33,12 @@ export function parseDuration(text: string): number | undefined {
   const unsigned = signed.replace(/^[+-]/, '')
   if (unsigned === '0') return 0
   if (unsigned === '' || unsigned.length > MAX_LENGTH) return undefined
+
+  const fields = CLOCK.exec(signed) ?? ISO_8601.exec(signed)
+  if (fields !== null) {
+    const [, days = '0', hours = '0', minutes = '0', seconds = '0'] = fields
+    return parseDuration(`${days}d${hours}h${minutes}m${seconds}s`)
+  }
 
   let totalNs = 0n
   PART.lastIndex = 0

@@ -2,6 +2,7 @@
 // them from `@tsq/protocol/values`. Every parser returns undefined for invalid input.
 
 export { formatDuration, parseDuration } from './duration.ts'
+export type { ValueKind } from './kind.ts'
 export { parseBoolean, parseCount } from './scalars.ts'
 export { formatSize, parseSize } from './size.ts'
 export { formatTime, parseTime } from './time.ts'

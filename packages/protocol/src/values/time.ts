@@ -26,8 +26,8 @@ export function parseTime(text: string, nowMs?: number): number | undefined {
   const absoluteMs = parseAbsolute(plain.toLowerCase())
   if (absoluteMs !== undefined || nowMs === undefined) return absoluteMs
   if (/^now$/i.test(plain)) return nowMs
-  // A sign leaves the direction unclear, and a bare 0 could mean the epoch.
-  if (/^[+-]|^0$/.test(plain)) return undefined
+  // A sign leaves the direction unclear, a bare 0 could mean the epoch, and 07:00:00 a time of day.
+  if (/^[+-]|^0$|:/.test(plain)) return undefined
   const agoMs = parseDuration(plain.replace(/ ago$/i, ''))
   return agoMs === undefined ? undefined : nowMs - Math.round(agoMs)
 }

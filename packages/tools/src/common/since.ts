@@ -2,7 +2,7 @@
 
 import { type Consumer, NotSupportedError } from '@tsq/client'
 import { custom, OptionValueError } from '@tsq/daemon'
-import { parseDuration, parseTime } from '@tsq/protocol'
+import { parseTime } from '@tsq/protocol'
 
 import { FatalError } from './fatal-error.ts'
 
@@ -15,10 +15,12 @@ export interface Since {
 
 /** Parses a duration before `now`, such as `7d` or `1h30m`, or a date and time. @throws {OptionValueError} */
 export function parseSince(text: string, now = Date.now()): Since {
-  const agoMs = parseDuration(text)
-  // For compatibility, a date alone means midnight UTC in this option.
-  const time = text.trim().replace(/^\d{4}-\d\d-\d\d$/, '$&Z')
-  const ms = agoMs === undefined ? parseTime(time, now) : now - agoMs
+  // For compatibility, this option reads a date alone as midnight UTC, and takes `0` and a plus sign before a duration.
+  const time = text
+    .trim()
+    .replace(/^\d{4}-\d\d-\d\d$/, '$&Z')
+    .replace(/^\+/, '')
+  const ms = time === '0' ? now : parseTime(time, now)
   if (ms === undefined) {
     throw new OptionValueError('must be a duration such as 10m, or a time such as 2026-01-31T07:00')
   }

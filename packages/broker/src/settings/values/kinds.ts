@@ -1,6 +1,12 @@
 // The types of settings. Each factory function builds one row of the table in `table.ts`.
 
-import { parseBoolean, parseCount, parseDuration, parseSize } from '@tsq/protocol'
+import {
+  parseBoolean,
+  parseCount,
+  parseDuration,
+  parseSize,
+  type ValueKind,
+} from '@tsq/protocol/values'
 
 import type { TimeFlags } from './time-limits.ts'
 import { formatSize, formatSpan } from './units.ts'
@@ -24,14 +30,14 @@ export interface Setting<T> {
   readonly choices?: readonly string[]
   /** For help and the reference page. */
   readonly doc: string
-  /** Set if a number without a unit means milliseconds. */
-  readonly isDuration?: true
+  /** Absent for keywords and for a syntax of the setting's own. */
+  readonly kind?: ValueKind
   /** Parses a value from JSON, TOML or a command line. Undefined if it is invalid. */
   read(raw: unknown, limits: SettingLimits): T | undefined
   /** Formats a value in canonical form. */
   write(value: T): RawValue
   /** Why a valid value may not be what the user meant. */
-  caution?(value: T): string | undefined
+  caution?(value: T, raw: unknown): string | undefined
 }
 
 interface Description<T> {
@@ -74,6 +80,7 @@ export function number(
   const range = `${row.isWhole ? 'an integer' : 'a number'} from ${row.min} to ${row.max}`
   return {
     ...row,
+    kind: row.isWhole ? 'integer' : 'number',
     allowed: row.zero === undefined ? range : `${range}, or 0 for ${row.zero}`,
     read: (raw) => {
       const value = numberOf(raw)
@@ -91,7 +98,7 @@ export function span(
   const range = `a duration from ${formatSpan(row.min)} to ${formatSpan(row.max)}`
   return {
     ...row,
-    isDuration: true,
+    kind: 'duration',
     allowed: row.zero === undefined ? range : `${range}, or 0 for ${row.zero}`,
     read: (raw) => {
       const value = millisecondsOf(raw)
@@ -107,6 +114,7 @@ export function size(
 ): Setting<number> {
   return {
     ...row,
+    kind: 'size',
     allowed: `a size of at least ${formatSize(row.min)}, or 0 for ${row.zero}`,
     read: (raw) => {
       const value = numberOf(raw) ?? (typeof raw === 'string' ? parseSize(raw) : undefined)

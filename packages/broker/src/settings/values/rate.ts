@@ -6,7 +6,6 @@ import { DAY_MS, formatSpan } from './units.ts'
 const MAX_QUOTA = 1_000_000_000
 const MIN_PERIOD_MS = 10
 const MAX_PERIOD_MS = 366 * DAY_MS
-const PER_PERIOD = /^([^/]+)\/\s*([^/]+)$/
 const UNIT = /^(?:s|sec|second|m|min|minute|h|hr|hour|d|day)$/
 
 /** Deliveries per period, in canonical form, such as `100/h` or `10/5s`. */
@@ -24,11 +23,16 @@ const perSecond = number({
 
 export const rate: Setting<number | QuotaText> = {
   ...perSecond,
+  kind: 'rate',
   read: (raw, limits) => {
-    const match = typeof raw === 'string' ? PER_PERIOD.exec(raw.trim().toLowerCase()) : null
-    if (match === null) return perSecond.read(raw, limits)
-    const period = UNIT.test(match[2]!) ? match[2]![0]! : match[2]!
-    const count = numberOf(match[1]) ?? 0
+    if (typeof raw !== 'string' || !raw.includes('/')) return perSecond.read(raw, limits)
+    const slash = raw.indexOf('/')
+    const periodText = raw
+      .slice(slash + 1)
+      .trim()
+      .toLowerCase()
+    const period = UNIT.test(periodText) ? periodText[0]! : periodText
+    const count = numberOf(raw.slice(0, slash)) ?? 0
     // `0/h` reads as "none", but 0 means unlimited.
     if (count === 0) return undefined
     if (period === 's') return perSecond.read(count, limits)
@@ -40,6 +44,10 @@ export const rate: Setting<number | QuotaText> = {
     return `${count}/${formatSpan(periodMs).replace(/^1(?=[mhd]$)/, '')}`
   },
   write: (value) => value,
+  caution: (_value, raw) =>
+    /\/[\s\d]*M\s*$/.test(String(raw))
+      ? '"M" is read as minutes; write 30d for a month'
+      : undefined,
 }
 
 export function parseQuota(text: QuotaText): { count: number; periodMs: number } {
@@ -62,6 +70,7 @@ function periodMsOf(period: string): number {
 /** In Unix ms; 0 for none. */
 export const holdUntil: Setting<number> = {
   name: 'hold_until',
+  kind: 'time',
   default: 0,
   allowed: 'off, or a time such as 2026-01-31T07:00:00Z',
   doc: 'deliver nothing before this time, as when a provider responds with Retry-After',

@@ -2,10 +2,21 @@
 
 import { boolean, integer, type Schema, text } from '@tsq/admin/fields'
 import { HttpError, type HttpRequest } from '@tsq/daemon'
-import { parseBoolean, parseCount } from '@tsq/protocol'
+import {
+  formatDuration,
+  parseBoolean,
+  parseCount,
+  parseDuration,
+  parseSize,
+  type ValueKind,
+} from '@tsq/protocol/values'
+
+const MAX_VALUE_SHOWN = 40
 
 export interface Parameter<Value = unknown> {
   readonly schema: Schema
+  /** Absent for names, ids, keywords and free text. */
+  readonly kind?: ValueKind
   /** @throws {HttpError} 400 */
   readonly parse: (given: string, name: string, request: HttpRequest) => Value
   /** Its value if the request lacks it. Without this, a required one is refused and an optional one is undefined. */
@@ -132,8 +143,14 @@ export interface Range {
 }
 
 /** A number from 1 to the maximum. Only a read takes an empty value for the default. */
-export function count(description: string, range: Range, parse = parseCount): Defaulted<number> {
+export function count(
+  description: string,
+  range: Range,
+  kind: 'integer' | 'size' = 'integer',
+): Defaulted<number> {
+  const parse = kind === 'size' ? parseSize : parseCount
   return {
+    kind,
     schema: { ...integer(description).schema, minimum: 1, ...range },
     parse: (given, name, { method }) => {
       if (given === '' && method === 'GET') return range.default
@@ -142,5 +159,34 @@ export function count(description: string, range: Range, parse = parseCount): De
       return value
     },
     absent: () => range.default,
+  }
+}
+
+/** A positive number of bytes. */
+export function byteCount(description: string): Parameter<number> {
+  const schema = { ...integer(description).schema, minimum: 1 }
+  return {
+    kind: 'size',
+    ...checked(schema, (given) => parseSize(given) || undefined, 'a positive integer'),
+  }
+}
+
+/** A number without a unit is refused: SQS would read seconds, and `defer` milliseconds. */
+export function duration(description: string, minMs = 0, maxMs = Infinity): Parameter<number> {
+  return {
+    kind: 'duration',
+    schema: { ...text(description).schema, examples: ['1s'] },
+    parse: (given, name) => {
+      const ms = parseDuration(given)
+      if (ms !== undefined && ms >= minMs && ms <= maxMs) return Math.ceil(ms)
+      const shown = given.slice(0, MAX_VALUE_SHOWN)
+      if (ms !== undefined) {
+        const [word, limitMs] = ms < minMs ? ['least', minMs] : ['most', maxMs]
+        throw invalidArg(name, `at ${word} ${formatDuration(limitMs)}, not ${shown}`)
+      }
+      if (/^\d+(\.\d+)?$/.test(given))
+        throw invalidArg(name, `a duration with a unit, such as ${shown}s or ${shown}ms`)
+      throw invalidArg(name, `a duration such as 500ms, 20s or 1m30s, not "${shown}"`)
+    },
   }
 }

@@ -17,11 +17,8 @@ import { HttpError, parseGoInteger } from '@tsq/daemon'
 import type { HttpErrorCode } from '@tsq/daemon/error-codes'
 import {
   type ChannelName,
-  formatDuration,
   parseChannelName,
-  parseCount,
   parseDuration,
-  parseSize,
   parseTopicName,
   quoteBytes,
   type TopicName,
@@ -30,10 +27,12 @@ import {
 import { CONFIG_KEYS } from '../config-routes.ts'
 import {
   anyText,
+  byteCount,
   checked,
   count,
   type Defaulted,
   described,
+  duration,
   flag,
   invalidArg,
   matching,
@@ -42,7 +41,6 @@ import {
   type Range,
   yesOrNo,
 } from './parameter.ts'
-import { parseAnyDuration } from './durations.ts'
 import { type GivenPosition, parseGivenPosition } from '../../positions.ts'
 
 export const LIST_LIMIT: Range = { default: 10, maximum: 100 }
@@ -94,11 +92,12 @@ export const option = (keys = CONFIG_KEYS): Parameter<string> => ({
 
 /** In milliseconds. NaN if it is invalid, since the routes differ in what they do then. */
 export const defer: Defaulted<number> = {
+  kind: 'duration',
   schema: text(
     'How long to delay the message, in milliseconds or as a duration (`30s`). The limit is `max_delay` or `--max-defer-timeout`.',
   ).schema,
   parse: (given) => {
-    const ms = DECIMAL.test(given) ? Number(given) : Math.floor(parseAnyDuration(given) ?? -1)
+    const ms = DECIMAL.test(given) ? Number(given) : Math.floor(parseDuration(given) ?? -1)
     return ms >= 0 ? ms : Number.NaN
   },
   absent: () => 0,
@@ -108,21 +107,23 @@ export const defer: Defaulted<number> = {
  * so such a value is logged and not refused.
  */
 export const delay: Parameter<number | undefined> = {
+  kind: 'duration',
   schema: text(
     'Like `defer`, but never refused. Without a unit, above the limit, or beside `defer` or `channel`, it is ignored with a warning in the log. Prefer `defer`.',
   ).schema,
   parse: (given) => {
-    const ms = parseAnyDuration(given) ?? -1
+    const ms = parseDuration(given) ?? -1
     return ms >= 0 ? Math.floor(ms) : undefined
   },
 }
 /** The value of the header. Anything but a duration is passed on, for the header validation to check. */
 export const ttl: Parameter<string> = {
+  kind: 'duration',
   schema: text(
     'How long the message may wait before it expires, as a duration (`1d`) or in milliseconds.',
   ).schema,
   parse: (given) => {
-    const ms = parseAnyDuration(given)
+    const ms = parseDuration(given)
     return ms === undefined ? given : String(Math.round(ms))
   },
 }
@@ -161,15 +162,10 @@ export const inCluster = {
   ),
   ...requestId,
 }
-export const maxPause = checked(
-  text('How long a change of `partitions` may pause publishes, from `1s` to `1h`; `5s` by default.')
-    .schema,
-  (given) => {
-    const ms = parseDuration(given) ?? 0
-    return ms >= PAUSE_MS.minimum && ms <= PAUSE_MS.maximum ? ms : undefined
-  },
-  () =>
-    `a duration from ${formatDuration(PAUSE_MS.minimum)} to ${formatDuration(PAUSE_MS.maximum)}`,
+export const maxPause = duration(
+  'How long a change of `partitions` may pause publishes, from `1s` to `1h`; `5s` by default.',
+  PAUSE_MS.minimum,
+  PAUSE_MS.maximum,
 )
 
 // --- positions
@@ -178,6 +174,7 @@ export const maxPause = checked(
 export type PositionAt = (nowMs: number) => GivenPosition
 
 export const position: Parameter<PositionAt> = {
+  kind: 'time',
   schema: {
     ...text(`A position in the topic's log: ${POSITION_SYNTAX}.`).schema,
     minLength: 1,
@@ -201,15 +198,10 @@ export const except = matching(
 
 export const listing = {
   limit: count('The maximum number of messages to list.', LIST_LIMIT),
-  max_bytes: count('Truncate each message body to this many bytes.', BODY_BYTES, parseSize),
+  max_bytes: count('Truncate each message body to this many bytes.', BODY_BYTES, 'size'),
 }
-export const bodyBytes = checked(
-  {
-    ...integer('Include the message body in the response, truncated to this many bytes.').schema,
-    minimum: 1,
-  },
-  (given) => parseCount(given) || undefined,
-  'a positive integer',
+export const bodyBytes = byteCount(
+  'Include the message body in the response, truncated to this many bytes.',
 )
 export const peekedTopic: Parameter<TopicName> = {
   schema: topic.schema,
@@ -266,14 +258,17 @@ export const deadFilter: {
     publishId,
     'Select dead letters by one publish id, which may have any form. It adds to those that `id` selects.',
   ),
-  where: checked(
-    {
-      ...text(`Select dead letters by a value in their JSON body: \`${WHERE}\`.`).schema,
-      pattern: '^json:/.*=',
-    },
-    parseWhere,
-    expectedWhere,
-  ),
+  where: {
+    kind: 'filter',
+    ...checked(
+      {
+        ...text(`Select dead letters by a value in their JSON body: \`${WHERE}\`.`).schema,
+        pattern: '^json:/.*=',
+      },
+      parseWhere,
+      expectedWhere,
+    ),
+  },
   why: checked(
     {
       ...text('Select the messages that were dead-lettered for this reason.').schema,
@@ -296,6 +291,7 @@ export const seconds: Defaulted<number> = {
   },
 }
 export const blockRate: Defaulted<number> = {
+  kind: 'integer',
   schema: {
     ...integer('The shortest stall to record, in nanoseconds. 0 or less stops the recording.')
       .schema,

@@ -1,10 +1,7 @@
 // The routes that list, return and discard dead letters.
 
-import { integer } from '@tsq/admin/fields'
-import { parseCount } from '@tsq/protocol'
-
 import type { Section } from '../endpoint.ts'
-import { checked, count, matching } from '../parameter.ts'
+import { byteCount, count, matching } from '../parameter.ts'
 import { deadFilter, dryRun, listing, MESSAGE_ID, requestId, SETTLE_LIMIT } from '../parameters.ts'
 import { NO_CHANNEL, onChannel, PROTECTED, topicAndChannel } from './shared.ts'
 
@@ -16,15 +13,8 @@ const settling = {
       'The maximum number of dead letters to take. The oldest are taken first.',
       SETTLE_LIMIT,
     ),
-    limit_bytes: checked(
-      {
-        ...integer(
-          'Stop taking dead letters once their total size has reached this many bytes. A dry run ignores this limit.',
-        ).schema,
-        minimum: 1,
-      },
-      (given) => parseCount(given) || undefined,
-      'a positive integer',
+    limit_bytes: byteCount(
+      'Stop taking dead letters once their total size has reached this many bytes. A dry run ignores this limit.',
     ),
     after: matching(
       'The `last` of the previous response. The search continues after that dead letter, and `left` in the response is then only a lower bound.',

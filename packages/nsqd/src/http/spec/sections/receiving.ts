@@ -4,31 +4,10 @@ import { text } from '@tsq/admin/fields'
 import { formatDuration } from '@tsq/protocol'
 
 import { DEFAULT_WAIT_MS, MAX_BATCH, MAX_WAIT_MS, MIN_LEASE_MS } from '../../../receive/limits.ts'
-import { parseAnyDuration } from '../durations.ts'
-import { checked, count, described, invalidArg, type Parameter, textIfAny } from '../parameter.ts'
+import { checked, count, described, duration, type Parameter, textIfAny } from '../parameter.ts'
 import { channel, position, topicOfChannel } from '../parameters.ts'
 
 const MAX_CLIENT_ID_LENGTH = 200
-const MAX_VALUE_SHOWN = 40
-
-/** A number without a unit is refused: SQS would read seconds, and `defer` milliseconds. */
-function duration(description: string, minMs = 0, maxMs = Infinity): Parameter<number> {
-  return {
-    schema: { ...text(description).schema, examples: ['1s'] },
-    parse: (given, name) => {
-      const ms = parseAnyDuration(given)
-      if (ms !== undefined && ms >= minMs && ms <= maxMs) return Math.ceil(ms)
-      const shown = given.slice(0, MAX_VALUE_SHOWN)
-      if (ms !== undefined) {
-        const [word, limitMs] = ms < minMs ? ['least', minMs] : ['most', maxMs]
-        throw invalidArg(name, `at ${word} ${formatDuration(limitMs)}, not ${shown}`)
-      }
-      if (/^\d+(\.\d+)?$/.test(given))
-        throw invalidArg(name, `a duration with a unit, such as ${shown}s or ${shown}ms`)
-      throw invalidArg(name, `a duration such as 500ms, 20s or 1m30s, not "${shown}"`)
-    },
-  }
-}
 
 function tokens(description: string): Parameter<string[]> {
   return {
