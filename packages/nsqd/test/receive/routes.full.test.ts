@@ -88,6 +88,28 @@ test('parameters and tokens are read from the query, a form or JSON', async (t) 
   assert.deepEqual(await send(nsqd, '/finish', { tokens: null }), { status: 200, results: [] })
 })
 
+test('an empty token is missing, and an empty list is not', async (t) => {
+  const nsqd = await withMessages(t, 'a')
+  for (const path of ['/finish', '/extend', '/requeue', '/postpone', '/reject']) {
+    for (const body of [
+      'token=',
+      'token=+',
+      'token=,',
+      'token=&token=',
+      { token: '' },
+      { token: null },
+    ]) {
+      const { status, message } = await send(nsqd, path, body)
+      assert.deepEqual([status, message], [400, 'MISSING_ARG_TOKEN'], JSON.stringify(body))
+    }
+    for (const body of ['tokens=', [], { token: [] }, { token: '', tokens: [] }])
+      assert.deepEqual(await send(nsqd, path, body), { status: 200, results: [] })
+  }
+  const [token] = tokensIn(await send(nsqd, `${RECEIVE}&finish=`))
+  const { results } = await send(nsqd, '/finish', { token: '', tokens: [token] })
+  assert.deepEqual(results, [{ token, outcome: 'ok' }])
+})
+
 test('durations are read as Go, Python and people write them', async (t) => {
   const nsqd = await runNsqd(t)
   for (const lease of ['90s', '1m30s', '1.5m', '90000ms', '90 seconds', '0:01:30', 'PT1M30S'])

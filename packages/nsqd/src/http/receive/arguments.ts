@@ -12,6 +12,7 @@ import type { Declared } from '../spec/parameter.ts'
 import { MESSAGE_ID } from '../spec/parameters.ts'
 
 const MAX_TEXT_SHOWN = 64
+const NO_TOKEN = /^[\s,]*$/
 
 /** What a route reads. */
 export interface Accepted {
@@ -64,6 +65,7 @@ export class Arguments extends HttpRequest {
     const json = parseJson(text)
     const fields = Array.isArray(json) ? { [tokenNames[0]]: json } : json
     for (const [name, value] of Object.entries(fields)) {
+      if (name === 'token' && value === null && tokenNames.includes(name)) continue
       // Go encodes an empty slice as null.
       if (tokenNames.includes(name) && (value === null || Array.isArray(value)))
         this.#addList(name, value ?? [])
@@ -88,6 +90,8 @@ export class Arguments extends HttpRequest {
     // The usual cache buster.
     if (given === '_') return
     this.#checkName(given)
+    // An empty `token` comes from an unset variable, and counts as missing. An empty `tokens` is an empty list.
+    if (given === 'token' && NO_TOKEN.test(value)) return
     const { tokenNames } = this.#accepted
     const isToken = tokenNames.includes(given)
     const name = isToken ? tokenNames[0] : given
