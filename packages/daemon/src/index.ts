@@ -36,6 +36,7 @@ export { parseToml } from './options/toml.ts'
 export { createLogger, LOG_LEVELS, silentLogger } from './log/logger.ts'
 export type { Logger, LoggerOptions, LogLevel } from './log/logger.ts'
 export { logOptions } from './log/options.ts'
+export { RecurringWarnings } from './log/recurring-warnings.ts'
 export { maskSecrets } from './log/mask-secrets.ts'
 
 export { exchange, NoAnswerError } from './http/client/exchange.ts'

@@ -14,7 +14,7 @@ async function warningsFor(t: TestContext, requests: readonly string[]): Promise
   return lines.flatMap((line) => /HTTP: ((?:GET|POST) .*)/.exec(line)?.[1] ?? [])
 }
 
-test('input without effect is accepted and logged once, without its value', async (t) => {
+test('input without effect is accepted and logged once a minute, without its value', async (t) => {
   assert.deepEqual(
     await warningsFor(t, [
       'POST /pub?topic=t&defer=1&key=k&_=1 x',
@@ -30,7 +30,7 @@ test('input without effect is accepted and logged once, without its value', asyn
       'POST /pub: parameter "topic" is repeated, and only its first value is used',
       'POST /topic/pause: the body is ignored',
       'GET /stats: the value of include_clients is not understood; use true or false or 1 or 0',
-    ].map((text) => `${text} (logged once)`),
+    ].map((text) => `${text} (logged once a minute)`),
   )
 })
 

@@ -1,6 +1,7 @@
 // Logs the parts of requests that have no effect. NSQ's routes accept anything, so refusing them would break programs.
 
 import type { Logger } from '../../log/logger.ts'
+import { RecurringWarnings } from '../../log/recurring-warnings.ts'
 import { suggestion } from '../../options/nearest.ts'
 import type { HttpRequest } from '../request.ts'
 import type { Route } from './routes.ts'
@@ -14,26 +15,26 @@ export interface RouteInput {
   readonly body?: readonly string[] | 'any'
 }
 
-const MAX_WARNINGS = 100
+const MAX_FIELDS_CHECKED = 100
 const MAX_NAME_SHOWN = 64
 /** `_` is the usual cache buster, and NSQ's tools add `format=json` to every query. */
 const ALWAYS_ACCEPTED = new Set(['_', 'format'])
 
 export class IgnoredInput {
-  readonly #logger: Logger
-  readonly #logged = new Set<string>()
+  readonly #warnings: RecurringWarnings
 
   constructor(logger: Logger) {
-    this.#logger = logger
+    this.#warnings = new RecurringWarnings(logger)
   }
 
-  /** The route, with a warning for each kind of ignored input the first time that it is seen. */
+  /** The route, with a warning for each kind of ignored input. */
   watch(route: Route, input: RouteInput): Route {
-    const warn = (text: string): void => this.#warn(`${route.method} ${route.path}: ${text}`)
+    const warn = (text: string): void =>
+      this.#warnings.warn(`HTTP: ${route.method} ${route.path}: ${text}`)
     return {
       ...route,
       handle: (request) => {
-        if (this.#logged.size < MAX_WARNINGS) {
+        if (!this.#warnings.isFull()) {
           try {
             checkQuery(request, input, warn)
             checkBody(request, input, warn)
@@ -44,13 +45,6 @@ export class IgnoredInput {
         return route.handle(request)
       },
     }
-  }
-
-  #warn(text: string): void {
-    if (this.#logged.has(text) || this.#logged.size >= MAX_WARNINGS) return
-    this.#logged.add(text)
-    const isLast = this.#logged.size === MAX_WARNINGS
-    this.#logger.warn(`HTTP: ${text} (${isLast ? 'no more of these are logged' : 'logged once'})`)
   }
 }
 
@@ -81,7 +75,7 @@ function checkBody(
   }
   const json: unknown = JSON.parse(body.toString())
   if (typeof json !== 'object' || json === null || Array.isArray(json)) return
-  for (const name of Object.keys(json).slice(0, MAX_WARNINGS)) {
+  for (const name of Object.keys(json).slice(0, MAX_FIELDS_CHECKED)) {
     if (!known.includes(name)) warn(unknown('field', name, known))
   }
 }

@@ -65,7 +65,7 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
         if (body.length === 0) throw new HttpError(400, 'MSG_EMPTY')
         const name = pub.topic(request)
         warnings.checkTtl(request, name)
-        const delayMs = delayOf(request, name, limits, warnings)
+        const delayMs = delayOf(request, name, warnings)
         if (delayMs !== 0) checkDefer(delayMs, limits.maxDeferMs(name))
         const keepsTrace = nsqd.broker.keepsTraces(name)
         const extended = withHeadersOf(
@@ -116,23 +116,16 @@ export function publishRoutes(nsqd: HttpHost): Route[] {
 }
 
 /**
- * Reads `defer`, or else `delay`, which is what the consumers' routes and `tsq pub` call it. NSQ and
- * tsq 0.4.0 ignore `delay`, so one that cannot be applied is logged and never refused.
+ * Reads `defer`, or else `delay`, which is what the consumers' routes and `tsq pub` call it. NSQ ignores `delay`,
+ * so a value that is not a duration is only logged. A duration is applied or refused like `defer`.
  */
-function delayOf(
-  request: HttpRequest,
-  topic: TopicName,
-  limits: PublishLimits,
-  warnings: PublishWarnings,
-): number {
+function delayOf(request: HttpRequest, topic: TopicName, warnings: PublishWarnings): number {
   const { query } = request
   const delayMs = pub.delay(request)
   if (!query.has('delay')) return pub.defer(request)
-  if (query.has('defer') || query.has('channel'))
-    warnings.delayIgnored(topic, 'beside defer or channel')
-  else if (delayMs === undefined) warnings.delayIgnored(topic, 'without a unit, as in 30s')
-  else if (delayMs > limits.maxDeferMs(topic))
-    warnings.delayIgnored(topic, "above the topic's max_delay or nsqd's --max-defer-timeout")
+  if (query.has('defer')) warnings.delayIgnored(topic, 'beside defer')
+  else if (delayMs === undefined)
+    warnings.delayIgnored(topic, 'unless it is a duration with a unit, such as 30s')
   else return delayMs
   return pub.defer(request)
 }

@@ -1,4 +1,4 @@
-import type { HttpRequest, Logger } from '@tsq/daemon'
+import { type HttpRequest, type Logger, RecurringWarnings } from '@tsq/daemon'
 import { formatDuration, type TopicName } from '@tsq/protocol'
 
 /** The parameters of /pub that /mpub ignores, and why. Programs that send them have always had their batches accepted. */
@@ -11,20 +11,26 @@ export const PUB_ONLY: Readonly<Record<string, string>> = {
 }
 const PUB_ONLY_NAMES = Object.keys(PUB_ONLY)
 
-/** Logs parameters that may not do what the publisher meant, each once per process. The response must stay `OK`. */
+/** Logs parameters that may not do what the publisher meant. The response must stay `OK`. */
 export class PublishWarnings {
   readonly #logger: Logger
-  readonly #logged = new Set<string>()
+  readonly #ignored: RecurringWarnings
+  #hasLoggedTtl = false
 
   constructor(logger: Logger) {
     this.#logger = logger
+    this.#ignored = new RecurringWarnings(logger)
   }
 
+  /** Milliseconds are valid and take effect, so this is logged only once. */
   checkTtl({ query }: HttpRequest, topic: TopicName): void {
     const ttl = query.get('ttl')
-    if (ttl === undefined || !/^\d{2,12}$/.test(ttl)) return
+    if (this.#hasLoggedTtl || ttl === undefined || !/^\d{2,12}$/.test(ttl)) return
     const understood = formatDuration(Number(ttl))
-    this.#warn('ttl', topic, `ttl=${ttl} has no unit and is read as milliseconds: ${understood}`)
+    this.#hasLoggedTtl = true
+    this.#logger.warn(
+      `TOPIC(${topic}): ttl=${ttl} has no unit and is read as milliseconds: ${understood} (logged once)`,
+    )
   }
 
   /** @param when one of a few fixed texts, each of which is logged separately. */
@@ -40,8 +46,6 @@ export class PublishWarnings {
   }
 
   #warn(parameter: string, topic: TopicName, text: string): void {
-    if (this.#logged.has(parameter)) return
-    this.#logged.add(parameter)
-    this.#logger.warn(`TOPIC(${topic}): ${text} (logged once)`)
+    this.#ignored.warn(`TOPIC(${topic}): ${text}`, parameter)
   }
 }

@@ -69,7 +69,8 @@ export function codeList(codes: string): string {
 
 function operation(path: string, endpoint: Endpoint): object {
   const { summary, notes, permission, required = {}, optional = {}, body } = endpoint
-  const parameters = Object.entries({ ...required, ...optional }).map(
+  const listed = Object.entries({ ...required, ...optional }).filter(([, one]) => !one.isUnlisted)
+  const parameters = listed.map(
     ([
       name,
       {

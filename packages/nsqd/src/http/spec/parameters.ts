@@ -108,8 +108,9 @@ export const defer: Defaulted<number> = {
  */
 export const delay: Parameter<number | undefined> = {
   kind: 'duration',
+  isUnlisted: true,
   schema: text(
-    'Like `defer`, but never refused. Without a unit, above the limit, or beside `defer` or `channel`, it is ignored with a warning in the log. Prefer `defer`.',
+    'Like `defer`, if it is a duration with a unit. Otherwise, or beside `defer`, it is ignored with a warning in the log. Prefer `defer`.',
   ).schema,
   parse: (given) => {
     const ms = parseDuration(given) ?? -1

@@ -1,23 +1,23 @@
 // A handler does not read every parameter of every request: a dry run, for one, reaches no catalog. Earlier releases accepted
 // any value there, so a request that succeeds with an invalid one is logged instead of refused.
 
-import type { HttpRequest, Logger, Route } from '@tsq/daemon'
+import { type HttpRequest, type Logger, RecurringWarnings, type Route } from '@tsq/daemon'
 
 import { endpointOf } from './endpoints.ts'
 import type { Parameter } from './parameter.ts'
 
-/** Logs each such parameter once. Publishes read all of theirs, and are spared the cost. */
+/** Logs each such parameter. Publishes read all of theirs, and are spared the cost. */
 export function warnOfUnused(route: Route, logger: Logger): Route {
-  const unwarned = new Map(Object.entries(endpointOf(route).optional ?? {}))
-  if (route.hasFastPath === true || unwarned.size === 0) return route
+  const parameters = Object.entries(endpointOf(route).optional ?? {})
+  if (route.hasFastPath === true || parameters.length === 0) return route
+  const warnings = new RecurringWarnings(logger)
 
   function check(request: HttpRequest): void {
-    for (const [name, parameter] of unwarned) {
+    for (const [name, parameter] of parameters) {
       const reason = whyUnused(request, name, parameter)
       if (reason === undefined) continue
-      unwarned.delete(name)
       const text = `${route.method} ${route.path}: parameter "${name}" is ignored ${reason}`
-      logger.warn(`HTTP: ${text} (logged once)`)
+      warnings.warn(`HTTP: ${text}`)
     }
   }
 

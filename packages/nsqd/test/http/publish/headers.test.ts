@@ -83,13 +83,12 @@ void suite('headers over HTTP', { concurrency: true }, () => {
       'delay=0&defer=30m',
     ]
     const now = ['delay=1800000', 'delay=soon', 'delay=-1s', 'delay', 'delay=30m&defer=0']
-    // 0.4.0 accepted these, which `defer` refuses.
-    now.push('delay=2h', 'delay=30m&channel=c')
     await publish(nsqd, '/topic/create?topic=t', '')
     await publish(nsqd, '/channel/create?topic=t&channel=c', '')
     for (const query of [...later, ...now])
       assert.equal(await publish(nsqd, `/pub?topic=t&${query}`, query), '200 OK')
-    assert.match(await publish(nsqd, '/pub?topic=t&defer=2h', 'x'), /^400 .*INVALID_DEFER/)
+    for (const query of ['defer=2h', 'delay=2h', 'delay=30m&channel=c'])
+      assert.match(await publish(nsqd, `/pub?topic=t&${query}`, 'x'), /^400 .*INVALID_DEFER/)
     const target = `http://${nsqd.httpAddress}/receive?topic=t&channel=c&max=20`
     const response = await fetch(target, { method: 'POST' })
     const { messages } = (await response.json()) as { messages: { body: string }[] }

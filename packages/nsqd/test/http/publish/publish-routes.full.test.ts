@@ -218,7 +218,7 @@ test('a ttl without a unit and the parameters that /mpub ignores are logged once
     assert.equal((await call(nsqd.httpAddress, 'POST', `${target}&topic=t`, 'x')).body, 'OK')
   }
   assert.deepEqual(
-    lines.flatMap((line) => /TOPIC\(t\): (.*) \(logged once\)/.exec(line)?.[1] ?? []),
+    lines.flatMap((line) => /TOPIC\(t\): (.*) \(logged once/.exec(line)?.[1] ?? []),
     [
       'ttl=3600 has no unit and is read as milliseconds: 3.6s',
       '/mpub ignores the parameter id: one id for a batch would make its messages duplicates; use /pub',

@@ -18,3 +18,12 @@ void test('a client that sends the defaults of the OpenAPI document gets /stats 
   const response = await call(nsqd.httpAddress, 'GET', `/stats?${query.toString()}`)
   assert.deepEqual([response.status, response.contentType], [200, JSON_TYPE])
 })
+
+void test('the OpenAPI document offers no delay that a publish may ignore', () => {
+  const { paths } = openApiDocument() as { paths: Record<string, Record<string, Operation>> }
+  const delaysOf = (path: string): string[] =>
+    paths[path]!['post']!.parameters.map(({ name }) => name).filter((name) =>
+      /defer|delay/.test(name),
+    )
+  assert.deepEqual(['/pub', '/mpub', '/requeue'].map(delaysOf), [['defer'], [], ['delay']])
+})

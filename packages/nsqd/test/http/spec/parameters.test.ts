@@ -95,7 +95,7 @@ test('every declared parameter is read through its parser in the table', async (
   assert.ok(checked > 100)
 })
 
-test('a parameter that a successful request has not used is logged once', async (t) => {
+test('a parameter that a successful request has not used is logged once a minute', async (t) => {
   const lines: string[] = []
   const nsqd = await runNsqd(t, {}, (line) => lines.push(line))
   for (const target of [
@@ -111,7 +111,7 @@ test('a parameter that a successful request has not used is logged once', async 
     400,
   )
   assert.deepEqual(
-    lines.flatMap((line) => /HTTP: (POST .*) \(logged once\)/.exec(line)?.[1] ?? []),
+    lines.flatMap((line) => /HTTP: (POST .*) \(logged once a minute\)/.exec(line)?.[1] ?? []),
     [
       'POST /channel/create: parameter "except" is ignored without from',
       'POST /topic/empty: parameter "cluster" is ignored here, and its value is invalid',
