@@ -19,6 +19,7 @@ import { inputOf, strict } from './spec/strict.ts'
 import { warnOfUnused } from './spec/unused.ts'
 import { statusRoutes } from './status-routes.ts'
 import { strandedRoutes } from './stranded-routes.ts'
+import { warnOfLocalTimes } from './middleware/local-times.ts'
 import { oncePerRequestId } from './middleware/repeats.ts'
 import { withTombstones } from './middleware/tombstones.ts'
 
@@ -42,7 +43,9 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     listRoute(nsqd),
     promoteRoute(nsqd),
     ...configRoutes(nsqd),
-  ].map((route) => strict(ignored.watch(warnOfUnused(route, nsqd.logger), inputOf(route))))
+  ]
+    .map((route) => warnOfLocalTimes(route, nsqd.logger))
+    .map((route) => strict(ignored.watch(warnOfUnused(route, nsqd.logger), inputOf(route))))
   // These refuse all input that they do not read.
   return [...routes, ...consumerRoutes(nsqd.httpConsumers)]
 }

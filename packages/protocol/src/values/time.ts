@@ -22,7 +22,7 @@ const ZONES: ReadonlyMap<string, number> = new Map([
  */
 export function parseTime(text: string, nowMs?: number): number | undefined {
   if (text.length > MAX_LENGTH) return undefined
-  const plain = text.trim().replace(/\s+/g, ' ')
+  const plain = withSingleSpaces(text)
   const absoluteMs = parseAbsolute(plain.toLowerCase())
   if (absoluteMs !== undefined || nowMs === undefined) return absoluteMs
   if (/^now$/i.test(plain)) return nowMs
@@ -30,6 +30,24 @@ export function parseTime(text: string, nowMs?: number): number | undefined {
   if (/^[+-]|^0$|:/.test(plain)) return undefined
   const agoMs = parseDuration(plain.replace(/ ago$/i, ''))
   return agoMs === undefined ? undefined : nowMs - Math.round(agoMs)
+}
+
+/** Adds this process's zone to a time that has none, so that it means the same on other machines. Other text is unchanged. */
+export function withLocalZone(text: string): string {
+  const ms = parseTime(text)
+  if (ms === undefined) return text
+  const zone = TIME.exec(withSingleSpaces(text).toLowerCase())!.at(-1)
+  return zone === '' ? formatTime(ms) : text
+}
+
+/** Says how this process reads a time without a zone. Undefined for other text. */
+export function zoneWarning(text: string): string | undefined {
+  const understood = withLocalZone(text)
+  return understood === text ? undefined : `the time has no zone and is read as ${understood}`
+}
+
+function withSingleSpaces(text: string): string {
+  return text.trim().replace(/\s+/g, ' ')
 }
 
 function parseAbsolute(text: string): number | undefined {

@@ -6,16 +6,19 @@ import type { OnNode, Operation } from '../operation.ts'
 import { statsParams } from '../transport.ts'
 import type { TotalResult } from '../types.ts'
 import { nodesForSchedules } from './schedules.ts'
-import { checkNumbers } from './settings.ts'
+import { portableSettings } from './settings.ts'
 
 export async function declare(
   operation: Operation,
   topic: string,
   channel: string,
-  { schedules, appliedOn = {}, ...values }: Declaration,
+  { schedules, appliedOn = {}, ...given }: Declaration,
 ): Promise<TotalResult<Declared>> {
-  checkNumbers({ ...values.settings })
-  checkNumbers({ ...values.defaults })
+  const values = {
+    ...given,
+    settings: given.settings && portableSettings(given.settings),
+    defaults: given.defaults && portableSettings(given.defaults),
+  }
   // First, since it may forgive the failures so far.
   const scheduling =
     schedules && (await nodesForSchedules(operation, topic, Object.keys(schedules)))

@@ -1,4 +1,5 @@
 import { isValidName } from '@tsq/protocol'
+import { withLocalZone } from '@tsq/protocol/values'
 
 import { map, readAs, text } from '../../responses/fields.ts'
 import { SETTINGS } from '../../responses/settings.ts'
@@ -38,7 +39,7 @@ export async function changeSettings(
   channel?: string,
   { maxPauseMs }: TopicSettingsOptions = {},
 ): Promise<SettingsResult> {
-  checkNumbers(change)
+  const body = JSON.stringify(portableSettings(change))
   const having = await operation.discover(topic)
   // A producer may publish to any node, so a new topic is created on all of them.
   const isNew = having.length === 0 && channel === undefined
@@ -47,7 +48,6 @@ export async function changeSettings(
   const able = await operation.supporting(addresses, 'settings', 'settings')
   const pause = maxPauseMs === undefined ? {} : { max_pause: `${maxPauseMs}ms` }
   const params = { ...targetParams(topic, channel), ...operation.scope('settings'), ...pause }
-  const body = JSON.stringify(change)
   const nodes = await operation.each(able, async (node) => {
     const json = await operation.transport.request(node, {
       method: 'PUT',
@@ -74,11 +74,15 @@ export async function changeSettings(
   return { ...operation.result(nodes), ...(unlisted && { unlisted }) }
 }
 
-export function checkNumbers(change: SettingsChange): void {
-  for (const [name, value] of Object.entries(change)) {
+/** Returns the values in a form that means the same on every node. */
+export function portableSettings<Values extends SettingsChange>(values: Values): Values {
+  const entries = Object.entries(values).map(([name, value]) => {
     // JSON would turn it into null, which removes the setting.
     if (typeof value === 'number' && !Number.isFinite(value)) invalid(`invalid ${name}: ${value}`)
-  }
+    const isTime = typeof value === 'string' && /^hold[_-]until$/.test(name)
+    return [name, isTime ? withLocalZone(value) : value]
+  })
+  return Object.fromEntries(entries) as Values
 }
 
 /** Also passes the node's warnings on. */

@@ -1,4 +1,4 @@
-import { parseDuration, parseTime } from '@tsq/protocol'
+import { parseDuration, parseTime, zoneWarning } from '@tsq/protocol/values'
 
 import { isOff, number, numberOf, type Setting } from './kinds.ts'
 import { DAY_MS, formatSpan } from './units.ts'
@@ -80,4 +80,5 @@ export const holdUntil: Setting<number> = {
     return ms === undefined ? undefined : Math.max(ms, 0)
   },
   write: (value) => (value === 0 ? 'off' : new Date(value).toISOString()),
+  caution: (_value, raw) => zoneWarning(String(raw)),
 }

@@ -4,6 +4,7 @@ import {
   parseSettingsJson,
   SETTINGS,
   SettingsError,
+  warningsOf,
 } from '@tsq/broker'
 import { featuresOf, warningMessage } from '@tsq/admin'
 import type { SettingsChange } from '@tsq/admin/api'
@@ -69,7 +70,8 @@ async function change({ admin, actions }: WriteContext, actor: Actor): Promise<A
     detail: words.join(' '),
     isPrivate: true,
   }
-  const warnings = new Set<string>()
+  // A time without a zone gets this process's, so nsqd cannot warn about it.
+  const warnings = new Set(warningsOf(settings))
   const result = await actions.run(actor, action, async () => {
     const work =
       channel === undefined

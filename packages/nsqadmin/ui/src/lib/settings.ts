@@ -1,5 +1,7 @@
 // Settings of a topic or channel, over all its nodes.
 
+import { withLocalZone } from '@tsq/protocol/values'
+
 import type { NodeSettings, SettingRow } from '../../../src/api.ts'
 
 /** An effective value, and the nodes that use it. */
@@ -70,7 +72,10 @@ export type Edits = Readonly<Record<string, string>>
 /** Converts edits to the body of the API request. */
 export function changeOf(edits: Edits): Readonly<Record<string, string | null>> {
   return Object.fromEntries(
-    Object.entries(edits).map(([name, text]) => [name, text.trim() === '' ? null : text.trim()]),
+    Object.entries(edits).map(([name, text]) => {
+      const value = text.trim()
+      return [name, (name === 'hold_until' ? withLocalZone(value) : value) || null]
+    }),
   )
 }
 

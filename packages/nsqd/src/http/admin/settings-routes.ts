@@ -10,7 +10,7 @@ import {
 import { channelIn, missingPartitions, settingsOf } from '@tsq/cluster'
 import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
-import { typographyHint } from '@tsq/protocol/values'
+import { parseTime, typographyHint } from '@tsq/protocol/values'
 
 import { changeTopic } from './cluster-changes.ts'
 import { type AdminHost, channelOf, openTopic, paramsOf, topicOf } from '../params.ts'
@@ -75,7 +75,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const isLocal = changing.cluster(request) === false
         if (isLocal && topic.isReplicated && topic.router === undefined)
           warnings.push(NOT_IN_CATALOG)
-        warnings.push(...unsavedWarning(topic))
+        warnings.push(...pastHoldWarning(values, broker.clock.wallMs()), ...unsavedWarning(topic))
         return { ...settingsView(topic, channel), warnings }
       },
     },
@@ -199,4 +199,9 @@ export function settingsIn(body: Buffer): Readonly<Record<string, unknown>> {
     400,
     `INVALID_SETTING the body must be a JSON object${typographyHint(body.toString())}`,
   )
+}
+
+function pastHoldWarning({ hold_until: until }: Values, nowMs: number): string[] {
+  const isPast = (parseTime(String(until)) ?? Infinity) <= nowMs
+  return isPast ? [`hold_until=${until} is in the past, so nothing is held`] : []
 }
