@@ -12,6 +12,7 @@ import {
   parseDuration,
   parseSize,
   parseTime,
+  withLocalZone,
 } from '../src/values/index.ts'
 
 const SEEDED = { seed: 1 }
@@ -135,6 +136,14 @@ test('times', () => {
   )
   assert.equal(parseTime('2h'), undefined)
   assert.equal(formatTime(at), '2026-01-31T07:00:00+01:00')
+})
+
+test('only a time without a zone gets the local one', () => {
+  process.env['TZ'] = 'America/Los_Angeles'
+  assert.equal(withLocalZone(' 2026-01-31  7:00 PM'), '2026-01-31T19:00:00-08:00')
+  assert.equal(withLocalZone('2026-07-31'), '2026-07-31T00:00:00-07:00')
+  for (const text of ['2026-01-31T07:00Z', '2026-01-31 07:00 EST', '2026-02-30', '2h', 'off'])
+    assert.equal(withLocalZone(text), text)
 })
 
 test('a formatted time parses to the same instant in every zone', () => {

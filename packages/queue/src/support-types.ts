@@ -25,7 +25,7 @@ export interface JobPage<Input = unknown> {
    * or some jobs are on a node that cannot be reached.
    */
   readonly complete: boolean
-  /** Why the page is not complete. */
+  /** Why the page is not complete, and how `where` was read if it looks like another syntax. */
   readonly warnings: readonly string[]
 }
 

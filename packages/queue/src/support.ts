@@ -2,6 +2,7 @@
 
 import type { Admin, ListedMessage } from '@tsq/admin/api'
 import { QueueFullError } from '@tsq/client'
+import { whereWarnings } from '@tsq/protocol/values'
 
 import { byEitherId, dataOf, find, isMessageId, labelsOf, locate, STATES } from './by-id.ts'
 import { failureOf, type QueueConnector, Unsettled } from './connector.ts'
@@ -41,7 +42,7 @@ export async function listJobs(
     const page = await admin.listMessages(topic, connector.channel, query)
     if (page.nodes.length === 0) throw failureOf(page)
     const failures = page.failed.map(({ node, message }) => `${node}: ${message}`)
-    const warnings = page.complete ? [] : [...page.warnings, ...failures]
+    const warnings = page.complete ? whereWarnings(options.where) : [...page.warnings, ...failures]
     return { jobs: page.messages.map(jobOf), next: page.next, complete: page.complete, warnings }
   })
 }

@@ -60,18 +60,26 @@ export const PEEKED = object({
   ),
 })
 
-export const MESSAGE_PAGES = object({
-  logs: list(
-    object(
-      {
-        messages: list(ref('Message', MESSAGE), 'The matching messages, oldest first.'),
-        more: boolean('True if the search stopped before the end of this log.'),
-      },
-      { last: textLike(MESSAGE_ID, 'The id up to which this log was searched, for `after`.') },
+const warnings = list(
+  text(),
+  'Present if `where` looks like another syntax, such as `!=`. Says how it was read.',
+)
+
+export const MESSAGE_PAGES = object(
+  {
+    logs: list(
+      object(
+        {
+          messages: list(ref('Message', MESSAGE), 'The matching messages, oldest first.'),
+          more: boolean('True if the search stopped before the end of this log.'),
+        },
+        { last: textLike(MESSAGE_ID, 'The id up to which this log was searched, for `after`.') },
+      ),
+      "What was found in each of the topic's logs on this node.",
     ),
-    "What was found in each of the topic's logs on this node.",
-  ),
-})
+  },
+  { warnings },
+)
 
 const left = integer('How many dead letters that match the filter remain.')
 const unstored = integer(
@@ -86,13 +94,14 @@ export const DEAD_LETTERS = object(
     messages: list(ref('Message', MESSAGE)),
     left: integer('How many dead letters match the filter but are not listed.'),
   },
-  { unstored },
+  { unstored, warnings },
 )
 
 export const RETURNED = object(
   { returned: integer('How many messages were returned to the channel.'), left },
   {
     last,
+    warnings,
     unstored,
     full: boolean('True if some dead letters were kept because the channel is at its `max_depth`.'),
   },
@@ -100,7 +109,7 @@ export const RETURNED = object(
 
 export const DROPPED = object(
   { dropped: integer('How many dead letters were discarded.'), left },
-  { last },
+  { last, warnings },
 )
 
 export const DISCARDED = object({

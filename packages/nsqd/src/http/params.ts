@@ -1,6 +1,7 @@
 import { type Channel, PublishFailure, type Topic } from '@tsq/broker'
-import { HttpError } from '@tsq/daemon'
+import { HttpError, type HttpRequest } from '@tsq/daemon'
 import type { ChannelName, TopicName } from '@tsq/protocol'
+import { whereWarnings } from '@tsq/protocol/values'
 
 import type { HttpHost } from './host.ts'
 import { ENDPOINTS, type Table } from './spec/endpoints.ts'
@@ -48,4 +49,10 @@ export function channelOf(topic: Topic, name: ChannelName): Channel {
   const channel = topic.channels.get(name)
   if (channel === undefined) throw new HttpError(404, 'CHANNEL_NOT_FOUND')
   return channel
+}
+
+/** The field `warnings` of a response, if the request's `where` calls for one. */
+export function filterWarningsOf({ query }: HttpRequest): { warnings?: string[] } {
+  const warnings = whereWarnings(query.get('where'))
+  return warnings.length === 0 ? {} : { warnings }
 }

@@ -1,5 +1,7 @@
 // Lists a channel's messages in pages, by merging what each log of each node has. See ADR 57.
 
+import { whereWarnings } from '@tsq/protocol/values'
+
 import { readAs, type TypeOf } from '../../responses/fields.ts'
 import { MESSAGE_PAGES, type MessageBody } from '../../responses/messages.ts'
 import { ShapeError } from '../../shapes.ts'
@@ -65,6 +67,7 @@ export async function listMessages(
   options: ListMessagesOptions,
 ): Promise<AdminResult & MessagePage> {
   const { state = 'pending', where, limit = 100, maxBytes = 4_096, timeLimitMs = 5_000 } = options
+  operation.warnings.push(...whereWarnings(where))
   const cursor = new Cursor(options.after)
   const deadline = performance.now() + timeLimitMs
   const search = await searchOf(operation, topic)

@@ -1,5 +1,7 @@
 // Dead letters and cancellation.
 
+import { whereWarnings } from '@tsq/protocol/values'
+
 import { type Params, statsParams } from '../transport.ts'
 import { readAs, type TypeOf } from '../../responses/fields.ts'
 import {
@@ -168,7 +170,7 @@ export async function listDeadLetters(
 ): Promise<TotalResult<DeadLetterList>> {
   const addresses = await nodesOf(operation, topic, filter)
   const params = {
-    ...paramsOf(topic, channel, filter),
+    ...paramsOf(operation, topic, channel, filter),
     limit: `${limit}`,
     max_bytes: `${maxBytes}`,
   }
@@ -191,7 +193,7 @@ export async function settleDeadLetters(
   { limit = Infinity, timeLimitMs = Infinity, dryRun = false, ...filter }: SettleDeadLettersOptions,
 ): Promise<TotalResult<SettledDeadLetters>> {
   const addresses = await nodesOf(operation, topic, filter)
-  const params = paramsOf(topic, channel, filter)
+  const params = paramsOf(operation, topic, channel, filter)
   if ((filter.ids ?? filter.publishId) !== undefined)
     await checkIds(operation, addresses, params, filter)
   else if (verb === 'drop') await checkUnprotected(operation, addresses, topic, channel)
@@ -383,11 +385,14 @@ export async function unsearched(
   return [...(partitions === undefined ? [] : [partitions]), ...reasons].join('; ') || undefined
 }
 
+/** Also warns about a filter that may not mean what it seems to. */
 function paramsOf(
+  operation: Operation,
   topic: string,
   channel: string,
   { ids, publishId, where, why }: DeadLetterFilter,
 ): Params {
+  operation.warnings.push(...whereWarnings(where))
   return {
     topic,
     channel,

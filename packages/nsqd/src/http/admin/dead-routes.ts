@@ -15,7 +15,7 @@ import { HttpError, type HttpRequest, type Route } from '@tsq/daemon'
 import type { ChannelName } from '@tsq/protocol'
 import { isFull } from '@tsq/protocol/system-errors'
 
-import { type AdminHost, channelOf, paramsOf, topicOf } from '../params.ts'
+import { type AdminHost, channelOf, filterWarningsOf, paramsOf, topicOf } from '../params.ts'
 import { messagesReply } from '../peek-routes.ts'
 import { MESSAGE_ID } from '../spec/parameters.ts'
 import { checkUnprotected } from './protection.ts'
@@ -40,7 +40,11 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
         const selector = selectorIn(request, listing, topic)
         const listed = (await queue?.list(selector, limits)) ?? { messages: [], left: 0 }
         const unstored = countUnstored(topic, channelName, selector)
-        return messagesReply({ ...listed, ...(unstored > 0 && { unstored }) })
+        return messagesReply({
+          ...listed,
+          ...(unstored > 0 && { unstored }),
+          ...filterWarningsOf(request),
+        })
       },
     },
     {
@@ -57,7 +61,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
               returnFailed(topic, name, queue, { choice, limit, limitBytes, run }),
             (selector) => countUnstored(topic, name, selector),
           )
-          return { returned: count, ...rest }
+          return { returned: count, ...rest, ...filterWarningsOf(request) }
         } catch (error) {
           if (!(error instanceof PublishFailure)) throw error
           const next = isFull(error.cause)
@@ -84,7 +88,7 @@ export function deadRoutes(nsqd: AdminHost): Route[] {
               left: 0,
             },
         )
-        return { dropped: count, ...rest }
+        return { dropped: count, ...rest, ...filterWarningsOf(request) }
       },
     },
   ]

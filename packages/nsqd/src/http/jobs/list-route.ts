@@ -2,7 +2,7 @@ import { deadTopicName, KEPT, listPages } from '@tsq/broker'
 import { HttpReply, JSON_TYPE, type Route } from '@tsq/daemon'
 
 import type { HttpHost } from '../host.ts'
-import { channelOf, paramsOf, topicOf } from '../params.ts'
+import { channelOf, filterWarningsOf, paramsOf, topicOf } from '../params.ts'
 import { clientName, messagesJson } from '../peek-routes.ts'
 
 const DEFAULT_BODY_BYTES = 4_096
@@ -33,7 +33,9 @@ export function listRoute(host: Pick<HttpHost, 'broker' | 'slicer' | 'statsSourc
       if (!isDead || source === undefined) channelOf(topic, channel)
       const logs =
         source && (await host.slicer.run(listPages(source, isDead ? KEPT : channel, query)))
-      const body = `{"logs":[${(logs ?? []).map(messagesJson).join(',')}]}`
+      const { warnings } = filterWarningsOf(request)
+      const rest = warnings === undefined ? '' : `,"warnings":${JSON.stringify(warnings)}`
+      const body = `{"logs":[${(logs ?? []).map(messagesJson).join(',')}]${rest}}`
       return new HttpReply({ contentType: JSON_TYPE, body })
     },
   }
