@@ -25,6 +25,8 @@ type Part = { readonly [K in keyof ClientOptions]?: ClientOptions[K] }
 
 /** One key: how its value is read, which options it sets, and a line for the reference page. */
 interface Key {
+  /** Absent for booleans and text. */
+  readonly kind?: 'duration' | 'integer' | 'number'
   readonly doc: string
   /** @param value `true` for a key without a value. @throws {OptionValueError} */
   read(name: string, value: string | true): Part
@@ -42,6 +44,7 @@ interface Range {
 
 function duration(doc: string, range: Range, apply: Apply<number>): Key {
   return {
+    kind: 'duration',
     doc,
     read: (name, value) => {
       const ms = parseDuration(name, value)
@@ -54,6 +57,7 @@ function duration(doc: string, range: Range, apply: Apply<number>): Key {
 
 function integer(doc: string, range: Range, apply: Apply<number>): Key {
   return {
+    kind: 'integer',
     doc,
     read: (name, value) => {
       const number = parseInteger(name, value)
@@ -65,6 +69,7 @@ function integer(doc: string, range: Range, apply: Apply<number>): Key {
 
 function float(doc: string, range: Range, apply: Apply<number>): Key {
   return {
+    kind: 'number',
     doc,
     read: (name, value) => {
       const number = parseFloat(name, value)
