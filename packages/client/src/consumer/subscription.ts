@@ -15,6 +15,7 @@ import {
   type ChannelName,
   type TopicName,
 } from '@tsq/protocol'
+import { withLocalZone } from '@tsq/protocol/values'
 import { onAbort } from '../abort.ts'
 import type { Connection, ConnectionHandler } from '../connection/connection.ts'
 import {
@@ -180,7 +181,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
           else reject(error)
         }
         connection.attach(this)
-        connection.commandBuffer.bytes(encodeSub(topic, channel, from))
+        connection.commandBuffer.bytes(encodeSub(topic, channel, from && withLocalZone(from)))
       })
       connection.recordRoundTrip(sentAt)
     } catch (error) {

@@ -306,6 +306,14 @@ void test('`from` sets the start position, and is sent only once to each nsqd', 
   )
 })
 
+void test('a time in `from` is sent with the zone of this process', async () => {
+  await using fake = await FakeNsqd.start({ identify: { extend_support: true } })
+  await using consumer = consumerOf(fake, { from: '2026-01-31T07:00' })
+  consumer.run(() => undefined)
+  await subscribed(fake)
+  assert.match(fake.last.commands[0]!, /^SUB t c from=2026-01-31T07:00:00[Z+-]/)
+})
+
 void test('`from` fails the subscription on an nsqd without replay', async () => {
   await using fake = await FakeNsqd.start()
   await using other = await FakeNsqd.start({ identify: { extend_support: true } })
