@@ -136,4 +136,6 @@ export {
   parseSize,
   parseTime,
   typographyHint,
+  type ValueKind,
+  zoneWarning,
 } from './values/index.ts'

@@ -6,7 +6,7 @@ import {
   parseDuration,
   parseSize,
   type ValueKind,
-} from '@tsq/protocol/values'
+} from '@tsq/protocol'
 
 import type { TimeFlags } from './time-limits.ts'
 import { formatSize, formatSpan } from './units.ts'

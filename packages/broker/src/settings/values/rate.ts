@@ -1,4 +1,4 @@
-import { parseDuration, parseTime, zoneWarning } from '@tsq/protocol/values'
+import { parseDuration, parseTime, zoneWarning } from '@tsq/protocol'
 
 import { isOff, number, numberOf, type Setting } from './kinds.ts'
 import { DAY_MS, formatSpan } from './units.ts'
