@@ -36,7 +36,11 @@ function entry(name: string, kind: ValueKind | undefined, parse: Entry['read']):
     try {
       return parse(text)
     } catch (error) {
-      if ([HttpError, OptionValueError, ScheduleError, SettingsError].some((type) => error instanceof type))
+      if (
+        [HttpError, OptionValueError, ScheduleError, SettingsError].some(
+          (type) => error instanceof type,
+        )
+      )
         return undefined
       throw error
     }
