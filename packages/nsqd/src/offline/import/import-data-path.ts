@@ -3,6 +3,7 @@ import path from 'node:path'
 import { CREATING_PREFIX, type LogFiles, type TopicFolder, TopicFolders } from '@tsq/broker'
 import type { OnProgress } from '@tsq/cluster'
 import { exists, giveTo, StartupError } from '@tsq/daemon'
+import { isFull } from '@tsq/protocol/system-errors'
 
 import { NodeFiles } from '../../system/node-files.ts'
 import { lockForWriting, type OwnedDataPath } from '../owned-data-path.ts'
@@ -139,9 +140,8 @@ export async function importLocked(
     for (const entry of files.list(root)) {
       if (!before.has(entry) && !entry.startsWith('.')) removeTopic(files, path.join(root, entry))
     }
-    const { code, message } = error as NodeJS.ErrnoException
-    const isFull = !(error instanceof ImportSpaceError) && (code === 'ENOSPC' || code === 'EDQUOT')
-    throw isFull ? new ImportSpaceError(message, error) : error
+    if (error instanceof ImportSpaceError || !isFull(error)) throw error
+    throw new ImportSpaceError((error as Error).message, error)
   }
 }
 
