@@ -19,22 +19,34 @@ export interface Departure {
   readonly age_ms: number
 }
 
+interface Left {
+  readonly about: NodeAddress
+  readonly atMs: number
+  /** The HTTP addresses of the nodes that ran beside it with the same host name and port. */
+  readonly namesakes: readonly string[]
+}
+
 /**
  * The nodes that have recently left discovery. Without replication nothing else remembers them, so
  * a command could not say which nodes it has missed.
  */
 export class Departures {
   /** By HTTP address, oldest first. */
-  readonly #left = new Map<string, { readonly about: NodeAddress; readonly atMs: number }>()
+  readonly #left = new Map<string, Left>()
   /** The HTTP addresses of present nodes whose next departure is meant to be final. */
   readonly #retiring = new CappedSet<string>(MAX_DEPARTED)
 
-  add(about: NodeAddress, nowMs: number): void {
+  /** @param concurrent the nodes that ran at the same time, and so cannot be this one at a new address. */
+  add(about: NodeAddress, nowMs: number, concurrent: readonly NodeAddress[] = []): void {
     if (about.httpPort <= 0 || about.broadcastAddress.length > MAX_HOST_LENGTH) return
     const node = httpAddressOf(about)
     this.#left.delete(node)
     if (this.#retiring.delete(node)) return
-    this.#left.set(node, { about, atMs: nowMs })
+    const namesakes = [
+      ...concurrent.filter((one) => hasSameName(one, about)).map(httpAddressOf),
+      ...[...this.#left].flatMap(([other, left]) => (left.namesakes.includes(node) ? other : [])),
+    ]
+    this.#left.set(node, { about, atMs: nowMs, namesakes })
     if (this.#left.size > MAX_DEPARTED) this.#left.delete(this.#left.keys().next().value!)
   }
 
@@ -57,16 +69,20 @@ export class Departures {
 
   /** Those that are not among `present`. A container may return with its name but a new address. */
   list(present: readonly NodeAddress[], nowMs: number): Departure[] {
-    const isBack = (about: NodeAddress): boolean =>
+    const isBack = ({ about, namesakes }: Left): boolean =>
       present.some(
         (one) =>
           httpAddressOf(one) === httpAddressOf(about) ||
-          (one.hostname === about.hostname && one.tcpPort === about.tcpPort),
+          (hasSameName(one, about) && !namesakes.includes(httpAddressOf(one))),
       )
     return [...this.#left]
-      .filter(([, { about, atMs }]) => nowMs - atMs < KEPT_MS && !isBack(about))
+      .filter(([, left]) => nowMs - left.atMs < KEPT_MS && !isBack(left))
       .map(([node, { atMs }]) => ({ node, age_ms: Math.max(0, Math.round(nowMs - atMs)) }))
   }
+}
+
+function hasSameName(a: NodeAddress, b: NodeAddress): boolean {
+  return a.hostname === b.hostname && a.tcpPort === b.tcpPort
 }
 
 function httpAddressOf({ broadcastAddress, httpPort }: NodeAddress): string {

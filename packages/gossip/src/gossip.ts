@@ -10,6 +10,9 @@ import {
 } from './messages.ts'
 import { Names, type NameTimes } from './names.ts'
 
+/** A node may have died this long before it is declared dead, and may have returned meanwhile at a new address. */
+const MAX_DETECTION_MS = 60_000
+
 /** Larger batches of changes are not sent; the other nodes request the whole list instead. */
 const MAX_CHANGES = 256
 /** Maximum number of topics and channels over all nodes. That many take about 600 MB. */
@@ -131,14 +134,20 @@ export class Gossip {
     if (node === undefined) return
     node.isAlive = false
     node.goneAt = this.#context.now()
-    this.directory.departures.add(node.about, node.goneAt)
+    const aliveAt = Math.max(node.about.startedAt, node.goneAt - MAX_DETECTION_MS)
+    const concurrent = this.#present.filter(({ startedAt }) => startedAt <= aliveAt)
+    this.directory.departures.add(node.about, node.goneAt, concurrent)
   }
 
   nodeLeft(name: string): void {
     const { nodes, departures } = this.directory
     const node = nodes.get(name)
-    if (node !== undefined) departures.add(node.about, this.#context.now())
+    if (node !== undefined) departures.add(node.about, this.#context.now(), this.#present)
     nodes.delete(name)
+  }
+
+  get #present(): NodeMeta[] {
+    return this.directory.listed().map(({ about }) => about)
   }
 
   // ---- Incoming messages ----

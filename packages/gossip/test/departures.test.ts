@@ -26,3 +26,13 @@ void test('only the latest hundred are kept', () => {
   const listed = departures.list([], 150)
   assert.deepEqual([listed.length, listed[0]!.node], [100, 'n50:2'])
 })
+
+void test('nodes that ran together with one host name do not stand in for each other', () => {
+  const departures = new Departures()
+  const [first, second] = [at('image', 'x'), at('image', 'y')]
+  departures.add(first, 0, [second])
+  assert.deepEqual(departures.list([second], 0), [{ node: 'x:2', age_ms: 0 }])
+  departures.add(second, 0, [])
+  assert.deepEqual(departures.list([first], 0), [{ node: 'y:2', age_ms: 0 }])
+  assert.deepEqual(departures.list([first, at('image', 'z')], 0), [])
+})

@@ -28,6 +28,7 @@ export class RegisteredNode {
   registrations = 0
   /** When it last sent IDENTIFY or PING, by the registry's clock. */
   lastUpdate: number
+  readonly connectedAt: number
   /**
    * Its fields as `/lookup` and `/nodes` show them, without the braces. They never change, and `/lookup` is
    * requested all the time (bench/lookup.ts).
@@ -37,6 +38,7 @@ export class RegisteredNode {
   constructor(identity: NodeIdentity, now: number) {
     this.identity = identity
     this.lastUpdate = now
+    this.connectedAt = now
     this.jsonFields = goJson({
       remote_address: identity.remoteAddress,
       hostname: identity.hostname,

@@ -6,6 +6,9 @@ import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol
 
 import { type NodeIdentity, NodeList, RegisteredNode, TopicRecord } from './records.ts'
 
+/** How often an nsqd pings. */
+const PING_INTERVAL_MS = 15_000
+
 /** The part of `performance` that the registry reads. Tests supply their own. */
 export type Clock = Pick<typeof performance, 'now' | 'timeOrigin'>
 
@@ -93,7 +96,11 @@ export class Registry {
   /** Call when the node's connection has ended. */
   removeNode(node: RegisteredNode): void {
     if (!this.#nodes.delete(node)) return
-    this.#departures.add(node.identity, this.#clock.now())
+    // The connection of a crashed machine lingers, so a node that came after its missed ping may be its successor.
+    const concurrent = [...this.#nodes]
+      .filter(({ connectedAt }) => connectedAt <= node.lastUpdate + PING_INTERVAL_MS)
+      .map(({ identity }) => identity)
+    this.#departures.add(node.identity, this.#clock.now(), concurrent)
     for (const topic of node.topics()) this.#unregisterTopic(node, topic)
     assert.equal(node.registrations, 0)
   }

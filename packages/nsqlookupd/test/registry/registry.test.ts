@@ -381,3 +381,20 @@ test('a frozen node counts as departed once lookups omit it, until it responds o
   registry.removeNode(node)
   assert.deepEqual(ages(), [])
 })
+
+test('a node with the same host name replaces another only if it came after a missed ping', () => {
+  for (const [laterMs, departed] of [
+    [1_000, ['n1:4151']],
+    [20_000, []],
+  ] as const) {
+    const fixture = new Fixture()
+    const first = fixture.add('n1')
+    fixture.clock.advance(laterMs)
+    fixture.add('n2', { hostname: 'n1' })
+    fixture.registry.removeNode(first)
+    assert.deepEqual(
+      fixture.registry.departed().map(({ node }) => node),
+      departed,
+    )
+  }
+})
