@@ -175,6 +175,8 @@ export interface SettingsResult extends AdminResult<EffectiveSettings> {
    * replicated, or the change is not for the whole cluster.
    */
   readonly unlisted?: readonly string[]
+  /** The nsqds to which discovery sends consumers because of this change. Absent if it listed the topic before. */
+  readonly newlyListed?: readonly string[]
 }
 
 /** The settings of a topic or channel on one node. Values are text, and empty where a setting has none. */

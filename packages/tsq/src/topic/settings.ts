@@ -146,6 +146,7 @@ function changing(subject: Subject, verb: 'set' | 'unset', example: string): Ver
         const result = await request.catch(hint('CHANNEL_NOT_FOUND', advice))
         if (result.failed.some(({ code }) => code === 'CHANNEL_NOT_FOUND'))
           call.warn(`the channel is missing on some nodes; ${advice}`)
+        for (const note of listingNotes(topic, result)) call.warn(note)
         // An older nsqd sends no warnings.
         return {
           ...result,
@@ -170,6 +171,15 @@ function coverageLines({ nodes, unlisted }: SettingsResult): string[] {
       unlisted?.includes(node) ? `${node}: OK, unlisted until its first message` : `${node}: OK`,
     )
   return unlisted === undefined || all.size === 1 ? lines : [...lines, NOT_COVERED]
+}
+
+/** Any node delivers all messages of a partitioned topic, so only other topics need the note. */
+function listingNotes(topic: string, { nodes, newlyListed = [] }: SettingsResult): string[] {
+  const count = newlyListed.length
+  if (count < 2 || nodes.some(({ settings }) => Number(settings['partitions']) > 0)) return []
+  return [
+    `note: ${topic} is now listed on ${count} nodes. Give its consumers a max_in_flight of at least ${count}: with their default of 1, go-nsq and pynsq wait on idle nodes.`,
+  ]
 }
 
 async function withPartitions(

@@ -98,6 +98,8 @@ for (const discovery of ['nsqlookupd', 'gossip']) {
         for (const line of lines) {
           const { out, err } = await run(line)
           assert.doesNotMatch(out + err, /unlisted|warning/)
+          if (line.startsWith('topic set'))
+            assert.equal(err.includes('max_in_flight of at least 2'), line === lines[0], err)
           await until('all are listed', async () => (await listed()).length === 2)
         }
         for (const node of nodes) {

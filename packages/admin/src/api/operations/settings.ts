@@ -71,7 +71,12 @@ export async function changeSettings(
   // A listed node that gets the channel later would run it without these settings.
   const absent = operation.absent.splice(0)
   operation.failed.push(...absent.filter(({ node }) => copies?.includes(node) !== true))
-  return { ...operation.result(nodes), ...(unlisted && { unlisted }) }
+  const newlyListed = isNew ? changed : listed
+  return {
+    ...operation.result(nodes),
+    ...(unlisted && { unlisted }),
+    ...(newlyListed.length > 0 && { newlyListed }),
+  }
 }
 
 /** Returns the values in a form that means the same on every node. */
