@@ -11,6 +11,7 @@ import {
 } from '@tsq/admin/stats'
 
 import type { NatsAccess } from '../replication/transport.ts'
+import { testCatchUp } from './catch-up.ts'
 import { DiskTest, type OwnStream, testReplicas } from './disks.ts'
 import { type OtherNode, testNodes } from './nodes.ts'
 import { testServers } from './servers.ts'
@@ -43,7 +44,7 @@ export class Diagnoser {
   /** Takes about half a second if everything works, and at most about 12 s. */
   async run(tested: Tested): Promise<Diagnosis> {
     if (this.#ageMs > REUSED_MS) {
-      this.#running ??= this.#confirmed(tested)
+      this.#running ??= this.#all(tested)
         .then((results) => void (this.#last = { results, atMs: performance.now() }))
         .finally(() => (this.#running = undefined))
       await this.#running
@@ -65,6 +66,14 @@ export class Diagnoser {
 
   get #ageMs(): number {
     return Math.round(performance.now() - (this.#last?.atMs ?? -Infinity))
+  }
+
+  async #all(tested: Tested): Promise<Results> {
+    const [results, catchUp] = await Promise.all([
+      this.#confirmed(tested),
+      tested.access && testCatchUp(tested.access),
+    ])
+    return { ...results, ...(catchUp && { catch_up: catchUp }) }
   }
 
   /** A fault counts only if a second test finds it too, since a busy process can fail one. */

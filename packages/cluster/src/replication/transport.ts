@@ -8,6 +8,7 @@ import type { NatsSnapshot } from '@tsq/admin/stats'
 import type { NatsAddress } from './nats/nats-server.ts'
 import type { Volume } from './nats/space/server-space.ts'
 import type { ReplicaStreams } from './stream/replica-streams.ts'
+import type { StreamList } from './nats/stream-list.ts'
 
 /** A connection to the servers that keep the streams. */
 export interface Cluster {
@@ -35,6 +36,10 @@ export interface NatsAccess {
   /** A subject that nodes may use. */
   subjectOf(name: string): string
   infoOf(streamName: string): Promise<StreamInfo>
+  /** All streams of this cluster, in one list for each kind. */
+  listStreams(): Promise<readonly StreamList[]>
+  /** The monitored servers that do not say that they are current. */
+  unreadyServers(): Promise<readonly string[]>
   /** The server that led a stream of this node when that was last listed with a leader. */
   lastLeaderOf(streamName: string): string | undefined
 }

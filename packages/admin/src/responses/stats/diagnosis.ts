@@ -40,6 +40,14 @@ const NODE_LINK = object(
   { ip, ...details },
 )
 const REPLICA = object({ name: text(), ms: integer() })
+const CATCH_UP = object(
+  { behind: list(text(), undefined, MAX_TESTED.servers) },
+  { error: text() },
+  {
+    description:
+      'Whether NATS has three current replicas of every stream of the cluster. `behind` names the servers that are down or still copying, and `error` gives any other reason to doubt it.',
+  },
+)
 
 export const DIAGNOSIS = object(
   {
@@ -66,6 +74,7 @@ export const DIAGNOSIS = object(
     ),
   },
   {
+    catch_up: CATCH_UP,
     disk_ms: integer('How long three synced writes to the data path took at least.'),
     slow_nodes: list(
       address(),
@@ -80,6 +89,7 @@ export const DIAGNOSIS = object(
 )
 
 export type Diagnosis = TypeOf<typeof DIAGNOSIS>
+export type CatchUp = TypeOf<typeof CATCH_UP>
 export type ServerLink = TypeOf<typeof SERVER_LINK>
 export type RouteLink = TypeOf<typeof ROUTE_LINK>
 export type NodeLink = TypeOf<typeof NODE_LINK>
@@ -88,4 +98,15 @@ export type LinkOutcome = Omit<RouteLink, 'from' | 'to'>
 /** Whether a link passes everything, and quickly. */
 export function isSound({ result, ms = 0 }: LinkOutcome): boolean {
   return result === 'ok' && ms < SLOW_LINK_MS
+}
+
+/** Starts the name of a server that NATS knows only by its id. NATS allows no spaces in a real name. */
+export const UNNAMED_SERVER = 'the server with peer ID '
+
+/** Replaces NATS's placeholder for a server that has been down since the others started. */
+export function serverName(reported: string): string {
+  return reported.replace(
+    /^Server name unknown at this time \(peerID: (.*)\)$/,
+    `${UNNAMED_SERVER}$1`,
+  )
 }

@@ -41,11 +41,13 @@ export {
   isSound,
   LINK_RESULTS,
   MAX_TESTED,
+  serverName,
   SLOW_DISK_MS,
   SLOW_LINK_MS,
   STUCK_DISK_MS,
+  UNNAMED_SERVER,
 } from './diagnosis.ts'
-export type { Diagnosis, LinkOutcome, NodeLink, ServerLink } from './diagnosis.ts'
+export type { CatchUp, Diagnosis, LinkOutcome, NodeLink, ServerLink } from './diagnosis.ts'
 export type {
   DenialsSnapshot,
   DiscardReason,

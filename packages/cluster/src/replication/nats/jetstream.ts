@@ -1,4 +1,4 @@
-import type { ClusterInfo, StreamInfo } from '@nats-io/jetstream'
+import type { StreamInfo } from '@nats-io/jetstream'
 import { type Logger, SILENT_LOGGER } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 
@@ -97,7 +97,7 @@ export class JetStreamReplicas implements ReplicaStreams {
   }
 
   async list(): Promise<StreamView[]> {
-    const clusters = new Map<string, ClusterInfo | undefined>()
+    const listed = new Map<string, StreamInfo>()
     try {
       const { led, leaderless } = await listStreams(this.#nats, this.#names.recordSubject('*'))
       const views: StreamView[] = []
@@ -105,7 +105,7 @@ export class JetStreamReplicas implements ReplicaStreams {
         const streamName = this.#names.streamNameOf(stream.config.name)
         if (streamName === undefined) continue
         views.push(viewOf(streamName, stream))
-        clusters.set(streamName, stream.cluster)
+        listed.set(streamName, stream)
         this.#slowLeaders.listed(stream.config.name, stream.cluster?.leader)
         this.#measure(streamName, stream)
       }
@@ -114,7 +114,7 @@ export class JetStreamReplicas implements ReplicaStreams {
         if (streamName !== undefined) views.push(leaderlessView(streamName))
       }
       this.health.update(
-        clusters,
+        listed,
         views.filter(({ hasLeader }) => !hasLeader).map(({ streamName }) => streamName),
       )
       return views

@@ -1,4 +1,5 @@
-export type CatalogName = 'catalog' | 'schedules'
+export const CATALOGS = ['catalog', 'schedules'] as const
+export type CatalogName = (typeof CATALOGS)[number]
 
 /** The names of one cluster's streams and subjects. Clusters with different names do not see each other's streams. */
 export class Names {
@@ -23,6 +24,15 @@ export class Names {
 
   get ofShards(): Names {
     return new Names(this.#cluster, 'shard')
+  }
+
+  /** Together these match the streams of the nodes, of the shards and of the catalogs. */
+  get streamSubjects(): string[] {
+    return [
+      this.recordSubject('*'),
+      this.ofShards.recordSubject('*'),
+      ...CATALOGS.map((catalog) => this.catalogSubject(catalog, '*')),
+    ]
   }
 
   catalogStream(catalog: CatalogName): string {

@@ -14,7 +14,7 @@ import { type DirectQuery, type NatsResponse, type NatsRequests, reasonOf } from
 import { NatsBus } from './bus.ts'
 import { CatalogBucket } from './catalog-bucket.ts'
 import { DirectReads } from './direct-reads.ts'
-import { monitorUrl, readMonitor } from './health/monitor.ts'
+import { monitorUrl, readIsCurrent, readMonitor } from './health/monitor.ts'
 import { NatsHealth } from './health/nats-health.ts'
 import { ServerChecks } from './health/server-checks.ts'
 import { JetStreamReplicas } from './jetstream.ts'
@@ -28,6 +28,7 @@ import { dial, type Dialed, type DialOptions, greet } from './servers/dial.ts'
 import { OpenServer } from './servers/open-server.ts'
 import { ServerChoice } from './servers/server-choice.ts'
 import { SpaceWatch } from './space/space-watch.ts'
+import { listStreams } from './stream-list.ts'
 
 const MAX_RECORD_BYTES = 1024 * 1024
 /** Room for headers. */
@@ -140,6 +141,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       logger: this.#logger,
       now: () => performance.now(),
       readGreeting: (address) => this.#untilClosed((signal) => greet(address, options, signal)),
+      readIsCurrent: (url) => this.#untilClosed((signal) => readIsCurrent(client, url, signal)),
       readMonitor: (url) => this.#untilClosed((signal) => readMonitor(client, url, signal)),
     })
     this.health = new NatsHealth({
@@ -174,6 +176,9 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       dial: (address, signal) => this.dial(address, signal),
       subjectOf: (name) => this.#names.busSubject(name),
       infoOf: async (streamName) => this.streams.info(this.#names.stream(streamName)),
+      listStreams: () =>
+        Promise.all(this.#names.streamSubjects.map((subject) => listStreams(this, subject))),
+      unreadyServers: () => this.#checks.unreadyServers(),
       lastLeaderOf: (streamName) => this.replicaStreams.lastLeaderOf(streamName),
     }
   }

@@ -9,7 +9,14 @@ import { parseNatsAddress } from '../../../src/replication/nats/nats-server.ts'
 
 /** Servers a and b, which require TLS. Only a is monitored. */
 function setUp(maxProcs = 16) {
-  const state = { isUp: true, isSynced: false, versionOfB: '2.15.3', nowMs: 0, greetings: 0 }
+  const state = {
+    isUp: true,
+    isCurrent: true,
+    isSynced: false,
+    versionOfB: '2.15.3',
+    nowMs: 0,
+    greetings: 0,
+  }
   const errors: string[] = []
   const warnings: string[] = []
   const respond = <T>(response: T) =>
@@ -29,6 +36,7 @@ function setUp(maxProcs = 16) {
       const version = host === 'b' ? state.versionOfB : '2.15.3'
       return respond({ server_name: host, version, max_payload: 1, tls_required: true })
     },
+    readIsCurrent: () => respond(state.isCurrent),
     readMonitor: () =>
       respond({
         name: 'a',
@@ -103,3 +111,17 @@ for (const [maxProcs, streams, expected] of [
     assert.equal(warnings.filter((line) => / a .* set GOMAXPROCS=16/.test(line)).length, expected)
   })
 }
+
+test('a monitored server is unready unless it says that it is current', async () => {
+  const { state, checks } = setUp()
+  await checks.poll()
+  assert.deepEqual(await checks.unreadyServers(), [])
+  state.isCurrent = false
+  assert.deepEqual(await checks.unreadyServers(), ['a'])
+  state.isUp = false
+  assert.deepEqual(await checks.unreadyServers(), ['a'])
+  await checks.poll()
+  assert.deepEqual(await checks.unreadyServers(), [], 'it is now reported as not checked')
+  state.isUp = true
+  assert.deepEqual(await checks.unreadyServers(), ['a:8222'])
+})

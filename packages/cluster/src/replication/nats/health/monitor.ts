@@ -82,3 +82,13 @@ export async function readMonitor(
     maxProcs: varz.gomaxprocs,
   }
 }
+
+/** Whether a server says that it is current on all its streams. @throws {Error} if it does not respond. */
+export async function readIsCurrent(
+  client: Pick<HttpClient, 'request'>,
+  url: URL,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { status } = await client.request(new URL('/healthz', url), { method: 'GET', signal })
+  return status === 200
+}

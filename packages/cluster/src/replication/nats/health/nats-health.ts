@@ -1,15 +1,14 @@
-import type { ClusterInfo } from '@nats-io/jetstream'
+import type { StreamInfo } from '@nats-io/jetstream'
 import type { Clock } from '@tsq/broker'
 import type { NatsSnapshot } from '@tsq/admin/stats'
 
 import type { NatsRequests } from '../api.ts'
-import type { Names } from '../names.ts'
+import { CATALOGS, type Names } from '../names.ts'
 import { listStreams } from '../stream-list.ts'
 import { ReplicaHealth } from './replicas.ts'
 import type { ServerChecks } from './server-checks.ts'
 
 const POLL_MS = 4_000
-const CATALOGS = ['catalog', 'schedules'] as const
 
 export interface NatsHealthContext {
   readonly nats: NatsRequests
@@ -51,14 +50,14 @@ export class NatsHealth {
 
   async #listCatalogs(): Promise<void> {
     const { nats, names } = this.#context
-    const led = new Map<string, ClusterInfo | undefined>()
+    const led = new Map<string, StreamInfo>()
     const leaderless: string[] = []
     try {
       for (const catalog of CATALOGS) {
         const found = await listStreams(nats, names.catalogSubject(catalog, '*'))
         const name = names.catalogStream(catalog)
         const stream = found.led.find(({ config }) => config.name === name)
-        if (stream !== undefined) led.set(catalog, stream.cluster)
+        if (stream !== undefined) led.set(catalog, stream)
         else if (found.leaderless.includes(name)) leaderless.push(catalog)
       }
       this.#catalogs.update(led, leaderless)

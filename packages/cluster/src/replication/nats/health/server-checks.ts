@@ -23,6 +23,7 @@ export interface ServerChecksContext {
   now(): number
   readGreeting(address: NatsAddress): Promise<Greeting>
   readMonitor(url: URL): Promise<Monitored>
+  readIsCurrent(url: URL): Promise<boolean>
 }
 
 type Dated<T> = T & { readonly atMs: number }
@@ -91,6 +92,19 @@ export class ServerChecks {
         onRead()
       })
     }
+  }
+
+  /**
+   * Asks the monitored servers now, and names those that do not confirm that they are current. A port that failed at the last
+   * poll too is left out, since it is reported as not checked.
+   */
+  async unreadyServers(): Promise<string[]> {
+    const names = this.#context.monitors.map(async (url) => {
+      const name = this.#monitored.get(url)?.name
+      const isCurrent = await this.#context.readIsCurrent(url).catch(() => name === undefined)
+      return isCurrent ? [] : [name ?? url.host]
+    })
+    return (await Promise.all(names)).flat()
   }
 
   /** Call for a server that was unavailable, since it may return with another version. */
