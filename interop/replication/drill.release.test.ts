@@ -35,6 +35,8 @@ async function unpartitioned(t: TestContext): Promise<void> {
   const data = `--data=${cluster.folder}`
   const { stdout: status } = await run(process.execPath, [TSQ, 'status', data])
   assert.equal(status.match(/ OK /g)?.length, 8, status)
+  const { stdout: answer } = await run(process.execPath, [TSQ, 'ok-to-stop', data, '--wait=2m'])
+  assert.match(answer, /^ok to stop one machine: yes/)
 
   const unconfirmed = run(process.execPath, [TSQ, 'drill', data])
   await assert.rejects(unconfirmed, /without a terminal; add --yes/)

@@ -5,6 +5,7 @@ import { missedNodes } from './api/missed-nodes.ts'
 import { summaryOf, totalsOf } from './api/operations/stats.ts'
 import type { NodeFailure, TopicSummary } from './api/types.ts'
 import { duplicateSchedules } from './duplicate-schedules.ts'
+import { withServerNames } from './findings/faults/server-names.ts'
 import { finding, type Finding, groupBy, listed, notChecked } from './findings/finding.ts'
 import { clusterFindings } from './findings/index.ts'
 import { registrationFindings } from './findings/registrations.ts'
@@ -41,6 +42,8 @@ export interface ClusterStatus {
   readonly unreachable: readonly NodeFailure[]
   /** Nodes that were not asked, because they are known to be stopped or down. */
   readonly absent: readonly string[]
+  /** Nodes without replication that have left discovery, and were not forgotten. */
+  readonly departed: readonly string[]
   readonly topics: readonly TopicSummary[]
   readonly findings: readonly Finding[]
 }
@@ -72,17 +75,25 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
     await reports.diagnosed()
     const status = reports.result(lookupds, traces.topics, maxUnconsumedMs)
     const named = new Set([...registered, ...others, ...status.absent])
+    // Replicated nodes know which of them are missing, and take over their work.
+    const isReplicated = status.nodes.some(({ replication }) => replication !== undefined)
+    const departed = new Map(
+      isReplicated ? [] : [...traces.departed].filter(([node]) => !named.has(node)),
+    )
     const findings = [
       ...status.findings,
       ...(isListComplete && unlisted.length > 0 ? [unlistedFinding(unlisted)] : []),
       ...registrationFindings(
         status.nodes,
         lists.map(({ source, value }) => ({ lookupd: source, nodes: value.nodes })),
-        new Map([...traces.departed].filter(([node]) => !named.has(node))),
+        departed,
       ),
+      ...(lookupds.length === 0 && !isReplicated
+        ? unaskedMemberFindings(status.nodes, others.length)
+        : []),
       ...(await duplicateSchedules(api, status.nodes)),
     ]
-    return { ...status, findings }
+    return { ...status, departed: [...departed.keys()], findings }
   } finally {
     api.close()
     patientApi.close()
@@ -94,6 +105,16 @@ function unlistedFinding(addresses: readonly string[]): Finding {
     cause: `nsqlookupd does not list ${listed(addresses)}, so consumers that use it do not find the messages there.`,
     advice: 'register',
   })
+}
+
+function unaskedMemberFindings(nodes: readonly NodeReport[], askedCount: number): Finding[] {
+  if (nodes.every(({ gossip }) => (gossip?.member_count ?? 0) <= askedCount)) return []
+  return [
+    notChecked(
+      'the other members of the gossip cluster',
+      'Only --lookupd-http-address finds them.',
+    ),
+  ]
 }
 
 /** What the nodes that have been asked so far report of themselves and of others. */
@@ -184,8 +205,8 @@ class Reports {
     lookupds: readonly string[],
     registered: readonly string[],
     maxUnconsumedMs: number,
-  ): ClusterStatus {
-    const nodes = this.#reports
+  ): Omit<ClusterStatus, 'departed'> {
+    const nodes = withServerNames(this.#reports)
     const unreachable = this.#survey.failed
     const topics = totalsOf([...this.#nodes.values()].flatMap((node) => node.topics))
     const findings = clusterFindings(
@@ -206,12 +227,18 @@ class Reports {
     const { unaskedPeers } = this
     if (unaskedPeers.length > 0) {
       const cause = `The cluster also has ${listed(unaskedPeers)}, which this report does not cover.`
-      findings.push(finding('NOT_ASKED', { cause, advice: 'ask' }))
+      findings.push(finding('NOT_ASKED', { cause, advice: 'ask', unchecked: listed(unaskedPeers) }))
     }
     const homeless = registered.filter((name) => !nodes.some((node) => node.topics.has(name)))
     if (homeless.length > 0 && nodes.length > 0 && unreachable.length === 0) {
       const cause = `nsqlookupd knows the topic ${listed(homeless)}, which no running nsqd has. A node that has stopped may hold its messages.`
-      findings.push(finding('TOPIC_WITHOUT_NODE', { cause, advice: 'start' }))
+      findings.push(
+        finding('TOPIC_WITHOUT_NODE', {
+          cause,
+          advice: 'start',
+          unchecked: `the topic ${listed(homeless)}`,
+        }),
+      )
     }
     return { lookupds, nodes, unreachable, absent: this.#absent, topics, findings }
   }

@@ -7,6 +7,7 @@ import * as daemons from './drop-ins/daemons.ts'
 const local = from(() => import('./up/commands.ts'))
 const cluster = from(() => import('./cluster/verbs.ts'))
 const status = from(() => import('./status/status.ts'))
+const okToStop = from(() => import('./status/ok-to-stop.ts'))
 const drain = from(() => import('./drain/drain.ts'))
 const drill = from(() => import('./drill/drill.ts'))
 const pub = from(() => import('./pub/pub.ts'))
@@ -70,6 +71,7 @@ export const commands: readonly CommandEntry[] = [
   ]),
   ...under('Manage a cluster', [
     row('tsq status', 'show the nodes and the problems of a cluster', status('status')),
+    row('tsq ok-to-stop', 'check or wait until a machine may be stopped', okToStop('okToStop')),
     row('tsq stat', 'watch the statistics of a channel', tools('stat')),
     row('tsq drain', 'retire an nsqd, and move its schedules to another', drain('drain')),
     row('tsq forget', 'stop warning of an nsqd that is gone for good', drain('forget')),

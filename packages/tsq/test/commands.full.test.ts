@@ -38,7 +38,8 @@ for (const { name, command } of await loadCommands(commands)) {
         .replace(/\w{16}/, id)
         .replace('c:4151', httpAddress)
       words.splice(0, 1, ...wordsOf(example), `--nsqd-http-address=${httpAddress}`)
-      if (path[0] === 'drain') words.push(`--nsqd-http-address=${(await startNsqd(t)).httpAddress}`)
+      if (['drain', 'ok-to-stop'].includes(path[0]!))
+        words.push(`--nsqd-http-address=${(await startNsqd(t)).httpAddress}`)
     }
     const closed = await tsqIntoClosedPipe(...path, ...words)
     // Only a replicated node can have a copy to drop.

@@ -38,13 +38,9 @@ function channelFindings(topic: string, all: readonly Copy[]): TopicFinding[] {
     const lacking = copies.filter(({ names }) => !names.has(channel))
     if (lacking.length === 0 || channel.endsWith('#ephemeral')) return []
     const having = copies.filter(({ names }) => names.has(channel))
-    // A node with a durable channel of its own may be meant to have its own consumers.
     const isLosing = lacking.some(
-      ({ report, names }) =>
-        report.message_count > 0 &&
-        having.some((other) =>
-          [...names].every((name) => other.names.has(name) || name.endsWith('#ephemeral')),
-        ),
+      ({ report }) =>
+        report.message_count > 0 && having.some((other) => isMeantToMatch(report, other.names)),
     )
     const target = { topic, channel }
     const found = finding('CHANNEL_MISSING', {
@@ -56,6 +52,22 @@ function channelFindings(topic: string, all: readonly Copy[]): TopicFinding[] {
     })
     return [{ ...found, topic }]
   })
+}
+
+/**
+ * A node with a durable channel of its own may be meant to have its own consumers. But if it shares other channels, and its
+ * own only collect messages that nobody takes, it has probably missed their replacement.
+ *
+ * @param others the channels of another node.
+ */
+function isMeantToMatch({ channels }: TopicReport, others: ReadonlySet<string>): boolean {
+  const durable = channels.filter(({ name }) => !name.endsWith('#ephemeral'))
+  const own = durable.filter(({ name }) => !others.has(name))
+  if (own.length === 0) return true
+  return (
+    own.length < durable.length &&
+    own.every(({ consumers, pending }) => consumers === 0 && pending > 0)
+  )
 }
 
 function settingsFindings(topic: string, all: readonly Copy[]): TopicFinding[] {

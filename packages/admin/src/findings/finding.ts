@@ -14,6 +14,8 @@ export interface Finding {
   readonly next: Advice
   /** A path in the web UI with details. */
   readonly link?: string
+  /** What the report cannot vouch for because of it, such as `the links of a:4151`. */
+  readonly unchecked?: string
 }
 
 type FactNames<Text> = Text extends `${string}{${infer Name}}${infer Rest}`
@@ -33,6 +35,7 @@ export type Details<Code extends FindingCode> = AdviceFor<Code> & {
   readonly cause: string
   readonly level?: (typeof FINDINGS)[Code]['levels'][number]
   readonly link?: string | undefined
+  readonly unchecked?: string
   readonly [fact: string]: unknown
 }
 
@@ -40,13 +43,14 @@ const LEVELS: readonly Level[] = ['error', 'warning', 'notice', 'done']
 
 export function finding<Code extends FindingCode>(code: Code, details: Details<Code>): Finding {
   const { levels, advice }: Declaration = FINDINGS[code]
-  const { cause, level = levels[0]!, link } = details
+  const { cause, level = levels[0]!, link, unchecked } = details
   return {
     code,
     level,
     cause,
     next: adviceOf(advice, details),
     ...(link !== undefined && { link }),
+    ...(unchecked !== undefined && { unchecked }),
   }
 }
 
@@ -130,11 +134,11 @@ export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K
   return groups
 }
 
-/** A check that could not be made. It does not count against the cluster's health, and never passes for a good result. */
+/** A check that could not be made. It leaves the exit code alone, but the cluster is not called healthy. */
 export function notChecked(
   what: string,
   why: string,
   advice: AdviceFor<'NOT_CHECKED'>['advice'] = 'none',
 ): Finding {
-  return finding('NOT_CHECKED', { cause: `Not checked: ${what}. ${why}`, advice })
+  return finding('NOT_CHECKED', { cause: `Not checked: ${what}. ${why}`, advice, unchecked: what })
 }

@@ -1,3 +1,4 @@
+import { withServerNames } from './faults/server-names.ts'
 import { type Verdict, verdictOf } from './faults/verdict.ts'
 import { bySeverity, type Finding, withCommonAdvice } from './finding.ts'
 import { flowFindings } from './flow/index.ts'
@@ -16,16 +17,17 @@ const SILENCES = new Set(['GOSSIP_SPLIT', 'NO_LEADER', 'NODE_ABSENT', 'PARTITION
 /**
  * The findings about nodes, NATS, partitions, messages and schedules, the most serious first.
  *
- * @param nodes those that responded.
+ * @param reports of the nodes that responded.
  * @param queues their totals.
  * @param maxUnconsumedMs after how long a topic without a channel is an error.
  */
 export function clusterFindings(
-  nodes: readonly NodeReport[],
+  reports: readonly NodeReport[],
   unreachable: readonly Unreachable[],
   queues: readonly Queue[] = [],
   maxUnconsumedMs = Infinity,
 ): Finding[] {
+  const nodes = withServerNames(reports)
   const verdict = verdictOf(nodes)
   const hasGossip = nodes.some(({ gossip }) => gossip !== undefined)
   const symptoms = [

@@ -2,7 +2,7 @@
 
 import { formatSize } from '@tsq/protocol'
 
-import type { NatsServerSnapshot } from '../responses/stats/index.ts'
+import type { CatchUp, NatsServerSnapshot } from '../responses/stats/index.ts'
 import { finding, type Finding, groupBy, listed, notChecked } from './finding.ts'
 import type { NodeReport } from './report.ts'
 import { certificateFindings, isAlmostFull } from './resources.ts'
@@ -22,6 +22,36 @@ export function natsServersOf(nodes: Nodes): NatsServerSnapshot[] {
   return Array.from(groupBy(reports, ({ name }) => name).values(), ([best]) => best!).toSorted(
     (a, b) => a.name.localeCompare(b.name),
   )
+}
+
+/** Combines the nodes' tests of whether NATS has caught up. Undefined if no node has made one. */
+export function catchUpOf(nodes: Nodes): CatchUp | undefined {
+  const tests = nodes.flatMap(({ replication }) => replication?.diagnosis?.catch_up ?? [])
+  if (tests.length === 0) return undefined
+  const error = tests.find((one) => one.error !== undefined)?.error
+  const behind = [...new Set(tests.flatMap((one) => one.behind))].toSorted()
+  return { behind, ...(error !== undefined && { error }) }
+}
+
+/** The server that those tests single out. During an election every server says that it is not current, which blames none. */
+export function laggingServerOf(nodes: Nodes): string | undefined {
+  const { behind = [], error } = catchUpOf(nodes) ?? {}
+  return behind.length === 1 && error === undefined ? behind[0] : undefined
+}
+
+/** Notices, since one test shows only a moment, and a shared server may be behind on the streams of another application. */
+export function catchUpFindings(nodes: Nodes): Finding[] {
+  const server = laggingServerOf(nodes)
+  if (server !== undefined) {
+    const cause = `NATS has not caught up on ${server}.`
+    return [
+      finding('NATS_SERVER_MISSING', { level: 'notice', cause, advice: 'behind', servers: server }),
+    ]
+  }
+  const { behind = [], error } = catchUpOf(nodes) ?? {}
+  if (behind.length === 0 && error === undefined) return []
+  const why = error ?? `${listed(behind)} have not confirmed it`
+  return [notChecked('whether the NATS servers have caught up', `${why}.`)]
 }
 
 export function natsFindings(nodes: readonly NodeReport[]): Finding[] {

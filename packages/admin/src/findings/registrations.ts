@@ -22,10 +22,9 @@ export function registrationFindings(
 ): Finding[] {
   // Nodes that gossip report it themselves when their lists differ.
   const registering = nodes.filter(({ gossip }) => gossip === undefined)
-  // Replicated nodes know which of them are missing, and take over their work.
   const isReplicated = nodes.some(({ replication }) => replication !== undefined)
   return limited([
-    ...(isReplicated ? [] : Array.from(departed, ([node, ms]) => leftFinding(node, ms))),
+    ...Array.from(departed, ([node, ms]) => leftFinding(node, ms)),
     ...sharedAddressFindings(listings),
     ...listings.flatMap((one) => partlyListedFindings(registering, one, listings)),
     ...(isReplicated ? [] : registering.flatMap((node) => hiddenTopicFindings(node, listings))),
@@ -50,6 +49,7 @@ function sharedAddressFindings(listings: readonly Listing[]): Finding[] {
     finding('ADDRESS_SHARED', {
       cause: `${all.length} nodes have registered as ${address}, from ${listed(all.map((one) => one.remote_address))}. Clients and this report reach only one of them.`,
       advice: 'broadcast',
+      unchecked: `the other nodes that have registered as ${address}`,
     }),
   )
 }

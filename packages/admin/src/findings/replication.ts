@@ -16,6 +16,7 @@ import {
   waitText,
 } from './finding.ts'
 import { suspicionsOf } from './gossip.ts'
+import { catchUpFindings } from './nats.ts'
 import type { NodeReport } from './report.ts'
 import { natsSpaceAdvice } from './space.ts'
 
@@ -58,16 +59,22 @@ export function replicationFindings(
     reports.every(({ state }) => state === 'open' || state === 'stating') &&
     degraded.length === 0 &&
     damaged.length === 0
+  // Partitions move to another leader by themselves, and are no part of an adoption.
+  const hasPartitions = nodes.some(({ topics }) =>
+    [...topics.values()].some(({ partitions }) => partitions !== undefined),
+  )
+  const kind = hasPartitions ? 'unpartitioned ' : ''
   return [
     ...fullFindings(reports, nameOf, nodes),
     ...quorumFindings(reports, nameOf),
     ...degraded,
+    ...(isHealthy ? catchUpFindings(nodes) : []),
     ...damaged,
-    ...silentFindings(reports, nameOf, describeFailure, isResponding),
+    ...silentFindings(reports, nameOf, describeFailure, isResponding, kind),
     ...unreplicatedFindings(reports, nameOf),
     ...reports.flatMap(({ address, adopted }) =>
       [...groupBy(adopted, ({ from }) => from)].map(([from, streams]): Finding => {
-        const progress = adoptionProgress(nameOf(address), streams)
+        const progress = adoptionProgress(nameOf(address), streams, kind)
         const isOver =
           progress.level === 'done' && !isResponding(from) && !isMissed(from) && isHealthy
         return finding('ADOPTION', {
@@ -86,6 +93,8 @@ interface Replicating extends ReplicationSnapshot {
 }
 
 type NameOf = (address: string) => string
+/** Goes before "messages" or "backlog". */
+type MessageKind = '' | 'unpartitioned '
 
 /** Hosts without their ports, unless two nodes share one. */
 function shortNames(addresses: readonly string[]): NameOf {
@@ -127,7 +136,7 @@ function quorumFindings(nodes: readonly Replicating[], nameOf: NameOf): Finding[
       finding('NO_QUORUM', {
         cause:
           `Nothing can be published to replicated topics on ${namesOf(withoutQuorum, nameOf)}: NATS has not acknowledged a write for ` +
-          `${waitText(longest)}. Stored messages are still delivered.`,
+          `${waitText(longest)}. Stored messages of unpartitioned topics are still delivered.`,
         ...quorumAdvice(withoutQuorum, nodes, nameOf),
         link: linkToAll(withoutQuorum),
       }),
@@ -263,6 +272,7 @@ function silentFindings(
   nameOf: NameOf,
   describeFailure: (address: string) => string,
   isResponding: (address: string) => boolean,
+  kind: MessageKind,
 ): Finding[] {
   const adoptedNames = new Set(nodes.flatMap(({ adopted }) => adopted.map(({ home }) => home)))
   const waiting = nodes.flatMap(({ address, silent }) =>
@@ -275,7 +285,7 @@ function silentFindings(
     // A node has several streams if it had adopted others.
     const sizes = new Map(streams.map(({ home, bytes }) => [home, bytes]))
     const bytes = [...sizes.values()].reduce((sum, size) => sum + size, 0)
-    const messages = `messages (${formatSize(bytes)})`
+    const messages = `${kind}messages (${formatSize(bytes)})`
     const soonest = (why: string): string | undefined => {
       const due = streams.flatMap((stream) => (stream.why === why ? [stream.due_ms ?? 0] : []))
       return due.length === 0 ? undefined : waitText(Math.min(...due))
@@ -316,7 +326,11 @@ const REASONS: Readonly<Record<string, string>> = {
 }
 
 /** The progress of an adoption. It covers several streams if the dead node had adopted some itself. */
-function adoptionProgress(adopter: string, streams: readonly AdoptedStream[]): Details<'ADOPTION'> {
+function adoptionProgress(
+  adopter: string,
+  streams: readonly AdoptedStream[],
+  kind: MessageKind,
+): Details<'ADOPTION'> {
   const open = streams.filter(({ state }) => state !== 'settled')
   const shown = open.length > 0 ? open : streams
   const sum = (value: (stream: AdoptedStream) => number | null): number =>
@@ -333,7 +347,7 @@ function adoptionProgress(adopter: string, streams: readonly AdoptedStream[]): D
     const cause = `${adopter} has adopted its messages and is delivering them: ${countText(left)} of ${countText(count)} are left.`
     return { level: 'notice', cause, advice: 'delivering', adopter }
   }
-  if (count === 0) return { level: 'done', cause: 'It had no backlog.', advice: 'none' }
+  if (count === 0) return { level: 'done', cause: `It had no ${kind}backlog.`, advice: 'none' }
   const cause = `${adopter} has delivered all ${countText(count)} adopted messages.`
   return { level: 'done', cause, advice: 'none' }
 }

@@ -539,7 +539,7 @@ export const FINDINGS = {
     },
   },
   NATS_SERVER_MISSING: {
-    levels: ['warning'],
+    levels: ['warning', 'notice'],
     entry: NATS_DOWN,
     alerts: ['NsqdReplicaMissing'],
     advice: {
@@ -567,14 +567,17 @@ export const FINDINGS = {
     entry: AT_RISK,
     alerts: ['NsqdNatsNotSyncing'],
     advice: {
-      sync: 'Set "sync_interval: always" in the jetstream block there, and restart one server at a time.',
+      sync: 'Set "sync_interval: always" in the jetstream block there, and restart one server at a time, each once "tsq ok-to-stop" succeeds.',
     },
   },
   NATS_TOO_OLD: {
     levels: ['warning'],
     entry: AT_RISK,
     alerts: ['NsqdNatsTooOld'],
-    advice: { upgrade: 'Upgrade to {version} or later, one server at a time.' },
+    advice: {
+      upgrade:
+        'Upgrade to {version} or later, one server at a time, each once "tsq ok-to-stop" succeeds.',
+    },
   },
   INITIAL_SYNC: {
     levels: ['notice'],
@@ -641,6 +644,9 @@ export const FINDINGS = {
     advice: {
       network:
         'Check that {machine} is up, and check {what} there.{clients} Leave the others running.',
+      running: '{machine} is up, so check {what} there.{clients} Leave the others running.',
+      several:
+        'Check that {machines} are up. If they are, check firewalls and routing between them and {testers}. Leave {testers} running.',
     },
   },
   LINK_FAULT: {

@@ -9,7 +9,7 @@ import type { NodeReport, TopicReport } from './report.ts'
 /** Nodes learn of a new leader within moments. */
 const LEADER_UNSEEN_MS = 5_000
 /** A new leader needs a few seconds to find a standby. */
-const STANDBY_LAG_MS = 10_000
+export const STANDBY_LAG_MS = 10_000
 
 /** Empty unless the topic is partitioned. */
 export function partitionsOf(nodes: readonly NodeReport[], topic: string): PartitionSummary[] {

@@ -26,6 +26,8 @@ const between = (
 
 const FAULTS: [AdviceId, Fault][] = [
   ['MACHINE_CUT_OFF.network', between((from, to) => [from, to].includes('ant'))],
+  ['MACHINE_CUT_OFF.running', between((from, to) => from !== 'desk' && [from, to].includes('ant'))],
+  ['MACHINE_CUT_OFF.several', between((_, to) => to !== 'cat')],
   ['LINK_FAULT.network', between((from, to) => [from, to].toSorted().join() === 'ant,bee')],
   [
     'NAME_UNRESOLVED.resolver',

@@ -74,7 +74,7 @@ export const init = defineVerb({
     'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. `haproxy.cfg` is for an optional load balancer, which takes producers on port 4150 and the consumers of partitioned topics on 4250. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
     "NATS is limited to a fifth of `--disk`, and stored backups to another. Two fifths are for nsqd's copies and history, and the rest stays free.",
     'Repeat it, without hosts, after editing `users.toml` or `nsqd.extra.cfg`, or for another alias, disk size or version of tsq. Then install again. An older version than the last one needs `--package`, so that it does not downgrade the machines by accident.',
-    'The install script restarts only what has changed, and then waits until it is ready. It refuses a machine that has another address, less than four fifths of `--disk` free at the first installation, or the configuration of another cluster.',
+    'The install script restarts only what has changed, and then waits until `tsq ok-to-stop` succeeds. If the cluster had a problem before the restart, it warns and waits only for its own servers, so that it can be used for repairs. It refuses a machine that has another address, less than four fifths of `--disk` free at the first installation, or the configuration of another cluster.',
     'Every night, each machine backs up its node and the cluster to `/var/backups/tsq`. It keeps the latest two files, and up to 14 within the budget. A backup fails rather than take more than half of the free space; `systemctl status tsq-backup` shows the result.',
   ],
   async run({ options, args: { host: hosts }, warn }) {
@@ -154,7 +154,7 @@ export const replace = defineVerb({
   },
   examples: ['10.0.0.12', '10.0.0.12 10.0.0.15'],
   notes: [
-    'The old machine must stay off, because the new one takes its place in NATS. At a new address, the new one joins, and the old one is shut out, once the others are installed again. Keep the others running until `tsq status` shows three NATS servers again.',
+    'The old machine must stay off, because the new one takes its place in NATS. At a new address, the new one joins, and the old one is shut out, once the others are installed again. Keep the others running until `tsq ok-to-stop --wait=1h` succeeds, which means that the new one has copied everything.',
     "Nothing is revoked. If the old machine's keys were stolen, create a new cluster and restore a backup.",
   ],
   async run({ options, args: { old, new: successor = old }, warn }) {
@@ -206,5 +206,6 @@ function printSteps(folder: string, hosts: readonly string[]): void {
     return `  scp -r ${quoted(`machines/${one}`)} ${target} && ssh root@${one} sh ${one}/install.sh`
   })
   print('', 'Copy and install, in this order:', steps.join(' &&\n'), '', 'Then check:')
-  print(`  tsq status --connection-file=${quoted('admin/connection.toml')}`)
+  const connection = `--connection-file=${quoted('admin/connection.toml')}`
+  print(`  tsq ok-to-stop --wait=10m ${connection}`, `  tsq status ${connection}`)
 }

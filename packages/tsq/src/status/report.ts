@@ -4,15 +4,26 @@ import {
   bySeverity,
   type ClusterStatus,
   type Finding,
+  laggingServerOf,
+  listed,
   natsServersOf,
   type NodeReport,
 } from '@tsq/admin'
 
 import type { CheckedDaemon } from './daemons.ts'
+import { type OkToStop, okToStopOf } from './redundancy.ts'
 
 export interface Report {
   /** Whether there is neither an error nor a warning. For `tsq up` without `--strict`, whether every process is healthy. */
   readonly ok: boolean
+  /** Whether there is neither an error nor a warning, and nothing is missing or unchecked. */
+  readonly healthy: boolean
+  /** The known nsqd and nsqlookupd that have not answered, and the NATS servers that are down or behind. */
+  readonly missing: readonly string[]
+  /** What else this report does not cover. */
+  readonly unchecked: readonly string[]
+  /** Whether any one machine may be stopped now. */
+  readonly okToStop: OkToStop
   /** The processes of `tsq up`. Empty for other clusters. */
   readonly daemons: readonly CheckedDaemon[]
   readonly lookupds: readonly { readonly address: string; readonly health: string }[]
@@ -20,7 +31,7 @@ export interface Report {
   /** Null without replication. */
   readonly nats: NatsStatus | null
   readonly partitions: readonly PartitionStatus[]
-  readonly findings: readonly Omit<Finding, 'link'>[]
+  readonly findings: readonly Omit<Finding, 'link' | 'unchecked'>[]
 }
 
 export interface NodeStatus {
@@ -72,8 +83,23 @@ export function reportOf(
   const { lookupds = [], nodes = [], unreachable = [], absent = [], topics = [] } = cluster ?? {}
   const failed = (kind: string): string[] =>
     unreachable.filter((one) => one.kind === kind).map(({ node }) => node)
+  const ok = findings.every(({ level }) => level !== 'error' && level !== 'warning')
+  const nats = natsStatus(nodes)
+  const silent = [
+    ...new Set([...unreachable.map(({ node }) => node), ...absent, ...(cluster?.departed ?? [])]),
+  ]
+  const missing = [...silent, ...(nats?.unavailableServers ?? [])]
+  const unchecked = [...new Set(findings.flatMap((one) => one.unchecked ?? []))]
+  // A node has no finding while it is starting, but is not known to work either.
+  const starting = nodes.filter(({ replication }) => replication?.state === 'connecting')
+  if (ok && starting.length > 0)
+    unchecked.push(`replication on ${listed(starting.map(({ address }) => address))}`)
   return {
-    ok: findings.every(({ level }) => level !== 'error' && level !== 'warning'),
+    ok,
+    healthy: ok && missing.length === 0 && unchecked.length === 0,
+    missing,
+    unchecked,
+    okToStop: okToStopOf(nodes, silent, findings),
     daemons,
     lookupds: lookupds.map((address) => ({
       address,
@@ -84,7 +110,7 @@ export function reportOf(
       ...failed('nsqd').map((address) => ({ address, health: 'unreachable', ...UNKNOWN })),
       ...absent.map((address) => ({ address, health: 'absent', ...UNKNOWN })),
     ],
-    nats: natsStatus(nodes),
+    nats,
     partitions: topics.flatMap(({ name: topic, partitions = [] }) =>
       partitions.map(({ partition, leader, depth }) => ({ topic, partition, leader, depth })),
     ),
@@ -111,7 +137,12 @@ function nodeStatus({ address, health, upMs, clock, node, replication }: NodeRep
 function natsStatus(nodes: readonly NodeReport[]): NatsStatus | null {
   const all = nodes.flatMap(({ replication }) => replication ?? [])
   if (all.length === 0) return null
-  const streams = [...all, ...all.flatMap(({ nats }) => nats?.streams ?? [])]
+  const lagging = laggingServerOf(nodes)
+  const streams = [
+    ...all,
+    ...all.flatMap(({ nats }) => nats?.streams ?? []),
+    ...(lagging === undefined ? [] : [{ available_replicas: 2, unavailable_servers: [lagging] }]),
+  ]
   const available = streams.flatMap((one) => one.available_replicas ?? [])
   return {
     availableServers: available.length === 0 ? null : Math.min(...available),

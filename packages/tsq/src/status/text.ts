@@ -1,48 +1,95 @@
 // `tsq status` for a terminal.
 
+import { groupBy, listed } from '@tsq/admin'
 import { alignColumns } from '@tsq/daemon/command'
 import { formatDuration, formatSize } from '@tsq/protocol'
 
 import { counted } from '../common/output.ts'
 import { addressesOf } from '../up/addresses.ts'
 import type { CheckedDaemon } from './daemons.ts'
+import type { OkToStop } from './redundancy.ts'
 import type { NatsStatus, NodeStatus, PartitionStatus, Report } from './report.ts'
 
+// Without --all, these limits keep the report of a working cluster to about one screen.
+
 /** With more partitioned topics, only the totals are listed. */
-const MAX_TOPICS = 20
-/** More notices would push the errors and warnings off the screen. */
+const MAX_TOPICS = 3
+/** Further nodes are only counted, unless something is wrong with them. */
+const MAX_NODES = 5
+/** More notices would push the errors and warnings off the screen. More kinds are printed without their advice. */
 const MAX_NOTICES = 3
+/** Further kinds of notices are only counted. */
+const MAX_KINDS = 6
+/** How many reasons or unchecked parts the last two lines spell out. */
+const MAX_REASONS = 2
+
+type Findings = Report['findings']
 
 export function reportLines(report: Report, showsAll = false): string[] {
-  const { daemons, lookupds, nodes, nats, partitions } = report
+  const { daemons, lookupds, nodes, nats, partitions, findings } = report
+  const serious = findings.filter(isSerious)
+  const minor = findings.filter((one) => !isSerious(one))
+  const maxReasons = showsAll ? Infinity : MAX_REASONS
   const sections = [
     alignColumns(daemons.map(daemonRow)),
-    nodes.length === 0 ? [] : nodeTable(nodes, daemons.length === 0),
+    nodes.length === 0 ? [] : nodeLines(report, showsAll),
     [
-      ...lookupds.map(({ address, health }) => `nsqlookupd ${address}: ${health}`),
+      ...Array.from(
+        groupBy(lookupds, ({ health }) => health),
+        ([health, some]) =>
+          `nsqlookupd ${some.map(({ address }) => address).join(', ')}: ${health}`,
+      ),
       ...(nats === null ? [] : [natsLine(nats)]),
     ],
     nats === null || nats.servers.length === 0 ? [] : serverTable(nats),
-    partitions.length === 0 ? [] : leaderTable(partitions),
-    ...findingSections(report.findings, showsAll),
-    [summary(report)],
+    partitions.length === 0 ? [] : leaderTable(partitions, showsAll),
+    ...serious.map(findingLines),
+    ...(showsAll ? minor.map(findingLines) : [noticeLines(minor, serious.length > 0)]),
+    [
+      ...(nodes.length === 0 ? [] : [stopLine(report.okToStop, maxReasons)]),
+      verdictLine(report, maxReasons),
+    ],
   ]
   return sections.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines])).slice(1)
 }
 
-function findingSections(findings: Report['findings'], showsAll: boolean): string[][] {
-  const serious = findings.filter(({ level }) => level === 'error' || level === 'warning')
-  const minor = findings.filter((one) => !serious.includes(one))
-  const isFolded = !showsAll && serious.length > 0 && minor.length > MAX_NOTICES
-  const sections = (isFolded ? serious : findings).map(({ level, cause, next }) => [
-    `${level}: ${cause}`,
-    ...(next === '' ? [] : [`  ${next}`]),
-  ])
-  if (!isFolded) return sections
-  const kinds = [...new Set(minor.map(({ code }) => code))].map(
-    (code) => `${code} (${minor.filter((one) => one.code === code).length})`,
+function isSerious({ level }: Findings[number]): boolean {
+  return level === 'error' || level === 'warning'
+}
+
+function findingLines({ level, cause, next }: Findings[number]): string[] {
+  return [`${level}: ${cause}`, ...(next === '' ? [] : [`  ${next}`])]
+}
+
+/** The notices of one code share a line. */
+function noticeLines(notices: Findings, hasProblems: boolean): string[] {
+  const kinds = [...groupBy(notices, ({ code }) => code).values()]
+  const shown = kinds.slice(0, hasProblems && notices.length > MAX_NOTICES ? 0 : MAX_KINDS)
+  const hasRoom = kinds.length <= MAX_NOTICES
+  const lines = shown.flatMap(([first, ...others]) => {
+    const [cause, ...advice] = findingLines(first!)
+    if (others.length > 0) return [`${cause} (and ${others.length} more of this kind)`]
+    return [cause!, ...(hasRoom ? advice : [])]
+  })
+  const hidden = kinds.slice(shown.length).map((kind) => `${kind[0]!.code} (${kind.length})`)
+  if (hidden.length > 0) lines.push(`not shown: ${hidden.join(', ')}`)
+  if (!hasRoom || shown.length < notices.length)
+    lines.push('To see every notice with its advice, add --all.')
+  return lines
+}
+
+function nodeLines({ nodes, daemons }: Report, showsAll: boolean): string[] {
+  const working = nodes.filter(
+    ({ health, replication }) => health === 'OK' && (replication ?? 'open') === 'open',
   )
-  return [...sections, [`not shown: ${kinds.join(', ')}`, '  To see them, add --all.']]
+  const hidden = new Set(showsAll ? [] : working.slice(MAX_NODES))
+  const table = nodeTable(
+    nodes.filter((node) => !hidden.has(node)),
+    daemons.length === 0,
+  )
+  return hidden.size === 0
+    ? table
+    : [...table, `and ${counted(hidden.size, 'more working node')}; --all lists them`]
 }
 
 function daemonRow(daemon: CheckedDaemon): string[] {
@@ -99,10 +146,10 @@ function serverTable({ servers }: NatsStatus): string[] {
   return alignColumns([['SERVER', 'VERSION', 'SYNCS', 'STORAGE-FREE', 'CHECKED'], ...rows])
 }
 
-function leaderTable(partitions: readonly PartitionStatus[]): string[] {
+function leaderTable(partitions: readonly PartitionStatus[], showsAll: boolean): string[] {
   const topics = [...new Set(partitions.map(({ topic }) => topic))]
   const rows =
-    topics.length > MAX_TOPICS
+    !showsAll && topics.length > MAX_TOPICS
       ? [leaderRow(counted(topics.length, 'topic'), partitions)]
       : topics.map((name) =>
           leaderRow(
@@ -113,13 +160,32 @@ function leaderTable(partitions: readonly PartitionStatus[]): string[] {
   return alignColumns([['TOPIC', 'PARTITIONS', 'LEADERS'], ...rows])
 }
 
-function summary({ findings }: Report): string {
-  const ok = findings.every(({ level }) => level !== 'error' && level !== 'warning')
+export function stopLine({ ok, reasons, caveats }: OkToStop, maxReasons: number): string {
+  const details = ok ? caveats.join('; ') : shortened(reasons, maxReasons)
+  return `ok to stop one machine: ${ok ? 'yes' : 'no'}${details && ` (${details})`}`
+}
+
+/** Scripts may search for the word "healthy", so no other verdict contains it. */
+function verdictLine(report: Report, maxReasons: number): string {
+  const { healthy, findings, nodes, nats, missing, unchecked } = report
   const counts = ['error', 'warning', 'notice'].flatMap((level) => {
     const { length } = findings.filter((one) => one.level === level)
     return length === 0 ? [] : [counted(length, level)]
   })
-  return [...(ok ? ['healthy'] : []), ...counts].join(', ')
+  if (healthy) return ['healthy', ...counts].join(', ')
+  const answered = nodes.filter(({ upMs }) => upMs !== null)
+  const isWritable = nats !== null && nats.isWritable && (nats.availableServers ?? 0) >= 2
+  return [
+    [...(findings.some(isSerious) ? [] : ['no errors or warnings']), ...counts].join(', '),
+    `${counted(answered.length, 'node')} answered${isWritable ? ', NATS is writable' : ''}`,
+    ...(missing.length === 0 ? [] : [`missing: ${listed(missing)}`]),
+    ...(unchecked.length === 0 ? [] : [`not checked: ${shortened(unchecked, maxReasons)}`]),
+  ].join('; ')
+}
+
+function shortened(parts: readonly string[], max: number): string {
+  const rest = parts.length > max ? [`and ${parts.length - max} more`] : []
+  return [...parts.slice(0, max), ...rest].join('; ')
 }
 
 function leaderRow(name: string, some: readonly PartitionStatus[]): string[] {

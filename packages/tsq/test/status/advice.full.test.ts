@@ -8,6 +8,7 @@ import { createServer, type Socket } from 'node:net'
 import path from 'node:path'
 import { test, type TestContext } from 'node:test'
 
+import { clusterStatus } from '@tsq/admin'
 import { testAdvice } from '@tsq/admin/testing'
 import { Consumer } from '@tsq/broker/testing'
 import { hashPassword } from '@tsq/daemon'
@@ -17,8 +18,9 @@ import { Client, findFreePort, makeCertificates, TempFolder, until } from '@tsq/
 
 import { authorityCertificate } from '../../src/cluster/certificates.ts'
 import { checkDaemons, daemonFindings } from '../../src/status/daemons.ts'
+import { inspector } from '../../src/status/inspect.ts'
 import type { Report } from '../../src/status/report.ts'
-import { startNsqd, tsq, tsqWith, wordsOf } from '../support/tsq.ts'
+import { startNsqd, tsq, wordsOf } from '../support/tsq.ts'
 
 const at = (address: string) => `--nsqd-http-address=${address}`
 
@@ -98,14 +100,15 @@ testAdvice('CHANNEL_MISSING.create', async (follow, t) => {
   })
 })
 
-test('channels that each node has for itself, and ephemeral ones, leave a cluster healthy', async (t) => {
+test('channels that each node has for its own consumer, and ephemeral ones, leave a cluster healthy', async (t) => {
   const { nodes, flag } = await fleet(t, 2)
   for (const [i, node] of nodes.entries()) {
     await post(node, `/channel/create?topic=t&channel=host${i}`)
+    void new Consumer(node.broker.find('t')!.channels.get(`host${i}` as never)!)
     await post(node, '/pub?topic=t', 'm')
   }
   await post(nodes[0]!, '/channel/create?topic=t&channel=tail%23ephemeral')
-  const { code, out } = await tsq('status', flag)
+  const { code, out } = await tsq('status', '--all', flag)
   assert.deepEqual(
     [code, out.match(/\S+(?= of t is missing)/g)?.toSorted()],
     [0, ['host0', 'host1']],
@@ -298,11 +301,16 @@ testAdvice('NO_CLUSTER.absent', async (follow, t) => {
 })
 
 testAdvice('NO_CLUSTER.other', async (follow, t) => {
-  const env = { TSQ_CLI_NSQD_HTTP_ADDRESS: (await startNsqd(t)).httpAddress }
-  const flags = ['--json']
+  // A test cannot listen on the default ports, so this node stands in for what is found there.
+  const servers = { lookupds: [], nsqds: [(await startNsqd(t)).httpAddress] }
+  const options = { lookupds: [], nsqds: [], data: '', nsqdSecretFile: '', nsqdCaFile: '' }
+  const scope = { wholeCluster: false, strict: false, maxUnconsumedMs: 0 }
+  const inspect = inspector({ options, isGiven: () => false } as never, scope, (given) =>
+    clusterStatus({ ...given, servers }),
+  )
   await follow(
-    async () => (JSON.parse((await tsqWith({ env }, 'status', ...flags)).out) as Report).findings,
-    () => flags.push('--strict'),
+    async () => (await inspect()).findings,
+    () => (scope.strict = true),
   )
 })
 

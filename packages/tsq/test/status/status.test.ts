@@ -4,9 +4,11 @@ import path from 'node:path'
 import { test } from 'node:test'
 
 import { lockDataPath } from '@tsq/daemon'
+import { runCommand } from '@tsq/daemon/command'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
-import { Client, findFreePort, TempFolder, until } from '@tsq/testing'
+import { CapturedIo, Client, findFreePort, TempFolder, until } from '@tsq/testing'
 
+import { commands } from '../../src/commands.ts'
 import type { Report } from '../../src/status/report.ts'
 import { stateFile } from '../../src/up/cluster.ts'
 import { upOptions } from '../../src/up/options.ts'
@@ -69,16 +71,21 @@ test('a node that does not respond is listed, and fails the command', async (t) 
   )
 })
 
-test('many notices are counted, unless they are all there is or are asked for', async (t) => {
+test('similar notices share a line, and are only counted beside an error', async (t) => {
   const [nsqd, gone] = [await startNsqd(t), `127.0.0.1:${await findFreePort()}`]
   for (let i = 0; i < 5; i++) nsqd.broker.topic(`t${i}` as never).setPaused(true)
   const textOf = async (...flags: string[]) =>
     (await tsq('status', at(nsqd.httpAddress), ...flags)).out
   const folded = await textOf(at(gone))
-  assert.match(folded, /^error: .*\n.*\n\nnot shown: .*PAUSED \(5\)\n.*--all\.\n\n1 error, /m)
+  assert.match(
+    folded,
+    /^error: .*\n.*\n\nnot shown: .*PAUSED \(5\)\n.*--all\.\n\nok to stop.*\n1 error, /m,
+  )
   assert.doesNotMatch(folded, /^notice/m)
-  for (const text of [await textOf(), await textOf(at(gone), '--all')])
-    assert.equal(text.match(/^notice: topic/gm)!.length, 5)
+  assert.deepEqual((await textOf()).match(/^notice: topic.*/gm), [
+    'notice: topic t0 is paused (and 4 more of this kind)',
+  ])
+  assert.equal((await textOf(at(gone), '--all')).match(/^notice: topic/gm)!.length, 5)
 })
 
 test('a node whose clock differs is named', async (t) => {
@@ -119,12 +126,37 @@ test('the processes of tsq up decide its exit code, whatever address the environ
   }
 })
 
-test('an address in the environment does not stand in for tsq up', async (t) => {
-  const env = { TSQ_CLI_NSQD_HTTP_ADDRESS: (await startNsqd(t)).httpAddress }
+test('without tsq up, an address in the environment counts like a flag', async (t) => {
+  const nsqd = await startNsqd(t)
+  const env = { TSQ_CLI_NSQD_HTTP_ADDRESS: nsqd.httpAddress }
   const plain = await tsqWith({ env }, 'status')
-  assert.equal(plain.code, 1)
-  assert.match(plain.out, /^127\S+ +OK [^]*this report is of the one in TSQ_CLI_\*/m)
-  assert.equal((await tsqWith({ env }, 'status', '--strict')).code, 0)
+  assert.equal(plain.code, 0, plain.out)
+  await nsqd.close()
+  assert.equal((await tsqWith({ env }, 'status')).code, 1)
+})
+
+test('tsq ok-to-stop fails while a node is down, and can wait for it', async (t) => {
+  const [first, second, down] = [
+    await startNsqd(t),
+    await startNsqd(t),
+    `127.0.0.1:${await findFreePort()}`,
+  ]
+  const words = ['ok-to-stop', at(first.httpAddress), at(second.httpAddress), at(down)]
+  const late = await tsq(...words, '--wait=50ms', '--json')
+  assert.deepEqual(
+    [late.code, JSON.parse(late.out)],
+    [1, { ok: false, reasons: [`no answer from ${down}`], caveats: [] }],
+  )
+  const io = new CapturedIo({})
+  const waiting = runCommand(commands, [...words, '--wait=1m'], io)
+  await until('it waits', () => io.outcome.err.includes(`waiting: no answer from ${down}`))
+  await startNsqd(t, undefined, { httpAddress: down })
+  await waiting
+  assert.equal(io.outcome.code, 0)
+  assert.match(
+    io.outcome.out,
+    /^ok to stop one machine: yes \(its unreplicated messages wait .*share a host/,
+  )
 })
 
 test('nodes that nsqlookupd hides, and those that are named beside it, are asked too', async (t) => {

@@ -61,7 +61,7 @@ export function verdictOf(nodes: readonly Diagnosed[]): Verdict {
   const [untested, known] = split(running, ({ error = '' }) => /maximum.* connections/i.test(error))
   const [unresolved, resolved] = split(known, ({ result }) => result === 'unresolved')
   const [down, links] = split(resolved, (one) => isServerDown(one.to.address, resolved))
-  const network = networkFaults(links)
+  const network = networkFaults(links, new Set(nodes.map(({ address }) => hostOf(address))))
   const broken = network.filter(({ level }) => level !== 'notice').map(({ part }) => part)
   // A server that is hard to reach is also late with its writes.
   const isNatsReached = [...unresolved, ...links].every((one) => !involvesNats(one) || isSound(one))
@@ -164,18 +164,50 @@ function serverFindings(links: readonly Link[]): Finding[] {
 
 const machinesOf = ({ from, to }: Link): string[] => unique([from.machine, to.machine])
 
-function networkFaults(links: readonly Link[]): NetworkFault[] {
+/** @param reached the hosts of the nodes that have responded to the reader. */
+function networkFaults(all: readonly Link[], reached: ReadonlySet<string>): NetworkFault[] {
+  const lost = lostMachines(all, reached)
+  // One lost machine is what all faults have in common. With several, that would be a survivor.
+  const [toLost, links] = split(all, ({ to }) => lost.length > 1 && lost.includes(to.machine))
   const [minor, severe] = split(
     links.filter((one) => !isSound(one)),
     (one) => levelOf([one]) === 'notice',
   )
   // A link that is slow or closed by design must not hide a machine that has failed.
-  const found = machineFault([...severe, ...minor], links) ?? machineFault(severe, links)
+  const found =
+    machineFault([...severe, ...minor], links, reached) ?? machineFault(severe, links, reached)
   const rest = [...severe, ...minor].filter(
     (one) => !machinesOf(one).includes(found?.machine ?? ''),
   )
   const pairs = [...groupBy(rest, (one) => machinesOf(one).join()).values()]
-  return [...(found ? [found] : []), ...pairs.slice(0, MAX_NAMED).map(linkFault)]
+  return [
+    ...(toLost.length > 0 ? [lostFault(lost, toLost)] : []),
+    ...(found ? [found] : []),
+    ...pairs.slice(0, MAX_NAMED).map(linkFault),
+  ]
+}
+
+/** The machines from which neither the reader nor any node has had a response, not even a refusal. */
+function lostMachines(links: readonly Link[], reached: ReadonlySet<string>): string[] {
+  const alive = new Set(
+    links.flatMap((one) => (one.result === 'unreachable' ? one.from.machine : machinesOf(one))),
+  )
+  return unique(links.map(({ to }) => to.machine)).filter(
+    (machine) => !alive.has(machine) && !reached.has(machine),
+  )
+}
+
+function lostFault(lost: readonly string[], faults: readonly Link[]): NetworkFault {
+  const machines = listed(lost)
+  const testers = listed(unique(faults.map(({ from }) => from.machine)))
+  const found = finding('MACHINE_CUT_OFF', {
+    level: levelOf(faults),
+    cause: `Tests fail on the links of ${testers} to ${machines}: ${describe(faults)}. This report has no response from ${machines} either.`,
+    advice: 'several',
+    machines,
+    testers,
+  })
+  return { ...found, part: `${machines}, or the links to them,`, machines: lost }
 }
 
 function linkFault(faults: readonly Link[]): NetworkFault {
@@ -198,6 +230,7 @@ function linkFault(faults: readonly Link[]): NetworkFault {
 function machineFault(
   faults: readonly Link[],
   links: readonly Link[],
+  reached: ReadonlySet<string>,
 ): (NetworkFault & { readonly machine: string }) | undefined {
   const candidates = faults[0] === undefined ? [] : machinesOf(faults[0])
   for (const machine of candidates) {
@@ -225,7 +258,7 @@ function machineFault(
     const found = finding('MACHINE_CUT_OFF', {
       level: levelOf(faults),
       cause: `Tests fail on the links of ${machine} to ${listed(others)}: ${describe(faults)}. ${doubt}`,
-      advice: 'network',
+      advice: reached.has(machine) ? 'running' : 'network',
       machine,
       what: remedyOf(faults),
       clients,

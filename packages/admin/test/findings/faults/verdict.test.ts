@@ -240,8 +240,16 @@ test("one machine's slow links do not explain a server that is missing on anothe
 
 test('the view of one isolated node is given as that', () => {
   const row = ROWS.find(({ name }) => name === "a machine's network is cut")!
-  assert.match(findingsUnder(row, 'ant')[0]!.cause, /all of those may have failed instead\.$/)
+  assert.match(findingsUnder(row, 'ant')[0]!.next, /If they are, check .* between them and ant\./)
   assert.match(findingsUnder(row, 'desk')[0]!.cause, /The links between the others work\.$/)
+})
+
+test('with two machines off, the advice is about them and not about the survivor', () => {
+  const findings = findingsUnder({ connect: (_, to) => (to === 'ant' ? undefined : CUT) }, 'desk')
+  const advice = findings.map(({ next }) => next).join('\n')
+  assert.match(advice, /^Check that bee and cat are up\./)
+  assert.match(advice, /^Repair bee and cat, /m)
+  assert.doesNotMatch(advice, /that ant is up|network of ant/)
 })
 
 test('NATS that is down for all is one finding about the servers', () => {

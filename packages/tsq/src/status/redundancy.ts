@@ -1,0 +1,134 @@
+// Decides whether a cluster can do without any one of its machines. See docs/dev/adr/0068-status-verdict.md.
+
+import {
+  catchUpOf,
+  type Finding,
+  listed,
+  natsServersOf,
+  type NodeReport,
+  STANDBY_LAG_MS,
+} from '@tsq/admin'
+
+export interface OkToStop {
+  readonly ok: boolean
+  /** Why not. Empty if `ok`. */
+  readonly reasons: readonly string[]
+  /** The limits of a yes, which waiting does not change. Empty unless `ok`. */
+  readonly caveats: readonly string[]
+}
+
+type Reasons = Partial<Record<Finding['code'], string>>
+
+/** Findings about consumers and settings are absent, since they do not reduce redundancy, and a restart may be their remedy. */
+const AT_ANY_LEVEL: Reasons = {
+  NOT_ASKED: 'some nodes were not asked',
+  UNAUTHORIZED: 'a server wants other credentials',
+  ADDRESS_SHARED: 'several nodes share an address',
+  DRAINING: 'a node is draining',
+  HANDOVER: 'a partition is being handed over',
+  INITIAL_SYNC: 'some messages are not replicated yet',
+  NODE_SLOW: 'a node is slow',
+}
+
+const UNLESS_NOTICE: Reasons = {
+  PROCESS_UNHEALTHY: 'a process has failed',
+  NODE_ABSENT: 'the nodes miss one of them',
+  GOSSIP_SPLIT: 'the nodes miss one of them',
+  DISK_FAILING: 'a disk is failing',
+  DISK_STALLED: 'a disk is failing',
+  STATE_UNSAVED: 'a disk is failing',
+  SEGMENT_UNREADABLE: 'a disk is failing',
+  MACHINE_CUT_OFF: 'a link is failing',
+  LINK_FAULT: 'a link is failing',
+  NAME_UNRESOLVED: 'a link is failing',
+  NO_QUORUM: 'NATS has no quorum',
+  NATS_SERVER_DOWN: 'a NATS server is unavailable',
+  NATS_SERVER_MISSING: 'a NATS server is unavailable',
+  NATS_SERVER_SLOW: 'a NATS server is unavailable',
+  STREAM_DAMAGED: 'NATS has lost messages',
+  STRANDED_COPY: 'NATS has lost messages',
+  ADOPTION: 'a backlog is not adopted yet',
+  NOT_ADOPTED: 'a backlog is not adopted yet',
+  NO_LEADER: 'a partition is not served',
+  PARTITION_STALLED: 'a partition is not served',
+  SHARD_UNREADABLE: 'a partition is not served',
+  RESIZING: 'a partition count is changing',
+  RESTORING: 'a restore is unfinished',
+}
+
+/**
+ * @param nodes those that have responded.
+ * @param missing the known servers that have not.
+ */
+export function okToStopOf(
+  nodes: readonly NodeReport[],
+  missing: readonly string[],
+  findings: readonly Finding[],
+): OkToStop {
+  const reasons = new Set([
+    ...(missing.length > 0 ? [`no answer from ${listed(missing)}`] : []),
+    ...(nodes.length === 0 ? ['no nsqd has answered'] : []),
+    ...(nodes.length === 1 ? ['only one nsqd has answered'] : []),
+    ...natsReasons(nodes),
+    ...findings.flatMap(({ code, level }) => {
+      const isSerious = level === 'error' || level === 'warning'
+      return AT_ANY_LEVEL[code] ?? (isSerious ? UNLESS_NOTICE[code] : undefined) ?? []
+    }),
+    ...(nodes.length > 1 && nodes.some(awaitsStandby) ? ['a standby has not caught up'] : []),
+  ])
+  const ok = reasons.size === 0
+  return { ok, reasons: [...reasons], caveats: ok ? caveatsOf(nodes) : [] }
+}
+
+/** The absence of a finding is not enough here, because findings allow for a start or an election. */
+function natsReasons(all: readonly NodeReport[]): string[] {
+  const nodes = all.filter(({ replication }) => replication !== undefined)
+  if (nodes.length === 0) return []
+  const closed = nodes.filter(({ replication }) => replication!.state !== 'open')
+  if (closed.length > 0) return [`replication is not open on ${addressesOf(closed)}`]
+  // Each node tests all streams, so one is enough while releases are mixed.
+  const catchUp = catchUpOf(nodes)
+  if (catchUp === undefined)
+    return ['no node has tested whether NATS has caught up, which needs a release after 0.5.0']
+  return [
+    ...(catchUp.behind.length > 0 ? [`NATS has not caught up on ${listed(catchUp.behind)}`] : []),
+    ...(catchUp.error === undefined ? [] : [catchUp.error]),
+  ]
+}
+
+/** A shard that has had no standby for long will not get one by waiting, and is safe without. */
+function awaitsStandby({ topics }: NodeReport): boolean {
+  return [...topics.values()]
+    .flatMap(({ partitions = [] }) => partitions.flatMap(({ standby }) => standby ?? []))
+    .some(({ state, lag_ms: lagMs }) =>
+      state === 'none' ? lagMs <= STANDBY_LAG_MS : state === 'reading' || lagMs > STANDBY_LAG_MS,
+    )
+}
+
+function caveatsOf(nodes: readonly NodeReport[]): string[] {
+  const caveats: string[] = []
+  if (nodes.some(hasUnreplicatedTopics))
+    caveats.push('its unreplicated messages wait until it returns')
+  const groups = [nodes, ...nodes.map(({ replication }) => replication?.diagnosis?.servers ?? [])]
+  if (groups.some(sharesHost)) caveats.push('some servers share a host, so stop only one of them')
+  const unmonitored = natsServersOf(nodes).filter(({ synced }) => synced === undefined)
+  if (unmonitored.length > 0)
+    caveats.push(`no nsqd reads /healthz of ${listed(unmonitored.map(({ name }) => name))}`)
+  return caveats
+}
+
+function hasUnreplicatedTopics({ replication, topics }: NodeReport): boolean {
+  if (replication === undefined) return true
+  return [...topics].some(
+    ([name, { replicated, partitions }]) =>
+      replicated !== true && partitions === undefined && !name.endsWith('#ephemeral'),
+  )
+}
+
+function sharesHost(servers: readonly { readonly address: string }[]): boolean {
+  return new Set(servers.map(({ address }) => address.replace(/:\d+$/, ''))).size < servers.length
+}
+
+function addressesOf(nodes: readonly NodeReport[]): string {
+  return listed(nodes.map(({ address }) => address))
+}
