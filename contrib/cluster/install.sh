@@ -7,6 +7,8 @@ umask 022
 # As in systemd's units, which do not see a Node that only root's shell has.
 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 monitor=http://127.0.0.1:8222
+connection=--connection-file=/etc/tsq/connection.toml
+recovering=/etc/nsqd/applied/recovering
 
 fail() {
   echo "install.sh: $*" >&2
@@ -45,6 +47,21 @@ await() {
 
 expect() {
   await "$2" "$3" >/dev/null || fail "$1 is not ready after $2 s. See journalctl -u $1, and repeat this before going on."
+}
+
+# A cluster that works before a restart must recover before the next machine's turn. One that does not may need all machines
+# installed to be repaired. The file makes a repeated run wait again.
+restart() {
+  if [ ! -e $recovering ]; then
+    # Nodes up to 0.5.0 cannot answer the first question.
+    if tsq ok-to-stop --wait=10s $connection || tsq status $connection >/dev/null; then
+      touch $recovering
+    else
+      echo "install.sh: warning: the cluster has a problem, so this restart may interrupt it. See tsq status." >&2
+    fi
+  fi
+  echo "restarting $1"
+  systemctl restart "$1"
 }
 
 # A step is recorded only when it has succeeded, so an interrupted run is completed by the next.
@@ -113,8 +130,7 @@ if [ -e nats.conf ]; then
       restarts_nats=yes
   fi
   if [ "${restarts_nats-}" ]; then
-    echo "restarting tsq-nats"
-    systemctl restart tsq-nats
+    restart tsq-nats
     expect tsq-nats 600 $monitor/healthz
   fi
   record nats-unit tsq-nats.service
@@ -122,11 +138,18 @@ if [ -e nats.conf ]; then
 fi
 
 if systemctl is-active --quiet nsqd && ! is_applied nsqd; then
-  echo "restarting nsqd"
-  systemctl restart nsqd
+  restart nsqd
   [ ! -e /etc/nsqd/applied/nsqd ] || expect nsqd 600 http://127.0.0.1:4151/ready
 fi
 systemctl enable --quiet --now nsqd tsq-backup.timer
 expect nsqd 60 http://127.0.0.1:4151/live
 record nsqd nsqd.cfg nsqd.service tsq.tgz
+if [ -e $recovering ]; then
+  # After a downgrade, tsq may lack the command.
+  if tsq --help | grep -q ok-to-stop; then
+    tsq ok-to-stop --wait=10m $connection ||
+      fail "the cluster has not recovered. See tsq status, and repeat this before going on. To go on anyway, delete $recovering."
+  fi
+  rm $recovering
+fi
 echo "$host is installed. When all machines are, check with: tsq status"

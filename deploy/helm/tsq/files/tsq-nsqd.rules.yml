@@ -185,7 +185,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: NATS does not sync on {{ $value }} of its servers, so a power cut can lose acknowledged messages
-          next: 'Set "sync_interval: always" in the jetstream block, and restart one server at a time.'
+          next: 'Set "sync_interval: always" in the jetstream block, and restart one server at a time, each once `tsq ok-to-stop` succeeds.'
           finding: NATS_NOT_SYNCING
           runbook_url: docs/guides/run/troubleshooting.md#messages-are-at-risk
 
@@ -195,7 +195,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: NATS is too old on {{ $value }} of its servers, and can lose acknowledged messages
-          next: Upgrade the servers that `tsq status` names, one at a time.
+          next: Upgrade the servers that `tsq status` names, one at a time, each once `tsq ok-to-stop` succeeds.
           finding: NATS_TOO_OLD
           runbook_url: docs/guides/run/troubleshooting.md#messages-are-at-risk
 
