@@ -181,7 +181,9 @@ async function drainAll(nsqd: DaemonProcess): Promise<Map<string, Map<number, nu
 
 /** The files of nsqd 1.x and what is in them. */
 function oldFiles(dataPath: string): Record<string, string> {
-  const names = readdirSync(dataPath).filter((name) => statSync(join(dataPath, name)).isFile())
+  const names = readdirSync(dataPath).filter(
+    (name) => !name.startsWith('.tsq-warnings') && statSync(join(dataPath, name)).isFile(),
+  )
   return Object.fromEntries(
     names.map((name) => {
       const content = readFileSync(join(dataPath, name))

@@ -15,6 +15,7 @@ export { bySeverity, finding, groupBy, listed, withCommonAdvice } from './findin
 export type { Finding } from './findings/finding.ts'
 export { COMMON_ADVICE, FINDINGS } from './findings/table.ts'
 export type { Declaration } from './findings/table.ts'
+export { loggedBy, loggedFindings } from './findings/flow/logged.ts'
 export { gossipFindings, suspicionsOf } from './findings/gossip.ts'
 export { clusterFindings } from './findings/index.ts'
 export { catchUpOf, laggingServerOf, natsServersOf } from './findings/nats.ts'

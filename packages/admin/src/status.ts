@@ -7,6 +7,7 @@ import type { NodeFailure, TopicSummary } from './api/types.ts'
 import { duplicateSchedules } from './duplicate-schedules.ts'
 import { withServerNames } from './findings/faults/server-names.ts'
 import { finding, type Finding, groupBy, listed, notChecked } from './findings/finding.ts'
+import { loggedBy, loggedFindings, unreportedLogFindings } from './findings/flow/logged.ts'
 import { clusterFindings } from './findings/index.ts'
 import { registrationFindings } from './findings/registrations.ts'
 import { type NodeReport, reportOf } from './findings/report.ts'
@@ -92,7 +93,9 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
         ? unaskedMemberFindings(status.nodes, others.length)
         : []),
       ...(await duplicateSchedules(api, status.nodes)),
+      ...unreportedLogFindings(status.nodes),
     ]
+    findings.push(...loggedFindings([...loggedBy(status.nodes), ...traces.logged], findings))
     return { ...status, departed: [...departed.keys()], findings }
   } finally {
     api.close()

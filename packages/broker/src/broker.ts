@@ -333,7 +333,9 @@ export class Broker implements TopicHost {
       if (topic.router === undefined) for (const one of this.#newTopicChannels) topic.channel(one)
       return topic
     } catch (error) {
-      this.logger.error(`TOPIC(${name}): failed to create topic - ${(error as Error).message}`)
+      this.logger.error(`TOPIC(${name}): failed to create topic - ${(error as Error).message}`, {
+        about: 'disk',
+      })
       const reason = error instanceof PublishFailure ? error.reason : 'disk'
       throw new PublishFailure(reason, (error as Error).message, { cause: error })
     }
@@ -378,7 +380,10 @@ export class Broker implements TopicHost {
       folder &&
       this.logContext.retryQueue.attempt(removalOf(name), () => this.#folders.remove(folder))
     if (error !== undefined) {
-      this.logger.error(`TOPIC(${name}): failed to remove its files, will retry - ${error.message}`)
+      this.logger.error(
+        `TOPIC(${name}): failed to remove its files, will retry - ${error.message}`,
+        { about: 'disk' },
+      )
     }
     this.logger.info(`TOPIC(${name}): deleted`)
     this.formerSettings.topicDeleted(topic)
@@ -470,7 +475,9 @@ export class Broker implements TopicHost {
       this.#folders.mark()
     } catch (error) {
       disk.markUnusable(error as Error)
-      this.logger.error(`DISK: not writable, refusing publishes - ${(error as Error).message}`)
+      this.logger.error(`DISK: not writable, refusing publishes - ${(error as Error).message}`, {
+        about: 'disk',
+      })
     }
   }
 
@@ -499,7 +506,9 @@ export class Broker implements TopicHost {
     try {
       this.#folders.end()
     } catch (error) {
-      this.logger.error(`failed to record the clean shutdown - ${(error as Error).message}`)
+      this.logger.error(`failed to record the clean shutdown - ${(error as Error).message}`, {
+        about: 'disk',
+      })
     }
   }
 

@@ -96,6 +96,7 @@ export class Replication implements ReplicationView {
     if (!stopping?.aborted)
       this.#logger.error(
         'no quorum of NATS servers: replicated topics stay closed until there is one',
+        { about: 'cluster' },
       )
     opened.catch((error: unknown) => {
       if (!this.#stopping.signal.aborted) this.#logger.error((error as Error).message)

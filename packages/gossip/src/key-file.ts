@@ -23,7 +23,9 @@ export function followKeyFile(file: string, keyring: Keyring, logger: Logger): (
     } catch (error) {
       const { message } = error as Error
       if (message !== problem)
-        logger.error(`GOSSIP: cannot reload the key file, keeping the current keys - ${message}`)
+        logger.error(`GOSSIP: cannot reload the key file, keeping the current keys - ${message}`, {
+          lasts: () => problem === message,
+        })
       problem = message
     }
   }

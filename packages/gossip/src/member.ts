@@ -167,7 +167,9 @@ export class GossipMember {
     } catch (error) {
       if (this.#isClosing) return
       // Normal for the first node of a cluster.
-      this.#logger.warn(`GOSSIP: ${(error as Error).message}; retrying until one responds`)
+      this.#logger.warn(`GOSSIP: ${(error as Error).message}; retrying until one responds`, {
+        about: 'discovery',
+      })
       await this.#joinLater(seeds, 0)
     }
   }
@@ -220,7 +222,7 @@ export class GossipMember {
     })
     list.on('warn', (text, code) => {
       const hint = code === 'NO_ENCRYPTION' ? '; see --gossip-key-file' : ''
-      logger.warn(`GOSSIP: ${text}${hint}`)
+      logger.warn(`GOSSIP: ${text}${hint}`, { about: 'input' })
     })
     list.on('message', (bytes, from) => {
       this.#ifReadable(from?.name ?? 'somebody', () => this.#gossip.receive(bytes))
@@ -241,7 +243,9 @@ export class GossipMember {
       const nowMs = performance.now()
       if (nowMs - this.#warnedAtMs < WARNING_INTERVAL_MS) return
       this.#warnedAtMs = nowMs
-      this.#logger.warn(`GOSSIP: ${who} sent an invalid message - ${error.message}`)
+      this.#logger.warn(`GOSSIP: ${who} sent an invalid message - ${error.message}`, {
+        about: 'input',
+      })
     }
   }
 

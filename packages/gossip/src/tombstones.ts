@@ -79,7 +79,7 @@ export class Tombstones {
       if (status !== 200) throw new Error(`status ${status}`)
     } catch (error) {
       const detail = `cannot relay a tombstone to ${node} - ${(error as Error).message}`
-      this.#logger.warn(`GOSSIP: ${detail}`)
+      this.#logger.warn(`GOSSIP: ${detail}`, { about: 'request' })
       throw new HttpError(503, 'NOT_RELAYED', {}, detail)
     }
   }

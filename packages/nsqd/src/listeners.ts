@@ -18,6 +18,7 @@ import {
 import type { Access } from './auth/access.ts'
 import { HttpAuth } from './auth/http-auth.ts'
 import { type DescriptorShares, lendableToHttp, segmentLimit } from './system/descriptors.ts'
+import type { Refusals } from './flow/refusals.ts'
 import { withLookupDeletes, lookupRoutes } from './gossip/routes.ts'
 import { awaitReplication } from './http/middleware/await-replication.ts'
 import { isForPublishers } from './http/jobs/message-ids.ts'
@@ -38,6 +39,7 @@ export interface ListenersContext {
   readonly openFiles: { setLimit(limit: number): void }
   readonly memory: ConnectionMemory
   readonly sessions: Sessions
+  readonly refusals: Pick<Refusals, 'turnedAway'>
   readonly httpConsumers: { readonly size: number }
 }
 
@@ -60,13 +62,19 @@ export class Listeners {
   }
 
   async #openTcp(): Promise<void> {
-    const { options, logger, clock, tls, descriptors, openFiles, sessions } = this.#context
+    const { options, logger, clock, tls, descriptors, openFiles, sessions, refusals } =
+      this.#context
     const onSecret = openKeyLog(options.tlsKeyLog, tls !== undefined, logger)
     this.tcp = await TcpServer.start(sessions, {
       address: options.tcpAddress,
       maxConnections: () => descriptors.tcp - this.#lentToHttp,
       onAccepted: (count) =>
         openFiles.setLimit(segmentLimit(descriptors, count + this.#lentToHttp)),
+      onRefused: (limit) =>
+        refusals.turnedAway(
+          'descriptors',
+          `its limit on file descriptors allows only ${limit} TCP connections`,
+        ),
       tls: tls && new TlsAcceptor(tls, clock, onSecret),
       sharesReadBuffer: options.sharedReadBuffer,
       logger,

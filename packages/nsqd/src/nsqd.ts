@@ -10,6 +10,7 @@ import {
   ListenError,
   type Logger,
   openFilesLimit,
+  RecordingLogger,
   silentLogger,
   StartupError,
   type TlsReloader,
@@ -26,6 +27,7 @@ import { maxWaitingRequests, segmentLimit, shareDescriptors } from './system/des
 import { Drain } from './drain.ts'
 import { warnOfLostOptions } from './embedded/saved-options.ts'
 import { FlowMonitor } from './flow/monitor.ts'
+import { WarningsFile } from './flow/warnings-file.ts'
 import { reportUnfinishedRestore, unfinishedRestoreIn } from './offline/backup/staging.ts'
 import { importAtStart } from './offline/import/at-start.ts'
 import { hasNsqFiles } from './offline/import/nsq/queue-files.ts'
@@ -66,7 +68,7 @@ const MIN_BUFFERED_BODIES = 4
  */
 export class Nsqd implements HttpHost, AsyncDisposable {
   readonly options: NsqdOptions
-  readonly logger: Logger
+  readonly logger: RecordingLogger
   readonly broker: Broker
   /** Runs long work, such as statistics, in time slices so that it does not delay messages. */
   readonly slicer = new TimeSlicer(new SystemClock())
@@ -87,6 +89,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   readonly #lock: DataPathLock
   readonly #authClient: HttpClient
   readonly #drain: Drain
+  readonly #warningsFile: WarningsFile
   readonly #sessions: Sessions
   readonly #listeners: Listeners
   readonly #discovery: Discovery
@@ -106,10 +109,11 @@ export class Nsqd implements HttpHost, AsyncDisposable {
    */
   static async start(
     given: Partial<NsqdOptions> = {},
-    logger = silentLogger(),
+    output: Logger = silentLogger(),
     stopping?: AbortSignal,
     configFile = '',
   ): Promise<Nsqd> {
+    const logger = RecordingLogger.of(output)
     // 1. Read and check the configuration, before anything is changed.
     const options = withDefaults(nsqdOptions, given, nsqdRules)
     const tls = loadCertificates(options)
@@ -153,9 +157,11 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     await replication?.start(broker, stopping)
     warnOfMissingPartitions(broker)
     warnOfLostOptions(options, logger)
+    await this.#warningsFile.load()
     // 4. Accept clients.
     await this.#listeners.open(routesOf(this, this.access))
     broker.setReachable(true)
+    this.#warningsFile.open()
     this.#statsd = pushStatistics(this, this.statsdPrefix, logger)
     // 5. Announce this node to consumers and to the other nodes.
     await this.#discovery.join()
@@ -211,6 +217,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     await this.broker.close()
     // 5. Flush the replica stream, and record the graceful shutdown for other nodes.
     await this.replication?.stop(isDrained)
+    await this.#warningsFile.close()
     // 6. Another nsqd may use the data path.
     await this.#lock.release()
     this.logger.info('bye')
@@ -219,7 +226,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   /** Opens the broker and connects the components. Nothing listens yet. */
   private constructor(
     options: NsqdOptions,
-    logger: Logger,
+    logger: RecordingLogger,
     lock: DataPathLock,
     tls: Certificates,
     users: LoadedUsers,
@@ -277,6 +284,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       Math.max(options.connectionBytes, MIN_BUFFERED_BODIES * options.maxBodySize),
     )
     this.flow = new FlowMonitor(this.broker)
+    this.#warningsFile = new WarningsFile(options.dataPath, logger, this.broker)
     this.lags = new Lags(this.broker.clock)
     this.disk = new DiskSpace(options.dataPath)
     const timeouts = {
@@ -319,6 +327,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       openFiles: this.broker.logContext.openFiles,
       memory,
       sessions: this.#sessions,
+      refusals: this.flow.refusals,
       httpConsumers: this.httpConsumers,
     })
     this.#certificates = watchCertificates(options, tls, logger)
@@ -429,6 +438,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       sessions: this.#sessions,
       httpConsumers: this.httpConsumers,
       flow: this.flow,
+      warnings: this.logger.recent,
       lags: this.lags,
       disk: this.disk,
       unfinishedRestore: () =>

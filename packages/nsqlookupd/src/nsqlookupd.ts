@@ -9,6 +9,7 @@ import {
   loadTls,
   type Logger,
   plainHttpGate,
+  RecordingLogger,
   silentLogger,
   type Timers,
   TlsAcceptor,
@@ -45,7 +46,7 @@ export interface NsqlookupdParts {
  */
 export class Nsqlookupd implements AsyncDisposable, Self {
   readonly options: NsqlookupdOptions
-  readonly logger: Logger
+  readonly logger: RecordingLogger
   readonly registry: Registry
   /** Undefined without `--gossip-address`. */
   readonly gossip: GossipMember | undefined
@@ -68,9 +69,10 @@ export class Nsqlookupd implements AsyncDisposable, Self {
    */
   static async start(
     given: Partial<NsqlookupdOptions> = {},
-    logger = silentLogger(),
+    output: Logger = silentLogger(),
     parts: NsqlookupdParts = {},
   ): Promise<Nsqlookupd> {
+    const logger = RecordingLogger.of(output)
     const options = withDefaults(nsqlookupdOptions, given, gossipRules)
     const gossip = await gossipFor(options, logger)
     const lookupd = new Nsqlookupd(options, logger, parts, gossip)
@@ -85,7 +87,7 @@ export class Nsqlookupd implements AsyncDisposable, Self {
 
   private constructor(
     options: NsqlookupdOptions,
-    logger: Logger,
+    logger: RecordingLogger,
     parts: NsqlookupdParts,
     gossip: GossipMember | undefined,
   ) {

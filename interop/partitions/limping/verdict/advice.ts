@@ -39,6 +39,8 @@ export function codesNaming(
     (culprits.length === 0 || firstMention(text, culprits) < firstMention(text, healthy))
   const naming = findingsIn(output)
     .filter(({ level }) => level !== 'done' && (level !== 'notice' || acceptsNotices))
+    // A quoted log line is no diagnosis.
+    .filter(({ code }) => code !== 'PROBLEM_LOGGED')
     .filter(({ code, cause, next }) => code !== 'NOT_CHECKED' && (points(cause) || points(next)))
   return [...new Set(naming.map(({ code }) => code))]
 }

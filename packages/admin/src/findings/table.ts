@@ -296,6 +296,15 @@ export const FINDINGS = {
         "Free the log's disk, or check the program that reads nsqd's standard error. Messages are not affected.",
     },
   },
+  PROBLEM_LOGGED: {
+    levels: ['notice', 'warning'],
+    entry: OTHER,
+    advice: {
+      read: 'The log has the details. Correct the cause, unless it has passed.',
+      withheld:
+        'To see the text, read that log, or run "tsq status" with a secret that may operate the node.',
+    },
+  },
   LOG_LINES_LOST: { levels: ['notice'], entry: OTHER, advice: NONE },
   DRAINING: {
     levels: ['notice'],
@@ -352,7 +361,7 @@ export const FINDINGS = {
     },
   },
   CLIENTS_DENIED: {
-    levels: ['notice'],
+    levels: ['notice', 'error'],
     entry: CONNECTING,
     advice: {
       tls: USE_TLS,
@@ -365,6 +374,9 @@ export const FINDINGS = {
         "Check that client's secret and permissions. Until then it cannot publish or consume.",
       settings:
         "Correct that client's settings, or raise nsqd's limit. nsqd's log has the details.",
+      descriptors:
+        "Raise nsqd's limit on file descriptors (ulimit -n, or LimitNOFILE in its unit), or connect fewer clients.",
+      ...NONE,
     },
   },
   DELIVERY_STALLED: {
@@ -427,12 +439,14 @@ export const FINDINGS = {
     },
   },
   PAUSED: {
-    levels: ['notice'],
+    levels: ['notice', 'warning'],
     entry: DELIVERING,
     advice: {
       everywhere: 'To resume: tsq {kind} unpause {target}',
       partly:
         'To resume everywhere: tsq {kind} unpause {target}. To pause everywhere: tsq {kind} pause {target}',
+      hold: 'To lift the hold: tsq {kind} unset {target} hold_until',
+      configured_hold: 'To override the file: tsq {kind} set {target} hold_until=off',
     },
   },
   DEAD_LETTERS: {

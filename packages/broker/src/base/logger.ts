@@ -1,8 +1,29 @@
+/**
+ * What `tsq status` should know of a warning or error, which it shows by default. This is the part
+ * of `StatusNote` in daemon/log/subjects.ts that the broker and the cluster use.
+ */
+type StatusNote = {
+  readonly about?:
+    | 'choice'
+    | 'clock'
+    | 'cluster'
+    | 'discovery'
+    | 'disk'
+    | 'input'
+    | 'loss'
+    | 'nats_config'
+    | 'nats_space'
+    | 'refusal'
+    | 'request'
+    | 'schedule'
+  readonly lasts?: () => boolean
+}
+
 /** The log for operators. A daemon's logger satisfies it. */
 export interface Logger {
   info(text: string): void
-  warn(text: string): void
-  error(text: string): void
+  readonly warn: (text: string, note?: StatusNote) => void
+  readonly error: (text: string, note?: StatusNote) => void
 }
 
 export const SILENT_LOGGER: Logger = { info() {}, warn() {}, error() {} }
@@ -21,11 +42,11 @@ export class PrefixedLogger implements Logger {
     this.#parent.info(this.#prefix + text)
   }
 
-  warn(text: string): void {
-    this.#parent.warn(this.#prefix + text)
+  warn(text: string, note?: StatusNote): void {
+    this.#parent.warn(this.#prefix + text, note)
   }
 
-  error(text: string): void {
-    this.#parent.error(this.#prefix + text)
+  error(text: string, note?: StatusNote): void {
+    this.#parent.error(this.#prefix + text, note)
   }
 }

@@ -153,6 +153,6 @@ export class DiskPressure {
     const now = this.#context.clock.now()
     if (now < (this.#nextWarningMs.get(topic) ?? 0)) return
     this.#nextWarningMs.set(topic, now + WARN_INTERVAL_MS)
-    this.#logger.warn(text)
+    this.#logger.warn(text, { about: 'disk' })
   }
 }

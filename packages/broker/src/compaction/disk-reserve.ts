@@ -113,7 +113,9 @@ export class DiskReserve {
     try {
       this.check()
     } catch (error) {
-      this.#logger.error(`DISK: failed to free space - ${(error as Error).message}`)
+      this.#logger.error(`DISK: failed to free space - ${(error as Error).message}`, {
+        about: 'disk',
+      })
     }
   }
 
@@ -197,6 +199,7 @@ export class DiskReserve {
         : ''
     this.#logger.error(
       `DISK: full, refusing publishes until consumers free space (${free} free, --disk-reserve is ${reserve})${advice}`,
+      { about: 'disk' },
     )
     this.#pollLater()
     return this.failure

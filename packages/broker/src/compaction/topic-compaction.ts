@@ -316,6 +316,7 @@ export class TopicCompaction {
     if (this.#stateOf(sources[0]!).retryAtMs === 0) {
       this.#topic.logger.warn(
         `failed to compact ${sources[0]!.file}, will retry - ${error.message}`,
+        { about: 'disk' },
       )
     }
     for (const source of sources)

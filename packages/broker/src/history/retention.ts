@@ -169,7 +169,9 @@ export class Retention implements AlarmTarget {
     if (deletion === undefined) return
     const until = new Date(deletion.untilMs).toISOString()
     const effect = deletion.losesIds ? ', so their duplicates are stored again' : ''
-    logger.warn(`a full disk has deleted the finished messages up to ${until} early${effect}`)
+    logger.warn(`a full disk has deleted the finished messages up to ${until} early${effect}`, {
+      about: 'disk',
+    })
   }
 
   /** Stops retaining the oldest segment. On a full disk, accepting publishes matters more than history. */

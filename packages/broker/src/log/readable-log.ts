@@ -97,7 +97,10 @@ export abstract class ReadableLog {
           this.lostCount += lost
           context.metrics.lostMessages += lost
           if (lost === 0) events.logger.warn(describeRefused(segment, from, to))
-          else events.logger.error(describeDamage(segment, fromByte, toByte, from, to))
+          else
+            events.logger.error(describeDamage(segment, fromByte, toByte, from, to), {
+              about: 'loss',
+            })
         },
       })
       this.#random = new RandomReads(this.segments, this.blocks, context, () => {
@@ -156,7 +159,9 @@ export abstract class ReadableLog {
     } else {
       this.lostCount += lost
       metrics.lostMessages += lost
-      logger.error(`${file} is gone or empty: ${lost} unfinished messages are lost`)
+      logger.error(`${file} is gone or empty: ${lost} unfinished messages are lost`, {
+        about: 'loss',
+      })
     }
     retryQueue.attempt(indexFile, () => openFiles.files.remove(indexFile))
   }

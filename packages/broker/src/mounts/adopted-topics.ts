@@ -85,7 +85,10 @@ export class AdoptedTopics extends MountedDataPath {
     for (const [name, folder] of this.folders) {
       const serve = (): void => this.#serve(folder)
       const error = this.logContext.retryQueue.attempt(`serve topic ${name}`, serve)
-      if (error) this.logger.error(`TOPIC(${name}): not served yet, will retry - ${error.message}`)
+      if (error)
+        this.logger.error(`TOPIC(${name}): not served yet, will retry - ${error.message}`, {
+          about: 'disk',
+        })
       yield
     }
   }
@@ -155,7 +158,9 @@ export class AdoptedTopics extends MountedDataPath {
     const remove = (): void => this.#store.remove(folder)
     const error = this.logContext.retryQueue.attempt(`remove topic ${name}`, remove)
     if (error === undefined) return
-    this.logger.error(`TOPIC(${name}): failed to remove its files, will retry - ${error.message}`)
+    this.logger.error(`TOPIC(${name}): failed to remove its files, will retry - ${error.message}`, {
+      about: 'disk',
+    })
   }
 
   /** Detaches the topics from their subscribers, then persists their state. */

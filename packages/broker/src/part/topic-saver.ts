@@ -306,7 +306,7 @@ export class TopicSaver {
     const error = this.#context.retryQueue.attempt(this.#removalOf(name), remove)
     if (error === undefined) return
     const text = `failed to remove the checkpoint of channel(${name}), will retry - ${error.message}`
-    this.#topic.logger.error(text)
+    this.#topic.logger.error(text, { about: 'disk' })
   }
 
   /** Releases the waiters of a deleted channel once its checkpoint is gone. */
@@ -446,13 +446,13 @@ export class TopicSaver {
     if (!isDefect(error)) this.unsaved.set(file, error)
     if (!this.#context.disk.fileFailed(error) || !isNew) return
     const what = file === STATE || file === SETTINGS ? `writing ${file}` : file
-    this.#topic.logger.error(`${what} failed - ${error.message}`)
+    this.#topic.logger.error(`${what} failed - ${error.message}`, { about: 'disk' })
   }
 
   #failed(what: string, error: Error): void {
     this.isPersisted = false
     const shouldLog = this.#context.disk.failed(error, this.#context.probeFolder)
-    if (shouldLog) this.#topic.logger.error(`${what} failed - ${error.message}`)
+    if (shouldLog) this.#topic.logger.error(`${what} failed - ${error.message}`, { about: 'disk' })
   }
 }
 

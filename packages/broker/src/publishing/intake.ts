@@ -124,7 +124,7 @@ export class Intake extends Appender {
     } catch (error) {
       if (error !== tracked.pending.error) throw error
       const text = `track_ids: refusing publishes with an id, will retry - ${(error as Error).message}`
-      if (!isRetry) this.#topic.logger.error(text)
+      if (!isRetry) this.#topic.logger.error(text, { about: 'disk' })
       this.#host.clock.after(REREAD_MS, () => {
         if (this.tracked !== tracked || this.#topic.isExiting) return
         if (this.isDirty) this.#topic.commit()

@@ -42,6 +42,14 @@ export interface SettingsView {
 interface Layer {
   readonly from: string
   readonly overrides: SettingOverrides
+  /** Whether an application has declared these values. */
+  readonly isDeclared?: boolean
+}
+
+/** Who has set a value, and on what. */
+interface Origin {
+  readonly setBy: 'application' | 'operator' | 'configuration'
+  readonly scope: 'topic' | 'channel'
 }
 
 /** Entries of the file that this version does not know or allow. They are preserved. */
@@ -152,7 +160,7 @@ export class TopicSettings {
       if (!Object.hasOwn(layer.overrides, DECLARED)) return []
       const [overrides, others] = splitDeclared(layer.overrides)
       layers[i] = { ...layer, overrides: others }
-      return { ...layer, overrides }
+      return { ...layer, overrides, isDeclared: true }
     })
     layers.unshift(...declared)
     if (this.isDamaged) layers.push(KEEP_EVERYTHING)
@@ -161,6 +169,15 @@ export class TopicSettings {
 
   #ownOf(channel: string | undefined): SettingOverrides {
     return channel === undefined ? this.#topic : (this.#channels.get(channel) ?? NOTHING)
+  }
+
+  /** The origin of the value that a channel has for a setting. */
+  originOf(name: string, channel: ChannelName): Origin {
+    const layer = this.#layersOf(channel).findLast((one) => Object.hasOwn(one.overrides, name))
+    const scope = layer?.from === 'the channel' ? 'channel' : 'topic'
+    if (layer === undefined || this.#layers.includes(layer))
+      return { setBy: 'configuration', scope }
+    return { setBy: layer.isDeclared === true ? 'application' : 'operator', scope }
   }
 
   /** The channel's declared values, as they are stored. */
@@ -335,8 +352,10 @@ export class TopicSettings {
 
   // ---- Persistence ----------------------------------------------------------------------------------------------
 
-  logFileProblems(logger: Logger): void {
-    if (this.isDamaged) logger.error(this.damageReport!)
+  logFileProblems(part: { readonly logger: Logger; readonly isExiting: boolean }): void {
+    const { logger } = part
+    if (this.isDamaged)
+      logger.error(this.damageReport!, { lasts: () => this.isDamaged && !part.isExiting })
     for (const text of this.ignored) logger.warn(`${SETTINGS_FILE}: ignoring ${text}`)
     for (const text of this.#warnings) logger.warn(`${SETTINGS_FILE}: ${text}`)
   }

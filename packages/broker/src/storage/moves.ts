@@ -196,7 +196,9 @@ export class Moves {
 
   #failed(error: Error): void {
     if (this.#context.disk.failed(error))
-      this.#logger.error(`sync of moved messages failed, will retry - ${error.message}`)
+      this.#logger.error(`sync of moved messages failed, will retry - ${error.message}`, {
+        about: 'disk',
+      })
     this.#setTimer(RETRY_MS, () => this.#continue())
   }
 }

@@ -138,7 +138,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
       folder.replica = this.replica
     }
     this.settings = new TopicSettings(name, host.topicRules, folder?.readSettings())
-    this.settings.logFileProblems(this.logger)
+    this.settings.logFileProblems(this)
     const opened = folder?.open(host.logContext)
     this.#files = opened?.files
     const context = this.#files?.context ?? host.logContext

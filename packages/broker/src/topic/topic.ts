@@ -303,7 +303,7 @@ export class Topic implements PartSet, PartOwner, Publisher {
   /** Replaces all setting overrides with a copy from another node. */
   takeSettings(copy: SettingsCopy): void {
     this.settings.takeCopy(copy)
-    this.settings.logFileProblems(this.logger)
+    this.settings.logFileProblems(this.own)
     this.settingsChanged()
   }
 

@@ -184,7 +184,8 @@ export class Coordinator implements RouterHost {
       broker.clock,
       signal,
       () => this.catalog.refresh(),
-      (error) => streams.logger.warn(`cannot read the catalog yet - ${error.message}`),
+      (error) =>
+        streams.logger.warn(`cannot read the catalog yet - ${error.message}`, { about: 'cluster' }),
     )
     this.#restored.load(this.catalog)
     broker.catalog = this.#topics

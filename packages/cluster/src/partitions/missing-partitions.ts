@@ -20,6 +20,6 @@ export function missingPartitions(broker: Broker, topic: Topic): string | undefi
 export function warnOfMissingPartitions(broker: Broker): void {
   for (const topic of broker.list()) {
     const warning = missingPartitions(broker, topic)
-    if (warning !== undefined) topic.logger.warn(warning)
+    if (warning !== undefined) topic.logger.warn(warning, { about: 'loss' })
   }
 }

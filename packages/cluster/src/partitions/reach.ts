@@ -167,7 +167,10 @@ export class ReachWatch {
     const isCutOff = clock.now() - this.#worseSinceMs >= CUT_OFF_AFTER_MS
     if (isCutOff === this.isCutOff) return
     this.isCutOff = isCutOff
-    if (isCutOff) logger.error(`${CUT_OFF}: turning away the clients of partitioned topics`)
+    if (isCutOff)
+      logger.error(`${CUT_OFF}: turning away the clients of partitioned topics`, {
+        about: 'cluster',
+      })
     else logger.info(`no longer ${CUT_OFF}`)
   }
 }

@@ -2,6 +2,7 @@ import { pino } from 'pino'
 import type { DestinationStream, Logger as PinoLogger } from 'pino'
 import type { LineFormat } from './log-output.ts'
 import { standardLog } from './standard-streams.ts'
+import type { StatusNote } from './subjects.ts'
 import { textDestination } from './text-line.ts'
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'fatal'] as const
@@ -11,7 +12,14 @@ export const LOG_FORMATS = ['text', 'json'] as const
 type LogFormat = (typeof LOG_FORMATS)[number]
 
 /** Further fields of a line. An `err` is written with its message; in JSON with its stack too. */
-type LogFields = Readonly<Record<string, unknown>>
+export type LogFields = Readonly<Record<string, unknown>> & StatusNote
+
+/** The fields without the note for status; undefined if there are no others. */
+export function writtenFields(fields: LogFields | undefined): LogFields | undefined {
+  if (fields === undefined) return undefined
+  const { about: _, lasts: __, ...others } = fields
+  return Object.keys(others).length === 0 ? undefined : others
+}
 
 /** The log of a daemon. Nothing is logged per message. */
 export interface Logger {
@@ -129,9 +137,10 @@ class LevelledLogger implements Logger {
 
   #write(level: LogLevel, text: string, fields: LogFields | undefined): void {
     if (!this.isEnabled(level)) return
+    const written = writtenFields(fields)
     // Without further arguments pino leaves a % in the text alone.
-    if (fields === undefined) this.#sink[level](text)
-    else this.#sink[level](fields, text)
+    if (written === undefined) this.#sink[level](text)
+    else this.#sink[level](written, text)
   }
 }
 

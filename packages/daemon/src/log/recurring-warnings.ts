@@ -3,7 +3,7 @@ import type { Logger } from './logger.ts'
 const INTERVAL_MS = 60_000
 const MAX_PER_INTERVAL = 100
 
-/** Logs each warning once a minute for as long as its cause recurs, so that the log tells a current problem from a past one. */
+/** Logs each warning about a client's input once a minute for as long as its cause recurs, so that the log tells a current problem from a past one. */
 export class RecurringWarnings {
   readonly #logger: Logger
   readonly #now: () => number
@@ -30,6 +30,6 @@ export class RecurringWarnings {
     if (this.#logged.has(key) || this.isFull()) return
     this.#logged.add(key)
     const note = this.isFull() ? 'no more of these are logged this minute' : 'logged once a minute'
-    this.#logger.warn(`${text} (${note})`)
+    this.#logger.warn(`${text} (${note})`, { about: 'input' })
   }
 }

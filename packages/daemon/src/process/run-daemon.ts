@@ -4,6 +4,7 @@ import { createLogger } from '../log/logger.ts'
 import type { Logger } from '../log/logger.ts'
 import { maskSecretsIn } from '../log/mask-secrets.ts'
 import { loggerOf } from '../log/options.ts'
+import { RecordingLogger } from '../log/recording-logger.ts'
 import type { LogOptionTable } from '../log/options.ts'
 import { resolveOptions } from '../options/resolve.ts'
 import type { OptionRules, OptionsOf, OptionTable } from '../options/table.ts'
@@ -54,7 +55,7 @@ export async function runDaemon<T extends OptionTable & LogOptionTable, D extend
     })
   }
   const { values, warnings, configFile } = resolution
-  const logger = loggerOf(values)
+  const logger = new RecordingLogger(loggerOf(values))
   for (const warning of warnings) logger.warn(warning)
   const exitReporter = exitReporterFor(logger, program)
   // nsqd dies of SIGHUP without writing anything.
@@ -63,7 +64,7 @@ export async function runDaemon<T extends OptionTable & LogOptionTable, D extend
   )
 }
 
-function exitReporterFor(logger: Logger, program: string): ExitReporter {
+function exitReporterFor(logger: RecordingLogger, program: string): ExitReporter {
   return {
     notStarted: (error) => {
       if (error instanceof StartupError)
@@ -75,6 +76,7 @@ function exitReporterFor(logger: Logger, program: string): ExitReporter {
     crashed: (error) => {
       const stack = error instanceof Error ? error.stack : String(error)
       logger.fatal(`${program} crashed`, { err: error, stack })
+      logger.recent.onCrash?.()
     },
     gaveUp: (text) => logger.fatal(text),
   }

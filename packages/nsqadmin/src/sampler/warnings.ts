@@ -6,6 +6,8 @@ import {
   clusterFindings,
   finding,
   type Finding,
+  loggedBy,
+  loggedFindings,
   withCommonAdvice,
   type NodeReport,
   queueFindings,
@@ -24,11 +26,16 @@ export function warnings(sampler: Pick<Sampler, 'nodes' | 'problems' | 'state'>)
     sampler,
     reports.length > 0 && reports.every(({ flow }) => flow !== undefined),
   )
-  return warningsOf([
+  const findings = [
     ...clusterFindings(reports, sampler.problems, queues),
     ...versionFindings(sampler),
     ...queueFindings(queues, { topicOf: deadTopicName, channel: KEPT }, reports),
-  ])
+  ]
+  // nsqadmin asks with its own secret, which may allow more than its users may read. Without its
+  // text, a notice would tell nothing.
+  const lines = loggedBy(reports).map((line) => ({ ...line, text: undefined }))
+  const logged = loggedFindings(lines, findings).filter(({ level }) => level !== 'notice')
+  return warningsOf([...findings, ...logged])
 }
 
 export function warningsOf(findings: readonly Finding[]): Warning[] {

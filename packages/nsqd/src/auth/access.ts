@@ -66,7 +66,9 @@ export class Access {
     const accounts = new Users(users, { clock, logger, fallback: servers })
     this.authenticator = this.#users = accounts
     if (!options.httpAuth)
-      logger.warn('AUTH: users apply to TCP only; the HTTP API is open without --http-auth')
+      logger.warn('AUTH: users apply to TCP only; the HTTP API is open without --http-auth', {
+        about: 'choice',
+      })
     if (file === undefined) return
     this.#stopWatching = watchUsersFile(file, context, (reloaded) => {
       accounts.replace(reloaded)

@@ -47,7 +47,7 @@ export class AuthServers implements Authenticator {
   ): Promise<Grant | undefined> {
     const { addresses, random = Math.random, logger } = this.#options
     if (secret.length > MAX_SECRET_BYTES) {
-      logger.warn(`secret too long (${secret.length} bytes)`)
+      logger.warn(`secret too long (${secret.length} bytes)`, { about: 'client' })
       return undefined
     }
     const first = Math.floor(random() * addresses.length)
@@ -61,7 +61,7 @@ export class AuthServers implements Authenticator {
       } catch (error) {
         isDenied ||= error instanceof Denied
         if (!signal.aborted) {
-          logger.error(`auth server ${maskSecrets(address)} failed`, { err: error })
+          logger.error(`auth server ${maskSecrets(address)} failed`, { err: error, about: 'auth' })
         }
       }
     }

@@ -57,7 +57,9 @@ export function watchUsersFile(
     } catch (error) {
       const { message } = error as Error
       if (message !== problem)
-        logger.error(`AUTH: cannot reload ${file.path}, keeping the current users - ${message}`)
+        logger.error(`AUTH: cannot reload ${file.path}, keeping the current users - ${message}`, {
+          lasts: () => problem === message,
+        })
       problem = message
     }
   }

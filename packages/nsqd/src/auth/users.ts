@@ -83,7 +83,10 @@ export class Users implements Authenticator {
       if (await this.#isRight(user, password, client.remoteIp)) return this.current(user.grant)
     }
     if (logins.length === 0 && fallback === undefined && this.#rateLimiter.begin(client.remoteIp))
-      logger.warn(`AUTH: the secret from ${client.remoteIp} names no user; expected name:password`)
+      logger.warn(
+        `AUTH: the secret from ${client.remoteIp} names no user; expected name:password`,
+        { about: 'client' },
+      )
     return fallback?.authenticate(secret, client, signal)
   }
 
@@ -109,7 +112,10 @@ export class Users implements Authenticator {
     const check = async (): Promise<boolean> => {
       const problem = await this.#compare(user, password, digest)
       if (problem === undefined) this.#known.set(login, true)
-      else this.#context.logger.warn(`AUTH: user ${user.name} from ${address}: ${problem}`)
+      else
+        this.#context.logger.warn(`AUTH: user ${user.name} from ${address}: ${problem}`, {
+          about: 'client',
+        })
       return problem === undefined
     }
     const attempt = this.#rateLimiter.attempt(address, check).then((isRight) => {

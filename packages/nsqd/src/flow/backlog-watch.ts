@@ -8,7 +8,7 @@ import {
   summarize,
   type TopicPart,
 } from '@tsq/broker'
-import type { StallReason } from '@tsq/admin/stats'
+import type { HandoverCause, StallReason } from '@tsq/admin/stats'
 
 /** Shorter waits are not reported. */
 export const MIN_STALL_MS = 10_000
@@ -25,15 +25,15 @@ const KEY_BOUND_MS = 60_000
 
 /**
  * The name in `/stats` of each reason that stops a channel. What stops only the topic is no stall of
- * the channel, which goes on with the messages that it has.
+ * the channel, which goes on with the messages that it has; `Stalls` reports it for the topic.
  */
-const STALL_OF: Readonly<Record<StopReason, StallReason | undefined>> = {
-  'channel paused': 'paused',
-  'timed pause': 'paused',
-  'no mandate': 'handover',
-  'replacement pending': 'handover',
-  'leases frozen': 'handover',
-  handover: 'handover',
+const STALL_OF: Readonly<Record<StopReason, Suspension | undefined>> = {
+  'channel paused': { reason: 'paused' },
+  'timed pause': { reason: 'paused' },
+  'no mandate': { reason: 'handover', cause: 'no_mandate' },
+  'replacement pending': { reason: 'handover', cause: 'replacement' },
+  'leases frozen': { reason: 'handover', cause: 'last_checkpoint' },
+  handover: { reason: 'handover', cause: 'in_flight' },
   'topic paused': undefined,
   'fanout suspended': undefined,
 }
@@ -42,9 +42,12 @@ const NOT_ABANDONED = { firstMs: Infinity, lastMs: -Infinity }
 
 export interface Stall {
   readonly reason: StallReason
+  readonly cause?: HandoverCause
   readonly count: number
   readonly sinceMs: number
 }
+
+type Suspension = Pick<Stall, 'reason' | 'cause'>
 
 /** Follows one channel of one log for as long as it has messages, and tells why they wait. */
 export class BacklogWatch {
@@ -64,7 +67,7 @@ export class BacklogWatch {
   #backedOffMs = -Infinity
   /** The latest run of disconnections with messages in flight, since a message was last finished. */
   #abandoned = NOT_ABANDONED
-  #suspension: StallReason | undefined
+  #suspension: Suspension | undefined
   /** The oldest message that waits for its key. */
   #held = { sequence: Infinity, sinceMs: 0 }
   /** Since when messages have waited for their keys at every sample, although consumers had room. */
@@ -98,9 +101,10 @@ export class BacklogWatch {
     const bottleneck = isServed ? this.#orderBottleneck(channel, nowMs) : undefined
     if (bottleneck !== undefined) return bottleneck
     if (hasLasted(this.#progressMs)) {
-      const reason =
-        this.#suspension ?? this.#whyNoProgress(channel, consumers, isRateLimited, nowMs)
-      return { reason, count: depth || inFlightCount || deferredCount, sinceMs: this.#progressMs }
+      const why = this.#suspension ?? {
+        reason: this.#whyNoProgress(channel, consumers, isRateLimited, nowMs),
+      }
+      return { ...why, count: depth || inFlightCount || deferredCount, sinceMs: this.#progressMs }
     }
     if (!isServed) return undefined
     if (isRateLimited && hasLasted(this.#emptyMs))
@@ -137,7 +141,7 @@ export class BacklogWatch {
     const stop = this.#part.gate.whyNotDelivering(log)
     const suspension = stop && STALL_OF[stop]
     // The time of a pause does not count against the consumers.
-    const isRestarted = suspension !== this.#suspension
+    const isRestarted = suspension?.reason !== this.#suspension?.reason
     this.#suspension = suspension
     const hasFinished = stats.finishCount > last.finishCount
     if (hasFinished || isRestarted) {

@@ -9,6 +9,7 @@ import { Discards } from './discards.ts'
 import { Pointers } from './pointers.ts'
 import { Refusals } from './refusals.ts'
 import { Stalls } from './stalls.ts'
+import { timedPausesOf } from './timed-pauses.ts'
 
 const SAMPLE_MS = 5_000
 
@@ -52,11 +53,13 @@ export class FlowMonitor {
   #sample(topic: Topic): Partial<FlowSnapshot> {
     const nowMs = this.#broker.clock.now()
     const stalls = this.#stalls.sample(topic, nowMs)
+    const pauses = timedPausesOf(topic, this.#broker.clock.wallMs())
     const discards = this.#discards.sample(topic, nowMs)
     const pointers = this.#pointers.sample(topic, nowMs)
     const risks = this.#risks.sample(topic, nowMs)
     return {
       ...(stalls.length > 0 && { stalls }),
+      ...(pauses.length > 0 && { timed_pauses: pauses }),
       ...(discards.length > 0 && { discards }),
       ...(pointers.length > 0 && { unmatched_pointers: pointers }),
       ...(risks.length > 0 && { client_risks: risks }),

@@ -2,8 +2,15 @@
 // covered.
 
 import { type Broker, PublishFailure } from '@tsq/broker'
-import type { DenialsSnapshot, RefusalReason, RefusalSnapshot } from '@tsq/admin/stats'
-import type { ErrorCode, TopicName } from '@tsq/protocol'
+import type {
+  ConnectionRefusalReason,
+  DenialCode,
+  DenialsSnapshot,
+  RefusalReason,
+  RefusalSnapshot,
+  RefusedConnections,
+} from '@tsq/admin/stats'
+import type { TopicName } from '@tsq/protocol'
 
 import { Run } from './run.ts'
 
@@ -27,8 +34,6 @@ const EXPECTED: ReadonlySet<RefusalReason> = new Set([
   'unauthorized',
 ])
 
-type DenialCode = ErrorCode | 'TLS_REQUIRED' | 'TLS_HANDSHAKE_FAILED'
-
 interface Cause {
   readonly reason: RefusalReason
   /**
@@ -48,6 +53,7 @@ interface Entry {
 export class Refusals {
   readonly #broker: Broker
   readonly #topics = new Map<string, Map<RefusalReason, Entry>>()
+  readonly #connections = new Map<ConnectionRefusalReason, Omit<Entry, 'code'>>()
   readonly #denials = { run: new Run(), error: '', code: '', host: '' }
 
   constructor(broker: Broker) {
@@ -85,6 +91,20 @@ export class Refusals {
     this.#denials.host = host
   }
 
+  /** A connection was refused or closed, regardless of what it asked for. */
+  turnedAway(reason: ConnectionRefusalReason, error: string): void {
+    const run = this.#connections.get(reason)?.run ?? new Run()
+    run.add(1, this.#broker.clock.now())
+    this.#connections.set(reason, { run, error })
+  }
+
+  get connections(): RefusedConnections {
+    const nowMs = this.#broker.clock.now()
+    return [...this.#connections]
+      .filter(([, { run }]) => run.isRecent(nowMs))
+      .map(([reason, { run, error }]) => ({ reason, ...run.snapshot(nowMs), error }))
+  }
+
   /** Undefined if there was none within the last hour. */
   get denials(): DenialsSnapshot | undefined {
     const { run, error, code, host } = this.#denials
@@ -115,9 +135,9 @@ export class Refusals {
     entry.error = shortened(error)
     entry.code = code
     if (!entry.run.add(1, clock.now())) return
-    logger[EXPECTED.has(reason) ? 'info' : 'warn'](
-      `TOPIC(${topic}): refusing publishes (${reason}): ${entry.error}`,
-    )
+    const text = `TOPIC(${topic}): refusing publishes (${reason}): ${entry.error}`
+    if (EXPECTED.has(reason)) logger.info(text)
+    else logger.warn(text, { about: 'refusal' })
   }
 
   get topics(): string[] {

@@ -1,5 +1,6 @@
 import type { ChannelLog, Topic } from '@tsq/broker'
 import type { StallReason, StallSnapshot } from '@tsq/admin/stats'
+import type { ChannelName } from '@tsq/protocol'
 
 import { BacklogWatch, MIN_STALL_MS, type Stall } from './backlog-watch.ts'
 import { FailureStreaks } from './failure-streak.ts'
@@ -26,11 +27,17 @@ export class Stalls {
     const found = new Map<string, StallSnapshot>()
     const add = (channel: string, stall: Stall | undefined): void => {
       if (stall === undefined) return
-      const { reason, count, sinceMs } = stall
-      const key = `${channel} ${reason}`
+      const { reason, cause, count, sinceMs } = stall
+      const key = `${channel} ${cause ?? reason}`
       const other = found.get(key)
       const ms = Math.max(Math.round(nowMs - sinceMs), other?.stalled_ms ?? 0)
-      found.set(key, { channel, reason, count: count + (other?.count ?? 0), stalled_ms: ms })
+      found.set(key, {
+        channel,
+        reason,
+        ...(cause && { cause }),
+        count: count + (other?.count ?? 0),
+        stalled_ms: ms,
+      })
     }
     const backingOff = new Set<string>()
     const unstored = new Map<string, number>()
@@ -59,6 +66,9 @@ export class Stalls {
     }
     return Array.from(found.values(), (stall) => ({
       ...stall,
+      ...(stall.reason === 'rate' && {
+        set_by: topic.settings.originOf('rate', stall.channel as ChannelName).setBy,
+      }),
       ...(backingOff.has(stall.channel) && { backs_off: true }),
       ...(unstored.has(stall.channel) && { unstored: unstored.get(stall.channel)! }),
     }))
@@ -66,15 +76,21 @@ export class Stalls {
 
   /** Messages that no channel has been given. */
   #ofTopic(topic: Topic, nowMs: number): Stall | undefined {
-    const count = topic.isPaused || topic.channels.size === 0 ? topic.stats().depth : 0
-    if (count === 0) {
+    const reason = whyWithheld(topic)
+    const count = reason === undefined ? 0 : topic.stats().depth
+    if (reason === undefined || count === 0) {
       this.#withheld.delete(topic)
       return undefined
     }
-    const reason = topic.isPaused ? 'paused' : 'no_channel'
     const last = this.#withheld.get(topic)
     const stall: Stall = { reason, count, sinceMs: last?.reason === reason ? last.sinceMs : nowMs }
     this.#withheld.set(topic, stall)
     return nowMs - stall.sinceMs >= MIN_STALL_MS ? stall : undefined
   }
+}
+
+function whyWithheld(topic: Topic): StallReason | undefined {
+  if (topic.isPaused) return 'paused'
+  if (topic.channels.size === 0) return 'no_channel'
+  return topic.parts.some(({ fanout }) => fanout.isSuspended) ? 'new_channels' : undefined
 }

@@ -47,7 +47,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     .map((route) => warnOfLocalTimes(route, nsqd.logger))
     .map((route) => strict(ignored.watch(warnOfUnused(route, nsqd.logger), inputOf(route))))
   // These refuse all input that they do not read.
-  return [...routes, ...consumerRoutes(nsqd.httpConsumers)]
+  return [...routes, ...consumerRoutes(nsqd.httpConsumers, nsqd)]
 }
 
 function drainRoute(nsqd: HttpHost): Route {

@@ -1,13 +1,22 @@
 import os from 'node:os'
 
 import type { ResponseBody } from '@tsq/admin/responses'
-import { HttpError, HttpReply, JSON_TYPE, probeRoutes, type Route, TEXT_TYPE } from '@tsq/daemon'
+import {
+  HttpError,
+  HttpReply,
+  type HttpRequest,
+  JSON_TYPE,
+  probeRoutes,
+  type Route,
+  TEXT_TYPE,
+} from '@tsq/daemon'
 
 import { jsonInSteps } from '../stats/long-text.ts'
 import { statsSnapshot } from '../stats/snapshot.ts'
 import { statsText } from '../stats/text.ts'
 import { NSQ_VERSION } from '../version.ts'
 import type { HttpHost } from './host.ts'
+import { grantOf } from './middleware/require-auth.ts'
 import { paramsOf } from './params.ts'
 
 const NS_PER_MS = 1_000_000
@@ -82,7 +91,7 @@ export function statusRoutes(nsqd: HttpHost): Route[] {
         ...(nsqd.gossip === undefined ? {} : { gossip_address: nsqd.gossip.address }),
       }),
     },
-    statsRoute(nsqd),
+    statsRoute(nsqd, (request) => !options.httpAuth || grantOf(request)?.mayOperate === true),
     {
       method: 'GET',
       path: '/diagnosis',
@@ -115,6 +124,7 @@ function whyNotReady({ broker, replication, isStopping }: HttpHost): string | un
 
 export function statsRoute(
   nsqd: Pick<HttpHost, 'slicer' | 'startedAt' | 'statsSource' | 'versionText'>,
+  mayReadLog?: (request: HttpRequest) => boolean,
 ): Route {
   const params = paramsOf('GET /stats')
   return {
@@ -126,6 +136,7 @@ export function statsRoute(
         channel: params.channel(request),
         includeClients: params.include_clients(request),
         includeMemory: params.include_mem(request),
+        includeLogTexts: mayReadLog?.(request) === true,
       })
       const isJson = params.format(request)
       const text = isJson

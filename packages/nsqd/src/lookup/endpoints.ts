@@ -134,7 +134,10 @@ export class Endpoints {
       const level = this.#failing.has(name) ? 'debug' : 'error'
       this.#failing.add(name)
       const known = this.#records.has(name) ? '; keeping the known addresses' : ''
-      logger[level](`LOOKUPD(${name}): DNS lookup failed - ${(error as Error).message}${known}`)
+      logger[level](`LOOKUPD(${name}): DNS lookup failed - ${(error as Error).message}${known}`, {
+        about: 'discovery',
+        lasts: () => this.#failing.has(name),
+      })
     }
   }
 }

@@ -245,7 +245,10 @@ export class LookupdPeer {
     const delayMs = retryDelayMs(this.#failures, this.#random)
     // Log an unreachable peer once, not every few seconds.
     const level = this.#failures === 0 ? 'error' : 'debug'
-    this.#logger[level](`${reason}; retrying in ${Math.round(delayMs)} ms`)
+    this.#logger[level](`${reason}; retrying in ${Math.round(delayMs)} ms`, {
+      about: 'discovery',
+      lasts: () => !this.#isClosed && !this.#isLive,
+    })
     this.#failures += 1
     this.#cancelRetry = this.#host.clock.after(delayMs, () => this.start())
     this.#endFirstAttempt()

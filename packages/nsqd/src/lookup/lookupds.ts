@@ -345,7 +345,9 @@ export class Lookupds implements TopicWatcher {
         onNames(await queryChannels(this.#apiOf(peer, signal), topic.name))
       } catch (error) {
         const reason = (error as Error).message
-        topic.logger.warn(`failed to query channels from nsqlookupd ${peer.address} - ${reason}`)
+        topic.logger.warn(`failed to query channels from nsqlookupd ${peer.address} - ${reason}`, {
+          about: 'discovery',
+        })
         throw error
       }
     })

@@ -125,7 +125,7 @@ function startAfter(
 ): Promise<void> {
   return new Promise((resolve) => {
     const onFailure = ({ message }: Error): void => {
-      broker.logger.warn(`cannot start the schedules yet - ${message}`)
+      broker.logger.warn(`cannot start the schedules yet - ${message}`, { about: 'cluster' })
       resolve()
     }
     void retryForever(broker.clock, signal, prepare, onFailure)

@@ -123,7 +123,9 @@ export class Runner {
     const last = this.#failures.get(name)
     const retries = last === undefined ? 0 : last.retries + 1
     if (message !== last?.message && !this.#isStopped) {
-      this.#context.logger.warn(`SCHEDULE(${name}): cannot publish yet - ${message}`)
+      this.#context.logger.warn(`SCHEDULE(${name}): cannot publish yet - ${message}`, {
+        about: 'schedule',
+      })
     }
     this.#failures.set(name, { message, retries })
     return backoffMs(BACKOFF, retries)

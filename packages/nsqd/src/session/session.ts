@@ -220,7 +220,10 @@ export class Session
         this.#cancelTimer()
         this.#heartbeat.start(this.heartbeatIntervalMs)
       },
-      refuseProtocol: () => this.#fail(BAD_PROTOCOL),
+      refuseProtocol: () => {
+        refusals?.turnedAway('bad_protocol', 'E_BAD_PROTOCOL')
+        this.#fail(BAD_PROTOCOL)
+      },
       execute: (input: Input) =>
         lacksTls() ? executeWithoutTls(this, input) : execute(this, input),
       refuse: (error: unknown, input: Input) => {
@@ -229,6 +232,7 @@ export class Session
         this.#refuse(error)
       },
       refuseLine: () => {
+        refusals?.turnedAway('bad_protocol', 'an overlong or truncated command line')
         this.#log('info', 'closing, the client sent an overlong or truncated command line')
         this.#fail(undefined)
       },
@@ -545,6 +549,10 @@ export class Session
   }
 
   closeForMemory(): void {
+    this.#host.refusals?.turnedAway(
+      'memory',
+      'the buffers of its clients exceed --connection-bytes',
+    )
     this.drop('has the largest buffers and --connection-bytes is exceeded')
   }
 

@@ -41,7 +41,9 @@ export class DiskSpace {
     this.#afterRead = (): void => {
       const error = volume.findMove()
       if (error !== undefined && logContext.disk.markUnusable(error))
-        logger.error(`DISK: refusing publishes - ${error.message}. ${MOVED_ADVICE}`)
+        logger.error(`DISK: refusing publishes - ${error.message}. ${MOVED_ADVICE}`, {
+          about: 'disk',
+        })
     }
     this.#timer ??= setInterval(() => this.#read(), WATCH_MS).unref()
   }

@@ -15,7 +15,7 @@ import type {
   StatsSnapshot,
   TopicSnapshot,
 } from '@tsq/admin/stats'
-import { logLosses, processStats } from '@tsq/daemon'
+import { logLosses, processStats, type RecentWarnings } from '@tsq/daemon'
 import { isFull } from '@tsq/protocol/system-errors'
 
 import { isRestoring, partitionSnapshots, resizeSnapshot, staleDepths } from './cluster-view.ts'
@@ -42,6 +42,8 @@ interface StatsFilter {
   readonly channel: string | undefined
   readonly includeClients: boolean
   readonly includeMemory: boolean
+  /** The texts may name any topic, user, file or server. */
+  readonly includeLogTexts?: boolean
 }
 
 /** What the statistics are made from. */
@@ -62,6 +64,7 @@ export interface StatsSource {
   /** Both are absent in an embedded broker. */
   readonly httpConsumers?: Iterable<HttpConsumer>
   readonly flow?: FlowMonitor
+  readonly warnings?: RecentWarnings
   readonly lags: Lags
   readonly disk: DiskSpace
   /** Undefined without auth servers. */
@@ -99,7 +102,7 @@ export function statsSnapshot(source: StatsSource, filter: StatsFilter): StatsIn
     topics: isUnknown ? null : topicSnapshots(chosen, source, filter),
     ...(filter.includeMemory ? { memory: memoryStats() } : {}),
     producers: filter.includeClients && !isUnknown ? producers(source.sessions, filter) : null,
-    ...(filter.includeMemory ? { node: nodeSnapshot(source) } : {}),
+    ...(filter.includeMemory ? { node: nodeSnapshot(source, filter) } : {}),
     ...(source.flow && { flow: source.flow.snapshots(filter.topic) }),
     ...(replication === undefined ? {} : { replication: replicationSnapshot(replication) }),
     ...(gossip === undefined ? {} : { gossip: gossip.view }),
@@ -244,19 +247,24 @@ function lagSnapshot({ oldestMs, perSecond, drainMs }: Lag): LagSnapshot {
   }
 }
 
-function nodeSnapshot({
-  broker,
-  topics,
-  disk,
-  upMs,
-  certificates = [],
-  isAuthUnavailable,
-  unfinishedRestore,
-  flow,
-}: StatsSource): NodeSnapshot {
+function nodeSnapshot(source: StatsSource, { includeLogTexts }: StatsFilter): NodeSnapshot {
+  const {
+    broker,
+    topics,
+    disk,
+    upMs,
+    certificates = [],
+    isAuthUnavailable,
+    unfinishedRestore,
+    flow,
+  } = source
   const { ageMs } = disk
   const fullInMs = disk.fullInMs(broker.reserve.bytes)
   const denials = flow?.refusals.denials
+  const refused = flow?.refusals.connections ?? []
+  const logged = source.warnings?.lines.map(({ text, ...line }) =>
+    includeLogTexts === true ? { ...line, text } : line,
+  )
   const { lostMessages } = broker.logContext.metrics
   const { lostLines, problem } = logLosses()
   const stalledMs = Math.round(broker.logContext.openFiles.stalledMs)
@@ -283,6 +291,8 @@ function nodeSnapshot({
     ...(lostLines > 0 && { log_lost_line_count: lostLines }),
     ...(problem !== undefined && { log_error: problem }),
     ...(denials && { denied_clients: denials }),
+    ...(refused.length > 0 && { refused_connections: refused }),
+    ...(logged && { logged }),
     ...(certificates.length > 0 && { certificates }),
     time_ms: Math.round(broker.clock.wallMs()),
     up_ms: Math.round(upMs),

@@ -18,6 +18,8 @@ export interface TcpServerOptions extends StreamTransportOptions {
   readonly logger: Logger
   /** Called with the number of open connections, before the next one is accepted. */
   onAccepted(count: number): void
+  /** Called for each connection that exceeds `maxConnections`. */
+  readonly onRefused: (limit: number) => void
 }
 
 /** Listens for clients and opens a session for each. */
@@ -38,7 +40,7 @@ export class TcpServer {
   /** @throws {ListenError} */
   static async start(sessions: Sessions, options: TcpServerOptions): Promise<TcpServer> {
     const server = new TcpServer(sessions, options)
-    server.#limitConnections(options.maxConnections, options.logger)
+    server.#limitConnections(options)
     server.#server.on('connection', () =>
       server.#server.getConnections((_, count) => options.onAccepted(count)),
     )
@@ -56,7 +58,7 @@ export class TcpServer {
     return this.#bound?.kind === 'tcp' ? this.#bound.port : -1
   }
 
-  #limitConnections(currentLimit: () => number, logger: Logger): void {
+  #limitConnections({ maxConnections: currentLimit, logger, onRefused }: TcpServerOptions): void {
     const update = (): void => void (this.#server.maxConnections = currentLimit())
     update()
     this.#server.on('connection', update)
@@ -64,10 +66,12 @@ export class TcpServer {
     this.#server.on('drop', () => {
       const limit = this.#server.maxConnections
       update()
+      onRefused(limit)
       if (performance.now() - loggedAt < REFUSAL_LOG_INTERVAL_MS) return
       loggedAt = performance.now()
       logger.warn(
         `TCP: refusing connections at the limit of ${limit}; raise ulimit -n to allow more`,
+        { about: 'capacity' },
       )
     })
   }

@@ -7,9 +7,12 @@ import type { TestContext } from 'node:test'
 
 import { clusterStatus } from '@tsq/admin'
 import { type AdviceId, testAdvice } from '@tsq/admin/testing'
+import { ConnectionMemory, silentLogger } from '@tsq/daemon'
 import { makeCertificates } from '@tsq/testing'
 
 import type { Nsqd, NsqdOptions } from '../../src/index.ts'
+import { Listeners } from '../../src/listeners.ts'
+import { sessionsFor } from '../../src/session/sessions.ts'
 import { allowAll, FakeAuthServer } from '../support/fake-auth-server.ts'
 import { post } from '../support/http.ts'
 import { runNsqd, temporaryFolder } from '../support/nsqd.ts'
@@ -38,7 +41,10 @@ interface Attempt {
 }
 
 /** Resolves to whether nsqd has accepted it. */
-async function attempt(nsqd: Nsqd, { identify = {}, secret, command, body }: Attempt) {
+async function attempt(
+  nsqd: Pick<Nsqd, 'tcpAddress'>,
+  { identify = {}, secret, command, body }: Attempt,
+) {
   let client: UpgradingClient | undefined
   try {
     client = (await UpgradingClient.identified(nsqd.tcpAddress, identify)).client
@@ -177,5 +183,43 @@ testAdvice('MESSAGES_LOST.restore', async (follow, t) => {
   await follow(lookAt(nsqd), ({ facts }) => {
     assert.equal(path.basename(facts['folder']!), '.restoring')
     rmSync(facts['folder']!, { recursive: true })
+  })
+})
+
+testAdvice('CLIENTS_DENIED.descriptors', async (follow, t) => {
+  const nsqd = await runNsqd(t)
+  const { broker, options, flow } = nsqd
+  const logger = silentLogger()
+  const listen = async (tcp: number) => {
+    const listeners = new Listeners({
+      options,
+      logger,
+      clock: broker.clock,
+      tls: undefined,
+      descriptors: { segmentFiles: 1, maxSegmentFiles: 1, http: 1, tcp },
+      openFiles: { setLimit: () => {} },
+      memory: new ConnectionMemory(2 ** 20),
+      sessions: sessionsFor(broker, { options, logger }),
+      refusals: flow.refusals,
+      httpConsumers: { size: 0 },
+    })
+    await listeners.open([])
+    return listeners
+  }
+  const servesTwo = async (limit: number): Promise<boolean> => {
+    const listeners = await listen(limit)
+    const tcpAddress = listeners.tcp!.address
+    const { client } = await UpgradingClient.identified(tcpAddress, {})
+    const isServed = await attempt({ tcpAddress }, SUB)
+    client.close()
+    await listeners.close(Promise.resolve())
+    return isServed
+  }
+  assert.equal(await servesTwo(1), false)
+  await follow(lookAt(nsqd), async ({ level, cause }) => {
+    assert.equal(level, 'error')
+    assert.match(cause, /turned away 1 connection.*file descriptors allows only 1 /)
+    skipAnHour(t, nsqd)
+    assert.ok(await servesTwo(2))
   })
 })

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import type { TopicPart } from '@tsq/broker'
+
 import { monitored } from './support.ts'
 
 test('consumers without RDY are a notice, then an error, and nothing once they consume', () => {
@@ -316,6 +318,23 @@ test('failures stay an error while their retries are pending, and for a minute o
       broker.pub('m')
       consumer.requeue(consumer.newest, 0)
     })
+    pass(70)
+    assert.match(status(), expected)
+  }
+})
+
+test('a stopped delivery says what it waits for, and is an error unless that is a handler', () => {
+  const rows: [(part: TopicPart) => void, RegExp][] = [
+    [({ gate }) => gate.beginReplacement(), /^error .*a message is being replaced.*$/],
+    [({ gate }) => gate.freezeLeases(), /^error .*the last checkpoint.*$/],
+    [({ gate }) => gate.setHandingOver(true), /^notice .*messages in flight are finished.*$/],
+    [(part) => part.suspendFanout(), /^error .*which channels the topic has.*$/],
+  ]
+  for (const [stop, expected] of rows) {
+    const { broker, pass, status } = monitored({ finish_on_shutdown: true })
+    broker.consume()
+    stop(broker.find('t')!.own)
+    broker.pub('1')
     pass(70)
     assert.match(status(), expected)
   }

@@ -25,6 +25,7 @@ test("HTTP borrows half of TCP's connections, but only while it has consumers", 
   const httpConsumers = { size: 0 }
   const sessions = sessionsFor(broker, { options, logger })
   const listeners = new Listeners({
+    refusals: { turnedAway() {} },
     options,
     logger,
     clock: broker.clock,

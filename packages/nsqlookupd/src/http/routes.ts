@@ -2,8 +2,8 @@ import {
   HttpError,
   type HttpRequest,
   IgnoredInput,
-  type Logger,
   probeRoutes,
+  type RecordingLogger,
   type Route,
 } from '@tsq/daemon'
 
@@ -29,7 +29,7 @@ const PARAMETERS: Readonly<Record<string, readonly string[]>> = {
 /** All HTTP endpoints of nsqlookupd. */
 export function nsqlookupdRoutes(
   source: MetricsSource,
-  logger: Logger,
+  logger: RecordingLogger,
   shared?: SharedDirectory,
 ): Route[] {
   const { registry, counters } = source
@@ -40,6 +40,7 @@ export function nsqlookupdRoutes(
     ...routes.map((route) =>
       counting(ignored.watch(route, { query: PARAMETERS[route.path] ?? [] }), counters),
     ),
+    { method: 'GET', path: '/warnings', handle: () => ({ logged: logger.recent.lines }) },
     metricsRoute(source),
     ...probeRoutes(),
   ]

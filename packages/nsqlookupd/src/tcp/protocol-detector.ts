@@ -68,7 +68,7 @@ export class ProtocolDetector {
         return
       }
       const peer = hostPort(socket.remoteAddress ?? '@', socket.remotePort ?? 0)
-      this.#options.logger.error(`client(${peer}) ${problem}`)
+      this.#options.logger.error(`client(${peer}) ${problem}`, { about: 'client' })
       socket.destroy()
     })
   }

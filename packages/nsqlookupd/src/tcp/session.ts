@@ -166,7 +166,7 @@ export class PeerSession implements CommandContext, MemoryHolder {
     const magic = this.#input.readBytes(MAGIC_BYTES)
     if (magic === undefined) return false
     if (magic.toString('latin1') !== MAGIC_V1) {
-      this.logger.error(`client(${this.peer}) ${describeMagic(magic)}`)
+      this.logger.error(`client(${this.peer}) ${describeMagic(magic)}`, { about: 'client' })
       throw new ProtocolError('E_BAD_PROTOCOL', '')
     }
     this.logger.info(`CLIENT(${this.peer}): desired protocol magic '${MAGIC_V1}'`)
@@ -211,7 +211,7 @@ export class PeerSession implements CommandContext, MemoryHolder {
       // One character for each byte; the log shows it as UTF-8.
       const text = Buffer.from(error.message, 'latin1').toString()
       const cause = error.cause instanceof Error ? ` - ${error.cause.message}` : ''
-      this.logger.error(`[${this.peer}] - ${text}${cause}`)
+      this.logger.error(`[${this.peer}] - ${text}${cause}`, { about: 'client' })
       return error
     }
     this.logger.error(`[${this.peer}] - command failed`, {

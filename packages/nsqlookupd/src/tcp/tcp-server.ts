@@ -87,7 +87,9 @@ export class TcpServer {
     const { maxPeers, counters, logger } = this.#options
     if (this.peerCount >= maxPeers) {
       counters.refusedConnections += 1
-      logger.warn(`TCP: refused a client at the limit of ${maxPeers} connections (--max-peers)`)
+      logger.warn(`TCP: refused a client at the limit of ${maxPeers} connections (--max-peers)`, {
+        about: 'capacity',
+      })
       socket.on('error', () => socket.destroy())
       socket.write(encodeReply(`E_INVALID too many peers, the limit is ${maxPeers}`))
       socket.destroySoon()

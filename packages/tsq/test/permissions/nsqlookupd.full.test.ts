@@ -26,6 +26,7 @@ const ROWS: Readonly<Record<string, string>> = {
   'GET /topics': '',
   'GET /channels': TOPIC,
   'GET /departed': '',
+  'GET /warnings': '',
   'GET /nodes': '',
   'GET /debug': '',
   'POST /topic/tombstone': `${TOPIC}&node=n:1`,

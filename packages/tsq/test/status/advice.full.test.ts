@@ -17,6 +17,7 @@ import { Nsqlookupd } from '@tsq/nsqlookupd'
 import { Client, findFreePort, makeCertificates, TempFolder, until } from '@tsq/testing'
 
 import { authorityCertificate } from '../../src/cluster/certificates.ts'
+import { Queue } from '../../src/index.ts'
 import { checkDaemons, daemonFindings } from '../../src/status/daemons.ts'
 import { inspector } from '../../src/status/inspect.ts'
 import type { Report } from '../../src/status/report.ts'
@@ -429,4 +430,47 @@ testAdvice('PROCESS_UNHEALTHY.restart', async (follow, t) => {
     async () => daemonFindings(await checkDaemons([daemon])),
     () => startNsqd(t, undefined, { httpAddress: `127.0.0.1:${http}` }),
   )
+})
+
+const FAR = '2099-01-01T00:00:00.000Z'
+
+for (const target of ['topic set t', 'channel set t c']) {
+  testAdvice('PAUSED.hold', async (follow, t) => {
+    const { run, look } = await fleet(t, 2)
+    await run(`${target} hold_until=${FAR}`)
+    await follow(look, ({ level, cause, commands }) => {
+      assert.match(`${level} ${cause}`, /^notice channel c of t .* until 2099-.*an operator/)
+      return run(commands[0]!)
+    })
+  })
+}
+
+testAdvice('PAUSED.hold', async (follow, t) => {
+  const { nodes, run, look } = await fleet(t)
+  await using queue = new Queue('mail', { connection: nodes[0]!.httpAddress })
+  await queue.hold(new Date(FAR))
+  await queue.add({})
+  await follow(look, ({ level, cause, commands }) => {
+    assert.match(`${level} ${cause}`, /^warning .* 1 message waiting: an application/)
+    return run(commands[0]!)
+  })
+})
+
+testAdvice('PAUSED.configured_hold', async (follow, t) => {
+  const nsqd = await startNsqd(t, undefined, { topics: [{ match: 't', hold_until: FAR }] })
+  const flag = at(nsqd.httpAddress)
+  await post(nsqd, '/topic/create?topic=t')
+  await post(nsqd, '/channel/create?topic=t&channel=c')
+  await follow(
+    () => findingsAt(flag),
+    ({ commands }) => tsq(...wordsOf(commands[0]!), flag),
+  )
+})
+
+test('an error of nsqlookupd is shown', async (t) => {
+  const { lookupd, flag } = await fleet(t)
+  lookupd.logger.error('TCP: accept failed')
+  const { code, out } = await tsq('status', flag)
+  assert.equal(code, 1)
+  assert.match(out, /^warning: nsqlookupd \S+ logged 1 error.*: TCP: accept failed$/m)
 })

@@ -5,10 +5,12 @@ import { type Finding, limited, listed, notChecked } from '../finding.ts'
 import type { Queue } from '../queues.ts'
 import type { NodeReport } from '../report.ts'
 import { clientFindings } from './clients.ts'
+import { connectionFindings, denialFindings } from './denials.ts'
 import { discardFindings } from './discards.ts'
-import { denialFindings, refusalFindings } from './refusals.ts'
+import { refusalFindings } from './refusals.ts'
 import { pointerFindings } from './pointers.ts'
 import { stallFindings } from './stalls.ts'
+import { timedPauseFindings } from './timed-pauses.ts'
 
 export function flowFindings(
   nodes: readonly NodeReport[],
@@ -18,12 +20,13 @@ export function flowFindings(
   const found = limited([
     ...refusalFindings(nodes),
     ...stallFindings(nodes, queues, maxUnconsumedMs),
+    ...timedPauseFindings(nodes),
     ...discardFindings(nodes),
     ...clientFindings(nodes),
     ...pointerFindings(nodes),
     ...differenceFindings(nodes),
   ])
-  found.push(...denialFindings(nodes))
+  found.push(...connectionFindings(nodes), ...denialFindings(nodes))
   const unchecked = nodes.filter(({ flow }) => flow === undefined).map(({ address }) => address)
   if (unchecked.length === 0) return found
   const what = `refusals, stalls, discards and JSON pointers on ${listed(unchecked)}`

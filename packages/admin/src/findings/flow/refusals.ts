@@ -2,15 +2,7 @@
 
 import type { RefusalReason, RefusalSnapshot } from '../../responses/stats/flow.ts'
 import { diskAdvice } from '../disk-advice.ts'
-import {
-  type AdviceFor,
-  finding,
-  type Finding,
-  groupBy,
-  listed,
-  topicLink,
-  waitText,
-} from '../finding.ts'
+import { type AdviceFor, finding, groupBy, listed, topicLink, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
   lastAgeOf,
@@ -80,32 +72,6 @@ export function refusalFindings(nodes: readonly NodeReport[]): TopicFinding[] {
     (one) => `${one.reason} ${isError(one)} ${kindOf(one).isShared === true ? '' : one.topic}`,
   )
   return Array.from(groups.values(), findingOf)
-}
-
-/** A notice, since anyone who reaches the port can cause it. */
-export function denialFindings(nodes: readonly NodeReport[]): Finding[] {
-  const all = nodes.flatMap((node) => {
-    const denials = node.node?.denied_clients
-    return denials === undefined ? [] : [{ ...denials, node, topic: '' }]
-  })
-  const lastMs = lastAgeOf(all)
-  const last = all.find((one) => one.last_age_ms === lastMs)
-  if (last === undefined) return []
-  const from = last.host === '' ? '' : ` from ${last.host}`
-  return [
-    finding('CLIENTS_DENIED', {
-      cause: `${nodesOf(all)} denied access to ${totalOf(all, 'connection')}, the last ${waitText(lastMs)} ago${from}: ${last.error}`,
-      advice: denialAdvice(codeOf(last)),
-    }),
-  ]
-}
-
-function denialAdvice(code: string): AdviceFor<'CLIENTS_DENIED'>['advice'] {
-  if (code === 'TLS_REQUIRED') return 'tls'
-  if (code === 'TLS_HANDSHAKE_FAILED') return 'handshake'
-  if (code === 'E_AUTH_DISABLED') return 'no_users'
-  if (code === 'E_SUB_FAILED') return 'subscription'
-  return code.includes('AUTH') ? 'secret' : 'settings'
 }
 
 function findingOf(group: readonly Observed<RefusalSnapshot>[]): TopicFinding {

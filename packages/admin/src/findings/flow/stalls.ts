@@ -1,6 +1,6 @@
 // Do messages move?
 
-import type { StallReason, StallSnapshot } from '../../responses/stats/flow.ts'
+import type { HandoverCause, StallReason, StallSnapshot } from '../../responses/stats/flow.ts'
 import { type AdviceFor, finding, type Finding, groupBy, waitText } from '../finding.ts'
 import type { Queue } from '../queues.ts'
 import type { NodeReport } from '../report.ts'
@@ -14,6 +14,7 @@ import {
   type TopicFinding,
   totalOf,
 } from './observed.ts'
+import { sourceText } from './timed-pauses.ts'
 
 const STALLED_MS = 60_000
 /** NSQ's clients look for new nodes every 60 s, plus up to 30%. */
@@ -80,6 +81,12 @@ const KINDS: Readonly<Record<Exclude<StallReason, OwnReason>, Kind>> = {
     errorAfterMs: STALLED_MS,
     advice: 'none',
   },
+  new_channels: {
+    why: 'the node is still finding out which channels the topic has',
+    errorAfterMs: STALLED_MS,
+    advice: 'none',
+  },
+  // An nsqd up to 0.5.0 does not tell the causes apart.
   handover: {
     why: 'the partition is being handed over, or its leader cannot reach NATS',
     advice: 'handover',
@@ -90,6 +97,28 @@ const KINDS: Readonly<Record<Exclude<StallReason, OwnReason>, Kind>> = {
   busy_key: {
     why: 'an earlier message with the same key is in flight or waits for a retry',
     advice: 'busy_key',
+  },
+}
+
+const HANDOVER_KINDS: Readonly<Record<HandoverCause, Kind>> = {
+  no_mandate: {
+    why: "the partition's leader has stopped until NATS confirms that it still leads",
+    errorAfterMs: STALLED_MS,
+    advice: 'handover',
+  },
+  replacement: {
+    why: 'a message is being replaced, and delivery resumes once its successor is stored',
+    errorAfterMs: STALLED_MS,
+    advice: 'handover',
+  },
+  last_checkpoint: {
+    why: 'the node is giving up its log, and delivery resumes once the last checkpoint is stored',
+    errorAfterMs: STALLED_MS,
+    advice: 'handover',
+  },
+  in_flight: {
+    why: 'a shutdown or a move of the partition waits until the messages in flight are finished or time out',
+    advice: 'handover',
   },
 }
 
@@ -119,7 +148,7 @@ export function stallFindings(
   const channels = groupBy(stalls, ({ topic, channel }) => `${topic} ${channel}`)
   const groups = groupBy(
     [...channels.values()].flatMap(compared),
-    ({ topic, channel, reason }) => `${topic} ${channel} ${reason}`,
+    ({ topic, channel, reason, cause }) => `${topic} ${channel} ${reason} ${cause}`,
   )
   return Array.from(groups.values(), (group): TopicFinding => {
     const { topic, reason } = group[0]!
@@ -173,12 +202,13 @@ function findingOf(group: readonly Stall[], maxUnconsumedMs: number | undefined)
     const cause = `${backlog}: its consumers have room for more, but order_by gives them one message per key until that one is finished`
     return finding('ORDER_BOTTLENECK', { cause, advice: 'one_per_key', ...facts })
   }
-  const kind = kindOf(reason)
+  const kind = kindOf(first)
+  const source = first.set_by === undefined ? '' : `, as set by ${sourceText(first.set_by)}`
   const failures = `${nameOf(first)} has had no success ${where}, and ${messages} failed or waiting`
   const isBackoff = reason === 'not_ready' && first.backs_off === true
   return finding('DELIVERY_STALLED', {
     level: ms >= (kind.errorAfterMs ?? Infinity) ? 'error' : 'notice',
-    cause: `${kind.isFailure === true ? failures : backlog}: ${kind.why}`,
+    cause: `${kind.isFailure === true ? failures : backlog}: ${kind.why}${source}`,
     advice: diskCauseOf(group) ?? (isBackoff ? 'backoff' : kind.advice),
     ...facts,
   })
@@ -197,7 +227,8 @@ function hasFailingWrites(node: NodeReport['node']): boolean {
   return node?.disk_error_code !== undefined || (node?.unsaved_files?.length ?? 0) > 0
 }
 
-function kindOf(reason: string): Kind {
+function kindOf({ reason, cause = '' }: Stall): Kind {
+  if (Object.hasOwn(HANDOVER_KINDS, cause)) return HANDOVER_KINDS[cause as HandoverCause]
   return Object.hasOwn(KINDS, reason)
     ? KINDS[reason as keyof typeof KINDS]
     : { why: reason, advice: 'none' }

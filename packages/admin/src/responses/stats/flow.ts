@@ -1,5 +1,7 @@
 // What keeps a topic's messages from flowing on one node, in nsqd's `/stats`. Readers must accept reasons that they do not know.
 
+import type { ErrorCode } from '@tsq/protocol'
+
 import { boolean, integer, list, object, text, type TypeOf } from '../fields.ts'
 
 export const REFUSAL_REASONS = [
@@ -31,10 +33,22 @@ export const STALL_REASONS = [
   'falling_behind',
   'batching',
   'one_per_key',
+  'new_channels',
+] as const
+const HANDOVER_CAUSES = ['no_mandate', 'replacement', 'last_checkpoint', 'in_flight'] as const
+const CONNECTION_REFUSAL_REASONS = [
+  'descriptors',
+  'waiting_receives',
+  'memory',
+  'bad_protocol',
 ] as const
 export const DISCARD_REASONS = ['dropped', 'expired', 'lost'] as const
 export const RISK_REASONS = ['given_up', 'order_timeout'] as const
 
+export type HandoverCause = (typeof HANDOVER_CAUSES)[number]
+export type ConnectionRefusalReason = (typeof CONNECTION_REFUSAL_REASONS)[number]
+export type DenialCode = ErrorCode | 'TLS_REQUIRED' | 'TLS_HANDSHAKE_FAILED'
+export type SettingSource = 'application' | 'operator' | 'configuration'
 export type RiskReason = (typeof RISK_REASONS)[number]
 export type RefusalReason = (typeof REFUSAL_REASONS)[number]
 export type StallReason = (typeof STALL_REASONS)[number]
@@ -44,6 +58,8 @@ const oneOf = (reasons: readonly string[]): ReturnType<typeof text> =>
   text(`The reason: one of ${reasons.map((reason) => `\`${reason}\``).join(', ')}.`)
 
 const channel = text("The channel's name. Empty if the entry concerns the topic itself.")
+
+const setBy = text('Who has made the setting: `application`, `operator` or `configuration`.')
 
 const run = {
   count: integer('How many occurrences the latest series has. A minute without any ends a series.'),
@@ -73,12 +89,24 @@ const STALL = object(
     stalled_ms: integer('How long the messages have been waiting.'),
   },
   {
+    cause: text(
+      `What a \`handover\` waits for: one of ${HANDOVER_CAUSES.map((one) => `\`${one}\``).join(', ')}.`,
+    ),
+    set_by: setBy,
     backs_off: boolean(
       'True if, in the last 150 s, the consumers have requeued a message and then had RDY 0.',
     ),
     unstored: integer('How many failed messages wait for disk space for their dead letters.'),
   },
 )
+const TIMED_PAUSE = object({
+  channel: text(),
+  count: integer('How many messages are waiting.'),
+  until: text('The value of `hold_until`.'),
+  left_ms: integer("The time until then, by the node's clock."),
+  set_by: setBy,
+  scope: text('Where it is set: on the `topic` or the `channel`.'),
+})
 const UNMATCHED = object(
   {
     channel,
@@ -98,6 +126,7 @@ export const FLOW = object(
       STALL,
       'Messages that have been waiting for 10 s or longer, by channel and reason.',
     ),
+    timed_pauses: list(TIMED_PAUSE, 'The channels whose `hold_until` is in the future.'),
     discards: list(
       DISCARD,
       'Messages that were discarded in the last hour, or lost since the node started.',
@@ -123,10 +152,17 @@ export const DENIALS = object(
   },
   {
     description:
-      "The latest series of failed TLS handshakes and failed IDENTIFY, AUTH, SUB or RDY commands, with the last `error` and that client's `host`. Present for an hour after the last failure.",
+      "The latest series of failed TLS handshakes and failed IDENTIFY, AUTH, SUB or RDY commands or requests to `/receive`, with the last `error` and that client's `host`. Present for an hour after the last failure.",
   },
 )
 
+export const REFUSED_CONNECTIONS = list(
+  object({ reason: oneOf(CONNECTION_REFUSAL_REASONS), ...run, error: text() }),
+  'Connections that were turned away in the last hour, by `reason`, with the last `error`.',
+)
+
+export type RefusedConnections = TypeOf<typeof REFUSED_CONNECTIONS>
+export type TimedPauseSnapshot = TypeOf<typeof TIMED_PAUSE>
 export type DenialsSnapshot = TypeOf<typeof DENIALS>
 export type FlowSnapshot = TypeOf<typeof FLOW>
 export type RefusalSnapshot = TypeOf<typeof REFUSAL>

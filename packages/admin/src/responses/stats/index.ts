@@ -17,7 +17,8 @@ import {
   type TypeOf,
 } from '../fields.ts'
 import { DIAGNOSIS } from './diagnosis.ts'
-import { DENIALS, FLOW } from './flow.ts'
+import { DENIALS, FLOW, REFUSED_CONNECTIONS } from './flow.ts'
+import { LOGGED } from './logged.ts'
 import {
   CHANNEL,
   CLIENT,
@@ -49,18 +50,24 @@ export {
 } from './diagnosis.ts'
 export type { CatchUp, Diagnosis, LinkOutcome, NodeLink, ServerLink } from './diagnosis.ts'
 export type {
+  ConnectionRefusalReason,
+  DenialCode,
   DenialsSnapshot,
   DiscardReason,
   DiscardSnapshot,
   FlowSnapshot,
+  HandoverCause,
   RefusalReason,
   RefusalSnapshot,
+  RefusedConnections,
   RiskReason,
   RiskSnapshot,
   StallReason,
   StallSnapshot,
+  TimedPauseSnapshot,
   UnmatchedPointer,
 } from './flow.ts'
+export { savedLinesIn } from './logged.ts'
 export type {
   ChannelSnapshot,
   ClientSnapshot,
@@ -127,6 +134,8 @@ const NODE = object(
     log_lost_line_count: integer('Log lines that could not be written since the start, if any.'),
     log_error: text('Why the log cannot be written. Present while that lasts.'),
     denied_clients: DENIALS,
+    refused_connections: REFUSED_CONNECTIONS,
+    logged: LOGGED,
     certificates: list(
       object({ flag: text(), expires_in_ms: integer() }),
       'The certificates in use, each with its `flag` and `expires_in_ms`, which is negative once it has expired.',

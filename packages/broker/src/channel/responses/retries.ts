@@ -181,6 +181,7 @@ export class Retries<C extends RetryingLog> {
       if (!this.#invalidHeaders.advance(++this.#invalidCount)) return
       this.#host.logger.warn(
         `channel(${name}): ignoring a header ##${row.name}, which must be ${row.allowed} (${this.#invalidCount} so far)`,
+        { about: 'input' },
       )
     })
   }

@@ -172,7 +172,7 @@ export class LogWriter {
    */
   #writeFailed(error: Error): void {
     if (this.#context.disk.failed(error, this.#context.probeFolder)) {
-      this.#events.logger.error(`write failed - ${error.message}`)
+      this.#events.logger.error(`write failed - ${error.message}`, { about: 'disk' })
     }
     if (this.#ackAfter === 'memory') {
       if (isDefect(error)) this.defect = error

@@ -99,7 +99,9 @@ export class ReadFailures {
   }
 
   #firstFailure(segment: Segment, error: Error): Failure {
-    this.#events.logger.error(`cannot read ${segment.file}, will retry - ${error.message}`)
+    this.#events.logger.error(`cannot read ${segment.file}, will retry - ${error.message}`, {
+      about: 'disk',
+    })
     const failure = { tries: 0, error, isWaiting: false, cancelTimer: undefined }
     this.#failures.set(segment, failure)
     return failure

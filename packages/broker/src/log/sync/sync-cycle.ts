@@ -183,7 +183,8 @@ export class SyncCycle {
   #report(error: Error): void {
     const { metrics, disk, probeFolder } = this.#context
     metrics.syncFailures += 1
-    if (disk.failed(error, probeFolder)) this.#events.logger.error(`sync failed - ${error.message}`)
+    if (disk.failed(error, probeFolder))
+      this.#events.logger.error(`sync failed - ${error.message}`, { about: 'disk' })
   }
 
   /** A retry would prove nothing, because the kernel may have dropped the pages that it could not write. */

@@ -70,6 +70,7 @@ export class LostChanges {
     this.#metrics.addLoss({ what, isOfCatalog: true })
     this.#logger.warn(
       `the catalog has lost changes to topic ${name} up to ${time}; continuing without them, so check its settings and channels`,
+      { about: 'loss' },
     )
   }
 }

@@ -46,7 +46,9 @@ export class RestoredNode {
       this.#files.replace(this.#file, encodeRestored(this.#versions), true)
     } catch (error) {
       // The next start then records later versions, which keeps more.
-      this.#logger.error(`cannot write ${this.#file} - ${(error as Error).message}`)
+      this.#logger.error(`cannot write ${this.#file} - ${(error as Error).message}`, {
+        about: 'disk',
+      })
     }
   }
 

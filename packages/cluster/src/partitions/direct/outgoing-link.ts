@@ -96,6 +96,7 @@ export class OutgoingLink {
         this.#hasWarned = true
         logger.warn(
           `cannot connect to ${this.#address}, so publishes are forwarded through NATS, which is slower - ${reason}`,
+          { about: 'cluster' },
         )
       },
     })

@@ -48,6 +48,7 @@ export class ClockDifferences {
     const difference = `${formatDuration(Math.round(ms / 1_000) * 1_000)} ${samples.aheadMs > 0 ? 'ahead of' : 'behind'}`
     this.#logger.warn(
       `the clock of ${address} is ${difference} this node's. When one takes over the other's messages, ttl, retain_for, dedupe_for and due times shift by that much; synchronize the clocks`,
+      { about: 'clock' },
     )
   }
 

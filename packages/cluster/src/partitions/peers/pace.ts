@@ -125,7 +125,9 @@ export class Pace {
     if (!isOutpaced(peers.self.id, peers.others, this.isSlow)) return
     if (!this.isSlow) {
       this.#slowSinceMs = clock.now()
-      logger.warn(`${SLOW}: leaving the shards and the consumers of partitioned topics to them`)
+      logger.warn(`${SLOW}: leaving the shards and the consumers of partitioned topics to them`, {
+        about: 'cluster',
+      })
     }
     this.#verdictTicks = VERDICT_TICKS
   }

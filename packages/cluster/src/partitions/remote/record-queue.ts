@@ -154,6 +154,7 @@ export class RecordQueue {
     if (address === undefined) return
     this.#context.logger.warn(
       `cannot pass deliveries and responses to ${address}, so their messages will time out - ${reason}`,
+      { about: 'cluster' },
     )
   }
 }

@@ -113,7 +113,9 @@ export class LocalCopy extends StreamRestore {
       } catch (error) {
         const { message } = error as Error
         const scratch = this.draft.scratch!
-        this.#context.logger.error(`keeping ${scratch} until the disk works again - ${message}`)
+        this.#context.logger.error(`keeping ${scratch} until the disk works again - ${message}`, {
+          about: 'disk',
+        })
         keeper.addScratch(scratch)
         return false
       }

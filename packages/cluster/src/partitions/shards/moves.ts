@@ -210,7 +210,8 @@ export class Moves {
 
   #keep(led: ShardLeader, reason: string): false {
     const { clock, logger } = this.#context
-    if (led.state === 'finishing') logger.warn(`keeping shard ${led.shard} for now: ${reason}`)
+    if (led.state === 'finishing')
+      logger.warn(`keeping shard ${led.shard} for now: ${reason}`, { about: 'cluster' })
     led.resumeDeliveries()
     this.#nextMs = clock.now() + BACKOFF_MS
     return false

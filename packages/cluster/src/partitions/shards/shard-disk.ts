@@ -56,7 +56,7 @@ export class ShardDisk {
         return
       }
       if (logContext.disk.failed(error)) {
-        logger.error(`DISK: not writable, refusing publishes - ${error.message}`)
+        logger.error(`DISK: not writable, refusing publishes - ${error.message}`, { about: 'disk' })
       }
       this.#cancelRetry = clock.after(POLL_MS, () => this.#flush())
     }

@@ -213,7 +213,7 @@ export class ShardLeader implements Leadership {
     } catch (error) {
       if (this.state !== 'restoring') return undefined
       const failure = `cannot restore shard ${this.shard} - ${(error as Error).message}`
-      logger.error(failure)
+      logger.error(failure, { about: 'cluster' })
       await this.release()
       return failure
     }
@@ -288,7 +288,9 @@ export class ShardLeader implements Leadership {
 
   #reportMissingLog(name: TopicName): void {
     const what = `NATS has lost the partition of topic ${name} in shard ${this.shard}`
-    this.#context.logger.error(`${what}: its messages are lost, and it starts empty`)
+    this.#context.logger.error(`${what}: its messages are lost, and it starts empty`, {
+      about: 'loss',
+    })
     this.#context.metrics.addLoss({ what })
   }
 
@@ -440,7 +442,9 @@ export class ShardLeader implements Leadership {
 
   #abandon(reason: string): void {
     this.#hasFailed = true
-    this.#context.logger.warn(`no longer leading shard ${this.shard}: ${reason}`)
+    this.#context.logger.warn(`no longer leading shard ${this.shard}: ${reason}`, {
+      about: 'cluster',
+    })
     this.#term.close()
     this.#close()
     this.onChange()

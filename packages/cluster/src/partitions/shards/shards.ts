@@ -266,7 +266,9 @@ export class Shards implements VacanciesHost {
     void this.#claim(state, find, withdrawn)
       .catch((error: unknown) => {
         if (this.#stopping.signal.aborted) return
-        this.#context.logger.warn(`cannot claim shard ${shard} yet - ${(error as Error).message}`)
+        this.#context.logger.warn(`cannot claim shard ${shard} yet - ${(error as Error).message}`, {
+          about: 'cluster',
+        })
       })
       .finally(() => {
         if (state.role === 'candidate') state.failClaim()

@@ -126,7 +126,10 @@ export class AdoptedStream implements AdoptedView {
     const { clock, logger } = this.#context
     const signal = this.#signal
     const logFailure = (error: Error): void => {
-      logger.error(`cannot serve replica stream ${this.streamName}, will retry - ${error.message}`)
+      logger.error(
+        `cannot serve replica stream ${this.streamName}, will retry - ${error.message}`,
+        { about: 'cluster' },
+      )
     }
     const startMs = clock.now()
     try {
@@ -209,7 +212,9 @@ export class AdoptedStream implements AdoptedView {
     }
     try {
       await retryForever(clock, this.#stopping.signal, attempt, (error) => {
-        logger.warn(`cannot delete replica stream ${streamName} yet - ${error.message}`)
+        logger.warn(`cannot delete replica stream ${streamName} yet - ${error.message}`, {
+          about: 'cluster',
+        })
       })
     } catch {
       return
@@ -226,6 +231,7 @@ export class AdoptedStream implements AdoptedView {
   async #lost(): Promise<void> {
     this.#context.logger.error(
       `replica stream ${this.streamName}, adopted from ${this.from}, was taken over by another node`,
+      { about: 'cluster' },
     )
     await this.#leave('lost')
   }
@@ -235,6 +241,7 @@ export class AdoptedStream implements AdoptedView {
     const { streamName } = this
     this.#context.logger.error(
       `cannot restore replica stream ${streamName}, leaving it to other nodes - ${message}`,
+      { about: 'cluster' },
     )
     await this.#leave('unreadable')
   }

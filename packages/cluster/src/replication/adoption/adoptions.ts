@@ -280,6 +280,7 @@ export class Adoptions implements UnlistedStreamsHost {
       if (this.#signal.aborted) return
       this.#context.logger.warn(
         `cannot adopt replica stream ${streamName} yet - ${(error as Error).message}`,
+        { about: 'cluster' },
       )
     } finally {
       this.#taking.delete(streamName)
@@ -358,6 +359,7 @@ export class Adoptions implements UnlistedStreamsHost {
     } else if (why === 'due') {
       logger.warn(
         `${ownerRecord.node} has been silent for ${seconds} s: adopting its replica stream ${streamName} (${size})`,
+        { about: 'cluster' },
       )
     } else if (why === 'stopped') {
       logger.info(
@@ -366,11 +368,12 @@ export class Adoptions implements UnlistedStreamsHost {
     } else if (why === 'damaged') {
       logger.warn(
         `replica stream ${streamName} (${size}) has lost records and is kept for inspection`,
+        { about: 'loss' },
       )
     } else if (why === 'no room') {
-      logger.error(`no room on this disk for ${whose}`)
+      logger.error(`no room on this disk for ${whose}`, { about: 'cluster' })
     } else if (why === 'needs a newer tsq') {
-      logger.error(`${whose} needs a newer tsq`)
+      logger.error(`${whose} needs a newer tsq`, { about: 'cluster' })
     }
   }
 

@@ -46,6 +46,7 @@ export class VanishedStreams {
     const { logger, metrics } = this.#context
     logger.error(
       `replica stream ${streamName} is gone before it was adopted: its pending messages are only on the disk of ${http}`,
+      { about: 'loss' },
     )
     metrics.addLoss({
       what: `NATS has lost replica stream ${streamName}, whose pending messages were left only on the disk of ${http}`,

@@ -161,7 +161,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     signal?.throwIfAborted()
     signal?.addEventListener('abort', giveUp)
     try {
-      if (monitor.length === 0) logger.warn(`REPLICATION: ${UNKNOWN_SYNCING}`)
+      if (monitor.length === 0) logger.warn(`REPLICATION: ${UNKNOWN_SYNCING}`, { about: 'choice' })
       await nats.#checks.checkAtStartup()
       await nats.#choice.start(nats.#closing.signal)
       return nats

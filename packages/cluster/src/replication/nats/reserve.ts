@@ -59,6 +59,7 @@ export class Reserve {
       this.refusal = `NATS storage is full (${message})`
       this.#logger.error(
         `${this.refusal}. Publishes are refused until consumers catch up or the limit is raised`,
+        { about: 'nats_space' },
       )
     }
     this.#stored = undefined
@@ -97,6 +98,7 @@ export class Reserve {
       if (!this.#hasWarned && !this.#isStopped)
         this.#logger.warn(
           `failed to update the storage reserve, will retry - ${(error as Error).message}`,
+          { about: 'nats_space' },
         )
       this.#hasWarned = true
     }

@@ -42,7 +42,9 @@ export class StreamLimit {
       const limit = formatSize(this.#maxBytes)
       this.refusal = `NATS storage is full (${this.#name} is near its max_bytes of ${limit})`
       const remedy = 'consumers catch up or --replicate-max-bytes is raised'
-      this.#logger.error(`${this.refusal}. Publishes are refused until ${remedy}`)
+      this.#logger.error(`${this.refusal}. Publishes are refused until ${remedy}`, {
+        about: 'nats_space',
+      })
     } else if (this.refusal !== undefined && free > 1.25 * headroom) {
       this.refusal = undefined
       this.#logger.info(`${this.#name} has room, accepting publishes again`)

@@ -193,7 +193,9 @@ export class PrimaryStream implements Replicator {
 
   #retry(attempt: () => Promise<void>): Promise<void> {
     return retryForever(this.#context.clock, this.#signal, attempt, (error) => {
-      this.#context.logger.warn(`the topics stay closed for now - ${error.message}`)
+      this.#context.logger.warn(`the topics stay closed for now - ${error.message}`, {
+        about: 'cluster',
+      })
       this.failedToOpen(error.message)
     })
   }
@@ -235,6 +237,7 @@ export class PrimaryStream implements Replicator {
       case 'leave':
         logger.error(
           `replica stream ${plan.saved.streamName} ${plan.reason} while this node was down; starting a new stream`,
+          { about: 'cluster' },
         )
         return this.#leave(plan.saved)
       case 'replace': {
@@ -329,6 +332,7 @@ export class PrimaryStream implements Replicator {
         this.#countLoss(streamName)
       logger.warn(
         `replica stream ${streamName} has lost records or topics; keeping all local messages`,
+        { about: 'loss' },
       )
     } else {
       const wasSelected = topicFilter(patterns ?? this.#patterns)
@@ -503,7 +507,10 @@ export class PrimaryStream implements Replicator {
    * @param what completes the log line.
    */
   async #lost(what: string): Promise<void> {
-    this.#context.logger.error(`replica stream ${this.#term!.name} ${what}; starting a new stream`)
+    this.#context.logger.error(
+      `replica stream ${this.#term!.name} ${what}; starting a new stream`,
+      { about: 'cluster' },
+    )
     this.closedBecause = 'this node is starting a new replica stream'
     const lost = { streamName: this.#term!.name, coverage: this.#term!.coverage() }
     await this.#retryLogged(async () => {
@@ -577,7 +584,7 @@ export class PrimaryStream implements Replicator {
 
   #reportDamage(streamName: string, what: 'is gone' | 'has lost records'): void {
     const text = `replica stream ${streamName} ${what}; starting a new stream from the local log`
-    this.#context.logger.error(text)
+    this.#context.logger.error(text, { about: 'loss' })
   }
 
   #countLoss(streamName: string): void {

@@ -99,7 +99,7 @@ export class StreamReader {
     for (const [from, to] of this.lost) {
       const what = `records ${from}-${to - 1} of ${role} ${this.#streamName}`
       metrics.addLoss({ what: `NATS has lost ${what}`, records: to - from })
-      this.#context.logger?.error(`${what} are lost`)
+      this.#context.logger?.error(`${what} are lost`, { about: 'loss' })
     }
     return this.lost.length > 0
   }

@@ -164,7 +164,9 @@ export class RecordFetcher {
         if (error instanceof StreamGone) throw error
         if (!stopped.aborted) this.failure = (error as Error).message
         if (failures === REPORTED_FAILURES) {
-          logger?.warn(`cannot read stream ${this.#streamName} yet - ${(error as Error).message}`)
+          logger?.warn(`cannot read stream ${this.#streamName} yet - ${(error as Error).message}`, {
+            about: 'cluster',
+          })
         }
         // Throws at once if reading has ended.
         return pause(clock, RETRY_MS, stopped)

@@ -413,13 +413,17 @@ export class StreamWriter implements EntrySink, Dispatchable {
     if (waitedMs >= WARN_AFTER_MS && !this.#isWaitingLong) {
       this.#isWaitingLong = true
       const text = `no quorum for ${seconds(waitedMs)} s`
-      this.#events.logger.warn(this.#isAdopted() ? text : `${text}: publishes wait`)
+      this.#events.logger.warn(this.#isAdopted() ? text : `${text}: publishes wait`, {
+        about: 'cluster',
+      })
     }
     if (waitedMs < this.#quorumTimeoutMs || this.#noQuorum !== undefined) return
     const reason = this.#replicaStreams?.error ? ` (${this.#replicaStreams.error})` : ''
     this.#noQuorum = `no quorum: NATS has not acknowledged for ${seconds(waitedMs)} s${reason}`
     if (!this.#isAdopted()) {
-      this.#events.logger.error(`${this.#noQuorum}. Publishes are refused until it does`)
+      this.#events.logger.error(`${this.#noQuorum}. Publishes are refused until it does`, {
+        about: 'cluster',
+      })
     }
     this.#failAll(this.#noQuorum)
   }

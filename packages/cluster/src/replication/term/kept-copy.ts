@@ -48,5 +48,6 @@ export function reportStranded(
   metrics.strandedFolders.add(folder)
   logger.error(
     `${logged}. Its messages remain in ${folder}: to deliver them, run "tsq stranded deliver"`,
+    { about: 'loss' },
   )
 }

@@ -100,7 +100,8 @@ export class PositionFile {
   }
 
   #failed({ message }: Error): void {
-    if (!this.#hasFailed) this.#logger.warn(`cannot write ${this.#file} - ${message}`)
+    if (!this.#hasFailed)
+      this.#logger.warn(`cannot write ${this.#file} - ${message}`, { about: 'disk' })
     this.#hasFailed = true
   }
 }

@@ -352,7 +352,7 @@ export class StreamTerm {
     const now = this.#context.clock.now()
     if (message === this.#lastLogged.message && now - this.#lastLogged.ms < REPORT_EVERY_MS) return
     this.#lastLogged = { message, ms: now }
-    this.#logger.warn(`will try again - ${message}`)
+    this.#logger.warn(`will try again - ${message}`, { about: 'cluster' })
   }
 
   /** Takes over the topics of the stream that this one replaces. */

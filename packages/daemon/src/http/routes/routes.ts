@@ -32,7 +32,12 @@ export interface Route {
   /** Runs before the body is read. Refuses the request by throwing or rejecting with an HttpError. */
   readonly guard?: (request: HttpRequest) => void | Promise<void>
   /** Told when the guard, the body limit or the handler has refused a request. It must not throw. */
-  readonly onError?: (request: HttpRequest, status: number, message: string) => void
+  readonly onError?: (
+    request: HttpRequest,
+    status: number,
+    message: string,
+    detail?: string,
+  ) => void
   readonly handle: (request: HttpRequest) => HandlerResult | Promise<HandlerResult>
 }
 

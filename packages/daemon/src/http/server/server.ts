@@ -290,7 +290,7 @@ export class HttpServer implements AsyncDisposable {
   #fail(exchange: Exchange, error: unknown): void {
     if (error instanceof HttpError) {
       const { status, message, headers, detail } = error
-      exchange.route?.onError?.(new HttpRequest(exchange.request), status, message)
+      exchange.route?.onError?.(new HttpRequest(exchange.request), status, message, detail)
       this.#finish(
         exchange,
         errorReply(status, message, { isPlain: exchange.isPlain, headers, detail }),

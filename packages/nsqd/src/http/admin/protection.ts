@@ -23,7 +23,7 @@ export function protectedError(
 ): HttpError {
   const detail = protectionText(protector, discarding)
   // NSQ's nsqadmin and most scripts do not show the response.
-  topic?.logger.warn(`refused a request: ${detail}`)
+  topic?.logger.warn(`refused a request: ${detail}`, { about: 'request' })
   // They delete the name from nsqlookupd first, which would hide the topic from its consumers.
   if (topic !== undefined) lookupds?.register?.(topic)
   return new HttpError(409, 'TOPIC_PROTECTED', {}, detail)

@@ -68,7 +68,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
         const topic = opened ?? openTopic(nsqd, name)
         const warnings = [...warningsOf(given), ...warningsAfter(nsqd, topic, channel, values)]
         const scope = channel === undefined ? '' : `channel(${channel}): `
-        for (const text of warnings) topic.logger.warn(scope + text)
+        for (const text of warnings) topic.logger.warn(scope + text, { about: 'request' })
         if (values['partitions'])
           for (const warn of [backlogWarning, idsWarning])
             warnings.push(...warn(topic, nsqd.replication!.coordinator!.peers.self.address))

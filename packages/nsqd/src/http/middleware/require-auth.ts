@@ -9,7 +9,8 @@ const MAX_WARNINGS = 100
 
 /**
  * The grants of the permitted requests to routes that need `manage` or `declare`, that check the
- * permission themselves, or that admit a publisher. Publishes are left out, since an entry costs time.
+ * permission themselves, that admit a publisher, or that take any secret.
+ * Publishes are left out, since an entry costs time.
  */
 const grants = new WeakMap<HttpRequest['raw'], Grant>()
 
@@ -36,7 +37,7 @@ export function requireAuth(
   function guarded(route: Route): Route {
     const { permission, discards, isCheckedByHandler } = endpointOf(route)
     if (permission === 'none') return route
-    if (isCheckedByHandler === true) {
+    if (isCheckedByHandler === true || permission === undefined) {
       const guard: Route['guard'] = (request) =>
         auth.check(request, undefined, (grant) => void grants.set(request.raw, grant))
       return { ...route, guard }

@@ -72,6 +72,6 @@ function httpErrorOf(error: Error, topic: Topic): HttpError {
   }
   const detail = `nothing was changed: cannot tell whether this deletes the partitioned topic or follows a tombstone, because ${error.message}. ${ADVICE}`
   // NSQ's nsqadmin and most scripts do not show the response.
-  topic.logger.warn(`/topic/delete: ${detail}`)
+  topic.logger.warn(`/topic/delete: ${detail}`, { about: 'request' })
   return new HttpError(503, 'AMBIGUOUS_DELETE', {}, detail)
 }

@@ -3,8 +3,10 @@
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 
+import type { DenialCode } from '@tsq/admin/stats'
 import { HttpError, HttpReply, type HttpRequest, JSON_TYPE, type Route } from '@tsq/daemon'
 
+import type { Refusals } from '../../flow/refusals.ts'
 import type { Batch } from '../../receive/batch.ts'
 import { type Demand, type HttpClientInfo, HttpConsumer } from '../../receive/consumer.ts'
 import type { ConsumerRequest, HttpConsumers } from '../../receive/consumers.ts'
@@ -31,10 +33,24 @@ const DETAILS: Readonly<Record<string, string>> = {
 const params = paramsOf('POST /receive')
 
 /** `/receive`, and the routes that take its tokens. */
-export function consumerRoutes(consumers: HttpConsumers): Route[] {
+export function consumerRoutes(
+  consumers: HttpConsumers,
+  nsqd?: { readonly flow: { readonly refusals: Refusals } },
+): Route[] {
   const accepted = acceptedBy(endpointOf({ method: 'POST', path: '/receive' }), ['finish'])
   const handle: Route['handle'] = (request) => receive(consumers, new Arguments(request, accepted))
-  return [{ ...CONSUMER_ROUTE, path: '/receive', handle }, ...tokenRoutes(consumers)]
+  const onError: Route['onError'] = ({ remoteAddress }, status, code, detail = code) => {
+    const refusals = nsqd?.flow.refusals
+    if (code === 'TOO_MANY_RECEIVES') refusals?.turnedAway('waiting_receives', detail)
+    else refusals?.denied(denialCodeOf(status), `${code} for /receive`, remoteAddress)
+  }
+  return [{ ...CONSUMER_ROUTE, path: '/receive', handle, onError }, ...tokenRoutes(consumers)]
+}
+
+/** The code with which SUB would have failed. */
+function denialCodeOf(status: number): DenialCode {
+  if (status === 401 || status === 403 || status === 429) return 'E_UNAUTHORIZED'
+  return status === 404 || status >= 500 ? 'E_SUB_FAILED' : 'E_INVALID'
 }
 
 async function receive(consumers: HttpConsumers, request: Arguments): Promise<HttpReply> {

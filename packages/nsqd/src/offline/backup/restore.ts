@@ -17,7 +17,8 @@ import { type BackupReport, progressOf, reportOf, topicsIn } from './report.ts'
 import { STAGING } from './staging.ts'
 
 /** What an empty data path may contain. */
-const HARMLESS = /^(?:\.tsq-lock.*|\.tsq-ballast|\.gossip-id|\.restoring|lost\+found)$/
+const HARMLESS =
+  /^(?:\.tsq-lock.*|\.tsq-ballast|\.tsq-warnings.*|\.gossip-id|\.restoring|lost\+found)$/
 
 export interface RestoreReport extends BackupReport {
   /** Damage that the original data path had when it was backed up. */

@@ -19,6 +19,7 @@ export function reportUnfinishedRestore(dataPath: string, logger: Logger): boole
   if (staging === undefined) return false
   logger.error(
     `a restore into this data path did not finish, and none of its topics are served. Run "tsq restore" again into an empty directory, or delete ${staging}`,
+    { about: 'loss' },
   )
   return true
 }

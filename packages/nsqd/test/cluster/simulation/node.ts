@@ -8,7 +8,13 @@ import {
   Volume,
   VolumeFiles,
 } from '@tsq/cluster/testing'
-import { ConnectionMemory, silentLogger, withDefaults } from '@tsq/daemon'
+import {
+  ConnectionMemory,
+  RecentWarnings,
+  RecordingLogger,
+  silentLogger,
+  withDefaults,
+} from '@tsq/daemon'
 import type { TopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
 import { ProcessClock } from '@tsq/testing/simulation'
@@ -60,6 +66,7 @@ export class SimulatedNode {
   readonly flow: FlowMonitor
   readonly replication: Replication
   readonly connections = new Set<Transport>()
+  readonly warnings: RecentWarnings
   readonly notes: string[] = []
   schedules: OpenSchedules | undefined
   /** What its nsqlookupds report when it stops. */
@@ -89,7 +96,7 @@ export class SimulatedNode {
       if (process.env['TSQ_TRACE']) console.log(Math.round(timeline.now), name, text)
       if (/internal error|are lost|is gone|Error/.test(text)) onDefect(`${name}: ${text}`)
     }
-    const logger = {
+    const output = {
       ...silentLogger(),
       isEnabled: () => true,
       debug() {},
@@ -97,6 +104,8 @@ export class SimulatedNode {
       warn: note,
       error: note,
     }
+    this.warnings = new RecentWarnings(() => clock.now())
+    const logger = new RecordingLogger(output, this.warnings)
     const options = { ...OPTIONS, ...flags, nodeId }
     const identity = { node: name, tcp: name, http: name, version: 'test' }
     const ownRandom = new Random(random.below(2 ** 30))

@@ -171,7 +171,7 @@ export class Vacancies {
     } catch (error) {
       const { message } = error as Error
       if (message !== watched.lastProblem && this.#host.mayClaim(shard)) {
-        logger.warn(`cannot claim shard ${shard} yet - ${message}`)
+        logger.warn(`cannot claim shard ${shard} yet - ${message}`, { about: 'cluster' })
       }
       watched.lastProblem = message
     } finally {

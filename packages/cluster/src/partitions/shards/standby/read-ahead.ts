@@ -123,7 +123,7 @@ export class ReadAhead {
   #resign(shard: number, reason: string): void {
     const { table, clock, logger } = this.#context
     const state = table.of(shard)
-    logger.warn(`no longer the standby of shard ${shard} - ${reason}`)
+    logger.warn(`no longer the standby of shard ${shard} - ${reason}`, { about: 'cluster' })
     const { writer } = state.copy!.follows!
     state.resignation = nextResignation(state.resignation, writer, reason, clock.now())
     if (reason === NO_ROOM) this.#drop(shard)

@@ -217,6 +217,7 @@ export class FormerFolders {
     this.#context.metrics.unverifiedFolders.add(folder)
     this.#context.logger.warn(
       `keeping ${folder}: cannot verify that NATS has had all its messages - ${reason}`,
+      { about: 'loss' },
     )
   }
 }

@@ -134,7 +134,7 @@ export class StrandedCopies {
     this.#deliveries.delete(folder)
     metrics.strandedFolders.delete(folder)
     metrics.unverifiedFolders.delete(folder)
-    logger.warn(`deleted ${folder} on request`)
+    logger.warn(`deleted ${folder} on request`, { about: 'request' })
     return true
   }
 }

@@ -161,9 +161,14 @@ export class ServerChecks {
         `NATS server ${name} can hand over only ${maxProcs} streams at a time, so a slow disk there could stop some for over 30 s; set GOMAXPROCS=${MAX_WORKERS} in its environment`,
       )
     }
-    for (const line of errors) if (!this.#logged.has(line)) logger.error(line)
-    for (const line of warnings) if (!this.#logged.has(line)) logger.warn(line)
+    const before = this.#logged
     this.#logged = new Set([...errors, ...warnings])
+    for (const line of errors)
+      if (!before.has(line))
+        logger.error(line, { about: 'nats_config', lasts: () => this.#logged.has(line) })
+    for (const line of warnings)
+      if (!before.has(line))
+        logger.warn(line, { about: 'nats_config', lasts: () => this.#logged.has(line) })
   }
 
   /** @param holders the servers that have replicas. They are listed even if nothing else is known of them. */

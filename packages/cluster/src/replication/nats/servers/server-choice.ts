@@ -164,6 +164,7 @@ export class ServerChoice<C extends ServerConnection> {
     if (!isBetter || this.#betterTicks < BETTER_TICKS) return
     logger.warn(
       `${this.url} reaches ${used.beacons.reach} NATS servers, and ${other.server.url} reaches ${other.beacons.reach}`,
+      { about: 'cluster' },
     )
     this.#move(other)
   }
@@ -204,7 +205,7 @@ export class ServerChoice<C extends ServerConnection> {
   #failed(server: Server<C>, { message }: Error): void {
     if (this.#isClosed) return
     const failure = `${server.url} is not available: ${message}`
-    if (server.loggedFailure !== failure) this.#context.logger.warn(failure)
+    if (server.loggedFailure !== failure) this.#context.logger.warn(failure, { about: 'cluster' })
     server.loggedFailure = failure
     if (this.#used !== undefined) return
     this.failure = failure
@@ -216,7 +217,7 @@ export class ServerChoice<C extends ServerConnection> {
     if (open !== this.#used) return
     this.#used = undefined
     this.failure = `lost the connection to ${this.url}${reason === '' ? '' : `: ${reason}`}`
-    this.#context.logger.warn(this.failure)
+    this.#context.logger.warn(this.failure, { about: 'cluster' })
     const other = this.#bestOther
     if (other !== undefined) this.#move(other)
     else for (const server of this.#servers) this.#reconnect(server)

@@ -155,7 +155,10 @@ export class SpaceWatch {
     this.deadLetterRefusal = below(1 / 2) && this.refusal
     if (wasFull === (full !== undefined)) return
     if (wasFull) context.logger.info('NATS has room, accepting publishes again')
-    else context.logger.error(`${this.refusal}. Publishes are refused until consumers catch up`)
+    else
+      context.logger.error(`${this.refusal}. Publishes are refused until consumers catch up`, {
+        about: 'nats_space',
+      })
   }
 }
 
