@@ -16,7 +16,7 @@ import { type Application, logTo } from './application.ts'
 import { jobPauses, judgeJobs, lostJobs, stalls } from './verdict/jobs.ts'
 import { judgeMessages } from './verdict/messages.ts'
 import type { Fault, JobRecord, Violation } from './verdict/record.ts'
-import { alarmsIn } from './verdict/status.ts'
+import { alarmsIn, missedPauses, type StatusRun } from './verdict/status.ts'
 
 export const RECOVERY = { timeoutMs: 120_000, everyMs: 1_000 }
 /** The limit, the reconnect delays of a producer and a consumer, and a margin. */
@@ -49,7 +49,7 @@ export class Stage {
   readonly #balancers: readonly Balancer[]
   /** Those that the records cannot show. */
   readonly #noted: Violation[] = []
-  #statuses = 0
+  readonly #statuses: StatusRun[] = []
 
   constructor({ site, producers, consumers, workload, application }: StageParts) {
     this.site = site
@@ -73,8 +73,14 @@ export class Stage {
   }
 
   async status(): Promise<string> {
+    const startMs = performance.now()
     const output = await this.site.status()
-    const file = `status/${++this.#statuses}.json`
+    this.#statuses.push({
+      startMs,
+      endMs: performance.now(),
+      hasAlarm: alarmsIn(output).length > 0,
+    })
+    const file = `status/${this.#statuses.length}.json`
     writeFileSync(file, output)
     const codes = findingsIn(output).map(({ level, code }) => `${level} ${code}`)
     log(`${file}: ${[...new Set(codes)].join(', ') || 'no finding'}`)
@@ -152,7 +158,10 @@ export class Stage {
       ...lostJobs(this.#record),
       ...judgeJobs(this.#record),
       ...judgeMessages(history, CHANNELS, faults),
-      ...this.pauses().flatMap(([, pauses, limitMs]) => stalls(pauses, limitMs, this.leasesFromMs)),
+      ...this.pauses().flatMap(([, pauses, limitMs]) => [
+        ...stalls(pauses, limitMs, this.leasesFromMs),
+        ...missedPauses(this.#statuses, pauses, limitMs),
+      ]),
     ].toSorted((a, b) => a.atMs - b.atMs)
   }
 

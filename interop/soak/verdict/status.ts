@@ -6,6 +6,8 @@ import {
   harmfulAdvice,
   type Names,
 } from '../../partitions/limping/verdict/advice.ts'
+import type { Interval, Pause } from '../../partitions/limping/verdict/pauses.ts'
+import type { Violation } from './record.ts'
 
 export interface Expectation {
   readonly culprits: readonly Names[]
@@ -31,4 +33,35 @@ export function alarmsIn(output: string): string[] {
   return findingsIn(output)
     .filter(({ level }) => level === 'error' || level === 'warning')
     .map(({ code, cause }) => `${code}: ${cause}`)
+}
+
+/** One run of `tsq status`. */
+export interface StatusRun extends Interval {
+  readonly hasAlarm: boolean
+}
+
+/**
+ * The runs that raised no alarm although a key had stood still for longer than the limit, whether
+ * its publishes were refused or its messages were stalled or lost.
+ */
+export function missedPauses(
+  runs: readonly StatusRun[],
+  pauses: readonly Pause[],
+  limitMs: number,
+): Violation[] {
+  return runs
+    .filter(({ hasAlarm }) => !hasAlarm)
+    .flatMap((run): Violation[] => {
+      const missed = pauses.find(
+        ({ endMs, netMs }) => endMs >= run.endMs && netMs - (endMs - run.startMs) > limitMs,
+      )
+      if (missed === undefined) return []
+      return [
+        {
+          kind: 'status',
+          atMs: run.startMs,
+          text: `tsq status raised no alarm while ${missed.subject} stood still`,
+        },
+      ]
+    })
 }

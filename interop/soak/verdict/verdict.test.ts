@@ -4,7 +4,7 @@ import { describe, it } from 'node:test'
 import { jobPauses, judgeJobs, lostJobs, stalls } from './jobs.ts'
 import { judgeMessages, type TimedEvent } from './messages.ts'
 import type { Fault, Job, Run } from './record.ts'
-import { alarmsIn, judgeDiagnosis } from './status.ts'
+import { alarmsIn, judgeDiagnosis, missedPauses } from './status.ts'
 
 // Times are given in seconds.
 const NOW = 500
@@ -168,4 +168,18 @@ describe('the judge of tsq status', () => {
     assert.deepEqual(alarmsIn(report('warning', 'one is down')), ['X: one is down'])
     assert.throws(() => alarmsIn('timed out'), /no report/)
   })
+})
+
+it('a status without an alarm is a failure while a key stands still beyond the limit', () => {
+  // Its client has waited 10 of these 100 ms before it connected again.
+  const stall = { subject: 'key', startMs: 0, endMs: 100, netMs: 90 }
+  const runs = [35, 50, 60, 99].map((startMs) => ({
+    startMs,
+    endMs: startMs + 2,
+    hasAlarm: startMs === 60,
+  }))
+  assert.deepEqual(
+    missedPauses(runs, [stall], 30).map(({ atMs }) => atMs),
+    [50],
+  )
 })
