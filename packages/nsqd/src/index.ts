@@ -1,6 +1,7 @@
 export { importDataPath } from './offline/import/import-data-path.ts'
 export type { ImportOptions } from './offline/import/import-data-path.ts'
-export { describeDoubt, doubtfulFiles, removeOldFiles } from './offline/import/old-files.ts'
+export { describeReplaced, describeUnimported } from './offline/import/leftovers.ts'
+export { removeOldFiles } from './offline/import/old-files.ts'
 export { importState } from './offline/import/records.ts'
 export type { ImportReport } from './offline/import/records.ts'
 export { Nsqd } from './nsqd.ts'

@@ -3,8 +3,8 @@ import type { Logger } from '@tsq/daemon'
 import type { NsqdOptions } from '../../options/options.ts'
 import type { OwnedDataPath } from '../owned-data-path.ts'
 import { importLocked, needsImport } from './import-data-path.ts'
+import { describeReplaced, describeUnimported } from './leftovers.ts'
 import { listSome } from './nsq/queue-files.ts'
-import { describeDoubt, doubtfulFiles } from './old-files.ts'
 import { importState, MARKER_FILE } from './records.ts'
 
 const LOG_INTERVAL_MS = 5_000
@@ -12,13 +12,28 @@ const LOG_INTERVAL_MS = 5_000
 /** Imports the files that NSQ's nsqd left on the data path, before topics are opened. */
 export async function importAtStart(
   lock: OwnedDataPath,
+  options: NsqdOptions,
+  logger: Logger,
+): Promise<void> {
+  try {
+    if (needsImport(lock.path)) await importAndLog(lock, options, logger)
+  } finally {
+    for (const text of describeReplaced(lock.path)) logger.warn(`IMPORT: ${text}`)
+  }
+  const problems = describeUnimported(lock.path)
+  for (const text of problems) logger.error(`IMPORT: ${text}`)
+  if (problems.length === 0 && importState(lock.path) === 'changed') {
+    logger.warn(
+      "IMPORT: NSQ's files have changed since they were imported, but hold no new messages; the changes are ignored",
+    )
+  }
+}
+
+async function importAndLog(
+  lock: OwnedDataPath,
   { nodeId, maxBytesPerFile }: NsqdOptions,
   logger: Logger,
 ): Promise<void> {
-  if (!needsImport(lock.path)) {
-    if (importState(lock.path) === 'changed') reportChanges(lock.path, logger)
-    return
-  }
   logger.info('IMPORT: importing topics and queues from NSQ; its files are not modified')
   let loggedAtMs = performance.now()
   const report = await importLocked(lock, { nodeId, maxBytesPerFile }, (progress) => {
@@ -41,20 +56,4 @@ export async function importAtStart(
     )
   }
   logger.info(`IMPORT: done; recorded in ${MARKER_FILE}`)
-}
-
-/** Never throws: a data path that an earlier release has imported must open, even if NSQ's files cannot be read. */
-function reportChanges(dataPath: string, logger: Logger): void {
-  try {
-    const doubtful = doubtfulFiles(dataPath)
-    if (doubtful.length > 0) logger.error(`IMPORT: ${dataPath} ${describeDoubt(doubtful)}`)
-    else
-      logger.warn(
-        "IMPORT: NSQ's files have changed since they were imported, but hold no new messages; the changes are ignored",
-      )
-  } catch (error) {
-    logger.error(
-      `IMPORT: NSQ's files have changed since they were imported, and cannot be read: ${(error as Error).message}`,
-    )
-  }
 }

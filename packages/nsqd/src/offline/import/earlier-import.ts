@@ -4,14 +4,18 @@
 import path from 'node:path'
 
 import { CREATING_PREFIX, decodeName, type LogFiles, SETTINGS_FILE } from '@tsq/broker'
-import { exists } from '@tsq/daemon'
+import { exists, giveTo } from '@tsq/daemon'
 import { parseTopicName, type TopicName } from '@tsq/protocol'
 
 import { TopicCheck } from '../check/topic-check.ts'
+import type { OwnedDataPath } from '../owned-data-path.ts'
 import { writtenSince } from './nsq/fingerprints.ts'
-import { parseDataFile, unreadBytes } from './nsq/queue-files.ts'
+import { unreadBytes } from './nsq/queue-files.ts'
 import { type ImportPlan, sourceOf } from './plan.ts'
 import { type Marker, readTopicRecord, topicFolderOf, type TopicRecord } from './records.ts'
+
+/** Begins the name of a directory to which an earlier import was moved. */
+export const REPLACED_PREFIX = 'replaced-import-'
 
 /** Whether the data path has exactly the topics and messages that the import gave it. */
 export function isUnused(files: LogFiles, dataPath: string, marker: Marker): boolean {
@@ -33,30 +37,36 @@ export function isOutdated({ name, source }: TopicRecord, plan: ImportPlan): boo
   return now.shape !== source.shape || writtenSince(source.files, now.files).length > 0
 }
 
-/** Takes away the imported topics that are outdated and unused. Returns a message for each. */
-export function retireOutdated(files: LogFiles, dataPath: string, plan: ImportPlan): string[] {
+/**
+ * Moves aside the imported topics that are outdated and unused. Returns a message for each. Only an empty one is
+ * deleted: NSQ's read position also moves past files that are missing or damaged, so it does not prove delivery.
+ */
+export function retireOutdated(
+  files: LogFiles,
+  { path: dataPath, owner }: OwnedDataPath,
+  plan: ImportPlan,
+): string[] {
   if (isReplicated(dataPath)) return []
-  const aside = path.join(dataPath, `replaced-import-${Date.now()}`)
+  const aside = path.join(dataPath, `${REPLACED_PREFIX}${Date.now()}`)
   const messages: string[] = []
   for (const name of topicsIn(files, dataPath)) {
     const folder = topicFolderOf(dataPath, name)
     const record = readTopicRecord(folder)
     if (record === undefined || !isOutdated(record, plan)) continue
     if (!isTopicUnused(files, dataPath, name)) continue
-    if (isSuperseded(record, plan)) {
+    if (record.messages === 0) {
       removeTopic(files, folder)
-      messages.push(`the earlier import of topic ${name} was unused and has been replaced`)
+      messages.push(`the earlier import of topic ${name} was empty and has been replaced`)
       continue
     }
     const target = topicFolderOf(aside, name)
     files.makeFolder(path.dirname(target))
+    giveTo(owner, aside)
     for (const parent of [dataPath, aside]) files.syncFolder(parent)
     files.rename(folder, target)
     files.syncFolder(path.dirname(target))
-    messages.push(
-      `the earlier import of topic ${name} was moved to ${aside}, because NSQ's files no longer account for all of its messages. ` +
-        'If a topic or channel was deleted or emptied in NSQ, delete that directory. Otherwise start an nsqd on it to deliver them',
-    )
+    files.syncFolder(path.dirname(folder))
+    messages.push(`the earlier import of topic ${name} was moved to ${aside}`)
   }
   return messages
 }
@@ -67,20 +77,6 @@ export function removeTopic(files: LogFiles, folder: string): void {
   files.rename(folder, draft)
   files.syncFolder(path.dirname(folder))
   files.removeFolder(draft)
-}
-
-/** Whether NSQ still has each data file that was imported, or has read past it. */
-function isSuperseded({ name, messages, source }: TopicRecord, plan: ImportPlan): boolean {
-  if (source === undefined) return messages === 0
-  const queues = plan.topics.get(name)?.queues ?? []
-  return Object.entries(source.files).every(([file, { bytes, hash }]) => {
-    const parsed = parseDataFile(file)
-    if (parsed === undefined) return true
-    const now = plan.files[file] ?? plan.files[`${file}.bad`]
-    if (now !== undefined) return now.hash === hash && now.bytes >= bytes
-    const meta = queues.find(({ base }) => base === parsed.base)?.meta
-    return !parsed.isBad && meta !== undefined && meta.readFile > parsed.number
-  })
 }
 
 /** Whether no message has been published to the topic or finished since its import, and nobody has configured it. */

@@ -23,6 +23,7 @@ import {
   readMarker,
   readTopicRecord,
   topicFolderOf,
+  type TopicRecord,
   writeRecord,
 } from './records.ts'
 import { checkSpace, ImportSpaceError, minBytesOf } from './space.ts'
@@ -111,7 +112,7 @@ export async function importLocked(
     files.remove(marker)
     files.syncFolder(root)
   }
-  const replaced = retireOutdated(files, dataPath, plan)
+  const replaced = retireOutdated(files, lock, plan)
   const before = new Set(files.list(root))
   try {
     const { topics, leftOut } = await importTopics(files, lock, plan, options, onProgress)
@@ -167,7 +168,7 @@ async function importTopics(
   const totalBytes =
     2 * unreadBytes(missing.flatMap(({ queues }) => queues).flatMap((queue) => queue.files))
   let doneBytes = 0
-  const fill = async (draft: TopicFolder, topic: TopicPlan): Promise<ImportedTopic> => {
+  const fill = async (draft: TopicFolder, topic: TopicPlan): Promise<TopicRecord> => {
     const onStep = (bytes: number): void => {
       doneBytes += bytes
       onProgress?.({ topic: topic.name, doneBytes, totalBytes })
@@ -196,8 +197,8 @@ function resultsOf(dataPath: string, plan: ImportPlan): Pick<ImportReport, 'topi
     if (record === undefined || isOutdated(record, plan)) {
       leftOut.push(`topic ${name} already exists: its NSQ files were not imported`)
     } else {
-      const { source: _, ...topic } = record
-      topics.push(topic)
+      const { messages, channels, unread } = record
+      topics.push({ name, messages, channels, unread })
     }
   }
   return { topics, leftOut }

@@ -5,6 +5,7 @@ import path from 'node:path'
 import { isEphemeralName, parseTopicName, type TopicName } from '@tsq/protocol'
 
 import { type Fingerprints, takeFingerprints } from './nsq/fingerprints.ts'
+import { describeMissing } from './nsq/missing-files.ts'
 import {
   type DiskQueue,
   findQueues,
@@ -47,6 +48,7 @@ export function planImport(dataPath: string, recovers: boolean): ImportPlan {
         leftOut.push(`the queue of ${titleOf(queue)} was skipped: it is ephemeral`)
       continue
     }
+    leftOut.push(...describeMissing(queue))
     const topic = topics.get(name) ?? { name, isPaused: false, channels: [], queues: [] }
     const isListed =
       channel === undefined ? topics.has(name) : topic.channels.some((one) => one.name === channel)

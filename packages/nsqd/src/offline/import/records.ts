@@ -5,6 +5,7 @@ import path from 'node:path'
 
 import { encodeName, type LogFiles } from '@tsq/broker'
 import { exists } from '@tsq/daemon'
+import type { TimestampNs } from '@tsq/protocol'
 
 import { type Fingerprints, takeFingerprints, writtenSince } from './nsq/fingerprints.ts'
 import { findQueues, hasNsqFiles, METADATA_FILE, unreadNames } from './nsq/queue-files.ts'
@@ -49,9 +50,11 @@ export interface TopicSource {
   readonly files: Fingerprints
 }
 
-/** The content of {@link IMPORTED_FILE}. Releases up to 0.5.0 wrote no `source`. */
+/** The content of {@link IMPORTED_FILE}. Releases up to 0.5.0 wrote neither of these fields. */
 export interface TopicRecord extends ImportedTopic {
   readonly source?: TopicSource
+  /** Of the last imported message. A log that has lost its end can give that sequence number to another one. */
+  readonly lastTimestamp?: TimestampNs | undefined
 }
 
 /** Whether files of NSQ's nsqd still have to be imported, or have changed since they were. */

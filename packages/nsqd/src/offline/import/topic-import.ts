@@ -23,7 +23,7 @@ import { ChannelImport } from './channel-import.ts'
 import { RecordReader } from './nsq/record-reader.ts'
 import { LENGTH_BYTES, RECORD_HEADER_BYTES } from './nsq/record-scanner.ts'
 import type { TopicPlan } from './plan.ts'
-import type { ImportedTopic } from './records.ts'
+import type { TopicRecord } from './records.ts'
 import { checkSpace } from './space.ts'
 
 const COMMIT_BYTES = 1024 * 1024
@@ -54,6 +54,7 @@ export class TopicImport implements Disposable {
   readonly #backlog: Backlog
   readonly #reader: RecordReader
   readonly #channels: readonly ChannelImport[]
+  #lastTimestamp: TimestampNs | undefined
 
   constructor(folder: TopicFolder, plan: TopicPlan, context: TopicImportContext) {
     this.#folder = folder
@@ -66,7 +67,7 @@ export class TopicImport implements Disposable {
   }
 
   /** @throws errors of the file system. */
-  async run(): Promise<ImportedTopic> {
+  async run(): Promise<TopicRecord> {
     const { files, maxBytesPerFile } = this.#context
     await this.#index()
     const { counts, bytes } = await this.#measure()
@@ -141,6 +142,7 @@ export class TopicImport implements Disposable {
       high: readUint32(record, LENGTH_BYTES),
       low: readUint32(record, LENGTH_BYTES + 4),
     }
+    this.#lastTimestamp = timestamp
     const sequence = log.endSequence
     log.append(record, RECORD_HEADER_BYTES, record.length, timestamp, this.#prefix, 0)
     if (message.isInTopic) return
@@ -149,7 +151,7 @@ export class TopicImport implements Disposable {
     }
   }
 
-  #finish(end: number, topicStart: number): ImportedTopic {
+  #finish(end: number, topicStart: number): TopicRecord {
     const channels = this.#plan.channels.map(({ name, isPaused }, i) => {
       const channel = this.#channels[i]!
       doAll(this.#folder.writeChannelInSteps(name, channel.encode(topicStart, isPaused), true))
@@ -162,7 +164,13 @@ export class TopicImport implements Disposable {
       idPrefixes: [this.#prefix],
       channels: channels.map(({ name }) => name),
     })
-    return { name: this.#plan.name, messages: end - 1, channels, unread: this.#backlog.unread }
+    return {
+      name: this.#plan.name,
+      messages: end - 1,
+      channels,
+      unread: this.#backlog.unread,
+      lastTimestamp: this.#lastTimestamp,
+    }
   }
 
   [Symbol.dispose](): void {

@@ -1,6 +1,8 @@
 // A first attempt to move goes wrong, NSQ runs on the data path again, and the operator tries again.
 
 import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import fs from 'node:fs'
 import path from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
@@ -71,7 +73,7 @@ function queueFiles(dataPath: string): string[] {
 
 /** Removes what release 0.5.0 did not record. */
 function makeLegacy(dataPath: string): void {
-  const added = new Set(['files', 'source', 'leftAlone', 'replaced'])
+  const added = new Set(['files', 'source', 'lastTimestamp', 'leftAlone', 'replaced'])
   for (const name of ['.imported', 't/imported.json']) {
     const file = path.join(dataPath, 'topics', name)
     const record: unknown = JSON.parse(fs.readFileSync(file, 'utf8'))
@@ -136,7 +138,7 @@ describe('when NSQ has run since an import', () => {
       assert.throws(() => removeOldFiles(dataPath), /has not been imported/)
       const log: string[] = []
       assert.equal(await depthAfterStart(t, dataPath, log), 7)
-      assert.match(log.join(''), /topic t was unused and has been replaced/)
+      assert.match(log.join(''), /topic t was moved to .*replaced-import-/)
     })
   }
 
@@ -174,7 +176,7 @@ describe('when NSQ has run since an import', () => {
     writeQueue(dataPath, 't:c', { '000000.dat': nsqRecords(range(10, 15)) })
     const { replaced } = (await importDataPath(dataPath, OPTIONS))!
     assert.equal(await depthAfterStart(t, dataPath), 5)
-    assert.equal(await depthAfterStart(t, /moved to (\S+),/.exec(replaced[0]!)![1]!), 3)
+    assert.equal(await depthAfterStart(t, /moved to (\S+)/.exec(replaced[0]!)![1]!), 3)
   })
 
   it('a data path that an earlier release has imported opens, with an error in the log', async (t) => {
@@ -189,7 +191,81 @@ describe('when NSQ has run since an import', () => {
   })
 })
 
+async function logOfStart(t: TestContext, dataPath: string): Promise<string> {
+  const log: string[] = []
+  await depthAfterStart(t, dataPath, log)
+  return log.join('\n')
+}
+
+describe('every start reports', () => {
+  it('an earlier import whose file NSQ has skipped, even if replacing it failed', async (t) => {
+    const dataPath = await importedPath(t)
+    fs.rmSync(path.join(dataPath, DATA_FILE))
+    writeQueue(dataPath, 't:c', { '000001.dat': nsqRecords(range(3, 4)) }, '1\n1,0\n1,36\n')
+    const importing = importDataPath(dataPath, OPTIONS, () => assert.fail('interrupted'))
+    await assert.rejects(importing, /interrupted/)
+    assert.equal(await depthAfterStart(t, dataPath), 1)
+    const [, aside] = /(\S+) holds an earlier import/.exec(await logOfStart(t, dataPath))!
+    assert.equal(await depthAfterStart(t, aside!), 3)
+  })
+
+  it("NSQ's backlog in a topic that began on tsq", async (t) => {
+    const dataPath = await temporaryFolder(t)
+    const nsqd = await runNsqd(t, { dataPath })
+    await post(nsqd, '/pub?topic=t', 'to tsq')
+    await nsqd.close()
+    runNsq(dataPath, 0, 3)
+    for (let start = 0; start < 2; start++)
+      assert.match(await logOfStart(t, dataPath), /ERROR.*not imported, in t:c/)
+    for (const name of queueFiles(dataPath)) fs.rmSync(path.join(dataPath, name))
+    assert.doesNotMatch(await logOfStart(t, dataPath), /IMPORT/)
+  })
+
+  it('the channels and pauses made in NSQ, until they are repeated', async (t) => {
+    const dataPath = await servedPath(t)
+    writeMetadata(dataPath, [
+      { name: 't', channels: [{ name: 'c', paused: true }, { name: 'd' }] },
+      { name: 'u', paused: true },
+    ])
+    const requests = /ERROR.*POST to this nsqd: (.*)/
+      .exec(await logOfStart(t, dataPath))![1]!
+      .split(' ')
+    assert.deepEqual(requests, [
+      '/channel/pause?topic=t&channel=c',
+      '/channel/create?topic=t&channel=d',
+      '/topic/create?topic=u',
+      '/topic/pause?topic=u',
+    ])
+    const nsqd = await runNsqd(t, { dataPath })
+    for (const request of requests) await post(nsqd, request)
+    await nsqd.close()
+    assert.doesNotMatch(await logOfStart(t, dataPath), /ERROR/)
+  })
+
+  it('an NSQ that runs on the data path', { skip: process.platform !== 'linux' }, async (t) => {
+    const dataPath = await servedPath(t)
+    const holder = spawn('flock', [dataPath, 'sh', '-c', 'echo locked; cat'])
+    t.after(() => holder.stdin.end())
+    await once(holder.stdout, 'data')
+    assert.match(await logOfStart(t, dataPath), /ERROR.*is locked by process.*do not delete/)
+  })
+})
+
 describe('a first import', () => {
+  for (const [positions, expected] of [
+    ['1,0\n2,0', /^$/],
+    ['2,36\n2,36', /^$/],
+    ['0,0\n1,36', /000000.dat is missing/],
+    ['1,0\n4,36', /000002.dat to \S+000004.dat are missing/],
+    ['1,0\n1,72', /bytes 36-72 of \S+ are missing/],
+  ] as const) {
+    it(`reports what is missing between ${positions.replace('\n', ' and ')}`, async (t) => {
+      const dataPath = await temporaryFolder(t)
+      writeQueue(dataPath, 't:c', { '000001.dat': nsqRecords(range(0, 1)) }, `1\n${positions}\n`)
+      assert.match((await importDataPath(dataPath, OPTIONS))!.leftOut.join(''), expected)
+    })
+  }
+
   for (const option of ['tcpAddress', 'httpAddress']) {
     it(`does not begin if the ${option} is taken`, async (t) => {
       const dataPath = await nsqPath(t)
@@ -223,6 +299,7 @@ describe('removing the old files', () => {
     writeQueue(dataPath, 'torn', { '000000.dat': records.subarray(0, -3) })
     const nsqd = await runNsqd(t, { dataPath })
     const kept = {
+      unverified: [],
       leftAlone: ['deleted.diskqueue.000000.dat.bad'],
       notImported: ['torn.diskqueue.000000.dat'],
     }
@@ -236,6 +313,41 @@ describe('removing the old files', () => {
   it('keeps those of a topic whose imported copy is gone', async (t) => {
     const dataPath = await importedPath(t)
     fs.rmSync(path.join(dataPath, 'topics', 't'), { recursive: true })
+    assert.deepEqual(removeOldFiles(dataPath).removed, [])
+  })
+
+  const LOSSES: Record<string, (segment: string) => void> = {
+    removed: (segment) => fs.rmSync(segment),
+    truncated: (segment) => fs.truncateSync(segment, 50),
+    damaged: (segment) =>
+      fs.writeFileSync(
+        segment,
+        fs.readFileSync(segment, 'latin1').replace('body', 'oops'),
+        'latin1',
+      ),
+  }
+  for (const [name, lose] of Object.entries(LOSSES)) {
+    it(`keeps those of a topic whose segment was ${name}`, async (t) => {
+      const dataPath = await importedPath(t)
+      const folder = path.join(dataPath, 'topics', 't')
+      lose(
+        path.join(
+          folder,
+          fs.readdirSync(folder).find((file) => file.endsWith('.log'))!,
+        ),
+      )
+      assert.deepEqual(removeOldFiles(dataPath).unverified, [DATA_FILE])
+      await post(await runNsqd(t, { dataPath }), '/mpub?topic=t', 'a\nb\nc')
+      assert.deepEqual(removeOldFiles(dataPath).unverified, [DATA_FILE])
+      assert.deepEqual(queueFiles(dataPath), [DATA_FILE, META_FILE])
+    })
+  }
+
+  it('keeps those of a topic that was deleted and created again', async (t) => {
+    const dataPath = await servedPath(t, async (nsqd) => {
+      await post(nsqd, '/topic/delete?topic=t')
+      await post(nsqd, '/mpub?topic=t', 'a\nb\nc')
+    })
     assert.deepEqual(removeOldFiles(dataPath).removed, [])
   })
 

@@ -15,7 +15,7 @@ export function refuseWhileNsqRuns(dataPath: string): void {
  * Finds the process that holds a file lock on a folder, as NSQ's nsqd does on its data path. Undefined if there is none, or if the
  * system has no `/proc/locks`.
  */
-function flockHolder(folder: string): number | undefined {
+export function flockHolder(folder: string): number | undefined {
   let locks: string
   try {
     locks = fs.readFileSync('/proc/locks', 'latin1')
