@@ -8,6 +8,7 @@ import { listSome } from './nsq/queue-files.ts'
 import { importState, MARKER_FILE } from './records.ts'
 
 const LOG_INTERVAL_MS = 5_000
+const RECHECK_INTERVAL_MS = 2_000
 
 /** Imports the files that NSQ's nsqd left on the data path, before topics are opened. */
 export async function importAtStart(
@@ -18,14 +19,35 @@ export async function importAtStart(
   try {
     if (needsImport(lock.path)) await importAndLog(lock, options, logger)
   } finally {
-    for (const text of describeReplaced(lock.path)) logger.warn(`IMPORT: ${text}`)
+    for (const text of describeReplaced(lock.path)) {
+      const lasts = untilResolved(() => describeReplaced(lock.path).includes(text))
+      logger.warn(`IMPORT: ${text}`, { lasts })
+    }
   }
   const problems = describeUnimported(lock.path)
-  for (const text of problems) logger.error(`IMPORT: ${text}`)
+  // A partial repair changes the texts, so they all last until nothing is left.
+  const lasts = untilResolved(() => describeUnimported(lock.path).length > 0)
+  for (const text of problems) logger.error(`IMPORT: ${text}`, { lasts })
   if (problems.length === 0 && importState(lock.path) === 'changed') {
     logger.warn(
       "IMPORT: NSQ's files have changed since they were imported, but hold no new messages; the changes are ignored",
     )
+  }
+}
+
+/** Tells status whether a problem remains, without reading files for every request. */
+function untilResolved(check: () => boolean): () => boolean {
+  let remains = true
+  let checkedAtMs = performance.now()
+  return () => {
+    if (!remains || performance.now() - checkedAtMs < RECHECK_INTERVAL_MS) return remains
+    try {
+      remains = check()
+    } catch {
+      // A failed check does not show that the problem is gone.
+    }
+    checkedAtMs = performance.now()
+    return remains
   }
 }
 

@@ -14,7 +14,7 @@ import { takeFingerprints, writtenSince } from './nsq/fingerprints.ts'
 import { flockHolder } from './nsq/flock.ts'
 import { findQueues, listSome, METADATA_FILE, unreadNames } from './nsq/queue-files.ts'
 import { planImport, type TopicPlan } from './plan.ts'
-import { importState, metadataTimeOf, readMarker, topicFolderOf } from './records.ts'
+import { importState, metadataTimeOf, newerFiles, readMarker, topicFolderOf } from './records.ts'
 
 /** A message for each directory to which an earlier import was moved. */
 export function describeReplaced(dataPath: string): string[] {
@@ -68,14 +68,17 @@ function compareWithNsq(dataPath: string): string[] {
     files === undefined
       ? metadataTimeMs !== metadataTimeOf(dataPath)
       : writtenSince(files, takeFingerprints(dataPath, files)).includes(METADATA_FILE)
-  if (!hasNewMetadata && leftOut.length === 0) return []
+  // These appear while nsqd runs, if NSQ was running beside it.
+  const newer = files === undefined ? [] : newerFiles(dataPath, files)
+  if (!hasNewMetadata && newer.length === 0 && leftOut.length === 0) return []
   const plan = planImport(dataPath, false)
   const imported = new Set(topics.map(({ name }) => name))
   const all = [...plan.topics.values()]
   const skipped = all.filter(({ name }) => !imported.has(name))
-  const stranded = skipped
+  const ofSkipped = skipped
     .flatMap(({ queues }) => queues)
     .flatMap((queue) => unreadNames(queue.files))
+  const stranded = [...new Set([...newer, ...ofSkipped])]
   const problems: string[] = []
   if (stranded.length > 0) {
     problems.push(

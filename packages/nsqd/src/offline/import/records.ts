@@ -73,6 +73,7 @@ export function importState(dataPath: string): 'nothing' | 'wanted' | 'done' | '
 /** The data files with unread messages to which NSQ has written since the import. */
 export function newerFiles(dataPath: string, atImport: Fingerprints): string[] {
   const written = new Set(writtenSince(atImport, takeFingerprints(dataPath, atImport)))
+  if (written.size === 0) return []
   const { queues } = findQueues(dataPath)
   return queues.flatMap(({ files }) => unreadNames(files)).filter((name) => written.has(name))
 }
