@@ -298,6 +298,8 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
         return this.leases.renew(source, offset, by)
       case 'check lease':
         return this.leases.check(source, offset)
+      default:
+        return response satisfies never
     }
   }
 

@@ -49,7 +49,8 @@ export class LogSource {
     const { log } = this
     const before = log.inFlightCount
     // A response in another source may have freed the capacity of any subscriber.
-    for (const subscriber of this.#proxies?.values() ?? this.#subscribers) log.offer(subscriber)
+    const subscribers = this.#proxies?.values() ?? this.#subscribers
+    for (const subscriber of subscribers) log.offer(subscriber)
     log.dispatch()
     const count = Math.max(log.inFlightCount - before, 0)
     log.remoteConsumers?.dispatched(count)

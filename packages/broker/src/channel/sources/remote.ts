@@ -46,6 +46,8 @@ export function respondRemotely(
     case 'renew lease':
     case 'check lease':
       return false
+    default:
+      return response satisfies never
   }
 }
 
