@@ -138,9 +138,11 @@ export { Holes } from './log/holes.ts'
 export { BatchScanner } from './log/reading/scan.ts'
 export type { Damage } from './log/reading/scan.ts'
 export { findPadding, PADDING_BYTE } from './log/disk/padding.ts'
-export { isRefusedRangeName } from './log/disk/refused-ranges.ts'
-export { DRAFT_SUFFIX, parseSegmentName, Segment } from './log/disk/segment.ts'
+export { isRefusedRangeName, RefusedRanges } from './log/disk/refused-ranges.ts'
+export { DRAFT_SUFFIX, parseIndexName, parseSegmentName, Segment } from './log/disk/segment.ts'
 export { isCompacted, isCompactedAt, isSuperseded } from './log/disk/superseded.ts'
+export { readMissing } from './log/removed/missing-segments.ts'
+export { unfinishedIn } from './part/missing-messages.ts'
 export type { TopicLog } from './log/topic-log.ts'
 export {
   decodeName,

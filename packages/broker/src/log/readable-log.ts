@@ -44,7 +44,7 @@ export abstract class ReadableLog {
   committedSequence: number
   /** Undefined for an ephemeral topic. */
   readonly segments: Segments | undefined
-  /** The segments whose files were gone when the log was opened. */
+  /** The segments whose files were gone or truncated when the log was opened. */
   readonly missing: readonly Segment[] = []
   protected readonly tail: Tail
   protected readonly blocks: Blocks | undefined
@@ -84,6 +84,7 @@ export abstract class ReadableLog {
       const failures = new ReadFailures(context, {
         logger: events.logger,
         isCopy: events.onDamagedCopy !== undefined,
+        segments: this.segments.list,
         onSuspect: (segment) => this.#stopAppending(segment),
         onRetry: () => events.onDiskRead(),
       })
@@ -151,15 +152,15 @@ export abstract class ReadableLog {
     let lost = 0
     for (const [first, end] of unfinished) lost += end - first - this.refused!.countIn(first, end)
     if (lost === 0) {
-      logger.info(`${file} is gone or empty, and had no unfinished message`)
+      logger.info(`${file} is gone or truncated, and had no unfinished message`)
     } else if (hasCrashed) {
       logger.info(
-        `${file} is gone or empty: unless they were finished just before the unclean shutdown, ${lost} messages are lost`,
+        `${file} is gone or truncated: unless they were finished just before the unclean shutdown, ${lost} messages are lost`,
       )
     } else {
       this.lostCount += lost
       metrics.lostMessages += lost
-      logger.error(`${file} is gone or empty: ${lost} unfinished messages are lost`, {
+      logger.error(`${file} is gone or truncated: ${lost} unfinished messages are lost`, {
         about: 'loss',
       })
     }
@@ -171,6 +172,19 @@ export abstract class ReadableLog {
   /** The segments that readers are waiting for, because reading them has failed. */
   get unreadable(): UnreadableSegment[] {
     return this.readFailures?.unreadable ?? []
+  }
+
+  /** The files that another program has truncated or removed while they were being written. */
+  get truncatedFiles(): string[] {
+    return (this.segments?.list ?? []).filter((one) => one.isTruncated).map(({ file }) => file)
+  }
+
+  /** The sealed segments that another program has removed, and that no reader has skipped yet. Lists the folder if any is sealed. */
+  findRemovedFiles(): string[] {
+    if (this.segments === undefined || this.isClosed || this.#events.onDamagedCopy) return []
+    const { list, active } = this.segments
+    const sealed = list.filter((one) => one !== active && !one.isLost && !one.isTruncated)
+    return this.readFailures!.findRemoved(sealed).map(({ file }) => file)
   }
 
   get isEphemeral(): boolean {

@@ -54,6 +54,7 @@ for (const [name, job] of Object.entries(JOBS)) {
         broker.pass(3_000)
       }
       assert.equal(broker.notes.filter((note) => note.includes('written it again')).length, 1)
+      assert.equal(broker.topic(TOPIC).log.truncatedFiles.length, 0)
       assert.deepEqual(restart(files), { bodies: ['before', 'first', 'second'], lost: 0 })
     }
   })
@@ -70,6 +71,7 @@ test('without room for the copy, the log continues in a new file and the loss is
   faulty.fail('writev', noSpace, /copy/)
   assert.match(broker.publishAndRun(TOPIC, 'refused'), /ENOSPC/)
   assert.match(broker.notes.join(), /messages 1-2 may be lost/)
+  assert.equal(broker.topic(TOPIC).log.truncatedFiles.length, 1)
   broker.pass(3_000)
   assert.equal(broker.publishAndRun(TOPIC, 'later'), 'acknowledged')
   assert.equal(restart(files).lost, 0, 'after a crash the loss is not certain')
@@ -84,6 +86,7 @@ test('a segment that was truncated is not continued beyond its next sync', () =>
     broker.pass(5_000)
   }
   assert.match(broker.notes.join(), /removed or truncated/)
+  assert.equal(broker.topic(TOPIC).log.truncatedFiles.length, 1)
   assert.deepEqual(restart(files), { bodies: ['first', 'second'], lost: 1 })
 })
 
@@ -94,6 +97,7 @@ test('a segment that was removed while it was not open costs no later publish', 
   files.remove(filesOf(files, '.log')[0]!)
   assert.equal(broker.publishAndRun(TOPIC, 'later'), 'acknowledged')
   assert.match(broker.notes.join(), /messages 1-1 may be lost/)
+  assert.equal(broker.topic(TOPIC).log.truncatedFiles.length, 1)
   await broker.close()
   assert.deepEqual(restart(files), { bodies: ['later'], lost: 1 })
 })
@@ -117,6 +121,27 @@ test('a start reports the unfinished messages of a missing segment once, and reu
       await next.close()
       const { bodies, lost: again } = restart(files)
       assert.deepEqual([bodies.length, again], [5 - lost, 0])
+    }
+  }
+})
+
+test('a start reports the messages that were cut from the end of a segment once', async () => {
+  for (const at of [0, 1]) {
+    for (const extraBytes of [0, 5]) {
+      const { files, broker } = faultyBroker()
+      for (const body of ['a', 'b', 'c', 'd']) {
+        broker.publishAndRun(TOPIC, body)
+        if (body === 'b') broker.topic(TOPIC).log.seal()
+      }
+      await broker.close()
+      const file = filesOf(files, '.log')[at]!
+      files.truncate(files.open(file, 'append'), files.readWhole(file)!.length / 2 + extraBytes)
+      const next = new ManualBroker(files)
+      assert.equal(next.logContext.metrics.lostMessages, 1)
+      next.publishAndRun(TOPIC, 'e')
+      await next.close()
+      const { bodies, lost } = restart(files)
+      assert.deepEqual([bodies.join(''), lost], [['acde', 'abce'][at], 0])
     }
   }
 })

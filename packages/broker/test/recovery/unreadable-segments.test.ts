@@ -186,6 +186,7 @@ describe('a segment that cannot be read', () => {
       const consumer = read(broker)
       advanceInSteps(broker, 60_000)
       assert.notDeepEqual(broker.unreadableSegments(), [])
+      assert.deepEqual(broker.topic(TOPIC).log.findRemovedFiles(), [])
       files.removeFolder(root)
       files.rename('/away', root)
       advanceInSteps(broker, ALL_RETRIES_MS)
@@ -201,6 +202,20 @@ describe('a segment that cannot be read', () => {
     assert.throws(() => broker.topic('new'), /volume may be detached/)
     assert.match(broker.publishAndRun(TOPIC, 'hidden'), /ENOENT/)
     assert.deepEqual(files.list(root), [])
+  })
+
+  test('shares one wait with the other missing files, of which one may return', () => {
+    const { files, segments, bodies } = writeBacklog()
+    const broker = new ManualBroker(files, SMALL)
+    for (const file of segments.slice(0, 3)) files.rename(file, `${file}.1`)
+    assert.deepEqual(broker.topic(TOPIC).log.findRemovedFiles(), segments.slice(0, 3))
+    const consumer = read(broker)
+    advanceInSteps(broker, 3_000)
+    files.rename(`${segments[1]}.1`, segments[1]!)
+    advanceInSteps(broker, ALL_RETRIES_MS - 3_000)
+    const rest = [bodies[1]!, ...bodies.slice(3)].flat()
+    assert.deepEqual(namesOf(consumer.deliveries), rest.toSorted())
+    assert.equal(broker.logContext.metrics.lostMessages, COUNT - rest.length)
   })
 
   test('because its file is missing is skipped', () => {

@@ -7,7 +7,7 @@ import type { Holes } from '../holes.ts'
 import { findPadding } from './padding.ts'
 import { DRAFT_SUFFIX, GONE_SUFFIX, parseSegmentName, Segment } from './segment.ts'
 import { findUnfinishedCut, isSuperseded } from './superseded.ts'
-import { findMissing, readMissing } from '../removed/missing-segments.ts'
+import { findMissing, readMissing, readMissingEnd } from '../removed/missing-segments.ts'
 
 /** An upper bound on the sequence numbers that a process assigns ahead of its writes, and so on those lost in a crash. */
 const MAX_LOST = 2 ** 22
@@ -29,7 +29,7 @@ export interface Recovered {
   /** Ascending. */
   readonly segments: Segment[]
   readonly notes: readonly RecoveryNote[]
-  /** The segments of which only the index is left. */
+  /** The segments of which only the index is left, and the ends of truncated ones. */
   readonly missing: readonly Segment[]
   /** All files that were in the folder. */
   readonly names: readonly string[]
@@ -57,6 +57,7 @@ export function recoverSegments(files: LogFiles, folder: string, holes: Holes): 
   firsts.sort((a, b) => a - b)
   const segments: Segment[] = []
   const notes: RecoveryNote[] = []
+  const missingEnds: Segment[] = []
   const indexed = findMissing(files, folder, names, firsts)
   for (const [i, first] of firsts.entries()) {
     const segment = new Segment(folder, first)
@@ -69,13 +70,15 @@ export function recoverSegments(files: LogFiles, folder: string, holes: Holes): 
       })
       continue
     }
-    reading(segment, () => openSegment(files, segment, firsts[i + 1], notes))
+    const isTruncated = reading(segment, () => openSegment(files, segment, firsts[i + 1], notes))
     if (segment.bytes === 0) {
       const emptied = readMissing(files, folder, first)
       if (emptied !== undefined) indexed.push(emptied)
       tidyUp(() => removeFiles(files, segment))
       continue
     }
+    const missingEnd = isTruncated ? readMissingEnd(files, segment, firsts[i + 1]) : undefined
+    if (missingEnd !== undefined) missingEnds.push(missingEnd)
     if (previous !== undefined) completeSplit(files, previous, segment, notes)
     if (previous !== undefined) holes.add(previous.endSequence, first)
     holes.addSorted(segment.gaps)
@@ -86,7 +89,7 @@ export function recoverSegments(files: LogFiles, folder: string, holes: Holes): 
     ({ firstSequence: first }) =>
       !segments.some((one) => one.firstSequence <= first && first < one.endSequence),
   )
-  return { segments, notes, missing, names }
+  return { segments, notes, missing: [...missing, ...missingEnds], names }
 }
 
 /** Names the segment in the errors of `read`. */
@@ -117,17 +120,18 @@ function completeSplit(files: LogFiles, head: Segment, end: Segment, notes: Reco
   }
 }
 
+/** Returns whether the file is shorter than its index says. */
 function openSegment(
   files: LogFiles,
   segment: Segment,
   next: number | undefined,
   notes: RecoveryNote[],
-): void {
+): boolean {
   const isLast = next === undefined
   const descriptor = isLast ? openLast(files, segment) : files.open(segment.file, 'read')
   try {
     const fileBytes = files.size(descriptor)
-    if (!isLast && hasIndex(files, segment, fileBytes)) return
+    if (!isLast && hasIndex(files, segment, fileBytes)) return false
     const isPadded = scanSegment(files, segment, descriptor, isLast, notes)
     const dataBytes = isPadded ? segment.bytes : fileBytes
     const found = indexedBytesOf(files, segment)
@@ -137,6 +141,7 @@ function openSegment(
       notes.push({ file, fromByte: dataBytes, toByte: indexedBytes, what: 'skipped' })
     }
     if (!isLast && segment.bytes === 0) segment.coverUnreadable(fileBytes, next)
+    return (found ?? 0) > fileBytes
   } finally {
     files.close(descriptor)
   }

@@ -65,6 +65,8 @@ export class Segment {
   isInOrder = true
   /** Whether a sync failed, so that data that is readable now may be lost in a power cut. Recorded in the index. */
   isDoubtful = false
+  /** Whether a write or sync found that another program has taken content from the file. */
+  isTruncated = false
   /** Whether it was deleted, or replaced by compaction. Its file name may belong to another segment then. */
   isRemoved = false
   /** Sequence numbers that were skipped on purpose; ends are exclusive. */

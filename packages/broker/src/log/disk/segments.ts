@@ -163,6 +163,7 @@ export class Segments {
   #checkedSize(segment: Segment, descriptor: number): number {
     const bytes = this.#open.files.size(descriptor)
     if (bytes >= segment.bytes) return bytes
+    segment.isTruncated = true
     throw new SegmentGone(segment)
   }
 
@@ -333,7 +334,10 @@ export class Segments {
       return file
     }
     if (bytes === undefined) return this.#putBack(segment, file)
-    if (bytes < segment.bytes && !segment.hasUnreadable) throw new SegmentGone(segment)
+    if (bytes < segment.bytes && !segment.hasUnreadable) {
+      segment.isTruncated = true
+      throw new SegmentGone(segment)
+    }
     segment.checkedAtMs = nowMs
     return file
   }
@@ -347,10 +351,12 @@ export class Segments {
       else if (this.#isOwnFolder?.() === false) throw new Error(`${this.#folder} was replaced`)
       putBack(files, segment, descriptor)
     } catch (error) {
+      segment.isTruncated = true
       const lost = `messages ${firstSequence}-${endSequence - 1} may be lost`
       this.onInterference(`${what}, so ${lost} - ${(error as Error).message}`)
       throw error
     }
+    segment.isTruncated = false
     segment.paddedBytes = 0
     this.#open.forget(file)
     this.onInterference(`${what}. nsqd has written it again, and lost nothing. ${REMOVAL_ADVICE}`)

@@ -1,3 +1,5 @@
+import path from 'node:path'
+
 import { isMissing, isShortage } from '@tsq/protocol/system-errors'
 
 import type { Clock } from '../../time/clock.ts'
@@ -16,6 +18,8 @@ export interface ReadFailureEvents {
   readonly logger: Logger
   /** Whether the log is a copy that can be made again, so that giving up on a segment loses nothing. */
   readonly isCopy: boolean
+  /** All segments of the log. */
+  readonly segments: readonly Segment[]
   /** A read has failed for a reason that may make an operator replace or remove the file. */
   onSuspect(segment: Segment): void
   /** Segments that could not be read may be tried again. */
@@ -33,12 +37,17 @@ interface Failure {
   tries: number
   error: Error
   isWaiting: boolean
+  /** The segments whose files were gone when this one was first found to be. */
+  goneWith?: readonly Segment[] | undefined
   cancelTimer: (() => void) | undefined
 }
 
 /**
  * Retries failed segment reads until they succeed. An error says nothing about a file's content, so
  * the readers wait. Only a file that is known not to exist is skipped.
+ *
+ * Even that is retried first, since an operator may be replacing it. Files that are gone at the
+ * same time share this wait.
  */
 export class ReadFailures {
   readonly #open: OpenFiles
@@ -47,6 +56,8 @@ export class ReadFailures {
   readonly #isOwnFolder: (() => boolean) | undefined
   readonly #events: ReadFailureEvents
   readonly #failures = new Map<Segment, Failure>()
+  /** Segments that were gone both before and after the retries of another. */
+  readonly #waitedFor = new WeakSet<Segment>()
 
   constructor(
     shared: { openFiles: OpenFiles; clock: Clock; disk: DiskHealth; isOwnFolder?: () => boolean },
@@ -78,23 +89,49 @@ export class ReadFailures {
     // The whole disk may have failed, which only a probe can report.
     this.#disk.suspect()
     const pauseMs = PAUSES_MS[isShortage(error) ? 0 : failure.tries++]
-    if (pauseMs === undefined && (this.#events.isCopy || this.#isGone(segment, error))) {
+    const hasWaited = pauseMs === undefined || this.#waitedFor.has(segment)
+    if (hasWaited && (this.#events.isCopy || this.#isGone(segment, error))) {
+      for (const other of this.#goneAmong(failure.goneWith ?? [])) this.#waitedFor.add(other)
       segment.unreadable.add(0, segment.bytes)
       this.#failures.delete(segment)
       this.#clock.after(0, () => this.#events.onRetry())
       return
     }
+    if (failure.tries === 1 && isMissing(error))
+      failure.goneWith = this.#goneAmong(this.#events.segments)
     failure.cancelTimer = this.#clock.after(pauseMs ?? PAUSES_MS.at(-1)!, () =>
       this.#retry(segment, failure),
     )
   }
 
-  #isGone({ file }: Segment, error: Error): boolean {
+  #isGone(segment: Segment, error: Error): boolean {
+    return isMissing(error) && this.#isAbsent(segment)
+  }
+
+  #isAbsent({ file }: Segment): boolean {
     try {
-      return isMissing(error) && this.#isOwnFolder?.() !== false && isAbsent(this.#open.files, file)
+      return this.#isOwnFolder?.() !== false && isAbsent(this.#open.files, file)
     } catch {
       // The next retry asks again.
       return false
+    }
+  }
+
+  /** Those of the segments whose files are known not to exist. Lists their folder. */
+  findRemoved(segments: readonly Segment[]): Segment[] {
+    const gone = this.#goneAmong(segments)
+    // One is enough to rule out a detached volume.
+    return gone.length > 0 && this.#isAbsent(gone[0]!) ? gone : []
+  }
+
+  #goneAmong(segments: readonly Segment[]): Segment[] {
+    if (segments.length === 0) return []
+    try {
+      const names = new Set(this.#open.files.list(path.dirname(segments[0]!.file)))
+      return segments.filter(({ file }) => !names.has(path.basename(file)))
+    } catch {
+      // Each of them gets its own retries.
+      return []
     }
   }
 
