@@ -7,19 +7,30 @@ import { StartupError } from '../process/startup-error.ts'
 
 /**
  * Creates a folder and its parents. Node's `recursive` option hangs where folders cannot be created, such as in /proc.
+ * It also reports a quota or a read-only volume as `ENOENT`.
  *
+ * @returns the outermost folder that was missing, if any.
  * @throws {StartupError} if the folder does not exist afterwards.
  */
-export function makeFolder(folder: string): void {
+export function makeFolder(folder: string, mode = 0o777): string | undefined {
   const missing: string[] = []
   for (let at = path.resolve(folder); !existsSync(at); at = path.dirname(at)) missing.unshift(at)
   try {
-    for (const one of missing) mkdirSync(one)
+    for (const one of missing) makeOne(one, mode)
   } catch (error) {
-    // Another process may have created it in the meantime.
-    if (!isFolder(folder)) throw failure(folder, named(error as Error).message, error)
+    throw failure(folder, named(error as Error).message, error)
   }
   if (!isFolder(folder)) throw failure(folder, 'a file with this name exists')
+  return missing[0]
+}
+
+function makeOne(folder: string, mode: number): void {
+  try {
+    mkdirSync(folder, mode)
+  } catch (error) {
+    // Another process may have created it in the meantime.
+    if (!isFolder(folder)) throw error
+  }
 }
 
 function isFolder(name: string): boolean {

@@ -51,7 +51,7 @@ export const backup = defineVerb({
   },
   examples: ['/var/lib/nsq nsqd-1.tsqbackup', '--replicate-to=nats://nats:4222 cluster.tsqbackup'],
   notes: [
-    "A node's backup has every message that was on disk and unfinished when it began, with channels, settings and history. Partitioned topics are stored in NATS and are skipped.",
+    "A node's backup has every message that was on disk and unfinished when it began, with channels, settings and history. Partitioned topics are stored in NATS and are skipped. If a segment with unfinished messages was removed or truncated, the rest is backed up, the problems are listed and the exit code is 1.",
     'With `--replicate-to`, or a connection file and no data path, it backs up what a cluster has in NATS instead: partitioned topics, shared settings and channels, and schedules. It names the topics that this does not cover. If NATS had already lost some of that, the rest is backed up, the problems are listed and the exit code is 1.',
   ],
   async run({ options, args: { 'data-path': dataPath, file }, warn, ignore }) {
@@ -63,9 +63,9 @@ export const backup = defineVerb({
     ignore(['connectionFile', ...Object.keys(coverageOptions)], 'with <data-path>')
     const write = writerOf(file)
     const report = await showingProgress(warn, (show) => backUp(dataPath, write, show))
-    for (const note of report.notes) warn(note)
+    warnOf(report, warn)
     ;(file === STANDARD_STREAM ? warn : print)(`backed up ${describe(report)}`)
-    return true
+    return report.problems.length === 0
   },
 })
 
@@ -130,8 +130,9 @@ export const restore = defineVerb({
       }
       checkNodeFlags()
       const report = await showingProgress(warn, (show) => verifyBackup(source, show))
+      warnOf(report, warn)
       print(`verified ${describe(report)}`)
-      return true
+      return report.problems.length === 0
     }
     checkNodeFlags()
     if (dataPath === undefined) {
@@ -142,8 +143,7 @@ export const restore = defineVerb({
     const report = await showingProgress(warn, (show) =>
       restoreBackup(sourceOf(file), dataPath, show),
     )
-    for (const note of report.notes) warn(note)
-    for (const { where, text } of report.problems) warn(printable(`problem: ${where} ${text}`))
+    warnOf(report, warn)
     print(`restored ${describe(report)}`)
     return report.problems.length === 0
   },
@@ -160,6 +160,11 @@ function isForCluster(
   if (dataPath === undefined) return true
   if (options.connectionFile !== '') return false
   throw new UsageError('give either <data-path> for one node, or --replicate-to for a cluster')
+}
+
+function warnOf({ notes, problems }: BackupReport, warn: (text: string) => void): void {
+  for (const note of notes) warn(note)
+  for (const { where, text } of problems) warn(printable(`problem: ${where} ${text}`))
 }
 
 function describe({ topics, bytes, createdAt }: BackupReport): string {

@@ -1,9 +1,9 @@
 // The private folder of a cluster. A file in it is either created once, or derived from those.
 
-import { mkdirSync, readFileSync, renameSync } from 'node:fs'
+import { readFileSync, renameSync } from 'node:fs'
 import path from 'node:path'
 
-import { exists, putFile, readTextFile } from '@tsq/daemon'
+import { exists, makeFolder, putFile, readTextFile } from '@tsq/daemon'
 
 import { type Machine, NATS_SERVERS, parseHost, type Plan } from './plan.ts'
 
@@ -40,7 +40,7 @@ export class ClusterFolder {
   /** Moves a machine's folder out of `machines/`, so that it is not installed again. */
   retire({ host, nodeId }: Machine): void {
     if (!this.has(`machines/${host}`)) return
-    mkdirSync(this.at('replaced'), { recursive: true, mode: 0o700 })
+    makeFolder(this.at('replaced'), 0o700)
     renameSync(this.at(`machines/${host}`), this.at(`replaced/${nodeId}-${host}`))
   }
 
@@ -67,7 +67,7 @@ export class ClusterFolder {
 
   #put(name: string, content: string | Buffer, isNew: boolean): void {
     const file = this.at(name)
-    mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 })
+    makeFolder(path.dirname(file), 0o700)
     putFile(file, content, { mode: name.endsWith('.sh') ? 0o700 : 0o600, isNew })
   }
 }

@@ -8,6 +8,7 @@ import { BackupError, type OnProgress } from '@tsq/cluster'
 
 import { NodeFiles } from '../../system/node-files.ts'
 import { encodeBackup, type Manifest } from './format.ts'
+import { findLosses } from './losses.ts'
 import { isOverwritten } from './overwritten.ts'
 import { type BackupReport, progressOf, reportOf } from './report.ts'
 import { Snapshot, type SnapshotFile } from './snapshot.ts'
@@ -32,9 +33,11 @@ export async function backUp(
   }
   const createdAt = new Date().toISOString()
   using snapshot = Snapshot.take(dataPath)
+  const problems = findLosses(dataPath, snapshot.files)
   const manifest: Manifest = {
     createdAt,
     files: snapshot.files.map((file) => ({ path: file.path, bytes: file.bytes })),
+    ...(problems.length > 0 && { problems }),
   }
   const notes = leftOut(dataPath, manifest)
   const count = progressOf(manifest, onProgress)

@@ -9,6 +9,8 @@ import { createHash } from 'node:crypto'
 
 import { BackupError, type BackupReader, damaged, NODE_VERSION, preambleOf } from '@tsq/cluster'
 
+import type { Finding } from '../check/report.ts'
+
 const MAX_MANIFEST_BYTES = 256 * 1024 * 1024
 /** Keeps a manifest from naming anything outside the data path. */
 const FILE_PATH = /^(?:topics|adopted)(?:\/(?!\.\.?(?:\/|$))[\w%.#-]{1,255}){1,4}$/
@@ -18,6 +20,8 @@ export interface Manifest {
   readonly createdAt: string
   /** Paths are relative to the data path, with forward slashes. */
   readonly files: readonly { readonly path: string; readonly bytes: number }[]
+  /** What the data path had already lost. A backup has no indexes, so its files would not show that. */
+  readonly problems?: readonly Finding[]
 }
 
 /** @param contents the files of the manifest, in chunks. */
@@ -58,7 +62,7 @@ function parseManifest(json: Buffer): Manifest {
   } catch {
     return damaged('its list of files is not JSON')
   }
-  const { createdAt, files } = manifest ?? {}
+  const { createdAt, files, problems = [] } = manifest ?? {}
   if (typeof createdAt !== 'string' || !/^[\d:.TZ-]+$/.test(createdAt) || !Array.isArray(files)) {
     return damaged('its list of files is invalid')
   }
@@ -71,5 +75,15 @@ function parseManifest(json: Buffer): Manifest {
     }
     seen.add(path)
   }
-  return { createdAt, files }
+  if (!Array.isArray(problems) || !problems.every(isProblem))
+    return damaged('its list of problems is invalid')
+  return { createdAt, files, ...(problems.length > 0 && { problems }) }
+}
+
+function isProblem(value: Partial<Finding> | null): boolean {
+  return (
+    value?.severity === 'problem' &&
+    typeof value.where === 'string' &&
+    typeof value.text === 'string'
+  )
 }

@@ -1,6 +1,7 @@
 import { decodeName } from '@tsq/broker'
 import type { OnProgress } from '@tsq/cluster'
 
+import type { Finding } from '../check/report.ts'
 import type { Manifest } from './format.ts'
 
 /** What a backup holds. */
@@ -11,10 +12,15 @@ export interface BackupReport {
   readonly bytes: number
   /** Messages for the operator about what was skipped or needs attention. */
   readonly notes: readonly string[]
+  /** The removed or truncated segments whose messages the backup lacks. */
+  readonly problems: readonly Finding[]
 }
 
-export function reportOf({ createdAt, files }: Manifest, notes: readonly string[]): BackupReport {
-  return { createdAt, topics: topicsIn(files).length, bytes: totalOf(files), notes }
+export function reportOf(
+  { createdAt, files, problems = [] }: Manifest,
+  notes: readonly string[],
+): BackupReport {
+  return { createdAt, topics: topicsIn(files).length, bytes: totalOf(files), notes, problems }
 }
 
 export function topicsIn(files: Manifest['files']): string[] {

@@ -4,8 +4,9 @@ import path from 'node:path'
 
 import { encodeRestored, RESTORED_FILE } from '@tsq/broker'
 import { BackupError, BackupReader, type OnProgress } from '@tsq/cluster'
-import { giveTo, type Owner } from '@tsq/daemon'
+import { giveTo, makeFolder, type Owner } from '@tsq/daemon'
 import { formatSize } from '@tsq/protocol'
+import { named } from '@tsq/protocol/system-errors'
 
 import { checkDataPath } from '../check/data-path.ts'
 import type { Finding } from '../check/report.ts'
@@ -87,7 +88,10 @@ export async function restoreBackup(
       files.rename(path.join(staging, name), path.join(lock.path, name))
     }
     files.syncFolder(lock.path)
-    return { ...report, problems: findings.filter(({ severity }) => severity === 'problem') }
+    const found = findings.filter(({ severity }) => severity === 'problem')
+    return { ...report, problems: [...report.problems, ...found] }
+  } catch (error) {
+    throw named(error)
   } finally {
     files.removeFolder(staging)
   }
@@ -112,7 +116,7 @@ async function unpack(
   const count = progressOf(manifest, onProgress)
   for (const file of manifest.files) {
     const target = path.join(folder, file.path)
-    const created = fs.mkdirSync(path.dirname(target), { recursive: true })
+    const created = makeFolder(path.dirname(target))
     // The owner must be able to remove what a killed restore has left.
     if (created !== undefined) giveTo(owner, created)
     const handle = await open(target, 'ax', 0o600)

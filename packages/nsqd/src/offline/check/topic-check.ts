@@ -13,6 +13,7 @@ import {
   NewerFormat,
   parseSegmentName,
   readState,
+  RefusedRanges,
   Segment,
   SETTINGS_FILE,
   STATE_FILE,
@@ -20,6 +21,7 @@ import {
   TopicRules,
   TopicSettings,
   type TopicState,
+  unfinishedIn,
 } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 import { isMissing } from '@tsq/protocol/system-errors'
@@ -27,6 +29,7 @@ import { isMissing } from '@tsq/protocol/system-errors'
 import { Ranges } from './ranges.ts'
 import type { ChannelReport, Finding, TopicReport } from './report.ts'
 import { checkSegment, type SegmentReport } from './segment-check.ts'
+import { findShortSegments } from './short-segments.ts'
 
 const LEFT_BY_COMPACTION =
   'is left over from an interrupted compaction: on startup, nsqd removes it'
@@ -35,6 +38,8 @@ const LEFT_BY_COMPACTION =
 export class TopicCheck {
   readonly name: TopicName
   readonly findings: Finding[] = []
+  /** The removed or truncated segments that had unfinished messages. */
+  readonly losses: Finding[] = []
   readonly #files: LogFiles
   readonly #folder: string
   readonly #isDeep: boolean
@@ -44,6 +49,7 @@ export class TopicCheck {
   /** After a kill, a checkpoint may still list messages in these ranges that were finished and compacted away. */
   readonly #compacted = new Holes()
   readonly #reports: SegmentReport[] = []
+  readonly #checkpoints: SavedChannel[] = []
 
   /**
    * @param how `isDeep`: read and check everything, not only headers and indexes.
@@ -81,6 +87,7 @@ export class TopicCheck {
       this.#problem(STATE_FILE, 'declares format 1, but the log has messages with headers')
     }
     const channels = this.#checkChannels(state ?? FRESH_STATE)
+    this.#checkShortSegments(state ?? FRESH_STATE)
     const last = this.#reports.at(-1)
     return {
       name: this.name,
@@ -200,6 +207,33 @@ export class TopicCheck {
     }
   }
 
+  #checkShortSegments(state: TopicState): void {
+    const refused = new RefusedRanges(this.#files, this.#folder, this.#files.list(this.#folder))
+    for (const segment of findShortSegments(this.#files, this.#folder)) {
+      const { file, firstSequence: first } = segment
+      // A power cut can leave the index of a segment that compaction has merged into an earlier one.
+      if (this.#reports.some((one) => one.firstSequence < first && first < one.endSequence))
+        continue
+      let lost = 0
+      for (const [from, to] of unfinishedIn(segment, this.#checkpoints, state)) {
+        for (let at = from; at < to; at++) {
+          if (!this.#present.has(at) && refused.countIn(at, at + 1) === 0) lost += 1
+        }
+      }
+      if (lost === 0) continue
+      const where = this.#pathOf(path.basename(file))
+      const harm = this.#reports.some((one) => one.file === file) ? 'truncated' : 'missing'
+      const doubt = this.#wasKilled ? ', unless they were finished after the last checkpoint' : ''
+      const text = `is ${harm}: ${lost} unfinished messages are lost${doubt}`
+      const loss: Finding = { severity: 'problem', where, text }
+      this.losses.push(loss)
+      const isReported = this.findings.some(
+        (one) => one.severity === 'problem' && one.where === where,
+      )
+      if (!isReported) this.findings.push(loss)
+    }
+  }
+
   #checkChannels(state: TopicState): ChannelReport[] {
     const folder = new TopicFolder(this.#files, this.#folder, this.name, 0, state, false)
     const channels: ChannelReport[] = []
@@ -218,6 +252,7 @@ export class TopicCheck {
             'resumes it from an earlier state',
           )
         }
+        this.#checkpoints.push(checkpoint)
         channels.push(this.#checkChannel(name, checkpoint))
       }
     }

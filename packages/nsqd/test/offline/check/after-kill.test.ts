@@ -53,5 +53,8 @@ test('a segment with pending messages that is missing after a kill is a problem'
   for (let i = 0; i < 3; i++) broker.pub('x'.repeat(SEGMENT_BYTES))
   broker.advance(2_000)
   broker.files.remove(`${FOLDER}/0000000000000002.log`)
-  assert.deepEqual(problemsOf(broker), ['has 1 pending messages that are missing from the log'])
+  assert.deepEqual(problemsOf(broker), [
+    'has 1 pending messages that are missing from the log',
+    'is missing: 1 unfinished messages are lost, unless they were finished after the last checkpoint',
+  ])
 })
