@@ -30,6 +30,7 @@ import { FlowMonitor } from './flow/monitor.ts'
 import { WarningsFile } from './flow/warnings-file.ts'
 import { reportUnfinishedRestore, unfinishedRestoreIn } from './offline/backup/staging.ts'
 import { importAtStart } from './offline/import/at-start.ts'
+import { NsqFileSpace } from './offline/nsq-file-space.ts'
 import { hasNsqFiles } from './offline/import/nsq/queue-files.ts'
 import { lockForWriting, ownershipAdvice } from './offline/owned-data-path.ts'
 import type { HttpHost } from './http/host.ts'
@@ -96,6 +97,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
   readonly #certificates: TlsReloader
   readonly #tls: Certificates
   /** At the start. Otherwise `/stats` need not ask the disk. */
+  readonly #nsqFiles: NsqFileSpace
   #hadUnfinishedRestore = false
   #statsd: Statsd | undefined
   #closing: Promise<void> | undefined
@@ -287,6 +289,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.#warningsFile = new WarningsFile(options.dataPath, logger, this.broker)
     this.lags = new Lags(this.broker.clock)
     this.disk = new DiskSpace(options.dataPath)
+    this.#nsqFiles = new NsqFileSpace(options.dataPath)
     const timeouts = {
       connectTimeoutMs: options.httpClientConnectTimeoutMs,
       requestTimeoutMs: options.httpClientRequestTimeoutMs,
@@ -441,6 +444,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       warnings: this.logger.recent,
       lags: this.lags,
       disk: this.disk,
+      nsqFileBytes: () => this.#nsqFiles.measure(),
       unfinishedRestore: () =>
         this.#hadUnfinishedRestore ? unfinishedRestoreIn(this.#lock.path) : undefined,
       isAuthUnavailable: this.access.servers?.isUnavailable,

@@ -133,6 +133,12 @@ export function nodeFindings(report: NodeReport): Finding[] {
       advice: 'disk',
     })
   }
+  if (node?.truncated_segments !== undefined) {
+    add('MESSAGES_LOST', {
+      cause: `Another program has truncated or removed ${listed(node.truncated_segments)} on ${address}. Unfinished messages there are lost, unless nsqd still delivers them from memory.`,
+      advice: 'disk',
+    })
+  }
   if (node?.unfinished_restore !== undefined) {
     add('MESSAGES_LOST', {
       cause: `A restore into the data path of ${address} did not finish, so it serves nothing of that backup.`,

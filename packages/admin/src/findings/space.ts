@@ -20,6 +20,12 @@ export function diskSpaceAdvice(
   // Otherwise other files have filled the volume, and no change to the topics would be enough.
   const isEnough = (node.node?.disk_bytes ?? 0) >= lackingBytes
   const room = `${countText(Math.ceil(roomBytes / MIB))} MiB`
+  const nsqBytes = node.node?.nsq_file_bytes ?? 0
+  // They come first if removing them ends the finding, or frees more than the topics could.
+  const isNsqFirst =
+    (lackingBytes > 0 && nsqBytes >= lackingBytes) ||
+    nsqBytes > Math.max(node.node?.disk_bytes ?? 0, MIB)
+  if (isNsqFirst) return { advice: 'nsq_files', size: formatSize(nsqBytes), room }
   return { ...holderAdvice([node], isEnough ? (node.node?.largest_topics ?? []) : []), room }
 }
 

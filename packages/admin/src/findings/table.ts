@@ -47,6 +47,7 @@ export const DISK_SPACE_ADVICE = {
   backlog: `${BACKLOG}. Otherwise ${MAKE_ROOM}.`,
   dead_letters: `${LETTERS}. Otherwise ${MAKE_ROOM}.`,
   kept: `${KEPT}. Otherwise ${MAKE_ROOM}.`,
+  nsq_files: `NSQ's old queue files take {size}. If you will not return to NSQ, run "tsq import --remove-old-files <data-path>" on that machine. Otherwise ${MAKE_ROOM}.`,
   room: `To make room, ${MAKE_ROOM}.`,
 } as const
 

@@ -188,3 +188,20 @@ test('a node that cannot be read is reported as unauthorized by its status, not 
   assert.equal(codeOf(403, 'TLS_REQUIRED'), 'UNREACHABLE')
   assert.equal(codeOf(0), 'UNREACHABLE')
 })
+
+test('a truncated segment is an error before any reader has reached it', () => {
+  const node = { truncated_segments: ['/data/1.log'] }
+  const [found] = nodeFindings(report('a:1', { health: 'OK', node }))
+  assert.deepEqual([found?.code, found?.level], ['MESSAGES_LOST', 'error'])
+  assert.match(found!.cause, /truncated or removed .data.1.log/)
+})
+
+test("a full disk names NSQ's old files if removing them helps", () => {
+  for (const [bytes, expected] of [
+    [2e7, /--remove-old-files/],
+    [100, /^To make room/],
+  ] as const) {
+    const node = { disk_full: true, disk_free_bytes: 0, nsq_file_bytes: bytes }
+    assert.match(nodeFindings(report('a:1', { health: 'NOK - ENOSPC', node }))[0]!.next, expected)
+  }
+})

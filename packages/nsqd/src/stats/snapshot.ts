@@ -30,6 +30,8 @@ import { memoryStats } from './memory.ts'
 
 /** How many unreadable segments, and how many unsaved files, `/stats` lists. */
 const MAX_UNREADABLE = 10
+/** The free space is read every two seconds, so a volume that works has answered within this time. */
+const ANSWERING_MS = 5_000
 const MAX_LARGEST = 10
 /** A read or sync that takes less is not reported. */
 const MIN_STALL_MS = 1_000
@@ -71,6 +73,7 @@ export interface StatsSource {
   readonly isAuthUnavailable?: boolean | undefined
   /** Returns the folder with the files of a restore that did not finish. */
   readonly unfinishedRestore?: () => string | undefined
+  readonly nsqFileBytes?: () => number
   readonly certificates?: NodeSnapshot['certificates']
   /** Undefined without `--replicate-to`. */
   readonly replication:
@@ -256,6 +259,7 @@ function nodeSnapshot(source: StatsSource, { includeLogTexts }: StatsFilter): No
     certificates = [],
     isAuthUnavailable,
     unfinishedRestore,
+    nsqFileBytes,
     flow,
   } = source
   const { ageMs } = disk
@@ -272,15 +276,21 @@ function nodeSnapshot(source: StatsSource, { includeLogTexts }: StatsFilter): No
   const unsaved = unsavedFiles(broker)
   const errorCode = codeOf(broker.failure())
   const { freeInodes } = disk
+  // Looking at a volume that hangs would block the process.
+  const isAnswering = Math.max(ageMs ?? 0, stalledMs) < ANSWERING_MS
+  const nsqBytes = isAnswering ? (nsqFileBytes?.() ?? 0) : 0
+  const parts = topics.flatMap((topic) => topic.parts)
+  const truncated = parts
+    .flatMap(({ log }) => log.truncatedFiles.concat(isAnswering ? log.findRemovedFiles() : []))
+    .slice(0, MAX_UNREADABLE)
   const staging = unfinishedRestore?.()
   return {
     memory_bytes: processStats().residentBytes,
-    disk_bytes: topics
-      .flatMap((topic) => topic.parts)
-      .reduce((sum, { log }) => sum + log.diskBytes, 0),
+    disk_bytes: parts.reduce((sum, { log }) => sum + log.diskBytes, 0),
     disk_free_bytes: disk.free ?? null,
     disk_size_bytes: disk.size ?? null,
     largest_topics: largestTopics(topics),
+    ...(nsqBytes > 0 && { nsq_file_bytes: nsqBytes }),
     disk_reserve_bytes: broker.reserve.bytes,
     disk_full: isFull(broker.failure()),
     ...(errorCode !== '' && { disk_error_code: errorCode }),
@@ -297,6 +307,7 @@ function nodeSnapshot(source: StatsSource, { includeLogTexts }: StatsFilter): No
     time_ms: Math.round(broker.clock.wallMs()),
     up_ms: Math.round(upMs),
     ...(lostMessages > 0 && { lost_message_count: lostMessages }),
+    ...(truncated.length > 0 && { truncated_segments: truncated }),
     ...(unreadable.length > 0 && { unreadable_segments: unreadable }),
     ...(unsaved.length > 0 && { unsaved_files: unsaved }),
     ...(staging !== undefined && { unfinished_restore: staging }),

@@ -57,7 +57,7 @@ function nodeWith(settings: object = {}, options: Partial<BrokerOptions> = {}) {
   const topics = [{ match: 't', ...settings }]
   const broker = new ManualBroker(volume, { maxBytesPerFile: MIB / 4, topics, ...options })
   const node = { name: 'a', broker, flow: new FlowMonitor(broker) }
-  const readings: { freeInodes?: number; fullInMs?: number } = {}
+  const readings: { freeInodes?: number; fullInMs?: number; nsqBytes?: number } = {}
   /** Resolves to whether it was acknowledged. */
   const publish = (body = BODY): boolean => {
     try {
@@ -115,6 +115,19 @@ testAdvice('DISK_FAILING.room', async (follow) => {
   for (let i = 0; i < 100 && publish(); i++) broker.pass(1_000)
   await follow(look, ({ facts }) => {
     volume.removeUntil(facts['room']!)
+    recover()
+  })
+})
+
+testAdvice('DISK_FAILING.nsq_files', async (follow) => {
+  const { volume, readings, look, fill, recover } = nodeWith()
+  volume.otherBytes = 6 * MIB
+  readings.nsqBytes = volume.otherBytes
+  fill(0)
+  await follow(look, ({ commands }) => {
+    assert.deepEqual(commands, ['import --remove-old-files <data-path>'])
+    volume.otherBytes = 0
+    readings.nsqBytes = 0
     recover()
   })
 })

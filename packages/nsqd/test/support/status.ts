@@ -28,7 +28,13 @@ export interface StatusNode {
   readonly replication?: Replication | undefined
   readonly schedules?: OpenSchedules | undefined
   /** The readings of its volume. Without them, it reports nothing about the node itself. */
-  readonly volume?: { free: number; size: number; freeInodes?: number; fullInMs?: number }
+  readonly volume?: {
+    free: number
+    size: number
+    freeInodes?: number
+    fullInMs?: number
+    nsqBytes?: number
+  }
 }
 
 export function statsOf({ broker, flow, replication, schedules, volume }: StatusNode) {
@@ -43,6 +49,7 @@ export function statsOf({ broker, flow, replication, schedules, volume }: Status
     percentiles: [],
     upMs: 0,
     disk: { ...volume, fullInMs: () => volume?.fullInMs },
+    nsqFileBytes: () => volume?.nsqBytes,
     lags: new Lags(broker.clock),
     replication,
     schedules: { current: schedules?.schedules },

@@ -118,6 +118,7 @@ const NODE = object(
       'Up to ten topics, each with the `bytes` of its logs. `kept_bytes` estimates the part that every channel has finished, and that the setting `kept_by` keeps.',
       MAX_ITEMS,
     ),
+    nsq_file_bytes: integer("The size of NSQ's queue files in the data path, if any are left."),
     disk_reserve_bytes: integer('The free space below which publishes are refused.'),
     disk_full: boolean('True if publishes are refused for lack of disk space.'),
     disk_error_code: text(
@@ -154,6 +155,11 @@ const NODE = object(
     unsaved_files: list(
       object({ topic: text(), what: text(), error: text(), code: text() }),
       'Up to ten checkpoints and other files whose last write failed, each with its `topic`, `what` it is, the `error` and its `code`.',
+      MAX_ITEMS,
+    ),
+    truncated_segments: list(
+      text(),
+      'Up to ten segments that another program has truncated or removed while nsqd was running.',
       MAX_ITEMS,
     ),
     unfinished_restore: text(
