@@ -15,6 +15,8 @@ export interface DrainContext {
   readonly replication:
     | { readonly coordinator?: { readonly movedCount: number } | undefined }
     | undefined
+  /** Whether the data path has a replica stream, and this nsqd runs without replication. */
+  readonly hasUnusedStream?: boolean
   readonly schedules: { readonly localNames: readonly string[] }
 }
 
@@ -67,8 +69,30 @@ export class Drain {
     this.#pollLater()
   }
 
-  /** One phrase for each kind of state that stays in the data path. */
+  /** One phrase for each kind of state that the drain does not deliver. */
   get leftBehind(): string[] {
+    return [...this.#unreachable, ...this.#held]
+  }
+
+  /** One phrase for each place that may have messages which `left` does not count. */
+  get #unreachable(): string[] {
+    const { replication, hasUnusedStream } = this.#context
+    const advice =
+      replication === undefined ? 'start nsqd with its --replicate-to' : 'see "tsq status"'
+    const partitioned = this.#broker
+      .list()
+      .filter(({ router, settings }) => router === undefined && settings.isPartitioned)
+      .map(({ name }) => name)
+    const places: string[] = []
+    if (partitioned.length > 0) places.push(`the partitions of ${named('topic', partitioned)}`)
+    if (this.#broker.replicated.areClosed) places.push('the replicated topics, which are closed')
+    if (hasUnusedStream === true)
+      places.push('the replica stream, from which another node may deliver the backlog again')
+    return places.map((place) => `${place}: ${advice}`)
+  }
+
+  /** One phrase for each kind of state that stays in the data path. */
+  get #held(): string[] {
     const { localNames } = this.#context.schedules
     const topics = this.#broker.list().filter(({ isEphemeral }) => !isEphemeral)
     const held = Object.entries(HELD).flatMap(([what, isHeld]) => {
@@ -81,7 +105,8 @@ export class Drain {
   }
 
   #logLeftBehind(): void {
-    for (const text of this.leftBehind) this.#logger.warn(`DRAIN: left in the data path: ${text}`)
+    for (const text of this.#unreachable) this.#logger.warn(`DRAIN: cannot reach ${text}`)
+    for (const text of this.#held) this.#logger.warn(`DRAIN: left in the data path: ${text}`)
   }
 
   #pollLater(): void {
@@ -108,7 +133,9 @@ export class Drain {
   #poll(): void {
     const { left } = this
     if (left === 0) {
-      this.#logger.info('DRAIN: complete')
+      const unreachable = this.#unreachable
+      if (unreachable.length === 0) this.#logger.info('DRAIN: complete')
+      else this.#logger.warn(`DRAIN: ended without reaching ${unreachable.join('; ')}`)
       this.#resolve()
       return
     }
@@ -120,6 +147,8 @@ export class Drain {
 
   close(): void {
     this.#cancelPoll?.()
+    if (this.#broker.isDraining && this.left > 0)
+      this.#logger.warn(`DRAIN: interrupted, ${this.#describeBacklog()}`)
   }
 }
 

@@ -30,6 +30,7 @@ import { FlowMonitor } from './flow/monitor.ts'
 import { WarningsFile } from './flow/warnings-file.ts'
 import { reportUnfinishedRestore, unfinishedRestoreIn } from './offline/backup/staging.ts'
 import { importAtStart } from './offline/import/at-start.ts'
+import { isReplicated } from './offline/import/earlier-import.ts'
 import { NsqFileSpace } from './offline/nsq-file-space.ts'
 import { hasNsqFiles } from './offline/import/nsq/queue-files.ts'
 import { lockForWriting, ownershipAdvice } from './offline/owned-data-path.ts'
@@ -279,6 +280,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     this.#drain = new Drain({
       broker: this.broker,
       replication,
+      hasUnusedStream: replication === undefined && isReplicated(options.dataPath),
       schedules: this.schedules,
       logger,
     })

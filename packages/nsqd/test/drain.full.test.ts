@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import fs from 'node:fs'
 import path from 'node:path'
 import { createInterface } from 'node:readline'
 import { describe, it } from 'node:test'
@@ -8,6 +9,7 @@ import { pathToFileURL } from 'node:url'
 
 import { Client, until } from '@tsq/testing'
 
+import { checkDrained } from '../src/index.ts'
 import { call, post } from './support/http.ts'
 import { runNsqd, temporaryFolder } from './support/nsqd.ts'
 
@@ -63,6 +65,33 @@ describe('a drain', () => {
     const [message] = await consumer.take(1)
     consumer.finish(message!)
     await nsqd.drained
+  })
+
+  it('says that it was interrupted', async (t) => {
+    const log: string[] = []
+    const nsqd = await runNsqd(t, {}, (line) => log.push(line))
+    await post(nsqd, '/mpub?topic=t', 'a\nb')
+    nsqd.drain()
+    await nsqd.close()
+    assert.match(log.join('\n'), /WARNING: DRAIN: interrupted, 2 messages left/)
+  })
+
+  it('names the replica stream and the partitions that it cannot reach', async (t) => {
+    const dataPath = await temporaryFolder(t)
+    const first = await runNsqd(t, { dataPath })
+    await post(first, '/topic/create?topic=t')
+    first.broker.find('t')!.changeSettings({ partitions: 2 })
+    await first.close()
+    fs.writeFileSync(path.join(dataPath, 'topics', '.home'), '')
+    const log: string[] = []
+    const nsqd = await runNsqd(t, { dataPath }, (line) => log.push(line))
+    nsqd.drain()
+    assert.match(nsqd.leftBehind.join(), /partitions of topic t.*replica stream.*--replicate-to/)
+    await nsqd.drained
+    await nsqd.close()
+    assert.match(log.join('\n'), /WARNING: DRAIN: ended without reaching the partitions/)
+    assert.doesNotMatch(log.join('\n'), /DRAIN: (complete|interrupted)/)
+    assert.match((await checkDrained(dataPath)).findings[0]!.text, /is partitioned/)
   })
 
   it('begins with SIGUSR1 and ends the process with code 0', async (t) => {

@@ -775,6 +775,7 @@ export const FINDINGS = {
     entry: NATS_LOSS,
     alerts: ['NsqdPartitionsMissing'],
     advice: {
+      replicate: 'Restart nsqd with the --replicate-to that it had. The partitions are in NATS.',
       restore: 'If NATS is reachable, restore the topic from a backup, or partition it again.',
     },
   },

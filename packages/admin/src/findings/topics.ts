@@ -201,7 +201,7 @@ function missingFinding(nodes: readonly NodeReport[], topic: string): Finding {
   const affected = nodes.filter((node) => reasonOf(node) !== undefined)
   return finding('PARTITIONS_MISSING', {
     cause: `topic ${topic} lacks its partitions on ${listed(affected.map(({ address }) => address))}: ${reasonOf(affected[0]!)}`,
-    advice: 'restore',
+    advice: affected[0]!.replication === undefined ? 'replicate' : 'restore',
     link: topicLink(topic),
   })
 }

@@ -61,7 +61,7 @@ export const DRAINING = object(
   {
     left_behind: list(
       text(),
-      'What stays in the data path and is lost with it, such as schedules and history. Absent if nothing does.',
+      'What stays in the data path and is lost with it, such as schedules and history, and what the drain cannot reach in NATS. Absent if there is nothing.',
     ),
   },
 )

@@ -3,11 +3,12 @@
 import assert from 'node:assert/strict'
 
 import { type AdviceId, testAdvice } from '@tsq/admin/testing'
-import { inputOutput } from '@tsq/broker/testing'
+import { inputOutput, MemoryBroker } from '@tsq/broker/testing'
 import { BackupTool, MemoryCatalog } from '@tsq/cluster/testing'
 import type { TopicName } from '@tsq/protocol'
 import { SEED } from '@tsq/testing'
 
+import { FlowMonitor } from '../../src/flow/monitor.ts'
 import { backUp } from '../cluster-backup/support.ts'
 import { send } from '../cluster/operator.ts'
 import { TOPIC } from '../cluster/simulation/clients.ts'
@@ -370,6 +371,22 @@ testAdvice('PARTITIONS_MISSING.restore', async (follow) => {
     await pass(5)
     assert.ok(await publish())
   })
+})
+
+testAdvice('PARTITIONS_MISSING.replicate', async (follow) => {
+  const { cluster, leader, look, pass, publish } = await staged()
+  await cluster.timeline.wait(leader.stop())
+  const broker = new MemoryBroker({ nodeId: leader.nodeId }, leader.files.afterKill())
+  const alone = { name: leader.name, broker, flow: new FlowMonitor(broker) }
+  let restarted: SimulatedNode | undefined
+  await follow(
+    () => (restarted === undefined ? findingsOf([alone]) : look()),
+    async () => {
+      restarted = cluster.restart(leader)
+      await pass(30)
+      assert.ok(await publish(restarted))
+    },
+  )
 })
 
 // ---- Operations ----

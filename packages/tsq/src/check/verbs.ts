@@ -1,7 +1,8 @@
 // `tsq check` and `tsq info`: what is on a data path.
 
+import { boolean } from '@tsq/daemon'
 import { argument, defineVerb, print, printJson } from '@tsq/daemon/command'
-import { checkDataPath, type DataPathReport, describeDataPath } from '@tsq/nsqd'
+import { checkDataPath, checkDrained, type DataPathReport, describeDataPath } from '@tsq/nsqd'
 import { formatSize } from '@tsq/protocol'
 
 import { counted, json, withProgress } from '../common/output.ts'
@@ -14,8 +15,17 @@ const shared = {
 
 export const check = defineVerb({
   ...shared,
+  options: {
+    json,
+    drained: boolean({
+      flag: 'drained',
+      default: false,
+      doc: 'also fail if the data path has unfinished messages, or if that cannot be ruled out',
+    }),
+  },
   async run({ options, args }) {
-    const report = await withProgress((show) => checkDataPath(args['data-path'], show))
+    const inspect = options.drained ? checkDrained : checkDataPath
+    const report = await withProgress((show) => inspect(args['data-path'], show))
     const problems = report.findings.filter(({ severity }) => severity === 'problem').length
     if (options.json) printJson(report)
     else

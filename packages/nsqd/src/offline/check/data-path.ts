@@ -10,6 +10,7 @@ import { parseTopicName } from '@tsq/protocol'
 import { importState } from '../import/records.ts'
 import { hasNsqFiles, METADATA_FILE } from '../import/nsq/queue-files.ts'
 import { NodeFiles } from '../../system/node-files.ts'
+import { findOtherBacklogs } from './other-backlogs.ts'
 import type { DataPathReport, Finding, TopicReport } from './report.ts'
 import { TopicCheck } from './topic-check.ts'
 
@@ -23,7 +24,16 @@ export async function checkDataPath(
   onProgress?: OnProgress,
 ): Promise<DataPathReport> {
   await using lock = await lockDataPathForReading(dataPath)
-  return await inspect(lock.path, true, onProgress)
+  return await inspect(lock.path, 'deep', onProgress)
+}
+
+/** Like {@link checkDataPath}, but unfinished messages are problems too, and so is whatever may hold some. */
+export async function checkDrained(
+  dataPath: string,
+  onProgress?: OnProgress,
+): Promise<DataPathReport> {
+  await using lock = await lockDataPathForReading(dataPath)
+  return await inspect(lock.path, 'drained', onProgress)
 }
 
 /** Describes a data path by reading only indexes and headers. An nsqd may be using it. */
@@ -32,14 +42,15 @@ export async function describeDataPath(
   onProgress?: OnProgress,
 ): Promise<DataPathReport> {
   if (!fs.existsSync(dataPath)) throw new StartupError(`${dataPath} does not exist`)
-  return await inspect(path.resolve(dataPath), false, onProgress)
+  return await inspect(path.resolve(dataPath), 'shallow', onProgress)
 }
 
 async function inspect(
   dataPath: string,
-  isDeep: boolean,
+  mode: 'shallow' | 'deep' | 'drained',
   onProgress: OnProgress | undefined,
 ): Promise<DataPathReport> {
+  const isDeep = mode !== 'shallow'
   const files = new NodeFiles()
   const root = path.join(dataPath, 'topics')
   if (!fs.existsSync(root) && !hasNsqFiles(dataPath)) {
@@ -92,7 +103,9 @@ async function inspect(
     }
     topics.push(step.value)
     findings.push(...check.findings)
+    if (mode === 'drained') findings.push(...check.backlog)
   }
+  if (mode === 'drained') findings.push(...findOtherBacklogs(files, dataPath))
   return {
     dataPath,
     topics,

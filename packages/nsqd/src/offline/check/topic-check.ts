@@ -40,6 +40,8 @@ export class TopicCheck {
   readonly findings: Finding[] = []
   /** The removed or truncated segments that had unfinished messages. */
   readonly losses: Finding[] = []
+  /** The messages that are unfinished, or may be. */
+  readonly backlog: Finding[] = []
   readonly #files: LogFiles
   readonly #folder: string
   readonly #isDeep: boolean
@@ -88,6 +90,7 @@ export class TopicCheck {
     }
     const channels = this.#checkChannels(state ?? FRESH_STATE)
     this.#checkShortSegments(state ?? FRESH_STATE)
+    this.#findBacklog(channels, state ?? FRESH_STATE)
     const last = this.#reports.at(-1)
     return {
       name: this.name,
@@ -141,7 +144,9 @@ export class TopicCheck {
     const content = this.#files.readWhole(path.join(this.#folder, SETTINGS_FILE))
     this.#unlessNewer(SETTINGS_FILE, () => {
       const rules = new TopicRules([], { maxReqTimeoutMs: Infinity })
-      const { isDamaged, ignored } = new TopicSettings(this.name, rules, content)
+      const { isDamaged, isPartitioned, ignored } = new TopicSettings(this.name, rules, content)
+      if (isPartitioned)
+        this.#addBacklog('is partitioned: its messages are in NATS, and cannot be checked here')
       if (isDamaged)
         this.#problem(
           SETTINGS_FILE,
@@ -205,6 +210,19 @@ export class TopicCheck {
     if (report.isIndexValid === false) {
       this.#problem(name.replace(/log$/, 'index'), 'does not match its segment')
     }
+  }
+
+  #findBacklog(channels: readonly ChannelReport[], { releasedSequence }: TopicState): void {
+    for (const { name, owed } of channels) {
+      if (owed > 0) this.#addBacklog(`has ${owed} unfinished messages in channel ${name}`)
+    }
+    if (channels.length > 0) return
+    const waiting = this.#present.countFrom(releasedSequence) - this.#holesFrom(releasedSequence)
+    if (waiting > 0) this.#addBacklog(`has ${waiting} messages and no channel`)
+  }
+
+  #addBacklog(text: string): void {
+    this.backlog.push({ severity: 'problem', where: `topics/${path.basename(this.#folder)}`, text })
   }
 
   #checkShortSegments(state: TopicState): void {

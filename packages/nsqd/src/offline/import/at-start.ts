@@ -4,6 +4,7 @@ import type { NsqdOptions } from '../../options/options.ts'
 import type { OwnedDataPath } from '../owned-data-path.ts'
 import { importLocked, needsImport } from './import-data-path.ts'
 import { describeReplaced, describeUnimported } from './leftovers.ts'
+import { LOSS_SUFFIX } from './nsq/missing-files.ts'
 import { listSome } from './nsq/queue-files.ts'
 import { importState, MARKER_FILE } from './records.ts'
 
@@ -71,7 +72,10 @@ async function importAndLog(
       logger.error(`IMPORT: bytes ${fromByte}-${toByte} of ${file} hold no readable message`)
     }
   }
-  for (const text of [...report.replaced, ...report.leftOut]) logger.warn(`IMPORT: ${text}`)
+  for (const text of [...report.replaced, ...report.leftOut]) {
+    if (text.endsWith(LOSS_SUFFIX)) logger.error(`IMPORT: ${text}`)
+    else logger.warn(`IMPORT: ${text}`)
+  }
   if (report.leftAlone.length > 0) {
     logger.warn(
       `IMPORT: left alone, since NSQ would not deliver them either: ${listSome(report.leftAlone)}; see --recover in "tsq import --help"`,

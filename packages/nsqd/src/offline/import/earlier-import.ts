@@ -100,7 +100,7 @@ function isTopicUnused(files: LogFiles, dataPath: string, name: TopicName): bool
 }
 
 /** Once the topics are in a replica stream, another node may deliver them. */
-function isReplicated(dataPath: string): boolean {
+export function isReplicated(dataPath: string): boolean {
   return exists(path.join(dataPath, 'topics', '.home'))
 }
 

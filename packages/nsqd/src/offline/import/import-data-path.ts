@@ -115,6 +115,9 @@ export async function importLocked(
   const replaced = retireOutdated(files, lock, plan)
   const before = new Set(files.list(root))
   try {
+    // NSQ does not sync its files when it exits, so a power cut could change them after the import.
+    for (const name of [...Object.keys(plan.files), '.'])
+      files.syncFolder(path.join(dataPath, name))
     const { topics, leftOut } = await importTopics(files, lock, plan, options, onProgress)
     refuseWhileNsqRuns(dataPath)
     if (writtenSince(plan.files, takeFingerprints(dataPath, plan.files)).length > 0) {

@@ -9,7 +9,13 @@ import { describe, it, type TestContext } from 'node:test'
 
 import { Client, NsqdProcess } from '@tsq/testing'
 
-import { describeDataPath, importDataPath, type Nsqd, removeOldFiles } from '../../../src/index.ts'
+import {
+  checkDrained,
+  describeDataPath,
+  importDataPath,
+  type Nsqd,
+  removeOldFiles,
+} from '../../../src/index.ts'
 import { ScheduleService } from '../../../src/schedules/service.ts'
 import { post } from '../../support/http.ts'
 import { runNsqd, temporaryFolder } from '../../support/nsqd.ts'
@@ -189,6 +195,78 @@ describe('when NSQ has run since an import', () => {
     assert.match(log.join(''), /ERROR.*tsq may lack messages in t:c/)
     assert.throws(() => removeOldFiles(dataPath), /tsq may lack messages/)
   })
+})
+
+describe('a queue file of NSQ that loses its end', () => {
+  it('is prevented by a sync before the import', async (t) => {
+    const dataPath = await nsqPath(t)
+    const synced = new Set<number>()
+    t.mock.method(fs, 'fsyncSync', (descriptor: number) => synced.add(fs.fstatSync(descriptor).ino))
+    await importDataPath(dataPath, OPTIONS)
+    for (const name of [DATA_FILE, META_FILE, 'nsqd.dat', '.'])
+      assert.ok(synced.has(fs.statSync(path.join(dataPath, name)).ino), name)
+  })
+
+  for (const bytes of [0, 10, 50]) {
+    it(`neither replaces the import nor prevents a start, with ${bytes} bytes left`, async (t) => {
+      const [unused, used] = [await importedPath(t), await servedPath(t)]
+      for (const dataPath of [unused, used]) fs.truncateSync(path.join(dataPath, DATA_FILE), bytes)
+      assert.equal(await depthAfterStart(t, unused), 3)
+      assert.equal(await depthAfterStart(t, used), 4)
+    })
+  }
+
+  it('still counts as written if NSQ has appended to the rest', async (t) => {
+    const dataPath = await servedPath(t)
+    const records = nsqRecords([...range(0, 1), ...range(7, 8)])
+    writeQueue(dataPath, 't:c', { '000000.dat': records }, `2\n0,0\n0,${records.length}\n`)
+    await assert.rejects(runNsqd(t, { dataPath }), BOTH_HAVE_RUN)
+  })
+
+  it('is an error if that happened before the import', async (t) => {
+    const dataPath = await nsqPath(t)
+    fs.truncateSync(path.join(dataPath, DATA_FILE))
+    assert.match(await logOfStart(t, dataPath), /ERROR.*although NSQ recorded unread messages/)
+  })
+})
+
+async function backlogIn(dataPath: string): Promise<string> {
+  const { findings } = await checkDrained(dataPath)
+  const problems = findings.filter(({ severity }) => severity === 'problem')
+  return problems.map(({ where, text }) => `${where} ${text}`).join('\n')
+}
+
+function emptiedPath(t: TestContext): Promise<string> {
+  return servedPath(t, (nsqd) => post(nsqd, '/channel/empty?topic=t&channel=c'))
+}
+
+describe('the check before a data path is deleted', () => {
+  it('counts waiting and deferred messages, also without a channel', async (t) => {
+    const dataPath = await servedPath(t, async (nsqd) => {
+      await post(nsqd, '/pub?topic=t&defer=60000', 'later')
+      await post(nsqd, '/mpub?topic=u', 'a\nb')
+    })
+    assert.equal(
+      await backlogIn(dataPath),
+      'topics/t has 4 unfinished messages in channel c\ntopics/u has 2 messages and no channel',
+    )
+  })
+
+  it('passes only while NSQ has no messages there either', async (t) => {
+    const dataPath = await emptiedPath(t)
+    assert.equal(await backlogIn(dataPath), '')
+    runNsq(dataPath, 2, 9)
+    assert.match(await backlogIn(dataPath), /not imported/)
+    assert.match(await backlogIn(await nsqPath(t)), /not imported/)
+  })
+
+  for (const entry of ['adopted/a', 'shards/0', 'replaced-import-1', '.restoring']) {
+    it(`does not pass with ${entry}`, async (t) => {
+      const dataPath = await emptiedPath(t)
+      fs.mkdirSync(path.join(dataPath, entry, 'topics', 't'), { recursive: true })
+      assert.ok((await backlogIn(dataPath)).includes(entry))
+    })
+  }
 })
 
 async function logOfStart(t: TestContext, dataPath: string): Promise<string> {

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 
-import { isDataFile, listNsqFiles } from './queue-files.ts'
+import { isDataFile, listNsqFiles, parseDataFile } from './queue-files.ts'
 import { readFully, RECORD_HEADER_BYTES } from './record-scanner.ts'
 
 export interface Fingerprint {
@@ -41,11 +41,26 @@ export function takeFingerprints(dataPath: string, known: Fingerprints = {}): Fi
 
 /** The files that are new or have changed. A missing file does not count, since operators delete imported ones. */
 export function writtenSince(before: Fingerprints, now: Fingerprints): string[] {
-  return Object.entries(now)
-    .filter(
-      ([name, { bytes, hash }]) => before[name]?.bytes !== bytes || before[name].hash !== hash,
-    )
-    .map(([name]) => name)
+  return Object.keys(now).filter(
+    (name) => !isSame(before[name], now[name]) && !hasOnlyShrunk(name, before, now),
+  )
+}
+
+function isSame(a: Fingerprint | undefined, b: Fingerprint | undefined): boolean {
+  return a?.bytes === b?.bytes && a?.hash === b?.hash
+}
+
+/**
+ * Whether a data file has merely lost its end, which is damage and no write by NSQ. If its queue's
+ * meta file has changed too, NSQ may have appended to what was left.
+ */
+function hasOnlyShrunk(name: string, before: Fingerprints, now: Fingerprints): boolean {
+  const base = parseDataFile(name)?.base
+  const old = before[name]
+  const { bytes, hash } = now[name]!
+  if (base === undefined || old === undefined || bytes >= old.bytes) return false
+  const meta = `${base}.diskqueue.meta.dat`
+  return (hash === old.hash || bytes < RECORD_HEADER_BYTES) && isSame(before[meta], now[meta])
 }
 
 function hashOf(file: string, bytes: number): string {

@@ -2,6 +2,9 @@ import path from 'node:path'
 
 import { type DiskQueue, parseDataFile } from './queue-files.ts'
 
+/** Ends each message of {@link describeMissing}. */
+export const LOSS_SUFFIX = ', although NSQ recorded unread messages there'
+
 /** A message for each part of a queue that its meta file lists as unread, but that does not exist. */
 export function describeMissing({ base, meta, names, files }: DiskQueue): string[] {
   if (meta === undefined || meta.writeFile === Infinity) return []
@@ -30,5 +33,5 @@ export function describeMissing({ base, meta, names, files }: DiskQueue): string
     else if (name !== nameOf(writeFile) && bytes === 0 && parseDataFile(name)!.number < end)
       missing.push(`${name} is empty`)
   }
-  return missing.map((text) => `${text}, although NSQ recorded unread messages there`)
+  return missing.map((text) => text + LOSS_SUFFIX)
 }
