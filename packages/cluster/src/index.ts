@@ -31,7 +31,7 @@ export {
   TopicProtected,
   ResizeFailed,
 } from './partitions/errors.ts'
-export { responseOf } from './partitions/leases/formats.ts'
+export { responseOf } from './partitions/leases/response.ts'
 export type { LeaseAction } from './partitions/leases/formats.ts'
 export { missingPartitions, warnOfMissingPartitions } from './partitions/missing-partitions.ts'
 export type { KnownBacklog } from './partitions/peers/backlogs.ts'

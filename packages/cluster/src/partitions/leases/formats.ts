@@ -1,12 +1,6 @@
 // The bodies of the records about leases. Only nodes with the feature `leases` get them.
 
-import {
-  FINISH_LEASE,
-  type LeaseHolder,
-  type LeaseOutcome,
-  type LeaseResponse,
-  type RequeueKind,
-} from '@tsq/broker'
+import type { LeaseHolder, LeaseOutcome, RequeueKind } from '@tsq/broker'
 import type { ChannelName } from '@tsq/protocol'
 
 import * as json from '../../json-codec.ts'
@@ -24,14 +18,6 @@ export interface LeaseAction {
   readonly requeue?: Requeue | undefined
   readonly renew?: Renewal | undefined
   readonly disconnect?: Disconnect | undefined
-}
-
-/** What an action means for each lease of its call. A disconnect only asks whether they are valid. */
-export function responseOf({ finish, requeue, renew }: LeaseAction): LeaseResponse {
-  if (finish !== undefined) return FINISH_LEASE
-  if (requeue !== undefined)
-    return { verb: 'requeue lease', delayMs: requeue.delayMs, how: requeue.how }
-  return renew === undefined ? { verb: 'check lease' } : { verb: 'renew lease', renewer: renew.by }
 }
 
 interface Requeue {

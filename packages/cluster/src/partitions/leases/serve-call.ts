@@ -3,7 +3,8 @@
 import type { Broker } from '@tsq/broker'
 import { LEASE_BYTES } from '@tsq/protocol'
 
-import { type LeaseCall, OUTCOMES, responseOf } from './formats.ts'
+import { type LeaseCall, OUTCOMES } from './formats.ts'
+import { responseOf } from './response.ts'
 
 /**
  * Applies a call to the logs of its channel that this node serves. Returns the answer.
