@@ -90,4 +90,5 @@ test('a new segment does not use an open file of an earlier one with its name', 
   lone.files.remove(file!)
   lone.publish(5)
   assertAllStored(lone)
+  assert.deepEqual(lone.broker.notes, [], 'no segment had to be written again')
 })
