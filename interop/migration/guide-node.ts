@@ -14,8 +14,9 @@ import { repositoryFolder } from '../folders.ts'
 import { takePorts } from '../daemons/ports.ts'
 
 const UNIT = '/etc/systemd/system/nsqd.service'
+// The data path is not spelled as in the guide, whose commands must not depend on that.
 const COMMAND = [
-  '/usr/local/bin/nsqd --data-path=/var/lib/nsqd --tcp-address=0.0.0.0:4150 --http-address=127.0.0.1:4151',
+  '/usr/local/bin/nsqd -data-path /var/lib/nsqd --tcp-address=0.0.0.0:4150 --http-address=127.0.0.1:4151',
   '--broadcast-address=10.0.0.11 --lookupd-tcp-address=10.0.0.1:4160 --mem-queue-size=100',
 ].join(' ')
 

@@ -95,6 +95,63 @@ void test('the guide recovers from moves that go wrong, nothing missing', option
   await follow('If both have run')
   await arrival(publisher.published, { archive, billing, report })
   await follow('When the old files may go')
+
+  // A later change is not reported as a difference from NSQ, for which `tsq import` would exit with 1.
+  assert.ok(await post(`http://${node.httpAddress}/channel/pause?topic=orders&channel=billing`))
+  await node.run(t, 'systemctl stop nsqd; /opt/tsq/bin/tsq import /var/lib/nsqd')
+})
+
+void test("the way back starts NSQ with tsq's channels and no old backlog", options, async (t) => {
+  const lookupd = await prepareOrSkip(t, () => ReferenceDaemon.start('nsqlookupd'))
+  if (lookupd === undefined) return
+  t.after(() => lookupd[Symbol.asyncDispose]())
+  const node = await GuideNode.start(t, lookupd)
+  const guide = readGuide()
+  const publisher = new Publisher([node])
+  await publisher.createChannels()
+  await publisher.publish()
+  await node.run(t, guide.get('Move a node')!)
+  for (const change of [
+    'channel/create?topic=orders&channel=nightly',
+    'channel/pause?topic=orders&channel=billing',
+    'channel/delete?topic=orders&channel=archive',
+    'topic/pause?topic=events',
+  ]) {
+    assert.ok(await post(`http://${node.httpAddress}/${change}`))
+  }
+
+  // nsqd creates this file when it begins to replicate.
+  await node.run(t, 'touch /var/lib/nsqd/topics/.home')
+  await assert.rejects(node.run(t, guide.get('If the move fails')!), /has replicated its backlog/)
+  assert.equal(basename(dirname(node.program)), '.bin')
+
+  const back = guide.get('The way back')!
+  await node.run(t, back.slice(0, back.indexOf('$tsq_nsqd')))
+  assert.equal(node.program, await buildReference('nsqd'))
+  await until('NSQ takes a message', () => post(`http://${node.httpAddress}/pub?topic=other`, 'a'))
+  const stats = await (await fetch(`http://${node.httpAddress}/stats`)).text()
+  const queues = Array.from(
+    stats.matchAll(/(\*P )?\[(\w+) *\] depth: (\d+)/g),
+    ([, paused, name, depth]) => `${name} ${depth}${paused === undefined ? '' : ' paused'}`,
+  )
+  assert.deepEqual(queues, [
+    'events 0 paused',
+    'report 0',
+    'orders 0',
+    'billing 0 paused',
+    'nightly 0',
+    'other 1',
+  ])
+})
+
+// GuideNode maps every host to loopback, so running the commands cannot show this.
+void test("the guide's drains can be reached at the address that they advertise", () => {
+  for (const section of ['If both have run', 'The way back']) {
+    const listeners = readGuide()
+      .get(section)!
+      .matchAll(/ --(?:tcp|https?)-address=([\d.]+)/g)
+    assert.deepEqual(new Set(Array.from(listeners, ([, host]) => host)), new Set(['0.0.0.0']))
+  }
 })
 
 /** The commands under each of the guide's headings. */
