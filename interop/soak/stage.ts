@@ -16,7 +16,13 @@ import { type Application, logTo } from './application.ts'
 import { jobPauses, judgeJobs, lostJobs, stalls } from './verdict/jobs.ts'
 import { judgeMessages } from './verdict/messages.ts'
 import type { Fault, JobRecord, Violation } from './verdict/record.ts'
-import { alarmsIn, missedPauses, type StatusRun } from './verdict/status.ts'
+import {
+  alarmsIn,
+  missedPauses,
+  missedRefusals,
+  type StatusRun,
+  statusRunOf,
+} from './verdict/status.ts'
 
 export const RECOVERY = { timeoutMs: 120_000, everyMs: 1_000 }
 /** The limit, the reconnect delays of a producer and a consumer, and a margin. */
@@ -75,11 +81,7 @@ export class Stage {
   async status(): Promise<string> {
     const startMs = performance.now()
     const output = await this.site.status()
-    this.#statuses.push({
-      startMs,
-      endMs: performance.now(),
-      hasAlarm: alarmsIn(output).length > 0,
-    })
+    this.#statuses.push(statusRunOf(output, { startMs, endMs: performance.now() }))
     const file = `status/${this.#statuses.length}.json`
     writeFileSync(file, output)
     const codes = findingsIn(output).map(({ level, code }) => `${level} ${code}`)
@@ -158,6 +160,7 @@ export class Stage {
       ...lostJobs(this.#record),
       ...judgeJobs(this.#record),
       ...judgeMessages(history, CHANNELS, faults),
+      ...missedRefusals(this.#statuses, history),
       ...this.pauses().flatMap(([, pauses, limitMs]) => [
         ...stalls(pauses, limitMs, this.leasesFromMs),
         ...missedPauses(this.#statuses, pauses, limitMs),

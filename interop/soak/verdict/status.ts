@@ -7,7 +7,11 @@ import {
   type Names,
 } from '../../partitions/limping/verdict/advice.ts'
 import type { Interval, Pause } from '../../partitions/limping/verdict/pauses.ts'
+import type { TimedEvent } from './messages.ts'
 import type { Violation } from './record.ts'
+
+/** A refusal must be reported for at least this long. */
+const RECENT_MS = 60_000
 
 export interface Expectation {
   readonly culprits: readonly Names[]
@@ -38,6 +42,41 @@ export function alarmsIn(output: string): string[] {
 /** One run of `tsq status`. */
 export interface StatusRun extends Interval {
   readonly hasAlarm: boolean
+  readonly namesRefusals: boolean
+  /** For how long all nodes have been running. A node counts refusals from its start. */
+  readonly upMs: number
+}
+
+export function statusRunOf(output: string, interval: Interval): StatusRun {
+  const namesRefusals = findingsIn(output).some(({ code }) => code === 'PUBLISHES_REFUSED')
+  const { nodes } = JSON.parse(output) as { readonly nodes: readonly { upMs: number | null }[] }
+  return {
+    ...interval,
+    hasAlarm: alarmsIn(output).length > 0,
+    namesRefusals,
+    upMs: Math.min(...nodes.map(({ upMs }) => upMs ?? 0)),
+  }
+}
+
+/** The runs that raised no alarm, and did not mention that a node had just refused a publish. */
+export function missedRefusals(
+  runs: readonly StatusRun[],
+  history: readonly TimedEvent[],
+): Violation[] {
+  // Only a node's answer has an error code. The other failures are those of connections.
+  const refusals = history.flatMap((event) =>
+    event.type === 'failed' && /\bE_[A-Z]/.test(event.reason) ? [event] : [],
+  )
+  return runs
+    .filter(({ hasAlarm, namesRefusals }) => !hasAlarm && !namesRefusals)
+    .flatMap(({ startMs, endMs, upMs }): Violation[] => {
+      const fromMs = endMs - Math.min(upMs, RECENT_MS)
+      const missed = refusals.find(({ atMs }) => atMs > fromMs && atMs < startMs)
+      if (missed === undefined) return []
+      return [
+        { kind: 'status', atMs: startMs, text: `tsq status omits a refusal: ${missed.reason}` },
+      ]
+    })
 }
 
 /**

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test'
 import { jobPauses, judgeJobs, lostJobs, stalls } from './jobs.ts'
 import { judgeMessages, type TimedEvent } from './messages.ts'
 import type { Fault, Job, Run } from './record.ts'
-import { alarmsIn, judgeDiagnosis, missedPauses } from './status.ts'
+import { alarmsIn, judgeDiagnosis, missedPauses, missedRefusals, statusRunOf } from './status.ts'
 
 // Times are given in seconds.
 const NOW = 500
@@ -177,9 +177,25 @@ it('a status without an alarm is a failure while a key stands still beyond the l
     startMs,
     endMs: startMs + 2,
     hasAlarm: startMs === 60,
+    namesRefusals: false,
+    upMs: 0,
   }))
   assert.deepEqual(
     missedPauses(runs, [stall], 30).map(({ atMs }) => atMs),
     [50],
   )
+})
+
+function missesRefusal(reason: string, findings: object[], upMs: number) {
+  const output = JSON.stringify({ findings, nodes: [{ upMs }] })
+  const status = statusRunOf(output, { startMs: 100, endMs: 101 })
+  const event: TimedEvent = { type: 'failed', id: 'a', node: 'n', reason, atMs: 50 }
+  return missedRefusals([status], [event]).length > 0
+}
+
+it('a status that omits a recent refusal by a running node is a failure', () => {
+  assert.ok(missesRefusal('E_PUB_FAILED', [], 90))
+  assert.ok(!missesRefusal('E_PUB_FAILED', [{ code: 'PUBLISHES_REFUSED', level: 'notice' }], 90))
+  assert.ok(!missesRefusal('E_PUB_FAILED', [], 10))
+  assert.ok(!missesRefusal('not connected', [], 90))
 })
