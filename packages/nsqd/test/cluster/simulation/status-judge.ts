@@ -9,6 +9,10 @@ import type { SimulatedCluster } from './cluster.ts'
 
 /** A refusal must be named within this time. */
 const CHECK_MS = 1_000
+/** A node that keeps refusing for longer than a failover takes must not be called healthy. */
+const REFUSING_MS = 18_000
+/** Refusals that are further apart may belong to different faults. */
+const REFUSAL_GAP_MS = 5_000
 /** A channel with a backlog that has delivered nothing for this long must be named, and then be an error. */
 const NAMED_MS = 40_000
 const ERROR_MS = 150_000
@@ -34,6 +38,8 @@ interface Progress {
 }
 
 const isHealed = (all: Finding[]) => all.every(({ level }) => level !== 'error')
+const hasAlarm = (all: Finding[]) =>
+  all.some(({ level }) => level === 'error' || level === 'warning')
 
 export class StatusJudge {
   /** How many of each were checked. */
@@ -41,6 +47,7 @@ export class StatusJudge {
   readonly #cluster: SimulatedCluster
   readonly #channels = new Map<string, Progress>()
   readonly #leaders = new WeakSet<object>()
+  readonly #refusing = new WeakMap<object, { firstMs: number; lastMs: number }>()
   #movedMs = 0
 
   constructor(cluster: SimulatedCluster) {
@@ -63,6 +70,8 @@ export class StatusJudge {
       const isNamed = (one: Finding) =>
         one.code === 'PUBLISHES_REFUSED' && namesTopic(one, TOPIC) && one.cause.includes(node.name)
       this.#expect(`a refusal by ${node.name} is not named`, (all) => all.some(isNamed))
+      if (this.#noteRefusal(node) > REFUSING_MS)
+        this.#expect(`${node.name} keeps refusing, and is called healthy`, hasAlarm)
     }
     this.#noteMoves()
     for (const [channel, deliveries] of history.deliveries) {
@@ -74,6 +83,15 @@ export class StatusJudge {
       if (isStalled) this.#checkStall(channel, last)
       else this.#channels.set(channel, { deliveries, stalledMs: 0 })
     }
+  }
+
+  /** Returns for how long the node has been refusing. */
+  #noteRefusal(node: object): number {
+    const { now } = this.#cluster.timeline
+    const last = this.#refusing.get(node)
+    const firstMs = last !== undefined && now - last.lastMs <= REFUSAL_GAP_MS ? last.firstMs : now
+    this.#refusing.set(node, { firstMs, lastMs: now })
+    return now - firstMs
   }
 
   #noteMoves(): void {
