@@ -443,7 +443,8 @@ export const FINDINGS = {
     levels: ['notice', 'warning'],
     entry: DELIVERING,
     advice: {
-      everywhere: 'To resume: tsq {kind} unpause {target}',
+      everywhere:
+        'An operator or an application has requested this, without an end. To resume: tsq {kind} unpause {target}',
       partly:
         'To resume everywhere: tsq {kind} unpause {target}. To pause everywhere: tsq {kind} pause {target}',
       hold: 'To lift the hold: tsq {kind} unset {target} hold_until',

@@ -30,7 +30,10 @@ test('a notice leaves a cluster healthy, and says what to do', async (t) => {
   const { code, out } = await tsq('status', at(nsqd.httpAddress))
   assert.equal(code, 0)
   assert.match(out, /^NODE +HEALTH +UP +CLOCK +DISK-FREE +REPLICATION\n127\S+ +OK /)
-  assert.match(out, /^notice: topic orders is paused\n {2}To resume: tsq topic unpause orders\n/m)
+  assert.match(
+    out,
+    /^notice: topic orders is paused\n {2}.*without an end\. To resume: tsq topic unpause orders\n/m,
+  )
   assert.match(out, /\nhealthy, \d notices?\n$/)
 })
 
