@@ -1,16 +1,26 @@
 // Positions as clients give them, which may name a message by its publish id.
 
 import { parsePosition, type Position, resolvePublishId, type Topic } from '@tsq/broker'
+import type { Logger } from '@tsq/daemon'
+import { type ChannelName, zoneWarning } from '@tsq/protocol'
 
 const PUBLISH_ID = 'id:'
 /** No message has this id. */
 const NO_MESSAGE_ID = ''
 
-export type GivenPosition = Position | { readonly kind: 'publish_id'; readonly id: string }
+export type GivenPosition =
+  | Position
+  | { readonly kind: 'publish_id'; readonly id: string }
+  | { readonly kind: 'local_time'; readonly ms: number; readonly warning: string }
 
 /** Returns undefined for an invalid position. Times without a zone are local. */
 export function parseGivenPosition(text: string, nowMs: number): GivenPosition | undefined {
-  if (!text.startsWith(PUBLISH_ID)) return parsePosition(text, nowMs)
+  if (!text.startsWith(PUBLISH_ID)) {
+    const position = parsePosition(text, nowMs)
+    if (position?.kind !== 'time') return position
+    const warning = zoneWarning(text)
+    return warning === undefined ? position : { kind: 'local_time', ms: position.ms, warning }
+  }
   const id = text.slice(PUBLISH_ID.length)
   return id === '' ? undefined : { kind: 'publish_id', id }
 }
@@ -22,6 +32,21 @@ export function parseGivenPosition(text: string, nowMs: number): GivenPosition |
  * @throws if a read fails.
  */
 export function positionInTopic(topic: Topic, given: GivenPosition): Position {
+  if (given.kind === 'local_time') return { kind: 'time', ms: given.ms }
   if (given.kind !== 'publish_id') return given
   return { kind: 'message', id: resolvePublishId(topic, given.id)[0] ?? NO_MESSAGE_ID }
+}
+
+/** Where a consumer's channel begins if it is new. Only then does a doubtful time matter, and is logged. */
+export function startOfChannel(
+  topic: Topic,
+  channel: ChannelName,
+  given: GivenPosition,
+  logger: Pick<Logger, 'warn'>,
+): Position {
+  if (given.kind === 'local_time' && !topic.channels.has(channel))
+    logger.warn(`TOPIC(${topic.name}): "from" of channel ${channel}: ${given.warning}`, {
+      about: 'input',
+    })
+  return positionInTopic(topic, given)
 }

@@ -19,7 +19,7 @@ import type { ReceiveHost } from './host.ts'
 import { MAX_CONSUMERS, MAX_WAITING } from './limits.ts'
 import { LeaseResponses } from './responses.ts'
 import type { Origin } from './tokens.ts'
-import { type GivenPosition, positionInTopic } from '../positions.ts'
+import { type GivenPosition, startOfChannel } from '../positions.ts'
 
 export const RETRY_SOON = { 'Retry-After': '1' }
 
@@ -82,7 +82,8 @@ export class HttpConsumers implements Iterable<HttpConsumer> {
       const topic = this.host.broker.topicForClient(topicName)
       if (topic.router !== undefined) this.#checkCluster()
       if (!isEphemeralName(channel)) topic.list()
-      const from = request.from && positionInTopic(topic, request.from)
+      const from =
+        request.from && startOfChannel(topic, channel, request.from, this.host.broker.logger)
       const creating = topic.router?.ensureChannel(channel, from)
       if (creating !== undefined) return creating.catch(refuse)
       return this.#byKey.get(key) ?? this.#subscribe(key, topic, request, from)

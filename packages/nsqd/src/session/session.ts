@@ -46,7 +46,7 @@ import { OK_FRAME, SendBuffer } from './send-buffer.ts'
 import { PublishTargets } from './publish-targets.ts'
 import { type SubscriberConnection, SessionSubscriber } from './session-subscriber.ts'
 import type { Transport, Upgrades } from './transport.ts'
-import { type GivenPosition, positionInTopic } from '../positions.ts'
+import { type GivenPosition, startOfChannel } from '../positions.ts'
 
 const STALLED = encodeError('E_STALLED nsqd was paused and has not read the later commands')
 const HEARTBEAT = encodeResponse(RESPONSE_HEARTBEAT)
@@ -376,7 +376,7 @@ export class Session
     const topic = this.#openTopic(topicName, isWatching)
     // Other consumers must find the topic too, or this channel alone would get its first messages.
     if (!isWatching && !isEphemeralName(channelName)) topic.list()
-    const from = given && positionInTopic(topic, given)
+    const from = given && startOfChannel(topic, channelName, given, this.#host.logger)
     const creating = topic.router?.ensureChannel(channelName, from)
     if (creating !== undefined) {
       creating.then(

@@ -1,6 +1,8 @@
 // Input that is valid, but may not mean what it seems to.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import { test } from 'node:test'
 
 import { Admin, Queue } from '../../src/index.ts'
@@ -54,4 +56,22 @@ test('nsqd says how it reads a doubtful time or rate, and Admin sends its zone',
   const { nodes, warnings } = await admin.setTopicSettings('mail', local)
   assert.deepEqual(warnings, [])
   assert.equal(nodes[0]!.settings['hold_until'], new Date(9000, 0, 31, 7).toISOString())
+})
+
+test('status says how a time without a zone was read when a consumer created a channel', async (t) => {
+  const { httpAddress, tcpAddress } = await startNsqd(t)
+  const from = 'from=2026-01-31T07:00'
+  for (const query of [`polled&${from}`, `polled&${from}`, `zoned&${from}Z`]) {
+    const url = `http://${httpAddress}/receive?topic=mail&wait=0s&channel=${query}`
+    assert.equal((await fetch(url, { method: 'POST' })).status, 200)
+  }
+  const socket = connect(Number(tcpAddress.split(':')[1]), '127.0.0.1')
+  t.after(() => socket.destroy())
+  socket.write(`  V2SUB mail subscribed ${from}\n`)
+  await once(socket, 'data')
+
+  const { out } = await tsq('status', '--all', `--nsqd-http-address=${httpAddress}`)
+  assert.match(out, /logged 1 warning.*channel polled: the time has no zone/)
+  assert.match(out, /channel subscribed: the time has no zone/)
+  assert.doesNotMatch(out, /channel zoned: the time/)
 })
