@@ -379,6 +379,11 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#state.redelivery.beginTimedPause()
   }
 
+  /** Whether a message here has waited for a timed pause, and goes before every log's backlog. */
+  get hasUrgent(): boolean {
+    return this.#state.redelivery.isNextUrgent
+  }
+
   onPauseChanged(): void {
     this.checkpoints.markChanged()
     this.#wakeups.requestTurn()

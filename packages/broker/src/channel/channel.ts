@@ -54,7 +54,9 @@ export class Channel implements ConsumerChannel, LogOwner {
     this.throttle = new Throttle({ topic: topic.name, channel: own.name }, context, {
       onRoom: () => own.requestTurn(),
       onQuotaUsed: () => own.checkpoints.markChanged(),
-      onTimedPause: () => own.onTimedPause(),
+      onTimedPause: () => {
+        for (const log of this.logs) log.onTimedPause()
+      },
     })
     const { latencyWindowMs } = context.limits
     if (latencyWindowMs !== undefined)
@@ -88,6 +90,7 @@ export class Channel implements ConsumerChannel, LogOwner {
     )
     log.channel = this
     this.#applyTo(log)
+    if (this.throttle.isInTimedPause) log.onTimedPause()
     this.sources.addLog(log)
     log.requestTurn()
   }

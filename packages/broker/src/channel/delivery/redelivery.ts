@@ -73,7 +73,12 @@ export class Redelivery {
     this.#urgentCount = ALL
   }
 
-  /** Whether such a message is left. Must not be called during the pause. */
+  /** As {@link hasUrgent}, but changes nothing, so it may be read during the pause. */
+  get isNextUrgent(): boolean {
+    return this.#urgentCount > 0 && this.#first.length > 0
+  }
+
+  /** Whether an urgent message is left. Must not be called during the pause. */
   hasUrgent(): boolean {
     if (this.#urgentCount === 0) return false
     this.#urgentCount = Math.min(this.#urgentCount, this.#first.length)

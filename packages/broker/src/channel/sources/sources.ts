@@ -129,6 +129,7 @@ export class Sources {
   // ---- Turns ----------------------------------------------------------------------------------------------------
 
   dispatch(hasPriorities: boolean): void {
+    for (const source of this.#local) if (source.log.hasUrgent) this.#moveToFront(source)
     for (const source of hasPriorities ? this.#byPriority() : this.#order.slice()) {
       let hasDelivered = true
       try {
@@ -139,6 +140,10 @@ export class Sources {
       }
     }
     this.#adoptedFirst?.update()
+  }
+
+  #moveToFront(source: Source): void {
+    this.#order.unshift(...this.#order.splice(this.#order.indexOf(source), 1))
   }
 
   #moveToEnd(source: Source): void {

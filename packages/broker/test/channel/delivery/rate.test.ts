@@ -133,6 +133,44 @@ test('hold_until stops all logs, outlasts a restart, and is followed by the rate
   assert.equal(consumer.deliveries.length, 3)
 })
 
+/** Postpones the next two messages for a minute. */
+function postponeTwo(broker: MemoryBroker): void {
+  const consumer = broker.consume('c', { readyCount: 2 })
+  broker.run()
+  consumer.setReady(0)
+  for (const message of consumer.take()) consumer.requeue(message, 60_000, false)
+}
+
+/** Holds the channel for two minutes, and returns what one consumer then gets, one at a time. */
+function deliveredAfterHold(broker: MemoryBroker, meanwhile: () => unknown): string[] {
+  broker.t.changeSettings({ hold_until: new Date(broker.clock.wallMs() + 120_000).toISOString() })
+  meanwhile()
+  const consumer = broker.consume('c', { readyCount: 1 })
+  broker.pass(120_000)
+  while (consumer.finishAll().length > 0) broker.run()
+  return consumer.deliveries.map(({ body }) => body)
+}
+
+test('after a hold, the postponed messages of any log go before every backlog', () => {
+  const [broker, other] = [new MemoryBroker(), otherNode()]
+  other.c.setPaused(false)
+  other.mpub(bodies(1, 4))
+  adopt(broker, other)
+  postponeTwo(broker)
+  const delivered = deliveredAfterHold(broker, () => broker.mpub(bodies(5, 8)))
+  assert.deepEqual(delivered.slice(0, 2).toSorted(), bodies(1, 2))
+})
+
+test('a log that joins during a hold also puts its postponed messages first', () => {
+  const [broker, other] = [new MemoryBroker(), otherNode()]
+  for (const one of [broker, other]) one.c.setPaused(false)
+  other.mpub(bodies(1, 4))
+  postponeTwo(other)
+  other.pass(10_000) // for a checkpoint
+  const delivered = deliveredAfterHold(broker, () => adopt(broker, other))
+  assert.deepEqual(delivered.slice(0, 2).toSorted(), bodies(1, 2))
+})
+
 function deliveredInAMinute(settings: object): number {
   const broker = withSettings({ rate_scope: 'cluster', rate_nodes: 3, ...settings })
   const consumer = broker.consume()
