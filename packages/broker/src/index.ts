@@ -177,6 +177,8 @@ export {
   DECLARED,
   type DeclaredValues,
   decodeDeclared,
+  HOLD_UNTIL,
+  holdEndOf,
   encodeDeclared,
 } from './settings/declared.ts'
 export {

@@ -11,7 +11,7 @@ export interface Declaration {
   readonly defaults?: SettingsChange | undefined
   /** By name, with the fields of `PUT /schedule`. If given, those that were declared earlier and are missing are deleted. */
   readonly schedules?: Readonly<Record<string, Readonly<Record<string, unknown>>>> | undefined
-  /** The version of the application; 0 by default. Nothing is changed if a higher one has declared the channel. */
+  /** The version of the application; 0 by default. What a higher one has declared is not changed. */
   readonly version?: number | undefined
   /** For a repeat: by node, the `incarnation` that took this declaration earlier. That keeps whichever it has now. */
   readonly appliedOn?: Readonly<Record<string, string>> | undefined

@@ -46,3 +46,10 @@ export function splitDeclared(
     Object.fromEntries(entries.filter(([name, value]) => value !== declared[name])),
   ]
 }
+
+export const HOLD_UNTIL = 'hold_until'
+
+/** When a hold ends, in Unix ms; 0 for none. @param value of `hold_until`, in canonical form. */
+export function holdEndOf(value: RawValue | undefined): number {
+  return Date.parse(String(value)) || 0
+}

@@ -6,7 +6,7 @@ import { encodeChecked } from '../json/checked-json.ts'
 import { NO_DEAD_LIMITS, withDeadLimits } from './dead-limits.ts'
 import { refuseNewer } from '../base/newer-format.ts'
 import { type SettingsCopy, type SharedPauses, sharedPausesIn } from './copy.ts'
-import { DECLARED, splitDeclared } from './declared.ts'
+import { DECLARED, HOLD_UNTIL, holdEndOf, splitDeclared } from './declared.ts'
 import type { RawValue } from './values/kinds.ts'
 import type { TopicRules } from './rules.ts'
 import {
@@ -163,6 +163,12 @@ export class TopicSettings {
       return { ...layer, overrides, isDeclared: true }
     })
     layers.unshift(...declared)
+    // A hold is the exception: an operator's earlier `off` must not disable an application's holds.
+    for (const layer of declared) {
+      const until = layer.overrides[HOLD_UNTIL]
+      if (until !== undefined && holdEndOf(until) > holdEndOf(merge(layers)[HOLD_UNTIL]))
+        layers.push({ ...layer, overrides: { [HOLD_UNTIL]: until } })
+    }
     if (this.isDamaged) layers.push(KEEP_EVERYTHING)
     return layers
   }

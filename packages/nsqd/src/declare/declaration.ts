@@ -4,6 +4,7 @@ import {
   DECLARED,
   decodeDeclared,
   encodeDeclared,
+  HOLD_UNTIL,
   type RawValue,
   type Topic,
 } from '@tsq/broker'
@@ -17,23 +18,20 @@ import {
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
 import type { Schedules } from '../schedules/schedules.ts'
-import { HOLD_UNTIL, merge, type Scope, type Values, type Wanted } from './merge.ts'
+import { merge, type Scope, type Values, type Wanted } from './merge.ts'
 import { declareSchedules, type WantedSchedules } from './schedules.ts'
+import { isVersioned, SCHEDULES, versionOf, withVersion, withVersionsByName } from './versions.ts'
 
 /** How often a change is planned again because another node has changed the topic. */
 const MAX_ATTEMPTS = 10
-/** The key of the highest version so far, among the channel's declared values. */
-const VERSION = 'version'
-/** The settings that any version may declare, because they are not choices of the application's code. */
-const UNVERSIONED = new Set(['dedupe_by', 'track_ids', 'rate_nodes', HOLD_UNTIL])
 /** The channel settings that say how to read the publishers' headers. All channels of the topic get them. */
 const FOR_ALL_CHANNELS = new Set(['priorities', 'message_retries'])
 
 interface Plan {
   readonly change: Values
   readonly warnings: readonly string[]
-  /** What it does to the values of earlier declarations, such as `changed rate from 9 to 5`. */
-  readonly effects?: readonly string[]
+  /** What it does to each setting of earlier declarations, such as `changed rate from 9 to 5`. */
+  readonly effects?: Readonly<Record<string, string>>
 }
 
 interface DeclarationHost {
@@ -50,8 +48,8 @@ export class Declaration {
   readonly #channel: ChannelName
   readonly #isReplicated: boolean
   readonly #version: number
-  /** Whether a declaration of the channel was in effect before this one, and with which version. */
-  #earlierVersion: number | undefined
+  /** The declared values before this declaration, if one was in effect. */
+  #earlier: Values | undefined
   /** The declared values as last read. They grow with the schedules, and are consulted for each. */
   #decoded: { readonly raw?: RawValue | undefined; readonly values: Values } = { values: {} }
 
@@ -92,29 +90,38 @@ export class Declaration {
     return this.#decoded.values
   }
 
-  get #highestVersion(): number {
-    return Number(this.#declared[VERSION] ?? 0)
+  /** The declared values, with a version for each name that has one. */
+  get #versions(): Values {
+    const ofTopic = decodeDeclared(this.topic.settings.view().own[DECLARED])
+    return withVersionsByName(this.#declared, ofTopic)
   }
 
-  /** Why this declaration yields to an earlier one, if it does. */
-  #veto(): string | undefined {
-    const highest = this.#highestVersion
+  /** Why this declaration may not change a setting or the schedules, if so. */
+  #veto(name: string): string | undefined {
+    const highest = versionOf(this.#declared, name)
     if (highest <= this.#version) return undefined
     const own = this.#version === 0 ? 'no version' : `version ${this.#version}`
-    return `version ${highest} has declared the channel, and this declaration has ${own}`
+    return `version ${highest} has declared ${name}, and this declaration has ${own}`
   }
 
-  #recordVersion(): Promise<void> {
+  /** @param names what this declaration states. */
+  #recordVersion(names: readonly string[]): Promise<void> {
+    return this.#record(() => withVersion(this.#versions, names, this.#version))
+  }
+
+  /** Stores the result of `edit`, which runs again if another node has changed the values. */
+  #record(edit: (declared: Values) => Values): Promise<void> {
     return this.#write(this.#channel, () => {
-      const change = { [DECLARED]: encodeDeclared({ ...this.#declared, [VERSION]: this.#version }) }
-      return { change: this.#version > this.#highestVersion ? change : {}, warnings: [] }
+      const encoded = encodeDeclared(edit(this.#declared))
+      const isSame = encoded === encodeDeclared(this.#declared)
+      return { change: isSame ? {} : { [DECLARED]: encoded }, warnings: [] }
     })
   }
 
   /** Without a higher version, nsqd cannot tell a deploy from old code that undoes one. */
-  #report(effect: string): void {
-    if (this.#earlierVersion === undefined) return
-    const isNewer = this.#version > this.#earlierVersion
+  #report(name: string, effect: string): void {
+    if (this.#earlier === undefined) return
+    const isNewer = this.#version > versionOf(this.#earlier, name)
     const text = `channel(${this.#channel}): a declaration has ${effect}`
     this.topic.logger[isNewer ? 'info' : 'warn'](text)
     if (isNewer) return
@@ -124,31 +131,26 @@ export class Declaration {
   }
 
   #merge(wanted: Wanted, scope: Scope): Plan {
-    const plan = merge(wanted, scope)
-    const changes = Object.entries(plan.change).filter(
-      ([name]) => Object.hasOwn(wanted.settings, name) && !UNVERSIONED.has(name),
-    )
-    const veto = this.#veto()
-    if (veto === undefined) {
-      const effects = changes.map(
-        ([name, value]) =>
-          `changed ${name} from ${scope.own[name] ?? 'unset'} to ${value ?? 'unset'}`,
-      )
-      return { ...plan, effects }
-    }
-    const { settings } = select(wanted, (name) => UNVERSIONED.has(name))
+    const { settings } = select(wanted, (name) => this.#veto(name) === undefined)
     const { change, warnings } = merge({ ...wanted, settings }, scope)
-    const ignored = changes.map(
-      ([name]) => `${name}=${wanted.settings[name]} is not applied: ${veto}`,
-    )
-    return { change, warnings: [...warnings, ...ignored] }
+    const effects: Record<string, string> = {}
+    for (const [name, value] of Object.entries(merge(wanted, scope).change)) {
+      if (!Object.hasOwn(wanted.settings, name) || !isVersioned(name)) continue
+      const veto = this.#veto(name)
+      if (veto === undefined)
+        effects[name] = `changed ${name} from ${scope.own[name] ?? 'unset'} to ${value ?? 'unset'}`
+      else warnings.push(`${name}=${wanted.settings[name]} is not applied: ${veto}`)
+    }
+    return { change, warnings, effects }
   }
 
   /** Also creates the channel. */
   async applySettings(given: Wanted): Promise<void> {
-    this.#earlierVersion = this.isPresent ? this.#highestVersion : undefined
-    // First, so that older code on another node cannot undo the changes below.
-    if (this.#version > 0 && this.isPresent) await this.#recordVersion()
+    const stated = Object.keys(given.settings)
+    this.#earlier = this.isPresent ? this.#versions : undefined
+    // First, so that older code on another node cannot undo the changes below. This also converts
+    // the record of nsqd 0.5.0, so a declaration without a version needs it too.
+    if (this.isPresent || this.#versions !== this.#declared) await this.#recordVersion(stated)
     if (!this.#isReplicated && given.settings['partitions'])
       this.warnings.push('partitions is not applied: the topic is not replicated')
     // A default must not partition a queue that is in use.
@@ -189,7 +191,7 @@ export class Declaration {
         fixed: () => undefined,
       })
     })
-    if (this.#version > 0) await this.#recordVersion()
+    if (this.#version > 0) await this.#recordVersion(stated)
     const { settings } = this.topic
     if (
       this.#isReplicated &&
@@ -211,30 +213,26 @@ export class Declaration {
     )
   }
 
-  applySchedules(schedules: Schedules, wanted: WantedSchedules): Promise<void> {
-    return declareSchedules(schedules, this.#name, wanted, {
+  async applySchedules(schedules: Schedules, wanted: WantedSchedules): Promise<void> {
+    if (this.#version > 0) await this.#recordVersion([SCHEDULES])
+    await declareSchedules(schedules, this.#name, wanted, {
       warnings: this.warnings,
       declared: () => this.#declared,
-      record: (edit) =>
-        this.#write(this.#channel, () => {
-          const encoded = encodeDeclared(edit(this.#declared))
-          const isSame = encoded === encodeDeclared(this.#declared)
-          return { change: isSame ? {} : { [DECLARED]: encoded }, warnings: [] }
-        }),
-      veto: () => this.#veto(),
-      onChanged: (change) => this.#report(change),
+      record: (edit) => this.#record(edit),
+      veto: () => this.#veto(SCHEDULES),
+      onChanged: (change) => this.#report(SCHEDULES, change),
     })
   }
 
   async #write(channel: ChannelName | undefined, plan: (topic: Topic) => Plan): Promise<void> {
     const isShared = this.#isReplicated && !isEphemeralName(channel ?? '')
     for (let attempt = 1; ; attempt++) {
-      const { change, warnings, effects = [] } = plan(this.topic)
+      const { change, warnings, effects = {} } = plan(this.topic)
       try {
         if (isShared) await this.#writeCatalog(channel, change)
         else this.#writeLocally(channel, change)
         this.warnings.push(...warnings)
-        for (const effect of effects) this.#report(effect)
+        for (const [name, effect] of Object.entries(effects)) this.#report(name, effect)
         return
       } catch (error) {
         if (!(error instanceof ChangeOutdated) || attempt === MAX_ATTEMPTS) throw error

@@ -1,10 +1,16 @@
-// Decides which values of an application's declaration take effect. An operator's value always wins.
+// Decides which values of an application's declaration take effect. An operator's value wins,
+// except against a longer hold.
 
-import { DECLARED, decodeDeclared, encodeDeclared, type RawValue } from '@tsq/broker'
+import {
+  DECLARED,
+  decodeDeclared,
+  encodeDeclared,
+  HOLD_UNTIL,
+  holdEndOf,
+  type RawValue,
+} from '@tsq/broker'
 
 export type Values = Readonly<Record<string, RawValue>>
-
-export const HOLD_UNTIL = 'hold_until'
 
 export interface Wanted {
   /** `null` withdraws a value. */
@@ -34,12 +40,22 @@ export function merge(
   const warnings: string[] = []
   for (const name of Object.keys({ ...defaults, ...settings })) {
     const isDeclared = own[name] !== undefined && own[name] === declared[name]
-    const earlier = isDeclared && settings[name] !== null ? own[name] : undefined
-    // Handlers that are told to wait do not know of each other, so the longest hold wins.
-    const isShorter = name === HOLD_UNTIL && timeOf(settings[name]) < timeOf(earlier)
-    const wanted = (isShorter ? earlier : settings[name]) ?? earlier ?? defaults[name] ?? null
-    const fixed = scope.fixed(name)
     const override = isDeclared ? undefined : own[name]
+    if (name === HOLD_UNTIL && holdEndOf(settings[name]) > 0) {
+      // Those who ask for a hold do not know of each other, so the longest wins, whoever has set it.
+      const until = settings[name]!
+      if (holdEndOf(until) <= holdEndOf(own[name])) continue
+      change[name] = until
+      // If an operator has exempted the channel from a longer hold of its topic, the value must
+      // remain an operator's. A declared one would not hide that hold.
+      const isExempt = override !== undefined && holdEndOf(scope.inherited(name)) > holdEndOf(until)
+      if (isExempt) delete declared[name]
+      else declared[name] = until
+      continue
+    }
+    const earlier = isDeclared && settings[name] !== null ? own[name] : undefined
+    const wanted = settings[name] ?? earlier ?? defaults[name] ?? null
+    const fixed = scope.fixed(name)
     const kept = fixed ?? override ?? scope.inherited(name)
     if (kept !== undefined && wanted !== null && kept !== wanted) {
       const reason =
@@ -55,9 +71,4 @@ export function merge(
   }
   if (Object.keys(change).length > 0) change[DECLARED] = encodeDeclared(declared)
   return { change, warnings }
-}
-
-/** NaN for anything but a time. */
-function timeOf(value: RawValue | undefined): number {
-  return Date.parse(String(value))
 }

@@ -36,6 +36,10 @@ export type WantedSchedules = Readonly<Record<string, Readonly<Record<string, un
 /** Fingerprints by name; undefined for a schedule that is to be deleted. */
 type Goals = ReadonlyMap<string, string | undefined>
 
+export function hasSchedules(declared: DeclaredValues): boolean {
+  return Object.keys(declared).some((key) => key.startsWith(PREFIX))
+}
+
 export async function declareSchedules(
   schedules: Schedules,
   topic: string,

@@ -8,6 +8,7 @@ import { until } from '@tsq/testing'
 import { collect, gate, setUp } from './set-up.ts'
 
 const HOUR_MS = 3_600_000
+const FAR = '2099-01-01T00:00:00.000Z'
 
 test('counts has each state, and a pause holds for every instance', async (t) => {
   const { broker, admin, open } = await setUp(t)
@@ -99,8 +100,48 @@ test('the longest hold wins, whatever its version, and null ends it', async (t) 
   assert.deepEqual(seen, [])
   await queue.hold(null)
   await until('the job runs', () => seen.length === 1)
+  await admin.setChannelSettings('mail', 'workers', { hold_until: FAR })
+  await queue.hold('1h')
+  await assert.rejects(queue.hold(null), /an operator has set hold_until=2099/)
+})
+
+for (const scope of ['channel', 'topic']) {
+  for (const value of ['off', '2001-01-01T00:00:00Z']) {
+    test(`hold_until=${value} on the ${scope} ends the current hold, and no later one`, async (t) => {
+      const { broker, admin, open } = await setUp(t)
+      const queue = open()
+      const seen = collect(queue)
+      for (const [round, delay] of ['3h', '1h', '2h'].entries()) {
+        await queue.hold(delay)
+        await queue.add(round)
+        await broker.advance(60_000)
+        assert.equal(seen.length, round)
+        if (scope === 'topic') await admin.setTopicSettings('mail', { hold_until: value })
+        else await admin.setChannelSettings('mail', 'workers', { hold_until: value })
+        await broker.advance(0)
+        assert.equal(seen.length, round + 1)
+      }
+    })
+  }
+}
+
+test("a hold neither shortens the topic's, nor brings it back for an exempt channel", async (t) => {
+  const { broker, admin, open } = await setUp(t)
+  const queue = open()
+  await queue.add(1)
+  await admin.setTopicSettings('mail', { hold_until: FAR })
+  await queue.hold('1h')
+  const seen = collect(queue)
+  await broker.advance(2 * HOUR_MS)
+  assert.deepEqual(seen, [])
   await admin.setChannelSettings('mail', 'workers', { hold_until: 'off' })
-  await assert.rejects(queue.hold('1h'), /an operator has set hold_until=off/)
+  await broker.advance(0)
+  await queue.hold('1h')
+  await queue.add(2)
+  await broker.advance(0.9 * HOUR_MS)
+  assert.deepEqual(seen, [1])
+  await broker.advance(0.2 * HOUR_MS)
+  assert.deepEqual(seen, [1, 2])
 })
 
 const daily = { every: '24h', data: 1 }
@@ -137,6 +178,32 @@ test('a higher version wins in either order, and older code still adds jobs', as
     assert.equal(reports.splice(0).filter((text) => /version 2 has declared/.test(text)).length, 5)
   }
   assert.throws(() => open({ version: 1.5 }), /version must be an integer/)
+})
+
+test('a version decides only about what it states', async (t) => {
+  const { admin, open, reports, settings } = await setUp(t)
+  const state = async () => {
+    const { rate, max_attempts: attempts } = await settings()
+    return [rate, attempts, (await admin.listSchedules()).schedules.length]
+  }
+  await open({ version: 9 }).ready()
+  await open({ ...OLD, version: 1 }).ready()
+  assert.deepEqual([await state(), reports], [['10', '2', 2], []])
+  // It repeats the value that is in effect, which must protect that too.
+  await open({ attempts: 2, version: 9 }).ready()
+  await open({ attempts: 7, rate: 20, version: 2 }).ready()
+  assert.deepEqual(reports, [
+    'max_attempts=7 is not applied: version 9 has declared max_attempts, and this declaration has version 2',
+  ])
+  await open({ ...OLD, version: 1 }).ready()
+  assert.deepEqual(await state(), ['20', '2', 2])
+})
+
+test('a version that starts first also keeps what it has withdrawn', async (t) => {
+  const { admin, open, settings } = await setUp(t)
+  await open({ rate: null, schedules: {}, version: 2 }).ready()
+  await open({ ...OLD, version: 1 }).ready()
+  assert.deepEqual([(await settings())['rate'], (await admin.listSchedules()).schedules], ['0', []])
 })
 
 test('advancing the clock by years takes few steps', async (t) => {

@@ -21,7 +21,8 @@ export async function declare(
   }
   // First, since it may forgive the failures so far.
   const scheduling =
-    schedules && (await nodesForSchedules(operation, topic, Object.keys(schedules)))
+    schedules &&
+    (await nodesForSchedules(operation, topic, Object.keys(schedules), Boolean(given.version)))
   const able = await operation.supporting(await operation.allNodes(), 'jobs', 'declarations')
   // Earlier messages stay outside the partitions, where they would lose their order and their ids.
   const { partitions, ...unpartitioned } = values.defaults ?? {}

@@ -85,18 +85,25 @@ async function homeForNew(operation: Operation, stores: readonly Store[]): Promi
   return stores.slice(0, 1)
 }
 
-/** For each node that has schedules of the topic or is to get some, which of `names` it gets. The choice is that of {@link setSchedule}. */
+/**
+ * For each node that has schedules of the topic or is to get some, which of `names` it gets. The choice is that of {@link setSchedule}.
+ *
+ * @param isVersioned also lists the nodes that get none, so that they refuse a lower version's schedules.
+ */
 export async function nodesForSchedules(
   operation: Operation,
   topic: string,
   names: readonly string[],
+  isVersioned: boolean,
 ): Promise<Map<string, string[]>> {
   const warned = operation.warnings.length
   const stores = await readStores(operation)
   // They may be about any schedule.
   operation.warnings.length = warned
   const having = stores.filter(({ schedules }) => schedules.some((one) => one.topic === topic))
-  const byNode = new Map<string, string[]>(having.map(({ node }) => [node, []]))
+  const byNode = new Map<string, string[]>(
+    (isVersioned ? stores : having).map(({ node }) => [node, []]),
+  )
   let home: Store[] | undefined
   for (const name of names) {
     const holders = stores.filter(({ schedules }) => schedules.some((one) => one.name === name))

@@ -19,18 +19,20 @@ const confirmed = new WeakSet<HttpRequest>()
  * Applies a change through the catalog if the topic is partitioned or the request has `cluster=true`, and otherwise to this node.
  *
  * @param locally makes the same change on this node alone.
+ * @param isSideEffect whether it follows the change that was asked for, which has used the request's id.
  */
 export function changeTopic(
   nsqd: AdminHost,
   request: HttpRequest,
   change: Change,
   locally: () => Promise<void> | void,
+  isSideEffect = false,
 ): Promise<void> | void {
   const { broker, replication } = nsqd
   const coordinator = replication?.coordinator
   const topic = parseTopicName(request.query.get('topic') ?? '')
   const wantsCluster = params.cluster(request)
-  const requestId = changeIdOf(request, change)
+  const requestId = isSideEffect ? undefined : changeIdOf(request, change)
   const options = {
     requestId,
     maxPauseMs: change.kind === 'set' ? params.max_pause(request) : undefined,

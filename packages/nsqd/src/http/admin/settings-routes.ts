@@ -1,6 +1,8 @@
 import type { ResponseBody } from '@tsq/admin/responses'
 import {
   DECLARED,
+  decodeDeclared,
+  HOLD_UNTIL,
   parseSettingsJson,
   SettingsError,
   type Topic,
@@ -66,6 +68,7 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
           ),
         )
         const topic = opened ?? openTopic(nsqd, name)
+        if (channel === undefined && values[HOLD_UNTIL]) await endDeclaredHolds(request, topic)
         const warnings = [...warningsOf(given), ...warningsAfter(nsqd, topic, channel, values)]
         const scope = channel === undefined ? '' : `channel(${channel}): `
         for (const text of warnings) topic.logger.warn(scope + text, { about: 'request' })
@@ -92,6 +95,18 @@ export function settingsRoutes(nsqd: AdminHost): Route[] {
     if (changing.channel(request) !== undefined) return false
     if (replication?.coordinator === undefined || !replication.isReplicated(name)) return false
     return Boolean(values['partitions']) || changing.cluster(request) === true
+  }
+
+  /** An operator's `hold_until` for a topic replaces the holds that applications have begun so far. */
+  async function endDeclaredHolds(request: HttpRequest, topic: Topic): Promise<void> {
+    const values = { [HOLD_UNTIL]: null }
+    for (const [name, own] of Object.entries(topic.settings.view().channels)) {
+      const until = own[HOLD_UNTIL]
+      if (until === undefined || until !== decodeDeclared(own[DECLARED])[HOLD_UNTIL]) continue
+      const channel = name as ChannelName
+      const locally = (): void => change(topic, values, channel)
+      await changeTopic(nsqd, request, { kind: 'set', channel, values }, locally, true)
+    }
   }
 
   function open(request: HttpRequest): Topic {

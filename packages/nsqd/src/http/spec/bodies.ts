@@ -48,7 +48,7 @@ const REQUESTS = {
         ),
         version: annotated(
           integer(
-            'The version of the application; 0 by default. A declaration changes no setting or schedule if the channel was declared with a higher one.',
+            'The version of the application; 0 by default. A declaration changes no setting that a higher one has given in `settings`, and no schedule if a higher one has given `schedules`.',
           ),
           { minimum: 0 },
         ),

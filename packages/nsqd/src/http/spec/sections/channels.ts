@@ -39,7 +39,7 @@ export const CHANNELS = {
   'PUT /channel/declare': {
     summary: 'Declare a channel with its settings and schedules',
     notes:
-      'Applications call this at every start. It creates the topic and the channel, and writes only the values that differ; with replication it writes them to the catalog. A value that an operator has set, by a request or in the configuration file, is kept and named in `warnings` until the operator unsets it. A schedule that an operator has edited is also kept and named there. A declaration does not change pauses, or the partition count of a partitioned topic. If two declarations conflict, the one with the higher `version` wins. With equal versions the later one wins, and `warnings` names what it has changed. With `--http-auth`, creating the channel also needs `subscribe_only` for it, unless it is the first channel of the topic.',
+      'Applications call this at every start. It creates the topic and the channel, and writes only the values that differ; with replication it writes them to the catalog. A value that an operator has set, by a request or in the configuration file, is kept and named in `warnings` until the operator unsets it. Of two values of `hold_until`, the later time wins, whoever has set it. A schedule that an operator has edited is also kept and named there. A declaration does not change pauses, or the partition count of a partitioned topic. If two declarations conflict, the one with the higher `version` wins. With equal versions the later one wins, and `warnings` names what it has changed. With `--http-auth`, creating the channel also needs `subscribe_only` for it, unless it is the first channel of the topic.',
     permission: 'declare',
     required: topicAndChannel,
     optional: {

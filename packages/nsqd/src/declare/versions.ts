@@ -1,0 +1,56 @@
+// Records which version of an application has stated each setting, so that a version decides only
+// between values that conflict. The record is among the channel's declared values. See ADR 72.
+
+import { HOLD_UNTIL, SETTINGS } from '@tsq/broker'
+
+import type { Values } from './merge.ts'
+import { hasSchedules } from './schedules.ts'
+
+/** A declaration lists all its schedules, so they have one version together, under this name. */
+export const SCHEDULES = 'schedules'
+
+/** The key of the highest version so far. nsqd 0.5.0 reads and writes only this one. */
+const HIGHEST = 'version'
+/** Followed by a name, the key of the highest version that has stated it. */
+const PREFIX = 'version:'
+/** The key of the highest version that was recorded by name. */
+const HIGHEST_BY_NAME = `${PREFIX}*`
+/** The settings that any version may declare, because they are not choices of the application's code. */
+const UNVERSIONED = new Set(['dedupe_by', 'track_ids', 'rate_nodes', HOLD_UNTIL])
+
+export function isVersioned(name: string): boolean {
+  return !UNVERSIONED.has(name)
+}
+
+/** The highest version that has stated a setting or {@link SCHEDULES}; 0 if none has. */
+export function versionOf(declared: Values, name: string): number {
+  return Number(declared[PREFIX + name] ?? 0)
+}
+
+/** The declared values after a version has stated these names. */
+export function withVersion(declared: Values, names: readonly string[], version: number): Values {
+  if (version === 0) return declared
+  const highest = Math.max(version, Number(declared[HIGHEST] ?? 0))
+  const raised = names.filter((name) => isVersioned(name) && versionOf(declared, name) < version)
+  return {
+    ...declared,
+    ...Object.fromEntries(raised.map((name) => [PREFIX + name, version])),
+    [HIGHEST]: highest,
+    [HIGHEST_BY_NAME]: highest,
+  }
+}
+
+/**
+ * Converts a version that nsqd 0.5.0 has recorded. What that version stated is unknown, so it counts
+ * for everything that has a declared value.
+ *
+ * @param ofTopic the declared values of the channel's topic.
+ */
+export function withVersionsByName(declared: Values, ofTopic: Values): Values {
+  if (declared[HIGHEST] === declared[HIGHEST_BY_NAME]) return declared
+  const names = SETTINGS.map(({ name }) => name).filter(
+    (name) => name in declared || name in ofTopic,
+  )
+  if (hasSchedules(declared)) names.push(SCHEDULES)
+  return withVersion(declared, names, Number(declared[HIGHEST] ?? 0))
+}
