@@ -61,6 +61,41 @@ test('jobs in the outbox are found, replaced and cancelled', { skip }, async (t)
   assert.deepEqual(seen, ['c2', 'a3'])
 })
 
+test(
+  'jobs in the outbox are updated and promoted, and keep their other options',
+  { skip },
+  async (t) => {
+    const table = 'tsq.updates'
+    const { broker, db, queue, seen, transaction, within, relay } = await setUp(t, table)
+    const options = { name: 'n', key: 'k', priority: 3, delay: '1d' }
+    const jobs = ['a', 'b', 'c', 'd'].map((id) => ({ id, data: `${id}1`, ...options }))
+    await within('COMMIT', () => queue.addBulk(jobs, { transaction }))
+    assert.equal(await queue.update('a', { delay: '14d' }), 'outbox')
+    assert.equal(await queue.update('b', { data: 'b2' }), 'outbox')
+    assert.equal(await queue.update('b', { priority: 5 }), 'outbox')
+    assert.equal(await queue.promote('c'), 'outbox')
+
+    // Another instance cancels the job after the update has read it.
+    const query = async (text: string, values: unknown[]): Promise<unknown> => {
+      if (text.startsWith('INSERT')) await queue.cancel('d')
+      return db.query(text, values)
+    }
+    await using slow = new Queue('mail', { connection: broker, outbox: { db: { query }, table } })
+    assert.equal(await slow.update('d', { data: 'd2' }), 'not_found')
+
+    const before = await queue.find('b')
+    await relay()
+    for (const job of [before, await queue.find('b')])
+      assert.deepEqual([job?.data, job?.name, job?.key, job?.priority], ['b2', 'n', 'k', 5])
+    await broker.advance(0.9 * DAY_MS)
+    assert.deepEqual(seen, ['c1'])
+    await broker.advance(13 * DAY_MS)
+    assert.deepEqual(seen, ['c1', 'b2'])
+    await broker.advance(DAY_MS)
+    assert.deepEqual(seen, ['c1', 'b2', 'a1'])
+  },
+)
+
 test('a transaction cancels or replaces a job in nsqd only if it commits', { skip }, async (t) => {
   const { broker, queue, seen, transaction, within, relay } = await setUp(t, 'tsq.second')
   await queue.addBulk(['a', 'b', 'c'].map((id) => ({ id, data: `${id}1`, delay: '1d' })))

@@ -27,6 +27,11 @@ export interface JobRow {
   readonly key: string | undefined
   readonly body: string | undefined
   readonly due: Date | undefined
+  /** The time until it is due, by the database's clock. */
+  readonly delayMs: number
+  readonly headers: MessageHeaders
+  /** The `seq` of the row that decides. */
+  readonly seq: string
 }
 
 interface Stored {
@@ -34,6 +39,9 @@ interface Stored {
   readonly key: string | null
   readonly body: string | null
   readonly due: number | null
+  readonly delay: number | null
+  readonly headers: string | null
+  readonly seq: string
   readonly cancels: boolean
   readonly replaces: boolean
 }
@@ -62,14 +70,7 @@ export class OutboxJobs {
   ): Promise<void> {
     const run = runnerFor(transaction ?? { query: (text, values) => this.#db.query(text, values) })
     const insert = async (trace?: MessageHeaders): Promise<void> => {
-      const rows = jobs.flatMap(withCancellation).map(({ action, body = CANCELLATION, ...job }) =>
-        // With a token, a relay that publishes a row again repeats nothing.
-        rowValues(this.#topic, body, {
-          ...job,
-          headers: { ...trace, ...job.headers, [DIRECTIVES[action]]: randomUUID() },
-        }),
-      )
-      for (const some of statementsOf(rows)) {
+      for (const some of statementsOf(this.#valuesOf(jobs, trace))) {
         await run(insertSql(this.#table, some.length), some.flat())
       }
     }
@@ -77,20 +78,45 @@ export class OutboxJobs {
     await (this.#tracing ? this.#tracing.send(publish, insert) : insert())
   }
 
+  /**
+   * Replaces a job that {@link read} has returned. Returns false, and writes nothing, if the relay has
+   * deleted its row since then, or a later row has cancelled or replaced it.
+   */
+  async replaceRow({ seq }: JobRow, job: Omit<JobWrite, 'action'>): Promise<boolean> {
+    const rows = this.#valuesOf([{ ...job, action: 'replace' }])
+    const values = [...rows.flat(), this.#topic, job.id, seq]
+    const [topic, id, read] = [2, 1, 0].map((fromEnd) => `$${values.length - fromEnd}::text`)
+    const isCurrent = `${read}::bigint = (SELECT max(seq) FROM ${quoted(this.#table)}
+      WHERE topic = ${topic} AND id = ${id}
+        AND (seq = ${read}::bigint OR headers -> '##cancel' IS NOT NULL OR headers -> '##replace' IS NOT NULL))`
+    const text = `${insertSql(this.#table, rows.length, isCurrent)} RETURNING id`
+    return rowsIn(await this.#db.query(text, values)).length > 0
+  }
+
+  #valuesOf(jobs: readonly JobWrite[], trace?: MessageHeaders): unknown[][] {
+    return jobs.flatMap(withCancellation).map(({ action, body = CANCELLATION, ...job }) =>
+      // With a token, a relay that publishes a row again repeats nothing.
+      rowValues(this.#topic, body, {
+        ...job,
+        headers: { ...trace, ...job.headers, [DIRECTIVES[action]]: randomUUID() },
+      }),
+    )
+  }
+
   /** The committed rows of these ids. A row is deleted after nsqd has it, so look here first. */
   async read(ids: readonly string[]): Promise<Map<string, JobRow>> {
     const result = await this.#db.query(
       `SELECT id, key, body, (extract(epoch FROM deliver_at) * 1000)::float8 AS due,
+        ceil((extract(epoch FROM deliver_at) - extract(epoch FROM clock_timestamp())) * 1000)::float8 AS delay,
+        seq::text AS seq, headers::text AS headers,
         headers -> '##cancel' IS NOT NULL AS cancels, headers -> '##replace' IS NOT NULL AS replaces
-      FROM ${quoted(this.#table)}
-      WHERE topic = $1::text AND id IN (SELECT json_array_elements_text($2::text::json)) ORDER BY seq`,
+      FROM ${quoted(this.#table)} AS stored
+      WHERE topic = $1::text AND id IN (SELECT json_array_elements_text($2::text::json)) ORDER BY stored.seq`,
       [this.#topic, JSON.stringify(ids)],
     )
-    const rows = Array.isArray(result) ? result : (result as { rows?: unknown } | undefined)?.rows
-    if (!Array.isArray(rows))
-      throw new TypeError('outbox.db.query() must resolve with the rows, or with { rows }')
     const jobs = new Map<string, JobRow>()
-    for (const { id, key, body, due, cancels, replaces } of rows as Stored[]) {
+    for (const row of rowsIn(result) as Stored[]) {
+      const { id, key, body, due, cancels, replaces } = row
       const isDuplicate = !cancels && !replaces && jobs.get(id)?.isCancelled === false
       if (isDuplicate) continue
       jobs.set(id, {
@@ -98,10 +124,19 @@ export class OutboxJobs {
         key: key ?? undefined,
         body: body ?? undefined,
         due: due === null ? undefined : new Date(due),
+        delayMs: Math.max(row.delay ?? 0, 0),
+        headers: JSON.parse(row.headers ?? '{}'),
+        seq: row.seq,
       })
     }
     return jobs
   }
+}
+
+function rowsIn(result: unknown): unknown[] {
+  const rows = Array.isArray(result) ? result : (result as { rows?: unknown } | undefined)?.rows
+  if (Array.isArray(rows)) return rows
+  throw new TypeError('outbox.db.query() must resolve with the rows, or with { rows }')
 }
 
 /** A row that is due beyond nsqd's limit waits in the outbox. The job that it replaces must not run meanwhile. */

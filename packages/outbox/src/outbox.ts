@@ -104,14 +104,22 @@ export class Outbox<Topics extends object = Record<string, unknown>> {
   }
 }
 
-/** Its parameters are the {@link rowValues} of each row. @internal */
-export function insertSql(table: string, rowCount: number): string {
+/**
+ * Its parameters are the {@link rowValues} of each row.
+ *
+ * @param condition inserts the rows only if this holds.
+ * @internal
+ */
+export function insertSql(table: string, rowCount: number, condition?: string): string {
   // Drivers encode a value by the type of its parameter, and some would encode JSON text a second time.
   const row = `($::text, $::text, $::bytea, $::text, coalesce($::text, gen_random_uuid()::text), $::text::json,
     clock_timestamp() + $::float8 * interval '1 ms')`
   let parameter = 0
   const rows = Array.from({ length: rowCount }, () => row.replaceAll('$', () => `$${++parameter}`))
-  return `INSERT INTO ${quoted(table)} (topic, body, body_bytes, key, id, headers, deliver_at) VALUES ${rows.join()}`
+  const values = `VALUES ${rows.join()}`
+  const source =
+    condition === undefined ? values : `SELECT * FROM (${values}) AS given WHERE ${condition}`
+  return `INSERT INTO ${quoted(table)} (topic, body, body_bytes, key, id, headers, deliver_at) ${source}`
 }
 
 /** @internal */

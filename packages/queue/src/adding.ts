@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 
 import { AdminError } from '@tsq/admin/api'
 
+import { withJobOptionNames } from './arguments/option-names.ts'
 import { replaceJob } from './by-id.ts'
 import type { Clients, QueueConnector } from './connector.ts'
 import type { NewJob } from './new-job.ts'
@@ -40,8 +41,11 @@ export async function addJobs(
       throw new AdminError('NOT_SUPPORTED', `job ${id} was not added: upgrade nsqd to use reuseId`)
     return { id, status: stored === undefined ? 'duplicate' : 'added' }
   }
-  const addOne = (job: NewJob): Promise<AddResult> =>
-    job.action === 'replace' ? replaceJob(connector, topic, job) : publish(job)
+  const addOne = (job: NewJob): Promise<AddResult> => {
+    if (job.action === 'replace') return replaceJob(connector, topic, job)
+    if (job.delayMs === undefined) return publish(job)
+    return publish(job).catch((error: Error) => Promise.reject(withJobOptionNames(error)))
+  }
   if (jobs.length === 1) return [await addOne(jobs[0]!)]
   const results: AddResult[] = []
   for (const round of roundsOf(jobs)) {

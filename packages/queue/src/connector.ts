@@ -21,6 +21,7 @@ import { backoffMs, systemTimers, withTimeout } from '@tsq/daemon'
 import { canRetryHelp, type HttpErrorCode } from '@tsq/daemon/error-codes'
 import { asError } from '@tsq/protocol'
 
+import { withOptionNames } from './arguments/option-names.ts'
 import { AttemptLimit } from './attempt-limit.ts'
 import {
   type DeclarationEvent,
@@ -331,7 +332,7 @@ export class QueueConnector {
         this.#on('complete')
       } catch (thrown) {
         if (this.#state === 'closed') return
-        const error = (this.#problem = asError(thrown))
+        const error = (this.#problem = withOptionNames(asError(thrown), this.#options))
         this.#on(isTemporary(error) ? 'fail' : 'refuse')
         this.#events.onError(error)
         if (this.#state === 'refused') for (const waiter of this.#waiters) waiter.reject(error)

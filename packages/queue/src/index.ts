@@ -1,6 +1,14 @@
+export { type QueueSettings, SETTING_NAMES } from './arguments/settings.ts'
 export { NamedQueue } from './named-queue.ts'
-export type { NamedData, NamedJob, NamedQueueOptions } from './named-queue.ts'
+export type {
+  FoundNamedJob,
+  JobsOf,
+  NamedData,
+  NamedJob,
+  NamedQueueOptions,
+} from './named-queue.ts'
 export { Queue } from './queue.ts'
+export { createTestJob } from './test-job.ts'
 export type {
   AddOptions,
   AddResult,

@@ -2,8 +2,8 @@
 
 import type { Message } from '@tsq/client'
 
+import { holdMsOf, retryAfterMsOf } from './arguments/delay.ts'
 import type { QueueConnector } from './connector.ts'
-import { delayMsOf } from './options.ts'
 import type { Duration, Job } from './types.ts'
 
 /**
@@ -89,13 +89,13 @@ export class MessageJob<Data> implements Job<Data> {
 
   get postpone(): (delay: Duration | Date) => void {
     return (delay) =>
-      this.#message.requeue(delayMsOf(delay, this.#host.connector.nowMs), { counts: false })
+      this.#message.requeue(retryAfterMsOf(delay, this.#host.connector.nowMs), { counts: false })
   }
 
   get holdQueue(): (delay: Duration | Date) => Promise<void> {
     return (delay) => {
       // A delay of 0 would mean the queue's backoff.
-      const delayMs = Math.max(delayMsOf(delay, this.#host.connector.nowMs), 1)
+      const delayMs = Math.max(holdMsOf(delay, this.#host.connector.nowMs), 1)
       // First, or the slot that the requeue frees would get another job.
       const held = this.#host.hold(delayMs)
       const leadMs = Math.min(HOLD_LEAD_MS, Math.floor(delayMs / 2))

@@ -2,10 +2,14 @@
 
 import type { EventEmitter } from 'node:events'
 
+import type { Schema } from '@tsq/client'
+
 import { Queue } from './queue.ts'
+import type { JobPage, ListOptions } from './support-types.ts'
 import type {
   AddOptions,
   AddResult,
+  FoundJob,
   Job,
   JobOptions,
   QueueEvents,
@@ -25,14 +29,35 @@ export type NamedData<Jobs> = {
   [N in keyof Jobs]: { readonly name: N; readonly data: Jobs[N] }
 }[keyof Jobs]
 
+/** A job that was looked up. Checking its `name` narrows its `data`. nsqd may no longer have either. */
+export type FoundNamedJob<Jobs> = FoundJob<Jobs[keyof Jobs]> &
+  (
+    | { [N in keyof Jobs]: { readonly name: N; readonly data: Jobs[N] | undefined } }[keyof Jobs]
+    | { readonly name?: never }
+  )
+
+/** For each name, the data that its schema takes (`input`) or returns (`output`). */
+export type JobsOf<
+  Schemas extends Readonly<Record<string, Schema>>,
+  Side extends 'input' | 'output' = 'input',
+> = {
+  [N in keyof Schemas]: NonNullable<Schemas[N]['~standard']['types']>[Side]
+}
+
 export interface NamedQueueOptions<Jobs> extends Omit<QueueOptions<Jobs[keyof Jobs]>, 'schedules'> {
+  /** Like `schema`, with one for each name. A job with another name cannot be added. */
+  readonly schemas?: { readonly [N in keyof Jobs]: Schema<unknown, Jobs[N]> } | undefined
   readonly schedules?: Readonly<Record<string, QueueSchedule & NamedData<Jobs>>> | undefined
 }
 
-export interface NamedQueue<Jobs>
+/** `Parsed` is the data that handlers get. It differs from `Jobs` if a schema transforms it. */
+export interface NamedQueue<Jobs, Parsed = Jobs>
   extends
-    Omit<Queue<Jobs[keyof Jobs]>, 'add' | 'addBulk' | 'work' | keyof EventEmitter>,
-    EventEmitter<QueueEvents<unknown, NamedJob<Jobs>>> {
+    Omit<
+      Queue<Jobs[keyof Jobs]>,
+      'add' | 'addBulk' | 'work' | 'find' | 'list' | keyof EventEmitter
+    >,
+    EventEmitter<QueueEvents<unknown, NamedJob<Parsed>>> {
   add<Name extends keyof Jobs>(
     data: Jobs[Name],
     options: AddOptions & { readonly name: Name },
@@ -43,14 +68,19 @@ export interface NamedQueue<Jobs>
   ): Promise<AddResult[]>
   work(
     handler:
-      | ((job: NamedJob<Jobs>) => unknown)
-      | { readonly [Name in keyof Jobs]: (job: NamedJob<Jobs, Name>) => unknown },
+      | ((job: NamedJob<Parsed>) => unknown)
+      | { readonly [Name in keyof Parsed]: (job: NamedJob<Parsed, Name>) => unknown },
     options?: WorkOptions,
   ): QueueWorker
+  find(id: string): Promise<FoundNamedJob<Jobs> | undefined>
+  list(
+    options?: ListOptions,
+  ): Promise<Omit<JobPage, 'jobs'> & { readonly jobs: FoundNamedJob<Jobs>[] }>
 }
 
 /**
- * {@link Queue} itself, typed with the data of each job name.
+ * {@link Queue} itself, typed with the data of each job name. With the option `schemas`, the types
+ * are inferred from those.
  *
  * ```ts
  * const mail = new NamedQueue<{ welcome: { to: string }; digest: { week: number } }>('mail')
@@ -58,7 +88,14 @@ export interface NamedQueue<Jobs>
  * mail.work({ welcome: ({ data }) => greet(data.to), digest: ({ data }) => sum(data.week) })
  * ```
  */
-export const NamedQueue = Queue as unknown as new <Jobs extends object>(
-  name: string,
-  options?: NamedQueueOptions<NoInfer<Jobs>>,
-) => NamedQueue<Jobs>
+export const NamedQueue = Queue as unknown as {
+  // With two type parameters, this signature does not compete for `extends NamedQueue<Jobs>`.
+  new <Schemas extends Readonly<Record<string, Schema>>, Jobs extends JobsOf<Schemas>>(
+    name: string,
+    options: NoInfer<Omit<NamedQueueOptions<Jobs>, 'schemas'>> & { readonly schemas: Schemas },
+  ): NamedQueue<Jobs, JobsOf<Schemas, 'output'>>
+  new <Jobs extends object>(
+    name: string,
+    options?: NamedQueueOptions<NoInfer<Jobs>>,
+  ): NamedQueue<Jobs>
+}

@@ -6,8 +6,9 @@ import { ArgumentError } from '@tsq/client'
 import type { JobWrite } from '@tsq/outbox'
 import { MAX_PRIORITY } from '@tsq/protocol'
 
+import { delayMsOf } from './arguments/delay.ts'
 import type { OnDemandSetting, QueueConnector } from './connector.ts'
-import { checkText, delayMsOf, jsonOf, refuse } from './options.ts'
+import { checkText, jsonOf, refuse } from './options.ts'
 import { RETRY_SYNTAX, retryOf } from './retry.ts'
 import type { JobOptions } from './types.ts'
 

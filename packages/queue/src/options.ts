@@ -2,11 +2,12 @@
 
 import { ArgumentError, encodeJson, OptionError } from '@tsq/client'
 import type { Declaration } from '@tsq/admin/api'
-import { isObject, parseChannelName, parseDuration, parseTopicName } from '@tsq/protocol'
+import { isObject, parseChannelName, parseTopicName } from '@tsq/protocol'
 
+import { schemaFor, schemasProblems } from './arguments/schemas.ts'
 import { keepDeadProblems, keepDeadSettings } from './keep-dead.ts'
 import { RETRY_SYNTAX, retryOf } from './retry.ts'
-import type { Duration, QueueOptions, QueueSchedule } from './types.ts'
+import type { QueueOptions, QueueSchedule } from './types.ts'
 
 export const DEFAULT_CHANNEL = 'workers'
 const MAX_TEXT_BYTES = 256
@@ -30,7 +31,7 @@ const DEFAULTS = {
  */
 const SERVER_DEFAULTS = { ...DEFAULTS, partitions: 6 }
 const REQUIRED = { dedupe_by: 'id', track_ids: 'yes' }
-const SETTING_OF = {
+export const SETTING_OF = {
   attempts: 'max_attempts',
   retry: 'retry',
   orderBy: 'order_by',
@@ -40,7 +41,7 @@ const SETTING_OF = {
 } as const
 const LIMITS = ['timeoutMs', 'closeTimeoutMs', 'maxMessageBytes'] as const
 const OPTIONS = [
-  ...'connection schema channel keepDead settings schedules outbox tracing leases version'.split(
+  ...'connection schema schemas channel keepDead settings schedules outbox tracing leases version'.split(
     ' ',
   ),
   ...Object.keys(SETTING_OF),
@@ -84,7 +85,7 @@ export function checkOptions(name: string, options: AnyOptions): void {
     const isTwice = options[option as 'rate'] !== undefined && settings?.[setting] !== undefined
     expect(!isTwice, `give either ${option} or settings.${setting}`)
   }
-  for (const setting of Object.keys(REQUIRED))
+  for (const setting of Object.keys(REQUIRED) as (keyof typeof REQUIRED)[])
     expect(settings?.[setting] === undefined, `settings.${setting} is set by Queue itself`)
   expect(
     options.attempts !== 0,
@@ -101,6 +102,7 @@ export function checkOptions(name: string, options: AnyOptions): void {
     )
     expect(retryOf(retry) !== undefined, `schedule ${key}: ${RETRY_SYNTAX}`)
   }
+  problems.push(...schemasProblems(options))
   if (connection !== undefined) problems.push(...connectionProblems(connection))
   if (problems.length > 0) throw new OptionError(problems)
 }
@@ -140,20 +142,6 @@ export function refuse(text: string): never {
   throw new ArgumentError('ERR_ARGUMENT', text)
 }
 
-/**
- * Converts a delay or a due time to whole milliseconds from now. A time in the past gives 0.
- *
- * @throws {ArgumentError}
- */
-export function delayMsOf(delay: Duration | Date, nowMs: number): number {
-  let ms = typeof delay === 'string' ? parseDuration(delay) : delay
-  if (ms instanceof Date) ms = ms.getTime() - nowMs
-  if (typeof ms === 'number' && Number.isSafeInteger(Math.ceil(ms)))
-    return Math.max(Math.ceil(ms), 0)
-  const expected = 'milliseconds, a duration such as "14d", or a Date'
-  throw new ArgumentError('ERR_DELAY', `invalid delay ${String(delay)}: expected ${expected}`)
-}
-
 /** @throws {ArgumentError} if JSON has no form for the data, as for `undefined`. */
 export function jsonOf(data: unknown): string {
   const text = JSON.stringify(data) as string | undefined
@@ -183,7 +171,7 @@ export async function declarationOf(
     ...keepDeadSettings(options),
     ...REQUIRED,
   }
-  const { schema, version } = options
+  const { version } = options
   const usual = isEmbedded ? DEFAULTS : SERVER_DEFAULTS
   if (options.schedules === undefined) return { settings, defaults: usual, version }
   const schedules: Record<string, Record<string, unknown>> = {}
@@ -193,6 +181,7 @@ export async function declarationOf(
     const example = body
       .replaceAll('{{due}}', new Date().toISOString())
       .replaceAll('{{due_ms}}', String(Date.now()))
+    const schema = schemaFor(options, jobName)
     if (schema !== undefined) await encodeJson({ topic, schema }, JSON.parse(example))
     schedules[`${topic}.${name}`] = {
       ...rest,

@@ -9,14 +9,16 @@ import { type JobWrite, type OutboxClient, OutboxJobs, type OutboxTransaction } 
 import { asError } from '@tsq/protocol'
 
 import { addJobs } from './adding.ts'
-import { cancelJob, dataOf, findJob } from './by-id.ts'
+import { holdMsOf } from './arguments/delay.ts'
+import { hasSchema, schemaFor, withSchemas } from './arguments/schemas.ts'
+import { cancelJob, dataOf, findJob, labelsOf } from './by-id.ts'
 import { checkAddArguments } from './add-arguments.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
 import { countJobs, holdUntil, isPaused, setPaused } from './control.ts'
 import { DrainWatcher } from './draining.ts'
 import { EndedRuns } from './ended-runs.ts'
 import { JOB_OPTIONS, type NewJob, newJob, settingsFor } from './new-job.ts'
-import { checkNames, checkOptions, checkText, delayMsOf, refuse } from './options.ts'
+import { checkNames, checkOptions, checkText, refuse } from './options.ts'
 import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
 import { dropJob, listJobs, promoteJob, retryJob } from './support.ts'
 import type {
@@ -43,7 +45,7 @@ import type {
   QueueWorker,
   WorkOptions,
 } from './types.ts'
-import { CHANGES, updateJob } from './updating.ts'
+import { CHANGES, updateJob, updateRow } from './updating.ts'
 import { checkConcurrency, handlerOf, Worker } from './worker.ts'
 
 const BULK_FIELDS = [...JOB_OPTIONS, 'data']
@@ -138,7 +140,7 @@ export class Queue<Input = unknown, Output = Input>
 
   /**
    * Adds jobs in order. If one is invalid, none is added. After any other failure some jobs may
-   * have been added, unless there is a `transaction`.
+   * have been added, unless there is a `transaction`. Give each job an `id` to repeat the call safely.
    */
   async addBulk(
     jobs: readonly (JobOptions & { readonly data: Input })[],
@@ -163,7 +165,7 @@ export class Queue<Input = unknown, Output = Input>
     options: WorkOptions = {},
   ): QueueWorker {
     if (this.#closing !== undefined) throw this.#connector.closedError()
-    const handle = handlerOf(handler)
+    const handle = handlerOf(withSchemas(this.name, this.#options, handler))
     checkNames(options, ['concurrency'])
     const { concurrency = 1 } = options
     checkConcurrency(concurrency)
@@ -172,7 +174,10 @@ export class Queue<Input = unknown, Output = Input>
       options: { topic: this.name, schema, closeTimeoutMs, leases },
       concurrency,
       handler: handle,
-      hold: (delayMs) => this.hold(delayMs).catch((error: Error) => this.#onError(error)),
+      hold: (delayMs) =>
+        this.hold(new Date(Math.ceil(this.#connector.nowMs) + delayMs)).catch((error: Error) =>
+          this.#onError(error),
+        ),
       wantsCompleted: () => this.listenerCount('completed') > 0,
       onCompleted: (job) => this.#ended.report(job, () => this.#report('', 'completed', job)),
       wantsFailed: () => this.listenerCount('failed') > 0,
@@ -199,7 +204,8 @@ export class Queue<Input = unknown, Output = Input>
         return (await findJob(this.#connector, this.name, id)) as FoundJob<Input> | undefined
       if (row.isCancelled) return undefined
       const data = dataOf(row.body) as Input | undefined
-      return { id, state: 'outbox', data, attempts: 0, due: row.due, error: undefined }
+      const labels = labelsOf({ ...row.headers, '##key': row.key })
+      return { id, state: 'outbox', data, attempts: 0, due: row.due, error: undefined, ...labels }
     })
   }
 
@@ -239,8 +245,8 @@ export class Queue<Input = unknown, Output = Input>
 
   /**
    * Changes a waiting or delayed job, and keeps its other options and its due time. The job then
-   * goes behind those that are waiting, with all its attempts. For any other job nothing changes,
-   * and it resolves to the state.
+   * goes behind those that are waiting, with all its attempts. A job in the outbox is changed there,
+   * with the result `outbox`. For any other job nothing changes, and it resolves to the state.
    *
    * @throws {ValidationError} if the data does not match the schema.
    */
@@ -250,21 +256,32 @@ export class Queue<Input = unknown, Output = Input>
     const { data, ...options } = changes
     const changed = newJob(this.#connector, data ?? null, { ...options, id })
     return this.#inOrder('request', [`id ${id}`], async () => {
-      if (data !== undefined) await this.#validate([changed])
-      const row = (await this.#outbox?.read([id]))?.get(id)
-      if (row !== undefined) return row.isCancelled ? 'not_found' : 'outbox'
+      // With one schema for all names, invalid data is refused even if there is no such job.
+      const hasOneSchema = this.#options.schema !== undefined
+      if (data !== undefined && hasOneSchema) await this.#validate([changed])
+      const validateFor = (name: unknown): Promise<unknown> | undefined =>
+        data === undefined || hasOneSchema
+          ? undefined
+          : this.#validate([{ ...changed, headers: { name: name as string } }])
+      const update = { changes: { ...options, data }, changed, validateFor }
+      const result = this.#outbox && (await updateRow(this.#outbox, update))
+      if (result === 'outbox') this.#enableLater([changed])
+      if (result !== undefined) return result
       await this.#enable([changed])
-      return updateJob(this.#connector, this.name, { ...options, data }, changed)
+      return updateJob(this.#connector, this.name, update)
     })
   }
 
-  /** Ends the delay of a delayed job or a retry. For any other job it resolves to the state. */
+  /**
+   * Ends the delay of a delayed job, a retry, or a job in the outbox, which gives `outbox`. For any
+   * other job it resolves to the state.
+   */
   async promote(id: string): Promise<PromoteResult> {
     checkText('id', id)
     return this.#inOrder('request', [`id ${id}`], async () => {
-      const row = (await this.#outbox?.read([id]))?.get(id)
-      if (row === undefined) return promoteJob(this.#connector, this.name, id)
-      return row.isCancelled ? 'not_found' : 'outbox'
+      const update = { changes: { delay: 0 }, changed: newJob(this.#connector, null, { id }) }
+      const result = this.#outbox && (await updateRow(this.#outbox, update))
+      return result ?? promoteJob(this.#connector, this.name, id)
     })
   }
 
@@ -307,11 +324,12 @@ export class Queue<Input = unknown, Output = Input>
 
   /**
    * Starts no job, on any worker, for this long or until this time. An earlier hold that lasts
-   * longer stays in effect, and `null` ends any hold.
+   * longer stays in effect, and `null` ends any hold but an operator's. The delay may be the text of
+   * a `Retry-After` header.
    */
   async hold(delay: Duration | Date | null): Promise<void> {
     const { nowMs } = this.#connector
-    const untilMs = delay === null ? null : Math.ceil(nowMs) + delayMsOf(delay, nowMs)
+    const untilMs = delay === null ? null : Math.ceil(nowMs) + holdMsOf(delay, nowMs)
     // Holds may overlap, since the longest wins. Only an end must keep its place among them.
     const kind = untilMs === null ? 'request' : 'publish'
     const call = this.#inOrder(kind, ['hold'], () => holdUntil(this.#connector, untilMs))
@@ -361,10 +379,7 @@ export class Queue<Input = unknown, Output = Input>
         const validating = this.#validate(jobs)
         if (validating !== undefined) await validating
         await this.#write(transaction, jobs)
-        // A transaction must not depend on nsqd, and the settings also apply to stored jobs.
-        const enabling = this.#enable(jobs)
-        if (enabling !== undefined)
-          this.#keep(enabling).catch((error: Error) => this.#onError(error))
+        this.#enableLater(jobs)
         return jobs.map(({ id }) => ({ id, status: 'outbox' }))
       })
     }
@@ -424,21 +439,27 @@ export class Queue<Input = unknown, Output = Input>
     return settings && Promise.all(Array.from(settings, (one) => this.#connector.enable(one)))
   }
 
+  /** For jobs in the outbox, which must not depend on nsqd. The settings also apply to stored jobs. */
+  #enableLater(jobs: readonly NewJob[]): void {
+    const enabling = this.#enable(jobs)
+    if (enabling !== undefined) this.#keep(enabling).catch((error: Error) => this.#onError(error))
+  }
+
   /** Checks the jobs against the schema. Returns undefined if they pass without an await. */
   #validate(jobs: readonly NewJob[]): Promise<unknown> | undefined {
     const lacksKey = jobs.some(({ action, key }) => action === 'replace' && key === undefined)
     // Without the key, a replacement could go to another partition than the job that it replaces.
     if (lacksKey && this.#connector.orderBy === 'key')
       refuse(`with orderBy: 'key', a replacement needs the job's key`)
-    const { schema } = this.#options
-    if (schema === undefined) return undefined
-    const results = jobs.map(({ body }) => schema['~standard'].validate(JSON.parse(body)))
+    if (!hasSchema(this.#options)) return undefined
+    const schemas = jobs.map(({ headers }) => schemaFor(this.#options, headers?.['name'])!)
+    const results = jobs.map(({ body }, i) => schemas[i]!['~standard'].validate(JSON.parse(body)))
     if (results.every((result) => !('then' in result) && !result.issues)) return undefined
     return Promise.all(
       results.map(async (result, i) => {
         // `encodeJson` validates again, and throws the same ValidationError as a producer would.
         if ((await result).issues)
-          await encodeJson({ topic: this.name, schema }, JSON.parse(jobs[i]!.body))
+          await encodeJson({ topic: this.name, schema: schemas[i]! }, JSON.parse(jobs[i]!.body))
       }),
     )
   }

@@ -3,9 +3,10 @@
 import type { ConnectionOptions as TlsOptions } from 'node:tls'
 
 import type { Message, Schema, Tracing } from '@tsq/client'
-import type { ScheduleDefinition, SettingsChange } from '@tsq/admin/api'
+import type { ScheduleDefinition } from '@tsq/admin/api'
 import type { OutboxClient, OutboxTransaction } from '@tsq/outbox'
 
+import type { QueueSettings } from './arguments/settings.ts'
 import type { EmbeddedBroker } from './embedded-broker.ts'
 
 /** Milliseconds, or text such as `90s` or `14d`. */
@@ -84,13 +85,13 @@ export interface QueueOptions<Input = unknown, Output = Input> {
   readonly rateScope?: 'node' | 'cluster' | null | undefined
   /**
    * An integer that rises with each release of your code, such as the time of its build. An instance
-   * with a lower one, or none, leaves the settings and schedules of a higher one as they are.
+   * with a lower one, or none, cannot change the options that a higher one has given.
    */
   readonly version?: number | undefined
   /** Limits the dead jobs. By default they are kept until they are retried or dropped. */
   readonly keepDead?: KeepDead | null | undefined
   /** Other settings of the topic and the channel, such as `max_per_key` or `max_run_time`. */
-  readonly settings?: SettingsChange | undefined
+  readonly settings?: QueueSettings | undefined
   /**
    * Recurring jobs. Operators see each as `queue.name`. If this option is given, the queue's
    * earlier schedules that it omits are deleted.
@@ -214,7 +215,7 @@ export interface FoundJob<Input = unknown> {
   readonly attempts: number | undefined
   /** When a delayed job or a retry is due. */
   readonly due: Date | undefined
-  /** Present if the job has one, unless it is in the outbox or nsqd no longer has its data. */
+  /** Present if the job has one, unless nsqd no longer has its data. */
   readonly name?: string
   readonly key?: string
   readonly priority?: number
@@ -240,11 +241,12 @@ export interface Job<Data = unknown> {
   readonly message: Message<Data>
   /** Makes the job a dead letter at once, without further attempts. */
   readonly deadLetter: (reason?: unknown) => void
-  /** Runs the job again later, without counting this attempt. */
+  /** Runs the job again later, without counting this attempt. Takes the delays of {@link holdQueue}. */
   readonly postpone: (delay: Duration | Date) => void
   /**
-   * Postpones the job, and starts no job of the queue for as long, on any worker. It suits a
-   * provider's `Retry-After`. Resolves when nsqd has the hold; a failure is emitted as `error`.
+   * Postpones the job, and starts no job of the queue for as long, on any worker. The delay may be
+   * the text of a `Retry-After` header, so `'120'` means seconds whereas `120` means milliseconds.
+   * Resolves when nsqd has the hold; a failure is emitted as `error`.
    */
   readonly holdQueue: (delay: Duration | Date) => Promise<void>
 }

@@ -4,6 +4,8 @@
 
 import { randomUUID } from 'node:crypto'
 
+import type { OutboxJobs } from '@tsq/outbox'
+
 import { locate } from './by-id.ts'
 import { type QueueConnector, Unsettled } from './connector.ts'
 import { deliveryOf, type NewJob } from './new-job.ts'
@@ -15,12 +17,53 @@ import type { JobChanges, UpdateResult } from './support-types.ts'
 const HEADER_FOR = { priority: '##priority', attempts: '##max_attempts', retry: '##retry' } as const
 export const CHANGES = ['data', 'delay', ...Object.keys(HEADER_FOR)]
 
-/** @param changed the job that `changes` would give by themselves. */
+/** How often a job's row is read again because another call has changed it. */
+const MAX_ROW_READS = 20
+
+export interface Update {
+  readonly changes: JobChanges
+  /** The job that `changes` would give by themselves. */
+  readonly changed: NewJob
+  /** Rejects if the new data does not suit a job with this name. */
+  readonly validateFor?: (name: unknown) => Promise<unknown> | undefined
+}
+
+/** Updates a job that is in the outbox, by adding its replacement there. Undefined if it has no row. */
+export async function updateRow(
+  outbox: OutboxJobs,
+  { changes, changed, validateFor }: Update,
+): Promise<'outbox' | 'not_found' | undefined> {
+  const { id } = changed
+  const changesOnlyDelay = Object.entries(changes).every(
+    ([name, value]) => name === 'delay' || value === undefined,
+  )
+  for (let reads = 0; reads < MAX_ROW_READS; reads++) {
+    const row = (await outbox.read([id])).get(id)
+    if (row === undefined) return undefined
+    if (row.isCancelled) return 'not_found'
+    const keepsDelay = changes.delay === undefined
+    const delayMs = keepsDelay ? row.delayMs || undefined : changed.delayMs
+    // The job is due already. A replacement could only make it run twice.
+    if (changesOnlyDelay && delayMs === undefined && row.delayMs === 0) return 'outbox'
+    await validateFor?.(row.headers['name'])
+    const body = changes.data === undefined ? row.body : changed.body
+    if (body === undefined) refuse(`job ${id} has binary data, so an update must replace that too`)
+    // The relay skips the earlier row, so the new one must also wait for the run that it waits for.
+    const kept = keptOf(
+      row.headers,
+      changes,
+      keepsDelay && delayMs ? ['##after', '##due'] : ['##after'],
+    )
+    const headers = { ...kept, ...changed.headers }
+    if (await outbox.replaceRow(row, { id, key: row.key, body, delayMs, headers })) return 'outbox'
+  }
+  throw new Error(`job ${id} is not updated: it keeps changing in the outbox`)
+}
+
 export function updateJob(
   connector: QueueConnector,
   topic: string,
-  changes: JobChanges,
-  changed: NewJob,
+  { changes, changed, validateFor }: Update,
 ): Promise<UpdateResult> {
   const { id } = changed
   return connector.request(async (admin): Promise<UpdateResult> => {
@@ -34,6 +77,7 @@ export function updateJob(
     if (String(headers['##id']) !== id) refuse(`job ${id} was added without an id of its own`)
     if (changes.data === undefined && stored?.length !== bodyBytes)
       refuse(`job ${id} is larger than the option maxMessageBytes`)
+    await validateFor?.(job.name)
     const body = changes.data === undefined ? stored! : changed.body
     const timing = deliveryOf(connector, { delay: changes.delay ?? job.due })
     const options = {
@@ -54,8 +98,12 @@ export function updateJob(
 }
 
 /** The other headers that begin with `##` describe one publish, and not the job. */
-function keptOf(headers: Readonly<Record<string, unknown>>, changes: JobChanges): object {
-  const kept = new Set<string>(['##ttl'])
+function keptOf(
+  headers: Readonly<Record<string, unknown>>,
+  changes: JobChanges,
+  also: readonly string[] = [],
+): object {
+  const kept = new Set<string>(['##ttl', ...also])
   for (const [option, header] of Object.entries(HEADER_FOR))
     if (changes[option as keyof JobChanges] === undefined) kept.add(header)
   const all = Object.entries(headers)

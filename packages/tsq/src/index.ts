@@ -67,7 +67,7 @@ export type {
   ScheduleTable,
   TopicSettings,
 } from './open-broker.ts'
-export { NamedQueue, Queue } from '@tsq/queue'
+export { createTestJob, NamedQueue, Queue } from '@tsq/queue'
 export type {
   AddOptions,
   AddResult,
@@ -76,12 +76,14 @@ export type {
   DropResult,
   EmbeddedBroker,
   FoundJob,
+  FoundNamedJob,
   Job,
   JobChanges,
   JobCounts,
   JobHandler,
   JobOptions,
   JobPage,
+  JobsOf,
   KeepDead,
   ListOptions,
   NamedData,
@@ -92,6 +94,7 @@ export type {
   QueueEvents,
   QueueOptions,
   QueueSchedule,
+  QueueSettings,
   QueueWorker,
   RetryResult,
   UpdateResult,

@@ -51,11 +51,15 @@ export class Calls {
     const kind = random.pick(KINDS)
     if (kind === 'commit' && this.#outbox !== undefined) await this.#commit(queue, id)
     else if (kind === 'find') this.find(queue, id)
-    // The map does not know whether a job is still in the outbox, where an update changes nothing.
-    else if (kind === 'update' && this.#outbox === undefined) {
+    else if (kind === 'update') {
       const [isPending, data] = [this.jobs.has(id), ++this.count]
       if (isPending) this.#set(id, data)
-      this.#expect('update', id, queue.update(id, { data }), [isPending ? 'updated' : 'not_found'])
+      this.#expect(
+        'update',
+        id,
+        queue.update(id, { data }),
+        isPending ? ['updated', 'outbox'] : ['not_found'],
+      )
     } else if (kind === 'cancel') {
       // nsqd still has a job whose cancellation is in the outbox.
       const lagging = this.#outbox === undefined ? [] : ['cancelled']

@@ -8,6 +8,7 @@ import type { SimulatedProcess } from '../process.ts'
 import { QUEUE } from './server.ts'
 
 interface Row {
+  readonly seq: string
   readonly id: string
   readonly body: string
   readonly headers: Record<string, string>
@@ -23,6 +24,7 @@ export class Outbox {
   readonly #lagMs: number
   readonly #relaying: Promise<void>
   #isClosed = false
+  #lastSeq = 0
 
   constructor(process: SimulatedProcess, nsqd: EmbeddedBroker) {
     this.#process = process
@@ -40,16 +42,35 @@ export class Outbox {
   async query(text: string, values: unknown[]): Promise<unknown> {
     const { loop, random } = this.#process
     await loop.sleep(random.between(1, 10))
-    const result = text.startsWith('INSERT') ? this.#insert(values) : this.#select(values)
+    const result = this.#execute(text, values)
     await loop.sleep(random.between(1, 10))
     return result
+  }
+
+  #execute(text: string, values: unknown[]): unknown {
+    if (text.startsWith('SELECT')) return this.#select(values)
+    if (!text.includes('RETURNING')) return this.#insert(values)
+    // A replacement, on the condition that the row that was read still decides.
+    const [id, seq] = values.slice(-2)
+    const last = this.#rows.findLast(
+      (row) => row.id === id && (row.seq === seq || !('##once' in row.headers)),
+    )
+    if (last?.seq !== seq) return []
+    this.#insert(values.slice(0, -3))
+    return [{ id }]
   }
 
   #insert(values: unknown[]): void {
     for (let at = 0; at < values.length; at += COLUMNS) {
       const [, body, , , id, headers, delayMs] = values.slice(at) as string[]
       const due = Date.now() + Number(delayMs)
-      this.#rows.push({ id: id!, body: body!, headers: JSON.parse(headers!), due })
+      this.#rows.push({
+        seq: String(++this.#lastSeq),
+        id: id!,
+        body: body!,
+        headers: JSON.parse(headers!),
+        due,
+      })
     }
   }
 
@@ -60,6 +81,8 @@ export class Outbox {
       .map(({ headers, ...row }) => ({
         ...row,
         key: null,
+        delay: row.due - Date.now(),
+        headers: JSON.stringify(headers),
         cancels: '##cancel' in headers,
         replaces: '##replace' in headers,
       }))

@@ -1,0 +1,64 @@
+// Reads the delay of a job or a hold.
+
+import { ArgumentError } from '@tsq/client'
+import { parseDuration } from '@tsq/protocol'
+
+import type { Duration } from '../types.ts'
+
+const DAY_MS = 86_400_000
+/** A number this close to the current Unix time is taken for a timestamp. As a delay it is over 40 years. */
+const TIMESTAMP_RANGE_MS = 3_650 * DAY_MS
+/** The dates of HTTP (RFC 9110, section 5.6.7): the usual form and RFC 850's, and that of `asctime`. */
+const HTTP_DATE = /^[A-Z][a-z]+, \d\d?[ -][A-Z][a-z]{2}[ -]\d{2,4} \d\d:\d\d:\d\d GMT$/
+const ASCTIME_DATE = /^[A-Z][a-z]{2} [A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d \d{4}$/
+
+/**
+ * Converts a delay or a due time to whole milliseconds from now. A time in the past gives 0.
+ *
+ * @throws {ArgumentError}
+ */
+export function delayMsOf(delay: Duration | Date, nowMs: number): number {
+  if (typeof delay === 'number' && isTimestamp(delay, nowMs)) refuseTimestamp(delay, 'ms')
+  let ms = typeof delay === 'string' ? parseDuration(delay) : delay
+  if (ms instanceof Date) ms = ms.getTime() - nowMs
+  if (typeof ms === 'number' && Number.isSafeInteger(Math.ceil(ms)))
+    return Math.max(Math.ceil(ms), 0)
+  return refuseDelay(delay, 'expected milliseconds, a duration such as "14d", or a Date')
+}
+
+/** As {@link delayMsOf}, and also takes the text of a `Retry-After` header: seconds, or a date. */
+export function retryAfterMsOf(delay: Duration | Date, nowMs: number): number {
+  const text = typeof delay === 'string' ? delay.trim() : ''
+  if (HTTP_DATE.test(text)) return delayMsOf(new Date(text), nowMs)
+  if (ASCTIME_DATE.test(text)) return delayMsOf(new Date(`${text} GMT`), nowMs)
+  if (!/^\d+$/.test(text)) return delayMsOf(delay, nowMs)
+  const seconds = Number(text)
+  if (isTimestamp(seconds, nowMs)) refuseTimestamp(text, 'ms')
+  if (isTimestamp(seconds * 1_000, nowMs)) refuseTimestamp(text, 'seconds * 1000')
+  return delayMsOf(seconds * 1_000, nowMs)
+}
+
+/**
+ * As {@link retryAfterMsOf}, and also refuses today's Unix time in seconds, as in `X-RateLimit-Reset`.
+ * As milliseconds that is about three weeks, which is plausible for one job but not for a hold.
+ */
+export function holdMsOf(delay: Duration | Date, nowMs: number): number {
+  if (typeof delay === 'number' && isTimestamp(delay * 1_000, nowMs, DAY_MS))
+    refuseTimestamp(delay, 'seconds * 1000')
+  const ms = retryAfterMsOf(delay, nowMs)
+  if (Number.isNaN(new Date(nowMs + ms).getTime())) refuseDelay(delay, 'it is too long')
+  return ms
+}
+
+function isTimestamp(ms: number, nowMs: number, rangeMs = TIMESTAMP_RANGE_MS): boolean {
+  // A test may have set the clock to 1970, when every delay is close to the current time.
+  return ms > TIMESTAMP_RANGE_MS && Math.abs(ms - nowMs) <= rangeMs
+}
+
+function refuseTimestamp(delay: Duration, argument: string): never {
+  return refuseDelay(delay, `it is a timestamp; pass a time as new Date(${argument})`)
+}
+
+function refuseDelay(delay: Duration | Date, reason: string): never {
+  throw new ArgumentError('ERR_DELAY', `invalid delay ${String(delay)}: ${reason}`)
+}

@@ -1,0 +1,42 @@
+// nsqd's errors name its own settings, fields and headers. These functions add the option of `Queue`
+// that the user has written. They keep nsqd's text, which a program may match.
+
+import { SETTING_OF } from '../options.ts'
+import type { QueueOptions } from '../types.ts'
+
+const SETTINGS = { ...SETTING_OF, 'keepDead.count': 'max_dead', 'keepDead.for': 'keep_dead_for' }
+const SCHEDULE_FIELDS = {
+  name: 'job_name',
+  attempts: 'max_attempts',
+  maxMissed: 'max_missed',
+  data: '(body|placeholder)',
+}
+
+/** Changes and returns the error with which nsqd has refused a declaration. */
+export function withOptionNames(error: Error, options: QueueOptions): Error {
+  const names: string[] = []
+  for (const [option, setting] of Object.entries(SETTINGS)) {
+    const isGiven = options[option.split('.')[0] as keyof QueueOptions] !== undefined
+    if (isGiven && new RegExp(`INVALID_SETTING (.*; )?${setting}[=:]`).test(error.message))
+      names.push(option)
+  }
+  for (const [option, field] of Object.entries(SCHEDULE_FIELDS)) {
+    if (new RegExp(`INVALID_SCHEDULE: (invalid )?${field} `).test(error.message))
+      names.push(`${option} of a schedule`)
+  }
+  return withNames(error, names)
+}
+
+/** Changes and returns the error with which nsqd has refused a job. */
+export function withJobOptionNames(error: Error): Error {
+  const isTooLate = /##defer \d+ out of range [\d-]+$/.test(error.message)
+  return withNames(error, isTooLate ? ['delay', 'settings.max_delay'] : [])
+}
+
+function withNames(error: Error, names: readonly string[]): Error {
+  if (names.length === 0) return error
+  const { message, stack = message } = error
+  error.message = `${message} (see the option${names.length > 1 ? 's' : ''} ${names.join(', ')})`
+  error.stack = stack.replace(message, () => error.message)
+  return error
+}
