@@ -214,14 +214,16 @@ export class QueueConnector {
   }
 
   /**
-   * Declares further values, without repeating the queue's options. Resolves with the settings that
-   * are then in effect. A node that cannot be reached is left out, so that it stops no job.
+   * Declares further values, without repeating the queue's options. A node that cannot be reached
+   * is left out, so that it stops no job.
+   *
+   * @param declaration is called for each attempt.
    */
-  amend(declaration: Pick<Declaration, 'settings' | 'defaults'>): Promise<Declared['settings']> {
+  amend(declaration: () => Declaration): Promise<TotalResult<Declared>> {
     return this.request(async (admin) => {
-      const result = await admin.declare(this.#topic, this.channel, declaration)
+      const result = await admin.declare(this.#topic, this.channel, declaration())
       if (!hasReachedAll(result)) throw failureOf(result)
-      return result.settings
+      return result
     })
   }
 
@@ -233,7 +235,7 @@ export class QueueConnector {
   }
 
   async #turnOn(setting: OnDemandSetting): Promise<void> {
-    const settings = await this.amend({ defaults: { [setting]: 'yes' } }).catch(
+    const { settings } = await this.amend(() => ({ defaults: { [setting]: 'yes' } })).catch(
       (error: unknown) => {
         this.#enabled.set(setting, undefined)
         throw error

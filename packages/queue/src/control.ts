@@ -5,6 +5,9 @@ import type { AdminResult, ChannelSummary, TopicSummary } from '@tsq/admin/api'
 import { complete, type QueueConnector } from './connector.ts'
 import type { JobCounts } from './types.ts'
 
+/** A longer hold stands for "until further notice", and may exceed the durations that nsqd reads. */
+const MAX_CORRECTED_HOLD_MS = 3_650 * 86_400_000
+
 export async function countJobs(connector: QueueConnector, topic: string): Promise<JobCounts> {
   const { waiting, deferred, inFlight, dead } = await connector.request(async (admin) =>
     complete(await admin.countMessages(topic, connector.channel)),
@@ -27,13 +30,29 @@ export async function setPaused(
   )
 }
 
-/** @param untilMs in Unix ms; null ends the hold. */
-export async function holdUntil(connector: QueueConnector, untilMs: number | null): Promise<void> {
+/**
+ * @param untilMs in Unix ms; null ends the hold.
+ * @param isDuration whether that was computed from this process's clock, which may be wrong.
+ */
+export async function holdUntil(
+  connector: QueueConnector,
+  untilMs: number | null,
+  isDuration: boolean,
+): Promise<void> {
   const time = untilMs === null ? null : new Date(untilMs).toISOString()
-  const effective = (await connector.amend({ settings: { hold_until: time } }))['hold_until']!
-  if (
-    untilMs === null ? Date.parse(effective) > connector.nowMs : !(Date.parse(effective) >= untilMs)
-  )
+  const { settings, warnings } = await connector.amend(() => {
+    const leftMs = Math.ceil((untilMs ?? 0) - connector.nowMs)
+    const isCorrected = isDuration && leftMs <= MAX_CORRECTED_HOLD_MS
+    return {
+      settings: { hold_until: time },
+      holdForMs: isCorrected ? Math.max(leftMs, 0) : undefined,
+    }
+  })
+  const effective = settings['hold_until']!
+  // Only nsqd 0.5.0 declines a hold. For the others, an earlier time means that their clock differs.
+  const isDeclined = warnings.some((text) => text.includes(`hold_until=${time} is not applied`))
+  const endMs = Date.parse(effective) || 0
+  if (untilMs === null ? endMs > connector.nowMs : isDeclined && endMs < untilMs)
     throw new Error(`the hold is not changed: an operator has set hold_until=${effective}`)
 }
 

@@ -175,7 +175,7 @@ export class Queue<Input = unknown, Output = Input>
       concurrency,
       handler: handle,
       hold: (delayMs) =>
-        this.hold(new Date(Math.ceil(this.#connector.nowMs) + delayMs)).catch((error: Error) =>
+        this.#hold(Math.ceil(this.#connector.nowMs) + delayMs, true).catch((error: Error) =>
           this.#onError(error),
         ),
       wantsCompleted: () => this.listenerCount('completed') > 0,
@@ -330,9 +330,15 @@ export class Queue<Input = unknown, Output = Input>
   async hold(delay: Duration | Date | null): Promise<void> {
     const { nowMs } = this.#connector
     const untilMs = delay === null ? null : Math.ceil(nowMs) + holdMsOf(delay, nowMs)
+    await this.#hold(untilMs, delay !== null && !(delay instanceof Date))
+  }
+
+  async #hold(untilMs: number | null, isDuration: boolean): Promise<void> {
     // Holds may overlap, since the longest wins. Only an end must keep its place among them.
     const kind = untilMs === null ? 'request' : 'publish'
-    const call = this.#inOrder(kind, ['hold'], () => holdUntil(this.#connector, untilMs))
+    const call = this.#inOrder(kind, ['hold'], () =>
+      holdUntil(this.#connector, untilMs, isDuration),
+    )
     this.#holds.add(call)
     await call.finally(() => this.#holds.delete(call))
   }

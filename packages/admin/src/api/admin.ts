@@ -213,7 +213,7 @@ export class Admin implements Disposable {
   ): Promise<TotalResult<Declared>> {
     return this.#run(
       { topic, channel, options: declaration },
-      ['settings', 'defaults', 'schedules', 'version', 'appliedOn'],
+      ['settings', 'defaults', 'schedules', 'version', 'appliedOn', 'holdForMs'],
       (op) => declare(op, topic, channel, declaration),
     )
   }

@@ -52,6 +52,7 @@ const RULES = {
   defaults: OBJECT,
   schedules: OBJECT,
   version: ['an integer from 0', (value) => Number.isSafeInteger(value) && Number(value) >= 0],
+  holdForMs: ['a number from 0', (value) => Number.isFinite(value) && Number(value) >= 0],
   appliedOn: OBJECT,
   tls: OBJECT,
   dryRun: BOOLEAN,

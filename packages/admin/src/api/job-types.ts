@@ -13,6 +13,8 @@ export interface Declaration {
   readonly schedules?: Readonly<Record<string, Readonly<Record<string, unknown>>>> | undefined
   /** The version of the application; 0 by default. What a higher one has declared is not changed. */
   readonly version?: number | undefined
+  /** The time left until `settings.hold_until`, with which nsqd corrects that for a wrong clock. nsqd 0.5.0 does not. */
+  readonly holdForMs?: number | undefined
   /** For a repeat: by node, the `incarnation` that took this declaration earlier. That keeps whichever it has now. */
   readonly appliedOn?: Readonly<Record<string, string>> | undefined
 }

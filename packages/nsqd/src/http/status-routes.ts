@@ -33,6 +33,7 @@ export const FEATURES = [
   'schedules',
   'find_message',
   'jobs',
+  'hold_for',
   'settings_copy',
   'leases',
   'manage_jobs',

@@ -144,6 +144,28 @@ test("a hold neither shortens the topic's, nor brings it back for an exempt chan
   assert.deepEqual(seen, [1, 2])
 })
 
+for (const skewMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
+  test(`a hold has its length although the caller's clock is off by ${skewMs} ms`, async (t) => {
+    const { broker, open } = await setUp(t)
+    const queue = open()
+    const seen = collect(queue)
+    const wallMs = (): number => broker.clock!.wallMs!() + skewMs
+    const connection = new Proxy(broker, {
+      get(target, name): unknown {
+        const value: unknown =
+          name === 'clock' ? { ...target.clock, wallMs } : Reflect.get(target, name)
+        return typeof value === 'function' ? value.bind(target) : value
+      },
+    })
+    await open({ connection }).hold('1m')
+    await queue.add(1)
+    await broker.advance(59_000)
+    assert.deepEqual(seen, [])
+    await broker.advance(2_000)
+    assert.deepEqual(seen, [1])
+  })
+}
+
 const daily = { every: '24h', data: 1 }
 const OLD = { rate: 10, attempts: 2, schedules: { gone: daily, both: daily } }
 const NEW = { rate: null, attempts: 3, schedules: { both: { ...daily, data: 2 }, added: daily } }

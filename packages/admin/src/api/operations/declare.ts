@@ -12,7 +12,7 @@ export async function declare(
   operation: Operation,
   topic: string,
   channel: string,
-  { schedules, appliedOn = {}, ...given }: Declaration,
+  { schedules, appliedOn = {}, holdForMs, ...given }: Declaration,
 ): Promise<TotalResult<Declared>> {
   const values = {
     ...given,
@@ -30,15 +30,17 @@ export async function declare(
     partitions && (await hasUnpartitionedBacklog(operation, able, topic))
       ? unpartitioned
       : values.defaults
-  const nodes = await operation.each(able, async (node) => {
+  const features = holdForMs === undefined ? undefined : await operation.features(able)
+  const nodes = await operation.each(features ? [...features.keys()] : able, async (node) => {
     const names = scheduling?.get(node)
     const own = names && Object.fromEntries(names.map((name) => [name, schedules![name]]))
     const repeat =
       appliedOn[node] ?? Object.values(appliedOn).find((one) => one.startsWith('catalog.'))
+    const hold = features?.get(node)?.includes('hold_for') && { hold_for: `${holdForMs}ms` }
     const json = await operation.transport.request(node, {
       method: 'PUT',
       path: '/channel/declare',
-      params: { topic, channel, ...(repeat !== undefined && { repeat }) },
+      params: { topic, channel, ...(repeat !== undefined && { repeat }), ...hold },
       body: JSON.stringify({ ...values, defaults, schedules: own }),
     })
     const declared = readAs(DECLARED, json)

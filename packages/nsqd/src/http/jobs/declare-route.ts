@@ -1,5 +1,7 @@
 import type { ResponseBody } from '@tsq/admin/responses'
 import {
+  HOLD_UNTIL,
+  holdEndOf,
   maxDeferMs,
   maxInFlightMs,
   maxRequeueMs,
@@ -32,6 +34,7 @@ import { checkChange, warningsAfter } from '../setting-checks.ts'
 const MAX_BODY_BYTES = 1024 * 1024
 const FIELDS = ['settings', 'defaults', 'schedules', 'version']
 const MIN_RETRY_MS = 10
+const MAX_HOLD_SKEW_MS = 2_000
 const params = paramsOf('PUT /channel/declare')
 
 type Fields = Readonly<Record<string, unknown>>
@@ -76,7 +79,8 @@ async function declare(host: DeclareHost, request: HttpRequest): Promise<Respons
     warnings.push(...checkCreation(host, topic, channel))
   const check = (given: Fields): Values =>
     checkChange(given, { topic, channel, of: 'topic' }, { maxReqTimeoutMs: undefined })
-  const settings = valuesOf(check, fields.settings, flags, warnings)
+  const stated = valuesOf(check, fields.settings, flags, warnings)
+  const settings = withHold(stated, params.hold_for(request), host.broker.clock.wallMs())
   const defaults = valuesOf(check, fields.defaults, flags, [])
   const schedules = fields.schedules && (await host.schedules.open())
   // Before anything is changed.
@@ -172,6 +176,17 @@ function valuesOf(
   const highestMs = Math.floor(limitMs)
   const retry = limitMs < MIN_RETRY_MS ? 'off' : `${Math.min(minMs, highestMs)}ms..${highestMs}ms`
   return check({ ...values, retry })
+}
+
+/**
+ * Corrects the end of a hold for a client whose clock is wrong. A time that is about right is kept, so
+ * that all nodes get the same value and only the first one writes to the catalog.
+ */
+function withHold(settings: Values, forMs: number | undefined, nowMs: number): Values {
+  if (forMs === undefined) return settings
+  const endMs = Math.ceil(nowMs + forMs)
+  if (Math.abs(holdEndOf(settings[HOLD_UNTIL]) - endMs) <= MAX_HOLD_SKEW_MS) return settings
+  return { ...settings, [HOLD_UNTIL]: new Date(endMs).toISOString() }
 }
 
 function invalid(text: string): never {

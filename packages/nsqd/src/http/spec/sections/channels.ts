@@ -1,7 +1,7 @@
 // The routes that manage channels.
 
 import type { Section } from '../endpoint.ts'
-import { flag, textIfAny } from '../parameter.ts'
+import { duration, flag, textIfAny } from '../parameter.ts'
 import { dryRun, except, inCluster, position, requiredPosition } from '../parameters.ts'
 import {
   discarding,
@@ -45,6 +45,9 @@ export const CHANNELS = {
     optional: {
       repeat: textIfAny(
         'The `incarnation` of an earlier response. If the topic still has that incarnation, its existing declaration is not changed.',
+      ),
+      hold_for: duration(
+        "Sets `hold_until` to this long from now, by nsqd's clock. A `hold_until` in the body is kept if it is within 2 s of that. Needs the feature `hold_for`.",
       ),
     },
     refuses: 'all',
