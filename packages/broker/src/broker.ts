@@ -1,8 +1,8 @@
 import path from 'node:path'
 
-import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
+import { type ChannelName, isEphemeralName, isRecordTopic, type TopicName } from '@tsq/protocol'
 
-import { isDeadLetterTopic } from './base/dead-letter-names.ts'
+import { isKeptTopic } from './base/dead-letter-names.ts'
 import type { Channel } from './channel/channel.ts'
 import { Alarms } from './time/alarms.ts'
 import { Checkpointer } from './part/checkpointer.ts'
@@ -47,6 +47,7 @@ import { TopicSettings } from './settings/topic-settings.ts'
 import type { TopicFolder } from './storage/topic-folder.ts'
 import { TopicFolders } from './storage/topic-folders.ts'
 import { Turn } from './time/turn.ts'
+import { recoverRecords } from './finished/recovery.ts'
 
 const PROBE_FILE = 'topics/.probe'
 const DEFECT_INTERVAL_MS = 1_000
@@ -96,6 +97,7 @@ export class Broker implements TopicHost {
   readonly #newTopicChannels: readonly ChannelName[]
   readonly #uncleanStops: number
   #nextDefectMs = 0
+  #isOpening = false
   /** While draining, publishes are refused. */
   isDraining = false
   readonly kind = 'own'
@@ -316,6 +318,17 @@ export class Broker implements TopicHost {
     return this.internalTopic(name).own
   }
 
+  recordTopic(name: TopicName): TopicPart | undefined {
+    const known = this.#topics.get(name)
+    // The topic may be among those that are about to be opened.
+    if (known === undefined && this.#isOpening) return undefined
+    return (known ?? this.#create(name, this.recordRefusal)).own
+  }
+
+  partsOf(name: string): readonly TopicPart[] | undefined {
+    return this.find(name)?.parts
+  }
+
   #create(name: TopicName, hostRefusal: PublishFailure | undefined, isUnlisted = false): Topic {
     if (hostRefusal !== undefined) throw hostRefusal
     const refusal = this.#whyClosed(name)
@@ -330,6 +343,7 @@ export class Broker implements TopicHost {
       this.watcher?.topicCreated(topic)
       if (topic.isEphemeral) return topic
       this.catalog?.topicCreated(topic)
+      if (isRecordTopic(name)) return topic
       if (topic.router === undefined) for (const one of this.#newTopicChannels) topic.channel(one)
       return topic
     } catch (error) {
@@ -356,9 +370,14 @@ export class Broker implements TopicHost {
   }
 
   #open(folder: TopicFolder, uncleanStops: number): Topic {
-    const topic = new Topic(folder.name, this, folder, folder.epoch, uncleanStops)
-    this.#byTopic.set(topic, folder)
-    return this.#add(topic)
+    this.#isOpening = true
+    try {
+      const topic = new Topic(folder.name, this, folder, folder.epoch, uncleanStops)
+      this.#byTopic.set(topic, folder)
+      return this.#add(topic)
+    } finally {
+      this.#isOpening = false
+    }
   }
 
   #add(topic: Topic): Topic {
@@ -400,6 +419,7 @@ export class Broker implements TopicHost {
   #recoverDeadLetters(): void {
     if (this.#uncleanStops === 0) return
     const parts = this.#sorted.map(({ own }) => own)
+    recoverRecords(parts)
     recoverDeadLetters(parts, this.logContext.options.ackAfter)
   }
 
@@ -462,6 +482,11 @@ export class Broker implements TopicHost {
     return isUnusable ? failure && diskFailure(failure) : undefined
   }
 
+  get recordRefusal(): PublishFailure | undefined {
+    const failure = this.failure()
+    return failure && diskFailure(failure)
+  }
+
   #watchDisk(dataPath: string): void {
     const { disk } = this.logContext
     const pressure = new DiskPressure(dataPath, this)
@@ -491,10 +516,11 @@ export class Broker implements TopicHost {
     this.logContext.retryQueue.retryNow()
     this.turn.run()
     for (const mount of this.mounts) await mount.close()
+    for (const { own } of this.list()) own.flushRecords()
     // Dead-letter topics first: a failed message is settled only once its dead letter is stored.
     const topics = this.list()
-    await this.#closeAll(topics.filter(isDeadLetter))
-    await this.#closeAll(topics.filter((topic) => !isDeadLetter(topic)))
+    await this.#closeAll(topics.filter(isKept))
+    await this.#closeAll(topics.filter((topic) => !isKept(topic)))
     await this.#folders.flush()
     // Messages that could not be written are lost, though some may have been delivered. The next start must know.
     const unsaved = this.#sorted.map(({ own }) => own).filter(({ saver }) => !saver.isPersisted)
@@ -536,6 +562,6 @@ function removalOf(topic: string): string {
   return `remove topic ${topic}`
 }
 
-function isDeadLetter({ name }: Topic): boolean {
-  return isDeadLetterTopic(name)
+function isKept({ name }: Topic): boolean {
+  return isKeptTopic(name)
 }

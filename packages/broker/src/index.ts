@@ -31,7 +31,16 @@ export type { Position, ResolvedPosition, SeekPreview } from './history/position
 export { cancelMessage } from './topic/cancelling.ts'
 export { promoteMessage } from './topic/promoting.ts'
 export type { Cancelled } from './topic/cancelling.ts'
-export { deadTopicName, isDeadLetterTopic, KEPT } from './base/dead-letter-names.ts'
+export {
+  deadTopicName,
+  isDeadLetterTopic,
+  isKeptTopic,
+  KEPT,
+  recordTopicName,
+} from './base/dead-letter-names.ts'
+export { coverageOf, listRecords, recordsOf } from './finished/records.ts'
+export { rerunRecord } from './finished/rerun.ts'
+export { findKept, type KeptId, showKept } from './peek/kept.ts'
 export { expectedWhere, parseFailure, parseWhere, WHERE } from './peek/filter.ts'
 export type { DeadLetterSelector, Where } from './peek/filter.ts'
 export { DeadLetterQueue } from './dead/dead-letter-queue.ts'

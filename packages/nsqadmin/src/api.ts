@@ -395,7 +395,7 @@ export interface PeekResult {
 
 /** A message or a dead letter. `id` is that of the message in both cases. */
 export interface ListedJob extends Omit<PeekedMessage, 'state'> {
-  readonly state: MessageState | 'dead'
+  readonly state: MessageState | 'dead' | 'finished'
   readonly publish_id?: string
   /** The last error of a dead letter, or of a job that waits for a retry. */
   readonly error?: string

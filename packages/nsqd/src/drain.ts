@@ -1,5 +1,6 @@
 import { type Broker, isDeadLetterTopic, type Topic } from '@tsq/broker'
 import type { Logger } from '@tsq/daemon'
+import { isRecordTopic } from '@tsq/protocol'
 
 import { countAllUnfinished } from './unfinished.ts'
 
@@ -23,6 +24,9 @@ export interface DrainContext {
 /** What a topic may have on one node, apart from unfinished messages. Discovery remembers its channels. */
 const HELD: Readonly<Record<string, (topic: Topic) => boolean>> = {
   'the history': (topic) => topic.settings.forTopic().retainForMs > 0 && hasHadMessages(topic),
+  'the finished records': ({ name, parts }) =>
+    isRecordTopic(name) &&
+    parts.some(({ kind, kept }) => kind !== 'partition' && (kept?.channel?.pendingCount ?? 0) > 0),
   'the ids for deduplication': (topic) =>
     topic.settings.forTopic().dedupeBy !== 'off' && hasHadMessages(topic),
   'any settings that no other node has,': ({ isReplicated, isUnlisted, settings }) => {
@@ -170,6 +174,7 @@ function named(noun: string, names: readonly string[]): string {
 function sum(topics: readonly Topic[]): number {
   let left = 0
   for (const topic of topics) {
+    if (isRecordTopic(topic.name)) continue
     // The backlog of an ephemeral topic without channels is lost at shutdown anyway.
     if (!topic.isEphemeral) left += topic.stats().depth
     left += countAllUnfinished(topic)

@@ -24,10 +24,12 @@ export {
 export {
   EPHEMERAL_SUFFIX,
   isEphemeralName,
+  isRecordTopic,
   isValidName,
   MAX_NAME_BYTES,
   parseChannelName,
   parseTopicName,
+  RECORDS_SUFFIX,
 } from './names.ts'
 export type { ChannelName, TopicName } from './names.ts'
 export { isFatalErrorCode, ProtocolError, USE_ANOTHER_NODE } from './errors.ts'

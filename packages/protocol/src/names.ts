@@ -33,3 +33,11 @@ export function parseChannelName(text: string): ChannelName | undefined {
 export function isEphemeralName(name: string): boolean {
   return name.endsWith(EPHEMERAL_SUFFIX)
 }
+
+/** Ends the name of a topic in which tsq's nsqd keeps the records of `keep_finished`. */
+export const RECORDS_SUFFIX = '._finished'
+
+/** Whether a topic has records of finished messages. Its depth is then not a backlog. */
+export function isRecordTopic(name: string): boolean {
+  return name.endsWith(RECORDS_SUFFIX)
+}

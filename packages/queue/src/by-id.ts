@@ -6,6 +6,7 @@ import {
   type Admin,
   AdminError,
   type AdminResult,
+  type MessageInChannel,
   type MessageStatus,
   type PublishId,
 } from '@tsq/admin/api'
@@ -15,11 +16,12 @@ import type { JobWrite } from '@tsq/outbox'
 import { failureOf, type QueueConnector, Unsettled } from './connector.ts'
 import type { AddResult, CancelResult, FoundJob } from './types.ts'
 
-type StoredJob = FoundJob & { readonly state: (typeof STATES)[keyof typeof STATES] }
+type StoredJob = FoundJob & { readonly state: Exclude<FoundJob['state'], 'outbox'> }
 /** A job with the id of its message, or of the message that its dead letter was made of. */
 type Located = {
   readonly job: StoredJob
   readonly messageId: string
+  readonly node: string
   readonly message: Pick<MessageStatus, 'body' | 'bodyBytes' | 'headers'>
 }
 export const STATES = {
@@ -64,19 +66,38 @@ export async function locate(
   const isPending = state !== undefined && state !== 'finished' && state !== 'dead'
   if (!found.ok && !isPending) throw failureOf(found)
   if (state === undefined) return undefined
-  // Several nodes may have had a job with this id, and nothing tells which was the last.
+  // Several nodes may have had a job with this id, and only records tell which was the last.
   const isCompleted = found.channels.every(({ completed }) => completed)
   const job = {
     id,
     state,
-    ...(state === 'finished' && ({ outcome: isCompleted ? 'completed' : 'unknown' } as const)),
+    ...(state === 'finished' &&
+      own?.record === undefined &&
+      ({ outcome: isCompleted ? 'completed' : 'unknown' } as const)),
     data: dataOf(found.body?.toString()),
     attempts: own?.attempts,
     due: state === 'delayed' && own?.due !== undefined ? new Date(own.due) : undefined,
     error: own?.error,
     ...labelsOf(found.headers),
+    ...(own && recordedOf(own)),
   }
-  return { job, messageId: found.id ?? id, message: found }
+  return { job, messageId: found.id ?? id, node: found.nodes[0]!.node, message: found }
+}
+
+/** What a job's record says, if it has one. */
+export function recordedOf({
+  record,
+  client,
+}: Pick<MessageInChannel, 'record' | 'client'>): Partial<StoredJob> {
+  if (record === undefined) return {}
+  const { outcome, added, started, finished } = record
+  return {
+    ...(outcome === 'completed' || outcome === 'unknown' ? { outcome } : { state: outcome }),
+    added: new Date(added),
+    ...(started !== undefined && { started: new Date(started) }),
+    finished: new Date(finished),
+    ...(client !== undefined && { worker: client }),
+  }
 }
 
 /** The name, the key and the priority in a job's headers, if it has them. */
@@ -133,6 +154,8 @@ export async function cancelJob(
     note(result)
     if (result?.ok === false) throw failureOf(result)
     const state = (await find(admin, topic, connector, id))?.state ?? 'not_found'
+    // As without records, only the call that has cancelled a job resolves to `cancelled`.
+    if (state === 'cancelled' || state === 'replaced' || state === 'expired') return 'not_found'
     if (state !== 'waiting' && state !== 'delayed') return state
     // The job became cancellable between the two requests: its run failed, or it was just added.
     throw new Unsettled(`job ${id} is ${state}, but nsqd did not cancel it`)

@@ -9,10 +9,26 @@ import type { JobCounts } from './types.ts'
 const MAX_CORRECTED_HOLD_MS = 3_650 * 86_400_000
 
 export async function countJobs(connector: QueueConnector, topic: string): Promise<JobCounts> {
-  const { waiting, deferred, inFlight, dead } = await connector.request(async (admin) =>
+  const { waiting, deferred, inFlight, dead, finished } = await connector.request(async (admin) =>
     complete(await admin.countMessages(topic, connector.channel)),
   )
-  return { waiting, delayed: deferred, running: inFlight, dead }
+  return {
+    waiting,
+    delayed: deferred,
+    running: inFlight,
+    dead,
+    ...(finished !== undefined && { finished }),
+  }
+}
+
+export async function recordsSince(
+  connector: QueueConnector,
+  topic: string,
+): Promise<Date | undefined> {
+  const counts = await connector.request(async (admin) =>
+    complete(await admin.countMessages(topic, connector.channel)),
+  )
+  return counts.recordsSince === undefined ? undefined : new Date(counts.recordsSince)
 }
 
 export async function isPaused(connector: QueueConnector, topic: string): Promise<boolean> {

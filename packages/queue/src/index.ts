@@ -20,6 +20,8 @@ export type {
   JobHandler,
   JobOptions,
   KeepDead,
+  KeepFinished,
+  RemovedState,
   QueueConnection,
   QueueEvents,
   QueueOptions,
@@ -33,6 +35,7 @@ export type {
   JobPage,
   ListOptions,
   PromoteResult,
+  RerunResult,
   RetryResult,
   UpdateResult,
 } from './support-types.ts'

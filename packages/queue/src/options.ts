@@ -6,6 +6,7 @@ import { isObject, parseChannelName, parseTopicName } from '@tsq/protocol'
 
 import { schemaFor, schemasProblems } from './arguments/schemas.ts'
 import { keepDeadProblems, keepDeadSettings } from './keep-dead.ts'
+import { keepFinishedProblems, keepFinishedSettings } from './keep-finished.ts'
 import { RETRY_SYNTAX, retryOf } from './retry.ts'
 import type { QueueOptions, QueueSchedule } from './types.ts'
 
@@ -41,7 +42,7 @@ export const SETTING_OF = {
 } as const
 const LIMITS = ['timeoutMs', 'closeTimeoutMs', 'maxMessageBytes'] as const
 const OPTIONS = [
-  ...'connection schema schemas channel keepDead settings schedules outbox tracing leases version'.split(
+  ...'connection schema schemas channel keepDead keepFinished settings schedules outbox tracing leases version'.split(
     ' ',
   ),
   ...Object.keys(SETTING_OF),
@@ -56,7 +57,11 @@ type AnyOptions = QueueOptions<unknown, unknown>
 /** @throws {OptionError} with every problem in the queue's name and options. */
 export function checkOptions(name: string, options: AnyOptions): void {
   const { channel = DEFAULT_CHANNEL, connection, schema, outbox, settings, schedules } = options
-  const problems = [...unknownIn(options, OPTIONS), ...keepDeadProblems(options)]
+  const problems = [
+    ...unknownIn(options, OPTIONS),
+    ...keepDeadProblems(options),
+    ...keepFinishedProblems(options),
+  ]
   const expect = (isValid: boolean, text: string): unknown => isValid || problems.push(text)
   const rule = '1 to 64 letters, digits, ".", "_" and "-"'
   expect(typeof name === 'string' && !!parseTopicName(name), `a queue's name must have ${rule}`)
@@ -169,6 +174,7 @@ export async function declarationOf(
   const settings = {
     ...Object.fromEntries(given.filter(([, value]) => value !== undefined)),
     ...keepDeadSettings(options),
+    ...keepFinishedSettings(options),
     ...REQUIRED,
   }
   const { version } = options

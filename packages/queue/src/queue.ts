@@ -14,19 +14,20 @@ import { hasSchema, schemaFor, withSchemas } from './arguments/schemas.ts'
 import { cancelJob, dataOf, findJob, labelsOf } from './by-id.ts'
 import { checkAddArguments } from './add-arguments.ts'
 import { type CallKind, CallOrder } from './call-order.ts'
-import { countJobs, holdUntil, isPaused, setPaused } from './control.ts'
+import { countJobs, holdUntil, isPaused, recordsSince, setPaused } from './control.ts'
 import { DrainWatcher } from './draining.ts'
 import { EndedRuns } from './ended-runs.ts'
 import { JOB_OPTIONS, type NewJob, newJob, settingsFor } from './new-job.ts'
 import { checkNames, checkOptions, checkText, refuse } from './options.ts'
 import { CLOSE_STEP_MS, QueueConnector } from './connector.ts'
-import { dropJob, listJobs, promoteJob, retryJob } from './support.ts'
+import { dropJob, listJobs, promoteJob, rerunJob, retryJob } from './support.ts'
 import type {
   DropResult,
   JobChanges,
   JobPage,
   ListOptions,
   PromoteResult,
+  RerunResult,
   RetryResult,
   UpdateResult,
 } from './support-types.ts'
@@ -193,8 +194,8 @@ export class Queue<Input = unknown, Output = Input>
   }
 
   /**
-   * Looks up a job by its id. Resolves to undefined if the job was never added, was cancelled, or
-   * is finished and forgotten. Rejects if nsqd cannot tell.
+   * Looks up the latest job with an id. Resolves to undefined if it was never added, or has ended and
+   * has no record; see `keepFinished` and {@link recordsSince}. Rejects if nsqd cannot tell.
    */
   async find(id: string): Promise<FoundJob<Input> | undefined> {
     checkText('id', id)
@@ -295,6 +296,18 @@ export class Queue<Input = unknown, Output = Input>
   }
 
   /**
+   * Runs a job again from its record, at once and with the same data and options. For a job without
+   * a record it resolves to the state.
+   */
+  async rerun(id: string): Promise<RerunResult> {
+    checkText('id', id)
+    return this.#inOrder('request', [`id ${id}`], async () => {
+      const isInOutbox = (await this.#outbox?.read([id]))?.has(id) === true
+      return isInOutbox ? 'outbox' : rerunJob(this.#connector, this.name, id)
+    })
+  }
+
+  /**
    * Deletes the dead jobs with this id, which can then be used again. For any other job it resolves
    * to the state; see {@link cancel}.
    */
@@ -306,6 +319,14 @@ export class Queue<Input = unknown, Output = Input>
   /** Counts the jobs in each state. Waits for a failover, and rejects if a node stays unreachable. */
   async counts(): Promise<JobCounts> {
     return this.#track(() => countJobs(this.#connector, this.name))
+  }
+
+  /**
+   * How far back the records of `keepFinished` go; undefined while there are none. A job that
+   * {@link find} does not know may have run before this time.
+   */
+  async recordsSince(): Promise<Date | undefined> {
+    return this.#track(() => recordsSince(this.#connector, this.name))
   }
 
   /** Starts no more jobs, on any worker, until {@link resume}. Running jobs continue. */

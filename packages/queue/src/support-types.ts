@@ -1,10 +1,13 @@
 // The public types for listing jobs, and for acting on a delayed or dead one.
 
-import type { FoundJob, JobOptions } from './types.ts'
+import type { FoundJob, JobOptions, RemovedState } from './types.ts'
 
 export interface ListOptions {
-  /** `pending`, the default, stands for `waiting`, `delayed` and `running`. */
-  readonly state?: 'pending' | 'waiting' | 'delayed' | 'running' | 'dead' | undefined
+  /**
+   * `pending`, the default, stands for `waiting`, `delayed` and `running`. `finished` lists the
+   * records of `keepFinished`, which include the cancelled, replaced and expired jobs.
+   */
+  readonly state?: 'pending' | 'waiting' | 'delayed' | 'running' | 'dead' | 'finished' | undefined
   /** Only jobs with this value in their data, such as `json:/customer/id=c7`. */
   readonly where?: `json:/${string}=${string}` | undefined
   /** Only jobs with this name. */
@@ -16,7 +19,7 @@ export interface ListOptions {
 }
 
 export interface JobPage<Input = unknown> {
-  /** In the order in which they were added, or in which they died. */
+  /** In the order in which they were added, or in which they died. Finished jobs come newest first. */
   readonly jobs: FoundJob<Input>[]
   /** Pass it as `after` for the next page. Undefined on the last one. */
   readonly next: string | undefined
@@ -42,11 +45,13 @@ export interface JobChanges<Input = unknown> extends Pick<
  * and `finished_or_removed` that its `outcome` is unknown, as after `keepDead` has discarded it.
  */
 export type OtherState<Applies extends string> =
-  | Exclude<FoundJob['state'], Applies | 'outbox'>
+  | Exclude<FoundJob['state'], Applies | 'outbox' | RemovedState>
   | 'finished_or_removed'
   | 'not_found'
 
 export type PromoteResult = 'promoted' | OtherState<'delayed'> | 'outbox'
 export type UpdateResult = 'updated' | OtherState<'waiting' | 'delayed'> | 'outbox'
 export type RetryResult = 'retried' | OtherState<'dead'>
+/** `finished` means that the job has no record, from which its data would come. */
+export type RerunResult = 'added' | OtherState<never> | 'outbox'
 export type DropResult = 'dropped' | OtherState<'dead'>

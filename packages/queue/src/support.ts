@@ -1,13 +1,22 @@
-// Lists jobs, runs a delayed one now, and retries or drops a dead one.
+// Lists jobs, runs a delayed one now, retries or drops a dead one, and runs a finished one again.
 
 import type { Admin, ListedMessage } from '@tsq/admin/api'
 import { QueueFullError } from '@tsq/client'
 import { whereWarnings } from '@tsq/protocol/values'
 
-import { byEitherId, dataOf, find, isMessageId, labelsOf, locate, STATES } from './by-id.ts'
+import {
+  byEitherId,
+  dataOf,
+  find,
+  isMessageId,
+  labelsOf,
+  locate,
+  recordedOf,
+  STATES,
+} from './by-id.ts'
 import { failureOf, type QueueConnector, Unsettled } from './connector.ts'
 import { checkNames, refuse } from './options.ts'
-import type { JobPage, ListOptions, OtherState } from './support-types.ts'
+import type { JobPage, ListOptions, OtherState, RerunResult } from './support-types.ts'
 import type { FoundJob } from './types.ts'
 
 const MAX_PAGE = 1_000
@@ -17,6 +26,7 @@ const NSQD_STATES = {
   delayed: 'deferred',
   running: 'in_flight',
   dead: 'dead',
+  finished: 'finished',
 } as const
 
 export async function listJobs(
@@ -56,6 +66,7 @@ function jobOf({
   due,
   error,
   headers,
+  ...rest
 }: ListedMessage): FoundJob {
   return {
     id: publishId ?? id,
@@ -65,6 +76,7 @@ function jobOf({
     due: state === 'deferred' && due !== undefined ? new Date(due) : undefined,
     error,
     ...labelsOf(headers),
+    ...recordedOf(rest),
   }
 }
 
@@ -104,6 +116,27 @@ export function retryJob(
   })
 }
 
+/** Runs the job that `find` shows again, if that has a record. */
+export function rerunJob(
+  connector: QueueConnector,
+  topic: string,
+  id: string,
+): Promise<RerunResult> {
+  /** The run that an earlier attempt of this call has asked for, perhaps with success. */
+  let requested: string | undefined
+  return connector.request(async (admin) => {
+    const found = await locate(admin, topic, connector, id)
+    if (found?.job.finished === undefined) return stateOf(found?.job)
+    const { messageId, node } = found
+    if (requested !== undefined && requested !== messageId) return 'added'
+    requested = messageId
+    const { result } = await admin.rerun(topic, connector.channel, messageId, { node })
+    if (result === 'added') return result
+    requested = undefined
+    throw new Unsettled(`job ${id} has ended, but another job or channel still has its id`)
+  })
+}
+
 /** Drops every dead job with this id. */
 export function dropJob(
   connector: QueueConnector,
@@ -120,7 +153,8 @@ export function dropJob(
 }
 
 export function stateOf(job: FoundJob | undefined): OtherState<never> | 'outbox' {
-  return job?.outcome === 'unknown' ? 'finished_or_removed' : (job?.state ?? 'not_found')
+  if (job === undefined || job.state === 'cancelled' || job.state === 'replaced') return 'not_found'
+  return job.outcome === 'unknown' || job.state === 'expired' ? 'finished_or_removed' : job.state
 }
 
 /**

@@ -90,6 +90,11 @@ export interface QueueOptions<Input = unknown, Output = Input> {
   readonly version?: number | undefined
   /** Limits the dead jobs. By default they are kept until they are retried or dropped. */
   readonly keepDead?: KeepDead | null | undefined
+  /**
+   * Keeps a record of each job that was finished, cancelled or replaced, or has expired, for `find()`
+   * and `list()`. A duration such as `7d` counts from the job's end. By default none is kept.
+   */
+  readonly keepFinished?: string | KeepFinished | null | undefined
   /** Other settings of the topic and the channel, such as `max_per_key` or `max_run_time`. */
   readonly settings?: QueueSettings | undefined
   /**
@@ -125,6 +130,14 @@ export interface QueueOptions<Input = unknown, Output = Input> {
   /** The largest job, as JSON; 1 MiB by default. It should equal nsqd's `--max-msg-size`. */
   readonly maxMessageBytes?: number | undefined
   readonly tracing?: Tracing | undefined
+}
+
+/** How many records of finished jobs are kept, and for how long. */
+export interface KeepFinished {
+  /** The most that each nsqd or partition keeps, up to 10 million. The oldest go first. */
+  readonly count?: number | undefined
+  /** A duration with a unit, such as `7d`. */
+  readonly for?: string | undefined
 }
 
 /** How many dead jobs are kept, and for how long. */
@@ -200,10 +213,16 @@ export interface CancelOptions {
  */
 export type CancelResult = 'cancelled' | 'outbox' | 'running' | 'finished' | 'dead' | 'not_found'
 
+/** How a job with a record has ended, if no handler has finished it. */
+export type RemovedState = 'cancelled' | 'replaced' | 'expired'
+
 export interface FoundJob<Input = unknown> {
   readonly id: string
-  /** `finished` also stands for a job that a limit or an operator has discarded; see `outcome`. */
-  readonly state: 'outbox' | 'waiting' | 'delayed' | 'running' | 'finished' | 'dead'
+  /**
+   * `finished` also stands for a job that a limit or an operator has discarded; see `outcome`. A
+   * {@link RemovedState} occurs only with `keepFinished`.
+   */
+  readonly state: 'outbox' | 'waiting' | 'delayed' | 'running' | 'finished' | 'dead' | RemovedState
   /**
    * Present for a finished job. With `unknown` it was discarded, as by `keepDead`, or nsqd no longer
    * knows that its handler resolved, as after a restart.
@@ -211,8 +230,16 @@ export interface FoundJob<Input = unknown> {
   readonly outcome?: 'completed' | 'unknown'
   /** The job's data as it was added. nsqd may no longer have the data of a finished job. */
   readonly data: Input | undefined
-  /** How many times the job has run. Undefined for a finished job. */
+  /** How many times the job has run. Undefined for a finished job without a record. */
   readonly attempts: number | undefined
+  /** When the job was added. This and the next three come from the record of `keepFinished`. */
+  readonly added?: Date
+  /** When nsqd sent the job to the worker that finished it. */
+  readonly started?: Date
+  /** When the job ended. */
+  readonly finished?: Date
+  /** The worker that finished it. */
+  readonly worker?: string
   /** When a delayed job or a retry is due. */
   readonly due: Date | undefined
   /** Present if the job has one, unless nsqd no longer has its data. */
@@ -260,6 +287,8 @@ export interface JobCounts {
   readonly delayed: number
   readonly running: number
   readonly dead: number
+  /** The records of `keepFinished`; absent without that option. */
+  readonly finished?: number
 }
 
 export interface WorkOptions {

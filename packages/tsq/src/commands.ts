@@ -20,6 +20,7 @@ const schedule = from(() => import('./schedule/verbs.ts'))
 const find = from(() => import('./find/find.ts'))
 const list = from(() => import('./list/list.ts'))
 const promote = from(() => import('./promote/promote.ts'))
+const rerun = from(() => import('./rerun/rerun.ts'))
 const cancel = from(() => import('./cancel/cancel.ts'))
 const stranded = from(() => import('./stranded/verbs.ts'))
 const replace = from(() => import('./replace/replace.ts'))
@@ -48,6 +49,7 @@ export const commands: readonly CommandEntry[] = [
     row('tsq find', 'show what has become of a message', find('find')),
     row('tsq list', 'list the messages of a channel by state', list('list')),
     row('tsq promote', 'deliver a deferred message now', promote('promote')),
+    row('tsq rerun', 'deliver a finished message again', rerun('rerun')),
     row('tsq cancel', 'cancel a message that has not been delivered yet', cancel('cancel')),
     row('tsq replace', 'replace a message that has not been delivered yet', replace('replace')),
     row('tsq dead', 'manage the dead letters of a channel'),

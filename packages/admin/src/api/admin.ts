@@ -18,6 +18,7 @@ import type {
   PublishId,
   Replaced,
   ReplaceOptions,
+  Rerun,
 } from './job-types.ts'
 import { incomplete, Operation } from './operation.ts'
 import { declare } from './operations/declare.ts'
@@ -30,6 +31,7 @@ import { listMessages } from './operations/list-messages.ts'
 import { cancel, findMessage, listDeadLetters, settleDeadLetters } from './operations/messages.ts'
 import { copyChannel, createChannel, seek } from './operations/positions.ts'
 import { promote } from './operations/promote.ts'
+import { rerun } from './operations/records.ts'
 import { cancelByPublishId, findByPublishId, replace } from './operations/publish-ids.ts'
 import {
   actOnSchedule,
@@ -354,7 +356,7 @@ export class Admin implements Disposable {
   }
 
   /**
-   * Lists a page of a channel's messages or dead letters. A message that keeps its state is on
+   * Lists a page of a channel's messages, dead letters or records. A message that keeps its state is on
    * exactly one page, also if its partition moves in between.
    */
   listMessages(
@@ -368,7 +370,7 @@ export class Admin implements Disposable {
   }
 
   /**
-   * Counts a channel's messages and dead letters. Unlike {@link stats}, it rejects while a
+   * Counts a channel's messages, dead letters and records. Unlike {@link stats}, it rejects while a
    * partition has no leader or moves.
    */
   countMessages(topic: string, channel: string): Promise<AdminResult & MessageCounts> {
@@ -386,6 +388,23 @@ export class Admin implements Disposable {
       { topic, ...idArgument(id), options },
       ['channel', 'node'],
       (op) => promote(op, topic, id, options),
+    )
+  }
+
+  /**
+   * Delivers a finished message again, to this channel only, from its record. The record stays.
+   *
+   * @param id the message id, as from {@link findMessage} or {@link listMessages}.
+   * @throws {AdminError} `MESSAGE_NOT_FOUND` if `keep_finished` has kept no record of it.
+   */
+  rerun(
+    topic: string,
+    channel: string,
+    id: string,
+    options: OnOneNode = {},
+  ): Promise<TotalResult<Rerun>> {
+    return this.#runOnAll('message', { topic, channel, id, options }, ['node'], (op) =>
+      rerun(op, topic, channel, id, options),
     )
   }
 

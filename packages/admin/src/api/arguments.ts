@@ -8,7 +8,7 @@ import type { AdminResult } from './types.ts'
 import type { AdminBroker, AdminOptions, Position } from './types.ts'
 
 const MAX_IDS = 100
-const STATES = ['pending', 'waiting', 'deferred', 'in_flight', 'dead']
+const STATES = ['pending', 'waiting', 'deferred', 'in_flight', 'dead', 'finished']
 
 export interface Servers {
   readonly lookupds: readonly string[]

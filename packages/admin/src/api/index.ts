@@ -15,6 +15,7 @@ export type {
   PublishId,
   Replaced,
   ReplaceOptions,
+  Rerun,
 } from './job-types.ts'
 export type { Schedule, ScheduleChange, ScheduleDefinition } from './schedule-types.ts'
 export type {
@@ -36,6 +37,7 @@ export type {
   Drained,
   DryRunOptions,
   EffectiveSettings,
+  FinishedRecord,
   KeyBacklog,
   ListDeadLettersOptions,
   MessageInChannel,

@@ -1,4 +1,4 @@
-import type { SettingsChange } from './types.ts'
+import type { FinishedRecord, SettingsChange } from './types.ts'
 
 /** What an application needs of its channel. */
 export interface Declaration {
@@ -44,6 +44,10 @@ export interface MessageCounts {
   readonly deferred: number
   readonly inFlight: number
   readonly dead: number
+  /** The records of `keep_finished`. Absent if the channel has neither that setting nor records. */
+  readonly finished?: number
+  /** How far back the records go without a gap, in ISO 8601. Absent while there are none. */
+  readonly recordsSince?: string
 }
 
 export interface ReplaceOptions {
@@ -82,8 +86,13 @@ export interface Promotion {
   readonly promoted: readonly string[]
 }
 
+export interface Rerun {
+  /** `pending`: a message with the same publish id is waiting or in flight, and nothing was added. */
+  readonly result: 'added' | 'pending'
+}
+
 export interface ListMessagesOptions {
-  /** `pending`, the default, stands for all but `dead`. */
+  /** `pending`, the default, stands for all but `dead` and `finished`. */
   readonly state?: ListedMessage['state'] | 'pending' | undefined
   /** A value in the JSON body: `json:/customer/id=c7`. */
   readonly where?: string | undefined
@@ -101,18 +110,20 @@ export interface ListMessagesOptions {
 
 export interface ListedMessage {
   readonly node: string
-  /** The message id. A dead letter has that of its message. */
+  /** The message id. A dead letter or a record has that of its message. */
   readonly id: string
   /** The header `##id`. */
   readonly publishId: string | undefined
-  readonly state: 'waiting' | 'deferred' | 'in_flight' | 'dead'
-  /** When the message was published or the dead letter written, in Unix nanoseconds. */
+  readonly state: 'waiting' | 'deferred' | 'in_flight' | 'dead' | 'finished'
+  /** Present in the state `finished`. */
+  readonly record?: FinishedRecord
+  /** When the message was published or its dead letter or record written, in Unix nanoseconds. */
   readonly timestampNs: string
   /** Deliveries so far. */
   readonly attempts: number
   /** When a deferred message comes due, or one in flight times out, in ISO 8601. */
   readonly due: string | undefined
-  /** The consumer that has it in flight, or that had a dead letter last. */
+  /** The consumer that has it in flight, or that had it last if it has ended. */
   readonly client: string | undefined
   /** How the last delivery of a dead letter failed. */
   readonly why: string | undefined
@@ -126,7 +137,7 @@ export interface ListedMessage {
 }
 
 export interface MessagePage {
-  /** Oldest first. */
+  /** Oldest first, or newest first in the state `finished`. */
   readonly messages: readonly ListedMessage[]
   /** Pass it as `after` for the next page. Undefined on the last one. */
   readonly next: string | undefined

@@ -301,18 +301,29 @@ export interface SettledDeadLetters {
   readonly isFull?: true
 }
 
+/** How and when a message ended, as `keep_finished` has recorded it. Times are in ISO 8601. */
+export interface FinishedRecord {
+  /** `unknown`: a client such as go-nsq has probably discarded it at its own limit of attempts. */
+  readonly outcome: 'completed' | 'cancelled' | 'replaced' | 'expired' | 'unknown'
+  readonly added: string
+  /** When the delivery that finished it began. */
+  readonly started?: string | undefined
+  readonly finished: string
+}
+
 /** What has become of a message in one channel. */
 export interface MessageInChannel {
   readonly channel: string
   /** `finished` also stands for cancelled, expired and dropped, and for a message older than the channel. */
   readonly state: 'waiting' | 'deferred' | 'in_flight' | 'finished' | 'dead'
-  /** Present if a consumer is known to have finished it, which takes a lease. */
+  /** Present if a consumer is known to have finished it, which takes a lease or a record. */
   readonly completed?: true
-  /** Deliveries so far. nsqd does not keep them for a finished message. */
+  readonly record?: FinishedRecord
+  /** Deliveries so far. Undefined for a finished message without a record. */
   readonly attempts: number | undefined
   /** When a deferred message comes due, or one in flight times out, in ISO 8601. */
   readonly due: string | undefined
-  /** The consumer that has it in flight, or that had a dead letter last. */
+  /** The consumer that has it in flight, or that had it last if it has a dead letter or a record. */
   readonly client: string | undefined
   /** How the last delivery of a dead letter failed. */
   readonly why: string | undefined

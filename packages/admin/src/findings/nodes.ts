@@ -1,6 +1,6 @@
 // Findings about single nodes: their disks, clocks and losses.
 
-import { formatSize } from '@tsq/protocol'
+import { formatSize, isRecordTopic } from '@tsq/protocol'
 
 import { diskAdvice, NO_SPACE, PER_FILE_CODES } from './disk-advice.ts'
 import {
@@ -65,7 +65,8 @@ export function unreachableFinding(
 /** The messages that the existing consumers will not take. Partitions move to another node. */
 function drainBlockers({ topics }: NodeReport): string[] {
   return [...topics.values()].flatMap(({ topic_name: topic, channels, ...one }) => {
-    if (one.partitions !== undefined || topic.endsWith('#ephemeral')) return []
+    if (one.partitions !== undefined || topic.endsWith('#ephemeral') || isRecordTopic(topic))
+      return []
     const pending = channels.filter((channel) => channel.pending > 0)
     if (topic.endsWith('.dead') && pending.length > 0) return [`dead letters in ${topic}`]
     const held = one.paused ? 'is paused' : channels.length === 0 ? 'has no channel' : undefined

@@ -1,5 +1,7 @@
 // Findings about the backlogs of topics and channels. They are notices by default, since each may be intended.
 
+import { isRecordTopic } from '@tsq/protocol'
+
 import { countText, finding, type Finding, listed, waitText, withCommonAdvice } from './finding.ts'
 import { linkOf, nameOf, observed, targetOf } from './flow/observed.ts'
 import type { NodeReport } from './report.ts'
@@ -63,6 +65,7 @@ export function queueFindings(
     if (topic.paused)
       found.push({ ...pauseFinding({ topic: topic.name, channel: '' }, nodes), depth: Infinity })
     for (const channel of topic.channels) {
+      if (channel.name === dead.channel && isRecordTopic(topic.name)) continue
       const owner = channel.name === dead.channel ? owners.get(topic.name) : undefined
       const key = `${topic.name} ${channel.name}`
       let one: Finding | undefined

@@ -1,6 +1,6 @@
 // Finds what holds the space of a disk or of NATS, so that the advice frees some.
 
-import { formatSize } from '@tsq/protocol'
+import { formatSize, isRecordTopic } from '@tsq/protocol'
 
 import type { NodeSnapshot } from '../responses/stats/index.ts'
 import { type Choice, countText, groupBy } from './finding.ts'
@@ -53,6 +53,8 @@ function holderAdvice(
   const bytes = bytesOf(parts)
   if (bytes === 0) return { advice: 'room' }
   const facts = { topic: parts[0]!.topic, size: formatSize(bytes) }
+  // nsqd gives up records by itself.
+  if (isRecordTopic(facts.topic)) return { advice: 'room' }
   const kept = parts.filter((one) => one.kept_bytes > 0)
   if (sum(kept, (one) => one.kept_bytes) > bytes / 2)
     return { advice: 'kept', ...facts, setting: kept[0]!.kept_by }

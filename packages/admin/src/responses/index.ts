@@ -9,6 +9,7 @@ import { SCHEDULE, SCHEDULES } from './schedules.ts'
 import { DECLARED, SETTINGS, SETTINGS_COPY_STATE } from './settings.ts'
 import { STATS_SHAPES } from './stats/index.ts'
 import { STRANDED_COPIES, STRANDED_COPY, STRANDED_DELIVERY } from './stranded.ts'
+import { RERUN } from './records.ts'
 
 export { SCHEDULE_DEFINITION_FIELDS } from './schedules.ts'
 export { SETTINGS_COPY_FIELDS } from './settings.ts'
@@ -38,6 +39,7 @@ export const RESPONSES = {
   Replaced: messages.REPLACED,
   Cancelled: messages.CANCELLED,
   Promoted: messages.PROMOTED,
+  Rerun: RERUN,
   Position: messages.POSITION,
   Received: RECEIVED,
   ReceivedMessage: RECEIVED_MESSAGE,
@@ -63,3 +65,5 @@ export const RESPONSES = {
 
 /** The type that a handler must return. */
 export type ResponseBody<Name extends keyof typeof RESPONSES> = TypeOf<(typeof RESPONSES)[Name]>
+
+export { recordIn } from './records.ts'

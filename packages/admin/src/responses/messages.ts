@@ -22,6 +22,7 @@ import {
   type TypeOf,
   whenAbsent,
 } from './fields.ts'
+import { RECORD, RECORDS } from './records.ts'
 
 export const MESSAGE_ID = /^[0-9a-f]{16}$/
 const ID_RANGE = /^[0-9a-f]{16}-[0-9a-f]{16}$/
@@ -70,7 +71,10 @@ export const MESSAGE_PAGES = object(
     logs: list(
       object(
         {
-          messages: list(ref('Message', MESSAGE), 'The matching messages, oldest first.'),
+          messages: list(
+            ref('Message', MESSAGE),
+            'The matching messages, oldest first. Records come newest first.',
+          ),
           more: boolean('True if the search stopped before the end of this log.'),
         },
         { last: textLike(MESSAGE_ID, 'The id up to which this log was searched, for `after`.') },
@@ -78,7 +82,7 @@ export const MESSAGE_PAGES = object(
       "What was found in each of the topic's logs on this node.",
     ),
   },
-  { warnings },
+  { warnings, records: RECORDS },
 )
 
 const left = integer('How many dead letters that match the filter remain.')
@@ -128,15 +132,18 @@ const MESSAGE_IN_CHANNEL = object(
   },
   {
     completed: boolean(
-      'True if a consumer is known to have finished it. nsqd remembers that for the latest 100,000 leases of a channel, until a restart.',
+      'True if a consumer is known to have finished it. Without `keep_finished`, nsqd remembers that for the latest 100,000 leases of a channel, until a restart.',
     ),
-    attempts: integer('How many times the message has been delivered. Absent once it is finished.'),
+    attempts: integer(
+      'How many times the message has been delivered. Absent once it is finished, unless it has a record.',
+    ),
     due: integer(
       'When a deferred message is due or one in flight times out, in Unix milliseconds.',
     ),
     client: text(
-      'The consumer that has the message in flight, or that had it last if it is a dead letter.',
+      'The consumer that has the message in flight, or that had it last if it has a dead letter or a record.',
     ),
+    record: RECORD,
     why: text('How the last delivery of a dead letter failed.'),
     error: text(
       'The last error that a consumer reported for a dead letter, or for a leased message that waits for a retry.',

@@ -1,12 +1,18 @@
-// The names of dead-letter topics and of the channel that keeps their messages.
+// The names of the topics for dead letters and for finished records, and of the channel that keeps them.
 
 import { crc32c } from '@node-rs/crc32'
-import { type ChannelName, MAX_NAME_BYTES, parseTopicName, type TopicName } from '@tsq/protocol'
+import {
+  type ChannelName,
+  isRecordTopic,
+  MAX_NAME_BYTES,
+  parseTopicName,
+  RECORDS_SUFFIX,
+  type TopicName,
+} from '@tsq/protocol'
 
 /** The channel that retains dead letters until they are returned or dropped. */
 export const KEPT = 'kept' as ChannelName
 export const DEAD = '.dead'
-const KEPT_NAME_BYTES = 50
 
 /**
  * The topic for the dead letters of a channel. Undefined if the topic or the channel is ephemeral.
@@ -15,14 +21,29 @@ const KEPT_NAME_BYTES = 50
  * suffix. So does a name that would be too long.
  */
 export function deadTopicName(topic: string, channel: string): TopicName | undefined {
+  return nameWith(topic, channel, DEAD)
+}
+
+/** Like {@link deadTopicName}, for the records of the channel's finished messages. */
+export function recordTopicName(topic: string, channel: string): TopicName | undefined {
+  return isRecordTopic(topic) ? undefined : nameWith(topic, channel, RECORDS_SUFFIX)
+}
+
+function nameWith(topic: string, channel: string, suffix: string): TopicName | undefined {
   const from = `${topic}.${channel}`
   if (from.includes('#')) return undefined
-  const isClear = !channel.includes('.') && from.length + DEAD.length <= MAX_NAME_BYTES
-  if (isClear) return parseTopicName(`${from}${DEAD}`)
+  const isClear = !channel.includes('.') && from.length + suffix.length <= MAX_NAME_BYTES
+  if (isClear) return parseTopicName(`${from}${suffix}`)
   const sum = crc32c(`${topic}/${channel}`).toString(16).padStart(8, '0')
-  return parseTopicName(`${from.slice(0, KEPT_NAME_BYTES)}-${sum}${DEAD}`)
+  const end = `-${sum}${suffix}`
+  return parseTopicName(from.slice(0, MAX_NAME_BYTES - end.length) + end)
 }
 
 export function isDeadLetterTopic(topic: string): boolean {
   return topic.endsWith(DEAD)
+}
+
+/** Whether nsqd itself fills a topic, with dead letters or with finished records. */
+export function isKeptTopic(topic: string): boolean {
+  return isDeadLetterTopic(topic) || isRecordTopic(topic)
 }

@@ -42,6 +42,8 @@ import type { ChannelState } from './state.ts'
 import type { ChannelCounts } from './stats/stats.ts'
 import { ChannelWarnings } from './stats/warnings.ts'
 import type { WindowView } from '../window/window.ts'
+import { Recorder } from './finished/recorder.ts'
+import { recordTopicName } from '../base/dead-letter-names.ts'
 
 /**
  * A channel's position in one log of its topic: a cursor, and a window of the unsettled messages
@@ -261,6 +263,12 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#backlog.measure()
     this.#warnings.checkMissingKeys(this.settings)
     this.#retries.sendDeadLetters()
+    if (this.#messages.recorder !== undefined) {
+      // Expired messages may be waiting for the room that this makes.
+      const wasFull = this.#expiry.room === 0
+      this.#messages.recorder.flush()
+      if (wasFull && this.#expiry.room > 0) this.#wakeups.requestTurn()
+    }
     // Replayed messages are read from disk, so an ephemeral channel's memory limit does not apply
     // to them.
     const isReplaying = this.isEphemeral && this.usage.firstUndelivered() < this.admin.replayEnd
@@ -353,8 +361,10 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
    */
   apply(given: ChannelValues, keySeed?: number): void {
     const { maxDepth } = CHANNEL_DEFAULTS
-    const settings = this.traits.dropsAtMaxDepth ? given : { ...given, maxDepth }
+    const own = this.#host.kept?.settingsOf(this.name, given) ?? given
+    const settings = this.traits.dropsAtMaxDepth ? own : { ...own, maxDepth }
     this.settings = settings
+    this.#setRecording(settings.keepFinished !== 'off')
     // Damaged settings may have lost a `max_attempts`. Cap the attempts that clients see, so that
     // they do not discard a message that would have been dead-lettered.
     const highest = settings.isDamaged ? CLIENT_MAX_ATTEMPTS : MAX_ATTEMPTS
@@ -363,6 +373,26 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     // The backlog may exceed the new limit.
     if (this.#backlog.apply(settings)) this.#wakeups.requestTurn()
     this.#scheduling.apply(settings, keySeed)
+  }
+
+  #setRecording(isOn: boolean): void {
+    if (isOn && recordTopicName(this.#host.name, this.name) !== undefined) {
+      this.#messages.recorder ??= new Recorder({
+        channel: this,
+        part: this.#host,
+        window: this.#window,
+        clock: this.#shared.clock,
+        recordLog: () => this.#host.recordLog(this),
+      })
+    } else {
+      this.recorder?.clear()
+      this.#messages.recorder = undefined
+    }
+  }
+
+  /** Writes the records of `keep_finished`; undefined without that setting. */
+  get recorder(): Recorder | undefined {
+    return this.#messages.recorder
   }
 
   get isPaused(): boolean {
@@ -397,6 +427,7 @@ export class ChannelLog implements CheckpointedChannel, CompactedChannel, Admini
     this.#state.dueTimes.stop()
     this.#scheduling.stop()
     this.#retries.stop()
+    this.recorder?.clear()
     for (const subscriber of this.channel.subscribers.slice()) subscriber.close()
   }
 

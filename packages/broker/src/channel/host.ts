@@ -4,7 +4,7 @@ import type { OnDefect } from '../base/assert.ts'
 import type { Alarms } from '../time/alarms.ts'
 import type { Clock } from '../time/clock.ts'
 import type { Turn } from '../time/turn.ts'
-import type { DeadLetterTopic } from './dead/dead-letters.ts'
+import type { DeadLetterHost, DeadLetterTopic, Pin } from './dead/dead-letters.ts'
 import type { TopicLog } from '../log/topic-log.ts'
 import type { Leadership } from '../storage/leadership.ts'
 import type { Moves } from '../storage/moves.ts'
@@ -12,6 +12,8 @@ import type { PartTraits } from '../storage/part-kind.ts'
 import type { Logger } from '../base/logger.ts'
 import type { PermitSource } from './rate/cluster-rate.ts'
 import type { IndexMemory } from './order/index-memory.ts'
+import type { RecordLog } from './finished/recorder.ts'
+import type { ChannelValues } from '../settings/table.ts'
 
 /** What a `Channel` needs of its topic. */
 export interface ChannelTopic {
@@ -33,6 +35,9 @@ export interface ChannelHost<C> {
   readonly name: TopicName
   readonly log: TopicLog
   readonly moves: Moves
+  readonly pins: Set<Pin>
+  /** Set for a log of dead letters or records. */
+  readonly kept: { settingsOf(name: ChannelName, given: ChannelValues): ChannelValues } | undefined
   /**
    * The possible prefixes of its message ids, starting with the prefix of new messages. Fixed once
    * it has a channel.
@@ -59,6 +64,9 @@ export interface ChannelHost<C> {
   saveNow(channel: C): void
   /** The channel's dead-letter topic. @throws {PublishFailure} */
   deadTopic(channel: C): DeadLetterTopic
+  readonly reusedIds: DeadLetterHost<C>['reusedIds']
+  /** Where the channel's records go; undefined while that is being opened. @throws {PublishFailure} */
+  recordLog(channel: C): RecordLog | undefined
   readonly logger: Logger
 }
 

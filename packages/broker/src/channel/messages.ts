@@ -24,6 +24,8 @@ import type { ResponseOutcome } from '../window/outcomes.ts'
 import type { SequenceSet } from '../window/sequence-set.ts'
 import type { Stragglers } from '../window/stragglers.ts'
 import type { Window } from '../window/window.ts'
+import type { Ending } from './finished/format.ts'
+import type { Recorder } from './finished/recorder.ts'
 
 const VALID_TRANSITION = 'a message changes its state as the transition table says'
 
@@ -83,6 +85,8 @@ export class Messages {
   completions: Completions | undefined
   /** Undefined until a lease fails with an error. */
   lastErrors: LastErrors | undefined
+  /** Undefined without `keep_finished`. */
+  recorder: Recorder | undefined
   readonly #window: Window
   readonly #times: ChannelTimes
   readonly #held: HeldMessages
@@ -243,7 +247,8 @@ export class Messages {
    * Settles a message if it is in flight with the owner. This is the hottest path, so it does
    * not go through {@link settle}.
    */
-  finish(sequence: number, owner: Owner): ResponseOutcome {
+  finish(sequence: number, owner: Owner, ending: Ending = 'completed'): ResponseOutcome {
+    if (this.recorder !== undefined) this.#record(sequence, owner, ending)
     const outcome = this.#window.finish(sequence, owner.id)
     if (outcome !== 'done') return outcome
     assert(owner.inFlight > 0, 'a subscriber responds only to its messages in flight')
@@ -255,13 +260,23 @@ export class Messages {
     return outcome
   }
 
+  #record(sequence: number, owner: Owner, ending: Ending): void {
+    const window = this.#window
+    if (window.stateOf(sequence) === IN_FLIGHT && window.ownerOf(sequence) === owner.id)
+      this.recorder!.add(sequence, ending, owner)
+  }
+
   /**
    * Like {@link finish} for the messages from `first` on, up to the first that is not in flight with
    * the owner. Returns how many it has settled.
    */
   finishRange(first: number, max: number, owner: Owner): number {
     let count = 0
-    if (this.order !== undefined || this.replacedRuns !== undefined) {
+    if (
+      this.order !== undefined ||
+      this.replacedRuns !== undefined ||
+      this.recorder !== undefined
+    ) {
       while (count < max && this.finish(first + count, owner) === 'done') count += 1
       return count
     }

@@ -11,5 +11,7 @@ export interface CompactedPart extends PartState<CompactedChannel> {
   readonly moves: Moves
   readonly retention: Retention
   readonly saver: TopicSaver
+  /** Set for a log of dead letters or records. */
+  readonly kept: { readonly expendableMs: number; discardOldest(cause: string): void } | undefined
   deleteUnneeded(): void
 }

@@ -26,6 +26,16 @@ interface PressureHost {
   readonly logger: Logger
 }
 
+/** Discards the oldest segment of finished records in these logs. Returns whether there was one. */
+export function discardOldestRecords(parts: readonly CompactedPart[], cause: string): boolean {
+  let oldest: CompactedPart['kept']
+  for (const { kept } of parts) {
+    if (kept !== undefined && kept.expendableMs < (oldest?.expendableMs ?? Infinity)) oldest = kept
+  }
+  oldest?.discardOldest(cause)
+  return oldest !== undefined
+}
+
 /** Frees space on a disk that is nearly or completely full. */
 export class DiskPressure {
   readonly #dataPath: string
@@ -63,14 +73,16 @@ export class DiskPressure {
     if (freeBytes < this.#reserve.bytes) this.#reserve.check()
   }
 
-  /** Frees space for a write, and returns whether it did. History is deleted only as a last resort. */
+  /** Frees space for a write, and returns whether it did. Finished records, and then history, are deleted as a last resort. */
   makeRoom(refused?: RefusedWrite): boolean {
     if (refused !== undefined && this.#isPoolFull(refused)) return false
     const hadDraft = this.#compactor.hasTask
     return (
       this.#reclaim(this.#context.options.maxBytesPerFile) ||
       hadDraft ||
-      ((refused === undefined || this.#lacksBlocks(refused)) && this.#deleteOldestHistory())
+      ((refused === undefined || this.#lacksBlocks(refused)) &&
+        (discardOldestRecords(this.#compactor.topics, 'the disk is full') ||
+          this.#deleteOldestHistory()))
     )
   }
 

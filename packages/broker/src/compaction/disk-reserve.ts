@@ -33,6 +33,8 @@ const POLL_MS = 1_000
  * the whole reserve.
  */
 export const FOR_PUBLISH = 1
+/** Records go on while the space of older ones is being freed for publishes. */
+const FOR_RECORDS = 7 / 8
 export const FOR_DEAD_LETTERS = 1 / 2
 /** A return frees a larger dead letter, so it must still fit when dead letters do not. */
 export const FOR_RETURN = 1 / 4
@@ -91,6 +93,15 @@ export class DiskReserve {
         const cause = this.#fail()
         throw new PublishFailure('disk', cause.message, { cause })
       }
+    }
+    this.charge(bytes)
+  }
+
+  /** Like {@link admit}, for a finished record. It frees nothing, and its refusal affects no other write. */
+  admitRecord(bytes: number): void {
+    if (bytes > this.#bytesUntilMeasured || this.#freeBytes - bytes < this.bytes * FOR_RECORDS) {
+      if (!this.#hasRoom(bytes, FOR_RECORDS, false))
+        throw new PublishFailure('disk', 'no space left on device outside --disk-reserve')
     }
     this.charge(bytes)
   }

@@ -91,18 +91,6 @@ export class DeadLetterQueue {
     return { messages, left }
   }
 
-  /** The latest matching dead letter. A publisher's id that is used again may have several. */
-  async latest(choice: DeadLetterSelector, maxBytes: number): Promise<PeekedMessage | undefined> {
-    let latest: PeekedMessage | undefined
-    const show: Take = (letter, frame) => {
-      const { message } = showLetter(letter, frame, maxBytes)
-      if (BigInt(message.timestamp_ns) >= BigInt(latest?.timestamp_ns ?? 0)) latest = message
-      return true
-    }
-    await this.#run(this.#visit(choice, show))
-    return latest
-  }
-
   /**
    * Drops the oldest matching dead letters. Resolves once the removal would survive a crash.
    *

@@ -18,9 +18,14 @@ import { cancelledBy, directiveIn, REPLACE, CANCELLATION_MARKER } from './direct
 import { IdTable } from './id-table.ts'
 import { RunningIds } from './running-ids.ts'
 import { readAwaitedRuns, readSuperseded } from './superseded-id.ts'
+import { recordUnreleased } from '../part/unreleased-records.ts'
 
 /** How much of the log one step of {@link PendingIds.restore} reads. */
 const STEP_BYTES = 1024 * 1024
+
+export const REMOVALS = ['replaced', 'cancelled'] as const
+/** How a message was superseded. */
+export type Removal = (typeof REMOVALS)[number]
 
 export interface TrackedPart extends PartState {
   readonly saver: TopicSaver
@@ -116,7 +121,7 @@ export class PendingIds {
    *
    * @param range includes their successors, which are in `successors`.
    */
-  drop(sequences: readonly number[], successors: SuccessorLog, range: Range): void {
+  drop(sequences: readonly number[], successors: SuccessorLog, range: Range, how: Removal): void {
     const { log, channels, releasedSequence, saver, moves, pins } = this.part
     // Until the removal is saved, the successors in this log are its only record.
     const from = successors === log ? range[0] : Infinity
@@ -131,9 +136,10 @@ export class PendingIds {
       return () => pins.delete(one)
     }
     for (const channel of released.length > 0 ? channels.values() : []) {
-      if (channel.admin.cancel(released)) channel.checkpoints.onceDurable(pin())
+      if (channel.admin.cancel(released, how)) channel.checkpoints.onceDurable(pin())
     }
     if (released.length === all.length) return
+    recordUnreleased(this.part, all.slice(released.length), how)
     for (const one of all.slice(released.length)) log.holes.add(one, one + 1)
     const release = pin()
     moves.whenSynced(() => saver.saveState(release))
@@ -193,6 +199,7 @@ export class PendingIds {
   #restoreStep(segment: SegmentView, from: number, retriedMs: number): number {
     const { log, replica } = this.part
     const superseded: number[] = []
+    const cancelled = new Set<number>()
     const safeEnd = segment.isDoubtful ? 0 : (replica?.endAtStart ?? Infinity)
     const scanner = log.scanFrom(from)
     let next = from
@@ -215,6 +222,7 @@ export class PendingIds {
         const named = this.#restoreFrame(sequence, frames, at, hasHeaders, dueMs)
         const earlier = this.#dropped.get(named) ?? named
         if (earlier > 0 && this.#isPending(earlier)) superseded.push(earlier)
+        if (dueMs === CANCELLATION_MARKER) cancelled.add(earlier)
         if (earlier > 0 && this.#waiting.get(sequence)?.includes(earlier) !== true)
           this.#endLeases(earlier, sequence)
       }
@@ -229,7 +237,10 @@ export class PendingIds {
     }
     this.#waiting.clear()
     const left = [...new Set(superseded)].filter((sequence) => this.#isPending(sequence))
-    if (left.length > 0) this.drop(left, log, [from, next])
+    for (const how of REMOVALS) {
+      const some = left.filter((sequence) => cancelled.has(sequence) === (how === 'cancelled'))
+      if (some.length > 0) this.drop(some, log, [from, next], how)
+    }
     return next
   }
 

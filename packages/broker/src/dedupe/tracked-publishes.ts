@@ -5,7 +5,7 @@ import { HEADERS_LENGTH_BYTES, readSequence } from '@tsq/protocol'
 import { diskFailure, type ReplaceResult, TopicFull } from '../log/outcomes.ts'
 import { AFTER, CANCEL, directiveIn, EXPECTS, isSet, REPLACE, REUSE } from './directives.ts'
 import type { Duplicates } from './duplicates.ts'
-import type { PendingIds } from './pending-ids.ts'
+import { type PendingIds, type Removal, REMOVALS } from './pending-ids.ts'
 import { NO_RUNS } from './running-ids.ts'
 import { NO_MESSAGE, withSupersededId } from './superseded-id.ts'
 
@@ -35,6 +35,7 @@ interface Appender {
 interface Successor {
   readonly sequence: number
   readonly earlier: number
+  readonly how: Removal
   readonly owner: PendingIds
   readonly hash: Uint32Array
   /** The running messages that it waits for. */
@@ -139,7 +140,15 @@ export class TrackedPublishes {
     if (earlier > 0) {
       this.result = 'replaced'
       log.forceWrite()
-      this.#uncommitted.push({ sequence, earlier, owner, hash: owner.table.hash.slice(), runs })
+      const how = cancels ? 'cancelled' : 'replaced'
+      this.#uncommitted.push({
+        sequence,
+        earlier,
+        how,
+        owner,
+        hash: owner.table.hash.slice(),
+        runs,
+      })
       if (runs.length > 0) pending.replacedRuns.set(pending.table.hash, runs)
       owner.table.set(0)
     }
@@ -179,11 +188,14 @@ export class TrackedPublishes {
       one.owner.part.gate.beginReplacement()
       this.#unreplicated.push(one)
     }
-    pending.drop(
-      all.filter(({ owner }) => owner === pending).map(({ earlier }) => earlier),
-      pending.part.log,
-      [first, all.at(-1)!.sequence + 1],
-    )
+    for (const how of REMOVALS) {
+      pending.drop(
+        all.filter((one) => one.owner === pending && one.how === how).map(({ earlier }) => earlier),
+        pending.part.log,
+        [first, all.at(-1)!.sequence + 1],
+        how,
+      )
+    }
     for (const { runs, sequence } of all) if (runs.length > 0) pending.deliverAfter(runs, sequence)
     this.acked()
   }
@@ -193,7 +205,12 @@ export class TrackedPublishes {
     while (this.#unreplicated.length > 0 && this.#unreplicated[0]!.sequence < end) {
       const one = this.#unreplicated.shift()!
       if (one.owner.part.isExiting) continue
-      one.owner.drop([one.earlier], this.pending.part.log, [one.sequence, one.sequence + 1])
+      one.owner.drop(
+        [one.earlier],
+        this.pending.part.log,
+        [one.sequence, one.sequence + 1],
+        one.how,
+      )
       one.owner.part.gate.endReplacement()
     }
   }

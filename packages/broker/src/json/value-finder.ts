@@ -1,6 +1,12 @@
 // Hot: runs for every message whose deduplication id or ordering key is needed.
 
-import { HeaderFinder } from '@tsq/protocol'
+import {
+  extensionBytesAt,
+  frameBytesAt,
+  HeaderFinder,
+  HEADERS_AT,
+  MESSAGE_BODY_OFFSET,
+} from '@tsq/protocol'
 
 import { JsonPointer } from './json-pointer.ts'
 import { JsonValue } from './json-value.ts'
@@ -23,6 +29,18 @@ export class ValueFinder {
     if (header !== undefined) this.#header = new HeaderFinder(header)
     this.#isBody = source === 'body'
     if (source.startsWith(POINTER)) this.#pointer = new JsonPointer(source.slice(POINTER.length))
+  }
+
+  /** Like {@link find}, for the message whose frame is at `start`. */
+  findInFrame(frames: Buffer, start: number, hasHeaders: boolean): boolean {
+    const at = start + MESSAGE_BODY_OFFSET
+    const body = hasHeaders ? at + extensionBytesAt(frames, at) : at
+    return this.find(
+      frames,
+      hasHeaders ? at + HEADERS_AT : at,
+      body,
+      start + frameBytesAt(frames, start),
+    )
   }
 
   /**

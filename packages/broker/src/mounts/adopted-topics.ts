@@ -80,6 +80,10 @@ export class AdoptedTopics extends MountedDataPath {
     return this.own.deadTopic(name)
   }
 
+  recordTopic(name: TopicName): TopicPart | undefined {
+    return this.own.recordTopic(name)
+  }
+
   /** Opens the topics one step at a time, since there may be thousands. */
   *#openAll(): Steps<void> {
     for (const [name, folder] of this.folders) {

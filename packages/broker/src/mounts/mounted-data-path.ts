@@ -70,12 +70,21 @@ export abstract class MountedDataPath implements PartHost {
   }
 
   abstract deadTopic(name: TopicName, idPrefix: number): TopicPart
+  abstract recordTopic(name: TopicName, idPrefix: number): TopicPart | undefined
   /** Called when the broker's own topic of this name is deleted. */
   abstract delete(name: string): void
   abstract close(): Promise<void>
 
   get isStopping(): boolean {
     return this.isUnmounted || this.own.isStopping
+  }
+
+  get recordRefusal(): PublishFailure | undefined {
+    return this.own.recordRefusal
+  }
+
+  partsOf(name: string): readonly TopicPart[] | undefined {
+    return this.own.partsOf(name)
   }
 
   /** The open logs. */
@@ -116,6 +125,7 @@ export abstract class MountedDataPath implements PartHost {
 
   /** Leaves the broker, ends background work and stops serving all logs. The caller closes them. */
   protected unmount(): void {
+    for (const part of this.parts) part.flushRecords()
     this.isUnmounted = true
     this.checkpointer.close()
     this.logContext.retryQueue.close()

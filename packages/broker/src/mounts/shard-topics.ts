@@ -1,6 +1,6 @@
 import type { TopicName } from '@tsq/protocol'
 
-import { isDeadLetterTopic, KEPT } from '../base/dead-letter-names.ts'
+import { isKeptTopic, KEPT } from '../base/dead-letter-names.ts'
 import type { Broker } from '../broker.ts'
 import { deadLetterIdPrefix } from '../storage/id-ranges.ts'
 import type { Replicator } from '../log/replicator.ts'
@@ -14,6 +14,7 @@ import type { Leadership } from '../storage/leadership.ts'
 import type { TopicPart } from '../topic/part.ts'
 import { FRESH_STATE } from '../storage/stored-state.ts'
 import { MountedDataPath } from './mounted-data-path.ts'
+import { recoverRecords } from '../finished/recovery.ts'
 
 /** The local copy is rebuilt from the stream in every term, so syncing it gains nothing. */
 const UNSYNCED = {
@@ -50,6 +51,7 @@ export class ShardTopics extends MountedDataPath {
   readonly #isPartitioned: (name: TopicName) => boolean
   readonly #catalogVersionOf: (name: TopicName) => number
   readonly #renewedPrefixOf: ShardTopicsOptions['renewedPrefixOf']
+  #isOpening = false
 
   /** @throws file system errors. */
   constructor(own: Broker, options: ShardTopicsOptions) {
@@ -71,6 +73,7 @@ export class ShardTopics extends MountedDataPath {
    * @throws file system errors.
    */
   *open(preparedIds?: ReadonlyMap<number, PreparedIds>): Steps<void> {
+    this.#isOpening = true
     for (const folder of this.#store.open((text) => this.logger.error(text))) {
       const { state } = folder
       const prefix = this.#renewedPrefix(folder.name, state.idPrefixes)
@@ -82,6 +85,8 @@ export class ShardTopics extends MountedDataPath {
       yield
       yield* part.intake.restoreIds(part.settings.forTopic(), preparedIds?.get(part.epoch))
     }
+    this.#isOpening = false
+    recoverRecords(this.parts)
     recoverDeadLetters(this.parts, 'write')
   }
 
@@ -135,7 +140,7 @@ export class ShardTopics extends MountedDataPath {
   }
 
   #isPartition({ name, settings }: TopicPart): boolean {
-    return !isDeadLetterTopic(name) && (settings.isPartitioned || this.#isPartitioned(name))
+    return !isKeptTopic(name) && (settings.isPartitioned || this.#isPartitioned(name))
   }
 
   deadTopic(name: TopicName, idPrefix: number): TopicPart {
@@ -154,6 +159,10 @@ export class ShardTopics extends MountedDataPath {
     else part.channel(KEPT)
     this.join(part)
     return part
+  }
+
+  recordTopic(name: TopicName, idPrefix: number): TopicPart | undefined {
+    return this.#isOpening || this.isUnmounted ? undefined : this.deadTopic(name, idPrefix)
   }
 
   get refusal(): PublishFailure | undefined {

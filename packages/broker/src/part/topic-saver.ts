@@ -22,6 +22,7 @@ interface SavedPart extends PartState<CheckpointedChannel> {
   readonly moves: Moves
   readonly lastRetention: LastRetention | undefined
   readonly retention: { readonly deletedUntilMs: number }
+  readonly kept: { state(): Partial<TopicState> } | undefined
   hasDurableChannel(): boolean
   channelUnsaved(channel: CheckpointedChannel): void
   channelAwaitsSave(channel: CheckpointedChannel): void
@@ -46,8 +47,8 @@ export class TopicSaver {
   readonly #topic: SavedPart
   readonly #folder: TopicFolder | undefined
   readonly #context: Pick<LogContext, 'disk' | 'probeFolder' | 'retryQueue'>
-  /** Whether channels were created that `topic.json` does not list yet. */
-  #hasUnlistedChannel = false
+  /** Whether `topic.json` is to be written after the next checkpoint. */
+  #isStateStale = false
   /** Waiters of deleted channels whose checkpoint files have not been removed yet. */
   readonly #removals = new Map<ChannelName, SaveWaiters>()
   /** Waiters for the next write of `topic.json`. */
@@ -135,7 +136,12 @@ export class TopicSaver {
     this.saveMoved(channel)
     if (channel.isEphemeral) return
     // The channel is listed in `topic.json` in the next round of checkpoints: thousands of channels may be created at once.
-    this.#hasUnlistedChannel = true
+    this.saveStateWith(channel)
+  }
+
+  /** Writes `topic.json` after the channel's next checkpoint, so that many changes take one write. */
+  saveStateWith(channel: CheckpointedChannel): void {
+    this.#isStateStale = true
     this.#topic.channelUnsaved(channel)
   }
 
@@ -255,7 +261,7 @@ export class TopicSaver {
       this.#topic.channelUnsaved(channel)
     }
     const isQuotaUsed = channel.quota?.isUnsaved === true
-    if (isQuotaUsed || (this.#hasUnlistedChannel && !mustBeDurable)) this.saveState()
+    if (isQuotaUsed || (this.#isStateStale && !mustBeDurable)) this.saveState()
     channel.afterSave()
   }
 
@@ -384,7 +390,7 @@ export class TopicSaver {
   #writeState(): void {
     this.#folder?.writeState(this.#state())
     this.unsaved.delete(STATE)
-    this.#hasUnlistedChannel = false
+    this.#isStateStale = false
     for (const { quota } of this.#topic.channels.values()) {
       if (quota) quota.isUnsaved = false
     }
@@ -425,6 +431,7 @@ export class TopicSaver {
       ...(quotas.length > 0 && { quotas }),
       ...(deletedUntilMs > 0 && { deletedUntilMs }),
       ...(replays.length > 0 && { replays }),
+      ...this.#topic.kept?.state(),
     }
   }
 

@@ -21,13 +21,13 @@ import { type PeekedMessage, type PeekLimits, showMessage } from './peek.ts'
 const MIB = 1024 * 1024
 // Work is counted in bytes read, and other costs are converted to those.
 const LOOKUP_WORK = 32
-const FRAME_WORK = 512
+export const FRAME_WORK = 512
 const SCAN_WORK = MIB
 /** The work of one request, which its logs share: at most 260,000 messages are read. */
-const MAX_WORK = 128 * MIB
+export const MAX_WORK = 128 * MIB
 const STEP_WORK = 4 * MIB
 /** The total size of the messages in a response, apart from the last of each log. */
-const MAX_PAGE_BYTES = 4 * MIB
+export const MAX_PAGE_BYTES = 4 * MIB
 /** How many consecutive sequence numbers are looked up before the next gap is searched for. */
 const RUN = 256
 

@@ -101,6 +101,17 @@ export abstract class Appender {
     this.appendWithHeaders(letter, 0, letter.length, 0)
   }
 
+  /** Like {@link publishDeadLetter}, for a finished record. Unlike a dead letter, it is refused on a full disk. */
+  publishRecord(record: Buffer): void {
+    if (!this.isDirty) {
+      this.open(0, this.#host.recordRefusal)
+      this.#topic.ensureChannel(KEPT)
+    }
+    this.#reserve?.admitRecord(MESSAGE_FRAME_HEADER_BYTES + record.length)
+    this.#topic.log.forceWrite()
+    this.appendWithHeaders(record, 0, record.length, 0)
+  }
+
   protected append(source: Buffer, start: number, end: number, dueMs: number): number {
     const sequence = this.#topic.log.endSequence
     this.#topic.log.append(source, start, end, this.#stamp, this.#idPrefix, dueMs)

@@ -27,6 +27,8 @@ export interface IntakeHost {
    * publishes, they are accepted while the node drains.
    */
   readonly ownRefusal: PublishFailure | undefined
+  /** Why finished records are refused; undefined while they are not. */
+  readonly recordRefusal: PublishFailure | undefined
   /** Reports an error from one publisher's callback, so that the others still run. */
   onDefect(error: unknown): void
 }

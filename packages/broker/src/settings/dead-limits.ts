@@ -2,10 +2,17 @@
 // `max_depth` and `ttl` of the channel that keeps its dead letters. See ADR 57.
 
 import type { ChannelValues } from './table.ts'
+import { MAX_KEPT } from './values/keep-finished.ts'
 
 export type DeadLimits = Pick<ChannelValues, 'maxDead' | 'keepDeadForMs'>
 
 export const NO_DEAD_LIMITS: DeadLimits = { maxDead: Infinity, keepDeadForMs: 0 }
+
+/** The same limits for the topic with a channel's finished records. */
+export function recordLimitsOf({ keepFinished, isDamaged }: ChannelValues): DeadLimits {
+  const limits = isDamaged === true ? MAX_KEPT : keepFinished
+  return limits === 'off' ? NO_DEAD_LIMITS : { maxDead: limits.count, keepDeadForMs: limits.forMs }
+}
 
 /** Adds limits to the settings of a `kept` channel, unless it has its own of the same kind. */
 export function withDeadLimits(

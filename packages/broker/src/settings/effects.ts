@@ -53,6 +53,10 @@ export function effectWarnings(change: SettingOverrides, scope: SettingsScope): 
       names('track_ids', 'dedupe_by') && topic.trackIds && topic.dedupeBy === 'off',
       'track_ids has no effect without dedupe_by',
     ],
+    [
+      names('keep_finished') && channel.keepFinished !== 'off' && isEphemeralName(name),
+      'keep_finished has no effect on an ephemeral topic',
+    ],
   ]
   return [
     ...checks.filter(([applies]) => applies).map(([, text]) => text),

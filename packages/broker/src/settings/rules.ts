@@ -1,6 +1,6 @@
 import { EPHEMERAL_SUFFIX, MAX_NAME_BYTES, typographyHint } from '@tsq/protocol'
 
-import { DEAD } from '../base/dead-letter-names.ts'
+import { isKeptTopic } from '../base/dead-letter-names.ts'
 import { checkProtectable, effectWarnings } from './effects.ts'
 import type { SettingLimits } from './values/kinds.ts'
 import {
@@ -58,13 +58,12 @@ export class TopicRules {
   }
 
   /**
-   * The rules that match a topic, in file order. Dead-letter topics match only patterns that name them, since others
+   * The rules that match a topic, in file order. Topics of dead letters or records match only patterns that name them, since others
    * could delete their messages.
    */
   of(topic: string): readonly Rule[] {
     return this.#rules.filter(
-      ({ match, pattern }) =>
-        pattern.test(topic) && (match.endsWith(DEAD) || !topic.endsWith(DEAD)),
+      ({ match, pattern }) => pattern.test(topic) && (isKeptTopic(match) || !isKeptTopic(topic)),
     )
   }
 }

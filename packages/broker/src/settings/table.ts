@@ -18,6 +18,7 @@ import {
 import { holdUntil, rate } from './values/rate.ts'
 import { DAY_MS, formatSize, formatSpan } from './values/units.ts'
 import { fairWeights } from './values/weights.ts'
+import { keepFinished } from './values/keep-finished.ts'
 
 const MAX_DURATION_MS = 3_650 * DAY_MS
 const MIB = 1024 ** 2
@@ -321,6 +322,7 @@ export const channelTable = {
     default: false,
     doc: 'refuse to delete or empty the channel, its topic and its dead letters, and to seek past unfinished messages',
   }),
+  keepFinished,
 }
 
 type Table = Readonly<Record<string, Setting<unknown>>>

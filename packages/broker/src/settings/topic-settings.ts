@@ -1,7 +1,7 @@
 import { crc32c } from '@node-rs/crc32'
 import { type ChannelName, isEphemeralName } from '@tsq/protocol'
 
-import { DEAD, KEPT } from '../base/dead-letter-names.ts'
+import { isKeptTopic, KEPT } from '../base/dead-letter-names.ts'
 import { encodeChecked } from '../json/checked-json.ts'
 import { NO_DEAD_LIMITS, withDeadLimits } from './dead-limits.ts'
 import { refuseNewer } from '../base/newer-format.ts'
@@ -110,7 +110,7 @@ export class TopicSettings {
     const overrides = rules
       .of(topic)
       .map((rule) => ({ from: rule.match, overrides: rule.overrides }))
-    this.#layers = topic.endsWith(DEAD) ? [DEAD_LETTER_DEFAULTS, ...overrides] : overrides
+    this.#layers = isKeptTopic(topic) ? [DEAD_LETTER_DEFAULTS, ...overrides] : overrides
     this.hasOverrides = content !== undefined
     if (content !== undefined) this.#read(topic, content)
   }

@@ -54,6 +54,12 @@ export interface TopicState {
   readonly deletedUntilMs?: number | undefined
   /** Optional: the history of each channel that has been moved. */
   readonly replays?: readonly StoredReplay[] | undefined
+  /** For dead letters and records: those whose publish id a later message has used. */
+  readonly outdated?: readonly (readonly [number, number])[] | undefined
+  /** For finished records: the last limit on their age. */
+  readonly keptForMs?: number | undefined
+  /** For finished records: some were given up until this time, in Unix ms. */
+  readonly missingUntilMs?: number | undefined
 }
 
 interface StoredReplay {
@@ -116,6 +122,9 @@ export function decodeState(content: Buffer | undefined): NamedState | undefined
     ...(known?.quotas && isListOf(known.quotas, isQuota) ? { quotas: known.quotas } : {}),
     ...(isCount(known?.deletedUntilMs) ? { deletedUntilMs: known.deletedUntilMs } : {}),
     ...(known?.replays && isListOf(known.replays, isReplay) ? { replays: known.replays } : {}),
+    ...(known?.outdated && isListOf(known.outdated, isRange) ? { outdated: known.outdated } : {}),
+    ...(isCount(known?.keptForMs) ? { keptForMs: known.keptForMs } : {}),
+    ...(isCount(known?.missingUntilMs) ? { missingUntilMs: known.missingUntilMs } : {}),
   }
 }
 

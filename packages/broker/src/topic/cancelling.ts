@@ -7,6 +7,7 @@ import type { TopicPart } from './part.ts'
 import type { Topic } from './topic.ts'
 import { isWaiting } from '../channel/operations/dropping.ts'
 import type { ChannelLog } from '../channel/channel-log.ts'
+import { recordUnreleased } from '../part/unreleased-records.ts'
 
 export interface Cancelled {
   /** The channels that will not deliver or redeliver it. */
@@ -43,6 +44,7 @@ async function cancel(owner: TopicPart, sequence: number, isDryRun: boolean): Pr
   )
   if (sequence >= owner.releasedSequence) {
     if (!isDryRun) {
+      recordUnreleased(owner, [sequence], 'cancelled')
       const dropped = new Promise<void>((resolve) => owner.dropUnreleased(sequence, resolve))
       // It may be the only record of a replacement, until the channels are saved.
       const replaced = owner.intake.tracked === undefined ? [] : channels

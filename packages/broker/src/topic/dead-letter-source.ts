@@ -1,7 +1,9 @@
-import { DEAD, deadTopicName } from '../base/dead-letter-names.ts'
+import { isRecordTopic, RECORDS_SUFFIX } from '@tsq/protocol'
+
+import { DEAD, deadTopicName, recordTopicName } from '../base/dead-letter-names.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Topic } from './topic.ts'
-import { NO_DEAD_LIMITS } from '../settings/dead-limits.ts'
+import { NO_DEAD_LIMITS, recordLimitsOf } from '../settings/dead-limits.ts'
 
 export interface Topics {
   find(name: string): Topic | undefined
@@ -10,13 +12,15 @@ export interface Topics {
 
 const HASH_SUFFIX = /-[\da-f]{8}$/
 
-/** The channel whose dead letters go to the topic of this name; undefined if there is none. */
+/** The channel whose dead letters or records go to the topic of this name; undefined if there is none. */
 export function sourceOfDeadLetters(
   topics: Topics,
   name: string,
 ): { topic: Topic; channel: Channel } | undefined {
-  if (!name.endsWith(DEAD)) return undefined
-  const from = name.slice(0, -DEAD.length)
+  const suffix = isRecordTopic(name) ? RECORDS_SUFFIX : DEAD
+  const nameOf = isRecordTopic(name) ? recordTopicName : deadTopicName
+  if (!name.endsWith(suffix)) return undefined
+  const from = name.slice(0, -suffix.length)
   // A name with a hash is cut short, or has a dot in the channel's name.
   const start = from.replace(HASH_SUFFIX, '')
   const candidates =
@@ -25,14 +29,14 @@ export function sourceOfDeadLetters(
       : topics.list().filter((one) => start.startsWith(one.name.slice(0, start.length)))
   for (const topic of candidates.filter((one) => one !== undefined)) {
     for (const channel of topic.channels.values()) {
-      if (deadTopicName(topic.name, channel.name) === name) return { topic, channel }
+      if (nameOf(topic.name, channel.name) === name) return { topic, channel }
     }
   }
   return undefined
 }
 
 /**
- * Passes the limits on dead letters from channels to their dead-letter topics. Call it when a topic
+ * Passes the limits on dead letters and records from channels to the topics that keep them. Call it when a topic
  * of either kind is opened or deleted, and when its settings or channels change.
  *
  * @param channels those of `topic` that may have changed.
@@ -43,9 +47,14 @@ export function passDeadLimits(
   channels: Iterable<Channel> = topic.channels.values(),
 ): void {
   const source = sourceOfDeadLetters(topics, topic.name)
-  if (source !== undefined) topic.limitDeadLetters(source.channel.settings)
+  if (source !== undefined) {
+    const { settings } = source.channel
+    topic.limitDeadLetters(isRecordTopic(topic.name) ? recordLimitsOf(settings) : settings)
+  }
   for (const { name, settings, isExiting } of channels) {
     const dead = topics.find(deadTopicName(topic.name, name) ?? '')
     dead?.limitDeadLetters(isExiting ? NO_DEAD_LIMITS : settings)
+    const records = topics.find(recordTopicName(topic.name, name) ?? '')
+    records?.limitDeadLetters(isExiting ? NO_DEAD_LIMITS : recordLimitsOf(settings))
   }
 }

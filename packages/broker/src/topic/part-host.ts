@@ -10,12 +10,24 @@ import type { DeadLetterTopic } from '../channel/dead/dead-letters.ts'
 import type { TopicRules } from '../settings/rules.ts'
 import type { Leadership } from '../storage/leadership.ts'
 import type { Logger } from '../base/logger.ts'
+import type { KeptLog } from '../kept/kept-log.ts'
+import type { KeptLogs } from '../kept/reused-ids.ts'
+import type { Intake } from '../publishing/intake.ts'
+import type { TopicLog } from '../log/topic-log.ts'
+
+/** The topic part that stores a channel's finished records. */
+export interface RecordTopic {
+  readonly log: TopicLog
+  readonly intake: Intake
+  readonly kept: KeptLog | undefined
+  commit(): void
+}
 
 /**
  * What the topic parts in one data path share: the broker's own, those adopted from one node, or
  * those of a shard.
  */
-export interface PartHost extends IntakeHost {
+export interface PartHost extends IntakeHost, KeptLogs {
   readonly alarms: Alarms
   readonly checkpointer: Checkpointer
   readonly compactor: Compactor
@@ -38,5 +50,7 @@ export interface PartHost extends IntakeHost {
    * @throws {PublishFailure}
    */
   deadTopic(name: TopicName, idPrefix: number): DeadLetterTopic
+  /** Like {@link deadTopic}, for finished records. Undefined while the host is opening its logs. */
+  recordTopic(name: TopicName, idPrefix: number): RecordTopic | undefined
   readonly logger: Logger
 }

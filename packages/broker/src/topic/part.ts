@@ -2,7 +2,7 @@
 
 import { type ChannelName, isEphemeralName, type TopicName } from '@tsq/protocol'
 
-import { deadTopicName } from '../base/dead-letter-names.ts'
+import { deadTopicName, isKeptTopic, recordTopicName } from '../base/dead-letter-names.ts'
 import type { Channel } from '../channel/channel.ts'
 import { DeliveryGate } from '../part/delivery-gate.ts'
 import { TopicSaver } from '../part/topic-saver.ts'
@@ -33,6 +33,9 @@ import { PART_TRAITS, type PartKind, type PartTraits } from '../storage/part-kin
 import type { PartState } from '../part/part-state.ts'
 import { restorePart } from '../part/restore.ts'
 import { type Logger, PrefixedLogger } from '../base/logger.ts'
+import { KeptLog } from '../kept/kept-log.ts'
+import { ReusedIds } from '../kept/reused-ids.ts'
+import type { RecordLog } from '../channel/finished/recorder.ts'
 
 /** The topic that a node's own part belongs to. */
 export interface PartOwner {
@@ -77,6 +80,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   /** Dead letters and replacements in this log that must not be deleted yet. */
   readonly pins = new Set<Pin>()
   readonly channels = new Map<ChannelName, ChannelLog>()
+  /** Set for a log of dead letters or of finished records. */
+  readonly kept: KeptLog | undefined
+  /** Undefined unless publishers give ids. */
+  reusedIds: ReusedIds | undefined
   isExiting = false
   /** Whether `max_depth` is set for the topic or a channel. */
   hasMaxDepth = false
@@ -100,6 +107,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    */
   #earlyChannels: Set<ChannelName> | undefined
   #isDisconnecting = false
+  #dedupeBy = 'off'
 
   /**
    * @param folder where the topic is kept; undefined for an ephemeral one.
@@ -160,6 +168,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
       logger: this.logger,
     }
     this.log = new TopicLog(folder?.path, context, events, this.replica)
+    if (folder !== undefined && isKeptTopic(name)) this.kept = new KeptLog(this, host, folder.state)
     this.fanout = new Fanout(this, host.channelLimits)
     this.retention = new Retention(this.log, host, () => this.#expire())
     this.retention.isBacklog = this.cleaner.isBacklog
@@ -215,6 +224,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     log.forEachPendingDeferred((sequence, dueMs) => deferred.push([sequence, dueMs]))
     this.intake.commit()
     this.fanout.committed(log.countBetween(before, log.committedSequence), deferred)
+    this.reusedIds?.committed(before)
     this.intake.tracked?.committed()
   }
 
@@ -364,6 +374,25 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
     return this.#host.deadTopic(deadTopicName(this.name, channel.name)!, this.#idPrefix)
   }
 
+  recordLog(channel: ChannelLog): RecordLog | undefined {
+    const target = this.#host.recordTopic(recordTopicName(this.name, channel.name)!, this.#idPrefix)
+    if (target === undefined) return undefined
+    return {
+      log: target.log,
+      append: (record) => target.intake.publishRecord(record),
+      commit: () => {
+        target.commit()
+        target.kept!.updateIndex(this.#dedupeBy)
+      },
+      markMissing: (untilMs) => target.kept!.markMissing(untilMs),
+    }
+  }
+
+  /** Writes the records of the messages that have ended in this turn. */
+  flushRecords(): void {
+    for (const { recorder } of this.channels.values()) recorder?.flush()
+  }
+
   get isStopping(): boolean {
     return this.#isDisconnecting || this.#host.isStopping
   }
@@ -446,6 +475,10 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
    * resolves them.
    */
   #apply(values: TopicValues): void {
+    const { dedupeBy } = values
+    const hasIds = dedupeBy !== 'off' && dedupeBy !== 'body'
+    this.#dedupeBy = dedupeBy
+    this.reusedIds = hasIds ? new ReusedIds(this, this.#host, dedupeBy) : undefined
     if (!this.traits.appliesTopicSettings) {
       // An adopted part takes no publishes, but must track ids so that its messages can still be
       // found, cancelled and replaced.
@@ -529,6 +562,7 @@ export class TopicPart implements PartState, ChannelHost<ChannelLog> {
   /** Expires and deletes messages in an idle topic, where no delivery or checkpoint would. */
   #expire(): void {
     this.intake.tracked?.pending.table.sweep()
+    this.kept?.sweep()
     this.fanout.releaseExpired(this.#host.clock.wallMs())
     for (const channel of this.channels.values()) channel.usage.passExpired()
     this.deleteUnneeded()

@@ -96,6 +96,7 @@ export class ReplicatedTopics implements ReplicationState {
    * disconnected.
    */
   async close(): Promise<void> {
+    for (const topic of this.#broker.list()) topic.own.flushRecords()
     const replicated = [...this.#topics.folders].filter(([topic]) => topic.isReplicated)
     for (const [topic, folder] of replicated) {
       this.#closed.set(topic.name, folder)

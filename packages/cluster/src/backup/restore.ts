@@ -11,7 +11,7 @@
 import { isDeepStrictEqual } from 'node:util'
 
 import { protectionText } from '@tsq/admin/protection'
-import { deadTopicName, SILENT_LOGGER } from '@tsq/broker'
+import { deadTopicName, recordTopicName, SILENT_LOGGER } from '@tsq/broker'
 
 import { Catalog, TOPICS } from '../partitions/catalog/catalog.ts'
 import type { Restore, TopicEntry } from '../partitions/catalog/entry.ts'
@@ -377,8 +377,8 @@ class ClusterRestore {
       const deletedChannels = new Set<string>(deleted.map(({ name }) => name))
       const channelsWithDeadLetters = new Set(
         [...log.channels.keys()].filter((channel) => {
-          const dead = deadTopicName(topic.name, channel)
-          return dead !== undefined && logs.byName.has(dead)
+          const names = [deadTopicName(topic.name, channel), recordTopicName(topic.name, channel)]
+          return names.some((name) => name !== undefined && logs.byName.has(name))
         }),
       )
       const epoch = logs.lastEpoch + 1 + copies.length

@@ -17,7 +17,7 @@ export interface LogCopy {
   readonly restore: Restore
   /** Channels that were deleted while the backup ran. */
   readonly deletedChannels: ReadonlySet<string>
-  /** Channels of which the shard already has dead letters, which may be from after the backup. */
+  /** Channels of which the shard already has dead letters or records, which may be from after the backup. */
   readonly channelsWithDeadLetters: ReadonlySet<string>
 }
 

@@ -1,6 +1,6 @@
 // What a cluster backup holds, apart from its messages.
 
-import { deadTopicName, isDeadLetterTopic, MAX_PARTITIONS } from '@tsq/broker'
+import { deadTopicName, isDeadLetterTopic, MAX_PARTITIONS, recordTopicName } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
 import { TOPICS } from '../partitions/catalog/catalog.ts'
@@ -128,7 +128,7 @@ export function wasDeleted({ state }: ShardLog, entry: TopicEntry | undefined): 
   return !isDeadLetterTopic(state.name) && (entry?.deleted ?? 0) > (state.catalogVersion ?? 0)
 }
 
-/** The named topics with their dead letters; all if none is named. @throws {BackupError} for a name that the backup lacks. */
+/** The named topics with their dead letters and records; all if none is named. @throws {BackupError} for a name that the backup lacks. */
 export function selectTopics(saved: SavedCluster, names: readonly string[]): SavedTopic[] {
   const all = topicsOf(saved)
   if (names.length === 0) return all
@@ -144,7 +144,8 @@ export function selectTopics(saved: SavedCluster, names: readonly string[]): Sav
       ...(topic.entry?.channels ?? []).map((channel) => channel.name),
       ...[...topic.logs.values()].flatMap((log) => [...log.channels.keys()]),
     ]
-    for (const channel of channels) wanted.add(deadTopicName(name, channel))
+    for (const channel of channels)
+      wanted.add(deadTopicName(name, channel)).add(recordTopicName(name, channel))
   }
   return all.filter(({ name }) => wanted.has(name))
 }

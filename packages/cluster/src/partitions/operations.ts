@@ -1,5 +1,5 @@
-import { isDeadLetterTopic } from '@tsq/broker'
-import { type TopicName } from '@tsq/protocol'
+import { isKeptTopic } from '@tsq/broker'
+import { isRecordTopic, type TopicName } from '@tsq/protocol'
 
 import * as json from '../json-codec.ts'
 import {
@@ -106,8 +106,9 @@ export class Operations {
   }
 
   async #plan(name: TopicName, values: Partitioning['values']): Promise<Partitioning> {
-    if (isDeadLetterTopic(name)) {
-      throw new ChangeRefused('partitions: dead letters stay in the partition of their message')
+    if (isKeptTopic(name)) {
+      const what = isRecordTopic(name) ? 'records' : 'dead letters'
+      throw new ChangeRefused(`partitions: ${what} stay in the partition of their message`)
     }
     const old = (await liveOwners(this.#context)).filter(({ catalog }) => catalog === undefined)
     if (old.length > 0) {

@@ -7,7 +7,7 @@ import {
   size,
   text,
 } from '@tsq/daemon'
-import { isEphemeralName } from '@tsq/protocol'
+import { isEphemeralName, isRecordTopic } from '@tsq/protocol'
 
 const GROUP = 'Replication'
 const PATTERN = /^[.a-zA-Z0-9_*-]+$/
@@ -140,7 +140,7 @@ export const replicationOptions = {
       const bad = listOf(patterns).find((pattern) => !PATTERN.test(pattern))
       return bad === undefined ? undefined : `has an invalid topic pattern: ${JSON.stringify(bad)}`
     },
-    doc: 'comma-separated topics to replicate; * matches any characters. Dead-letter topics are always replicated. A change applies at the next start',
+    doc: 'comma-separated topics to replicate; * matches any characters. Dead letters and finished records are always replicated. A change applies at the next start',
   }),
   directForwarding: boolean({
     flag: 'direct-forwarding',
@@ -200,7 +200,7 @@ export function topicFilter(patterns: string): (name: string) => boolean {
       .join('.*'),
   )
   const filter = new RegExp(`^(?:${alternatives.join('|')}|.*\\.dead)$`)
-  return (name) => !isEphemeralName(name) && filter.test(name)
+  return (name) => !isEphemeralName(name) && (filter.test(name) || isRecordTopic(name))
 }
 
 /** Rules across these options; each problem is a sentence. */

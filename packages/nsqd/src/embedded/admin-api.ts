@@ -7,6 +7,7 @@ import { scheduleRoutes } from '../http/admin/schedule-routes.ts'
 import { declareRoute } from '../http/jobs/declare-route.ts'
 import { listRoute } from '../http/jobs/list-route.ts'
 import { promoteRoute } from '../http/jobs/promote-route.ts'
+import { rerunRoute } from '../http/jobs/rerun-route.ts'
 import { replaceRoute } from '../http/jobs/replace-route.ts'
 import { strict } from '../http/spec/strict.ts'
 import { FEATURES, statsRoute } from '../http/status-routes.ts'
@@ -58,6 +59,7 @@ export function embeddedRoutes(
     strict(messageRoute({ broker, slicer, statsSource })),
     strict(listRoute({ broker, slicer, statsSource })),
     strict(promoteRoute({ broker, slicer })),
+    strict(rerunRoute({ broker, slicer })),
     ...scheduleRoutes({ broker, schedules, slicer, options: { httpAuth: false } }).map(strict),
   ]
 }

@@ -1,5 +1,6 @@
-import type { Channel, Topic, TopicPart } from '@tsq/broker'
+import { type Channel, KEPT, type Topic, type TopicPart } from '@tsq/broker'
 import type { DiscardReason, DiscardSnapshot } from '@tsq/admin/stats'
+import { isRecordTopic } from '@tsq/protocol'
 
 import { Run } from './run.ts'
 
@@ -36,6 +37,8 @@ export class Discards {
     }
     const found = this.#recent(topic, '', nowMs)
     for (const channel of topic.channels.values()) {
+      // Every record ends this way.
+      if (channel.name === KEPT && isRecordTopic(topic.name)) continue
       const { droppedCount, cancelledCount, expiredCount, deadCount } = channel.stats()
       // An ephemeral channel keeps no dead letters.
       const failed = channel.isEphemeral ? deadCount : 0

@@ -11,6 +11,7 @@ import type { HttpHost } from './host.ts'
 import { declareRoute } from './jobs/declare-route.ts'
 import { listRoute } from './jobs/list-route.ts'
 import { promoteRoute } from './jobs/promote-route.ts'
+import { rerunRoute } from './jobs/rerun-route.ts'
 import { replaceRoute } from './jobs/replace-route.ts'
 import { peekRoutes } from './peek-routes.ts'
 import { publishRoutes } from './publish/publish-routes.ts'
@@ -42,6 +43,7 @@ export function nsqdRoutes(nsqd: HttpHost): Route[] {
     replaceRoute(nsqd),
     listRoute(nsqd),
     promoteRoute(nsqd),
+    rerunRoute(nsqd),
     ...configRoutes(nsqd),
   ]
     .map((route) => warnOfLocalTimes(route, nsqd.logger))

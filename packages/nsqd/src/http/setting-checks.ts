@@ -18,7 +18,7 @@ import type { ChannelName } from '@tsq/protocol'
 import type { AdminHost } from './params.ts'
 
 type Values = Readonly<Record<string, RawValue>>
-type Feature = 'fair_by' | 'when_expired' | 'jobs' | 'dead_limits' | 'job_options'
+type Feature = 'fair_by' | 'when_expired' | 'jobs' | 'dead_limits' | 'job_options' | 'keep_finished'
 
 const FAIRNESS = ['fair_by', 'max_per_key', 'fair_weights']
 
@@ -66,7 +66,12 @@ export function warningsAfter(
   if (values['when_expired'] === 'dead_letter') needed.push(['when_expired', 'when_expired'])
   for (const [setting, value] of Object.entries(values)) {
     const feature = value !== null && featureFor(setting, value, flags)
-    if (feature === 'jobs' || feature === 'dead_limits' || feature === 'job_options')
+    if (
+      feature === 'jobs' ||
+      feature === 'dead_limits' ||
+      feature === 'job_options' ||
+      feature === 'keep_finished'
+    )
       needed.push([setting, feature])
   }
   const peers = isReplicated ? replication?.coordinator?.peers : undefined

@@ -37,6 +37,7 @@ export const FEATURES = [
   'settings_copy',
   'leases',
   'manage_jobs',
+  'keep_finished',
 ]
 
 export function statusRoutes(nsqd: HttpHost): Route[] {

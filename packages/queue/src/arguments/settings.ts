@@ -37,6 +37,7 @@ export const SETTING_NAMES = [
   'rate_nodes',
   'hold_until',
   'protected',
+  'keep_finished',
 ] as const
 
 /** nsqd reads `-` in a name as `_`. */

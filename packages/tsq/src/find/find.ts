@@ -1,6 +1,7 @@
 import type { MessageInChannel, MessageStatus } from '@tsq/admin/api'
 import { boolean, text } from '@tsq/daemon'
 import { defineVerb } from '@tsq/daemon/command'
+import { formatDuration } from '@tsq/protocol'
 
 import { MAX_JSON_BODY_BYTES, withJsonBody } from '../common/body.ts'
 import { jobLabelsOf } from '../common/job-labels.ts'
@@ -70,7 +71,15 @@ export function stateOf({
   due,
   client = 'an unknown consumer',
   why,
-}: Pick<MessageInChannel, 'state' | 'completed' | 'due' | 'client' | 'why'>): string {
+  record,
+}: Pick<MessageInChannel, 'state' | 'completed' | 'due' | 'client' | 'why' | 'record'>): string {
+  if (record !== undefined) {
+    const { outcome, added, started, finished } = record
+    if (started === undefined) return `${outcome} at ${finished}, added at ${added}`
+    const verb = outcome === 'completed' ? 'finished' : 'probably given up'
+    const took = formatDuration(Math.max(0, Date.parse(finished) - Date.parse(started)))
+    return `${verb} at ${finished} by ${client} after ${took}, added at ${added}`
+  }
   if (state === 'deferred') return `deferred until ${due}`
   if (state === 'in_flight') return `in flight with ${client} until ${due}`
   if (state === 'dead' && why !== undefined) return `dead (${why}, with ${client})`

@@ -11,7 +11,8 @@ import { withoutDefault } from '../common/selector.ts'
 import { stateOf } from '../find/find.ts'
 
 const group = 'Selection'
-const STATE_NAMES = 'pending, waiting, deferred (or delayed), in_flight (or running), or dead'
+const STATE_NAMES =
+  'pending, waiting, deferred (or delayed), in_flight (or running), dead or finished'
 /** `Queue` has other words for two of the states. */
 const STATES = new Map<string, ListMessagesOptions['state']>([
   ['pending', 'pending'],
@@ -21,6 +22,7 @@ const STATES = new Map<string, ListMessagesOptions['state']>([
   ['in_flight', 'in_flight'],
   ['running', 'in_flight'],
   ['dead', 'dead'],
+  ['finished', 'finished'],
 ])
 
 export const list = defineVerb({
@@ -29,7 +31,7 @@ export const list = defineVerb({
       flag: 'state',
       default: 'pending',
       group,
-      doc: `${STATE_NAMES}; pending stands for all but dead`,
+      doc: `${STATE_NAMES}; pending stands for waiting, deferred and in_flight, and finished needs keep_finished`,
       check: (value) => (STATES.has(value) ? undefined : `must be ${STATE_NAMES}`),
     }),
     where: withoutDefault(
@@ -61,7 +63,7 @@ export const list = defineVerb({
   args: channelArgs,
   examples: ['mail workers --state=delayed', 'mail workers --where=json:/customer=c7 --json'],
   notes: [
-    'Messages are listed oldest first, by the id that they were published with if they have one. The exit code is 1 if the page is incomplete, because the search ran out of time or could not reach all messages.',
+    'Messages are listed oldest first, or newest first if they are finished, by the id that they were published with if they have one. The exit code is 1 if the page is incomplete, because the search ran out of time or could not reach all messages.',
     'With `--json` each body is a string of up to 1 MiB: `body`, or `bodyBase64` if it is not UTF-8.',
   ],
   async run(call) {

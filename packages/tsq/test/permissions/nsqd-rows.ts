@@ -55,8 +55,11 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
   'GET /channel/messages': [
     row(CONSUMERS, MINE, { reveals: CONTENT }),
     row(CONSUMERS, `${MINE}&state=dead`, { reveals: DEAD_LETTER }),
+    row(CONSUMERS, `${MINE}&state=finished`, { reveals: CONTENT }),
   ],
   'GET /message': [
+    row(CONSUMERS, `${MINE}&publish_id=done&max_bytes=99`, { reveals: CONTENT }),
+    row([...PUBLISHERS, ...CONSUMERS], `${MINE}&publish_id=done`),
     row(CONSUMERS, `${MINE}&id=$id`),
     row(['all_channels'], `${TOPIC}&id=$id&max_bytes=99`, { reveals: CONTENT }),
     row(CONSUMERS, `${MINE}&publish_id=dead&max_bytes=99`, { reveals: DEAD_LETTER }),
@@ -76,6 +79,7 @@ export const NSQD_ROWS: Readonly<Record<string, readonly Row[]>> = {
     again(['all_channels'], `${TOPIC}&id=$id`),
     again([...PUBLISHERS, 'all_channels'], `${TOPIC}&publish_id=later`),
   ],
+  'POST /message/rerun': [again(CONSUMERS, `${MINE}&id=$done`)],
   'POST /message/replace': [
     again(PUBLISHERS, `${TOPIC}&publish_id=later`, { body: '{"body":"x"}' }),
   ],

@@ -71,11 +71,11 @@ export function recordRoutes(t: TestContext): () => string[] {
   }
 }
 
-/** What `$topic`, `$id` and `$token` stand for in a request. */
-export type Scene = Readonly<Record<'topic' | 'id' | 'token', string>>
+/** What `$topic`, `$id`, `$done` and `$token` stand for in a request. */
+export type Scene = Readonly<Record<'topic' | 'id' | 'done' | 'token', string>>
 
 export function filled(text: string, scene: Scene): string {
-  return text.replace(/\$(topic|id|token)/g, (_, name: keyof Scene) => scene[name])
+  return text.replace(/\$(topic|id|done|token)/g, (_, name: keyof Scene) => scene[name])
 }
 
 export class Stage {
@@ -141,28 +141,30 @@ export class Stage {
   /**
    * A new topic with a schedule of the same name. In its channel `mine`, the publish id `dead` is a
    * dead letter, `held` is in flight with `$token`, `waiting` is waiting, and `later` (`$id`) is deferred.
+   * `done` (`$done`) has a record.
    */
   async scene(): Promise<Scene> {
     const topic = `t${++this.#count}`
     const mine = `topic=${topic}&channel=mine`
     const declaration = {
-      settings: { dedupe_by: 'id', track_ids: 'yes', fair_by: 'key' },
+      settings: { dedupe_by: 'id', track_ids: 'yes', fair_by: 'key', keep_finished: '1d' },
       schedules: { [topic]: { every: '1d', body: PRIVATE.schedule } },
     }
     await this.#asOwner(`PUT /channel/declare?${mine}`, JSON.stringify(declaration))
     await this.#asOwner(`POST /channel/create?topic=${topic}&channel=other`)
-    let id = ''
-    for (const publishId of ['dead', 'held', 'waiting', 'later&defer=1h']) {
+    const ids: string[] = []
+    for (const publishId of ['done', 'dead', 'held', 'waiting', 'later&defer=1h']) {
       const line = `POST /pub?topic=${topic}&key=${PRIVATE.key}&answer=id&id=${publishId}`
-      id = await this.#asOwner(line, PRIVATE.body, { 'x-nsqext-note': PRIVATE.header })
+      ids.push(await this.#asOwner(line, PRIVATE.body, { 'x-nsqext-note': PRIVATE.header }))
     }
-    const received = await this.#asOwner(`POST /receive?${mine}&max=2&lease=10m`)
-    const [dead, held] = (JSON.parse(received) as { messages: { token: string }[] }).messages
+    const received = await this.#asOwner(`POST /receive?${mine}&max=3&lease=10m`)
+    const [done, dead, held] = (JSON.parse(received) as { messages: { token: string }[] }).messages
+    await this.#asOwner(`POST /finish?token=${done!.token}`)
     await this.#asOwner(`POST /reject?token=${dead!.token}&error=${PRIVATE.error}`)
     await until('the dead letter is stored', async () =>
       (await this.#asOwner(`GET /dead/list?${mine}`)).includes(PRIVATE.error),
     )
-    return { topic, id, token: held!.token }
+    return { topic, id: ids.at(-1)!, done: ids[0]!, token: held!.token }
   }
 
   /** What a refused request must leave as it is. */

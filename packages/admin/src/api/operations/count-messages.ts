@@ -7,6 +7,7 @@ import type { AdminResult, TopicSummary } from '../types.ts'
 import { LeaderWatch } from './leaders.ts'
 import { listDeadLetters } from './messages.ts'
 import { stats } from './stats.ts'
+import { countRecords } from './records.ts'
 
 /** @throws {AdminError} `UNREACHABLE` if the counts may miss a partition or have it twice. */
 export async function countMessages(
@@ -29,7 +30,9 @@ export async function countMessages(
   }
   const { total, nodes } = await read()
   const dead = await listDeadLetters(operation, topic, channel, { limit: 1, maxBytes: 1 })
-  // Dead letters move with their partition, so its leader must still be the same.
+  const addresses = dead.nodes.map(({ node }) => node)
+  const records = await countRecords(operation, addresses, topic, channel)
+  // Dead letters and records move with their partition, so its leader must still be the same.
   if (total?.partitions !== undefined) await read()
   else operation.requireAllNodes()
   const { depth = 0, deferred = 0, inFlight = 0 } = total?.channels[0] ?? {}
@@ -40,5 +43,6 @@ export async function countMessages(
     deferred,
     inFlight,
     dead: dead.count,
+    ...records,
   }
 }

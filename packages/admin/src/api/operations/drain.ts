@@ -1,6 +1,6 @@
 // Retires a node: gives another node what only this one has, and then starts its drain.
 
-import { isEphemeralName } from '@tsq/protocol'
+import { isEphemeralName, isRecordTopic } from '@tsq/protocol'
 
 import { readAs } from '../../responses/fields.ts'
 import { DRAINING, INFO } from '../../responses/nodes.ts'
@@ -60,7 +60,10 @@ export async function drainNode(
   if (moves.length > 0) checkMovable(operation, address, successor, moves)
 
   const moved = moves.map(({ what, to = successor }) => `${what} to ${to}`)
-  const pending = leaving.topics.map(summaryOf).map((one) => one.depth + unfinished(one.channels))
+  const pending = leaving.topics
+    .map(summaryOf)
+    .filter(({ name }) => !isRecordTopic(name))
+    .map((one) => one.depth + unfinished(one.channels))
   let drained: Drained = { messages: pending.reduce((a, b) => a + b, 0), moved, leftBehind }
   const done: string[] = []
   const nodes = await operation.each([address], async () => {
@@ -165,6 +168,11 @@ async function plan(
     const name = topic.topic_name
     // The partitions move by themselves, and an unlisted topic is only a copy of its settings.
     if (topic.unlisted === true || (topic.partitions?.length ?? 0) > 0) continue
+    if (isRecordTopic(name)) {
+      if (topic.replicated !== true && topic.channels.some(({ depth }) => depth > 0))
+        leftBehind.push(`the finished records of topic ${name}`)
+      continue
+    }
     const elsewhere = others.flatMap((other) =>
       other.topics.filter((one) => one.topic_name === name && one.unlisted !== true),
     )

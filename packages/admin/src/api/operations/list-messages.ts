@@ -4,6 +4,7 @@ import { whereWarnings } from '@tsq/protocol/values'
 
 import { readAs, type TypeOf } from '../../responses/fields.ts'
 import { MESSAGE_PAGES, type MessageBody } from '../../responses/messages.ts'
+import { recordIn } from '../../responses/records.ts'
 import { ShapeError } from '../../shapes.ts'
 import { invalid } from '../arguments.ts'
 import type { ListedMessage, ListMessagesOptions, MessagePage } from '../job-types.ts'
@@ -77,7 +78,11 @@ export async function listMessages(
       : ''
   // Before and after, since a log may have moved in between.
   const doubtBefore = await search.doubt()
-  let nodes = await operation.supporting(search.addresses, 'manage_jobs', 'listing messages')
+  const isFinished = state === 'finished'
+  let nodes = isFinished
+    ? await operation.supporting(search.addresses, 'keep_finished', 'finished records')
+    : await operation.supporting(search.addresses, 'manage_jobs', 'listing messages')
+  let keepsRecords = false
   const messages: ListedMessage[] = []
   let bytes = 0
   let hasMore = false
@@ -87,7 +92,11 @@ export async function listMessages(
     const wanted = { state, where, after, limit: limit - messages.length, max_bytes: maxBytes }
     const params = given({ topic, channel, job_name: options.jobName, ...wanted })
     const request = { method: 'GET', path: '/channel/messages', params } as const
-    const { logs } = readAs(MESSAGE_PAGES, await operation.transport.request(node, request))
+    const { logs, records } = readAs(
+      MESSAGE_PAGES,
+      await operation.transport.request(node, request),
+    )
+    keepsRecords ||= records !== undefined
     const bodies = logs.flatMap((log) => log.messages.map((one) => one.body_base64))
     if (bodies.some((body) => Buffer.byteLength(body, 'base64') > maxBytes))
       throw new ShapeError('body_base64 is longer than requested')
@@ -102,9 +111,11 @@ export async function listMessages(
     const sources = answers.flatMap(({ node, logs }) =>
       logs.map((log) => ({ ...log, node, taken: 0 })),
     )
-    for (let next = oldestOf(sources); next !== undefined && !isFull(); next = oldestOf(sources)) {
+    while (!isFull()) {
+      const next = nextOf(sources, isFinished)
+      if (next === undefined) break
       const body = next.messages[next.taken++]!
-      const message = messageOf(body, next.node, state === 'dead')
+      const message = messageOf(body, next.node, state)
       messages.push(message)
       bytes += message.body.length
       cursor.advance(scopeOf(next.node), body.id)
@@ -113,9 +124,14 @@ export async function listMessages(
       if (taken === all.length && last !== undefined) cursor.advance(scopeOf(node), last)
     hasMore = sources.some((one) => one.more || one.taken < one.messages.length)
   } while (hasMore && !isFull() && performance.now() < deadline)
+  const unrecorded =
+    isFinished &&
+    !keepsRecords &&
+    nodes.length > 0 &&
+    `channel ${channel} keeps no records: set keep_finished, or keepFinished of its Queue`
   const timeout =
     hasMore && !isFull() && 'the search has reached its time limit; the next page continues it'
-  const gaps = [timeout, doubtBefore ?? (await search.doubt())].filter(
+  const gaps = [unrecorded, timeout, doubtBefore ?? (await search.doubt())].filter(
     (text) => typeof text === 'string',
   )
   operation.warnings.push(...gaps)
@@ -127,34 +143,42 @@ export async function listMessages(
   }
 }
 
-/** The source whose next message is the oldest. Sorting would lose a log's own order if its clock was set back. */
-function oldestOf(sources: readonly Source[]): Source | undefined {
-  const timeOf = (one: Source): number => Number(one.messages[one.taken]!.timestamp_ns)
-  let oldest: Source | undefined
+/** The source whose next message is the oldest, or the newest. Sorting would lose a log's own order if its clock was set back. */
+function nextOf(sources: readonly Source[], isNewestFirst: boolean): Source | undefined {
+  const timeOf = (one: Source): number =>
+    (isNewestFirst ? -1 : 1) * Number(one.messages[one.taken]!.timestamp_ns)
+  let next: Source | undefined
   for (const one of sources) {
-    if (one.taken < one.messages.length && (oldest === undefined || timeOf(one) < timeOf(oldest)))
-      oldest = one
+    if (one.taken < one.messages.length && (next === undefined || timeOf(one) < timeOf(next)))
+      next = one
   }
-  return oldest
+  return next
 }
 
-function messageOf(message: MessageBody, node: string, isDead: boolean): ListedMessage {
+function messageOf(
+  message: MessageBody,
+  node: string,
+  state: ListMessagesOptions['state'],
+): ListedMessage {
+  const hasEnded = state === 'dead' || state === 'finished'
   const { headers = {} } = message
   const text = (name: string): string | undefined =>
     typeof headers[name] === 'string' ? headers[name] : undefined
-  const dead = (name: string): string | undefined => (isDead ? text(`##dead_${name}`) : undefined)
+  const ofEnd = (name: string): string | undefined =>
+    hasEnded ? text(`##${state}_${name}`) : undefined
   const due = new Date(message.due || Number.NaN)
   return {
     node,
-    id: dead('id')?.split('/')[0] ?? message.id,
+    id: ofEnd('id')?.split('/')[0] ?? message.id,
     publishId: text('##id'),
-    state: isDead ? 'dead' : message.state,
+    state: hasEnded ? state : message.state,
+    ...(state === 'finished' && { record: recordIn(headers, message.timestamp_ns) }),
     timestampNs: message.timestamp_ns,
-    attempts: Number(dead('attempts')) || (isDead ? 0 : message.attempts),
+    attempts: Number(ofEnd('attempts')) || (hasEnded ? 0 : message.attempts),
     due: Number.isNaN(due.getTime()) ? undefined : due.toISOString(),
-    client: dead('by') ?? (message.client || undefined),
-    why: dead('why'),
-    error: dead('error') ?? (message.error || undefined),
+    client: ofEnd('by') ?? (message.client || undefined),
+    why: ofEnd('why'),
+    error: ofEnd('error') ?? (message.error || undefined),
     headers,
     body: Buffer.from(message.body_base64, 'base64'),
     bodyBytes: message.body_bytes,

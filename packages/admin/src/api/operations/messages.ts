@@ -97,7 +97,11 @@ export async function findMessage(
     unseen === undefined
       ? `: ${channel === undefined ? '' : 'the channel does not exist, '}the id is of another topic, or nsqd has forgotten it`
       : `, but ${unseen}`
-  operation.expectSome(nodes, 'MESSAGE_NOT_FOUND', `no nsqd knows message ${id}${reason}`)
+  operation.expectSome(
+    nodes,
+    'MESSAGE_NOT_FOUND',
+    `no nsqd knows message ${id}${reason}${recordsHint(operation)}`,
+  )
   if (nodes.length > 1) operation.warnings.push(`${nodes.length} nodes know a message ${id}`)
   return {
     ...operation.result(nodes),
@@ -105,6 +109,16 @@ export async function findMessage(
     absent: [],
     ...totalStatus(nodes),
   }
+}
+
+/** For the end of an error: how far back the records go, on the nodes that did not find a message. */
+export function recordsHint({ absent }: Operation): string {
+  return absent
+    .map(({ node, message }) => {
+      const [text] = /the records of channel .*Z/.exec(message) ?? []
+      return text === undefined ? '' : `; on ${node} ${text}`
+    })
+    .join('')
 }
 
 export interface FindOptions {
@@ -154,6 +168,7 @@ function inChannel(found: MessageInChannelBody): MessageInChannel {
     channel: found.channel,
     state: found.state,
     ...(found.completed === true && { completed: true }),
+    ...(found.record !== undefined && { record: found.record }),
     attempts: found.attempts,
     due: Number.isNaN(due.getTime()) ? undefined : due.toISOString(),
     client: found.client || undefined,

@@ -15,7 +15,7 @@ import { incomplete, type OnNode, type Operation } from '../operation.ts'
 import { describeFailures, type Params, statsParams } from '../transport.ts'
 import type { Cancellation, DryRunOptions, MessageStatus, TotalResult } from '../types.ts'
 import { watchPartitions } from './leaders.ts'
-import { type FindOptions, given, statusIn, totalStatus } from './messages.ts'
+import { type FindOptions, given, recordsHint, statusIn, totalStatus } from './messages.ts'
 
 interface Described {
   /** The node's TCP address. */
@@ -55,8 +55,18 @@ export async function findByPublishId(
   )
   if (pending.length > 1)
     operation.warnings.push(`${pending.length} nodes have a message ${publishId}`)
-  const nodes = pending.length > 0 ? pending : found
+  const nodes = pending.length > 0 ? pending : latestFirst(found)
   return { ...operation.result(nodes), absent: [], ...totalStatus(nodes) }
+}
+
+/** Sorts nodes by when their message ended. Their order is kept unless each says so. */
+function latestFirst(nodes: readonly OnNode<MessageStatus>[]): OnNode<MessageStatus>[] {
+  const endOf = ({ channels, headers }: MessageStatus): number => {
+    const times = [headers?.['##dead_at'], ...channels.map(({ record }) => record?.finished)]
+    return Math.max(...times.map((time) => Date.parse(String(time)) || 0))
+  }
+  if (nodes.some((node) => endOf(node) === 0)) return [...nodes]
+  return nodes.toSorted((a, b) => endOf(b) - endOf(a))
 }
 
 export async function cancelByPublishId(
@@ -180,8 +190,11 @@ export async function onAll<T>(
   const found = await ask(search.addresses)
   if (found.length > 0 || operation.failed.length > 0) return found
   refuseDoubt(operation, publishId, doubt ?? (await search.doubt()))
+  const hint = recordsHint(operation)
   const reason =
-    'it was cancelled or never published, or dedupe_for has passed (with track_ids, an id is kept while its message is pending)'
+    hint !== ''
+      ? `it was never published, or has no record${hint}`
+      : 'it was cancelled or never published, or dedupe_for has passed (with track_ids, an id is kept while its message is pending)'
   throw new AdminError(
     'MESSAGE_NOT_FOUND',
     `no nsqd knows message ${publishId}: ${reason}`,

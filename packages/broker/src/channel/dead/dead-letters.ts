@@ -15,6 +15,8 @@ import type { PartTraits } from '../../storage/part-kind.ts'
 import { type ErrorText, ErrorTexts } from './error-texts.ts'
 import { encodeDeadLetter } from './format.ts'
 import type { Settler } from '../responses/settler.ts'
+import type { Chunk } from '../../log/memory/chunk.ts'
+import type { ChannelValues } from '../../settings/table.ts'
 
 /** The maximum number of dead letters written per turn. */
 const MAX_AT_ONCE = 1_024
@@ -38,6 +40,7 @@ export interface DeadLetterTopic {
   readonly endSequence: number
   readonly log: SuccessorLog
   readonly pins: Set<Pin>
+  readonly kept: { markOutdated(sequence: number): void } | undefined
   readonly intake: {
     publishDeadLetter(letter: Buffer): void
     awaitAck(waiter: AckWaiter): void
@@ -50,6 +53,7 @@ export interface DeadLetterSource {
   readonly name: ChannelName
   readonly epoch: number
   readonly settler: Settler
+  readonly settings: Pick<ChannelValues, 'keepFinished'>
   readonly checkpoints: { onceSaved(saved: () => void): void }
 }
 
@@ -61,6 +65,10 @@ export interface DeadLetterHost<C> {
   readonly moves: Moves
   /** The channel's dead-letter topic. @throws {PublishFailure} */
   deadTopic(channel: C): DeadLetterTopic
+  /** Undefined unless publishers give ids. */
+  readonly reusedIds:
+    | { died(channel: ChannelName, sequence: number, chunk: Chunk): boolean }
+    | undefined
   /** Requests a checkpoint soon. No more dead letters are written until then. */
   channelAwaitsSave(channel: C): void
 }
@@ -240,9 +248,12 @@ export class DeadLetters<C extends DeadLetterSource> implements AckWaiter, Alarm
         by: this.#consumers.get(waiting.at(3)),
         error: this.#errors.get(sequence)?.error,
         stack: this.#errors.get(sequence)?.stack,
+        hasAddedTime: this.#channel.settings.keepFinished !== 'off',
       })
+      const isOutdated = this.#host.reusedIds?.died(this.#channel.name, sequence, chunk) === true
       const number = topic.endSequence
       topic.intake.publishDeadLetter(letter)
+      if (isOutdated) topic.kept?.markOutdated(number)
       this.#pin.from = Math.min(this.#pin.from, number)
       this.#unsaved += 1
       bytes += letter.length

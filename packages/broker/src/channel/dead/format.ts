@@ -12,6 +12,7 @@ import {
 } from '@tsq/protocol'
 
 import type { Failure } from '../responses/failures.ts'
+import { EXACT_TO_MS, publishedMsAt } from '../../log/reading/frame-time.ts'
 
 /** The failure details recorded in a dead letter's headers. */
 export interface FailureDetails {
@@ -27,6 +28,8 @@ export interface FailureDetails {
   /** What that consumer said about the failure. */
   readonly error?: string | undefined
   readonly stack?: string | undefined
+  /** Whether to add the message's publish time, which a finished record has too. */
+  readonly hasAddedTime?: boolean
 }
 
 /** The prefix of the headers that only dead letters have. */
@@ -37,7 +40,7 @@ export function encodeDeadLetter(
   frames: Buffer,
   start: number,
   hasHeaders: boolean,
-  { from, epoch, attempts, atMs, why, by, error, stack }: FailureDetails,
+  { from, epoch, attempts, atMs, why, by, error, stack, hasAddedTime }: FailureDetails,
 ): Buffer {
   const body = start + MESSAGE_BODY_OFFSET
   const id = frames.toString('latin1', body - MESSAGE_ID_BYTES, body)
@@ -50,6 +53,11 @@ export function encodeDeadLetter(
     ...(by === undefined ? {} : { [`${DEAD_HEADER_PREFIX}by`]: by }),
     ...(error === undefined ? {} : { [`${DEAD_HEADER_PREFIX}error`]: error }),
     ...(stack === undefined ? {} : { [`${DEAD_HEADER_PREFIX}stack`]: stack }),
+    ...(hasAddedTime === true && {
+      [`${DEAD_HEADER_PREFIX}added`]: new Date(
+        publishedMsAt(frames, start) + EXACT_TO_MS,
+      ).toISOString(),
+    }),
   })
 }
 
@@ -72,7 +80,8 @@ function isDeadLetterHeader(name: string): boolean {
   return name.startsWith(DEAD_HEADER_PREFIX) || name === '##defer'
 }
 
-function changeHeaders(
+/** Copies the message at `start` in PUB_EXT format, with other headers. */
+export function changeHeaders(
   frames: Buffer,
   start: number,
   hasHeaders: boolean,

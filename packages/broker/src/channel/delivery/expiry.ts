@@ -21,7 +21,7 @@ export const MAX_PASSES = 8_192
 /** The maximum number of messages awaiting redelivery that expire per call. */
 const MAX_DROPPED = 65_536
 /**
- * While this many messages wait for their dead letters to be stored, no further unread or held
+ * While this many messages wait for their dead letters or records, no further unread or held
  * message expires. Such messages take no memory until they do.
  */
 export const MAX_DEAD_LETTERING = 4_096
@@ -73,7 +73,7 @@ export function isOver(
 export class Expiry {
   readonly history: ChannelHistory
   /**
-   * Unread messages below this sequence number have expired and need dead letters. It is 0 once
+   * Unread messages below this sequence number have expired and need dead letters or records. It is 0 once
    * they have all been handled.
    */
   unreadEnd = 0
@@ -129,7 +129,9 @@ export class Expiry {
    * number grows.
    */
   get room(): number {
-    if (!this.#makesDeadLetters) return Infinity
+    const { recorder } = this.#messages
+    if (!this.#makesDeadLetters)
+      return recorder === undefined ? Infinity : Math.max(0, MAX_DEAD_LETTERING - recorder.count)
     return Math.max(0, MAX_DEAD_LETTERING - this.#messages.countOf(DEAD_LETTERING))
   }
 
@@ -160,7 +162,7 @@ export class Expiry {
     this.#heldEnd = end
     const { cursor, droppedAhead } = this.#window
     if (end <= cursor) return
-    if (this.#makesDeadLetters) {
+    if (this.#makesDeadLetters || this.#messages.recorder !== undefined) {
       this.unreadEnd = end
       this.#wakeups.requestTurn()
       return
@@ -229,6 +231,8 @@ export class Expiry {
    * redelivery queue.
    */
   expire(sequence: number): void {
+    if (!this.#makesDeadLetters && !this.#isUntriedHistory(sequence))
+      this.#messages.recorder?.add(sequence, 'expired')
     if (this.#makesDeadLetters && !this.#isUntriedHistory(sequence)) this.#retries.expired(sequence)
     else this.#messages.settle(sequence, 'expired')
     this.#onExpired()
@@ -245,6 +249,11 @@ export class Expiry {
   expireNext(count: number): void {
     const { sequences: history } = this.history
     const end = this.#window.cursor + count
+    const { recorder } = this.#messages
+    if (recorder !== undefined && !this.#makesDeadLetters) {
+      for (let at = history.skip(end - count); at < end; at = history.skip(at + 1))
+        recorder.add(at, 'expired')
+    }
     for (let from = this.#window.cursor; from < end;) {
       const first = this.#makesDeadLetters ? Math.min(history.skip(from), end) : end
       if (first > from) this.#messages.discardNext(first - from, 'expired')

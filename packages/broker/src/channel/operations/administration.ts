@@ -9,6 +9,7 @@ import { DEAD_LETTERING, DEFERRED, IN_FLIGHT, SETTLED } from '../../window/cells
 import { copyBelow } from './copying.ts'
 import { dropMessages, isWaiting } from './dropping.ts'
 import { ReplacedRuns } from './replaced-runs.ts'
+import type { Ending } from '../finished/format.ts'
 
 /** The exclusive upper bound of channel epochs. A checkpoint stores the epoch in 24 bits. */
 export const EPOCHS = 2 ** 24
@@ -137,8 +138,9 @@ export class Administration {
   }
 
   /** As {@link take}, for messages that are cancelled or replaced. Returns whether any was removed. */
-  cancel(sequences: readonly number[]): boolean {
-    const { length } = this.take(sequences, false)
+  cancel(sequences: readonly number[], ending: Ending = 'cancelled'): boolean {
+    const { length } = this.#drop(sequences, 'dropped', ending)
+    this.#channel.checkpoints.markChanged()
     this.#state.counts.cancelled += length
     return length > 0
   }
@@ -151,22 +153,22 @@ export class Administration {
     const { window, messages } = this.#state
     if (window.stateOf(run) !== IN_FLIGHT) return
     messages.replacedRuns ??= new ReplacedRuns(this.#state, this.#context.clock, (ended) =>
-      this.cancel([ended]),
+      this.cancel([ended], 'replaced'),
     )
     messages.replacedRuns.add(run, successor)
   }
 
   /**
-   * Settles messages whose dead letters were stored before a crash. Returns those that were
+   * Settles messages whose dead letters or records were stored before a crash. Returns those that were
    * pending.
    */
   settleDeadLettered(sequences: readonly number[]): readonly number[] {
     return this.#drop(sequences, 'recovered')
   }
 
-  #drop(sequences: readonly number[], outcome: Outcome): number[] {
+  #drop(sequences: readonly number[], outcome: Outcome, ending?: Ending): number[] {
     this.scanBelow((sequences.at(-1) ?? 0) + 1)
-    return dropMessages(this.#state, sequences, outcome)
+    return dropMessages(this.#state, sequences, outcome, ending)
   }
 
   /** Drops the new messages below `sequence`, but not deferred ones. */

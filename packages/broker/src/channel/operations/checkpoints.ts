@@ -120,7 +120,9 @@ export class Checkpoints {
   }
 
   snapshot(): Snapshot {
-    const { window, deferral } = this.#state
+    const { window, deferral, messages } = this.#state
+    // The snapshot leaves out the messages that have ended, so their records must precede it.
+    messages.recorder?.flush()
     const { isPaused, epoch, leasedCount } = this.#channelLog
     const { cursor } = window
     const offsetMs = this.wallOffsetMs

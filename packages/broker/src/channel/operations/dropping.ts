@@ -10,17 +10,20 @@ import {
 } from '../../window/cells.ts'
 import type { ChannelState } from '../state.ts'
 import type { WindowView } from '../../window/window.ts'
+import type { Ending } from '../finished/format.ts'
 
 /**
  * Removes waiting messages from a channel. Messages that are in flight or being dead-lettered are not affected.
  *
  * @param sequences of existing messages, ascending. The scan for deferred messages must have covered them.
+ * @param ending what their records say; undefined if they get none.
  * @returns the messages that were removed.
  */
 export function dropMessages(
   channel: ChannelState,
   sequences: readonly number[],
   outcome: Outcome,
+  ending?: Ending,
 ): number[] {
   const { window, messages, deferral, redelivery } = channel
   const taken = sequences.filter((sequence) => {
@@ -29,11 +32,13 @@ export function dropMessages(
       // A deferred message may be finished before the cursor reaches it.
       if (sequence < window.cursor || deferral.ahead.has(sequence)) return false
       if (window.droppedAhead.skip(sequence) !== sequence) return false
+      if (ending !== undefined) messages.recorder?.add(sequence, ending)
       messages.discardAhead(sequence, outcome)
       return true
     }
     // A lease from the last checkpoint has ended if its message has a dead letter.
     if ((state === IN_FLIGHT && outcome !== 'recovered') || state === DEAD_LETTERING) return false
+    if (ending !== undefined) messages.recorder?.add(sequence, ending)
     messages.settle(sequence, outcome)
     if (state === WAITING) redelivery.drop()
     return true

@@ -72,8 +72,9 @@ export class Responses {
     const { latency } = this.#channelLog.channel
     const sequence = this.#sequenceAt(source, offset)
     const publishedAt = latency === undefined ? 0 : this.#window.publishedAtOf(sequence)
-    if (this.#counts.hasExceededClientLimit) this.#countIfGivenUp(subscriber, sequence)
-    const outcome = this.#messages.finish(sequence, subscriber)
+    const isGivenUp = this.#counts.hasExceededClientLimit && this.#isGivenUp(subscriber, sequence)
+    if (isGivenUp) this.#counts.givenUp += 1
+    const outcome = this.#messages.finish(sequence, subscriber, isGivenUp ? 'unknown' : 'completed')
     if (outcome !== 'done') return this.#finishConverted(subscriber, sequence)
     latency?.record(publishedAt)
     this.#responded(subscriber)
@@ -118,14 +119,15 @@ export class Responses {
   }
 
   /**
-   * Counts a FIN as "given up" if the client has probably discarded the message. NSQ's clients by
+   * Whether a FIN means that the client has probably discarded the message. NSQ's clients by
    * default finish a message on its sixth attempt without handling it. A later attempt shows that
-   * the client has another limit, so it is not counted.
+   * the client has another limit.
    */
-  #countIfGivenUp(subscriber: Subscriber, sequence: number): void {
-    if (subscriber.mayDiscard !== true || this.#checkOwner(subscriber, sequence) !== 'done') return
+  #isGivenUp(subscriber: Subscriber, sequence: number): boolean {
+    if (subscriber.mayDiscard !== true || this.#checkOwner(subscriber, sequence) !== 'done')
+      return false
     const attempts = reportedAttempts(this.#window.attemptsOf(sequence), this.#channelLog.settings)
-    if (attempts === CLIENT_MAX_ATTEMPTS + 1) this.#counts.givenUp += 1
+    return attempts === CLIENT_MAX_ATTEMPTS + 1
   }
 
   requeue(

@@ -82,6 +82,7 @@ export const FEATURES = [
   'protected',
   'leases',
   'dead_limits',
+  'keep_finished',
   'job_options',
 ] as const
 

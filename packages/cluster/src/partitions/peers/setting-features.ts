@@ -27,9 +27,16 @@ export function featureFor(
   name: string,
   value: RawValue,
   flags: SettingLimits,
-): 'when_expired' | 'jobs' | 'job_options' | 'protected' | 'dead_limits' | undefined {
+):
+  | 'when_expired'
+  | 'jobs'
+  | 'job_options'
+  | 'protected'
+  | 'dead_limits'
+  | 'keep_finished'
+  | undefined {
   if (name === 'max_dead' || name === 'keep_dead_for') return 'dead_limits'
-  if (name === 'when_expired') return name
+  if (name === 'when_expired' || name === 'keep_finished') return name
   // It can be lifted at any time, since older nodes do not see it among the catalog's settings.
   if (name === 'protected') return value === 'yes' ? name : undefined
   if (FOR_JOB_OPTIONS.has(name) || (name === 'rate' && ANY_PERIOD.test(String(value))))

@@ -223,11 +223,13 @@ export const state: Defaulted<PeekState> = {
     PEEK_STATES.find((known) => known === (given || 'waiting')) ?? refuse('INVALID_ARG_STATE'),
   absent: () => 'waiting',
 }
-const PAGE_STATES = ['pending', ...PEEK_STATES, 'dead'] as const
+const PAGE_STATES = ['pending', ...PEEK_STATES, 'dead', 'finished'] as const
 export const pageState: Defaulted<(typeof PAGE_STATES)[number]> = {
   ...checked(
     {
-      ...text('List the messages in this state. `pending` stands for all but `dead`.').schema,
+      ...text(
+        'List the messages in this state. `pending` stands for all but `dead` and `finished`, which lists the records of `keep_finished`.',
+      ).schema,
       enum: [...PAGE_STATES],
       default: 'pending',
     },

@@ -216,6 +216,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'settings_copy',
       'leases',
       'manage_jobs',
+      'keep_finished',
       'receive',
       'unregister',
     ],

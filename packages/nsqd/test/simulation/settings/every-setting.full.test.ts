@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { SETTINGS, TopicSettings } from '@tsq/broker'
-import { runLimitsModel, runSettingsModel } from '@tsq/broker/testing'
+import { runLimitsModel, runRecordsModel, runSettingsModel } from '@tsq/broker/testing'
 import type { ChannelName } from '@tsq/protocol'
 
 import { runRates } from '../../cluster/simulation/rates/scenario.ts'
@@ -18,6 +18,7 @@ const MODELS: readonly ((seed: number) => Promise<unknown>)[] = [
   leaseProblemOf,
   runRequests,
   runRates,
+  runRecordsModel,
 ]
 /** The seeds are fixed, so that no setting is missed by chance. */
 const LAST_SEED = 10

@@ -1,6 +1,6 @@
 import {
   type Broker,
-  isDeadLetterTopic,
+  isKeptTopic,
   KEPT,
   type Publisher,
   type StoredMessage,
@@ -79,7 +79,7 @@ export async function republish(compared: ComparedLog, context: Republishing): P
 
 /** @throws if the topic or a channel is missing. Only the operator knows whether it was deleted or lost. */
 function targetOf(broker: Broker, name: TopicName, channels: readonly string[]): Topic {
-  if (isDeadLetterTopic(name)) broker.internalTopic(name).channel(KEPT)
+  if (isKeptTopic(name)) broker.internalTopic(name).channel(KEPT)
   const topic = broker.find(name)
   if (topic === undefined) throw new Error('it does not exist; create it, or drop the copy')
   const missing = channels.find((channel) => !topic.channels.has(channel as ChannelName))

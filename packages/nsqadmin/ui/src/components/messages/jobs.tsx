@@ -23,7 +23,13 @@ const STATES = [
   { value: 'in_flight', label: 'Running' },
   { value: 'dead', label: 'Dead' },
 ] as const
-const TONES = { waiting: 'plain', deferred: 'warn', in_flight: 'good', dead: 'bad' } as const
+const TONES = {
+  waiting: 'plain',
+  deferred: 'warn',
+  in_flight: 'good',
+  dead: 'bad',
+  finished: 'plain',
+} as const
 
 interface JobsProps {
   readonly topic: string

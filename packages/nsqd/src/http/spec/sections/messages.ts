@@ -104,7 +104,7 @@ export const MESSAGES = {
   'GET /channel/messages': {
     summary: "List a channel's messages, a page at a time",
     notes:
-      'A topic has one log on a node, and one more for each partition that the node leads and each backlog that it has adopted. Each log is listed oldest first. To continue while one has `more`, add every `last` to `after`. A request reads at most 128 MiB and returns about 4 MiB, so a page may be short or empty.',
+      'A topic has one log on a node, and one more for each partition that the node leads and each backlog that it has adopted. Each log is listed oldest first, or newest first for `finished`. To continue while one has `more`, add every `last` to `after`. A request reads at most 128 MiB and returns about 4 MiB, so a page may be short or empty.',
     permission: 'subscribe',
     required: topicAndChannel,
     optional: {
@@ -119,7 +119,7 @@ export const MESSAGES = {
         'a name that is not empty',
       ),
       after: matching(
-        'Message ids, comma-separated. Each log continues after the latest one that is its own.',
+        'Message ids, comma-separated. Each log continues after the furthest one that is its own.',
         /^[0-9a-f]{16}(,[0-9a-f]{16})*$/,
         'message ids, comma-separated',
       ),
@@ -179,6 +179,19 @@ export const MESSAGES = {
       409: 'MESSAGE_WITHHELD',
       ...NOT_DURABLE,
     },
+  },
+  'POST /message/rerun': {
+    summary: 'Deliver a finished message again, from its record',
+    permission: 'subscribe',
+    notes:
+      'The record comes from `keep_finished`, and stays. Only this channel receives the new message, which has the same body and headers, and no delay.',
+    required: {
+      ...topicAndChannel,
+      id: matching('Message id.', MESSAGE_ID, '16 hexadecimal digits'),
+    },
+    refuses: 'all',
+    returns: ['Rerun'],
+    errors: { 404: `${NO_CHANNEL[404]} MESSAGE_NOT_FOUND`, ...PUBLISH_REFUSED },
   },
   'POST /message/replace': {
     summary: 'Replace the pending message that has a given publish id',

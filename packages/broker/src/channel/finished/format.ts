@@ -1,0 +1,115 @@
+// The format of finished records. A record is a copy of its message with these headers added, and
+// its own timestamp says when the message ended:
+//
+//   ##finished_id        the message id and the channel's epoch, as in a dead letter
+//   ##finished_as        one of ENDINGS
+//   ##finished_attempts  the number of deliveries
+//   ##finished_added     when the message was published, in ISO 8601
+//   ##finished_started   when the delivery that finished it began; absent if none did
+//   ##finished_by        the consumer of that delivery, if known
+
+import {
+  extensionBytesAt,
+  frameBytesAt,
+  HeaderFinder,
+  HEADERS_AT,
+  HEADERS_LENGTH_BYTES,
+  MESSAGE_BODY_OFFSET,
+  MESSAGE_ID_BYTES,
+} from '@tsq/protocol'
+
+import { EXACT_TO_MS, publishedMsAt } from '../../log/reading/frame-time.ts'
+import type { FoundFrame } from '../../log/reading/log-reader.ts'
+import { changeHeaders } from '../dead/format.ts'
+
+/** `unknown` is for a FIN with which a client has probably given up, without calling its handler. */
+export const ENDINGS = ['completed', 'cancelled', 'replaced', 'expired', 'unknown'] as const
+export type Ending = (typeof ENDINGS)[number]
+
+/** What a record adds to its message. Messages that end together share one object. */
+export interface EndDetails {
+  readonly ending: Ending
+  readonly epoch: number
+  readonly attempts: number
+  /** In Unix ms. */
+  readonly startedMs: number | undefined
+  readonly by: string | undefined
+}
+
+const PREFIX = '##finished_'
+export const RECORD_ID = new HeaderFinder(`${PREFIX}id`)
+export const RECORD_ENDING = new HeaderFinder(`${PREFIX}as`)
+const ALL_HEADERS = ['id', 'as', 'attempts', 'added', 'started', 'by'].map(
+  (name) => new HeaderFinder(PREFIX + name),
+)
+const BEFORE_ID = Buffer.from(`"${PREFIX}id":"`)
+const NO_HEADERS = Buffer.from('{}')
+const MAX_NAME_LENGTH = 512
+const COMMA = 0x2c
+const CLOSING_BRACE = 0x7d
+const OPENING_BRACE = 0x7b
+const SPACE = 0x20
+
+/** Holds the record that was encoded last, unless that is larger. */
+const scratch = Buffer.allocUnsafeSlow(64 * 1024)
+let lastSuffix: { details: EndDetails; addedMs: number; bytes: Buffer } | undefined
+
+/** Builds a record in PUB_EXT format: length(uint16) JSON body. It is valid until the next call. */
+export function encodeRecord(frame: FoundFrame, details: EndDetails): Buffer {
+  const { bytes, start, hasHeaders } = frame
+  const begin = start + MESSAGE_BODY_OFFSET
+  const body = hasHeaders ? begin + extensionBytesAt(bytes, begin) : begin
+  const end = start + frameBytesAt(bytes, start)
+  const own = body > begin + HEADERS_AT ? ownHeadersOf(frame, begin + HEADERS_AT, body) : NO_HEADERS
+  const suffix = suffixOf(details, Math.floor(publishedMsAt(bytes, start) + EXACT_TO_MS))
+  const maxHeaders = own.length + BEFORE_ID.length + MESSAGE_ID_BYTES + suffix.length
+  const maxBytes = HEADERS_LENGTH_BYTES + maxHeaders + end - body
+  const record = maxBytes <= scratch.length ? scratch : Buffer.allocUnsafeSlow(maxBytes)
+
+  // Reopen the message's JSON object, which may be empty and may have white space around its end.
+  record.set(own, HEADERS_LENGTH_BYTES)
+  let at = HEADERS_LENGTH_BYTES + own.length - 1
+  while (record[at] !== CLOSING_BRACE) at -= 1
+  while (record[at - 1]! <= SPACE) at -= 1
+  if (record[at - 1] !== OPENING_BRACE) record[at++] = COMMA
+
+  record.set(BEFORE_ID, at)
+  at += BEFORE_ID.length
+  for (let from = begin - MESSAGE_ID_BYTES; from < begin; from++) record[at++] = bytes[from]!
+  record.set(suffix, at)
+  at += suffix.length
+  record.writeUInt16BE(at - HEADERS_LENGTH_BYTES, 0)
+  return record.subarray(0, at + bytes.copy(record, at, body, end))
+}
+
+/** The message's headers as JSON, without any that could be mistaken for those of the record. */
+function ownHeadersOf({ bytes, start }: FoundFrame, from: number, to: number): Buffer {
+  if (HeaderFinder.firstOf(ALL_HEADERS, bytes, from, to) === undefined)
+    return bytes.subarray(from, to)
+  const copy = changeHeaders(bytes, start, true, isRecordHeader, {})
+  return copy.subarray(HEADERS_LENGTH_BYTES, HEADERS_LENGTH_BYTES + copy.readUInt16BE(0))
+}
+
+/** The JSON that follows the message id. Consecutive records often have the same. */
+function suffixOf(details: EndDetails, addedMs: number): Buffer {
+  if (lastSuffix?.details === details && lastSuffix.addedMs === addedMs) return lastSuffix.bytes
+  const { ending, epoch, attempts, startedMs, by } = details
+  const members = JSON.stringify({
+    '##finished_as': ending,
+    '##finished_attempts': String(attempts),
+    '##finished_added': new Date(addedMs).toISOString(),
+    '##finished_started': startedMs === undefined ? undefined : new Date(startedMs).toISOString(),
+    '##finished_by': by?.slice(0, MAX_NAME_LENGTH),
+  })
+  lastSuffix = { details, addedMs, bytes: Buffer.from(`/${epoch}",${members.slice(1)}`) }
+  return lastSuffix.bytes
+}
+
+/** Rebuilds the message of a record in PUB_EXT format, without its original delay. */
+export function messageOfRecord({ bytes, start }: FoundFrame): Buffer {
+  return changeHeaders(bytes, start, true, (name) => isRecordHeader(name) || name === '##defer', {})
+}
+
+function isRecordHeader(name: string): boolean {
+  return name.startsWith(PREFIX)
+}

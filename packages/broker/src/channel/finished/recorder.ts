@@ -1,0 +1,181 @@
+import type { Logger } from '../../base/logger.ts'
+import { PublishFailure } from '../../log/outcomes.ts'
+import { LogReader } from '../../log/reading/log-reader.ts'
+import type { TopicLog } from '../../log/topic-log.ts'
+import type { Moves } from '../../storage/moves.ts'
+import type { Clock } from '../../time/clock.ts'
+import type { WindowView } from '../../window/window.ts'
+import type { Owner } from '../consumers/subscriber.ts'
+import { encodeRecord, type EndDetails, type Ending } from './format.ts'
+
+/** Records are written once they take this much memory. */
+const WRITE_BYTES = 256 * 1024
+/** A reader uses the segment's index to reach a message that is more than this many ahead. */
+const MAX_SKIPPED = 256
+const WARN_INTERVAL_MS = 60_000
+
+/** The log that stores a channel's records. */
+export interface RecordLog {
+  readonly log: TopicLog
+  /** @throws {PublishFailure} */
+  append(record: Buffer): void
+  /** Writes what was appended. */
+  commit(): void
+  /** Notes that records are missing up to this time, in Unix ms. */
+  markMissing(untilMs: number): void
+}
+
+/** What recording needs of the channel and its log. */
+export interface RecorderHost {
+  readonly channel: { readonly name: string; readonly epoch: number; requestTurn(): void }
+  readonly part: {
+    readonly log: TopicLog
+    readonly moves: Moves
+    readonly pins: Set<{ from: number }>
+    readonly logger: Logger
+  }
+  readonly window: WindowView
+  readonly clock: Clock
+  /** Undefined while the logs are still being opened. @throws {PublishFailure} */
+  recordLog(): RecordLog | undefined
+}
+
+/**
+ * Writes a record of each message that ends, for `keep_finished`. See ADR 73.
+ *
+ * A message is settled at once, and is copied at the end of the turn, or before a checkpoint if that
+ * comes first. It then counts as moved, so nothing on disk says that it has ended until its record
+ * is durable. A record that cannot be written is given up, since a retry would have to keep the
+ * message and delay the checkpoints.
+ */
+export class Recorder {
+  /** When a record was last given up, in Unix ms; 0 if none was. */
+  missingUntilMs = 0
+  readonly #host: RecorderHost
+  /** The messages without a record yet, and the details of each. */
+  #sequences: number[] = []
+  #details: EndDetails[] = []
+  /** Keeps those messages in the log. */
+  readonly #pin = { from: Infinity }
+  /** To add to a time on the broker's clock to get Unix ms. It is read once a turn. */
+  #offsetMs = 0
+  #missingCount = 0
+  #nextWarningMs = 0
+
+  constructor(host: RecorderHost) {
+    this.#host = host
+  }
+
+  /** How many records wait for the end of the turn. */
+  get count(): number {
+    return this.#sequences.length
+  }
+
+  /**
+   * Must be called before the message is settled.
+   *
+   * @param consumer the one that has finished it.
+   */
+  add(sequence: number, ending: Ending, consumer?: Owner): void {
+    const { channel, part, window, clock } = this.#host
+    if (this.count === 0) {
+      this.#offsetMs = clock.wallMs() - clock.now()
+      part.pins.add(this.#pin)
+      channel.requestTurn()
+    }
+    this.#pin.from = Math.min(this.#pin.from, sequence)
+    const { epoch } = channel
+    const attempts = window.find(sequence) === -1 ? 0 : window.attemptsOf(sequence)
+    const startedMs = consumer && Math.floor(window.deliveredAtOf(sequence) + this.#offsetMs)
+    const by = consumer?.name
+    const last = this.#details.at(-1)
+    const isAlike =
+      last?.ending === ending &&
+      last.epoch === epoch &&
+      last.attempts === attempts &&
+      last.startedMs === startedMs &&
+      last.by === by
+    this.#sequences.push(sequence)
+    this.#details.push(isAlike ? last : { ending, epoch, attempts, startedMs, by })
+  }
+
+  /** Leaves out the messages that were recorded before a crash. */
+  forget(isRecorded: (sequence: number) => boolean): void {
+    this.#details = this.#details.filter((_, i) => !isRecorded(this.#sequences[i]!))
+    this.#sequences = this.#sequences.filter((sequence) => !isRecorded(sequence))
+    if (this.count === 0) this.clear()
+  }
+
+  /** Writes the waiting records. It must not be called during a delivery or another write. */
+  flush(): void {
+    if (this.count === 0) return
+    let target: RecordLog | undefined
+    let next = 0
+    try {
+      target = this.#host.recordLog()
+      if (target === undefined) return
+      while (next < this.count) next = this.#writeSome(target, next)
+    } catch (error) {
+      this.#giveUp(this.count - next, error as Error)
+      if (!(error instanceof PublishFailure)) {
+        this.clear()
+        throw error
+      }
+    }
+    this.clear()
+    target?.markMissing(this.missingUntilMs)
+  }
+
+  /** Makes one write, and returns the index of the first message that is not in it. */
+  #writeSome(target: RecordLog, first: number): number {
+    const { log, moves } = this.#host.part
+    const sequences = this.#sequences
+    const reader = new LogReader(log, Infinity)
+    const from = target.log.endSequence
+    let next = first
+    try {
+      for (let bytes = 0; next < sequences.length && bytes < WRITE_BYTES; next++) {
+        const sequence = sequences[next]!
+        if (next > 0 && sequence - sequences[next - 1]! > MAX_SKIPPED) reader.resetScanner()
+        const found = reader.find(sequence)
+        if (found.kind === 'gap') {
+          this.#giveUp(1, found.error ?? new Error('the message is no longer stored'))
+          continue
+        }
+        const record = encodeRecord(found, this.#details[next]!)
+        target.append(record)
+        bytes += record.length
+      }
+    } catch (error) {
+      // The records before a refusal are written. The next call then meets it again.
+      if (next === first || !(error instanceof PublishFailure)) throw error
+    }
+    const to = target.log.endSequence
+    if (to === from) return next
+    target.commit()
+    const failed = to - from - target.log.countBetween(from, to)
+    if (failed > 0) this.#giveUp(failed, target.log.failure ?? new Error('the write has failed'))
+    if (failed === to - from) return next
+    for (let i = first; i < next; i++) moves.add(sequences[i]!, target.log, from, to)
+    return next
+  }
+
+  #giveUp(count: number, { message }: Error): void {
+    const { channel, part, clock } = this.#host
+    this.missingUntilMs = clock.wallMs()
+    this.#missingCount += count
+    if (clock.now() < this.#nextWarningMs) return
+    this.#nextWarningMs = clock.now() + WARN_INTERVAL_MS
+    part.logger.warn(
+      `channel(${channel.name}): messages end without a record, despite keep_finished (${this.#missingCount} so far) - ${message}`,
+    )
+  }
+
+  /** Forgets the waiting records. */
+  clear(): void {
+    this.#sequences = []
+    this.#details = []
+    this.#pin.from = Infinity
+    this.#host.part.pins.delete(this.#pin)
+  }
+}

@@ -1,0 +1,76 @@
+import { MESSAGE_ID_BYTES, readSequence } from '@tsq/protocol'
+
+import { recordTopicName } from '../base/dead-letter-names.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
+import { RECORD_ENDING, RECORD_ID } from '../channel/finished/format.ts'
+import { LogReader } from '../log/reading/log-reader.ts'
+import type { TopicLog } from '../log/topic-log.ts'
+import type { TopicPart } from '../topic/part.ts'
+
+// How much of each log is read. A message with an older record is delivered again, as without records.
+const MAX_RECORDS = 20_000
+const MAX_BYTES = 16 * 1024 * 1024
+
+/**
+ * After a crash, settles the messages that have a record of their completion but are still in the
+ * last checkpoint. Must be called before any delivery.
+ *
+ * No other ending settles a message: the record of a replacement may have reached the disk although
+ * the replacement has not.
+ */
+export function recoverRecords(parts: readonly TopicPart[]): void {
+  const byName = new Map(parts.map((part) => [part.name, part]))
+  for (const part of parts) {
+    for (const channel of part.channels.values()) {
+      if (channel.recorder === undefined) continue
+      const records = byName.get(recordTopicName(part.name, channel.name)!)
+      if (records !== undefined) recover(part, channel, records.log)
+      channel.requestTurn()
+    }
+  }
+}
+
+function recover(part: TopicPart, channel: ChannelLog, records: TopicLog): void {
+  const end = records.committedSequence
+  let from = Math.max(records.countBack(end, MAX_RECORDS), records.firstSequence)
+  while (from < end && records.diskBytesBetween(from, end) > MAX_BYTES)
+    from = Math.ceil((from + end) / 2)
+  const isCompleted = readEndings(part, channel, records, from)
+  // Opening the log has repeated the cancellations and replacements that the checkpoint lacks.
+  channel.recorder!.forget((sequence) => isCompleted.has(sequence))
+  // An earlier message of a key may lack its record, and must then be followed by the later ones
+  // again. A lease is the first of its key.
+  const maySettle = (sequence: number): boolean =>
+    sequence < part.releasedSequence &&
+    part.log.exists(sequence) &&
+    (channel.order === undefined || channel.admin.isRunning(sequence))
+  const completed = [...isCompleted.keys()].filter((one) => isCompleted.get(one)! && maySettle(one))
+  const settled = channel.admin.settleDeadLettered(completed.toSorted((a, b) => a - b))
+  // The process that wrote the records may not have synced them.
+  for (const sequence of settled) part.moves.add(sequence, records, from, end)
+  if (settled.length > 0) channel.checkpoints.markChanged()
+}
+
+/** The channel's messages that have a readable record from `from` on, and whether each was completed. */
+function readEndings(
+  { log, idPrefixes }: TopicPart,
+  { epoch }: ChannelLog,
+  records: TopicLog,
+  from: number,
+): Map<number, boolean> {
+  const isCompleted = new Map<number, boolean>()
+  const reader = new LogReader(records, Infinity)
+  for (let at = from; at < records.committedSequence;) {
+    const found = reader.find(at)
+    at = found.kind === 'gap' ? found.next : at + 1
+    if (found.kind === 'gap' || !found.hasHeaders) continue
+    const { bytes, start } = found
+    if (!RECORD_ID.findInFrame(bytes, start) || !RECORD_ENDING.findInFrame(bytes, start)) continue
+    const suffix = bytes.toString('latin1', RECORD_ID.start + MESSAGE_ID_BYTES, RECORD_ID.end)
+    if (suffix !== `/${epoch}`) continue
+    const sequence = readSequence(bytes, RECORD_ID.start, idPrefixes, log.committedSequence)
+    const ending = bytes.toString('latin1', RECORD_ENDING.start, RECORD_ENDING.end)
+    if (sequence !== -1) isCompleted.set(sequence, ending === 'completed')
+  }
+  return isCompleted
+}

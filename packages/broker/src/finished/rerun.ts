@@ -1,0 +1,44 @@
+import type { ChannelName } from '@tsq/protocol'
+
+import { messageOfRecord } from '../channel/finished/format.ts'
+import { ReturnTargets } from '../dead/return-targets.ts'
+import { publishIdFinder } from '../kept/kept-index.ts'
+import { diskFailure, whenStored } from '../log/outcomes.ts'
+import type { FoundFrame } from '../log/reading/log-reader.ts'
+import type { KeptEntry } from '../peek/kept.ts'
+import { checkRoomToReturn } from '../publishing/max-depth.ts'
+import type { Topic } from '../topic/topic.ts'
+
+/**
+ * Publishes the message of a record again, to one channel, unless a message with its publish id is
+ * pending. The record stays. Resolves once the publish is acknowledged.
+ *
+ * @throws {PublishFailure}
+ */
+export async function rerunRecord(
+  topic: Topic,
+  channel: ChannelName,
+  messageId: string,
+  { part: records, frame }: KeptEntry,
+): Promise<'added' | 'pending'> {
+  if (isIdPending(topic, frame)) return 'pending'
+  const message = { bytes: messageOfRecord(frame), hasHeaders: true }
+  const targets = new ReturnTargets(topic)
+  const part = targets.partFor(records, messageId)
+  const { intake } = part ?? targets.publisherFor(message)
+  if (part !== undefined) checkRoomToReturn(part, channel, message.bytes.length)
+  const sequence = intake.publishFor(channel, message.bytes, true)
+  await whenStored(intake, sequence, sequence + 1)
+  return 'added'
+}
+
+function isIdPending(topic: Topic, { bytes, start, hasHeaders }: FoundFrame): boolean {
+  const id = publishIdFinder(topic.settings.forTopic().dedupeBy)
+  if (!id.findInFrame(bytes, start, hasHeaders)) return false
+  const { value } = id
+  return topic.parts.some(({ intake }) => {
+    const pending = intake.tracked?.pending
+    if (pending?.error !== undefined) throw diskFailure(pending.error)
+    return (pending?.find(value.bytes, value.start, value.end) ?? 0) > 0
+  })
+}

@@ -1,0 +1,103 @@
+import { HeaderFinder, isRecordTopic, MESSAGE_ID_BYTES } from '@tsq/protocol'
+
+import type { ChannelLog } from '../channel/channel-log.ts'
+import { RECORD_ID } from '../channel/finished/format.ts'
+import { IdTable } from '../dedupe/id-table.ts'
+import { ValueFinder } from '../json/value-finder.ts'
+import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
+import type { TopicLog } from '../log/topic-log.ts'
+
+/** How many entries are read per step. */
+const STEP = 4_096
+const DEAD_ID = new HeaderFinder('##dead_id')
+
+/** Finds a message's publish id, which is in its header unless `dedupe_by` is a JSON pointer. */
+export function publishIdFinder(dedupeBy: string): ValueFinder {
+  return new ValueFinder(dedupeBy === 'body' ? 'id' : dedupeBy, '##id')
+}
+
+/**
+ * Maps publish ids and message ids to the latest dead letter or record that has them, in one log.
+ * Nothing is stored for it: it reads the log, and continues where it has stopped.
+ */
+export class KeptIndex {
+  readonly byPublishId: IdTable
+  readonly byMessageId: IdTable
+  readonly publishId: ValueFinder
+  readonly #log: TopicLog
+  readonly #kept: ChannelLog
+  readonly #epoch: number
+  readonly #dedupeBy: string
+  readonly #messageId: HeaderFinder
+  /** The entries below are indexed. */
+  #next = 0
+
+  /** @param dedupeBy the setting of the topic that the messages come from. */
+  constructor(topic: string, kept: ChannelLog, dedupeBy: string, seed: number) {
+    this.#log = kept.view().log
+    this.#kept = kept
+    this.#epoch = kept.epoch
+    this.#dedupeBy = dedupeBy
+    this.#messageId = isRecordTopic(topic) ? RECORD_ID : DEAD_ID
+    this.publishId = publishIdFinder(dedupeBy)
+    const isKept = (sequence: number): boolean => kept.admin.isPending(sequence)
+    this.byPublishId = new IdTable(seed, isKept)
+    this.byMessageId = new IdTable(seed, isKept)
+  }
+
+  /** A seek can bring back entries that were left out. */
+  isValidFor(kept: ChannelLog, dedupeBy: string): boolean {
+    return kept === this.#kept && kept.epoch === this.#epoch && dedupeBy === this.#dedupeBy
+  }
+
+  get isComplete(): boolean {
+    return this.#next >= this.#log.committedSequence
+  }
+
+  /**
+   * Indexes some more entries.
+   *
+   * @param onPublishId called for each entry with a publish id, which is in {@link publishId}.
+   * @throws if a read fails. The next call tries again.
+   */
+  step(onPublishId?: (sequence: number) => void): void {
+    const reader = new LogReader(this.#log, Infinity)
+    this.#next = Math.max(this.#next, firstKeptIn(this.#kept))
+    for (let i = 0; i < STEP && !this.isComplete && !reader.isPauseDue; i++) {
+      const sequence = this.#next
+      const found = reader.find(sequence)
+      if (found.kind === 'gap' && found.error !== undefined) throw found.error
+      this.#next =
+        found.kind === 'gap' ? Math.min(found.next, this.#log.committedSequence) : sequence + 1
+      if (found.kind === 'frame' && this.#add(sequence, found)) onPublishId?.(sequence)
+    }
+  }
+
+  /** Returns whether the entry was indexed by a publish id. */
+  #add(sequence: number, { bytes, start, hasHeaders }: FoundFrame): boolean {
+    if (!this.#kept.admin.isPending(sequence)) return false
+    const id = this.#messageId
+    if (hasHeaders && id.findInFrame(bytes, start)) {
+      this.byMessageId.find(bytes, id.start, Math.min(id.end, id.start + MESSAGE_ID_BYTES))
+      this.byMessageId.set(sequence)
+    }
+    if (!this.publishId.findInFrame(bytes, start, hasHeaders)) return false
+    const { value } = this.publishId
+    this.byPublishId.find(value.bytes, value.start, value.end)
+    this.byPublishId.set(sequence)
+    return true
+  }
+
+  /** Frees the memory of some entries that are gone. */
+  sweep(): void {
+    this.byPublishId.sweep()
+    this.byMessageId.sweep()
+  }
+}
+
+/** The channel keeps nothing below this sequence number. */
+export function firstKeptIn(kept: ChannelLog): number {
+  const { window, log } = kept.view()
+  const first = Math.min(window.skipSettled(0), window.held.next(), window.cursor)
+  return log.holes.skip(Math.max(first, log.firstSequence))
+}

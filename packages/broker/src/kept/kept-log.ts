@@ -1,0 +1,206 @@
+import { type ChannelName, isRecordTopic } from '@tsq/protocol'
+
+import { KEPT } from '../base/dead-letter-names.ts'
+import type { Steps } from '../base/steps.ts'
+import type { ChannelLog } from '../channel/channel-log.ts'
+import type { CompactedPart } from '../compaction/compacted-part.ts'
+import type { JsonValue } from '../json/json-value.ts'
+import { BATCH_SPAN_MS } from '../log/batch.ts'
+import { Holes } from '../log/holes.ts'
+import type { SegmentView } from '../log/readable-log.ts'
+import type { PartState } from '../part/part-state.ts'
+import type { ChannelValues } from '../settings/table.ts'
+import type { TopicState } from '../storage/stored-state.ts'
+import type { Clock } from '../time/clock.ts'
+import { firstKeptIn, KeptIndex } from './kept-index.ts'
+
+/** How many reused ids are remembered while the index is incomplete. */
+const MAX_UNCHECKED = 1_000_000
+const REREAD_MS = 4_000
+const WARN_INTERVAL_MS = 60_000
+
+interface KeptPart extends PartState, Pick<CompactedPart, 'saver' | 'deleteUnneeded'> {
+  readonly isExiting: boolean
+}
+
+/** What a log of dead letters or of finished records has beyond any other log. See ADR 73. */
+export class KeptLog {
+  /** Some records were given up until this time, in Unix ms; 0 if none was. */
+  missingUntilMs: number
+  readonly #part: KeptPart
+  readonly #clock: Clock
+  readonly #random: () => number
+  /** The entries that their publish id no longer finds, since a later message has used it. */
+  readonly #outdated = new Holes()
+  /** Ids that were reused while the index was incomplete, each with this log's end at that time. */
+  readonly #unchecked = new Map<string, number>()
+  #keptForMs: number | undefined
+  #index: KeptIndex | undefined
+  #isIndexing = false
+  #nextWarningMs = 0
+
+  constructor(
+    part: KeptPart,
+    host: { readonly clock: Clock; readonly random: () => number },
+    stored: TopicState,
+  ) {
+    this.#part = part
+    this.#clock = host.clock
+    this.#random = host.random
+    this.#outdated.addSorted(stored.outdated ?? [])
+    this.#keptForMs = stored.keptForMs
+    this.missingUntilMs = stored.missingUntilMs ?? 0
+  }
+
+  get channel(): ChannelLog | undefined {
+    return this.#part.isExiting ? undefined : this.#part.channels.get(KEPT)
+  }
+
+  /** Its fields of `topic.json`. */
+  state(): Partial<TopicState> {
+    this.#outdated.dropBelow(this.#part.log.firstSequence)
+    return {
+      ...(!this.#outdated.isEmpty && { outdated: this.#outdated.ranges() }),
+      ...(this.#keptForMs !== undefined && { keptForMs: this.#keptForMs }),
+      ...(this.missingUntilMs > 0 && { missingUntilMs: this.missingUntilMs }),
+    }
+  }
+
+  #save(): void {
+    if (this.channel !== undefined) this.#part.saver.saveStateWith(this.channel)
+  }
+
+  // ---- The index ------------------------------------------------------------------------------------------------
+
+  #indexFor(dedupeBy: string): KeptIndex | undefined {
+    const { channel } = this
+    if (channel === undefined) return undefined
+    if (this.#index?.isValidFor(channel, dedupeBy) !== true) {
+      const seed = Math.floor(this.#random() * 2 ** 32)
+      this.#index = new KeptIndex(this.#part.name, channel, dedupeBy, seed)
+    }
+    return this.#index
+  }
+
+  /** Completes the index. Returns undefined if the log keeps nothing. @throws if a read fails. */
+  *index(dedupeBy: string): Steps<KeptIndex | undefined> {
+    let index = this.#indexFor(dedupeBy)
+    while (index?.isComplete === false) {
+      this.#step(index)
+      if (index.isComplete) break
+      yield
+      index = this.#indexFor(dedupeBy)
+    }
+    return index
+  }
+
+  /** Indexes the latest entries now, or in the background if there are many. */
+  updateIndex(dedupeBy: string): void {
+    const index = this.#indexFor(dedupeBy)
+    if (index === undefined || index.isComplete || this.#isIndexing) return
+    const resume = (): void => {
+      this.#isIndexing = false
+      if (this.#index === index) this.updateIndex(dedupeBy)
+    }
+    try {
+      this.#step(index)
+      this.#isIndexing = !index.isComplete
+      if (this.#isIndexing) this.#clock.soon(resume)
+    } catch (error) {
+      this.#warn(`failed to index ids, will retry - ${(error as Error).message}`)
+      this.#isIndexing = true
+      this.#clock.after(REREAD_MS, resume)
+    }
+  }
+
+  #step(index: KeptIndex): void {
+    if (this.#unchecked.size === 0) return index.step()
+    index.step((sequence) => {
+      const end = this.#unchecked.get(keyOf(index.publishId.value)) ?? 0
+      if (sequence < end) this.markOutdated(sequence)
+    })
+    if (index.isComplete) this.#unchecked.clear()
+  }
+
+  /** Called periodically, so that the index of an idle log shrinks too. */
+  sweep(): void {
+    if (this.channel?.pendingCount === 0) this.#index = undefined
+    this.#index?.sweep()
+  }
+
+  // ---- Reused ids -----------------------------------------------------------------------------------------------
+
+  /** Notes that a later message has this publish id. {@link updateIndex} must precede it in this turn. */
+  idReused(id: JsonValue): void {
+    const index = this.#index!
+    const sequence = index.byPublishId.find(id.bytes, id.start, id.end)
+    if (sequence > 0) this.markOutdated(sequence)
+    if (!index.isComplete && this.#unchecked.size < MAX_UNCHECKED)
+      this.#unchecked.set(keyOf(id), this.#part.log.committedSequence)
+  }
+
+  markOutdated(sequence: number): void {
+    if (this.isOutdated(sequence)) return
+    this.#outdated.add(sequence, sequence + 1)
+    this.#save()
+  }
+
+  isOutdated(sequence: number): boolean {
+    return this.#outdated.skip(sequence) !== sequence
+  }
+
+  // ---- Finished records -----------------------------------------------------------------------------------------
+
+  /** Makes records expire by their last limit, once `keep_finished` or their channel is gone. */
+  settingsOf(name: ChannelName, given: ChannelValues): ChannelValues {
+    if (name !== KEPT || !isRecordTopic(this.#part.name) || given.isDamaged === true) return given
+    if (typeof given.ttl !== 'number') return { ...given, ttl: this.#keptForMs ?? given.ttl }
+    if (given.ttl !== this.#keptForMs) this.#save()
+    this.#keptForMs = given.ttl
+    return given
+  }
+
+  markMissing(untilMs: number): void {
+    if (untilMs <= this.missingUntilMs) return
+    this.missingUntilMs = Math.ceil(untilMs)
+    this.#save()
+  }
+
+  /** The oldest segment with records that may be discarded to make room. */
+  get #expendable(): SegmentView | undefined {
+    const { channel } = this
+    const { name, log, releasedSequence } = this.#part
+    if (channel === undefined || !isRecordTopic(name)) return undefined
+    const first = Math.max(firstKeptIn(channel), channel.cursor)
+    if (first >= releasedSequence) return undefined
+    for (const segment of log.segmentsBelow(Infinity))
+      if (segment.endSequence > first) return segment
+    return undefined
+  }
+
+  /** The time up to which {@link discardOldest} would discard records; Infinity if there are none. */
+  get expendableMs(): number {
+    const segment = this.#expendable
+    if (segment === undefined) return Infinity
+    return Math.min(segment.newestMs() + BATCH_SPAN_MS, this.#clock.wallMs())
+  }
+
+  discardOldest(cause: string): void {
+    const part = this.#part
+    this.markMissing(this.expendableMs)
+    this.channel!.admin.dropBelow(Math.min(this.#expendable!.endSequence, part.releasedSequence))
+    part.deleteUnneeded()
+    const until = new Date(this.missingUntilMs).toISOString()
+    this.#warn(`${cause}, so the records of finished messages up to ${until} are deleted early`)
+  }
+
+  #warn(text: string): void {
+    if (this.#clock.now() < this.#nextWarningMs) return
+    this.#nextWarningMs = this.#clock.now() + WARN_INTERVAL_MS
+    this.#part.logger.warn(text)
+  }
+}
+
+function keyOf({ bytes, start, end }: JsonValue): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
+}

@@ -1,0 +1,64 @@
+// Finds a dead letter or a finished record by an id, through the index of its log.
+
+import { frameBytesAt } from '@tsq/protocol'
+
+import type { Steps } from '../base/steps.ts'
+import { sequenceOf } from '../history/positions.ts'
+import { publishedMsAt } from '../log/reading/frame-time.ts'
+import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
+import type { TopicPart } from '../topic/part.ts'
+import type { Topic } from '../topic/topic.ts'
+import { idFormsOf } from './filter.ts'
+import { type PeekedMessage, showMessage } from './peek.ts'
+
+/** A message id may also be that of the dead letter or record itself. */
+export type KeptId = { readonly messageId: string } | { readonly publishId: string }
+
+export interface KeptEntry {
+  readonly part: TopicPart
+  /** A copy. */
+  readonly frame: FoundFrame
+}
+
+/**
+ * The latest entry with an id. A publish id no longer finds a dead letter once a later message has
+ * used it.
+ *
+ * @param kept the topic with the dead letters or records of a channel of `source`.
+ * @throws if a read fails, so that the answer is unknown.
+ */
+export function* findKept(source: Topic, kept: Topic, id: KeptId): Steps<KeptEntry | undefined> {
+  let latest: KeptEntry | undefined
+  for (const part of kept.partsOldestFirst) {
+    const sequence = yield* sequenceIn(part, id, source.settings.forTopic().dedupeBy)
+    if (sequence < part.log.firstSequence || part.returning.has(sequence)) continue
+    if (part.kept?.channel?.admin.isPending(sequence) !== true) continue
+    const found = new LogReader(part.log).find(sequence)
+    if (found.kind === 'gap' && found.error !== undefined) throw found.error
+    if (found.kind === 'gap') continue
+    const end = found.start + frameBytesAt(found.bytes, found.start)
+    const bytes = Buffer.from(found.bytes.subarray(found.start, end))
+    if (latest === undefined || publishedMsAt(bytes, 0) >= publishedMsAt(latest.frame.bytes, 0))
+      latest = { part, frame: { ...found, bytes, start: 0 } }
+  }
+  return latest
+}
+
+/** Returns 0 for an unknown id. */
+function* sequenceIn(part: TopicPart, id: KeptId, dedupeBy: string): Steps<number> {
+  const index = yield* part.kept!.index(dedupeBy)
+  if (index === undefined) return 0
+  if ('messageId' in id) {
+    const bytes = Buffer.from(id.messageId)
+    return index.byMessageId.find(bytes, 0, bytes.length) || (sequenceOf(part, id.messageId) ?? 0)
+  }
+  const found = idFormsOf(id.publishId).map((form) => index.byPublishId.find(form, 0, form.length))
+  const sequence = Math.max(...found)
+  return part.kept!.isOutdated(sequence) ? 0 : sequence
+}
+
+/** Shows an entry as a message that waits in the channel `kept`. */
+export function showKept(frame: FoundFrame, maxBytes: number): PeekedMessage {
+  const listed = { sequence: 0, state: 'waiting', attempts: 0, dueMs: undefined, owner: 0 } as const
+  return showMessage(frame, listed, undefined, maxBytes).message
+}
