@@ -25,9 +25,9 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   ),
   natsFaults(
     'retries a record only every three seconds',
-    'replication/stream/fenced-appender.js',
-    'const RETRY_MS = 1_000;',
-    'const RETRY_MS = 3_000;',
+    'detection/times.js',
+    'const WRITE_RETRY_MS = 1_000;',
+    'const WRITE_RETRY_MS = 3_000;',
   ),
   natsFaults(
     'refuses publishes two seconds after the quorum timeout',
@@ -43,13 +43,13 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   ),
   failover(
     'waits for a killed leader as long as for a frozen one',
-    'partitions/shards/times.js',
+    'detection/times.js',
     'disconnected: MANDATE_MS,',
     'disconnected: 6_000,',
   ),
   failover(
     'believes the announcement of a dead leader for too long',
-    'partitions/peers/peers.js',
+    'detection/times.js',
     'const MISSED_LIMIT = 3;',
     'const MISSED_LIMIT = 8;',
   ),
@@ -73,13 +73,13 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   ),
   vacancies(
     'deposes a leader that is moving to another NATS server',
-    'partitions/shards/times.js',
+    'detection/times.js',
     'connected: 6_000,',
     'connected: 4_000,',
   ),
   vacancies(
     'deposes a leader that is the last to come back from an outage',
-    'partitions/peers/peers.js',
+    'detection/times.js',
     'const CUT_OFF_MS = 4_500;',
     'const CUT_OFF_MS = Infinity;',
   ),

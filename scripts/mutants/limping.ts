@@ -23,6 +23,7 @@ const lookups = caughtBy('daemon/test/net/host-lookup')
 const unreadable = caughtBy('nsqd/test/cluster/simulation/limping/unreadable-streams.full')
 
 const REPLICATION = 'cluster/dist/src/replication'
+const TIMES = 'cluster/dist/src/detection/times.js'
 const BEACONS = `${REPLICATION}/nats/servers/beacons.js`
 const CHOICE = `${REPLICATION}/nats/servers/server-choice.js`
 const ADOPTIONS = `${REPLICATION}/adoption/adoptions.js`
@@ -44,16 +45,11 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
   ),
   choice(
     'stays on a server that reaches fewer others',
-    CHOICE,
+    TIMES,
     'const BETTER_TICKS = 4;',
     'const BETTER_TICKS = 1e9;',
   ),
-  choice(
-    'moves to a server that is only as good',
-    CHOICE,
-    'other.beacons.reach > used.beacons.reach',
-    'other.beacons.reach >= used.beacons.reach',
-  ),
+  choice('moves to a server that is only as good', CHOICE, 'gain <= 0', 'gain < 0'),
   choice(
     'leaves for a worse server when writes stall',
     CHOICE,
@@ -102,7 +98,7 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
   unreadable(
     'adopts from the replicas while NATS takes no writes at all',
     ADOPTIONS,
-    'this.#context.clock.now() - confirmedMs < MAX_GAP_MS',
+    'this.#context.clock.now() - confirmedMs < MAX_ADOPTION_GAP_MS',
     'true',
   ),
   unreadable(
@@ -161,7 +157,7 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
   pace(
     'blames a node for a pause',
     PACE,
-    'isLate && clock.now() - pinged.heardMs < SILENT_MS',
+    'isLate && clock.now() - pinged.heardMs < PAUSED_MS',
     'isLate',
   ),
   slow(
@@ -209,12 +205,12 @@ export const LIMPING_MUTANTS: readonly Mutant[] = [
   caughtBy('cluster/test/replication/nats/slow-leaders')(
     'deposes NATS leaders for its own slowness',
     `${REPLICATION}/nats/slow-leaders.js`,
-    ' || this.#quickMs < startMs',
-    '',
+    'isSlow && isOvertaken &&',
+    'isSlow &&',
   ),
   listing(
     'shuffles the NATS leaders after a pause of all servers',
-    `${REPLICATION}/nats/slow-leaders.js`,
+    TIMES,
     'const OTHERS_WORK_MS = 2_000;',
     'const OTHERS_WORK_MS = 1e9;',
   ),

@@ -28,6 +28,7 @@ import { ROLLBACK_MUTANTS } from './rollback.ts'
 import { SCHEDULE_MUTANTS } from './schedules.ts'
 import { SETTING_MUTANTS } from './settings.ts'
 import { STORAGE_MUTANTS } from './storage.ts'
+import { TRUST_MUTANTS } from './trust.ts'
 
 const SIMULATION = 'packages/nsqd/test/simulation/simulation.test.ts'
 const OPERATOR_ACTIONS = 'packages/cluster/test/replication/operator-actions.test.ts'
@@ -44,6 +45,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FAILOVER_MUTANTS,
   ...HANDOVER_MUTANTS,
   ...LIMPING_MUTANTS,
+  ...TRUST_MUTANTS,
   ...ROLLBACK_MUTANTS,
   ...SCHEDULE_MUTANTS,
   ...BACKUP_MUTANTS,

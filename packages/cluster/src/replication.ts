@@ -328,6 +328,7 @@ export class Replication implements ReplicationView {
     const slow = this.coordinator?.pace?.slowNodes
     return {
       access: this.#cluster?.access,
+      probations: this.coordinator?.peers.self.probations,
       slowNodes: [...(heard?.values() ?? [])].flatMap(({ id, address }) =>
         slow?.includes(id) === true ? address : [],
       ),

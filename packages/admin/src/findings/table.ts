@@ -696,6 +696,14 @@ export const FINDINGS = {
       disk: 'Unless it is catching up after a start, read its log, and check whether its disk is hung, slow, full or read-only.',
     },
   },
+  FLAPPING: {
+    levels: ['error', 'warning', 'notice'],
+    entry: ONE_MACHINE,
+    advice: {
+      machine:
+        'Check its machine for packet loss, a disk that stalls, pauses and crashes. It is used again by itself, and at once if no other is left.',
+    },
+  },
   NODE_SLOW: {
     levels: ['notice'],
     entry: ONE_MACHINE,

@@ -24,6 +24,10 @@ const between = (
   connect: (from, to, port) => (from !== to && cut(from, to, port) ? outcome : undefined),
 })
 
+const RELAPSED = [
+  { kind: 'nsqd', name: 'ant:4151', failures: 3, healthy_ms: 0, left_ms: 1 } as const,
+]
+
 const FAULTS: [AdviceId, Fault][] = [
   ['MACHINE_CUT_OFF.network', between((from, to) => [from, to].includes('ant'))],
   ['MACHINE_CUT_OFF.running', between((from, to) => from !== 'desk' && [from, to].includes('ant'))],
@@ -39,6 +43,7 @@ const FAULTS: [AdviceId, Fault][] = [
   ['NATS_SERVER_MISSING.down', onAnt(NATS, 'refused')],
   ['NATS_SERVER_SLOW.disk', { natsDiskMs: { ant: 1_500 } }],
   ['DISK_SLOW.volume', { nsqdDiskMs: { ant: 700 } }],
+  ['FLAPPING.machine', { probations: { bee: RELAPSED, cat: RELAPSED } }],
   ['NODE_SLOW.machine', { slow: 'ant' }],
   ['NODE_ABSENT.dead', onAnt(PORTS.nsqd, 'refused')],
   ['GOSSIP_SPLIT.ports', between((_, to, port) => to === 'ant' && port === 7946)],

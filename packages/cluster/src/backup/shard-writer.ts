@@ -1,9 +1,10 @@
 import { versionText } from '@tsq/daemon'
 
+import { MANDATE_MS } from '../detection/times.ts'
 import { within } from '../partitions/deadline.ts'
 import { TAKE } from '../partitions/peers/messages.ts'
 import type { Status } from '../partitions/peers/peers.ts'
-import { MANDATE_MS, RELEASE_GRACE_MS } from '../partitions/shards/times.ts'
+import { RELEASE_GRACE_MS } from '../partitions/shards/times.ts'
 import * as json from '../json-codec.ts'
 import {
   ENTRY,

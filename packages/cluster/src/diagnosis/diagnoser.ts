@@ -10,6 +10,7 @@ import {
   SLOW_DISK_MS,
 } from '@tsq/admin/stats'
 
+import type { Probations } from '../detection/trust.ts'
 import type { NatsAccess } from '../replication/transport.ts'
 import { testCatchUp } from './catch-up.ts'
 import { DiskTest, type OwnStream, testReplicas } from './disks.ts'
@@ -28,6 +29,8 @@ export interface Tested {
   readonly nodes: readonly OtherNode[]
   /** The addresses of those that answer pings late, which shows over more time than a test has. */
   readonly slowNodes?: readonly string[]
+  /** Those that this node does not trust again yet. */
+  readonly probations?: Probations | undefined
 }
 
 type Results = Omit<Diagnosis, 'age_ms'>
@@ -52,9 +55,11 @@ export class Diagnoser {
     return this.#report(tested)
   }
 
-  #report({ slowNodes = [] }: Tested): Diagnosis {
+  #report({ access, slowNodes = [], probations }: Tested): Diagnosis {
     const slow = slowNodes.length > 0 && { slow_nodes: slowNodes.slice(0, MAX_TESTED.nodes) }
-    return { age_ms: this.#ageMs, ...this.#last!.results, ...slow }
+    const all = [...reported('nats', access?.probations()), ...reported('nsqd', probations)]
+    const untrusted = all.length > 0 && { probations: all.slice(0, MAX_TESTED.nodes) }
+    return { age_ms: this.#ageMs, ...this.#last!.results, ...slow, ...untrusted }
   }
 
   /** The last results, for a reader that cannot wait. Renews them for its next request. */
@@ -96,6 +101,19 @@ export class Diagnoser {
     ])
     return { servers: [], routes: [], ...links, nodes, replicas: replicas ?? [], disk_ms: diskMs }
   }
+}
+
+function reported(
+  kind: 'nats' | 'nsqd',
+  probations: Probations = [],
+): NonNullable<Diagnosis['probations']> {
+  return probations.map(([name, { failures, healthyMs, leftMs }]) => ({
+    kind,
+    name,
+    failures,
+    healthy_ms: healthyMs,
+    left_ms: leftMs,
+  }))
 }
 
 function isFlawless({ servers, routes, nodes, replicas, disk_ms: diskMs = 0 }: Results): boolean {

@@ -9,6 +9,7 @@ import {
 } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
 
+import { POLL_MS, PROBATION } from '../detection/times.ts'
 import type { StreamContext } from '../replication/term/stream-term.ts'
 import type { PrimaryStream } from '../replication/primary/primary-stream.ts'
 import { NO_INHERITED_STATE } from '../replication/term/owner-record.ts'
@@ -31,6 +32,7 @@ import { SendWindow } from './forwarding/send-window.ts'
 import { Operations } from './operations.ts'
 import { Backlogs } from './peers/backlogs.ts'
 import { ClockDifferences } from './peers/clock-differences.ts'
+import { NodeTrust } from './peers/node-trust.ts'
 import { Pace } from './peers/pace.ts'
 import { FEATURES, Peers, type Status } from './peers/peers.ts'
 import { PermitRequests } from './peers/permits.ts'
@@ -38,7 +40,7 @@ import { Requests } from './peers/requests.ts'
 import { type AskNode, CUT_OFF, type Reach, ReachWatch } from './reach.ts'
 import { RemoteDelivery } from './remote/remote-delivery.ts'
 import { Shards } from './shards/shards.ts'
-import { HANDOVER_MS, POLL_MS } from './shards/times.ts'
+import { HANDOVER_MS } from './shards/times.ts'
 import { StoredTombstones } from './stored-tombstones.ts'
 import type { ClusterTransport } from '../replication/transport.ts'
 
@@ -81,6 +83,7 @@ export class Coordinator implements RouterHost {
   /** Orders the nodes by how long they have run. */
   #startedAt: number
   readonly #requests: Requests
+  readonly #trust: NodeTrust
   readonly #direct: DirectLinks | undefined
   readonly #remote: RemoteDelivery
   readonly #topics: LocalTopics
@@ -111,6 +114,7 @@ export class Coordinator implements RouterHost {
     const catalog = new Catalog(transport.catalog, clock, streams.logger, TOPICS)
     catalog.onLoss = (loss) => streams.metrics.addLoss(loss)
     const peers = new Peers(transport.bus, clock, () => this.#status())
+    this.#trust = new NodeTrust(clock, peers)
     const { signal } = this.#stopping
     const direct = network && new DirectLinks({ network, clock, logger: streams.logger }, peers)
     const requests = new Requests(transport.bus, { clock, random, signal, direct }, this.#id)
@@ -174,7 +178,10 @@ export class Coordinator implements RouterHost {
       isHeard: (id) => peers.find(id) !== undefined,
     })
     this.pace = askNode && new Pace({ clock, logger, peers, requests, signal })
-    if (this.pace !== undefined) this.pace.onOverdue = (id) => this.#remote.takeBack(id)
+    if (this.pace !== undefined) {
+      this.pace.onOverdue = (id) => this.#remote.takeBack(id)
+      this.pace.onDropout = (id, delay) => this.#trust.failed(id, delay)
+    }
   }
 
   /** Must finish before the replicated topics are opened. @throws the abort reason. */
@@ -200,7 +207,10 @@ export class Coordinator implements RouterHost {
     this.peers.onStatus = (status) => {
       const { catalog, upMs, startedAt = 0 } = status
       clocks.observe(status)
-      if (status.id !== this.#id) this.reachWatch.heard(status)
+      if (status.id !== this.#id) {
+        this.reachWatch.heard(status)
+        this.#trust.heard(status)
+      }
       // The other node's clock may be ahead, so its start time yields to the uptimes.
       if (upMs > this.#upMs + OLDER_MS) this.#startedAt = Math.max(this.#startedAt, startedAt + 1)
       if (catalog > this.catalog.position) void this.#refresh()
@@ -273,6 +283,9 @@ export class Coordinator implements RouterHost {
       standbys: this.shards.standbys,
       earlierLogs: this.#remote.earlierLogs,
       slowNodes: this.pace?.slowNodes,
+      isFailing: this.shards.isFailing || undefined,
+      isNew: (own.hasNewDataPath && this.#upMs < PROBATION.firstMs) || undefined,
+      probations: this.#trust.probations,
       startedAt: this.#startedAt,
       wallMs: Math.round(this.#context.broker.clock.wallMs()),
       features: FEATURES,
@@ -290,6 +303,7 @@ export class Coordinator implements RouterHost {
       }
       try {
         if (tick % IDLE_TICKS === 0) void this.#refresh()
+        this.#trust.tick()
         if (this.#hasShards) this.pace?.tick()
         if (this.#hasShards) this.#maintain()
         if (this.#hasShards) this.#remote.tick()

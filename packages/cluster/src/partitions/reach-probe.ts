@@ -2,9 +2,9 @@
 
 import { HttpClient, lookUpHost } from '@tsq/daemon'
 
+import { ASK_MS } from '../detection/times.ts'
 import { type AskNode, NO_REACH, type Reach } from './reach.ts'
 
-const ASK_MS = 2_000
 /** A node asks once a second, and should not look up a name each time. */
 const KEEP_ALIVE_MS = 5_000
 const MAX_BODY_BYTES = 1_024

@@ -8,11 +8,10 @@
 import type { Clock, Logger } from '@tsq/broker'
 import { backoffMs } from '@tsq/daemon'
 
+import { CUT_OFF_AFTER_MS } from '../detection/times.ts'
 import type { Status } from './peers/peers.ts'
 
 export const CUT_OFF = 'cut off from the cluster'
-/** How long a node must be worse off than the others. They recover from a failover seconds apart. */
-export const CUT_OFF_AFTER_MS = 8_000
 /** A node that reaches every shard forgets another that has been silent for this long. */
 const FORGET_MS = 60_000
 /** While all is well, a node tests whether it can ask the others: soon at first, and then rarely. */

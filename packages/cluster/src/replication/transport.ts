@@ -5,6 +5,7 @@ import type { NatsConnection } from '@nats-io/transport-node'
 import type { Clock } from '@tsq/broker'
 import type { NatsSnapshot } from '@tsq/admin/stats'
 
+import type { Probations } from '../detection/trust.ts'
 import type { NatsAddress } from './nats/nats-server.ts'
 import type { Volume } from './nats/space/server-space.ts'
 import type { ReplicaStreams } from './stream/replica-streams.ts'
@@ -42,6 +43,8 @@ export interface NatsAccess {
   unreadyServers(): Promise<readonly string[]>
   /** The server that led a stream of this node when that was last listed with a leader. */
   lastLeaderOf(streamName: string): string | undefined
+  /** The servers that this node does not trust again yet. */
+  probations(): Probations
 }
 
 /** This machine's disks, which a NATS server may use too. */

@@ -33,7 +33,13 @@ for (const [situation, others, expected] of [
 function pinging() {
   const timeline = new Timeline()
   const clock = new ProcessClock(timeline, 0)
-  const state = { delayMs: 1, pings: 0, isSilent: false, others: [node('b', []), node('c', [])] }
+  const state = {
+    delayMs: 1,
+    otherMs: 1,
+    pings: 0,
+    isSilent: false,
+    others: [node('b', []), node('c', [])],
+  }
   const pace = new Pace({
     clock,
     logger: SILENT_LOGGER,
@@ -49,7 +55,7 @@ function pinging() {
       handle() {},
       send(id) {
         state.pings += 1
-        const ms = id === 'b' ? state.delayMs : 1
+        const ms = id === 'b' ? state.delayMs : state.otherMs
         return new Promise((resolve) => clock.after(ms, () => resolve(Buffer.alloc(0))))
       },
     },
@@ -101,6 +107,21 @@ test('a node that is blocked for seconds, again and again, is named', async () =
     await pass(2)
   }
   assert.deepEqual(await pass(0), ['b'])
+})
+
+test('a ping that waits long is a dropout only while another node answers', async () => {
+  for (const [delayMs, otherMs, expected] of [
+    [1_600, 1, ['b']],
+    [1_200, 1, []],
+    [1_600, 1_600, []],
+  ] as const) {
+    const { state, pace, pass } = pinging()
+    const dropouts: string[] = []
+    pace.onDropout = (id) => void dropouts.push(id)
+    Object.assign(state, { delayMs, otherMs })
+    await pass(2)
+    assert.deepEqual(dropouts, expected)
+  }
 })
 
 test('two nodes send no pings, and old ones get none', async () => {

@@ -13,7 +13,7 @@ export interface OkToStop {
   readonly ok: boolean
   /** Why not. Empty if `ok`. */
   readonly reasons: readonly string[]
-  /** The limits of a yes, which waiting does not change. Empty unless `ok`. */
+  /** The limits of a yes, which are not worth waiting for. Empty unless `ok`. */
   readonly caveats: readonly string[]
 }
 
@@ -41,6 +41,7 @@ const UNLESS_NOTICE: Reasons = {
   MACHINE_CUT_OFF: 'a link is failing',
   LINK_FAULT: 'a link is failing',
   NAME_UNRESOLVED: 'a link is failing',
+  FLAPPING: 'a machine keeps failing',
   NO_QUORUM: 'NATS has no quorum',
   NATS_SERVER_DOWN: 'a NATS server is unavailable',
   NATS_SERVER_MISSING: 'a NATS server is unavailable',
@@ -77,7 +78,7 @@ export function okToStopOf(
     ...(nodes.length > 1 && nodes.some(awaitsStandby) ? ['a standby has not caught up'] : []),
   ])
   const ok = reasons.size === 0
-  return { ok, reasons: [...reasons], caveats: ok ? caveatsOf(nodes) : [] }
+  return { ok, reasons: [...reasons], caveats: ok ? caveatsOf(nodes, findings) : [] }
 }
 
 /** The absence of a finding is not enough here, because findings allow for a start or an election. */
@@ -105,7 +106,7 @@ function awaitsStandby({ topics }: NodeReport): boolean {
     )
 }
 
-function caveatsOf(nodes: readonly NodeReport[]): string[] {
+function caveatsOf(nodes: readonly NodeReport[], findings: readonly Finding[]): string[] {
   const caveats: string[] = []
   if (nodes.some(hasUnreplicatedTopics))
     caveats.push('its unreplicated messages wait until it returns')
@@ -114,6 +115,8 @@ function caveatsOf(nodes: readonly NodeReport[]): string[] {
   const unmonitored = natsServersOf(nodes).filter(({ synced }) => synced === undefined)
   if (unmonitored.length > 0)
     caveats.push(`no nsqd reads /healthz of ${listed(unmonitored.map(({ name }) => name))}`)
+  if (findings.some(({ code }) => code === 'FLAPPING'))
+    caveats.push('a machine has failed more than once lately, and may do so again')
   return caveats
 }
 

@@ -15,6 +15,7 @@ import {
   nodeLink,
   notChecked,
 } from '../finding.ts'
+import { flappingFindings } from './flapping.ts'
 import { type Diagnosed, hostOf, type Link, linksOf } from './links.ts'
 
 export interface Verdict {
@@ -83,6 +84,7 @@ export function verdictOf(nodes: readonly Diagnosed[]): Verdict {
       ...replicaFindings(nodes, down.length > 0, isJudged),
       ...nodes.flatMap(diskFindings),
       ...slow.map(slowFinding),
+      ...flappingFindings(nodes),
       ...untested
         .slice(0, 1)
         .map(({ error }) => notChecked('the links to NATS', `${error}.`, 'connections')),

@@ -39,6 +39,7 @@ const SUBJECTS: Readonly<Record<ShownSubject, Subject>> = {
   cluster: {
     explainedBy: [
       'ADOPTION',
+      'FLAPPING',
       'LINK_FAULT',
       'MACHINE_CUT_OFF',
       'NAME_UNRESOLVED',

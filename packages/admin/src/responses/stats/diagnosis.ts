@@ -40,6 +40,13 @@ const NODE_LINK = object(
   { ip, ...details },
 )
 const REPLICA = object({ name: text(), ms: integer() })
+const PROBATION = object({
+  kind: choice(['nsqd', 'nats'], 'Whether it is a node or a NATS server.'),
+  name: text("The node's HTTP address, or the server's name."),
+  failures: integer('How many times it has failed lately.'),
+  healthy_ms: integer('The time since its last failure.'),
+  left_ms: integer('For how much longer it must stay healthy.'),
+})
 const CATCH_UP = object(
   { behind: list(text(), undefined, MAX_TESTED.servers) },
   { error: text() },
@@ -76,6 +83,11 @@ export const DIAGNOSIS = object(
   {
     catch_up: CATCH_UP,
     disk_ms: integer('How long three synced writes to the data path took at least.'),
+    probations: list(
+      PROBATION,
+      'The nodes and NATS servers that it has seen fail and does not trust again yet, with `kind`, `name`, `failures`, `healthy_ms` and `left_ms`.',
+      MAX_TESTED.nodes,
+    ),
     slow_nodes: list(
       address(),
       'The HTTP addresses of the nodes that have been answering its pings late.',

@@ -2,7 +2,7 @@
 
 import type { Finding } from '../../../src/findings/finding.ts'
 import { clusterFindings } from '../../../src/findings/index.ts'
-import type { LinkOutcome } from '../../../src/responses/stats/index.ts'
+import type { Diagnosis, LinkOutcome } from '../../../src/responses/stats/index.ts'
 import { report } from '../support.ts'
 
 export const MACHINES = ['ant', 'bee', 'cat'] as const
@@ -18,6 +18,8 @@ export interface Fault {
   readonly nsqdDiskMs?: Partial<Record<Machine, number>>
   /** The node that the others find slow. */
   readonly slow?: Machine
+  /** What each node remembers of earlier failures. */
+  readonly probations?: Partial<Record<Machine, Diagnosis['probations']>>
 }
 
 const isAnswered = ({ result }: LinkOutcome): boolean => result === 'ok' || result === 'only small'
@@ -80,6 +82,7 @@ export function findingsUnder(fault: Fault, reader: Place, isOld = false): Findi
         ms: unavailable.includes(one) ? 1_500 : (fault.natsDiskMs?.[one] ?? 2),
       })),
       disk_ms: fault.nsqdDiskMs?.[node] ?? 2,
+      probations: fault.probations?.[node] ?? [],
       ...(fault.slow !== undefined &&
         fault.slow !== node && { slow_nodes: [`${fault.slow}:4151`] }),
     }

@@ -6,32 +6,25 @@
 
 import type { Clock, Logger } from '@tsq/broker'
 
+import {
+  CLOSING_MS,
+  DROPOUT_MS,
+  GRACE_TICKS,
+  LATE_PING_MS,
+  PAUSED_MS,
+  PING_MS,
+  PING_TIMEOUT_MS,
+  SLOW_SCORE,
+  VERDICT_TICKS,
+} from '../../detection/times.ts'
+import type { Delay } from '../../detection/trust.ts'
 import { pause } from '../../replication/retry.ts'
 import type { Peers, Status } from './peers.ts'
 import type { Requests } from './requests.ts'
 
 export const SLOW = 'much slower than the other nodes'
-/** Longer than a round trip between continents. */
-const LATE_MS = 400
-/** The pause after a ping's response. */
-const PING_MS = 500
-const TIMEOUT_MS = 5_000
-/**
- * A node's score rises in a second with a late response, and falls by one in any other. It is named
- * from `named` until it is back at 0: after 8 bad seconds, and for up to 20 good ones.
- */
-const SCORE = { late: 2, named: 16, max: 20 }
-/** A node that is silent for longer has failed or is paused, and returns without blame. */
-const SILENT_MS = 5_000
-/** A verdict lasts this many ticks. A process that was blocked ticks before it reads the announcements. */
-const VERDICT_TICKS = 3
-/** Enough for a load balancer to notice the failing probe. A consumer that still returns has no other node. */
-const CLOSING_MS = 10_000
-/**
- * For this many ticks the others wait for a slow node to step aside, which takes it several round
- * trips. They then take what it still holds, while it is still closing its consumers.
- */
-const GRACE_TICKS = 4
+/** Other nodes must answer this many pings in time while one is awaited, or the fault may be this node's. */
+const OTHER_RESPONSES = 2
 const EMPTY = Buffer.alloc(0)
 
 const names = (judge: Status, node: string): boolean => judge.slowNodes!.includes(node)
@@ -74,9 +67,12 @@ interface Pinged {
 export class Pace {
   /** Called once when another node becomes overdue. */
   onOverdue: (id: string) => void = () => undefined
+  /** Called when a node has left a ping unanswered for long, while others answered theirs. */
+  onDropout: (id: string, delay: Delay) => void = () => undefined
   readonly #context: PaceContext
   /** By node id. */
   readonly #pinged = new Map<string, Pinged>()
+  #timelyResponses = 0
   #verdictTicks = 0
   #slowSinceMs = -Infinity
 
@@ -140,12 +136,12 @@ export class Pace {
 
   #score(id: string, pinged: Pinged): void {
     const { clock, peers } = this.#context
-    const isLate = pinged.wasLate || clock.now() - pinged.sentMs >= LATE_MS
+    const isLate = pinged.wasLate || clock.now() - pinged.sentMs >= LATE_PING_MS
     pinged.heardMs = Math.max(pinged.heardMs, peers.heardMs(id))
-    const step = isLate && clock.now() - pinged.heardMs < SILENT_MS ? SCORE.late : -1
+    const step = isLate && clock.now() - pinged.heardMs < PAUSED_MS ? SLOW_SCORE.late : -1
     pinged.wasLate = false
-    pinged.score = Math.min(Math.max(pinged.score + step, 0), SCORE.max)
-    pinged.isNamed = pinged.score >= (pinged.isNamed ? 1 : SCORE.named)
+    pinged.score = Math.min(Math.max(pinged.score + step, 0), SLOW_SCORE.max)
+    pinged.isNamed = pinged.score >= (pinged.isNamed ? 1 : SLOW_SCORE.named)
     if (pinged.score === 0 && !pinged.isPinging) this.#pinged.delete(id)
   }
 
@@ -161,9 +157,17 @@ export class Pace {
     pinged.isPinging = true
     while (!signal.aborted && this.#targets.includes(id)) {
       pinged.sentMs = clock.now()
-      // Only the time counts.
-      await requests.send(id, 'ping', 0, EMPTY, TIMEOUT_MS).catch(() => undefined)
-      pinged.wasLate ||= clock.now() - pinged.sentMs >= LATE_MS
+      const timelyBefore = this.#timelyResponses
+      const response = await requests
+        .send(id, 'ping', 0, EMPTY, PING_TIMEOUT_MS)
+        .catch(() => undefined)
+      const tookMs = clock.now() - pinged.sentMs
+      const haveOthersAnswered = this.#timelyResponses - timelyBefore >= OTHER_RESPONSES
+      if (tookMs >= DROPOUT_MS - PING_MS && haveOthersAnswered) {
+        this.onDropout(id, { sinceMs: pinged.sentMs, wasAnswered: response !== undefined })
+      }
+      if (tookMs >= LATE_PING_MS) pinged.wasLate = true
+      else if (response !== undefined) this.#timelyResponses += 1
       pinged.sentMs = Infinity
       await pause(clock, PING_MS, signal).catch(() => undefined)
     }

@@ -1,16 +1,11 @@
 import type { Clock } from '@tsq/broker'
 
+import type { Probation, Probations } from '../../detection/trust.ts'
+import { CUT_OFF_MS, MISSED_LIMIT } from '../../detection/times.ts'
 import * as json from '../../json-codec.ts'
 import type { Bus } from '../../replication/transport.ts'
 
 export const STATUS_SUBJECT = 'status'
-/** A node counts as gone after this many missed announcements. */
-const MISSED_LIMIT = 3
-/**
- * A node was cut off if no announcement, not even its own, arrives for this long beyond its interval. A move to another NATS
- * server takes less: 3 s of silence, and up to a second until the next announcement.
- */
-const CUT_OFF_MS = 4_500
 
 /** What a node announces. It steers requests and balancing, and decides nothing that safety depends on. */
 export interface Status {
@@ -42,7 +37,19 @@ export interface Status {
   readonly earlierLogs?: readonly number[] | undefined
   /** The ids of the nodes that answer its pings late. Undefined unless it takes pings. See `Pace`. */
   readonly slowNodes?: readonly string[] | undefined
+  /** Set if it takes on no shards because of a fault, and not at an operator's request. */
+  readonly isFailing?: boolean | undefined
+  /** Set in the first minute of a process with a new data path, as on a replaced machine. */
+  readonly isNew?: boolean | undefined
+  /** The nodes that it has seen fail, and does not trust again yet. See `NodeTrust`. */
+  readonly probations?: Probations | undefined
 }
+
+const PROBATION_STATUS = json.object<Probation>({
+  failures: ['failures', json.number],
+  healthyMs: ['healthyMs', json.number],
+  leftMs: ['leftMs', json.number],
+})
 
 export interface StandbyStatus {
   readonly shard: number
@@ -122,6 +129,9 @@ export const STATUS = json.object<Status>({
   standbys: ['standbys', json.optional(json.array(STANDBY_STATUS))],
   earlierLogs: ['earlierLogs', json.optional(json.array(json.number))],
   slowNodes: ['slowNodes', json.optional(json.array(json.string))],
+  isFailing: ['isFailing', json.optional(json.boolean)],
+  isNew: ['isNew', json.optional(json.boolean)],
+  probations: ['probations', json.optional(json.array(json.pair(json.string, PROBATION_STATUS)))],
 })
 
 export interface Leader extends ShardStatus {
@@ -166,6 +176,11 @@ export class Peers {
     const now = this.#clock.now()
     if (now - this.#dueMs > CUT_OFF_MS) this.returnedMs = now
     this.#dueMs = now + this.self.intervalMs
+  }
+
+  /** Whether announcements arrive, if only this node's own. */
+  get hearsItself(): boolean {
+    return this.#clock.now() < this.#dueMs + this.self.intervalMs
   }
 
   announce(): void {

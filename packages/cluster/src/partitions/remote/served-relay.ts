@@ -1,4 +1,4 @@
-import { POLL_MS } from '../shards/times.ts'
+import { POLL_MS } from '../../detection/times.ts'
 import { type Fetch, FETCH_MS, type WatchRecord } from './records.ts'
 import { ServedWatch, type WatchContext } from './served-watch.ts'
 

@@ -1,17 +1,16 @@
 import type { AwaitedLeases, TopicPart } from '@tsq/broker'
 
+import { ANNOUNCED_MS, POLL_MS } from '../../detection/times.ts'
 import { knowsLeases, type Peers } from '../peers/peers.ts'
 import type { Requests } from '../peers/requests.ts'
 import { requestReadAhead, handOver, prepareSuccessor, type Successor } from './handover.ts'
 import type { ShardLeader } from './shard-leader.ts'
-import { nextMove, standbyOf, successors } from './placement.ts'
+import { nextMove, shouldHandOver, standbyOf, successors } from './placement.ts'
 import type { RoleContext } from './roles.ts'
 import {
-  ANNOUNCED_MS,
   BACKOFF_MS,
   MOVE_PREPARE_MS,
   OPTIONAL_WAIT_MS,
-  POLL_MS,
   POSTPONED_MS,
   READ_MS,
   RELEASE_MS,
@@ -83,7 +82,7 @@ export class Moves {
     return node !== undefined && knowsLeases(node)
   }
 
-  /** Moves all shards off a node that is leaving or whose disk is full, and otherwise one off the busiest node. */
+  /** Moves all shards off a node that is leaving, has a full disk or keeps failing, and otherwise one off the busiest node. */
   balance(): void {
     const { broker, clock, table } = this.#context
     const { led, isLeaving } = this.#host
@@ -92,10 +91,11 @@ export class Moves {
     const serving = [...led.values()].filter(
       (one) => one.state === 'serving' && table.of(one.shard).move?.led !== one,
     )
-    const { self, others } = this.#peers
-    if (isLeaving || broker.failure() !== undefined) {
+    const { self, others, all } = this.#peers
+    if (isLeaving || broker.failure() !== undefined || shouldHandOver(self, others)) {
       const shards = serving.map(({ shard }) => shard)
-      for (const [shard, id] of successors(shards, others)) void this.#move(led.get(shard)!, id)
+      for (const [shard, id] of successors(shards, others, all))
+        void this.#move(led.get(shard)!, id)
       return
     }
     const target = nextMove(self, others)
@@ -109,7 +109,7 @@ export class Moves {
     const { led } = this.#host
     const prepareEndMs = this.#context.clock.now() + STOP_PREPARE_MS
     this.#stop = { prepareEndMs, graceEndMs }
-    const ids = successors([...led.keys()], this.#peers.others)
+    const ids = successors([...led.keys()], this.#peers.others, this.#peers.all)
     // At once, so that every handler has the whole grace period.
     for (const one of led.values()) if (!this.#takesLeases(ids.get(one.shard))) one.stopDeliveries()
     // This node's plain connections end with it, so a slow successor must not use up their grace.
@@ -174,7 +174,7 @@ export class Moves {
       tried.add(id)
       const { others } = this.#peers
       const untried = others.filter((node) => !tried.has(node.id))
-      const next = successors([led.shard], untried).get(led.shard)
+      const next = successors([led.shard], untried, this.#peers.all).get(led.shard)
       if (!mayTryAnother || next === undefined) {
         // A standby that is heard from again has the least left to read.
         return { successor: { ...successor, id: standbyOf(led.shard, others)?.id ?? id }, isReady }

@@ -1,10 +1,33 @@
 // Which node should lead a shard. Every node computes the same from the announcements, but nothing depends on their agreeing.
 
+import { PROBATION } from '../../detection/times.ts'
+import { hasRelapsed, shouldVacate } from '../../detection/trust.ts'
+import { probationOf, recordOf } from '../peers/node-trust.ts'
 import type { StandbyStatus, Status } from '../peers/peers.ts'
-import { STABLE_MS } from './times.ts'
 
 function byLoad(a: Status, b: Status): number {
   return a.shards.length - b.shards.length || (a.id < b.id ? -1 : 1)
+}
+
+/**
+ * The available nodes, without those that keep failing unless no other is left.
+ *
+ * @param all every node, including this one.
+ */
+export function steadiest(nodes: readonly Status[], all: readonly Status[]): Status[] {
+  const available = nodes.filter(({ isAvailable }) => isAvailable)
+  const steady = available.filter((node) => !hasRelapsed(probationOf(node, all)))
+  return steady.length > 0 ? steady : available
+}
+
+/** Whether `self` keeps failing, and should hand its shards to nodes that do not. */
+export function shouldHandOver(self: Status, others: readonly Status[]): boolean {
+  const all = [self, ...others]
+  const available = others.filter(({ isAvailable }) => isAvailable)
+  return shouldVacate(
+    probationOf(self, all),
+    available.map((node) => probationOf(node, all)),
+  )
 }
 
 /** Gives each shard to the available node that leads the fewest. Returns node ids by shard. */
@@ -29,17 +52,22 @@ export function standbyOf(shard: number, nodes: readonly Status[]): Status | und
   return nodes.find((node) => copyOn(node)?.hasCaughtUp) ?? nodes.find(copyOn)
 }
 
-/** Like {@link assign}, but a shard with a standby goes to that. */
+/**
+ * Like {@link assign} among the steadiest nodes, but a shard with a standby goes to that. Even a
+ * standby that keeps failing serves sooner than a node that must read the whole shard.
+ */
 export function successors(
   shards: readonly number[],
   nodes: readonly Status[],
+  all: readonly Status[] = nodes,
 ): Map<number, string> {
+  const steady = steadiest(nodes, all)
   const assigned = assign(
     shards.filter((shard) => standbyOf(shard, nodes) === undefined),
-    nodes,
+    steady,
   )
   for (const shard of shards) {
-    const standby = standbyOf(shard, nodes)
+    const standby = standbyOf(shard, [...steady, ...nodes])
     if (standby !== undefined) assigned.set(shard, standby.id)
   }
   return assigned
@@ -49,6 +77,9 @@ export function successors(
 export function nextMove(self: Status, others: readonly Status[]): Status | undefined {
   const all = [self, ...others].toSorted(byLoad)
   if (all.at(-1) !== self || all.some(({ isMoving }) => isMoving)) return undefined
-  const target = all.find(({ isAvailable, upMs }) => isAvailable && upMs >= STABLE_MS)
+  // A new process must earn trust too, since nobody may remember how the last one ended.
+  const isTrusted = (node: Status): boolean =>
+    node.upMs >= PROBATION.firstMs && (recordOf(node, self) ?? probationOf(node, all)) === undefined
+  const target = all.find((node) => node.isAvailable && isTrusted(node))
   return target !== undefined && self.shards.length > target.shards.length + 1 ? target : undefined
 }

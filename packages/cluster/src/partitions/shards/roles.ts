@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 
+import { Trust } from '../../detection/trust.ts'
 import type { StreamView } from '../../replication/stream/replica-streams.ts'
 import type { LastOwner } from '../../replication/term/owners.ts'
 import type { Follow } from '../peers/messages.ts'
@@ -8,7 +9,6 @@ import type { ShardContext } from './context.ts'
 import type { StreamWatch } from './failover/stream-watch.ts'
 import type { LocalCopy } from './local-copy.ts'
 import type { ShardLeader } from './shard-leader.ts'
-import type { Resignation } from './standby/resignations.ts'
 import type { StreamInstance } from './stream-instances.ts'
 
 /** For the classes that decide on roles. */
@@ -84,8 +84,10 @@ export class ShardState {
   instance: StreamInstance | undefined
   /** Why this node could not restore it. */
   failure: string | undefined
-  /** When this node last gave up as its standby. */
-  resignation: Resignation | undefined
+  /** Why this node last gave up as its standby. */
+  resignation: string | undefined
+  /** Its failures as the standby, by the id of the term. A new attempt reads the whole shard, and may well fail in the same way. */
+  readonly standbyTrust = new Trust()
   /** The standby that this node has chosen as its leader. */
   choice: Choice | undefined
   /** A handover outlasts its term, until the successor has been notified. */

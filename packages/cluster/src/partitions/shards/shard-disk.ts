@@ -1,8 +1,8 @@
 import type { Broker, LogFiles } from '@tsq/broker'
 import { isFull } from '@tsq/protocol/system-errors'
 
+import { POLL_MS } from '../../detection/times.ts'
 import { SPILL_BYTES, SpillFiles } from '../../replication/spill/spill-files.ts'
-import { POLL_MS } from './times.ts'
 
 const FLUSH_BYTES = 8 * 1024 * 1024
 

@@ -11,6 +11,7 @@ import {
 } from '@tsq/broker'
 import type { TopicName } from '@tsq/protocol'
 
+import { MANDATE_MS } from '../../detection/times.ts'
 import { StreamTerm, type TermState } from '../../replication/term/stream-term.ts'
 import { BrokerSource } from '../../replication/compaction/broker-source.ts'
 import type { Claim } from '../../replication/term/claim.ts'
@@ -25,7 +26,7 @@ import type { Position } from '../../replication/term/position-file.ts'
 import type { LocalCopy } from './local-copy.ts'
 import type { ShardContext } from './context.ts'
 import { renewedPrefixes } from './stream-instances.ts'
-import { CHECK_MS, MANDATE_MS, MAX_UNREADABLE_POLLS } from './times.ts'
+import { CHECK_MS, MAX_UNREADABLE_POLLS } from './times.ts'
 
 /** One term of this node as the leader of a shard. It sends heartbeats from the claim on, and takes publishes while `serving` or `finishing`. */
 export class ShardLeader implements Leadership {

@@ -101,8 +101,17 @@ export class Shards implements VacanciesHost {
   }
 
   get isLeaving(): boolean {
+    return this.#isAskedToLeave || this.isSlow()
+  }
+
+  /** Whether it takes on no shards because of a fault. */
+  get isFailing(): boolean {
+    return !this.isAvailable && !this.#isAskedToLeave
+  }
+
+  get #isAskedToLeave(): boolean {
     const { isDraining } = this.#context.broker
-    return this.#stopping.signal.aborted || isDraining || this.standsDown() || this.isSlow()
+    return this.#stopping.signal.aborted || isDraining || this.standsDown()
   }
 
   get isAvailable(): boolean {

@@ -3,6 +3,12 @@ import path from 'node:path'
 import type { Broker } from '@tsq/broker'
 import { untilAborted } from '@tsq/daemon'
 
+import {
+  ADOPTION_POLL_MS,
+  MAX_ADOPTION_GAP_MS,
+  QUIET_POLLS,
+  WRITES_AGAIN_MS,
+} from '../../detection/times.ts'
 import { AdoptedStream, ownerIn, type TakenStream } from './adopted-stream.ts'
 import { claimStream } from '../term/claim.ts'
 import type { StreamView } from '../stream/replica-streams.ts'
@@ -19,19 +25,10 @@ import { VanishedStreams } from './vanished-streams.ts'
 import type { SilentStream } from '../stats.ts'
 import { isAheadOfStream, strand } from './rolled-back.ts'
 
-/** A live owner writes at least this often. */
-const POLL_EVERY_MS = 3_000
-/** A stream is reported as quiet after this many polls without a new record. A single poll may fall between two heartbeats. */
-const QUIET_POLLS = 2
-/** A longer gap between polls means that this process may have stalled, so the counts are reset. */
-const MAX_GAP_MS = 6_000
 /** The shortest pause between polls. A poll takes 4 s while any stream has no leader, which includes every new stream. */
 const MIN_PAUSE_MS = 1_000
 /** Each adopted stream delays a node's next claim by this much, which spreads streams over the nodes. */
 const WAIT_PER_STREAM_MS = 500
-
-/** An owner that is alive can write again after this long without a NATS leader. */
-const ELECTION_MS = 12_000
 
 /** After a failed restore, other nodes get this long to claim the stream before this one retries. */
 const OTHERS_FIRST_MS = 10_000
@@ -125,7 +122,7 @@ export class Adoptions implements UnlistedStreamsHost {
       for (;;) {
         const startMs = clock.now()
         await this.#poll()
-        const leftMs = startMs + POLL_EVERY_MS - clock.now()
+        const leftMs = startMs + ADOPTION_POLL_MS - clock.now()
         await pause(clock, Math.max(leftMs, MIN_PAUSE_MS), this.#signal)
       }
     } catch {
@@ -136,7 +133,7 @@ export class Adoptions implements UnlistedStreamsHost {
   async #watchUnlisted(): Promise<void> {
     try {
       for (;;) {
-        await pause(this.#context.clock, POLL_EVERY_MS, this.#signal)
+        await pause(this.#context.clock, ADOPTION_POLL_MS, this.#signal)
         this.#unlisted.tick()
       }
     } catch {
@@ -149,12 +146,12 @@ export class Adoptions implements UnlistedStreamsHost {
       return false
     }
     const confirmedMs = this.#own.term?.writer.lastConfirmedMs ?? -Infinity
-    return this.#context.clock.now() - confirmedMs < MAX_GAP_MS
+    return this.#context.clock.now() - confirmedMs < MAX_ADOPTION_GAP_MS
   }
 
   onSilent(view: StreamView, owner: LastOwner, ticks: number): void {
-    const silentMs = ticks * POLL_EVERY_MS
-    const leftMs = Math.max(0, Math.max(this.#options.adoptAfterMs, ELECTION_MS) - silentMs)
+    const silentMs = ticks * ADOPTION_POLL_MS
+    const leftMs = Math.max(0, Math.max(this.#options.adoptAfterMs, WRITES_AGAIN_MS) - silentMs)
     const { why } = this.#plan({ view, leftMs }, owner, silentMs)
     if (why !== 'due' || this.#taking.has(view.streamName)) return
     void this.#whileTaking(view, () => {
@@ -200,13 +197,13 @@ export class Adoptions implements UnlistedStreamsHost {
   /** @param polledMs when the poll was sent. Its response may have been slow. */
   #findQuiet(views: readonly StreamView[], polledMs: number): QuietStream[] {
     const others = views.filter(({ streamName }) => !this.isOurs(streamName))
-    this.#detector.reset(polledMs - this.#polledMs > MAX_GAP_MS ? [] : others)
+    this.#detector.reset(polledMs - this.#polledMs > MAX_ADOPTION_GAP_MS ? [] : others)
     this.#polledMs = polledMs
-    const needed = Math.ceil(this.#options.adoptAfterMs / POLL_EVERY_MS)
+    const needed = Math.ceil(this.#options.adoptAfterMs / ADOPTION_POLL_MS)
     const now = this.#context.clock.now()
     return others.flatMap((view) => {
       const { repeats } = this.#detector.observe(view.streamName, view, now)
-      const leftMs = Math.max(0, needed - repeats) * POLL_EVERY_MS
+      const leftMs = Math.max(0, needed - repeats) * ADOPTION_POLL_MS
       return repeats >= QUIET_POLLS ? [{ view, leftMs }] : []
     })
   }

@@ -19,8 +19,8 @@ export interface NatsRequests {
   ): Promise<Buffer>
   /** A batch ends with an empty response, which is missing if the batch was cut short. */
   readDirect(subject: string, query: DirectQuery): Promise<NatsResponse[]>
-  /** Tries another server. */
-  reconnect(): void
+  /** Tries another server. @param leader the NATS leader of the stream that stalls, if it is known. */
+  reconnect(leader?: string): void
 }
 
 /** The body of a `DIRECT.GET` request. */

@@ -2,6 +2,8 @@ import type { StreamInfo } from '@nats-io/jetstream'
 import { type Logger, SILENT_LOGGER } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 
+import type { Trust } from '../../detection/trust.ts'
+import { HANDOVER_REQUEST_MS } from '../../detection/times.ts'
 import {
   type Gap,
   type Peeked,
@@ -18,8 +20,7 @@ import { codeOf, ERROR, type NatsRequests, parseResponse, reasonOf } from './api
 import { Names } from './names.ts'
 import { ReplicaHealth } from './health/replicas.ts'
 import { type Reserve, StorageFull } from './reserve.ts'
-import { HEALTHY_MS } from './servers/server-choice.ts'
-import { HANDOVER_REQUEST_MS, SlowLeaders } from './slow-leaders.ts'
+import { SlowLeaders } from './slow-leaders.ts'
 import type { SpaceWatch } from './space/space-watch.ts'
 import { StreamLimit } from './stream-limit.ts'
 import { listStreams, rangeOf } from './stream-list.ts'
@@ -68,6 +69,11 @@ export class JetStreamReplicas implements ReplicaStreams {
     return shards
   }
 
+  /** The records of the NATS servers. */
+  get trust(): Trust {
+    return this.#slowLeaders.trust
+  }
+
   get presence(): Presence {
     return this.#nats.presence
   }
@@ -106,7 +112,8 @@ export class JetStreamReplicas implements ReplicaStreams {
         if (streamName === undefined) continue
         views.push(viewOf(streamName, stream))
         listed.set(streamName, stream)
-        this.#slowLeaders.listed(stream.config.name, stream.cluster?.leader)
+        const followers = stream.cluster?.replicas?.map(({ name }) => name) ?? []
+        this.#slowLeaders.listed(stream.config.name, stream.cluster?.leader, followers)
         this.#measure(streamName, stream)
       }
       for (const name of leaderless) {
@@ -205,8 +212,8 @@ export class JetStreamReplicas implements ReplicaStreams {
       append: (record, last) => this.#append(streamName, record, last),
       firstFrom: (number) => this.#records(streamName).firstFrom(number),
       reconnect: () => {
-        // One leaderless stream must not drop the connection that the other streams use.
-        if (this.#now() - this.#slowLeaders.acknowledgedMs >= HEALTHY_MS) this.#nats.reconnect()
+        if (this.#slowLeaders.areAllStalled(this.#now()))
+          this.#nats.reconnect(this.lastLeaderOf(streamName))
       },
       replaceLeader: () => {
         const stream = this.#names.stream(streamName)
@@ -217,8 +224,10 @@ export class JetStreamReplicas implements ReplicaStreams {
 
   #replaceLeader(stream: string): void {
     const subject = `$JS.API.STREAM.LEADER.STEPDOWN.${stream}`
-    const request = (): Promise<Buffer> => this.#nats.request(subject, '', {}, HANDOVER_REQUEST_MS)
-    this.#slowLeaders.replace(stream, this.#now(), request)
+    this.#slowLeaders.replace(stream, this.#now(), (preferred) => {
+      const body = preferred === undefined ? '' : JSON.stringify({ placement: { preferred } })
+      return this.#nats.request(subject, body, {}, HANDOVER_REQUEST_MS)
+    })
   }
 
   lastOwner(streamName: string): Promise<StoredRecord | undefined> {

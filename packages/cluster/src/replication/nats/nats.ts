@@ -124,6 +124,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       clock: REAL_TIME,
       logger: this.#logger,
       random: Math.random,
+      trust: this.replicaStreams.trust,
       connect: (index) => this.#open(this.servers[index]!),
       use: (server) => this.#use(server),
       onFailure: options.onFailure,
@@ -179,6 +180,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       listStreams: () =>
         Promise.all(this.#names.streamSubjects.map((subject) => listStreams(this, subject))),
       unreadyServers: () => this.#checks.unreadyServers(),
+      probations: () => this.replicaStreams.trust.probations(REAL_TIME.now()),
       lastLeaderOf: (streamName) => this.replicaStreams.lastLeaderOf(streamName),
     }
   }
@@ -260,8 +262,8 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     return this.#reads!.read(this.#routed(subject), query)
   }
 
-  reconnect(): void {
-    this.#choice.leave()
+  reconnect(leader?: string): void {
+    this.#choice.leave(leader)
   }
 
   /** Opens a further connection, which the caller must close. */

@@ -5,9 +5,7 @@ import type { Socket } from 'node:net'
 
 import type { NatsConnection } from '@nats-io/transport-node'
 
-const CHECK_MS = 500
-/** Counted in checks rather than time, so that a pause of this process counts as one. */
-const UNANSWERED_CHECKS = 4
+import { CONNECTION_CHECK_MS, UNANSWERED_CHECKS } from '../../detection/times.ts'
 
 /** The library's statistics count only whole messages, and one record can take seconds on a slow link. Its socket is not public. */
 function receivedBy(connection: Pick<NatsConnection, 'stats'>): number {
@@ -37,6 +35,6 @@ export function watchSilence(
     } else if (++checks % UNANSWERED_CHECKS === 0) {
       onSilent()
     }
-  }, CHECK_MS)
+  }, CONNECTION_CHECK_MS)
   void connection.closed().then(() => clearInterval(timer))
 }

@@ -2,23 +2,25 @@
 // elect another. A node tells that from its own slowness, and from a stall of all servers, by its
 // writes to other streams.
 
-/** A shard's mandate of 4 s must cover two writes and the pause between them. */
-const SLOW_MS = 1_000
-const SLOW_WRITES = 2
+import { shouldVacate, Trust } from '../../detection/trust.ts'
+import {
+  HANDOVER_REQUEST_MS,
+  HEALTHY_MS,
+  OTHERS_WORK_MS,
+  SLOW_WRITE_MS,
+  SLOW_WRITES,
+  WRITING_MS,
+} from '../../detection/times.ts'
+
 /** A larger record may be slow because of its size. */
 const SMALL_BYTES = 64 * 1024
-/** Other streams work if one took a write within this time, which is less than the 3 s that make a leader silent. */
-const OTHERS_WORK_MS = 2_000
-/** This node still writes to a stream if its last attempt is no older. */
-const WRITING_MS = 5_000
-
-/** A slow server may take this long to get to a request for a handover. */
-export const HANDOVER_REQUEST_MS = 20_000
 
 /** Watches the writes of one node to all streams, and decides when a NATS leader should hand over. */
 export class SlowLeaders {
+  /** The records of the NATS servers, by their names. The choice of a server shares them. */
+  readonly trust = new Trust()
   /** When the last write was acknowledged. */
-  acknowledgedMs = -Infinity
+  #acknowledgedMs = -Infinity
   /** When the last write that was acknowledged quickly began. */
   #quickMs = -Infinity
   /** The streams that this node has written to. */
@@ -31,10 +33,12 @@ export class SlowLeaders {
     state.isAttemptOutdated = false
   }
 
-  /** Takes the name of a stream's NATS leader from a listing. */
-  listed(stream: string, leader: string | undefined): void {
+  /** Takes the names of a stream's NATS leader and its followers from a listing. */
+  listed(stream: string, leader: string | undefined, followers: readonly string[]): void {
     const state = this.#streams.get(stream)
-    if (state !== undefined) state.leader = leader
+    if (state === undefined) return
+    state.leader = leader
+    state.followers = followers
   }
 
   leaderOf(stream: string): string | undefined {
@@ -45,11 +49,37 @@ export class SlowLeaders {
   acknowledged(stream: string, bytes: number, startMs: number, nowMs: number): boolean {
     const state = this.#stateOf(stream)
     const tookMs = nowMs - startMs
-    this.acknowledgedMs = nowMs
-    if (tookMs < SLOW_MS / 4) this.#quickMs = startMs
-    if (tookMs < SLOW_MS) state.slowWrites = 0
-    if (tookMs < SLOW_MS || bytes > SMALL_BYTES || this.#quickMs < startMs) return false
-    return ++state.slowWrites % SLOW_WRITES === 0
+    this.#acknowledgedMs = nowMs
+    if (tookMs < SLOW_WRITE_MS / 4) this.#quickMs = startMs
+    if (tookMs < SLOW_WRITE_MS) state.slowWrites = 0
+    const isSlow = tookMs >= SLOW_WRITE_MS && bytes <= SMALL_BYTES
+    const isOvertaken = this.#quickMs >= startMs
+    if (isSlow && state.leader !== undefined && (isOvertaken || this.#leadsAll(state, nowMs))) {
+      this.trust.failed(state.leader, nowMs, { sinceMs: startMs, wasAnswered: true })
+    }
+    if (isSlow && isOvertaken && ++state.slowWrites % SLOW_WRITES === 0) return true
+    return this.#shouldVacate(state, nowMs)
+  }
+
+  /** Whether the stream's leader keeps failing. It is asked rarely, in case no other can take over. */
+  #shouldVacate({ leader, followers, lastAskedMs }: WrittenStream, nowMs: number): boolean {
+    const probation = leader === undefined ? undefined : this.trust.probationOf(leader, nowMs)
+    if (probation === undefined || nowMs - lastAskedMs < HANDOVER_REQUEST_MS) return false
+    return shouldVacate(
+      probation,
+      followers.map((name) => this.trust.probationOf(name, nowMs)),
+    )
+  }
+
+  /** Whether the stream's leader also leads all others that this node writes to. */
+  #leadsAll({ leader }: WrittenStream, nowMs: number): boolean {
+    const written = [...this.#streams.values()].filter((one) => nowMs - one.writtenMs < WRITING_MS)
+    return leader !== undefined && written.every((one) => one.leader === leader)
+  }
+
+  /** Whether no stream has taken a write lately. One that has no leader must not drop the connection that the others use. */
+  areAllStalled(nowMs: number): boolean {
+    return nowMs - this.#acknowledgedMs >= HEALTHY_MS
   }
 
   /**
@@ -57,26 +87,37 @@ export class SlowLeaders {
    * several servers stall, their leaders are not at fault, and might hand over to a worse one.
    */
   isAtFault(stream: string, nowMs: number): boolean {
-    if (nowMs - this.acknowledgedMs < OTHERS_WORK_MS) return true
-    const { leader } = this.#stateOf(stream)
-    const written = [...this.#streams.values()].filter((one) => nowMs - one.writtenMs < WRITING_MS)
-    return leader !== undefined && written.every((one) => one.leader === leader)
+    if (nowMs - this.#acknowledgedMs < OTHERS_WORK_MS) return true
+    return this.#leadsAll(this.#stateOf(stream), nowMs)
   }
 
   /**
    * Sends the request for a handover, unless an earlier one may still be queued: each takes a slow
    * server seconds, even after it has handed over. Once NATS has responded, the next request needs
    * a new attempt to write, since an earlier one says nothing about the successor.
+   *
+   * @param request gets the server that should take over, unless any will do.
    */
-  replace(stream: string, nowMs: number, request: () => Promise<unknown>): void {
+  replace(stream: string, nowMs: number, request: (successor?: string) => Promise<unknown>): void {
     const state = this.#stateOf(stream)
     if (nowMs - state.askedMs < HANDOVER_REQUEST_MS || state.isAttemptOutdated) return
-    state.askedMs = nowMs
+    state.askedMs = state.lastAskedMs = nowMs
     const onResponse = (): void => {
       state.askedMs = -Infinity
       state.isAttemptOutdated = true
     }
-    request().then(onResponse, () => undefined)
+    request(this.#successorOf(state, nowMs)).then(onResponse, () => undefined)
+  }
+
+  /**
+   * The follower that has failed least, if any replica is on probation. Left to itself, NATS may
+   * choose the faulty server, also when the listed leader has been replaced already.
+   * Of equals it is always the same one, which NATS leaves in office if the request is repeated.
+   */
+  #successorOf({ leader = '', followers }: WrittenStream, nowMs: number): string | undefined {
+    const failures = (name: string): number => this.trust.probationOf(name, nowMs)?.failures ?? 0
+    if ([leader, ...followers].every((name) => failures(name) === 0)) return undefined
+    return followers.toSorted((a, b) => failures(a) - failures(b) || (a < b ? -1 : 1))[0]
   }
 
   #stateOf(stream: string): WrittenStream {
@@ -89,11 +130,14 @@ export class SlowLeaders {
 class WrittenStream {
   /** As last listed. */
   leader: string | undefined
+  followers: readonly string[] = []
   writtenMs = -Infinity
   /** The slow writes that were overtaken since its last quick one. */
   slowWrites = 0
   /** When a handover was requested, until NATS responds. */
   askedMs = -Infinity
+  /** Likewise, whatever came of it. */
+  lastAskedMs = -Infinity
   /** Whether NATS has responded to such a request since the last attempt to write began. */
   isAttemptOutdated = false
 }

@@ -83,6 +83,8 @@ export class PrimaryStream implements Replicator {
   #hasLostRecords = false
   /** The last reason why the topics could not be opened at the start. */
   openError = ''
+  /** Whether this process has started the first stream of its data path. */
+  hasNewDataPath = false
 
   /** @param patterns as in `--replicated-topics`. */
   constructor(node: Node, patterns: string, signal: AbortSignal) {
@@ -225,6 +227,7 @@ export class PrimaryStream implements Replicator {
             `To run it as another node, delete ${this.#file} and give it its own --node-id`,
         )
       case 'create': {
+        this.hasNewDataPath = true
         if (files.readWhole(this.#file) !== undefined) {
           logger.error(`${this.#file} is damaged; starting a new replica stream from the local log`)
         }

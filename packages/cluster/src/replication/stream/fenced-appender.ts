@@ -1,20 +1,15 @@
 import type { Clock } from '@tsq/broker'
 import { backoffMs, withTimeout } from '@tsq/daemon'
 
+import { RECONNECT_MS, WRITE_RESPONSE_MS, WRITE_RETRY_MS } from '../../detection/times.ts'
 import { type RecordStream, StreamGone, type StoredRecord } from './replica-streams.ts'
 import { isSameRecord } from '../record/record.ts'
 
-/** The timeout of one request. Electing a stream leader takes up to 8 s, which the retries cover. */
-const RESPONSE_MS = 2_000
-/** The retry interval. Short, because nothing responds during an election and every delay adds to the publishers' wait. */
-const RETRY_MS = 1_000
 /**
  * The retry interval after a conflict that no record explains. A former NATS leader with a hung disk rejects records while the
  * present one is still storing them.
  */
-const UNEXPLAINED_BACKOFF = { firstMs: 20, maxMs: RETRY_MS }
-/** Switch servers after this long without success: a server that is cut off from its cluster keeps its connections open. */
-const RECONNECT_MS = 5_000
+const UNEXPLAINED_BACKOFF = { firstMs: 20, maxMs: WRITE_RETRY_MS }
 
 /** A larger record gets more time, as if sent at this rate. On a slow link, a second copy would only delay the first. */
 const SMALL_BYTES = 64 * 1024
@@ -96,7 +91,7 @@ export class FencedAppender {
       record.length <= SMALL_BYTES
         ? 0
         : Math.min(record.length / SLOW_BYTES_PER_MS, MAX_TRANSFER_MS)
-    let timeoutMs = RESPONSE_MS + transferMs
+    let timeoutMs = WRITE_RESPONSE_MS + transferMs
     let unexplained = 0
     let cancelReconnect: (() => void) | undefined
     try {
@@ -105,7 +100,7 @@ export class FencedAppender {
         const triedMs = clock.now()
         const outcome = await this.#try(record, timeoutMs)
         // If the first attempt was merely slow, the next one finds its record.
-        timeoutMs = RETRY_MS
+        timeoutMs = WRITE_RETRY_MS
         if (outcome === 'there') return
         // A leader whose disk is slow still sends its heartbeats, so NATS elects no other.
         if (outcome === 'silent') this.#stream.replaceLeader?.()
@@ -117,7 +112,7 @@ export class FencedAppender {
         }
         cancelReconnect ??= this.#reconnectAfter(startMs + transferMs + RECONNECT_MS - clock.now())
         const retryMs =
-          outcome === 'unexplained' ? backoffMs(UNEXPLAINED_BACKOFF, unexplained++) : RETRY_MS
+          outcome === 'unexplained' ? backoffMs(UNEXPLAINED_BACKOFF, unexplained++) : WRITE_RETRY_MS
         const leftMs = triedMs + retryMs - clock.now()
         if (leftMs > 0) await new Promise<void>((resolve) => clock.after(leftMs, resolve))
       }
@@ -152,7 +147,7 @@ export class FencedAppender {
       hasTimedOut = error instanceof NoAnswer
     }
     // The record may have been stored anyway. Without a response the check is short, since the stream may have no leader.
-    const findMs = hasResponse ? RESPONSE_MS : RETRY_MS
+    const findMs = hasResponse ? WRITE_RESPONSE_MS : WRITE_RETRY_MS
     let found: StoredRecord | undefined
     try {
       found = await this.#withTimeout(this.#stream.firstFrom(expected), findMs)

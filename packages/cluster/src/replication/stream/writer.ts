@@ -2,6 +2,7 @@
 
 import type { Clock, Dispatchable, Turn, Logger } from '@tsq/broker'
 
+import { HEARTBEAT_MS, SHARD_HEARTBEAT_MS } from '../../detection/times.ts'
 import { type FencedAppender, StreamLost } from './fenced-appender.ts'
 import { Changes } from './changes.ts'
 import { CheckpointSpacing } from './checkpoint-spacing.ts'
@@ -16,9 +17,6 @@ import { FragmentQueue } from '../record/fragment-queue.ts'
 import { ENTRY, type EntryKind, MAX_PART_BYTES } from '../record/record.ts'
 
 const POLL_MS = 1_000
-/** An idle owner writes an empty record at this interval. Other nodes treat an owner without heartbeats as dead. */
-const HEARTBEAT_MS = 3_000
-const SHARD_HEARTBEAT_MS = 1_000
 /** A missing acknowledgement is logged after this long. */
 const WARN_AFTER_MS = 5_000
 /** With more than this in drafts, which are sent in order, batches are queued by topic. */

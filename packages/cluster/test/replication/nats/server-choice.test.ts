@@ -107,6 +107,47 @@ test('a server on which writes stall is left for each of the others in turn', as
   assert.equal(seen.size, 3)
 })
 
+test('all leave a server at its second dropout, and return only if no other is left', async () => {
+  const all = await Processes.start()
+  const flapping = all.servers.find(({ name }) => name === all.used[0])!
+  for (const isUsed of [true, false]) {
+    flapping.clock.pauseFor(2_100)
+    await all.pass(10_000)
+    assert.equal(all.used.includes(flapping.name), isUsed)
+  }
+  for (let i = 0; i < 3; i++) {
+    all.choices[0]!.leave()
+    assert.notEqual(all.used[0], flapping.name)
+  }
+  for (const server of all.servers) if (server !== flapping) server.kill()
+  await all.pass(100)
+  assert.deepEqual(new Set(all.used), new Set([flapping.name]))
+})
+
+test('a node stays on its server while writes stall because their leader has failed', async () => {
+  const all = await Processes.start()
+  const used = all.used[0]
+  const leader = all.servers.find(({ name }) => name !== used)!
+  leader.kill()
+  await all.pass(5_000)
+  all.choices[0]!.leave(leader.name)
+  assert.equal(all.used[0], used)
+})
+
+test('neither an announced restart nor the loss of several servers costs trust', async () => {
+  const all = await Processes.start()
+  const { choice, trust } = [...all.links.values()][0]!
+  const { server } = choice.connection!
+  choice.retire(choice.connection!)
+  server.kill()
+  await all.pass(5_000)
+  server.isKilled = false
+  await all.pass(5_000)
+  for (const one of all.servers.slice(1)) one.kill()
+  await all.pass(5_000)
+  assert.deepEqual(trust.probations(0), [])
+})
+
 let beaconCount = 0
 const from = (server: string) =>
   Buffer.from(JSON.stringify({ from: server, number: ++beaconCount, server, hears: ['a'] }))

@@ -39,3 +39,17 @@ for (const [outcome, response, expected] of [
     assert.deepEqual(asked, expected)
   })
 }
+
+test('a leader whose disk stalls again hands over to the follower that has failed least', () => {
+  const leaders = new SlowLeaders()
+  leaders.writing('stream', 0)
+  leaders.listed('stream', 'a', ['b', 'c'])
+  leaders.trust.failed('b', 0)
+  const write = (startMs: number, tookMs: number): boolean =>
+    leaders.acknowledged('stream', 100, startMs, startMs + tookMs)
+  assert.deepEqual([write(0, 3_000), write(4_000, 5), write(8_000, 3_000)], [false, false, true])
+  const successors: unknown[] = []
+  leaders.replace('stream', 11_000, async (successor) => successors.push(successor))
+  assert.deepEqual(successors, ['c'])
+  assert.deepEqual([write(12_000, 5), write(32_000, 5)], [false, true])
+})

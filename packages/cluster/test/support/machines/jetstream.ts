@@ -88,11 +88,11 @@ export class JetStream {
     })
   }
 
-  /** `STREAM.LEADER.STEPDOWN`, which reaches whoever leads by then. */
-  stepDown(entry: NatsServer, name: string, respond: Respond<void>): void {
+  /** `STREAM.LEADER.STEPDOWN`, which reaches whoever leads by then. A leader that is the preferred server stays. */
+  stepDown(entry: NatsServer, name: string, respond: Respond<void>, preferred?: string): void {
     this.#toLeaders(entry, name, 0, (leader) => {
       if (leader.server.isApiBlocked) return
-      this.group(name).stepDown(leader)
+      if (leader.server.name !== preferred) this.group(name).stepDown(leader, preferred)
       if (leader.isActive) respond(leader.server, Promise.resolve())
     })
   }

@@ -12,6 +12,9 @@ const SLOW = { latencyMs: 250, bytesPerMs: 125 }
 /** TCP sends no new data once it has missed its acknowledgements for this long. */
 const UNACKNOWLEDGED_MS = 500
 
+/** TCP's first timeout for a lost packet, which then doubles. The model lets the last attempt succeed. */
+const RETRANSMISSION = { firstMs: 200, attempts: 6 }
+
 /** Between NATS servers, from nsqd to NATS and back, and between nsqds. */
 export type Traffic = 'routes' | 'clients' | 'nsqd'
 
@@ -19,7 +22,9 @@ export interface PathFault {
   readonly from: number
   readonly to: number
   readonly traffic: Traffic
-  readonly state: 'cut' | 'slow' | 'drops large packets'
+  readonly state: 'cut' | 'slow' | 'drops large packets' | 'lossy'
+  /** The share of the packets that a lossy path drops. */
+  readonly loss?: number
   readonly sinceMs: number
   readonly untilMs: number
 }
@@ -54,6 +59,16 @@ export class Paths {
     return [this.faultOf(from, to, traffic), this.faultOf(to, from, traffic)].every(
       (fault) => fault?.state !== 'cut',
     )
+  }
+
+  /** For how long a message holds up its connection, because its packets or their acknowledgements are lost. */
+  retransmissionMs({ from, to, traffic, loss = 0 }: PathFault, bytes: number): number {
+    const packets = Math.max(Math.ceil(bytes / PACKET_BYTES), 1)
+    if (this.#random.chance((1 - loss) ** packets)) return 0
+    const success = (1 - loss) * (1 - (this.faultOf(to, from, traffic)?.loss ?? 0))
+    let attempts = 1
+    while (attempts < RETRANSMISSION.attempts && !this.#random.chance(success)) attempts += 1
+    return RETRANSMISSION.firstMs * (2 ** attempts - 1)
   }
 
   latencyMs(from: number, to: number, traffic: Traffic, bytes = 0): number {
@@ -102,10 +117,15 @@ export class Flow {
     return this.#blockedMs > 0
   }
 
-  /** Stalls the connection if the path drops a message of this size. */
+  /** Stalls the connection if the path drops this message. */
   carry(bytes: number): void {
-    const fault = bytes > PACKET_BYTES ? this.#fault : undefined
-    if (fault?.state === 'drops large packets') this.#stalledUntilMs = fault.untilMs
+    const fault = this.#fault
+    const { now } = this.#paths.timeline
+    if (fault?.state === 'drops large packets' && bytes > PACKET_BYTES) {
+      this.#stalledUntilMs = fault.untilMs
+    } else if (fault?.state === 'lossy' && now > this.#stalledUntilMs) {
+      this.#stalledUntilMs = now + this.#paths.retransmissionMs(fault, bytes)
+    }
   }
 
   send(arrive: () => void, bytes = 0): void {

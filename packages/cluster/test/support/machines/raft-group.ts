@@ -71,12 +71,13 @@ export class RaftGroup {
    * The leader writes an entry that names a follower which it hears, and that one campaigns once it
    * has stored the entry. If it cannot, the usual election follows.
    */
-  stepDown(leader: Member): void {
+  stepDown(leader: Member, preferred?: string): void {
     if (!leader.isActive) return
     const { server } = leader
     const heard = this.#othersOf(leader).filter((one) => one.isActive && one.server.reaches(server))
     if (heard.length > 0) {
-      const successor = this.#random.pick(heard)
+      const successor =
+        heard.find((one) => one.server.name === preferred) ?? this.#random.pick(heard)
       const ms = this.propose(leader, 0)
       if (!leader.isActive) return
       if (ms !== undefined && server.reaches(successor.server)) this.#follow(successor, [ms, ms])

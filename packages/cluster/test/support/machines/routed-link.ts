@@ -2,7 +2,7 @@ import type { Logger } from '@tsq/broker'
 import { HostLookups } from '@tsq/daemon'
 import type { ProcessClock } from '@tsq/testing/simulation'
 
-import { HEALTHY_MS, ServerChoice } from '../../../src/replication/nats/servers/server-choice.ts'
+import { ServerChoice } from '../../../src/replication/nats/servers/server-choice.ts'
 import { SlowLeaders } from '../../../src/replication/nats/slow-leaders.ts'
 import type { ReplicaStreams, StreamView } from '../../../src/replication/stream/replica-streams.ts'
 import {
@@ -49,11 +49,16 @@ export class RoutedLink implements Bus {
       clock,
       logger,
       random: () => nats.random.next(),
+      trust: this.#slowLeaders.trust,
       connect: (index) => this.#connect(servers[index]!),
       use: (connection) => {
         for (const [subject, handler] of this.#handlers) connection.subscribe(subject, handler)
       },
     })
+  }
+
+  get trust(): SlowLeaders['trust'] {
+    return this.#slowLeaders.trust
   }
 
   #connect(server: NatsServer): Promise<ClientConnection> {
@@ -120,9 +125,9 @@ export class RoutedLink implements Bus {
   }
 
   #stepDown(group: string): void {
-    this.#slowLeaders.replace(group, this.#clock.now(), () =>
+    this.#slowLeaders.replace(group, this.#clock.now(), (preferred) =>
       this.#call<void>(0, (entry, respond) =>
-        this.#machines.jetStream.stepDown(entry, group, respond),
+        this.#machines.jetStream.stepDown(entry, group, respond, preferred),
       ),
     )
   }
@@ -187,7 +192,10 @@ export class RoutedLink implements Bus {
         for (const { streamName } of views.filter(({ hasLeader }) => hasLeader)) {
           const group = jetStream.group(groupOf(streamName))
           const leader = group.leaders.find((one) => group.isCurrent(one))
-          this.#slowLeaders.listed(groupOf(streamName), leader?.server.name)
+          const followers = group.members
+            .filter((one) => one !== leader)
+            .map(({ server }) => server.name)
+          this.#slowLeaders.listed(groupOf(streamName), leader?.server.name, followers)
         }
         return views
       },
@@ -213,8 +221,8 @@ export class RoutedLink implements Bus {
           )
         },
         reconnect: () => {
-          if (this.#clock.now() - this.#slowLeaders.acknowledgedMs >= HEALTHY_MS)
-            this.choice.leave()
+          if (this.#slowLeaders.areAllStalled(this.#clock.now()))
+            this.choice.leave(this.#slowLeaders.leaderOf(groupOf(name)))
         },
         replaceLeader: () => {
           if (this.#slowLeaders.isAtFault(groupOf(name), this.#clock.now()))

@@ -26,7 +26,9 @@ test('a slow machine leaves its shard and its consumers to the others, and still
   )
   assert.deepEqual([loads(cluster)[0], closed, node.coordinator.refusal()], [0, 1, undefined])
   await timeline.pass(40_000)
-  assert.deepEqual([loads(cluster), node.replication.whyNotDelivering], [[1, 1, 1], undefined])
+  assert.deepEqual([loads(cluster)[0], node.replication.whyNotDelivering], [0, undefined])
+  await timeline.pass(60_000)
+  assert.deepEqual(loads(cluster), [1, 1, 1])
 })
 
 test('a process that stutters hands its shard over in the moments in which it runs', async () => {

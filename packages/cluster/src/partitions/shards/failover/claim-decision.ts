@@ -1,6 +1,12 @@
 // When a node claims a shard. A wrong decision costs a failover and nothing else: see `ShardLeader`.
 
-import { SILENT_MS, STEADY_MS, UNASSIGNED_POLLS, YIELD_MS, YIELD_POLLS } from '../times.ts'
+import {
+  SILENT_MS,
+  STEADY_MS,
+  UNASSIGNED_POLLS,
+  YIELD_MS,
+  YIELD_POLLS,
+} from '../../../detection/times.ts'
 
 /** Where this node stands among those that could claim the shard. */
 export interface Precedence {

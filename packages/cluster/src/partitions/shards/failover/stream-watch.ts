@@ -1,5 +1,5 @@
+import { MANDATE_MS, MAX_GAP_MS } from '../../../detection/times.ts'
 import type { StreamView } from '../../../replication/stream/replica-streams.ts'
-import { MANDATE_MS, MAX_GAP_MS } from '../times.ts'
 
 /** What this node has seen of one shard's stream. The durations end when the latest poll was sent, so they do not grow without polls. */
 export class StreamWatch {

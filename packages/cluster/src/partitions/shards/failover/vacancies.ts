@@ -1,3 +1,4 @@
+import { PROBE_MS, STALE_MS, STANDBY_AWAY_MS, STEADY_MS } from '../../../detection/times.ts'
 import type { StreamView } from '../../../replication/stream/replica-streams.ts'
 import { FORMAT } from '../../../replication/term/owner-record.ts'
 import { lastOwnerOf } from '../../../replication/term/owners.ts'
@@ -8,7 +9,6 @@ import type { Former, RoleContext, Watched } from '../roles.ts'
 import { standbyOf, successors } from '../placement.ts'
 import { StreamWatch } from './stream-watch.ts'
 import { isClaimDue, isFirstClaimDue, type Precedence } from './claim-decision.ts'
-import { PROBE_MS, STALE_MS, STANDBY_AWAY_MS, STEADY_MS } from '../times.ts'
 
 /** Where to claim a shard. */
 export interface Vacancy extends Take {

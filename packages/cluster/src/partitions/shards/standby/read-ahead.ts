@@ -7,7 +7,6 @@ import type { Follow, Prepare, Take } from '../../peers/messages.ts'
 import type { Peers, StandbyStatus } from '../../peers/peers.ts'
 import type { Copy, RoleContext } from '../roles.ts'
 import { type CopyKeeper, LocalCopy } from '../local-copy.ts'
-import { nextResignation, refusalAfter } from './resignations.ts'
 import { ABANDONED_MS, MAX_FAILING_REQUESTS, READ_MS } from '../times.ts'
 
 /** Standbys leave this share of the disk free, up to a limit. It is twice the space at which a disk is reported as almost full. */
@@ -117,7 +116,8 @@ export class ReadAhead {
 
   #refusal(shard: number, writer: string): string | undefined {
     const { table, clock } = this.#context
-    return refusalAfter(table.of(shard).resignation, writer, clock.now())
+    const { standbyTrust, resignation } = table.of(shard)
+    return standbyTrust.probationOf(writer, clock.now()) === undefined ? undefined : resignation
   }
 
   #resign(shard: number, reason: string): void {
@@ -125,7 +125,8 @@ export class ReadAhead {
     const state = table.of(shard)
     logger.warn(`no longer the standby of shard ${shard} - ${reason}`, { about: 'cluster' })
     const { writer } = state.copy!.follows!
-    state.resignation = nextResignation(state.resignation, writer, reason, clock.now())
+    state.resignation = reason
+    state.standbyTrust.failed(writer, clock.now())
     if (reason === NO_ROOM) this.#drop(shard)
     else this.#retire(shard)
   }

@@ -1,12 +1,12 @@
+import { POLL_MS, PROBATION } from '../../../detection/times.ts'
 import * as json from '../../../json-codec.ts'
 import { FOLLOW, type Follow } from '../../peers/messages.ts'
 import type { Peers, Status } from '../../peers/peers.ts'
 import type { Requests } from '../../peers/requests.ts'
 import type { Choice, RoleContext } from '../roles.ts'
 import { ROOM_FACTOR } from '../moves.ts'
-import { standbyOf } from '../placement.ts'
+import { standbyOf, steadiest } from '../placement.ts'
 import type { ShardLeader } from '../shard-leader.ts'
-import { POLL_MS, REFUSED_MS } from '../times.ts'
 
 const NO_CANDIDATE = 'no other node with --replicate-standby can take on shards'
 
@@ -77,17 +77,17 @@ export class Standbys {
     return { id: undefined, currentMs: this.#context.clock.now(), refusals: new Map() }
   }
 
-  /** Keeps to a node that has a copy. New ones are spread, so that this node's shards do not all fall to one other. */
+  /** Keeps to a steady node that has a copy. New ones are spread, so that this node's shards do not all fall to one other. */
   #choose(shard: number, { id, refusals }: Choice, nodes: readonly Status[]): Status | undefined {
     const now = this.#context.clock.now()
-    for (const [other, { atMs }] of refusals) if (now - atMs >= REFUSED_MS) refusals.delete(other)
+    for (const [other, { atMs }] of refusals)
+      if (now - atMs >= PROBATION.firstMs) refusals.delete(other)
     const choices = this.#context.table.all.flatMap(({ choice }) => choice ?? [])
     const chosen = (node: Status): number => choices.filter((one) => one.id === node.id).length
-    const ranked = nodes
-      .filter((node) => !refusals.has(node.id))
-      .toSorted(
-        (a, b) => +(b.id === id) - +(a.id === id) || chosen(a) - chosen(b) || load(a) - load(b),
-      )
+    const willing = nodes.filter((node) => !refusals.has(node.id))
+    const ranked = steadiest(willing, this.#peers.all).toSorted(
+      (a, b) => +(b.id === id) - +(a.id === id) || chosen(a) - chosen(b) || load(a) - load(b),
+    )
     return standbyOf(shard, ranked) ?? ranked[0]
   }
 

@@ -5,19 +5,17 @@
 
 import { CappedMap } from '@tsq/daemon'
 
+import { BEACON_MS, DROPOUT_MS, LATE_BEACON_MS, MISSED_ROUNDS } from '../../../detection/times.ts'
 import * as json from '../../../json-codec.ts'
 
 export const BEACON_SUBJECT = 'beacon'
-export const BEACON_MS = 500
-/** A server counts as lost after this many rounds without its beacon. */
-const MISSED_ROUNDS = 5
 /** Beacons that were queued arrive together, and count as one round. */
 const MIN_ROUND_MS = 0.8 * BEACON_MS
+/** The whole intervals between ticks that every dropout spans. */
+const SILENT_TICKS = DROPOUT_MS / BEACON_MS - 1
 /** Larger than a packet, so that a path that drops only large packets stalls now, and not at the next large record. */
 const PADDING = ' '.repeat(2_048)
 const PADDED_EVERY = 8
-/** A route is slow if its beacons come this much later than through another server. */
-const LATE_MS = 200
 /** More than arrive while one beacon is on its way. */
 const MAX_ARRIVALS = 1_000
 
@@ -54,6 +52,8 @@ export class FirstArrivals {
 interface Heard {
   round: number
   mutualRound: number
+  /** The tick after which its last beacon arrived. */
+  tick: number
   /** Whether its last beacon was late. */
   wasLate: boolean
 }
@@ -72,6 +72,8 @@ export class Beacons {
   #round = 0
   #roundMs = -Infinity
   #ticks = 0
+  /** The tick after which the own server's last beacon arrived. */
+  #ownTick = 0
   #hasEcho = false
   /** Whether another node has sent a beacon through this server since the last tick. */
   #isCovered = false
@@ -85,12 +87,29 @@ export class Beacons {
 
   /** How many servers this one exchanges messages with, including itself. 0 until a large beacon has come back. */
   get reach(): number {
+    return this.reachWithout(undefined)
+  }
+
+  /** Like {@link reach}, but this server does not count. */
+  reachWithout(ignored: string | undefined): number {
     if (!this.#hasEcho) return 0
-    let count = 1
-    for (const { mutualRound } of this.#heard.values()) {
-      if (this.#round - mutualRound < MISSED_ROUNDS) count += 1
+    let count = this.#server === ignored ? 0 : 1
+    for (const [server, { mutualRound }] of this.#heard) {
+      if (server !== ignored && this.#round - mutualRound < MISSED_ROUNDS) count += 1
     }
     return count
+  }
+
+  /** Whether the own server's beacons have stopped. No rounds pass then, so {@link reach} is out of date. */
+  get isSilent(): boolean {
+    return this.#ticks - this.#ownTick > SILENT_TICKS
+  }
+
+  /** Whether another server's beacons have stopped, or its route has ceased to count. */
+  misses(server: string): boolean {
+    const { tick = 0, mutualRound = -Infinity } = this.#heard.get(server) ?? {}
+    if (this.#ticks - tick > SILENT_TICKS) return true
+    return mutualRound > -Infinity && this.#round - mutualRound >= MISSED_ROUNDS
   }
 
   /** Call every {@link BEACON_MS}. Returns the beacon to send, if any. One sender for each server is enough. */
@@ -116,11 +135,13 @@ export class Beacons {
     if (beacon.server !== this.#server) {
       const heard = this.#heard.get(beacon.server) ?? {
         round: 0,
+        tick: 0,
         mutualRound: -Infinity,
         wasLate: false,
       }
       heard.round = this.#round
-      const isLate = delayMs - this.#ownDelayMs > LATE_MS
+      heard.tick = this.#ticks
+      const isLate = delayMs - this.#ownDelayMs > LATE_BEACON_MS
       // A server that is starved of CPU passes on the newest beacon in time whenever it runs.
       const isQuick = !isLate && !heard.wasLate
       heard.wasLate = isLate
@@ -129,6 +150,7 @@ export class Beacons {
       return
     }
     this.#ownDelayMs = delayMs
+    this.#ownTick = this.#ticks
     if (beacon.from === this.#id) this.#hasEcho = true
     else this.#isCovered = true
     if (nowMs - this.#roundMs < MIN_ROUND_MS) return

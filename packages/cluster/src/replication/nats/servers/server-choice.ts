@@ -3,13 +3,16 @@
 import type { Clock, Logger } from '@tsq/broker'
 import { StartupError } from '@tsq/daemon'
 
+import { type Probation, shouldVacate, type Trust } from '../../../detection/trust.ts'
+import {
+  BARELY_BETTER_TICKS,
+  BEACON_MS,
+  BETTER_TICKS,
+  RECONNECT_MS,
+} from '../../../detection/times.ts'
 import { pause } from '../../retry.ts'
-import { BEACON_MS, Beacons, FirstArrivals } from './beacons.ts'
+import { Beacons, FirstArrivals } from './beacons.ts'
 
-/** A server that accepted a record within this time is not left for a stream that stalls. Each node writes one every 3 s. */
-export const HEALTHY_MS = 4_000
-/** Another server must be better at this many consecutive ticks, since connections notice one change at slightly different times. */
-const BETTER_TICKS = 4
 /** The delay between two attempts to connect to a server, while no other is in use and while one is. */
 const RETRY_MS = { urgent: BEACON_MS, spare: 4 * BEACON_MS }
 
@@ -31,6 +34,8 @@ export interface ServerChoiceContext<C extends ServerConnection> {
   readonly clock: Pick<Clock, 'after' | 'now'>
   readonly logger: Pick<Logger, 'info' | 'warn'>
   readonly random: () => number
+  /** The servers' records, by their names. */
+  readonly trust: Trust
   /** Must end within a few seconds. @throws an error with the reason as its message. */
   connect(index: number): Promise<C>
   /** All further traffic must take this connection. */
@@ -48,7 +53,13 @@ interface Open<C> {
 interface Server<C> {
   readonly index: number
   readonly url: string
+  /** Undefined until it has accepted a connection. */
+  name: string | undefined
   open: Open<C> | undefined
+  /** Whether its last connection or attempt to connect has failed. */
+  isDown: boolean
+  /** From the announcement of its shutdown until it works again. That absence is no failure. */
+  isRestarting: boolean
   isConnecting: boolean
   triedMs: number
   loggedFailure: string | undefined
@@ -56,7 +67,8 @@ interface Server<C> {
 
 /**
  * Stays connected to every server, and uses the one that exchanges messages with the most others. If one route fails, all nodes thus
- * meet on the server that still has both of its own, and hear each other and every stream's leader there.
+ * meet on the server that still has both of its own, and hear each other and every stream's leader there. Among equals, it
+ * prefers the server that has failed least.
  */
 export class ServerChoice<C extends ServerConnection> {
   /** The address in use, or the last one while disconnected. */
@@ -78,7 +90,10 @@ export class ServerChoice<C extends ServerConnection> {
     this.#servers = context.urls.map((url, index) => ({
       index,
       url,
+      name: undefined,
       open: undefined,
+      isDown: false,
+      isRestarting: false,
       isConnecting: false,
       triedMs: -Infinity,
       loggedFailure: undefined,
@@ -111,18 +126,26 @@ export class ServerChoice<C extends ServerConnection> {
   /**
    * Moves to the next server that is no worse. For faults that beacons do not show, such as a server that stalls only on JetStream's
    * requests. Behind a single address only a new connection can lead to another server.
+   *
+   * @param leader the NATS leader of the stream that stalls. If that is failing, no other way to it is better.
    */
-  leave(): void {
+  leave(leader?: string): void {
     const used = this.#used
     if (used === undefined) return
+    const server = this.#servers.find(({ name }) => name === leader && name !== used.server.name)
+    const healthyMs = (server && this.#probationOf(server)?.healthyMs) ?? Infinity
+    if (healthyMs < RECONNECT_MS) return
     const other = this.#bestOther
-    if (other !== undefined && other.beacons.reach >= used.beacons.reach) this.#move(other)
+    const isNoWorse = other !== undefined && other.beacons.reach >= used.beacons.reach
+    if (isNoWorse && other.server !== this.#avoided) this.#move(other)
     else if (this.#servers.length === 1) this.#replace(used)
   }
 
   /** Call when a connection's server announces its shutdown. */
   retire(connection: C): void {
     const used = this.#used
+    for (const server of this.#servers)
+      server.isRestarting ||= server.open?.connection === connection
     if (connection !== used?.connection) return connection.close()
     this.#context.logger.info(`${this.url} is in lame duck mode: moving to another server`)
     const other = this.#bestOther
@@ -142,31 +165,84 @@ export class ServerChoice<C extends ServerConnection> {
     return [...this.#servers.slice(next), ...this.#servers.slice(0, next)]
   }
 
+  #probationOf({ name }: Server<C>): Probation | undefined {
+    const { trust, clock } = this.#context
+    return name === undefined ? undefined : trust.probationOf(name, clock.now())
+  }
+
+  /** The server that keeps failing while the others do not, if there is one. */
+  get #avoided(): Server<C> | undefined {
+    const probations = this.#servers.map((server) => this.#probationOf(server))
+    return this.#servers.find((_, i) => shouldVacate(probations[i], probations.toSpliced(i, 1)))
+  }
+
   get #bestOther(): Open<C> | undefined {
-    let best: Open<C> | undefined
-    for (const { open } of this.#inTurn) {
-      if (open === undefined || open === this.#used) continue
-      if (best === undefined || open.beacons.reach > best.beacons.reach) best = open
-    }
-    return best
+    const avoided = this.#avoided
+    const failures = ({ server }: Open<C>): number => this.#probationOf(server)?.failures ?? 0
+    const others = this.#inTurn.flatMap(({ open }) => (open && open !== this.#used ? open : []))
+    return others.toSorted(
+      (a, b) =>
+        +a.beacons.isSilent - +b.beacons.isSilent ||
+        b.beacons.reachWithout(avoided?.name) - a.beacons.reachWithout(avoided?.name) ||
+        +(a.server === avoided) - +(b.server === avoided) ||
+        b.beacons.reach - a.beacons.reach ||
+        failures(a) - failures(b),
+    )[0]
   }
 
   #tick(): void {
-    const { clock, logger } = this.#context
-    this.#cancelTick = clock.after(BEACON_MS, () => this.#tick())
+    this.#cancelTick = this.#context.clock.after(BEACON_MS, () => this.#tick())
     for (const server of this.#servers) {
       if (server.open === undefined) this.#reconnect(server)
       else sendBeacon(server.open)
     }
+    this.#recordFailure()
+    this.#moveIfBetter()
+  }
+
+  #recordFailure(): void {
+    const { clock, trust } = this.#context
+    const failing = this.#servers.filter((server) => this.#isFailing(server))
+    for (const server of this.#servers) {
+      if (server.open !== undefined && !failing.includes(server)) server.isRestarting = false
+    }
+    // Unless the others work, the fault is more likely on this node's side.
+    if (failing.length !== 1 || this.#servers.length === 1) return
+    const { name, isRestarting } = failing[0]!
+    if (!isRestarting) trust.failed(name!, clock.now())
+  }
+
+  #isFailing(server: Server<C>): boolean {
+    const { name, open, isDown } = server
+    if (name === undefined) return false
+    // On the connection in use, beacons may merely be waiting behind large records.
+    if (isDown || (open !== this.#used && open?.beacons.isSilent === true)) return true
+    const others = this.#servers.flatMap((other) => (other.name === name ? [] : (other.open ?? [])))
+    return others.length > 1 && others.every(({ beacons }) => beacons.misses(name))
+  }
+
+  #moveIfBetter(): void {
     const [used, other] = [this.#used, this.#bestOther]
-    const isBetter = used && other && other.beacons.reach > used.beacons.reach
-    this.#betterTicks = isBetter ? this.#betterTicks + 1 : 0
-    if (!isBetter || this.#betterTicks < BETTER_TICKS) return
-    logger.warn(
-      `${this.url} reaches ${used.beacons.reach} NATS servers, and ${other.server.url} reaches ${other.beacons.reach}`,
-      { about: 'cluster' },
-    )
-    this.#move(other)
+    const advantage = used && other && this.#advantageOf(other, used)
+    this.#betterTicks = advantage === undefined ? 0 : this.#betterTicks + 1
+    if (advantage === undefined || this.#betterTicks < advantage.ticks) return
+    this.#context.logger.warn(`${this.url} ${advantage.reason}`, { about: 'cluster' })
+    this.#move(other!)
+  }
+
+  /** Why another server is better than the one in use, if it is, and for how long it must stay so. */
+  #advantageOf(other: Open<C>, used: Open<C>): { reason: string; ticks: number } | undefined {
+    const gain = other.beacons.reach - used.beacons.reach
+    const avoided = this.#avoided
+    const steadyGain =
+      other.beacons.reachWithout(avoided?.name) - used.beacons.reachWithout(avoided?.name)
+    if (other.beacons.isSilent || steadyGain < 0) return undefined
+    if (used.server === avoided) return { reason: 'keeps failing', ticks: BETTER_TICKS }
+    if (gain <= 0) return undefined
+    return {
+      reason: `reaches ${used.beacons.reach} NATS servers, and ${other.server.url} reaches ${other.beacons.reach}`,
+      ticks: steadyGain > 0 ? BETTER_TICKS : BARELY_BETTER_TICKS,
+    }
   }
 
   #reconnect(server: Server<C>): void {
@@ -195,6 +271,8 @@ export class ServerChoice<C extends ServerConnection> {
     const beacons = new Beacons(id, connection.serverName, this.#arrivals)
     const open = { server, connection, beacons }
     server.open = open
+    server.name = connection.serverName
+    server.isDown = false
     server.loggedFailure = undefined
     connection.onBeacon((body) => beacons.receive(body, clock.now()))
     sendBeacon(open)
@@ -204,6 +282,7 @@ export class ServerChoice<C extends ServerConnection> {
 
   #failed(server: Server<C>, { message }: Error): void {
     if (this.#isClosed) return
+    server.isDown = true
     const failure = `${server.url} is not available: ${message}`
     if (server.loggedFailure !== failure) this.#context.logger.warn(failure, { about: 'cluster' })
     server.loggedFailure = failure
@@ -213,7 +292,10 @@ export class ServerChoice<C extends ServerConnection> {
   }
 
   #lost(open: Open<C>, reason: string): void {
-    if (open.server.open === open) open.server.open = undefined
+    if (open.server.open === open) {
+      open.server.open = undefined
+      open.server.isDown = true
+    }
     if (open !== this.#used) return
     this.#used = undefined
     this.failure = `lost the connection to ${this.url}${reason === '' ? '' : `: ${reason}`}`

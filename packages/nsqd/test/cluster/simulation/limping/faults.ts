@@ -32,6 +32,7 @@ interface NetworkState {
   readonly state: PathFault['state']
   readonly traffic: readonly Traffic[]
   readonly only?: 'out' | 'in'
+  readonly loss?: number
 }
 
 const LARGE_DROPPED: NetworkState = { state: 'drops large packets', traffic: ALL }
@@ -46,12 +47,15 @@ const NETWORK: Readonly<Record<string, NetworkState>> = {
   'drops large packets': LARGE_DROPPED,
 }
 
-function network({ state, traffic, only }: NetworkState, others: readonly number[]): Fault {
+function network(
+  { state, traffic, only, loss = 0 }: NetworkState,
+  others: readonly number[],
+): Fault {
   const begin = ({ machines, cluster, ms }: Stage): void => {
     const sinceMs = cluster.timeline.now
     for (const other of others) {
       for (const one of traffic) {
-        const fault = { state, traffic: one, sinceMs, untilMs: sinceMs + ms }
+        const fault = { state, loss, traffic: one, sinceMs, untilMs: sinceMs + ms }
         if (only !== 'in') machines.paths.faults.push({ ...fault, from: 0, to: other })
         if (only !== 'out') machines.paths.faults.push({ ...fault, from: other, to: 0 })
       }
@@ -186,3 +190,15 @@ export const FAULTS: Readonly<Record<string, Fault>> = Object.fromEntries([
   ['names: slow', names('slow', 3)],
   ['names: one fails', names('failing', 1)],
 ])
+
+export const PACKET_LOSS: Readonly<Record<string, Fault>> = Object.fromEntries(
+  [5, 15, 30].flatMap((percent) => {
+    const lossy: NetworkState = { state: 'lossy', traffic: ALL, loss: percent / 100 }
+    const name = `machine: loses ${percent}% of its packets`
+    return [
+      [name, network(lossy, [1, 2])],
+      [`${name} outwards`, network({ ...lossy, only: 'out' }, [1, 2])],
+      [`${name} inwards`, network({ ...lossy, only: 'in' }, [1, 2])],
+    ]
+  }),
+)

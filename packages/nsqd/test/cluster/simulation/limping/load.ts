@@ -105,11 +105,16 @@ export const LOADS: Readonly<Record<LoadName, (random: Random) => Load>> = {
  * end of the recovery, and one after that. A message whose time has passed follows at once.
  */
 function planned(random: Random, leadMs: number, more: readonly number[]): Producer['pauseMs'] {
-  const times = [
+  return sendsAt([
     -random.below(Math.min(random.pick([20, 100, 1_000]), leadMs)),
     random.below(random.pick([100, 6_000, RECOVERY_MS - LATENCY_MS])),
     RECOVERY_MS + random.below(500),
     ...more,
-  ].toSorted((a, b) => a - b)
+  ])
+}
+
+/** @param timesMs count from the start of the fault. */
+export function sendsAt(timesMs: readonly number[]): Producer['pauseMs'] {
+  const times = timesMs.toSorted((a, b) => a - b)
   return (nowMs) => (times.length === 0 ? undefined : Math.max(times.shift()! - nowMs, 0))
 }

@@ -1,4 +1,7 @@
-// Runs many scenarios with a machine that limps: main.js <first seed> [<count> [<pattern> [<load>]]].
+// Runs many scenarios with a machine that limps:
+//
+//   main.js [--intermittent] <first seed> [<count> [<pattern> [<load>]]]
+//
 // The seed chooses the row, among the faults whose names match the pattern, and the load unless it
 // is given. TSQ_TRACE=1 prints the nodes' logs.
 
@@ -6,20 +9,24 @@ import { setImmediate } from 'node:timers/promises'
 
 import { longRunSeed, parseNumber, Random } from '@tsq/testing'
 
+import { INTERMITTENT_ROWS, runIntermittent } from './intermittent/scenario.ts'
 import { drawLoadName, LOAD_NAMES, type LoadName } from './load.ts'
 import { type Outcome, type Row, ROWS, runLimping } from './scenario.ts'
 
 const PROGRESS_SEEDS = 500
 
-const [first = longRunSeed(), count = ROWS.length] = process.argv.slice(2, 4).map(parseNumber)
-const pattern = new RegExp(process.argv[4] ?? '')
-const rows = ROWS.filter(({ fault }) => pattern.test(fault))
+const isIntermittent = process.argv[2] === '--intermittent'
+const args = process.argv.slice(isIntermittent ? 3 : 2)
+const [table, play] = isIntermittent ? [INTERMITTENT_ROWS, runIntermittent] : [ROWS, runLimping]
+const [first = longRunSeed(), count = table.length] = args.slice(0, 2).map(parseNumber)
+const pattern = new RegExp(args[2] ?? '')
+const rows = table.filter(({ fault }) => pattern.test(fault))
 if (rows.length === 0) {
-  console.error(`the faults are:\n${[...new Set(ROWS.map(({ fault }) => fault))].join('\n')}`)
+  console.error(`the faults are:\n${[...new Set(table.map(({ fault }) => fault))].join('\n')}`)
   process.exit(2)
 }
-const givenLoad = LOAD_NAMES.find((name) => name === process.argv[5])
-if (givenLoad === undefined && process.argv.length > 5) {
+const givenLoad = LOAD_NAMES.find((name) => name === args[3])
+if (givenLoad === undefined && args.length > 3) {
   console.error(`the loads are: ${LOAD_NAMES.join(' ')}`)
   process.exit(2)
 }
@@ -29,7 +36,7 @@ const rejections: string[] = []
 process.on('unhandledRejection', (error: Error) => rejections.push(`unhandled: ${error.stack}`))
 
 async function run(seed: number, row: Row, load: LoadName): Promise<Outcome> {
-  const outcome = await runLimping(seed, row, load).catch((error: Error) => ({
+  const outcome = await play(seed, row, load).catch((error: Error) => ({
     violations: [error.stack!],
     pauseMs: 0,
     controlMs: 0,

@@ -58,9 +58,7 @@ export async function runLimping(
   const clients = await startClients(cluster, load)
   const control = load.hasControl ? watchControl(machines) : () => 0
   await timeline.pass(load.leadMs)
-  for (const [name, group] of machines.jetStream.groups) {
-    if (natsLeader !== 'mixed' && name !== META) group.moveTo(machines.servers[natsLeader]!)
-  }
+  placeLeaders(machines, natsLeader)
 
   const startMs = timeline.now
   if (process.env['TSQ_TRACE']) console.log(Math.round(startMs), fault)
@@ -95,12 +93,28 @@ export async function runLimping(
     )
   }
   const controlMs = control()
+  await drain(cluster, clients)
+  return { violations: history.violations, pauseMs, controlMs }
+}
 
+export function placeLeaders(
+  { jetStream, servers }: Machines,
+  natsLeader: Row['natsLeader'],
+): void {
+  for (const [name, group] of jetStream.groups) {
+    if (natsLeader !== 'mixed' && name !== META) group.moveTo(servers[natsLeader]!)
+  }
+}
+
+/** Stops publishing, and records a violation unless every message arrives everywhere. */
+export async function drain(
+  { timeline, history }: SimulatedCluster,
+  clients: Clients,
+): Promise<void> {
   clients.isPublishing = false
   if (!(await timeline.until(() => clients.isDone, HEALED_MS, 500))) {
     history.violations.push(`lost: ${history.missing('').slice(0, 5).join(', ') || 'a publish'}`)
   }
-  return { violations: history.violations, pauseMs, controlMs }
 }
 
 /**
@@ -111,11 +125,12 @@ export async function runLimping(
 export async function startMachines(
   seed: number,
   isUneven = false,
+  standbyChance = 0.7,
 ): Promise<[SimulatedCluster, Machines]> {
   const cluster = new SimulatedCluster(seed)
   const { timeline, random, nats } = cluster
   const machines = (nats.machines = new Machines(nats))
-  const flags = { ...DEFAULT_FLAGS, replicateStandby: random.chance(0.7) }
+  const flags = { ...DEFAULT_FLAGS, replicateStandby: random.chance(standbyChance) }
   if (isUneven) machines.paths.drawDelays(random.pick(DELAYS_MS))
   const spreadMs = isUneven ? random.pick([10, 1_000]) : 0
   for (const machine of MACHINES) {
@@ -135,7 +150,7 @@ export async function startMachines(
 const leadsOne = ({ coordinator }: SimulatedNode): boolean =>
   coordinator.shards.status.some(({ isServing }) => isServing)
 
-async function startClients(cluster: SimulatedCluster, load: Load): Promise<Clients> {
+export async function startClients(cluster: SimulatedCluster, load: Load): Promise<Clients> {
   for (const channel of [SHARED, ...load.owners.map(channelOf)]) {
     await cluster.change({ kind: 'create', channel: channel as ChannelName })
     cluster.history.subscribed(channel)
@@ -163,7 +178,7 @@ function probe(node: SimulatedNode | undefined): { isReady: boolean; isDeliverin
 }
 
 /** Writes a plain stream through every server. Returns a function that tells the longest pause so far. */
-function watchControl({ nats: { timeline }, jetStream, servers }: Machines): () => number {
+export function watchControl({ nats: { timeline }, jetStream, servers }: Machines): () => number {
   let ackedMs = timeline.now
   let longestMs = 0
   const longest = (): number => (longestMs = Math.max(longestMs, timeline.now - ackedMs))

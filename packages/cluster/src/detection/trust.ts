@@ -1,0 +1,92 @@
+// A machine earns trust back by staying healthy, and each relapse makes that take longer.
+// See docs/dev/adr/0066-earned-trust.md.
+
+import { FORGIVEN_MS, PROBATION, SAME_FAILURE_MS } from './times.ts'
+
+/** The state of a node or NATS server that has failed, and is not trusted again yet. */
+export interface Probation {
+  /** How many times it has failed since its record was last clean. */
+  readonly failures: number
+  /** The time since the last sign of failure. */
+  readonly healthyMs: number
+  /** For how much longer it must stay healthy. */
+  readonly leftMs: number
+}
+
+/** By the address of a node, or the name of a NATS server. */
+export type Probations = readonly (readonly [name: string, probation: Probation])[]
+
+/** Whether it has failed more than once. It is then chosen only if there is no other. */
+export function hasRelapsed(probation: Probation | undefined): boolean {
+  return probation !== undefined && probation.failures > 1
+}
+
+/**
+ * Whether what it already has should move away. That takes two others that are known to be better:
+ * if most machines keep failing, the cause is the load or the observer, and would move along.
+ */
+export function shouldVacate(
+  probation: Probation | undefined,
+  others: readonly (Probation | undefined)[],
+): boolean {
+  return hasRelapsed(probation) && others.filter((other) => !hasRelapsed(other)).length >= 2
+}
+
+/** A request that has waited too long. */
+export interface Delay {
+  readonly sinceMs: number
+  /** False if it has timed out. */
+  readonly wasAnswered: boolean
+}
+
+interface Failures {
+  readonly count: number
+  readonly lastMs: number
+  /** When the first delayed request was answered. */
+  readonly answeredMs: number
+  readonly trustedFromMs: number
+}
+
+/** Remembers the failures that the detectors report, by the name of what has failed. It has no timer. */
+export class Trust {
+  readonly #failures = new Map<string, Failures>()
+
+  /** Call for as long as a failure lasts, or at the end of a delay. */
+  failed(name: string, nowMs: number, delay?: Delay): void {
+    for (const [other, { trustedFromMs }] of this.#failures) {
+      if (nowMs - trustedFromMs >= FORGIVEN_MS) this.#failures.delete(other)
+    }
+    const { sinceMs = nowMs, wasAnswered = false } = delay ?? {}
+    const last = this.#failures.get(name) ?? { count: 0, lastMs: -Infinity, answeredMs: Infinity }
+    const answeredMs = Math.min(last.answeredMs, wasAnswered ? nowMs : Infinity)
+    // Under packet loss one delay follows another without a break. All of them count as one relapse.
+    const isDelayedAgain = wasAnswered && sinceMs - answeredMs >= SAME_FAILURE_MS
+    const isNew = sinceMs - last.lastMs >= SAME_FAILURE_MS || (isDelayedAgain && last.count === 1)
+    const count = isNew ? last.count + 1 : last.count
+    const waitMs = Math.min(PROBATION.firstMs * PROBATION.factor ** (count - 1), PROBATION.maxMs)
+    this.#failures.set(name, { count, lastMs: nowMs, answeredMs, trustedFromMs: nowMs + waitMs })
+  }
+
+  forget(name: string): void {
+    this.#failures.delete(name)
+  }
+
+  /** Undefined while it is trusted. */
+  probationOf(name: string, nowMs: number): Probation | undefined {
+    const failures = this.#failures.get(name)
+    if (failures === undefined || nowMs >= failures.trustedFromMs) return undefined
+    return {
+      failures: failures.count,
+      healthyMs: Math.round(nowMs - failures.lastMs),
+      leftMs: Math.ceil(failures.trustedFromMs - nowMs),
+    }
+  }
+
+  /** All that are not trusted. */
+  probations(nowMs: number): Probations {
+    return [...this.#failures.keys()].flatMap((name): Probations => {
+      const probation = this.probationOf(name, nowMs)
+      return probation === undefined ? [] : [[name, probation]]
+    })
+  }
+}

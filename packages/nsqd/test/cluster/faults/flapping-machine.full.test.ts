@@ -1,0 +1,38 @@
+// `simulation/limping/intermittent` has every such fault, with clients.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import { SEED } from '@tsq/testing'
+
+import { FAULTS } from '../simulation/limping/faults.ts'
+import { runIntermittent } from '../simulation/limping/intermittent/scenario.ts'
+import { placeLeaders, startMachines } from '../simulation/limping/scenario.ts'
+
+test('a machine with short dropouts loses its roles, and takes the shards when it is the last', async () => {
+  const [cluster, machines] = await startMachines(SEED, false, 1)
+  const { timeline, nodes } = cluster
+  const node = nodes[0]!
+  const { shards } = node.coordinator
+  await timeline.pass(4_000)
+  placeLeaders(machines, 0)
+  for (const led of [1, 0]) {
+    FAULTS['each process: frozen']!.begin({ cluster, machines, node, ms: 2_100 })
+    await timeline.pass(10_000)
+    assert.equal(shards.led.size, led)
+  }
+  for (const { shards: other } of nodes.slice(1).map(({ coordinator }) => coordinator)) {
+    for (const led of other.led.values()) {
+      const standby = other.standbyOf(led)?.address
+      assert.ok(standby !== undefined && standby !== node.coordinator.peers.self.address)
+      assert.notEqual(machines.jetStream.group(`shards ${led.shard}`).leaders[0]!.server.machine, 0)
+    }
+  }
+  for (const other of nodes.slice(1)) other.kill()
+  assert.ok(await timeline.until(() => shards.led.size === 3, 9_000))
+})
+
+test('a machine that is away for 8 s in every 20 pauses no key after its second dropout', async () => {
+  const row = { fault: 'machine: cut, long dropouts', natsLeader: 0 } as const
+  assert.deepEqual((await runIntermittent(SEED, row)).violations, [])
+})

@@ -1,0 +1,19 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+
+import type { Finding, NodeReport } from '@tsq/admin'
+
+import { okToStopOf } from '../../src/status/redundancy.ts'
+
+const NODES = ['a:1', 'b:1'].map(
+  (address) => ({ address, topics: new Map() }) as unknown as NodeReport,
+)
+
+const answerWith = (level: Finding['level']) =>
+  okToStopOf(NODES, [], [{ code: 'FLAPPING', level } as Finding])
+
+test('no machine may stop while another keeps failing, but its probation alone is only a caveat', () => {
+  assert.deepEqual(answerWith('warning').reasons, ['a machine keeps failing'])
+  assert.equal(answerWith('notice').ok, true)
+  assert.match(answerWith('notice').caveats.join(), /has failed more than once/)
+})
