@@ -6,13 +6,16 @@ import { parseArgs } from 'node:util'
 import { longRunSeed, parseNumber } from '@tsq/testing'
 
 import { CHOICES, type Placement } from './placement.ts'
-import { type Row, ROWS, selectRows } from './rows.ts'
+import { type Row, ROWS } from './rows.ts'
 import { CLUSTERS_AT_ONCE, Sandboxes } from './sandbox.ts'
+import { ALL_ROWS, selectRows } from './selection.ts'
 import { TABLE_HEAD, tableRow } from './verdict/table.ts'
 
 const USAGE = `Usage: node interop/dist/partitions/limping/main.js [option]... [row]...
 
-Plays the rows, or all. "disk" and "disk:*:hung" select several. Needs root. TSQ_SEED sets the seed.
+Plays the rows, or all whose fault lasts. "disk" and "disk:*:hung" select several.
+The faults of "short", "long", "rare", "stalls", "loss" and "second" come and go.
+Needs root. TSQ_SEED sets the seed.
 
   --jobs=${CLUSTERS_AT_ONCE}  clusters at once
 ${Object.entries(CHOICES)
@@ -21,7 +24,7 @@ ${Object.entries(CHOICES)
   --consumer-probe=/delivering  use /live for an nsqd without that route
   --keep-logs  also of rows that pass
 
-${ROWS.map(({ name }) => name).join('\n')}`
+${ALL_ROWS.map(({ name }) => name).join('\n')}`
 
 function fail(text: string): never {
   process.stderr.write(`${text}\n`)

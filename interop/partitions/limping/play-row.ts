@@ -9,11 +9,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Random, until } from '@tsq/testing'
 
 import { startCluster } from './placement.ts'
-import { ROWS } from './rows.ts'
 import type { RowPlan } from './sandbox.ts'
+import { ALL_ROWS } from './selection.ts'
 import { Balancer } from './site/balancer.ts'
 import { Site } from './site/site.ts'
 import { judge, LIMIT_MS, type RowResult } from './verdict/judge.ts'
+import { watchGrowth } from './verdict/resources.ts'
 import { CHANNELS, PADDING, Workload } from './workload.ts'
 
 /** The limit, the reconnect delays of a producer and a consumer, and a margin. */
@@ -27,7 +28,7 @@ function log(text: string): void {
 }
 
 async function play(plan: RowPlan): Promise<RowResult> {
-  const row = ROWS.find(({ name }) => name === plan.row)!
+  const row = ALL_ROWS.find(({ name }) => name === plan.row)!
   const site = await Site.create(plan.site)
   const { machines } = site
   log(`starting ${row.name} with ${JSON.stringify(plan.placement)}`)
@@ -58,15 +59,23 @@ async function play(plan: RowPlan): Promise<RowResult> {
 
   const lag = monitorEventLoopDelay({ resolution: 100 })
   lag.enable()
-  const repair = await workload.withMessagesInFlight(() => row.inject(roles, site))
+  const growth = watchGrowth(roles.third.nsqd)
+  const relapsesMs: number[] = []
+  const onRelapse = (): void => {
+    log('THE FAULT BEGINS AGAIN')
+    relapsesMs.push(performance.now())
+    workload.publishAll()
+  }
+  const repair = await workload.withMessagesInFlight(() => row.inject(roles, site, onRelapse))
   const faultMs = performance.now()
   log('THE FAULT BEGINS')
   const earlyStatus = sleep(EARLY_STATUS_MS).then(() => status('early'))
-  await sleep(LIMIT_MS)
+  await sleep(row.lastsMs ?? LIMIT_MS)
   const lateStatus = status('late')
   const flowsDuringFault = await workload.flows(FLOW_MS - LIMIT_MS)
   const statuses = { early: await earlyStatus, late: await lateStatus }
   const load = loadavg()[0]!
+  const grown = growth()
 
   const repairMs = performance.now()
   log(`THE REPAIR BEGINS; every key ${flowsDuringFault ? 'flows' : 'does not flow'}`)
@@ -85,8 +94,8 @@ async function play(plan: RowPlan): Promise<RowResult> {
   await workload.flows(FLOW_MS)
   await workload.drain(FLOW_MS)
 
-  const times = { faultMs, repairMs, nowMs: performance.now() }
-  const result = judge({ row, roles, workload, controls, statuses, hasRecovered, ...times })
+  const times = { faultMs, relapsesMs, repairMs, nowMs: performance.now() }
+  const result = judge({ row, roles, workload, controls, statuses, grown, hasRecovered, ...times })
   return { ...result, conditions: `load ${load.toFixed(1)}, lag ${Math.round(lag.max / 1e6)} ms` }
 }
 

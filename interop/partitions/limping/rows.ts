@@ -19,11 +19,20 @@ export interface Row {
   /** Its part, and further words after colons. */
   readonly name: string
   readonly part: Part
-  readonly inject: (roles: Roles, site: Site) => Promise<Repair>
+  /** @param onRelapse is called whenever a fault that comes and goes has begun again. */
+  readonly inject: (roles: Roles, site: Site, onRelapse?: () => void) => Promise<Repair>
   /** What `tsq status` must name. The other machines are healthy. */
   readonly culprits: readonly (keyof Roles)[]
+  /** A machine that fails for a part of the row, so that status may name it too. */
+  readonly alsoFaulty?: keyof Roles
   /** Whether status may give a notice instead of a warning, since the cluster keeps its redundancy. */
   readonly allowsNotice?: boolean
+  /** Whether status may miss the fault, which may be too mild or over by the time that it looks. */
+  readonly mayGoUnnoticed?: boolean
+  /** How long the fault lasts at least, if it comes and goes. */
+  readonly lastsMs?: number
+  /** From the third dropout on, a publish through a healthy node at its start must take less. */
+  readonly calmMs?: number | undefined
   /** The seed chooses the rest. */
   readonly placement?: Partial<Placement>
 }
@@ -126,7 +135,7 @@ function nameRows(): Row[] {
   }))
 }
 
-const SPREAD: readonly Row[] = [
+export const SPREAD: readonly Row[] = [
   // The two ends of a link are alike, so one direction stands for both.
   ...pathRows('link', ['peer'], ['faulty', 'peer']).filter(({ name }) => !name.endsWith('inwards')),
   ...pathRows('network', ['peer', 'third'], ['faulty']),
@@ -161,15 +170,3 @@ export const ROWS: readonly Row[] = [
     placement: { streams: 'faulty', meta: 'faulty', connections: 'faulty' },
   })),
 ]
-
-/** The rows whose name starts with, or equals, one of the patterns. `*` stands for any word. */
-export function selectRows(patterns: readonly string[]): Row[] {
-  const unknown = patterns.find((pattern) => !ROWS.some((row) => matches(row, pattern)))
-  if (unknown !== undefined) throw new Error(`no row matches "${unknown}"`)
-  return ROWS.filter((row) => patterns.some((pattern) => matches(row, pattern)))
-}
-
-function matches({ name }: Row, pattern: string): boolean {
-  if (ROWS.some((row) => row.name === pattern)) return name === pattern
-  return pattern.split(':').every((word, i) => word === '*' || word === name.split(':')[i])
-}

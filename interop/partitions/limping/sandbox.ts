@@ -86,7 +86,8 @@ export class Sandboxes implements Disposable {
     const plan = await this.#planOf(row)
     const cwd = join(this.folder, row.name.replaceAll(':', '_'))
     mkdirSync(cwd)
-    const result = await playIn(cwd, join(import.meta.dirname, 'play-row.js'), plan, ROW_TIMEOUT_MS)
+    const timeoutMs = ROW_TIMEOUT_MS + (row.lastsMs ?? 0)
+    const result = await playIn(cwd, join(import.meta.dirname, 'play-row.js'), plan, timeoutMs)
     const failures = [...result.failures]
     if (failures.length > 0) failures.push(`the logs are in ${cwd}`)
     if (failures.length > 0 || this.#options.keepsLogs === true) this.#hasLogs = true

@@ -109,6 +109,17 @@ export class Site {
     )
   }
 
+  /** @throws unless `tsq ok-to-stop` says yes within a minute. */
+  async awaitOkToStop(): Promise<void> {
+    const tsq = [
+      'env',
+      'TSQ_CLI_CONNECTION_FILE=admin/connection.toml',
+      process.execPath,
+      scriptOf('tsq'),
+    ]
+    await run(...tsq, 'ok-to-stop', '--wait=1m')
+  }
+
   /** What step 3 of the guide prints with `--json`, whatever its exit code. */
   status(): Promise<string> {
     const env = { ...process.env, TSQ_CLI_CONNECTION_FILE: 'admin/connection.toml' }

@@ -6,8 +6,8 @@ import type { TestContext } from 'node:test'
 import { SEED } from '@tsq/testing'
 
 import { prepareOrSkip } from '../../../skip.ts'
-import { selectRows } from '../rows.ts'
 import { CLUSTERS_AT_ONCE, Sandboxes } from '../sandbox.ts'
+import { selectRows } from '../selection.ts'
 import { TABLE_HEAD, tableRow } from '../verdict/table.ts'
 
 export const AT_ONCE = { concurrency: CLUSTERS_AT_ONCE }

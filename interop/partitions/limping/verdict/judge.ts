@@ -20,6 +20,8 @@ import {
 export const LIMIT_MS = 30_000
 /** Once the limit has passed, a publish that takes this long shows that the cluster has not settled. */
 const SETTLED_MS = 10_000
+/** Every key gets a message within this time of the start of a dropout. */
+const ONSET_MS = 200
 
 export interface Observations {
   readonly row: Row
@@ -34,7 +36,11 @@ export interface Observations {
   readonly statuses: { readonly early: string; readonly late: string }
   /** Whether all probes passed again after the repair, and NATS was healthy. */
   readonly hasRecovered: boolean
+  /** The resources of a healthy node that have grown too much. */
+  readonly grown: readonly string[]
   readonly faultMs: number
+  /** When the fault began again, if it comes and goes. */
+  readonly relapsesMs: readonly number[]
   readonly repairMs: number
   readonly nowMs: number
 }
@@ -69,7 +75,8 @@ export function judge(seen: Observations): RowResult {
   const pauses = judgePauses(seen, failures)
 
   const culprits = row.culprits.map((role) => roles[role])
-  const healthy = [roles.faulty, roles.peer, roles.third].filter((one) => !culprits.includes(one))
+  const faulty = row.alsoFaulty === undefined ? culprits : [...culprits, roles[row.alsoFaulty]]
+  const healthy = [roles.faulty, roles.peer, roles.third].filter((one) => !faulty.includes(one))
   for (const output of Object.values(statuses)) {
     failures.push(...harmfulAdvice(output, healthy.map(namesOf)))
   }
@@ -79,20 +86,20 @@ export function judge(seen: Observations): RowResult {
     healthy.map(namesOf),
     row.allowsNotice,
   )
-  if (culprits.length > 0 && codes.length === 0) {
+  if (culprits.length > 0 && codes.length === 0 && row.mayGoUnnoticed !== true) {
     failures.push(`tsq status does not name ${culprits.map(({ host }) => host).join(' and ')}`)
   }
 
-  const intact = row.part === 'disk' ? healthy : [...healthy, ...culprits]
+  const intact = row.part === 'disk' ? healthy : [...healthy, ...faulty]
   for (const { name, exits } of intact.flatMap(({ nats, nsqd }) => [nats, nsqd])) {
     if (exits > 0) failures.push(`${name} has exited ${exits} times`)
   }
   if (!seen.hasRecovered) failures.push('the cluster has not recovered after the repair')
-  return { failures: [...new Set(failures)], pauses, codes }
+  return { failures: [...new Set([...failures, ...seen.grown])], pauses, codes }
 }
 
 function judgePauses(seen: Observations, failures: string[]): Pauses {
-  const { faultMs, repairMs, nowMs } = seen
+  const { row, faultMs, relapsesMs, repairMs, nowMs } = seen
   const { keys, consumers } = seen.workload
   const during = (all: readonly Pause[]): Pause[] =>
     all.filter(({ startMs, endMs }) => endMs > faultMs && startMs < repairMs)
@@ -116,7 +123,12 @@ function judgePauses(seen: Observations, failures: string[]): Pauses {
     .filter((consumer) => !balanced.includes(consumer))
     .map((one) => limit('discovery', pausesOf(one), LIMIT_MS + one.reconnectMs))
   const plain = seen.controls.flatMap((times) => gaps('plain', times, nowMs))
-  limit('long after the fault, publishing', late, SETTLED_MS)
+  if (row.lastsMs === undefined) limit('long after the fault, publishing', late, SETTLED_MS)
+  const healthyKeys = keys.filter(({ producer }) => producer.name !== 'faulty')
+  const atLaterDropouts = publishPauses(healthyKeys, nowMs).filter(({ startMs }) =>
+    relapsesMs.slice(1).some((ms) => startMs >= ms && startMs < ms + ONSET_MS),
+  )
+  limit('after two dropouts, publishing', atLaterDropouts, row.calmMs ?? Infinity)
   return {
     plainMs: limit('the plain stream', during(plain), Infinity),
     publishMs: limit('publishing', publishes, LIMIT_MS),

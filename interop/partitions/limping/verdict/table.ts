@@ -3,7 +3,7 @@ import { seconds } from './judge.ts'
 
 /** The goal for a pause, beyond that of the plain stream. Missing it is no failure. */
 const GOAL_MS = 10_000
-const NAME_WIDTH = 29
+const NAME_WIDTH = 30
 const COLUMNS = ['plain', 'publish', 'deliver', 'discovery', 'repair'] as const
 
 export const TABLE_HEAD = [
