@@ -1,8 +1,10 @@
-// Runs many scenarios of the client simulation: main.js <first seed> [<count>] [partitioned | leases | long-jobs | queue].
+// Runs many scenarios of the client simulation: main.js <first seed> [<count>] [<a key of KINDS>].
 // It stops at the first failure. TSQ_TRACE=1 prints the clients' logs.
 
 import { longRunSeed, parseNumber } from '@tsq/testing'
 
+import { runGuaranteeScenario } from './attempts/guarantees.ts'
+import { runAttemptsScenario } from './attempts/scenario.ts'
 import { runLeaseScenario } from './leases/scenario.ts'
 import { runLongJobsScenario } from './partitioned/long-jobs.ts'
 import { runPartitionedScenario } from './partitioned/scenario.ts'
@@ -13,6 +15,8 @@ const KINDS: Record<string, (seed: number) => Promise<Outcome>> = {
   plain: runScenario,
   partitioned: runPartitionedScenario,
   'long-jobs': runLongJobsScenario,
+  attempts: runAttemptsScenario,
+  guarantees: runGuaranteeScenario,
   queue: runQueueScenario,
   // The ordinary scenario has batches, loops and every way to close.
   leases: (seed) => (seed % 4 === 0 ? runScenario(seed, true) : runLeaseScenario(seed)),

@@ -12,6 +12,8 @@ export interface Server {
   readonly latencyMs: number
   /** The clock of its process, if that can stall. */
   readonly clock?: Scheduler
+  /** Whether the network has a route to it; absent for yes. */
+  isReachable?(): boolean
   /** Returns false to refuse the connection. */
   accept(connection: Connection): boolean
 }
@@ -170,11 +172,13 @@ export class Network {
       process.nextTick(() => socket.emit('close', error !== null))
     }
     this.#loop.after(server.latencyMs, () => {
-      const isAccepted = server.accept(connection)
+      const isReachable = server.isReachable?.() ?? true
+      const isAccepted = isReachable && server.accept(connection)
+      const code = isReachable ? 'ECONNREFUSED' : 'EHOSTUNREACH'
       const report = (): void => {
         if (socket.destroyed) return
         if (isAccepted) socket.emit('connect')
-        else socket.destroy(Object.assign(new Error('refused'), { code: 'ECONNREFUSED' }))
+        else socket.destroy(Object.assign(new Error(code), { code }))
       }
       this.#loop.after(server.latencyMs, report, 'input')
     })

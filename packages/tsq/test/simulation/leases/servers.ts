@@ -22,7 +22,7 @@ export class Servers {
   readonly periodMs: number
   readonly maxRunMs: number
   readonly nodes: MemoryNsqd[] = []
-  /** The routes on which new connections are refused. Each worker has its own. */
+  /** The routes on which new connections fail. Each worker has its own. */
   readonly blockedRoutes = new Set<number>()
   readonly #process: SimulatedProcess
   #peers: Peer[] = []
@@ -47,8 +47,9 @@ export class Servers {
       for (let route = 0; route <= WORKER_COUNT; route++) {
         network.servers.set(`10.0.${route}.${number}`, {
           latencyMs: random.pick([1, 20, 80]),
+          isReachable: () => !this.blockedRoutes.has(route),
           accept: (connection) => {
-            if (!node.isListening || this.blockedRoutes.has(route)) return false
+            if (!node.isListening) return false
             this.#peers.push({ connection, route, node })
             node.accept(connection)
             return true

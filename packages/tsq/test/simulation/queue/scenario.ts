@@ -24,7 +24,16 @@ const FAULTS = ['none', 'none', 'cut', 'loss', 'restart', 'deleted', 'deleting']
 const CALM_MS = 20_000
 const TRACE = process.env['TSQ_TRACE'] === '1'
 
-export async function runQueueScenario(seed: number): Promise<Outcome> {
+export function runQueueScenario(seed: number): Promise<Outcome> {
+  return runWithQueues(seed, 3 * DELAY_MS, (process) => new Scenario(process).play())
+}
+
+/** @param play resolves with the number of jobs, which it must do within `limitMs`. */
+export async function runWithQueues(
+  seed: number,
+  limitMs: number,
+  play: (process: SimulatedProcess) => Promise<number>,
+): Promise<Outcome> {
   await loadAdmin()
   const random = new Random(seed)
   const loop = new EventLoop(new Timeline(1_000))
@@ -32,11 +41,10 @@ export async function runQueueScenario(seed: number): Promise<Outcome> {
   let acknowledged = 0
   await inSimulatedProcess(process, async (onEscaped) => {
     let hasEnded = false
-    void new Scenario(process)
-      .play()
+    void play(process)
       .then((count) => (acknowledged = count), onEscaped)
       .then(() => (hasEnded = true))
-    process.history.check(await loop.runUntil(() => hasEnded, 3 * DELAY_MS), 'the scenario ends')
+    process.history.check(await loop.runUntil(() => hasEnded, limitMs), 'the scenario ends')
   })
   return { violations: process.history.violations, acknowledged }
 }
