@@ -19,14 +19,16 @@ test('a blocked event loop is the reported cause, also in the dead letter', asyn
   queue.on('error', ({ message }) => reports.push(message))
   queue.work(() => block(2_000))
   await queue.add(1, { id: 'x' })
-  await until('the report', () => reports.length > 0)
+  for (let runs = 1; runs <= 5; runs++) await until(`report ${runs}`, () => reports.length >= runs)
   // A job is dead a moment before its dead letter, which has the error, is stored.
   await until('the dead letter', async () => (await queue.find('x'))?.error !== undefined)
   assert.match((await queue.find('x'))!.error!, /event loop was blocked/)
-  assert.match(reports.join('\n'), /^x .*the event loop was blocked for \d+ ms.*worker thread$/)
+  assert.equal(reports.length, 5)
+  for (const report of reports)
+    assert.match(report, /^x .*the event loop was blocked for \d+ ms.*worker thread$/)
 })
 
-test('a job that kills its process at once uses up its attempts on an embedded broker', () => {
+test('a job that kills its process at once dies after five crashes on an embedded broker', () => {
   using folder = new TempFolder('poison')
   const program = `
     import { writeSync } from 'node:fs'
@@ -44,7 +46,7 @@ test('a job that kills its process at once uses up its attempts on an embedded b
     if (status === 0) break
     assert.equal(stdout, 'run', stderr)
     // The first crash may come before any checkpoint.
-    assert.ok(++runs <= 3)
+    assert.ok(++runs <= 6)
   }
-  assert.ok(runs >= 2)
+  assert.ok(runs >= 5)
 })

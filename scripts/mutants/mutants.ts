@@ -1,3 +1,4 @@
+import { ATTEMPT_MUTANTS } from './attempts.ts'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
@@ -37,6 +38,7 @@ const RANKED_PAGES = 'companions/feeds/test/rank/pages.full.test.ts'
 
 export const MUTANTS: readonly Mutant[] = [
   ...CLIENT_MUTANTS,
+  ...ATTEMPT_MUTANTS,
   ...QUEUE_MUTANTS,
   ...HTTP_MUTANTS,
   ...REPLAY_MUTANTS,

@@ -63,7 +63,7 @@ export async function afterKilledWorker(): Promise<number> {
   const killedAtMs = performance.now()
   const returnedMs = await jobs.during(async () => performance.now() - killedAtMs)
   await jobs.finish()
-  const expected = killed.map(({ id }) => `job ${id} ran as attempts [1,2]`)
+  const expected = killed.map(({ id }) => `job ${id} ran as attempts [1,1]`)
   assert.deepEqual(jobs.violations().toSorted(), expected.toSorted())
   return returnedMs
 }

@@ -92,8 +92,16 @@ export function encodeRdy(count: number): Buffer {
  * - `unread`: no handler saw the message, so it is not counted and is redelivered without delay.
  * - `default`: the delay is only the client's default, so the channel's `retry` setting overrides it.
  * - `dead`: the message is dead-lettered now.
+ * - `interrupted`: the worker has given up the run, and its handler has not failed.
+ * - `unhandled`: the worker has no handler for the message.
  */
-export type RequeueFlag = typeof UNCOUNTED | 'unread' | 'default' | 'dead'
+export type RequeueFlag =
+  | typeof UNCOUNTED
+  | 'unread'
+  | 'default'
+  | 'dead'
+  | 'interrupted'
+  | 'unhandled'
 export const UNCOUNTED = 'uncounted'
 
 /** Begins the last parameter of a REQ that describes its failure. The rest is UTF-8 text in base64url. */
@@ -118,7 +126,7 @@ export function encodeFin(id: string): Buffer {
 }
 
 /**
- * REQ id delay(ms) [uncounted] [unread | default | dead] [[stack=text] error=text] LF
+ * REQ id delay(ms) [uncounted] [flag] [[stack=text] error=text] LF
  *
  * @param counts whether this delivery is one of the message's attempts. NSQ's nsqd always counts it.
  * @param flag only for an nsqd that granted `requeue_flags` in IDENTIFY; `dead` needs `dead_letters`.
@@ -129,7 +137,7 @@ export function encodeReq(
   id: string,
   delayMs: number,
   counts = true,
-  flag?: 'unread' | 'default' | 'dead',
+  flag?: Exclude<RequeueFlag, typeof UNCOUNTED>,
   error = '',
   stack = '',
 ): Buffer {

@@ -23,6 +23,9 @@ export const RESPONSE_LEASE = 'LEASE '
 /** Begins the response to RENEW. The rest is how long a lease can last in all, in ms. */
 export const RESPONSE_RENEWED = 'RENEWED '
 
+/** The response frame that precedes a message which may have crashed its earlier workers. */
+export const RESPONSE_SUSPECT = 'SUSPECT'
+
 /** The response frame by which nsqd announces that it closes the connection to shut down. */
 export const RESPONSE_STOPPING = 'STOPPING'
 

@@ -32,7 +32,7 @@ export class MessageJob<Data> implements Job<Data> {
 
   get message(): Message<Data> {
     // A handler with a backoff of its own requeues the message, and then throws.
-    this.#message.requeuesAtEnd ??= true
+    this.#message.owningJob ??= this
     return this.#message
   }
 

@@ -47,7 +47,7 @@ import type {
   WorkOptions,
 } from './types.ts'
 import { CHANGES, updateJob, updateRow } from './updating.ts'
-import { checkConcurrency, handlerOf, Worker } from './worker.ts'
+import { checkConcurrency, handlerFinderOf, Worker } from './worker.ts'
 
 const BULK_FIELDS = [...JOB_OPTIONS, 'data']
 const MAX_CALLS = 100_000
@@ -166,7 +166,7 @@ export class Queue<Input = unknown, Output = Input>
     options: WorkOptions = {},
   ): QueueWorker {
     if (this.#closing !== undefined) throw this.#connector.closedError()
-    const handle = handlerOf(withSchemas(this.name, this.#options, handler))
+    const findHandler = handlerFinderOf(withSchemas(this.name, this.#options, handler))
     checkNames(options, ['concurrency'])
     const { concurrency = 1 } = options
     checkConcurrency(concurrency)
@@ -174,7 +174,7 @@ export class Queue<Input = unknown, Output = Input>
     const worker: Worker<Output> = new Worker(this.#connector, {
       options: { topic: this.name, schema, closeTimeoutMs, leases },
       concurrency,
-      handler: handle,
+      findHandler,
       hold: (delayMs) =>
         this.#hold(Math.ceil(this.#connector.nowMs) + delayMs, true).catch((error: Error) =>
           this.#onError(error),

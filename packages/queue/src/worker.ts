@@ -13,10 +13,13 @@ const DEFAULT_CLOSE_WAIT_MS = 30_000
 const USUAL_MSG_TIMEOUT_MS = 60_000
 const WORKER_LOST = 'its worker crashed or fell silent during the last attempt'
 
+/** Returns the handler for a job; undefined if its name has none. */
+type HandlerFinder<Data> = (job: Job<Data>) => JobHandler<Data> | undefined
+
 export interface WorkerSettings<Data> {
   readonly options: Pick<ConsumerOptions<Data>, 'topic' | 'schema' | 'closeTimeoutMs' | 'leases'>
   readonly concurrency: number
-  handler(job: Job<Data>): unknown
+  readonly findHandler: HandlerFinder<Data>
   /** Holds the queue back. Never rejects. */
   hold(delayMs: number): Promise<void>
   /** Whether {@link onCompleted} has a listener. */
@@ -42,6 +45,7 @@ export class Worker<Data> implements QueueWorker {
   readonly #host: JobHost
   #concurrency: number
   #isPaused = false
+  #hasPassedOn = false
   /** How many holds of its jobs are on their way to nsqd. */
   #holds = 0
   #consumer: Consumer<Data> | undefined
@@ -75,15 +79,22 @@ export class Worker<Data> implements QueueWorker {
         headers: true,
       }))
       connector.watch(consumer, true)
-      for (const event of ['handlerError', 'invalid'] as const)
-        consumer.on(event, (error: Error, message: Message) => this.#onFailed(error, message))
+      consumer.on('handlerError', (error, message) => this.#onFailed(error, message))
       consumer.observer = {
         onSettled: (message, isFinished) => this.#onSettled(message, isFinished),
         onLostJob: (message) => this.#onFailed(new Error(WORKER_LOST), message),
       }
       // A job that fails the schema is retried like any other failure, because during a deploy a
       // worker with a newer schema may accept it.
-      consumer.on('invalid', (error, message) => message.sendAutoResponse(error))
+      consumer.on('invalid', (error, message) => {
+        const job = new MessageJob(message as Message<Data>, this.#host)
+        if (settings.findHandler(job) === undefined) {
+          this.#passOn(job)
+          return
+        }
+        this.#onFailed(error, message)
+        message.sendAutoResponse(error)
+      })
       this.started = new Promise((resolve) => {
         for (const event of ['connect', 'error', 'close'] as const)
           consumer.once(event, () => resolve())
@@ -93,7 +104,9 @@ export class Worker<Data> implements QueueWorker {
         // nsqd may have sent it before it learned of the pause.
         if (this.#isPaused || this.#holds > 0) return message.returnUnread()
         if (message.attempts > 1) connector.attemptLimit.refresh()
-        return settings.handler(new MessageJob(message, this.#host))
+        const job = new MessageJob(message, this.#host)
+        const handler = settings.findHandler(job)
+        return handler === undefined ? this.#passOn(job) : handler(job)
       })
     })
   }
@@ -136,7 +149,18 @@ export class Worker<Data> implements QueueWorker {
     else this.#consumer?.resume()
   }
 
+  /** During a deploy, a newer worker may have the handler. */
+  #passOn({ message, name }: Job<Data>): void {
+    const which = name === undefined ? 'without a name' : `named ${JSON.stringify(name)}`
+    const reason = `this worker has no handler for a job ${which}`
+    message.passOn(reason)
+    if (this.#hasPassedOn) return
+    this.#hasPassedOn = true
+    this.#settings.onWarning(`${reason}, so it passes such jobs on to other workers`)
+  }
+
   #onSettled(message: Message, isFinished: boolean): void {
+    if (isHandedBack(message)) return
     const settings = this.#settings
     if (isFinished) {
       if (settings.wantsCompleted())
@@ -150,6 +174,7 @@ export class Worker<Data> implements QueueWorker {
   }
 
   #onFailed(error: Error, message: Message): void {
+    if (isHandedBack(message)) return
     // A run is reported once, even if its handler both throws and calls `deadLetter()`.
     message.isFailureReported = true
     this.#settings.onFailed(error, new MessageJob(message as Message<Data>, this.#host))
@@ -183,25 +208,24 @@ export class Worker<Data> implements QueueWorker {
   }
 }
 
+/** Whether `close()` has given up the run. The job runs again, so it has neither failed nor completed. */
+function isHandedBack(message: Message): boolean {
+  return message.heldLease?.handBack !== undefined
+}
+
 /** @throws {ArgumentError} */
 export function checkConcurrency(count: number): void {
   if (!Number.isSafeInteger(count) || count < 1) refuse('concurrency must be a positive integer')
 }
 
-/** Turns the first argument of `work()` into one handler. @throws {ArgumentError} */
-export function handlerOf<Data>(
+/** Turns the first argument of `work()` into a lookup. @throws {ArgumentError} */
+export function handlerFinderOf<Data>(
   given: JobHandler<Data> | Readonly<Record<string, JobHandler<Data>>>,
-): JobHandler<Data> {
-  if (typeof given === 'function') return given
+): HandlerFinder<Data> {
+  if (typeof given === 'function') return () => given
   const handlers = new Map(Object.entries(given ?? {}))
   if (handlers.size === 0 || [...handlers.values()].some((one) => typeof one !== 'function'))
     refuse('the handler comes first: work(handler, options), or work({ name: handler }, options)')
-  return (job) => {
-    const { name } = job
-    const handler = handlers.get(name!)
-    if (handler !== undefined) return handler.call(given, job)
-    // The job is retried like any other failure, because a newer worker may know the name.
-    const which = name === undefined ? 'without a name' : `named ${JSON.stringify(name)}`
-    throw new Error(`this worker has no handler for a job ${which}`)
-  }
+  for (const [name, handler] of handlers) handlers.set(name, handler.bind(given))
+  return ({ name }) => handlers.get(name!)
 }

@@ -3,6 +3,8 @@
 import { assert } from '../base/assert.ts'
 import type { Owner, Subscriber } from './consumers/subscriber.ts'
 import type { Completions } from './leases/completions.ts'
+import type { Interruptions } from './leases/interruptions.ts'
+import type { UnhandledJobs } from './leases/unhandled-jobs.ts'
 import type { LastErrors } from './leases/last-errors.ts'
 import type { Grant } from './leases/holder.ts'
 import type { LeaseTable } from './leases/table.ts'
@@ -87,6 +89,10 @@ export class Messages {
   lastErrors: LastErrors | undefined
   /** Undefined without `keep_finished`. */
   recorder: Recorder | undefined
+  /** Undefined unless the last run of some message was interrupted. */
+  interruptions: Interruptions | undefined
+  /** Undefined unless some message has been passed on for lack of a handler. */
+  unhandled: UnhandledJobs | undefined
   readonly #window: Window
   readonly #times: ChannelTimes
   readonly #held: HeldMessages
@@ -129,6 +135,39 @@ export class Messages {
   subscriberIdOf(sequence: number): number {
     const grant = this.leaseOf(sequence)
     return grant === undefined ? this.#window.ownerOf(sequence) : (grant.holder.subscriber?.id ?? 0)
+  }
+
+  /**
+   * Whether a waiting or held message may have crashed a consumer.
+   *
+   * @param isFresh whether it may have no cells.
+   */
+  isSuspect(sequence: number, isFresh: boolean): boolean {
+    if (this.interruptions?.isSuspect(sequence) === true) return true
+    return !isFresh && this.#window.isSuspect(sequence)
+  }
+
+  /** Called when a message's handler has run to its end, with any result. */
+  handled(sequence: number): void {
+    this.interruptions?.acquit(sequence)
+    this.forgetHistory(sequence)
+  }
+
+  /** Forgets that a message was interrupted or passed on. */
+  forgetHistory(sequence: number): void {
+    this.interruptions?.forget(sequence)
+    if (this.interruptions?.isEmpty === true) this.interruptions = undefined
+    this.foundHandler(sequence)
+  }
+
+  /** Forgets that a message was passed on. */
+  foundHandler(sequence: number): void {
+    this.unhandled?.forget(sequence)
+    if (this.unhandled?.isEmpty === true) this.unhandled = undefined
+  }
+
+  #hasHistories(): boolean {
+    return this.interruptions !== undefined || this.unhandled !== undefined
   }
 
   /** Forgets a subscriber that has left. Its messages must have been requeued already. */
@@ -231,6 +270,7 @@ export class Messages {
     const attempts = window.redeliver(sequence, owner.id, now, now + owner.msgTimeoutMs)
     if (hadCells) this.#leave(sequence, from, IN_FLIGHT)
     this.#enterFlight(sequence, 1, owner, now)
+    this.interruptions?.setStarted(sequence, subscriber.holder?.separatesSuspects !== true)
     return attempts
   }
 
@@ -255,6 +295,7 @@ export class Messages {
     owner.inFlight -= 1
     this.#inState[IN_FLIGHT]! -= 1
     this.#counts.finished += 1
+    if (this.#hasHistories()) this.handled(sequence)
     if (this.order !== undefined) this.order.settled(sequence)
     if (this.replacedRuns !== undefined) this.replacedRuns.leftFlight(sequence)
     return outcome
@@ -275,7 +316,8 @@ export class Messages {
     if (
       this.order !== undefined ||
       this.replacedRuns !== undefined ||
-      this.recorder !== undefined
+      this.recorder !== undefined ||
+      this.#hasHistories()
     ) {
       while (count < max && this.finish(first + count, owner) === 'done') count += 1
       return count
@@ -326,6 +368,7 @@ export class Messages {
     assert(isTransition(from, SETTLED), VALID_TRANSITION)
     if (this.#prepare(sequence, from)) this.#leave(sequence, from, SETTLED)
     this.#window.settle(sequence)
+    this.forgetHistory(sequence)
     this.countSettled(1, outcome)
     this.order?.settled(sequence)
   }
@@ -409,6 +452,8 @@ export class Messages {
     this.replacedRuns = undefined
     this.completions = undefined
     this.lastErrors = undefined
+    this.interruptions = undefined
+    this.unhandled = undefined
     for (const owner of this.#owners.values()) owner.inFlight = 0
     this.sizes?.clear()
     this.order?.restart()

@@ -15,8 +15,6 @@ type LogReason =
   | 'no mandate'
   /** One of the log's messages is being replaced by one in another log, which is not stored yet. */
   | 'replacement pending'
-  /** The log's last checkpoint is being taken, so its next owner would not learn of a delivery. */
-  | 'leases frozen'
   /** A shutdown or the move of a shard waits for the messages in flight. */
   | 'handover'
 
@@ -49,7 +47,6 @@ export class DeliveryGate implements Gate<ChannelLog> {
   readonly #host: { readonly isUnreachable?: boolean }
   #pendingReplacements = 0
   #isHandingOver = false
-  #areLeasesFrozen = false
 
   constructor(part: GatedPart, host: { readonly isUnreachable?: boolean }) {
     this.#part = part
@@ -78,7 +75,6 @@ export class DeliveryGate implements Gate<ChannelLog> {
   #whyClosed(log: ChannelLog): LogReason | undefined {
     if (this.#part.leadership?.mayDeliver === false) return 'no mandate'
     if (this.#pendingReplacements > 0) return 'replacement pending'
-    if (this.#areLeasesFrozen) return 'leases frozen'
     return this.#isHandingOver && this.#delaysHandover(log) ? 'handover' : undefined
   }
 
@@ -144,22 +140,12 @@ export class DeliveryGate implements Gate<ChannelLog> {
   // ---- Leases ---------------------------------------------------------------------------------------------------
 
   get servesLeases(): boolean {
-    if (this.#part.isExiting || this.#areLeasesFrozen || this.#host.isUnreachable === true)
-      return false
+    if (this.#part.isExiting || this.#host.isUnreachable === true) return false
     return this.#part.leadership?.mayDeliver !== false
   }
 
-  /**
-   * Stops leases from beginning, ending or being answered. Call it before the last checkpoint, since
-   * the next owner would not learn of that.
-   */
-  freezeLeases(): void {
-    this.#areLeasesFrozen = true
-  }
-
-  /** Undoes {@link freezeLeases}, and gives every lease a whole period. */
+  /** Gives every lease a whole period. Call it when {@link servesLeases} has become true. */
   resumeLeases(): void {
-    this.#areLeasesFrozen = false
     for (const log of this.#part.channels.values()) if (log.leasedCount > 0) log.leases.resume()
     this.#wakeChannels()
   }

@@ -71,7 +71,7 @@ export function restorePart(
       // checkpoint.
       released = Math.max(released, checkpoint.cursor, checkpoint.absorbed)
     }
-    if (uncleanStops > 0) channel.checkpoints.afterCrash()
+    if (uncleanStops > 0) channel.checkpoints.expectCrash()
     restored.push(channel)
   }
   for (const segment of log.missing)

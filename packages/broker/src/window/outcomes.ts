@@ -18,6 +18,8 @@ export interface ReportedFailure {
   /** The consumer's description. It is stored only if this failure makes a dead letter. */
   readonly error: string | undefined
   readonly stack?: string
+  /** Set if it is not the handler that has failed, so that no attempt is used. See `RequeueFlag`. */
+  readonly excuse?: 'interrupted' | 'unhandled'
 }
 
 /** The channel has as many consumers as `--max-channel-consumers` allows. */

@@ -15,7 +15,6 @@ const SWITCHES: Record<StopReason, (broker: MemoryBroker, isOn: boolean) => void
   },
   'replacement pending': ({ t }, isOn) =>
     isOn ? t.own.gate.beginReplacement() : t.own.gate.endReplacement(),
-  'leases frozen': ({ t }, isOn) => (isOn ? t.own.gate.freezeLeases() : t.own.gate.resumeLeases()),
   handover: ({ t }, isOn) => t.own.gate.setHandingOver(isOn),
   'topic paused': ({ t }, isOn) => t.setPaused(isOn),
   'fanout suspended': ({ t }, isOn) => (isOn ? t.suspendFanout() : t.resumeFanout()),

@@ -132,6 +132,7 @@ export function identifyBody(options: ConnectionOptions & Extensions): object {
     ...(options.holder && {
       lease_holder: options.holder.id,
       lease_connection: options.holder.connection,
+      lease_suspects: true,
     }),
   }
 }

@@ -27,6 +27,7 @@ export interface HeldLease extends WatchedSource {
   readonly loss: Error | undefined
   readonly blocked: Error | undefined
   readonly hasReachedLimit?: true
+  readonly handBack?: Buffer
   wasStarted: boolean
   /** Call right before the response, if the time of `performance.now()` is at hand. */
   willRespond(nowMs: number): void
@@ -49,6 +50,7 @@ export interface MessageSource extends WatchedSource {
   requeue(message: Message, delayMs: number, counts: boolean, backoff: boolean, error?: Error): void
   deadLetter(message: Message, reason: unknown): void
   returnUnread(message: Message): void
+  passOn?(message: Message, reason: string): void
   touch(buffer: Buffer, idStart: number): void
   drop(message: Message): void
   /** The handler has reached its run limit. */
@@ -124,14 +126,15 @@ export class Message<Data = unknown> {
    */
   declare handlerError?: Error
   /**
-   * Whether a {@link requeue} that counts is sent only when the handler ends. An error that the
-   * handler throws in between then reaches the dead letter.
+   * Set for a job, whose handler may call {@link requeue} and then throw. So that nsqd gets the
+   * error, a requeue that counts is sent after the current turn of the event loop. On the last
+   * attempt the job does not return anyway, and the requeue waits for the handler's end.
    *
    * @internal
    */
-  declare requeuesAtEnd?: boolean
-  /** The arguments of such a requeue. Later responses are ignored. */
-  declare private lateRequeue?: readonly [delayMs: number, backoff: boolean]
+  declare owningJob?: { readonly isLastAttempt: boolean }
+  /** The arguments of such a requeue, until it is sent. */
+  declare private lateRequeue?: readonly [delayMs: number, backoff: boolean] | undefined
   private readonly source: MessageSource
   private readonly buffer: Buffer
   private readonly start: number
@@ -298,7 +301,7 @@ export class Message<Data = unknown> {
 
   /** Finishes the message: FIN. */
   finish(): void {
-    if (this.hasResponded || this.lateRequeue !== undefined) return
+    if (this.hasResponded) return
     this.state = 'settled'
     this.source.finish(this, this.buffer, this.start + ID_AT)
   }
@@ -313,17 +316,37 @@ export class Message<Data = unknown> {
    * Source: NSQ TCP protocol V2, REQ.
    */
   requeue(delayMs = -1, options: RequeueOptions = {}): void {
-    if (this.hasResponded || this.lateRequeue !== undefined) return
+    if (this.hasResponded) return
     // Callers without types may pass anything. Whatever throws must do so before the state changes.
     const { counts = true, backoff = counts } = options ?? {}
     const given: unknown = delayMs
     const numericMs = Number(given)
-    if (this.requeuesAtEnd === true && counts && !this.isAutoResponseDisabled) {
-      this.lateRequeue = [numericMs, backoff]
+    this.state = 'settled'
+    if (
+      this.owningJob === undefined ||
+      !counts ||
+      this.isAutoResponseDisabled ||
+      this.handlerError !== undefined
+    ) {
+      this.source.requeue(this, numericMs, counts, backoff, this.handlerError)
       return
     }
-    this.state = 'settled'
-    this.source.requeue(this, numericMs, counts, backoff, this.handlerError)
+    this.lateRequeue = [numericMs, backoff]
+    this.watcher?.stop()
+    if (!this.owningJob.isLastAttempt) setImmediate(() => this.sendLateRequeue())
+  }
+
+  /**
+   * Sends a requeue that has waited for its handler's error, if there is one.
+   *
+   * @internal
+   */
+  sendLateRequeue(error?: Error): void {
+    const late = this.lateRequeue
+    if (late === undefined) return
+    this.lateRequeue = undefined
+    if (this.watcher?.signal.aborted === true) this.source.drop(this)
+    else this.source.requeue(this, late[0], true, late[1], error)
   }
 
   /**
@@ -334,7 +357,7 @@ export class Message<Data = unknown> {
    * @param reason text or an error, stored in the dead letter up to 1,024 bytes.
    */
   deadLetter(reason: unknown = ''): void {
-    if (this.hasResponded || this.lateRequeue !== undefined) return
+    if (this.hasResponded) return
     this.deadLetterReason = describeFailure(reason)
     if (reason instanceof Error) this.handlerError = reason
     this.state = 'settled'
@@ -347,20 +370,16 @@ export class Message<Data = unknown> {
    * @internal
    */
   sendAutoResponse(error: Error | undefined): void {
-    const late = this.lateRequeue
-    if (this.hasResponded || (this.isAutoResponseDisabled && late === undefined)) return
+    this.sendLateRequeue(error)
+    if (this.hasResponded || this.isAutoResponseDisabled) return
     // After an abort the work is not done, and a response might hit the message's next delivery.
     if (this.watcher?.signal.aborted === true) {
       this.drop()
-    } else if (late !== undefined) {
-      this.state = 'settled'
-      this.source.requeue(this, late[0], true, late[1], error)
     } else if (error === undefined) {
       this.finish()
     } else {
       // Through the public method, which a program may have wrapped.
       this.handlerError = error
-      if (this.requeuesAtEnd === true) this.requeuesAtEnd = false
       this.requeue()
     }
   }
@@ -431,6 +450,7 @@ export class Message<Data = unknown> {
    * @internal
    */
   failAtRunLimit(error: Error): void {
+    this.sendLateRequeue(error)
     if (this.hasResponded) return
     this.state = 'settled'
     this.source.fail!(this, error)
@@ -493,6 +513,16 @@ export class Message<Data = unknown> {
   returnUnread(): void {
     this.state = 'settled'
     this.source.returnUnread(this)
+  }
+
+  /**
+   * Requeues a message for which this process has no handler, without counting an attempt.
+   *
+   * @internal
+   */
+  passOn(reason: string): void {
+    this.state = 'settled'
+    this.source.passOn!(this, reason)
   }
 
   /**

@@ -20,6 +20,8 @@ import type { Message } from './message.ts'
 import type { Subscriptions } from './subscriptions.ts'
 
 const DISCONNECT_TIMEOUT_MS = 1_000
+/** How long a handler has to postpone its leased message, once its signal has aborted. */
+const ABORT_GRACE_MS = 250
 /** How long the current message may stay unsettled after its `for await` loop has exited. */
 const LEAVE_GRACE_MS = 500
 /**
@@ -101,6 +103,9 @@ export class Shutdown {
         `close() has stopped waiting for unfinished work after ${timeoutMs} ms (closeTimeoutMs). ${ADVICE}`,
       )
     }
+    subscriptions.abortLeases()
+    if (subscriptions.hasUnansweredLeases)
+      await this.#until(() => !subscriptions.hasUnansweredLeases, ABORT_GRACE_MS)
     subscriptions.abandon()
     deliveries.checkSignals()
     await this.#until(isDisconnected, DISCONNECT_TIMEOUT_MS)

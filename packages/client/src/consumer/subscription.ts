@@ -11,7 +11,9 @@ import {
   RESPONSE_LEASE,
   RESPONSE_RENEWED,
   RESPONSE_STOPPING,
+  RESPONSE_SUSPECT,
   RESPONSE_DEAD,
+  type RequeueFlag,
   type ChannelName,
   type TopicName,
 } from '@tsq/protocol'
@@ -32,6 +34,7 @@ import { describeFailure, stackOf } from './failure-text.ts'
 import type { Holder } from './leases/holder.ts'
 import type { Lease } from './leases/lease.ts'
 import type { LeaseConnection, Link, LinkTerms } from './leases/link.ts'
+import { admitSuspect, suspectDelayMs } from './leases/suspects.ts'
 import { Message, type MessageSource } from './message.ts'
 import type { Outcome, ReadyPeer } from './ready-control.ts'
 import { FIN, LEASE_FIN_BYTES } from '../transport/command-buffer.ts'
@@ -50,6 +53,8 @@ const FLOOD_SLACK = 10_000
 /** Fewer are not worth a system call of their own. */
 const MIN_EARLY_FINS = 25
 const CLOSE_GRACE_MS = 10
+/** The delay of a message without a handler, for an nsqd that does not choose one itself. */
+const PASS_ON_MS = 2_000
 /** NSQ converts a delay to nanoseconds in 64 bits. */
 const MAX_DELAY_MS = 9e12
 /** The default of nsqd's --max-req-timeout. */
@@ -107,6 +112,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   link: Link<Lease> | undefined
   /** The token of the messages that arrive next. */
   #token: Buffer | undefined
+  /** Whether nsqd has announced the next message as a suspect. */
+  #isSuspectNext = false
   readonly #connection: Connection
   readonly #events: SubscriptionEvents
   readonly #hasRequeueFlags: boolean
@@ -266,7 +273,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   finish(message: Message, buffer: Buffer, idStart: number): void {
     this.#events.onRespond('success')
     const lease = message.heldLease
-    if (lease !== undefined) lease.respond(undefined)
+    if (lease !== undefined) lease.respond(lease.handBack)
     else if (!this.isClosed) this.#connection.commandBuffer.withMessageId(FIN, buffer, idStart)
     this.#settle(message, true)
     if (lease !== undefined && this.#connection.commandBuffer.unsentBytes >= this.#flushBytes)
@@ -336,6 +343,12 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     this.#settle(message)
   }
 
+  passOn(message: Message, reason: string): void {
+    this.#events.onRespond('unread')
+    this.#sendReq(message, PASS_ON_MS, false, 'unhandled', reason)
+    this.#settle(message)
+  }
+
   touch(buffer: Buffer, idStart: number): void {
     if (!this.isClosed) this.#connection.commandBuffer.withMessageId(TOUCH, buffer, idStart)
   }
@@ -343,8 +356,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
   drop(message: Message): void {
     // A lease may have survived what made its holder give up. Its token makes a late REQ harmless.
     const lease = message.heldLease
-    if (lease?.wasStarted === true && lease.blocked !== undefined)
-      this.#sendReq(message, 0, true, 'default', lease.blocked)
+    if (lease?.wasStarted === true) this.#sendReq(message, 1, false, 'interrupted')
     else if (lease !== undefined) this.#sendReq(message, 0, false, 'unread')
     this.#settle(message)
   }
@@ -359,7 +371,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     message: Message,
     delayMs: number,
     counts: boolean,
-    flag: 'unread' | 'default' | 'dead' | undefined,
+    flag: Exclude<RequeueFlag, 'uncounted'> | undefined,
     reason?: unknown,
   ): void {
     const lease = message.heldLease
@@ -371,7 +383,7 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     const id = lease?.key ?? message.id
     const command = encodeReq(id, Math.round(delayMs), counts, granted, text, stack)
     if (lease === undefined) this.#connection.commandBuffer.bytes(command)
-    else lease.respond(command)
+    else lease.respond(counts ? (lease.handBack ?? command) : command)
   }
 
   #settle(message: Message, isFinished = false): void {
@@ -421,7 +433,20 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
       const message = new Message(this, buffer, start, end, this.#lastReadAtMs, lease)
       lease.message = message
       this.#events.holder!.checkDelivery(lease)
-      this.#events.onMessage(message, this)
+      if (this.#isSuspectNext) this.#onSuspect(lease)
+      else this.#events.onMessage(message, this)
+    }
+  }
+
+  #onSuspect(lease: Lease): void {
+    this.#isSuspectNext = false
+    if (admitSuspect(lease))
+      this.#events.holder!.renewBeforeStart(lease, () =>
+        this.#events.onMessage(lease.message, this),
+      )
+    else {
+      this.#sendReq(lease.message, suspectDelayMs(), false, undefined)
+      this.#settle(lease.message)
     }
   }
 
@@ -435,7 +460,8 @@ export class Subscription implements ConnectionHandler, MessageSource, LeaseConn
     }
     if (text.startsWith(RESPONSE_LEASE) && TOKEN.test(value))
       this.#token = Buffer.from(value, 'latin1')
-    else if (text === RESPONSE_STOPPING) link.keepsPeriod = true
+    else if (text === RESPONSE_STOPPING) link.isDown = true
+    else if (text === RESPONSE_SUSPECT) this.#isSuspectNext = true
     else return text.startsWith(RESPONSE_DEAD) && this.#onLostJob(data)
     return true
   }

@@ -1,7 +1,7 @@
 // All connections of a consumer: finds nsqd, subscribes at each, and keeps ReadyControl and the
 // counters up to date.
 
-import { asError, type ChannelName, encodeReq, type TopicName } from '@tsq/protocol'
+import { asError, type ChannelName, type TopicName } from '@tsq/protocol'
 import { exponentialBackoff, fullJitterBackoff, type BackoffStrategy } from '../backoff.ts'
 import type { Address } from '../connection/address.ts'
 import { Connection } from '../connection/connection.ts'
@@ -132,13 +132,18 @@ export class Subscriptions {
     for (const subscription of this.#open) subscription.flush()
   }
 
+  /** Aborts the handlers of leases. Follow it with {@link abandon}. */
+  abortLeases(): void {
+    this.#holder?.abort()
+  }
+
+  get hasUnansweredLeases(): boolean {
+    return this.#holder?.hasUnanswered === true
+  }
+
   /** Stops waiting for messages in flight. */
   abandon(): void {
-    // As after a lost connection, the attempt counts and the channel's `retry` gives the delay.
-    const { sendHandlerErrors } = this.#settings.options
-    this.#holder?.abandon(({ key }, error) =>
-      encodeReq(key, 0, true, 'default', sendHandlerErrors ? String(error) : ''),
-    )
+    this.#holder?.abandon()
     for (const subscription of this.#open) subscription.abandon()
   }
 
@@ -259,6 +264,7 @@ export class Subscriptions {
     const requested = { ...options, logger, headers, requeueFlags: true, limits: true, holder }
     const connection = await Connection.open(address, requested, signal).catch((error: unknown) => {
       if (error instanceof ClosedError) this.#holder?.forget(address)
+      else if (isRefusal(error)) this.#holder?.onConnectionRefused(address)
       throw error
     })
     const subscription = new Subscription(connection, this.#events)
@@ -303,6 +309,10 @@ export class Subscriptions {
     this.#reporter.emit('disconnect', address, error)
     this.#settings.onDisconnected()
   }
+}
+
+function isRefusal(error: unknown): boolean {
+  return (asError(error).cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
 }
 
 /**

@@ -32,7 +32,6 @@ const STALL_OF: Readonly<Record<StopReason, Suspension | undefined>> = {
   'timed pause': { reason: 'paused' },
   'no mandate': { reason: 'handover', cause: 'no_mandate' },
   'replacement pending': { reason: 'handover', cause: 'replacement' },
-  'leases frozen': { reason: 'handover', cause: 'last_checkpoint' },
   handover: { reason: 'handover', cause: 'in_flight' },
   'topic paused': undefined,
   'fanout suspended': undefined,

@@ -27,6 +27,7 @@ import {
   FRAME_SIZE_BYTES,
   RESPONSE_DEAD,
   RESPONSE_RENEWED,
+  RESPONSE_SUSPECT,
 } from '@tsq/protocol'
 
 import type { Identity } from './identify/identity.ts'
@@ -35,6 +36,9 @@ import { type PromptedPeer, ResponsePrompter } from './response-prompter.ts'
 
 /** Client ids are arbitrary, so they are truncated for display. */
 const MAX_NAME_LENGTH = 200
+/** A worker that has sent nothing for this long after a delivery gets no more. It renews every 2 s. */
+const MAX_SILENCE_MS = 3_000
+const SUSPECT = encodeResponse(RESPONSE_SUSPECT)
 
 /** What a subscriber needs from its connection. */
 export interface SubscriberConnection {
@@ -62,8 +66,7 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   finishesInBatches = false
   holder: LeaseHolder | undefined
   isSilent = false
-  /** Whether it takes no messages until its peer sends something. */
-  isStalled = false
+  isClosing = false
   inFlight = 0
   inFlightElsewhere = 0
   reserved = 0
@@ -80,6 +83,12 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   #leases: ConnectionLeases | undefined
   /** The token that was sent last. */
   #token = -1
+  /** Whether it takes no messages until its peer sends something. */
+  #isStalled = false
+  /** Whether its peer has promised to renew every 2 s, and can fall silent while nsqd runs. */
+  #isWatched = false
+  /** The first delivery since a watched peer last sent something; Infinity if there is none. */
+  #unansweredSinceMs = Infinity
 
   constructor(id: number, connection: SubscriberConnection, clock: Clock) {
     this.#clock = clock
@@ -122,6 +131,7 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   ): void {
     const { userAgent, holder } = this.#connection.identity
     this.holder = holder
+    this.#isWatched = holder?.separatesSuspects === true && !channel.own.checkpoints.hasLocalHolders
     if (isHolding(this))
       this.#leases = new ConnectionLeases(
         channel,
@@ -159,17 +169,21 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
   }
 
   room(): number {
-    if (!this.#connection.takesMessages || this.isStalled) return 0
+    const sinceMs = this.#unansweredSinceMs
+    if (sinceMs !== Infinity && this.#clock.now() - sinceMs > MAX_SILENCE_MS) this.stalled()
+    if (!this.#connection.takesMessages || this.#isStalled) return 0
     return this.readyCount - this.inFlight - this.inFlightElsewhere - this.reserved
   }
 
   stalled(): void {
-    this.isStalled = true
+    this.#isStalled = true
   }
 
-  /** Called when a peer that had stalled sends something. */
-  resume(): void {
-    this.isStalled = false
+  /** Called whenever its peer sends something. */
+  heard(): void {
+    this.#unansweredSinceMs = Infinity
+    if (!this.#isStalled) return
+    this.#isStalled = false
     this.takeMore()
   }
 
@@ -179,8 +193,14 @@ export class SessionSubscriber implements LeaseSender, PromptedPeer {
     this.#connection.send(encodeLeaseToken(token), undefined)
   }
 
+  announceSuspect(): void {
+    if (this.holder?.separatesSuspects === true) this.#connection.send(SUSPECT, undefined)
+  }
+
   deliver(frames: Uint8Array, count: number, lender: Lender | undefined): void {
     this.messageCount += count
+    if (this.#isWatched && this.#unansweredSinceMs === Infinity)
+      this.#unansweredSinceMs = this.#clock.now()
     this.#connection.send(frames, lender)
     this.#prompter?.delivered()
   }

@@ -280,7 +280,7 @@ export class Session
     const { turn } = this.#host
     const isAlone = isWhole && turn.beginAlone(this.id)
     try {
-      if (this.subscriber.isStalled) this.subscriber.resume()
+      this.subscriber.heard()
       this.#reader.read(bytes)
       this.#countMemory()
     } finally {
@@ -421,6 +421,7 @@ export class Session
 
   beginClosing(): void {
     this.state = 'closing'
+    this.subscriber.isClosing = true
     this.subscriber.readyCount = 0
   }
 

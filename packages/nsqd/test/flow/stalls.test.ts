@@ -326,7 +326,6 @@ test('failures stay an error while their retries are pending, and for a minute o
 test('a stopped delivery says what it waits for, and is an error unless that is a handler', () => {
   const rows: [(part: TopicPart) => void, RegExp][] = [
     [({ gate }) => gate.beginReplacement(), /^error .*a message is being replaced.*$/],
-    [({ gate }) => gate.freezeLeases(), /^error .*the last checkpoint.*$/],
     [({ gate }) => gate.setHandingOver(true), /^notice .*messages in flight are finished.*$/],
     [(part) => part.suspendFanout(), /^error .*which channels the topic has.*$/],
   ]

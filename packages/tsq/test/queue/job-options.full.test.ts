@@ -32,14 +32,7 @@ test('each name has its handler and its data type, also in a replacement and a s
     sum: ({ name, data }) => seen.push(`${name} ${data.reduce((a, b) => a + b)}`),
   })
   await broker.advance(HOUR_MS)
-  assert.deepEqual(seen, [
-    'ANN',
-    'sum 3',
-    'BO',
-    'this worker has no handler for a job named "toString"',
-    'this worker has no handler for a job without a name',
-    'sum 7',
-  ])
+  assert.deepEqual(seen, ['ANN', 'sum 3', 'BO', 'sum 7'])
 })
 
 test('a schedule gives its jobs a priority, attempts and a backoff', async (t) => {
@@ -218,15 +211,17 @@ test("a handler's own backoff applies whether it returns or throws", async (t) =
 
 test('another worker emits failed for a job whose worker was lost', async (t) => {
   const { broker, open, reports } = await setUp(t)
-  const crashing = open({ attempts: 1, closeTimeoutMs: 0 })
-  const connect = broker.connect.bind(broker)
-  await crashing.add({ n: 1 }, { id: 'x', name: 'poison' })
-  const opened = t.mock.method(broker, 'connect')
-  await new Promise((resolve) => crashing.work(() => new Promise(() => resolve(0))))
-  opened.mock.mockImplementation(() => assert.fail('the process has ended'))
-  for (const { result } of opened.mock.calls) result!.destroy()
-  await crashing.close()
-  broker.connect = connect
+  await open({ attempts: 1 }).add({ n: 1 }, { id: 'x', name: 'poison' })
+  for (let run = 0; run < 5; run++) {
+    const crashing = open({ closeTimeoutMs: 0 })
+    const opened = t.mock.method(broker, 'connect')
+    await new Promise((resolve) => crashing.work(() => new Promise(() => resolve(0))))
+    opened.mock.mockImplementation(() => assert.fail('the process has ended'))
+    for (const { result } of opened.mock.calls) result!.destroy()
+    await crashing.close()
+    opened.mock.restore()
+    await broker.advance(11_000)
+  }
   reports.length = 0
   const jobs: unknown[] = []
   const next = open().on('failed', (_, { name, data, attempts }) =>

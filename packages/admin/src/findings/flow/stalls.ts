@@ -111,11 +111,6 @@ const HANDOVER_KINDS: Readonly<Record<HandoverCause, Kind>> = {
     errorAfterMs: STALLED_MS,
     advice: 'handover',
   },
-  last_checkpoint: {
-    why: 'the node is giving up its log, and delivery resumes once the last checkpoint is stored',
-    errorAfterMs: STALLED_MS,
-    advice: 'handover',
-  },
   in_flight: {
     why: 'a shutdown or a move of the partition waits until the messages in flight are finished or time out',
     advice: 'handover',

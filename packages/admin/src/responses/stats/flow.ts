@@ -35,7 +35,7 @@ export const STALL_REASONS = [
   'one_per_key',
   'new_channels',
 ] as const
-const HANDOVER_CAUSES = ['no_mandate', 'replacement', 'last_checkpoint', 'in_flight'] as const
+const HANDOVER_CAUSES = ['no_mandate', 'replacement', 'in_flight'] as const
 const CONNECTION_REFUSAL_REASONS = [
   'descriptors',
   'waiting_receives',

@@ -12,6 +12,11 @@ export interface LeaseHolder {
    * connection. 0 if it stands for a plain connection, whose messages are then requeued as such.
    */
   readonly graceMs: number
+  /**
+   * Whether it runs one suspect at a time by itself, and renews a suspect's lease before it starts
+   * it. Its connection is then not reserved for a suspect. Absent for no.
+   */
+  readonly separatesSuspects?: boolean | undefined
 }
 
 /** Has messages in flight: a subscriber, or the grant of some leases. */
@@ -39,6 +44,10 @@ export interface Subscriber {
   readonly holder?: LeaseHolder | undefined
   /** Whether it is being disconnected because its peer has stopped sending; absent for no. */
   readonly isSilent?: boolean
+  /** Whether its peer has announced with CLS that it is stopping; absent for no. */
+  readonly isClosing?: boolean
+  /** Set while another node fetches regular messages for it. */
+  readonly refusesSuspects?: boolean
   /** Whether it has messages in flight. Set only if the counts below may lack some. */
   readonly isWorking?: boolean
   /** The number of its messages in flight from one log, which maintains it. See `LogSource`. */
@@ -63,6 +72,8 @@ export interface Subscriber {
   room(): number
   /** Receives the token of the leases that are delivered next. It is often the same as before. */
   leased?(token: number): void
+  /** Called before a suspect is delivered. */
+  announceSuspect?(): void
   /**
    * Called when a lease has expired because its peer is silent. It should take no messages until the
    * peer speaks again, or one blocked event loop would use up all their attempts.
@@ -88,10 +99,12 @@ export interface Subscriber {
 }
 
 /**
- * Whether a suspect would be alone with the subscriber. One without a connection stands for any
- * number of workers, and cannot be seen to crash. Draining it would only stop them all.
+ * Whether the subscriber has nothing in flight that a suspect must be kept from. One without a
+ * connection stands for any number of workers, and cannot be seen to crash. Draining it would only
+ * stop them all.
  */
 export function isIdle(subscriber: Subscriber): boolean {
+  if (subscriber.holder?.separatesSuspects === true) return subscriber.refusesSuspects !== true
   return totalInFlight(subscriber) === 0 || subscriber.holder?.graceMs === Infinity
 }
 

@@ -228,7 +228,7 @@ export class Delivery {
         redelivery.skip()
         continue
       }
-      if (!redelivery.takesSuspects && this.#window.isSuspect(sequence)) {
+      if (!redelivery.takesSuspects && this.#messages.isSuspect(sequence, false)) {
         redelivery.isolateNext()
         continue
       }
@@ -246,6 +246,7 @@ export class Delivery {
       this.#keep(sequence, subscriber, now)
     }
     this.#logLost()
+    if (redelivery.takesSuspects && run.count > 0) subscriber.announceSuspect?.()
     run.send(subscriber)
   }
 
@@ -287,7 +288,7 @@ export class Delivery {
   ): boolean {
     const messages = this.#messages
     const isFresh = index.entries.has(sequence, FRESH)
-    if (!isFresh && this.#window.isSuspect(sequence)) {
+    if (messages.isSuspect(sequence, isFresh)) {
       index.take(sequence)
       this.#redelivery.pushSuspect(sequence)
       messages.move(sequence, WAITING)

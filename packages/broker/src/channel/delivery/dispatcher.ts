@@ -158,8 +158,12 @@ export class Dispatcher {
       this.#onChanged()
       const delivered = subscriber.inFlight - before
       rate?.take(delivered)
-      if (delivered > 0) isolation.reserve(subscriber)
-      hasChanged ||= delivered > 0
+      if (delivered === 0) continue
+      isolation.reserve(subscriber)
+      hasChanged = true
+      // A worker returns a suspect while it runs another, so the next one must go elsewhere.
+      this.forget(subscriber)
+      this.list(subscriber)
     }
     return hasChanged
   }

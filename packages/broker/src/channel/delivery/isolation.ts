@@ -6,7 +6,8 @@ interface Suspects {
 
 /**
  * Reserves connections for suspects: messages that may have crashed a consumer. A suspect is the
- * only message in flight on its connection, so the next crash can be attributed to it.
+ * only message in flight on its connection, so the next crash can be attributed to it. A worker
+ * that keeps suspects apart by itself is neither drained nor reserved.
  *
  * A channel has one instance for all its sources, because they share its connections.
  */
@@ -33,12 +34,14 @@ export class Isolation {
    * draining.
    */
   drain(subscriber: Subscriber, queue: Suspects): void {
+    if (subscriber.holder?.separatesSuspects === true) return
     if (this.isReserved(subscriber) || this.#drainingId() !== undefined) return
     this.#draining = { subscriber, queue }
   }
 
   /** Reserves a subscriber that was given a suspect, until {@link release}. */
   reserve(subscriber: Subscriber): void {
+    if (subscriber.holder?.separatesSuspects === true) return
     this.forget(subscriber)
     this.#reserved ??= new Set()
     this.#reserved.add(subscriber.id)

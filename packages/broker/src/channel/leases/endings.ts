@@ -5,10 +5,20 @@ import type { Owner, Subscriber } from '../consumers/subscriber.ts'
 import type { ChannelState } from '../state.ts'
 import type { ReportedFailure } from '../../window/outcomes.ts'
 import type { Departure, Grant } from './holder.ts'
+import type { Crash } from './interruptions.ts'
 
 const SILENT =
   'the worker stopped renewing its lease but did not disconnect: its event loop was blocked, or its machine or network was down'
 const TOO_LONG = 'the handler ran longer than max_run_time'
+
+export interface LostWorker {
+  /** Undefined if the worker was stopping on purpose. */
+  readonly crash: Crash | undefined
+  /** When it disconnected, or was found to be silent. */
+  readonly sinceMs: number
+  /** The error to report, if it has fallen silent. */
+  readonly silence: string | undefined
+}
 
 /** The part of `Retries` that leases use. */
 export interface LeaseFailures {
@@ -21,7 +31,7 @@ export interface LeaseFailures {
     report?: ReportedFailure,
   ): void
   connectionLost(sequence: number, consumer: Owner, wasAlone: boolean): void
-  workerLost(sequence: number, consumer: Owner, wasAlone: boolean, sinceMs: number): void
+  workerLost(sequence: number, consumer: Owner, worker: LostWorker): void
   interrupted(sequence: number): void
   deliverSoon(sequence: number): void
 }
@@ -66,15 +76,23 @@ export class LeaseEndings {
   }
 
   /** Ends a lease whose holder has disconnected and has not come back. */
-  departed(sequence: number, grant: Grant, { atMs, wasAlone, wasSilent }: Departure): void {
+  departed(
+    sequence: number,
+    grant: Grant,
+    { atMs, wasAlone, wasSilent, wasClosing }: Departure,
+  ): void {
     const { isWorker } = grant.holder
     if (isWorker && wasSilent) {
       this.#timedOut(sequence, grant, SILENT)
       return
     }
     this.#state.counts.abandoned += 1
-    if (isWorker) this.#retries.workerLost(sequence, grant, wasAlone, atMs)
-    else this.#retries.connectionLost(sequence, grant, wasAlone)
+    if (isWorker) {
+      const crash = wasClosing ? undefined : crashOf(grant)
+      this.#retries.workerLost(sequence, grant, { crash, sinceMs: atMs, silence: undefined })
+    } else {
+      this.#retries.connectionLost(sequence, grant, wasAlone)
+    }
     this.#channel.checkpoints.markChanged()
   }
 
@@ -85,8 +103,12 @@ export class LeaseEndings {
   }
 
   #timedOut(sequence: number, grant: Grant, error: string | undefined): void {
-    const report = { isRejected: false, error, isSilent: error === SILENT }
-    this.#retries.failed(sequence, 'timed out', grant, 0, true, report)
+    if (error === SILENT) {
+      const worker = { crash: crashOf(grant), sinceMs: this.#clock.now(), silence: error }
+      this.#retries.workerLost(sequence, grant, worker)
+    } else {
+      this.#retries.failed(sequence, 'timed out', grant, 0, true, { isRejected: false, error })
+    }
     this.#state.counts.timedOut += 1
     this.#channel.checkpoints.markChanged()
   }
@@ -102,4 +124,9 @@ export class LeaseEndings {
     if (holder.isWorker && isSilent && !isJumping) return SILENT
     return now >= deliveredAtMs + longestMs ? TOO_LONG : undefined
   }
+}
+
+/** A lost worker's leases end one by one. When the first does, the holder still counts them all. */
+function crashOf({ holder }: Grant): Crash {
+  return (holder.crash ??= { candidates: holder.count })
 }

@@ -1,6 +1,7 @@
 // Hot: `Grant.inFlight` changes for every leased message.
 
 import type { LeaseHolder, Owner, Subscriber } from '../consumers/subscriber.ts'
+import type { Crash } from './interruptions.ts'
 
 /** How a holder's connection closed. */
 export interface Departure {
@@ -10,6 +11,8 @@ export interface Departure {
   readonly wasAlone: boolean
   /** Whether nsqd closed it because the peer had stopped sending. */
   readonly wasSilent: boolean
+  /** Whether the peer had announced that it was stopping, so that it has probably not crashed. */
+  readonly wasClosing: boolean
 }
 
 /** What one log's channel knows of one connection of a holder. It lasts as long as its leases. */
@@ -33,6 +36,8 @@ export class Holder implements LeaseHolder {
   renewedAtMs = -Infinity
   /** Set once its connection has closed. */
   departure: Departure | undefined
+  /** Set once it has been given up as lost, until it gets or renews a lease. */
+  crash: Crash | undefined
   /** Whether it is known only from a checkpoint, which may list leases that have ended. */
   isRestored = false
 

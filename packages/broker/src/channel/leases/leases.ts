@@ -25,16 +25,24 @@ const LOST = -1
 const ELSEWHERE = -2
 const UNSAVED = -3
 
+/** A worker that keeps a job for longer has a handler for it. */
+const PASSED_ON_WITHIN_MS = 10_000
+
 interface LeasingChannel {
   readonly isExiting: boolean
   readonly settings: ChannelValues
   readonly checkpoints: {
     readonly wallOffsetMs: number
     markChanged(): void
+    expectCrash(): void
     onceSaved(saved: () => void): void
   }
   ready(subscriber: Subscriber): void
+  requestTurn(): void
 }
+
+/** What a connection was doing when it closed. */
+type Leaving = Pick<Subscriber, 'isSilent' | 'isClosing'>
 
 interface LeaseHost {
   readonly idPrefixes: readonly number[]
@@ -201,9 +209,23 @@ export class Leases {
     const now = this.#clock.now()
     holder.renewedAtMs = now
     holder.isRestored = false
-    const limitMs = this.#state.window.deliveredAtOf(sequence) + this.longestMs(holder.periodMs)
+    holder.crash = undefined
+    this.#startIfSuspect(sequence)
+    const deliveredAtMs = this.#state.window.deliveredAtOf(sequence)
+    if (now - deliveredAtMs > PASSED_ON_WITHIN_MS) this.#state.messages.foundHandler(sequence)
+    const limitMs = deliveredAtMs + this.longestMs(holder.periodMs)
     this.#state.times.moveDeadline(sequence, Math.min(now + holder.periodMs, limitMs))
     return 'done'
+  }
+
+  /** A worker starts a suspect only once its lease is renewed, so a crash counts from then on. */
+  #startIfSuspect(sequence: number): void {
+    const { interruptions } = this.#state.messages
+    if (interruptions?.awaitsStart(sequence) !== true) return
+    interruptions.setStarted(sequence, true)
+    this.#channel.checkpoints.expectCrash()
+    this.#channel.checkpoints.markChanged()
+    this.#channel.requestTurn()
   }
 
   /**
@@ -260,7 +282,7 @@ export class Leases {
     const holder = this.#table.linkedTo(subscriber)
     if (holder === undefined) return
     this.#table.unlink(holder)
-    if (!isInterrupted) this.#depart(holder, inFlight === 1, subscriber.isSilent === true)
+    if (!isInterrupted) this.#depart(holder, inFlight === 1, subscriber)
   }
 
   /**
@@ -274,25 +296,29 @@ export class Leases {
     { id, connection }: LeaseHolder,
     inFlight?: number,
     isInterrupted = false,
-    wasSilent = false,
+    leaving: Leaving = {},
   ): void {
     for (const holder of this.#table.holdersOf(id)) {
       if (holder.connection !== connection) continue
       const { subscriber, count, graceMs } = holder
       const all = inFlight ?? (subscriber === undefined ? count : totalInFlight(subscriber))
       this.#table.unlink(holder)
-      if (!isInterrupted) this.#depart(holder, all === 1, wasSilent)
+      if (!isInterrupted) this.#depart(holder, all === 1, leaving)
       else if (graceMs === 0 && this.isServed) {
         for (const sequence of this.#sequencesOf(holder)) this.#endings.interrupted(sequence)
       }
     }
   }
 
-  #depart(holder: Holder, wasAlone: boolean, wasSilent: boolean): void {
+  #depart(
+    holder: Holder,
+    wasAlone: boolean,
+    { isSilent = false, isClosing = false }: Leaving,
+  ): void {
     if (holder.count === 0 || holder.graceMs === Infinity || holder.departure !== undefined) return
     const { window, times } = this.#state
     const atMs = this.#clock.now()
-    holder.departure = { atMs, wasAlone, wasSilent }
+    holder.departure = { atMs, wasAlone, wasSilent: isSilent, wasClosing: isClosing }
     this.#channel.checkpoints.markChanged()
     for (const sequence of this.#sequencesOf(holder)) {
       if (holder.graceMs === 0 && this.isServed) this.expired(sequence)
@@ -356,7 +382,8 @@ export class Leases {
   save(isExact: boolean): SavedLeases {
     this.#unsaved?.checkpointed(this.#clock.now())
     const holders = saveLeases(this.#table, this.#state, this.#channel.checkpoints.wallOffsetMs)
-    return { logEnd: this.#state.log.committedSequence, isExact, holders }
+    const interruptions = this.#state.messages.interruptions?.save()
+    return { logEnd: this.#state.log.committedSequence, isExact, holders, interruptions }
   }
 
   /**
@@ -373,14 +400,19 @@ export class Leases {
     this.resume()
   }
 
-  /** Ends the restored leases as failed, because their holders died with the last process. */
+  /** Ends the restored leases, because their holders died with the last process. */
   failRestored({ isExact }: SavedLeases): void {
     const { window } = this.#state
     const sequences = window.inFlightOf(isGrantId, this.count)
     // A checkpoint that is not exact may list a job that had finished. It proves nothing.
     const isAlone = sequences.map((one) => isExact && this.#grantOf(one).holder.count === 1)
     for (const [i, sequence] of sequences.entries()) {
-      const departure = { atMs: this.#clock.now(), wasAlone: isAlone[i]!, wasSilent: false }
+      const departure = {
+        atMs: this.#clock.now(),
+        wasAlone: isAlone[i]!,
+        wasSilent: false,
+        wasClosing: false,
+      }
       this.#endings.departed(sequence, this.#grantOf(sequence), departure)
     }
   }

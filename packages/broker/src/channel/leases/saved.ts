@@ -54,7 +54,9 @@ export function restoreLeases(
         if (!takes(sequence)) continue
         const holder = table.holder(one, one.periodMs)
         holder.isRestored = true
-        if (one.hasLeft) holder.departure ??= { atMs: now, wasAlone: false, wasSilent: false }
+        // The checkpoint does not say how it has left, so its jobs are not blamed for a crash.
+        if (one.hasLeft)
+          holder.departure ??= { atMs: now, wasAlone: false, wasSilent: false, wasClosing: true }
         messages.addLeased(sequence, table.grant(holder, token), attempts, deliveredAt)
       }
     }

@@ -108,6 +108,7 @@ export class LeaseTable {
   /** The grant for the next delivery to a subscriber with a holder, which is told its token. */
   grantFor(subscriber: Subscriber): Grant {
     const holder = this.#linked.get(subscriber) ?? this.link(subscriber, subscriber.holder!)
+    holder.crash = undefined
     holder.open ??= this.grant(holder, this.nextToken())
     subscriber.leased?.(holder.open.token)
     return holder.open

@@ -1,3 +1,4 @@
+import { Interruptions } from '../leases/interruptions.ts'
 import type { SavedChannel } from '../../checkpoint/format/contents.ts'
 import type { SavedLeases } from '../../checkpoint/format/leases.ts'
 import type { SaveState } from '../../checkpoint/save-state.ts'
@@ -38,7 +39,7 @@ export class Checkpoints {
   readonly #channelLog: SavingLog
   readonly #state: ChannelState
   readonly #clock: Clock
-  readonly #hasLocalHolders: boolean
+  readonly hasLocalHolders: boolean
   readonly #onUnsaved: () => void
   #savesAtOnce = 0
 
@@ -52,7 +53,7 @@ export class Checkpoints {
     this.#channelLog = channelLog
     this.#state = state
     this.#clock = clock
-    this.#hasLocalHolders = limits.hasLocalHolders === true
+    this.hasLocalHolders = limits.hasLocalHolders === true
     this.#onUnsaved = onUnsaved
   }
 
@@ -86,9 +87,9 @@ export class Checkpoints {
     this.onceSaved(saved)
   }
 
-  /** Called when the channel is opened after a crash. */
-  afterCrash(): void {
-    if (this.#hasLocalHolders) this.#savesAtOnce = SAVES_AFTER_CRASH
+  /** Called when the channel is opened after a crash, and before a suspect starts. */
+  expectCrash(): void {
+    if (this.hasLocalHolders) this.#savesAtOnce = SAVES_AFTER_CRASH
   }
 
   /**
@@ -127,7 +128,8 @@ export class Checkpoints {
     const { cursor } = window
     const offsetMs = this.wallOffsetMs
     const writtenMs = Math.floor(this.#clock.now() + offsetMs)
-    const leases = leasedCount > 0 && {
+    const hasLeases = leasedCount > 0 || this.#state.messages.interruptions !== undefined
+    const leases = hasLeases && {
       leases: this.#channelLog.leases.save(this.#savesAtOnce > 0),
     }
     const absorbed = deferral.absorbedSequence
@@ -155,7 +157,7 @@ export class Checkpoints {
     const offsetMs = dueTimes.offsetFor(writtenMsOf(saved, log))
     const nowMs = this.#clock.now() + offsetMs
     // Holders that ran in the last process are gone, and a clean stop is not their jobs' fault.
-    const leases = this.#hasLocalHolders && !hasCrashed ? undefined : saved.leases
+    const leases = this.hasLocalHolders && !hasCrashed ? undefined : saved.leases
     const leased = leasedIn(leases)
     const stillLeased = new SequenceSet()
     const waiting = new SequenceSet()
@@ -170,9 +172,13 @@ export class Checkpoints {
       else waiting.add(sequence)
     })
     redelivery.pushAllFirst(waiting)
+    const interrupted = (saved.leases?.interruptions ?? []).filter(
+      ({ sequence }) => sequence >= firstSequence && log.exists(sequence),
+    )
+    if (interrupted.length > 0) messages.interruptions = Interruptions.restore(interrupted)
     if (leases === undefined) return
     this.#channelLog.leases.restore(leases, (sequence) => stillLeased.delete(sequence))
-    if (this.#hasLocalHolders) this.#channelLog.leases.failRestored(leases)
+    if (this.hasLocalHolders) this.#channelLog.leases.failRestored(leases)
   }
 }
 

@@ -4,7 +4,7 @@
 import type { QuotaUsage } from '../../storage/stored-state.ts'
 import type { Alarms, AlarmTarget } from '../../time/alarms.ts'
 import type { Clock } from '../../time/clock.ts'
-import { Quota, type RateLimit } from './rate.ts'
+import { Quota, type Rate, type RateLimit } from './rate.ts'
 
 /** The keeper answers a request after this long at the latest, with no permits if it has none. */
 export const MAX_PERMIT_WAIT_MS = 1_000
@@ -16,6 +16,7 @@ const RETRY_MS = 200
 export interface PermitRequest {
   readonly topic: string
   readonly channel: string
+  /** 0 returns one permit. A keeper of 0.5.0 ignores that. */
   readonly count: number
   /** How long the node has been asking in vain. The one that has waited longest is served first. */
   readonly waitedMs: number
@@ -52,7 +53,7 @@ export class ClusterRate implements RateLimit, AlarmTarget {
   alarmSlot = -1
   readonly #names: Pick<PermitRequest, 'topic' | 'channel'>
   /** The limit itself. Only the keeper uses it, or a node that is not in a cluster. */
-  readonly #limit: RateLimit
+  readonly #limit: Rate | Quota
   readonly #context: ClusterRateContext
   readonly #onMore: () => void
   /** On the keeper: the requests that wait for permits. A node has at most one. */
@@ -66,7 +67,7 @@ export class ClusterRate implements RateLimit, AlarmTarget {
 
   constructor(
     names: Pick<PermitRequest, 'topic' | 'channel'>,
-    limit: RateLimit,
+    limit: Rate | Quota,
     context: ClusterRateContext,
     onMore: () => void,
   ) {
@@ -83,7 +84,7 @@ export class ClusterRate implements RateLimit, AlarmTarget {
 
   room(wanted: number): number {
     const source = this.#source
-    if (source === undefined) return this.#limit.room(wanted)
+    if (source === undefined) return this.#limit.room()
     if (this.#permits > 0 && this.#context.clock.now() < this.#expiresAtMs) return this.#permits
     if (this.#isAsking) return 0
     // An estimate asks for nothing, since no consumer may have room. It lets a consumer on another
@@ -96,6 +97,13 @@ export class ClusterRate implements RateLimit, AlarmTarget {
   take(count: number): void {
     if (this.#source === undefined) this.#limit.take(count)
     else this.#permits -= count
+  }
+
+  refund(): void {
+    const source = this.#source
+    if (source === undefined) this.#limit.refund()
+    // If the request fails, the permit is lost like any other that is not used.
+    else source.request({ ...this.#names, count: 0, waitedMs: 0 }).catch(() => {})
   }
 
   async #ask(source: PermitSource, wanted: number): Promise<void> {
@@ -122,6 +130,10 @@ export class ClusterRate implements RateLimit, AlarmTarget {
   // ---- The keeper -----------------------------------------------------------------------------------------------
 
   grant({ count, waitedMs }: PermitRequest): Promise<Permits> {
+    if (count === 0) {
+      this.#limit.refund()
+      return Promise.resolve({ count })
+    }
     const now = this.#context.clock.now()
     return new Promise((resolve) => {
       const untilMs = now + MAX_PERMIT_WAIT_MS
@@ -136,7 +148,7 @@ export class ClusterRate implements RateLimit, AlarmTarget {
   serve(): void {
     const limit = this.#limit
     while (this.#waiters.length > 0) {
-      const share = Math.ceil(limit.room(1) / this.#waiters.length)
+      const share = Math.ceil(limit.room() / this.#waiters.length)
       if (share <= 0) return
       const waiter = this.#waiters.shift()!
       const count = Math.min(waiter.count, share)

@@ -62,6 +62,11 @@ export class Rate implements RateLimit, AlarmTarget {
     this.#tokens -= count
   }
 
+  refund(): void {
+    this.#tokens += 1
+    this.#onMore()
+  }
+
   wake(): number {
     this.#onMore()
     return Infinity
@@ -148,6 +153,14 @@ export class Quota implements RateLimit, AlarmTarget {
     this.#used += count
     this.isUnsaved = true
     this.#onUsed()
+  }
+
+  refund(): void {
+    const last = this.#slices.at(-1)
+    if (last === undefined) return
+    if (--last.count === 0) this.#slices.pop()
+    this.#used -= 1
+    this.#onMore()
   }
 
   wake(): number {

@@ -27,7 +27,7 @@ export class Throttle {
   quota: Quota | undefined
   /** Defined if there is a `rate` with `rate_scope=cluster`. */
   clusterRate: ClusterRate | undefined
-  #rate: RateLimit | undefined
+  #rate: Rate | Quota | undefined
   #timedPause: TimedPause | undefined
   #settings: ChannelValues = CHANNEL_DEFAULTS
   readonly #names: Names
@@ -43,6 +43,12 @@ export class Throttle {
   /** Whether `hold_until` is in the future. */
   get isInTimedPause(): boolean {
     return this.#settings.holdUntilMs > this.#context.clock.wallMs()
+  }
+
+  /** Takes back a delivery that no handler has seen, and that may be repeated many times. */
+  refund(): void {
+    const limit = this.clusterRate ?? this.#rate
+    limit?.refund()
   }
 
   /** Applies new settings. A limit whose settings have not changed keeps its state. */

@@ -35,6 +35,7 @@ interface Failures {
     report?: ReportedFailure,
     forcesBackoff?: boolean,
   ): void
+  excused(sequence: number, consumer: Owner, report: ReportedFailure): void
   deliverSoon(sequence: number): void
 }
 
@@ -155,6 +156,8 @@ export class Responses {
     if (kind === 'unread') {
       this.#window.uncount(sequence)
       this.#retries.deliverSoon(sequence)
+    } else if (typeof kind !== 'string' && kind.excuse !== undefined) {
+      this.#retries.excused(sequence, owner, kind)
     } else {
       const { countRequeues, forceRetry } = this.#channelLog.settings
       const isAttempt = kind !== 'postponed' && countRequeues

@@ -10,7 +10,11 @@ import { DEAD_LETTERING, WAITING } from '../../window/cells.ts'
 import type { Messages } from '../messages.ts'
 import type { Wakeups } from '../wakeups.ts'
 import { countsInterruptions, type Failure, type RetryPolicy, waitAfter } from './failures.ts'
+import type { LostWorker } from '../leases/endings.ts'
 import { Grant } from '../leases/holder.ts'
+import { type Crash, Interruptions } from '../leases/interruptions.ts'
+import { MAX_UNHANDLED_MS, unhandledDelayMs, UnhandledJobs } from '../leases/unhandled-jobs.ts'
+import type { Throttle } from '../rate/throttle.ts'
 import { LastErrors } from '../leases/last-errors.ts'
 import { LostJobs } from './lost-jobs.ts'
 import { policyOfMessage } from './message-retries.ts'
@@ -31,7 +35,11 @@ type Report = ReportedFailure & { readonly isSilent?: boolean }
 
 interface RetryingLog extends DeadLetterSource {
   readonly isEphemeral: boolean
-  readonly channel: { readonly subscribers: readonly Subscriber[] }
+  readonly isExiting: boolean
+  readonly channel: {
+    readonly subscribers: readonly Subscriber[]
+    readonly throttle: Throttle | undefined
+  }
   readonly settings: ChannelValues
 }
 
@@ -95,16 +103,16 @@ export class Retries<C extends RetryingLog> {
     const policy = this.#policyOf(sequence)
     const { maxAttempts } = policy
     const isRejected = report?.isRejected === true
+    if (this.#messages.interruptions?.awaitsStart(sequence) === true && !counts)
+      this.#channelLog.channel.throttle?.refund()
+    else if (why === 'requeued') this.#messages.handled(sequence)
     if (counts || isRejected) this.#countFailure(attempts === 1)
     if (isRejected || (counts && maxAttempts > 0 && attempts >= maxAttempts)) {
       this.#deadLetter(sequence, isRejected ? 'rejected' : why, consumer, report)
       return
     }
     if (!counts) this.#window.uncount(sequence)
-    if (report?.error !== undefined && consumer instanceof Grant) {
-      this.#messages.lastErrors ??= new LastErrors()
-      this.#messages.lastErrors.add(sequence, this.#window.attemptsOf(sequence), report.error)
-    }
+    if (consumer instanceof Grant) this.#keepError(sequence, report?.error)
     const isReplaced = forcesBackoff && policy.retry !== 'off'
     const waitMs = delayMs > 0 && !isReplaced ? delayMs : this.#backoffMs(attempts, policy)
     if (waitMs > 0) this.#messages.defer(sequence, this.#clock.now() + waitMs)
@@ -141,26 +149,83 @@ export class Retries<C extends RetryingLog> {
   }
 
   /**
-   * A worker has disconnected and has not come back for its lease. Its grace has spaced out a crash
-   * loop already. A suspect reserves a whole worker for as long as it runs, so a message becomes
-   * one only instead of being dead-lettered for a crash that another may have caused.
-   *
-   * @param sinceMs when it disconnected. The backoff counts from then.
+   * A worker has fallen silent, or has disconnected and has not come back. That uses no attempt. The
+   * message needs no backoff either, since waiting for the worker has spaced out a crash loop.
    */
-  workerLost(sequence: number, consumer: Owner, wasAlone: boolean, sinceMs: number): void {
-    const attempts = this.#window.attemptsOf(sequence)
+  workerLost(sequence: number, consumer: Owner, { crash, sinceMs, silence }: LostWorker): void {
     const policy = this.#policyOf(sequence)
-    const isLast = policy.maxAttempts > 0 && attempts >= policy.maxAttempts
-    if (isLast && wasAlone) {
-      this.#countFailure(true)
-      this.#deadLetter(sequence, 'connection lost', consumer)
+    if (policy.maxAttempts > 0) {
+      this.#interruptRun(sequence, consumer, policy, crash, silence)
       return
     }
-    if (isLast) this.#repeatLastAttempt(sequence)
-    const dueAt = isLast ? sinceMs : sinceMs + this.#backoffMs(attempts, policy)
+    // Without a limit the count rises as in NSQ, and the backoff slows down an endless crash loop.
+    const dueAt = sinceMs + this.#backoffMs(this.#window.attemptsOf(sequence), policy)
+    this.#keepError(sequence, silence)
     if (dueAt > this.#clock.now()) this.#messages.defer(sequence, dueAt)
     else this.deliverSoon(sequence)
-    if (isLast) this.#window.markSuspect(sequence)
+  }
+
+  /** A worker has requeued a message whose handler has not failed. */
+  excused(sequence: number, consumer: Owner, report: ReportedFailure): void {
+    const policy = this.#policyOf(sequence)
+    if (report.excuse === 'unhandled') this.#passOn(sequence, consumer, policy, report)
+    else this.#interruptRun(sequence, consumer, policy, undefined, undefined)
+  }
+
+  #interruptRun(
+    sequence: number,
+    consumer: Owner,
+    { maxAttempts }: RetryPolicy,
+    crash: Crash | undefined,
+    silence: string | undefined,
+  ): void {
+    let fatalCount = 0
+    if (maxAttempts > 0) {
+      this.#messages.interruptions ??= new Interruptions()
+      fatalCount = this.#messages.interruptions.add(sequence, crash, maxAttempts)
+    }
+    if (fatalCount === 0) {
+      this.#window.uncount(sequence)
+      this.#keepError(sequence, silence)
+      this.deliverSoon(sequence)
+      return
+    }
+    const isSilent = silence !== undefined
+    const error = silence ?? `its worker crashed or stopped during ${fatalCount} runs in a row`
+    this.#countFailure(true)
+    this.#deadLetter(sequence, isSilent ? 'timed out' : 'connection lost', consumer, {
+      isRejected: false,
+      error,
+      isSilent,
+    })
+  }
+
+  #passOn(sequence: number, consumer: Owner, policy: RetryPolicy, report: ReportedFailure): void {
+    const now = this.#clock.now()
+    const jobs = (this.#messages.unhandled ??= new UnhandledJobs())
+    const forMs = jobs.add(sequence, now)
+    this.#channelLog.channel.throttle?.refund()
+    if (forMs >= MAX_UNHANDLED_MS && policy.maxAttempts > 0) {
+      this.#countFailure(true)
+      this.#deadLetter(sequence, 'requeued', consumer, report)
+      return
+    }
+    this.#window.uncount(sequence)
+    this.#keepError(sequence, report.error)
+    this.#messages.defer(sequence, now + unhandledDelayMs(forMs, this.#random()))
+    const level = jobs.levelToLog(forMs)
+    if (level === undefined) return
+    const said = `${consumer.name}: ${report.error ?? 'no handler'}`.replaceAll(/\p{Cc}/gu, ' ')
+    this.#host.logger[level](
+      `channel(${this.#channelLog.name}): jobs are waiting for a worker that has a handler for them; start one within a day, or cancel them (${said})`,
+      { lasts: () => this.#messages.unhandled === jobs && !this.#channelLog.isExiting },
+    )
+  }
+
+  #keepError(sequence: number, error: string | undefined): void {
+    if (error === undefined) return
+    this.#messages.lastErrors ??= new LastErrors()
+    this.#messages.lastErrors.add(sequence, this.#window.attemptsOf(sequence), error)
   }
 
   /** nsqd stops serving the log while the message is in flight. */
@@ -243,6 +308,7 @@ export class Retries<C extends RetryingLog> {
   }
 
   #deadLetter(sequence: number, why: Failure, consumer: Owner | undefined, report?: Report): void {
+    this.#messages.forgetHistory(sequence)
     if (!this.storesDeadLetters) {
       this.#channelLog.settler.settleDead(sequence, false)
       return

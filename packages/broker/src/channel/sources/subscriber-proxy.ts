@@ -64,6 +64,14 @@ export class SubscriberProxy implements Subscriber {
     return this.#subscriber.isSilent === true
   }
 
+  get isClosing(): boolean {
+    return this.#subscriber.isClosing === true
+  }
+
+  announceSuspect(): void {
+    this.#subscriber.announceSuspect?.()
+  }
+
   leased(token: number): void {
     this.#subscriber.leased?.(token)
   }

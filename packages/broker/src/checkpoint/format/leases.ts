@@ -2,9 +2,13 @@
 // releases without leases skip it. The messages are also listed as unsettled, so those releases
 // deliver them again.
 //
-// leases => version(1) log-end is-exact holder*
+// leases => version(1) log-end is-exact holder* interruption*
 // holder => id-high id-low connection grace(ms, plus 1; 0 for none) period(ms) has-left count run*
 // run    => token from count attempts delivered(Unix ms)
+//
+// interruption => sequence stops is-started crash candidates 0 0
+//
+// 0.5.0 reads an interruption as a holder without leases, which it ignores and never writes.
 
 const VERSION = 1
 const HEAD_NUMBERS = 3
@@ -33,12 +37,23 @@ export interface SavedHolder {
   readonly runs: readonly LeaseRun[]
 }
 
+/** One crash that a message was in, or only its stops. See `Interruptions`. */
+export interface SavedInterruption {
+  readonly sequence: number
+  readonly stops: number
+  readonly isStarted: boolean
+  /** Numbers the crashes of a checkpoint from 1; 0 for none. */
+  readonly crash: number
+  readonly candidates: number
+}
+
 export interface SavedLeases {
   /** The end of the log when the checkpoint was taken. */
   readonly logEnd: number
   /** Whether no lease began or ended after this checkpoint without another being written. */
   readonly isExact: boolean
   readonly holders: readonly SavedHolder[]
+  readonly interruptions?: readonly SavedInterruption[] | undefined
 }
 
 export function encodeLeases(leases: SavedLeases | undefined): number[] {
@@ -51,6 +66,8 @@ export function encodeLeases(leases: SavedLeases | undefined): number[] {
     for (const run of runs)
       numbers.push(run.token, run.from, run.count, run.attempts, run.deliveredMs)
   }
+  for (const { sequence, stops, isStarted, crash, candidates } of leases.interruptions ?? [])
+    numbers.push(sequence, stops, Number(isStarted), crash, candidates, 0, 0)
   return numbers
 }
 
@@ -61,7 +78,20 @@ export function decodeLeases(numbers: readonly number[]): SavedLeases | undefine
   const next = (): number => numbers[at++]!
   const nextHex = (): string => next().toString(16).padStart(8, '0')
   const holders: SavedHolder[] = []
+  const interruptions: SavedInterruption[] = []
   while (at + HOLDER_NUMBERS <= numbers.length) {
+    const end = at + HOLDER_NUMBERS
+    if (numbers[end - 1] === 0) {
+      interruptions.push({
+        sequence: next(),
+        stops: next(),
+        isStarted: next() === 1,
+        crash: next(),
+        candidates: next(),
+      })
+      at = end
+      continue
+    }
     const [id, connection, grace, periodMs] = [nextHex() + nextHex(), next(), next(), next()]
     const hasLeft = next() === 1
     const runs: LeaseRun[] = []
@@ -77,5 +107,10 @@ export function decodeLeases(numbers: readonly number[]): SavedLeases | undefine
     const graceMs = grace === 0 ? Infinity : grace - 1
     holders.push({ id, connection, graceMs, periodMs, hasLeft, runs })
   }
-  return { logEnd: numbers[1]!, isExact: numbers[2] === 1, holders }
+  return {
+    logEnd: numbers[1]!,
+    isExact: numbers[2] === 1,
+    holders,
+    ...(interruptions.length > 0 && { interruptions }),
+  }
 }

@@ -3,7 +3,7 @@ import { describe, mock, test } from 'node:test'
 
 import { type ChannelName, formatToken } from '@tsq/protocol'
 
-import { deadLetters, MemoryBroker, withSettings } from '../../support/memory-broker.ts'
+import { MemoryBroker, withSettings } from '../../support/memory-broker.ts'
 import { GRACE_MS, holderOf, type Leased, PERIOD_MS, Worker } from './worker.ts'
 
 /** A timer may fire this much late. */
@@ -192,10 +192,14 @@ describe('the end of a lease', () => {
 
   test('the dead letter names a blocked event loop, also if heartbeats were missed first', () => {
     for (const isDropped of [false, true]) {
-      const [broker, worker] = leasing({ max_attempts: 1 }, 'a')
-      worker.isSilent = isDropped
-      if (isDropped) worker.leave()
-      broker.pass(PERIOD_MS + LATE_MS)
+      const [broker, first] = leasing({ max_attempts: 1 }, 'a')
+      for (let run = 1, worker = first; run <= 5; worker = new Worker(broker.c, holderOf(++run))) {
+        broker.run()
+        worker.setReady(0)
+        worker.isSilent = isDropped
+        if (isDropped) worker.leave()
+        broker.pass(PERIOD_MS + LATE_MS)
+      }
       assert.match(causes(broker).join(), /^timed out: .*its event loop was blocked/)
     }
   })
@@ -208,12 +212,15 @@ describe('the end of a lease', () => {
     const next = new Worker(broker.c, holderOf(2))
     broker.pass(GRACE_MS + LATE_MS)
     broker.pub('short')
-    assert.deepEqual(next.takeRuns(), ['long#3', 'short#1'])
+    assert.deepEqual(next.takeRuns(), ['long#2', 'short#1'])
   })
 
-  test('jobs that are lost together on their last attempt each run once more, alone', () => {
+  test('a worker that does not keep suspects apart gets each of them alone', () => {
     const [broker, worker] = leasing({ max_attempts: 1 }, 'innocent', 'poison')
     worker.leave()
+    const second = new Worker(broker.c, holderOf(3))
+    broker.pass(GRACE_MS + LATE_MS)
+    second.leave()
     const next = new Worker(broker.c, holderOf(2))
     broker.pass(GRACE_MS + LATE_MS)
     const [innocent, ...beside] = next.takeLeased()
@@ -221,9 +228,6 @@ describe('the end of a lease', () => {
     next.fin(innocent!)
     broker.run()
     assert.deepEqual(next.takeRuns(), ['poison#1'])
-    next.leave()
-    broker.pass(GRACE_MS + LATE_MS)
-    assert.deepEqual(deadLetters(broker), ['poison'])
   })
 })
 
@@ -233,18 +237,16 @@ describe('handing over', () => {
     assert.deepEqual([broker.t.own.gate.awaitedCount, broker.t.own.gate.leasedCount], [0, 2])
   })
 
-  test('a frozen log applies nothing and lets nothing expire', () => {
+  test('an unreachable broker applies nothing and lets nothing expire', () => {
     const [broker, worker, a] = leasing({}, 'a')
-    broker.t.own.gate.freezeLeases()
-    broker.pub('b')
+    broker.setReachable(false)
     const next = new Worker(broker.c, holderOf(1, 2))
     assert.deepEqual([next.fin(a!), next.req(a!), ...next.renew()], ['elsewhere', 'elsewhere'])
     broker.pass(3 * PERIOD_MS)
     assert.deepEqual([...worker.takeRuns(), ...next.takeRuns()], [])
-    broker.t.own.gate.resumeLeases()
+    broker.setReachable(true)
     broker.pass(GRACE_MS - 1)
     assert.equal(next.fin(a!), 'done')
-    assert.deepEqual(next.takeRuns(), ['b#1'])
   })
 
   test("a plain subscriber's messages become leases, which it can still respond to", async () => {

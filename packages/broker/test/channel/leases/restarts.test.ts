@@ -47,7 +47,7 @@ describe('a restart', () => {
     assert.deepEqual(deadLetters(broker), ['a'])
   })
 
-  test('charges a lease that is never claimed only if its holder had left before', async () => {
+  test('charges no lease that is never claimed, and ends it sooner if its holder had left before', async () => {
     const first = withSettings({ max_attempts: 3 })
     const [killed, connected] = [1, 2].map(
       (one) => new Worker(first.c, holderOf(one), { readyCount: 1 }),
@@ -58,7 +58,7 @@ describe('a restart', () => {
     const broker = await first.reopen()
     const next = new Worker(broker.c, holderOf(3))
     broker.pass(GRACE_MS + 1)
-    assert.deepEqual(next.takeRuns(), ['of killed#2'])
+    assert.deepEqual(next.takeRuns(), ['of killed#1'])
     broker.pass(PERIOD_MS - GRACE_MS)
     assert.deepEqual(next.takeRuns(), ['of connected#1'])
   })
@@ -144,7 +144,7 @@ describe('holders that run in the process of the broker', () => {
         if (!isRunning) continue
         broker.pass(runMs)
         broker = broker.afterKill()
-        assert.ok(++crashes <= 4)
+        assert.ok(++crashes <= 6, 'five crashes count, and the first may precede any checkpoint')
       }
       assert.deepEqual(deadLetters(broker), ['poison'])
     })

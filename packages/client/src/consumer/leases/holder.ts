@@ -1,5 +1,5 @@
 // Hot: owns the state of a consumer's leases, from a delivery until nsqd has confirmed its response.
-// `lease.ts` has the states.
+// `transitions.ts` has the states.
 //
 // A response gets no reply. The reply to the next renewal on its connection confirms it, so a short
 // job costs no round trip. A response that a connection has failed to confirm is a stray, and is
@@ -10,7 +10,7 @@
 
 import { performance } from 'node:perf_hooks'
 
-import { MAX_RENEWED_LEASES } from '@tsq/protocol'
+import { encodeReq, MAX_RENEWED_LEASES } from '@tsq/protocol'
 
 import type { Address } from '../../connection/address.ts'
 import { objectArray } from '../../object-array.ts'
@@ -69,6 +69,8 @@ export class Holder implements LeaseOwner {
   /** The held and overdue leases, unordered. Each stores its index. */
   readonly #held = objectArray<Lease>()
   readonly #strays = new Set<Lease>()
+  /** The suspect that waits for its first renewal, and the function that passes it to a handler. */
+  #suspect: { readonly lease: Lease; readonly start: () => void } | undefined
   #orphanCount = 0
   #reserved = 0
   #isClosing = false
@@ -118,6 +120,7 @@ export class Holder implements LeaseOwner {
 
   disconnect(link: Link<Lease>): void {
     link.isOpen = false
+    link.closedAtMs = performance.now()
     this.#links.delete(link)
     if (this.#isStopped) return
     for (const lease of [...(link.renewal?.responses ?? []), ...link.responses])
@@ -130,6 +133,12 @@ export class Holder implements LeaseOwner {
     this.#orphanCount += link.connection.inFlight
     if (this.#orphanCount + this.#strays.size > 0) this.#search()
     this.#update()
+  }
+
+  /** Nothing listens at the address, so its nsqd is not running and cannot end a lease. */
+  onConnectionRefused(address: Address): void {
+    for (const { home } of this.#held)
+      if (!home.isOpen && home.holderId.address === address) home.isDown = true
   }
 
   /** Ends the leases of an address that knows none now: an earlier release, or a closed broker. */
@@ -184,6 +193,22 @@ export class Holder implements LeaseOwner {
     return lease
   }
 
+  /**
+   * Calls `start` once nsqd has renewed the lease, and so knows that the suspect runs. If the lease
+   * is lost or overdue first, `start` must settle its message without running it.
+   */
+  renewBeforeStart(lease: Lease, start: () => void): void {
+    this.#startSuspect()
+    this.#suspect = { lease, start }
+    this.#search()
+  }
+
+  #startSuspect(): void {
+    const suspect = this.#suspect
+    this.#suspect = undefined
+    suspect?.start()
+  }
+
   onPause(link: Link<Lease>, pausedMs: number): void {
     link.pausedMs = pausedMs
     if (pausedMs < link.periodMs / 2) return
@@ -207,7 +232,7 @@ export class Holder implements LeaseOwner {
     if (!lease.isUnanswered) return
     const { home } = lease
     if (!lease.isTimeChecked) this.checkResponseTime(lease, performance.now())
-    this.#release(lease, 'answered')
+    this.#release(lease, 'respond')
     lease.loss = undefined
     lease.command = command
     lease.sinceMs = this.#time.nowMs
@@ -323,9 +348,12 @@ export class Holder implements LeaseOwner {
       // A repeated response is also refused if nsqd has applied it before, so the clock decides.
       if (lease.blocked !== undefined) this.#reportLoss(lease)
     }
-    for (const [key, lease] of renewal.listed)
-      if (!refusals.has(key)) this.#onKept(lease, link, renewal.sentAtMs)
+    for (const lease of renewal.listed.values())
+      if (!refusals.has(lease.key)) this.#onKept(lease, link, renewal.sentAtMs)
+    const key = this.#suspect?.lease.key
+    const isSuspectRenewed = key !== undefined && renewal.listed.has(key) && !refusals.has(key)
     refusals.clear()
+    if (isSuspectRenewed) this.#startSuspect()
     // Otherwise the next tick confirms the few responses since, so that they cost no round trip each.
     const isBehind = link.responses.length >= RESPONSES_PER_RENEWAL || link.connection.isClosing
     if (link.isUrgent || isBehind || link.responses.length === 0)
@@ -345,7 +373,7 @@ export class Holder implements LeaseOwner {
       this.#strays.add(lease)
       return
     }
-    lease.state = 'ended'
+    this.#end(lease)
     // In a cluster a response may overtake the renewal that lists its lease, which is then refused.
     if (!renewal.listed.has(lease.key) || lease.blocked !== undefined) this.#reportLoss(lease)
   }
@@ -366,7 +394,7 @@ export class Holder implements LeaseOwner {
     if (!lease.isUnanswered) return
     // A reply that has waited out a blocked event loop does not show that the lease has survived it.
     if (lease.blocked !== undefined && performance.now() >= sentAtMs + link.periodMs) return
-    lease.state = 'held'
+    lease.apply('renew')
     lease.loss = undefined
     if (message.watcher?.signal.aborted !== true) lease.blocked = undefined
     message.touchedAtMs = Math.max(message.touchedAtMs, sentAtMs)
@@ -402,7 +430,7 @@ export class Holder implements LeaseOwner {
     const silentSinceMs = Math.max(renewal.sentAtRunningMs, deliveredAtMs)
     const isSilent = holderId.isShared && hasLasted(silentSinceMs, graceMs)
     if (!isSilent && !hasLasted(renewal.sentAtRunningMs, periodMs / 2)) return
-    link.keepsPeriod = true
+    link.isSilent = true
     link.connection.destroy(noReply(link, this.#time.nowMs - renewal.sentAtRunningMs))
   }
 
@@ -410,6 +438,12 @@ export class Holder implements LeaseOwner {
   #endOf({ home, message }: Lease, nowMs: number): number {
     const { leaseMs, renewal } = home
     let endMs = message.touchedAtMs + leaseMs
+    if (!home.isOpen && !home.isSilent) {
+      // nsqd counts from the close. If a renewal was overdue by then, it may have seen it earlier.
+      const closedAtMs = Math.min(home.closedAtMs, message.touchedAtMs + RENEW_MS)
+      endMs = closedAtMs + leaseMs
+      if (!home.isDown) endMs = Math.min(endMs, message.touchedAtMs + home.periodMs)
+    }
     // After a blocked event loop, the reply to a renewal that was in time may be waiting to be read.
     if (renewal !== undefined && renewal.sentAtMs < endMs && this.#time.blockedMs(nowMs) > 0)
       endMs = Math.max(endMs, renewal.sentAtMs + leaseMs)
@@ -469,19 +503,37 @@ export class Holder implements LeaseOwner {
   }
 
   /**
-   * Tells the remaining handlers that the consumer waits no longer, and gives their messages back.
-   *
-   * @param commandOf the REQ for a lease that no abort listener has answered.
+   * Tells the remaining handlers that the consumer waits no longer. One that has read its signal may
+   * still postpone its message, until {@link abandon}. The other messages are given back now.
    */
-  abandon(commandOf: (lease: Lease, error: Error) => Buffer): void {
+  abort(): void {
     for (const lease of this.#held.slice()) {
-      const error = consumerClosed(lease)
-      if (lease.isUnanswered) lease.loss = error
-      lease.message.checkSignal()
       if (!lease.isUnanswered) continue
-      this.respond(lease, commandOf(lease, error))
-      lease.loss = error
+      lease.loss = consumerClosed(lease)
+      lease.message.checkSignal()
+      lease.message.sendLateRequeue()
+      if (!lease.isUnanswered) continue
+      // An nsqd that does not know the flag would take a delay of 0 for the channel's backoff.
+      lease.handBack = encodeReq(lease.key, 1, false, 'interrupted')
+      if (lease.message.watcher === undefined) this.#handBack(lease)
     }
+  }
+
+  get hasUnanswered(): boolean {
+    return this.#held.length > 0
+  }
+
+  /** Gives back the messages that {@link abort} has left with their handlers. */
+  abandon(): void {
+    this.abort()
+    for (const lease of this.#held.slice()) this.#handBack(lease)
+  }
+
+  #handBack(lease: Lease): void {
+    if (!lease.isUnanswered) return
+    const { loss } = lease
+    this.respond(lease, lease.handBack)
+    lease.loss = loss
   }
 
   /** The connections are about to be destroyed. Call {@link abandon} first. */
@@ -494,19 +546,19 @@ export class Holder implements LeaseOwner {
   // --- changes of state
 
   /** Takes a lease out of the held and overdue ones. */
-  #release(lease: Lease, state: 'answered' | 'lost'): void {
+  #release(lease: Lease, event: 'respond' | 'lose'): void {
     const last = this.#held.pop()!
     if (last !== lease) {
       this.#held[lease.index] = last
       last.index = lease.index
     }
-    lease.state = state
+    lease.apply(event)
     if (lease.home.isOpen) lease.home.connection.inFlight--
     else this.#orphanCount--
   }
 
   #setOverdue(lease: Lease, error: Error): void {
-    lease.state = 'overdue'
+    lease.apply('expire')
     lease.sinceMs = this.#time.nowMs
     lease.loss = error
     lease.message.checkSignal()
@@ -514,14 +566,14 @@ export class Holder implements LeaseOwner {
 
   #lose(lease: Lease, error: Error): void {
     if (!lease.isUnanswered) return
-    this.#release(lease, 'lost')
+    this.#release(lease, 'lose')
     this.#mayAffectRuns = true
     lease.loss = error
     lease.message.checkSignal()
   }
 
   #end(lease: Lease): void {
-    lease.state = 'ended'
+    lease.apply('end')
     this.#strays.delete(lease)
   }
 
@@ -551,6 +603,7 @@ export class Holder implements LeaseOwner {
   }
 
   #update(): void {
+    if (this.#suspect?.lease.loss !== undefined) this.#startSuspect()
     this.#reserve()
     for (const { connection } of this.#links) connection.endWhenDrained()
     const mayAffectRuns = this.#mayAffectRuns

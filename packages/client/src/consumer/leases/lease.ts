@@ -1,18 +1,9 @@
-// Hot: one object per leased message. Only `Holder` changes its state.
-//
-//             ┌─own clock─► overdue ─renewed─► held
-//   delivery ─► held ─┬─response─► answered ─confirmed─► ended
-//                     └─refused by nsqd─► lost
-//
-// An overdue lease may have ended at nsqd, so its handler is told. But nsqd may only have been
-// down, so the lease is still renewed, answered or lost like a held one. A response that is
-// confirmed at the first try is merely forgotten, and stays `answered`.
+// Hot: one object per leased message. Only `Holder` changes its state, as `transitions.ts` allows.
 
 import type { Clock } from '../clock.ts'
 import type { HeldLease, Message } from '../message.ts'
 import type { HolderId, Link } from './link.ts'
-
-export type LeaseState = 'held' | 'overdue' | 'lost' | 'answered' | 'ended'
+import { type LeaseEvent, type LeaseState, stateAfter } from './transitions.ts'
 
 /** What a message asks of the owner of its lease. */
 export interface LeaseOwner {
@@ -25,7 +16,6 @@ export interface LeaseOwner {
 }
 
 export class Lease implements HeldLease {
-  state: LeaseState = 'held'
   /** The connection through which nsqd last granted or renewed it. */
   home: Link<Lease>
   /** Assigned right after construction. */
@@ -51,19 +41,30 @@ export class Lease implements HeldLease {
    * that may have it. Undefined while only `home` has ever had it.
    */
   claims: Map<HolderId, number> | undefined = undefined
-  // The next two fields are added only when they are used.
+  // The next fields are added only when they are used.
   /** For how long its message may have waited in the socket, if it was read after a pause. */
   declare unreadMs?: number
   /** Set if nsqd has ended it at `max_run_time` before the holder's own clock got there. */
   declare hasReachedLimit?: true
+  /** Set once `close()` has aborted its handler: the REQ that replaces the handler's result. */
+  declare handBack?: Buffer
   readonly owner: LeaseOwner
   readonly token: Buffer
+  #state: LeaseState = 'held'
   #key: string | undefined
 
   constructor(owner: LeaseOwner, home: Link<Lease>, token: Buffer) {
     this.owner = owner
     this.home = home
     this.token = token
+  }
+
+  get state(): LeaseState {
+    return this.#state
+  }
+
+  apply(event: LeaseEvent): void {
+    this.#state = stateAfter(this.#state, event)
   }
 
   /** The message's id and the token, as nsqd names the lease. */

@@ -73,11 +73,15 @@ export class Link<Lease> {
   readonly graceMs: number
   maxRunMs: number
   isOpen = true
+  /** When it closed, on the clock of `performance.now()`. */
+  closedAtMs = Infinity
+  /** Whether nsqd has stopped answering. It would not hear of the close, and start no grace period. */
+  isSilent = false
   /**
-   * Whether its close starts no grace period at nsqd: nsqd has announced its shutdown, or has
-   * stopped answering and would not hear of the close.
+   * Whether nsqd has announced its shutdown, or its port has refused a connection since the close.
+   * It gives each lease a whole period when it is back.
    */
-  keepsPeriod = false
+  isDown = false
   /** The responses since the last renewal. */
   responses: Lease[] = []
   /** At most one at a time, so that every refusal belongs to it or to {@link responses}. */
@@ -111,7 +115,9 @@ export class Link<Lease> {
 
   /** How long after its last renewal a lease of this connection is known to last. */
   get leaseMs(): number {
-    return this.isOpen || this.keepsPeriod ? this.periodMs : Math.min(this.periodMs, this.graceMs)
+    return this.isOpen || this.isSilent || this.isDown
+      ? this.periodMs
+      : Math.min(this.periodMs, this.graceMs)
   }
 
   get unconfirmedCount(): number {

@@ -46,6 +46,8 @@ interface Disconnect {
   readonly isInterrupted: boolean
   /** Whether its node has closed the connection because of missed heartbeats. */
   readonly isSilent: boolean
+  /** Whether the consumer had sent CLS. */
+  readonly isClosing?: boolean | undefined
 }
 
 /** The answer to a call has a byte for each of its leases, which is an index into this list. */
@@ -71,11 +73,13 @@ export const HOLDER = json.object<LeaseHolder>({
   id: ['id', json.string],
   connection: ['connection', json.number],
   graceMs: ['graceMs', GRACE],
+  separatesSuspects: ['separatesSuspects', json.optional(json.boolean)],
 })
 
 const FAILURE = json.object<Exclude<RequeueKind, string>>({
   isRejected: ['isRejected', json.boolean],
   error: ['error', json.optional(json.string)],
+  excuse: ['excuse', json.optional(json.string as json.Codec<'interrupted' | 'unhandled'>)],
   stack: ['stack', json.optional(json.string)],
 })
 
@@ -104,6 +108,7 @@ const DISCONNECT = json.object<Disconnect>({
   holder: ['holder', HOLDER],
   inFlight: ['inFlight', json.number],
   isInterrupted: ['isInterrupted', json.boolean],
+  isClosing: ['isClosing', json.optional(json.boolean)],
   isSilent: ['isSilent', json.boolean],
 })
 

@@ -196,7 +196,7 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
 
   close(): void {
     const { broker, calls, topic, channel } = this.#context
-    const { holder, isSilent = false } = this.#sender
+    const { holder, isSilent = false, isClosing } = this.#sender
     const inFlight = totalInFlight(this.#sender)
     const leases = [...this.#held].flatMap(([lease, { plain }]) => (plain ? [] : lease))
     this.#isClosed = true
@@ -206,7 +206,7 @@ export class RemoteLeases implements LeaseRoute, AlarmTarget, Dispatchable {
     this.#onClose()
     // If this node has closed the connection, the holder keeps its whole period to reach another.
     if (!this.#hasHeld || broker.isStopping || topic.own.isStopping) return
-    const disconnect = { holder, inFlight, isInterrupted: false, isSilent }
+    const disconnect = { holder, inFlight, isInterrupted: false, isSilent, isClosing }
     const call = { topic: topic.name, channel: channel.name, action: { disconnect } }
     const endMs = broker.clock.now() + this.#sender.msgTimeoutMs
     void calls.send(call, leases, () => broker.clock.now() < endMs)

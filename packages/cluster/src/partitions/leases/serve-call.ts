@@ -23,8 +23,8 @@ export function serveCall(broker: Broker, call: LeaseCall, listed: Buffer): Buff
   for (const { leases } of channel.logs) {
     if (renew?.reclaims === true) leases.reclaim(renew.by!.holder)
     if (disconnect === undefined) continue
-    const { holder, inFlight, isInterrupted, isSilent } = disconnect
-    leases.disconnect(holder, inFlight, isInterrupted, isSilent)
+    const { holder, inFlight, isInterrupted, isSilent, isClosing = false } = disconnect
+    leases.disconnect(holder, inFlight, isInterrupted, { isSilent, isClosing })
   }
   return answer
 }

@@ -96,6 +96,8 @@ interface Leave extends OfConsumer {
   readonly isInterrupted: boolean
   /** Whether the relay has closed the connection because of missed heartbeats. */
   readonly isSilent?: boolean | undefined
+  /** Whether the consumer had sent CLS. */
+  readonly isClosing?: boolean | undefined
 }
 
 interface MovedOfConsumer extends OfConsumer {
@@ -191,6 +193,7 @@ const LEAVE = json.object<Leave>({
   consumer,
   inFlight: ['inFlight', json.number],
   isInterrupted: ['isInterrupted', json.boolean],
+  isClosing: ['isClosing', json.optional(json.boolean)],
   isSilent: ['isSilent', json.optional(json.boolean)],
 })
 

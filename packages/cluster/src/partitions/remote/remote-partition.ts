@@ -176,6 +176,7 @@ export class RemotePartition implements RemoteSource, SubscriptionHost {
 
   deliveredSuspect(subscriber: Subscriber): void {
     this.watched.channel.isolation.reserve(subscriber)
+    subscriber.announceSuspect?.()
   }
 
   #subscriptionOf(subscriber: Subscriber): Subscription {

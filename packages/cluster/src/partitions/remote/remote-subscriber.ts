@@ -18,6 +18,8 @@ export class RemoteSubscriber implements Subscriber {
   readonly mayDiscard: boolean
   readonly holder: LeaseHolder | undefined
   isSilent = false
+  isClosing = false
+  refusesSuspects = false
   /** If it has a holder, the token of its last fetch. */
   token: number | undefined
   inFlight = 0
@@ -51,6 +53,7 @@ export class RemoteSubscriber implements Subscriber {
     this.unconfirmedSinceMs = nowMs
     // The channel gives a suspect only to a subscriber with nothing in flight.
     this.inFlightElsewhere = takesSuspect ? 0 : 1
+    this.refusesSuspects = !takesSuspect
     try {
       this.#log.dispatchTo(this)
     } finally {

@@ -236,6 +236,7 @@ export class ServedWatch implements OfferTaker {
         break
       case 'leave':
         subscriber.isSilent = body.isSilent === true
+        subscriber.isClosing = body.isClosing === true
         this.#release(body.consumer, body.inFlight, body.isInterrupted)
         break
       case 'took':

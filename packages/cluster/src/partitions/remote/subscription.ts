@@ -222,6 +222,7 @@ export class Subscription implements AlarmTarget {
       inFlight,
       isInterrupted: broker.isStopping,
       isSilent: this.#subscriber.isSilent,
+      isClosing: this.#subscriber.isClosing,
     })
   }
 

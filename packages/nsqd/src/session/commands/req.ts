@@ -16,6 +16,7 @@ import { checkMessageCommand, reportOutcome } from './message-command.ts'
 
 /** The index of the last parameter of a REQ that can be a flag or the error text. */
 const LAST_PARAM = 7
+const EXCUSES = ['interrupted', 'unhandled'] as const
 
 /**
  * REQ id delay(ms) [flag]... [[stack=text] error=text] LF: requeues the message after a delay. A
@@ -41,8 +42,13 @@ export function req(session: CommandContext, input: Input): number {
 function kindOf(input: Input): RequeueKind {
   if (hasFlag(input, 'unread')) return 'unread'
   const isRejected = hasFlag(input, 'dead')
-  if (!isRejected && hasFlag(input, UNCOUNTED)) return 'postponed'
   const last = Math.min(input.params, LAST_PARAM)
+  if (!isRejected && hasFlag(input, UNCOUNTED)) {
+    const excuse = EXCUSES.find((flag) => hasFlag(input, flag))
+    if (excuse === undefined) return 'postponed'
+    const text = truncateReqError(textOf(input, last, REQ_ERROR_PREFIX))
+    return { isRejected, error: text || undefined, excuse }
+  }
   const error = textOf(input, last, REQ_ERROR_PREFIX)
   const stack = error === '' ? '' : textOf(input, last - 1, REQ_STACK_PREFIX)
   return reportedFailure(isRejected, error, stack)

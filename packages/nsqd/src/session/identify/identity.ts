@@ -171,7 +171,7 @@ function holderIn(fields: IdentifyFields, options: NsqdOptions): LeaseHolder | u
     min: MIN_MSG_TIMEOUT_MS,
     max: Math.max(maxInFlightMs(options), DEFAULT_LEASE_GRACE_MS),
   })
-  return { id, connection, graceMs }
+  return { id, connection, graceMs, separatesSuspects: fields.boolean('lease_suspects') }
 }
 
 /** What a client cannot learn otherwise: a longer REQ delay is shortened silently, and a larger publish ends the connection. */

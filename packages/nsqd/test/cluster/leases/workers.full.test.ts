@@ -7,7 +7,7 @@ import { totalInFlight } from '@tsq/broker'
 
 import { consumerOn, stage } from '../remote/support.ts'
 import { TOPIC } from '../simulation/clients.ts'
-import { GRACE_MS } from '../simulation/leases/worker.ts'
+import { GRACE_MS, Worker } from '../simulation/leases/worker.ts'
 import { CHANNEL, clusterWith, leaderOf, publishTo } from '../support.ts'
 import { FLAGS, moveTo, poseAsOld, TIMEOUT_MS, workerOn } from './support.ts'
 
@@ -211,3 +211,56 @@ test('an adopted log keeps its leases, and any node reaches it', async () => {
   await timeline.pass(500)
   assert.deepEqual(second.seen(), ['2/1'])
 })
+
+for (const where of ['leader', 'relay'] as const) {
+  /** Workers that keep suspects apart, and each job that they get. */
+  const withWorkers = async () => {
+    const staged = await stage({ max_attempts: 1 }, FLAGS)
+    const seen: string[] = []
+    const start = (holder: number): Worker =>
+      new Worker(staged.cluster.timeline, {
+        holder,
+        channel: CHANNEL,
+        ready: 5,
+        identity: { lease_suspects: true },
+        choose: () => staged[where],
+        onRun: ({ body, attempts }) => seen.push(`${JSON.parse(body).id}/${attempts}`),
+      })
+    return { ...staged, seen, start }
+  }
+
+  test(`a suspect on the ${where} is announced, runs beside other jobs, and dies in the end`, async () => {
+    const { publish, pass, seen, start } = await withWorkers()
+    await publish([0])
+    const announced: number[] = []
+    for (let holder = 1; holder <= 6; holder++) {
+      const worker = start(holder)
+      await pass(GRACE_MS + 2_000)
+      if (holder === 3) {
+        await publish([1])
+        await pass(1_000)
+        Array.from(worker.running.values())[1]!.respond('FIN')
+        await pass(1_000)
+      }
+      announced.push(worker.suspectCount)
+      worker.kill()
+    }
+    assert.deepEqual(announced, [0, 0, 1, 1, 1, 0])
+    assert.deepEqual(seen, ['1/1', '1/1', '1/1', '2/1', '1/1', '1/1'])
+  })
+
+  test(`a silent worker on the ${where} gets no more jobs until it speaks`, async () => {
+    const { publish, pass, seen, start } = await withWorkers()
+    const worker = start(1)
+    await pass(1_200)
+    worker.isDeaf = true
+    await publish([0])
+    await pass(4_000)
+    await publish([1])
+    await pass(1_000)
+    worker.isDeaf = false
+    worker.send('NOP\n')
+    await pass(1_000)
+    assert.deepEqual(seen, ['2/1'])
+  })
+}

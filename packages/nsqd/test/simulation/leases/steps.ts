@@ -132,9 +132,11 @@ export const LEASE_OPERATIONS: Readonly<Record<string, LeaseOperation>> = {
     run: (world, random) => {
       world.settle()
       const { own } = world.topic
-      own.gate.freezeLeases()
+      world.process.broker.setReachable(false)
       own.saver.saveChannel(world.channel.own)
       const handed = world.files.clone()
+      // Like a leader that has lost its mandate, it neither serves leases nor delivers.
+      world.channel.setPaused(true)
       for (const worker of world.workers.filter((one) => world.nowMs >= one.blockedUntilMs)) {
         for (const run of worker.running.values())
           if (random.chance(0.4)) worker.respond(run, 'finished')

@@ -1,4 +1,4 @@
-import { formatToken, RESPONSE_LEASE, RESPONSE_RENEWED } from '@tsq/protocol'
+import { formatToken, RESPONSE_LEASE, RESPONSE_RENEWED, RESPONSE_SUSPECT } from '@tsq/protocol'
 import type { Timeline } from '@tsq/testing/simulation'
 
 import { TOPIC } from '../clients.ts'
@@ -40,6 +40,8 @@ export class Worker {
   readonly errors: string[] = []
   /** Whether the network drops all that is sent either way. */
   isDeaf = false
+  /** How many suspects nsqd has announced. */
+  suspectCount = 0
   readonly #timeline: Timeline
   readonly #options: WorkerOptions
   #connection: Connection | undefined
@@ -95,24 +97,25 @@ export class Worker {
       lease_connection: ++this.#connections,
       lease_grace: GRACE_MS,
     }
-    this.#send('IDENTIFY\n', JSON.stringify({ ...fields, ...identity }))
-    this.#send(`SUB ${TOPIC} ${channel}\n`)
+    this.send('IDENTIFY\n', JSON.stringify({ ...fields, ...identity }))
+    this.send(`SUB ${TOPIC} ${channel}\n`)
     this.#renew()
-    this.#send(`RDY ${ready}\n`)
+    this.send(`RDY ${ready}\n`)
   }
 
-  #send(line: string, body?: string): void {
+  send(line: string, body?: string): void {
     if (!this.isDeaf) this.#connection?.send(line, body)
   }
 
   #renew(): void {
-    for (const line of this.responses.values()) this.#send(line)
-    this.#send('RENEW\n', [...this.running.keys(), ...this.responses.keys()].join(''))
+    for (const line of this.responses.values()) this.send(line)
+    this.send('RENEW\n', [...this.running.keys(), ...this.responses.keys()].join(''))
     this.#confirming = new Set(this.responses.keys())
   }
 
   #onResponse(text: string): void {
-    if (text === '_heartbeat_') this.#send('NOP\n')
+    if (text === '_heartbeat_') this.send('NOP\n')
+    if (text === RESPONSE_SUSPECT) this.suspectCount += 1
     if (text.startsWith(RESPONSE_LEASE)) this.#token = text.slice(RESPONSE_LEASE.length)
     if (!text.startsWith(RESPONSE_RENEWED)) return
     for (const lease of this.#confirming!) this.responses.delete(lease)
@@ -135,7 +138,7 @@ export class Worker {
       if (this.#isDead || !this.running.delete(lease)) return
       const line = `${command} ${lease}${command === 'REQ' ? ' 0' : ''}\n`
       this.responses.set(lease, line)
-      this.#send(line)
+      this.send(line)
     }
     const run = { lease, id, body, attempts, isLost: false, respond }
     this.running.set(lease, run)

@@ -1,0 +1,124 @@
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+
+import { deadLetters, type MemoryBroker, withSettings } from '../../support/memory-broker.ts'
+import { GRACE_MS, holderOf, Worker } from './worker.ts'
+
+const HOUR_MS = 3_600_000
+const INTERRUPTED = { isRejected: false, error: undefined, excuse: 'interrupted' } as const
+const UNHANDLED = { isRejected: false, error: 'no handler', excuse: 'unhandled' } as const
+
+let holders = 0
+
+function connect(broker: MemoryBroker): Worker {
+  const worker = new Worker(broker.c, { ...holderOf(++holders), separatesSuspects: true })
+  broker.pass(10)
+  return worker
+}
+
+/** A worker starts all that it gets, and dies. Returns how many jobs it had. */
+function crash(broker: MemoryBroker, { isClosing = false, starts = true } = {}): number {
+  const worker = Object.assign(connect(broker), { isClosing })
+  const leased = worker.takeLeased()
+  if (starts) worker.renew(...leased)
+  worker.leave()
+  broker.pass(GRACE_MS + 100)
+  return leased.length
+}
+
+/** How often `run` finds a job, up to 50. */
+function countRuns(run: () => number): number {
+  let runs = 0
+  while (runs < 50 && run() > 0) runs++
+  return runs
+}
+
+function withJobs(settings: object, ...bodies: string[]): MemoryBroker {
+  const broker = withSettings(settings)
+  broker.channel('t', 'c')
+  broker.mpub(bodies)
+  return broker
+}
+
+describe('interrupted runs', () => {
+  for (const [name, attempts, bodies, how, runs] of [
+    ['a job that crashes its workers dies', 1, ['a'], {}, 5],
+    ['with more attempts it dies', 8, ['a'], {}, 8],
+    ['jobs that only crash together die', 1, ['a', 'b'], {}, 20],
+    ['a job whose workers are killed while they close dies', 1, ['a'], { isClosing: true }, 20],
+  ] as const) {
+    test(`${name} after ${runs} runs`, () => {
+      const broker = withJobs({ max_attempts: attempts }, ...bodies)
+      assert.equal(
+        countRuns(() => crash(broker, how)),
+        runs,
+      )
+      assert.deepEqual(deadLetters(broker), bodies)
+    })
+  }
+
+  test('a job that every worker gives back dies after 20 runs', () => {
+    const broker = withJobs({ max_attempts: 1 }, 'a')
+    const worker = connect(broker)
+    const giveBack = (): number => {
+      broker.run()
+      return worker.takeLeased().map((leased) => worker.req(leased, INTERRUPTED)).length
+    }
+    assert.deepEqual([countRuns(giveBack), deadLetters(broker)], [20, ['a']])
+  })
+
+  test('a job that no worker starts never dies', () => {
+    const broker = withJobs({ max_attempts: 1 }, 'a')
+    assert.equal(
+      countRuns(() => crash(broker, { starts: false })),
+      50,
+    )
+    assert.deepEqual(connect(broker).takeRuns(), ['a#1'])
+  })
+
+  test('shared crashes count once the other job has finished, also after a restart', async () => {
+    const first = withJobs({ max_attempts: 1 }, 'innocent', 'poison')
+    for (let i = 0; i < 6; i++) crash(first)
+    const broker = await first.reopen()
+    const worker = connect(broker)
+    const [innocent, poison] = worker.takeLeased()
+    worker.fin(innocent!)
+    worker.renew(poison!)
+    worker.leave()
+    broker.pass(GRACE_MS + 100)
+    assert.deepEqual(deadLetters(broker), ['poison'])
+  })
+
+  test('other jobs run beside a suspect', () => {
+    const broker = withJobs({ max_attempts: 1 }, 'suspect')
+    for (let i = 0; i < 2; i++) crash(broker)
+    const worker = connect(broker)
+    broker.pub('other')
+    assert.deepEqual(worker.takeRuns(), ['suspect#1', 'other#1'])
+  })
+})
+
+describe('a job without a handler', () => {
+  test('is passed on for a day, and then dies', () => {
+    const broker = withJobs({ max_attempts: 1 }, 'a')
+    const worker = connect(broker)
+    for (let hour = 0; hour <= 24; hour++) {
+      const [leased] = worker.takeLeased()
+      assert.equal(leased?.attempts, 1, `after ${hour} h`)
+      worker.setReady(0)
+      worker.req(leased, UNHANDLED)
+      broker.advance(HOUR_MS)
+      worker.setReady(1)
+      broker.run()
+    }
+    assert.deepEqual(deadLetters(broker), ['a'])
+  })
+
+  test('does not use up the rate', () => {
+    const broker = withJobs({ rate: '1/h' }, 'a', 'b', 'c')
+    const worker = connect(broker)
+    worker.req(worker.takeLeased()[0]!, UNHANDLED)
+    broker.pass(5_000)
+    assert.deepEqual(worker.takeRuns(), ['b#1'])
+  })
+})
