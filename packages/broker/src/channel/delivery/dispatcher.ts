@@ -143,7 +143,7 @@ export class Dispatcher {
     const { redelivery } = this.#state
     let hasChanged = false
     const isAllowed = keys?.allowsDelivery ?? true
-    for (const subscriber of this.#ready.slice()) {
+    for (const subscriber of isolation.inTurn(this.#ready)) {
       // A round of regular messages follows each suspect, so that many suspects do not stall the
       // channel.
       if (isolation.release(subscriber)) {
@@ -161,9 +161,6 @@ export class Dispatcher {
       if (delivered === 0) continue
       isolation.reserve(subscriber)
       hasChanged = true
-      // A worker returns a suspect while it runs another, so the next one must go elsewhere.
-      this.forget(subscriber)
-      this.list(subscriber)
     }
     return hasChanged
   }

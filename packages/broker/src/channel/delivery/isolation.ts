@@ -1,4 +1,4 @@
-import { isIdle, type Subscriber } from '../consumers/subscriber.ts'
+import { isIdle, type LeaseHolder, type Subscriber } from '../consumers/subscriber.ts'
 
 interface Suspects {
   readonly suspectCount: number
@@ -19,9 +19,21 @@ export class Isolation {
    * is drained at a time, so that the others keep working.
    */
   #draining: { readonly subscriber: Subscriber; readonly queue: Suspects } | undefined
+  /** For the workers that keep suspects apart: the number of the last suspect that each was given. */
+  #turns: WeakMap<LeaseHolder, number> | undefined
+  #turnCount = 0
 
   get isActive(): boolean {
     return this.#reserved !== undefined || this.#draining !== undefined
+  }
+
+  /**
+   * The order in which to offer suspects. A worker may return one, which must then go to another.
+   * The ready list does not ensure that, because regular messages reorder it.
+   */
+  inTurn(ready: readonly Subscriber[]): Subscriber[] {
+    const turnOf = ({ holder }: Subscriber): number => (holder && this.#turns?.get(holder)) ?? 0
+    return ready.toSorted((a, b) => turnOf(a) - turnOf(b))
   }
 
   /** Whether the subscriber must not get regular messages. */
@@ -41,7 +53,11 @@ export class Isolation {
 
   /** Reserves a subscriber that was given a suspect, until {@link release}. */
   reserve(subscriber: Subscriber): void {
-    if (subscriber.holder?.separatesSuspects === true) return
+    if (subscriber.holder?.separatesSuspects === true) {
+      this.#turns ??= new WeakMap()
+      this.#turns.set(subscriber.holder, ++this.#turnCount)
+      return
+    }
     this.forget(subscriber)
     this.#reserved ??= new Set()
     this.#reserved.add(subscriber.id)

@@ -89,6 +89,18 @@ describe('interrupted runs', () => {
     assert.deepEqual(deadLetters(broker), ['poison'])
   })
 
+  test('a suspect that one worker returns goes to the other', () => {
+    const broker = withJobs({ max_attempts: 1 }, 'suspect')
+    for (let i = 0; i < 2; i++) crash(broker)
+    const workers = [connect(broker), connect(broker)]
+    for (const worker of [...workers, ...workers]) {
+      const [leased] = worker.takeLeased()
+      assert.equal(leased?.body, 'suspect')
+      worker.req(leased, 'postponed', 100)
+      broker.pass(200)
+    }
+  })
+
   test('other jobs run beside a suspect', () => {
     const broker = withJobs({ max_attempts: 1 }, 'suspect')
     for (let i = 0; i < 2; i++) crash(broker)

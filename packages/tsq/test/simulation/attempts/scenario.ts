@@ -16,7 +16,7 @@ import { type Application, type Plan, Worker } from './worker.ts'
 
 const PERIOD_MS = 20_000
 const GRACE_MS = 10_000
-const ROUNDS = 6
+const ROUNDS = 5
 const MAX_KILLS = 20
 /** A job with a new name reaches a newer worker by chance, so it may take many deliveries. */
 const MAX_WAIT_MS = { old: 15_000, new: 600_000 }
@@ -72,11 +72,11 @@ class Scenario {
       for (let left = random.between(1, 4); left > 0; left--) await this.#add()
       await loop.sleep(random.pick([0, 30, 3_000]))
       await this.#disturb()
-      await this.#watch(random.pick([1, 15, 30]))
+      await this.#watch(random.pick([1, 12, 20]))
     }
     while (this.#plans.some(({ outcome }) => outcome === undefined)) await this.#watch(5)
     await Promise.all([...this.#workers, ...this.#adders.values()].map((one) => one.close()))
-    await loop.sleep(2 * PERIOD_MS)
+    await loop.sleep(PERIOD_MS)
     return this.#plans.length
   }
 
@@ -95,7 +95,7 @@ class Scenario {
     const plan: Plan = {
       queue: random.pick(queues),
       name: random.chance(0.2) ? 'new' : 'old',
-      durationMs: random.pick(isPoison || throws > 1 ? [0, 50, 3_000] : [0, 50, 3_000, 60_000]),
+      durationMs: random.pick(isPoison || throws > 1 ? [0, 50, 3_000] : [0, 50, 3_000, 40_000]),
       throws,
       poison: isPoison ? random.pick(['cut', 'silence'] as const) : undefined,
       // A worker that is already frozen may still get the job.

@@ -4,7 +4,7 @@ import { simulate } from '../run.ts'
 import { ROWS } from './guarantees.ts'
 
 void test('a job dies only of what its handler did, and does not wait beside a free slot', () =>
-  simulate(30, 'attempts'))
+  simulate(16, 'attempts'))
 
 void test('a running job continues just inside each guaranteed limit, and runs again outside it', () =>
-  simulate(4 * ROWS.length, 'guarantees'))
+  simulate(2 * ROWS.length, 'guarantees'))

@@ -67,10 +67,9 @@ async function shortBlock({ servers, loop, random }: Stage): Promise<void> {
   await loop.sleep(1)
 }
 
-/** A firewall forgets a connection. What nsqd delivers into it costs an attempt. */
+/** A firewall forgets a connection. */
 async function silentConnection(stage: Stage): Promise<void> {
-  const { servers, jobs, workers, loop, random } = stage
-  jobs.mayLoseAttempts = true
+  const { servers, workers, loop, random } = stage
   const { route } = random.pick(workers)
   for (const connection of servers.connectionsOn(route)) connection.silence()
   // An idle consumer notices only at its read timeout.

@@ -36,8 +36,6 @@ export class Jobs {
   readonly running = new Set<Run>()
   /** Whether every job must run once: no event so far may lose a lease. */
   isExact = true
-  /** Whether a delivery may have been lost without its holder's knowledge, which costs an attempt. */
-  mayLoseAttempts = false
   /** How long a run may continue without being told, once its job has started again. */
   overlapMs = TICKS_MS
   /** Called when a run starts. */
@@ -134,7 +132,7 @@ export class Jobs {
     if (this.isExact) {
       history.check(!job.hasSucceeded && others.length === 0, 'a job runs once', `${job.n}`)
       history.check(
-        this.mayLoseAttempts || message.attempts === job.failures + 1,
+        message.attempts === job.failures + 1,
         'only a failure uses an attempt',
         `${job.n} has attempt ${message.attempts} after ${job.failures} failures`,
       )
