@@ -27,4 +27,11 @@ export const ATTEMPT_MUTANTS: readonly Mutant[] = [
     replacement: 'lease_suspects: false',
     caughtBy: SIMULATION,
   },
+  {
+    name: 'attempts: a crash of nsqd aborts running jobs after the grace',
+    file: 'client/dist/src/consumer/leases/holder.js',
+    text: 'home.isDown = true',
+    replacement: 'void home',
+    caughtBy: SIMULATION,
+  },
 ]

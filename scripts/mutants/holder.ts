@@ -74,10 +74,10 @@ export const HOLDER_MUTANTS: readonly Mutant[] = [
   mutant(
     'counts on a whole period after a lost connection',
     'leases/link',
-    'this.isOpen || this.keepsPeriod',
+    'this.isOpen || this.isSilent',
     'true',
   ),
-  mutant('gives up on a slow restart', 'subscription', 'link.keepsPeriod = true', 'void link'),
+  mutant('gives up on a slow restart', 'subscription', 'link.isDown = true', 'void link'),
   mutant('keeps a silent connection', HOLDER, 'this.#checkReply(link);', ''),
   mutant(
     'waits for a silent node',

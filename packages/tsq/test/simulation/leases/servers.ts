@@ -25,6 +25,8 @@ export class Servers {
   /** The routes on which new connections fail. Each worker has its own. */
   readonly blockedRoutes = new Set<number>()
   readonly #process: SimulatedProcess
+  /** The nodes whose machines are down, so that only their announcement tells of a planned stop. */
+  readonly #rebooting = new Set<MemoryNsqd>()
   #peers: Peer[] = []
 
   constructor(process: SimulatedProcess) {
@@ -47,7 +49,7 @@ export class Servers {
       for (let route = 0; route <= WORKER_COUNT; route++) {
         network.servers.set(`10.0.${route}.${number}`, {
           latencyMs: random.pick([1, 20, 80]),
-          isReachable: () => !this.blockedRoutes.has(route),
+          isReachable: () => !this.blockedRoutes.has(route) && !this.#rebooting.has(node),
           accept: (connection) => {
             if (!node.isListening) return false
             this.#peers.push({ connection, route, node })
@@ -80,12 +82,15 @@ export class Servers {
   /** Resolves when it listens again. */
   async restart(node: MemoryNsqd, how: 'stop' | 'kill', downMs: number): Promise<void> {
     const { loop, random } = this.#process
-    if (how === 'stop') await node.stop()
-    else {
+    if (how === 'stop') {
+      this.#rebooting.add(node)
+      await node.stop()
+    } else {
       node.kill()
       for (const peer of this.#peers) if (peer.node === node) peer.connection.cut()
     }
     await loop.sleep(downMs)
+    this.#rebooting.delete(node)
     node.start(() => random.next())
   }
 }
