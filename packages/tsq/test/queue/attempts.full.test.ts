@@ -60,7 +60,7 @@ test('a job without a handler says so, and keeps its attempt for a worker that h
   await queue.add(0, { id: 'a', name: 'report' })
   // The older worker's schema does not know the new job either.
   const validate = () => ({ issues: [{ message: 'unknown' }] })
-  open({ schema: { '~standard': { version: 1, vendor: 'test', validate } } }).work({ welcome() {} })
+  open({ schema: { '~standard': { version: 1, validate } } }).work({ welcome() {} })
   await broker.advance(10_000)
   const reason = 'this worker has no handler for a job named "report"'
   await until('the reason', async () => (await queue.find('a'))?.error === reason)
