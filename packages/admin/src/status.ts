@@ -1,5 +1,6 @@
 // Asks every node of a cluster once, for `tsq status`.
 
+import { advertisedPortFindings } from './advertised-ports.ts'
 import type { Servers } from './api/arguments.ts'
 import { missedNodes } from './api/missed-nodes.ts'
 import { summaryOf, totalsOf } from './api/operations/stats.ts'
@@ -43,7 +44,7 @@ export interface ClusterStatus {
   readonly unreachable: readonly NodeFailure[]
   /** Nodes that were not asked, because they are known to be stopped or down. */
   readonly absent: readonly string[]
-  /** Nodes without replication that have left discovery, and were not forgotten. */
+  /** Nodes that have left discovery, and were not forgotten. */
   readonly departed: readonly string[]
   readonly topics: readonly TopicSummary[]
   readonly findings: readonly Finding[]
@@ -75,12 +76,15 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
       await reports.askPeers(new Survey(api))
     await reports.diagnosed()
     const status = reports.result(lookupds, traces.topics, maxUnconsumedMs)
-    const named = new Set([...registered, ...others, ...status.absent])
-    // Replicated nodes know which of them are missing, and take over their work.
+    const named = new Set([
+      ...registered,
+      ...others,
+      ...status.absent,
+      ...status.nodes.map(({ address }) => address),
+      ...status.unreachable.map(({ node }) => node),
+    ])
     const isReplicated = status.nodes.some(({ replication }) => replication !== undefined)
-    const departed = new Map(
-      isReplicated ? [] : [...traces.departed].filter(([node]) => !named.has(node)),
-    )
+    const departed = new Map([...traces.departed].filter(([node]) => !named.has(node)))
     const findings = [
       ...status.findings,
       ...(isListComplete && unlisted.length > 0 ? [unlistedFinding(unlisted)] : []),
@@ -93,6 +97,11 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
         ? unaskedMemberFindings(status.nodes, others.length)
         : []),
       ...(await duplicateSchedules(api, status.nodes)),
+      ...(await advertisedPortFindings(
+        status.nodes,
+        lists.flatMap(({ value }) => value.nodes),
+        REQUEST_TIMEOUT_MS,
+      )),
       ...unreportedLogFindings(status.nodes),
     ]
     findings.push(...loggedFindings([...loggedBy(status.nodes), ...traces.logged], findings))

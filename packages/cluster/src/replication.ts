@@ -383,6 +383,7 @@ export class Replication implements ReplicationView {
     return {
       address: node.identity().http,
       peers: this.#adoptions?.owners.all ?? [],
+      neverAdopts: this.#settings.adoptAfterMs === 0,
       isStandingDown: this.coordinator?.departure.isStandingDown === true,
       shardError: this.coordinator?.shards.failure,
       losses,

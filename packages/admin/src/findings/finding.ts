@@ -16,6 +16,8 @@ export interface Finding {
   readonly link?: string
   /** What the report cannot vouch for because of it, such as `the links of a:4151`. */
   readonly unchecked?: string
+  /** Whether something keeps failing. Even as a notice, it then rules out the verdict "healthy". */
+  readonly isOngoing?: boolean
 }
 
 type FactNames<Text> = Text extends `${string}{${infer Name}}${infer Rest}`
@@ -36,6 +38,7 @@ export type Details<Code extends FindingCode> = AdviceFor<Code> & {
   readonly level?: (typeof FINDINGS)[Code]['levels'][number]
   readonly link?: string | undefined
   readonly unchecked?: string
+  readonly isOngoing?: boolean
   readonly [fact: string]: unknown
 }
 
@@ -51,6 +54,7 @@ export function finding<Code extends FindingCode>(code: Code, details: Details<C
     next: adviceOf(advice, details),
     ...(link !== undefined && { link }),
     ...(unchecked !== undefined && { unchecked }),
+    ...(details.isOngoing === true && { isOngoing: true }),
   }
 }
 

@@ -24,16 +24,19 @@ export function registrationFindings(
   const registering = nodes.filter(({ gossip }) => gossip === undefined)
   const isReplicated = nodes.some(({ replication }) => replication !== undefined)
   return limited([
-    ...Array.from(departed, ([node, ms]) => leftFinding(node, ms)),
+    ...Array.from(departed, ([node, ms]) => leftFinding(node, ms, isReplicated)),
     ...sharedAddressFindings(listings),
     ...listings.flatMap((one) => partlyListedFindings(registering, one, listings)),
     ...(isReplicated ? [] : registering.flatMap((node) => hiddenTopicFindings(node, listings))),
   ])
 }
 
-function leftFinding(node: string, ageMs: number): Finding {
+function leftFinding(node: string, ageMs: number, isReplicated: boolean): Finding {
+  const effect = isReplicated
+    ? 'Any messages that it has not replicated to this cluster wait for it.'
+    : 'Any messages that it holds wait for it, and its schedules do not run.'
   return finding('NODE_LEFT', {
-    cause: `${node} left discovery ${waitText(ageMs)} ago. Any messages that it holds wait for it, and its schedules do not run.`,
+    cause: `${node} left discovery ${waitText(ageMs)} ago. ${effect}`,
     advice: 'start',
     node,
   })

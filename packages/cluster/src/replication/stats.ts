@@ -55,6 +55,7 @@ export interface ClusterView {
   readonly address: string
   readonly peers: readonly KnownOwner[]
   readonly isStandingDown: boolean
+  readonly neverAdopts: boolean
   /** Why it could not restore a shard that has no leader. */
   readonly shardError: string | undefined
   readonly losses: ReplicationMetrics['losses']
@@ -154,6 +155,7 @@ function clusterSnapshot(view: ClusterView): Partial<ReplicationSnapshot> {
     address,
     peers: peers.map((peer) => ({ address: peer.address, home: peer.streamName })),
     ...(isStandingDown && { standing_down: true }),
+    ...(view.neverAdopts && { never_adopts: true }),
     ...(shardError !== undefined && { shard_error: shardError }),
     ...(losses.length > 0 && {
       losses: losses.map(({ what, ageMs, isRecovered = false, isOfCatalog }) => ({

@@ -56,7 +56,8 @@ export async function runDaemon<T extends OptionTable & LogOptionTable, D extend
   }
   const { values, warnings, configFile } = resolution
   const logger = new RecordingLogger(loggerOf(values))
-  for (const warning of warnings) logger.warn(warning)
+  // A setting that was ignored stays ignored for as long as the process runs.
+  for (const warning of warnings) logger.warn(warning, { lasts: () => true })
   const exitReporter = exitReporterFor(logger, program)
   // nsqd dies of SIGHUP without writing anything.
   await runProcess<D>({ ...spec, exitReporter, onHangup: 'stop' }, (stop, stopping) =>

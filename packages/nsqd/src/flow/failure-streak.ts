@@ -2,6 +2,7 @@ import type { Channel, ChannelLog, Topic } from '@tsq/broker'
 import type { StallReason } from '@tsq/admin/stats'
 
 import { FAILING_MS, type Stall } from './backlog-watch.ts'
+import { FailureShare } from './failure-share.ts'
 import { HISTORY_MS } from './run.ts'
 
 /** One or two messages that keep failing say nothing about the consumer. */
@@ -39,9 +40,14 @@ export class FailureStreaks {
   readonly #seen = new WeakMap<ChannelLog, Counters>()
   /** By the node's own channel. */
   readonly #streaks = new WeakMap<Channel, Streak>()
+  /** Only for channels that have had a failure. */
+  readonly #shares = new WeakMap<Channel, FailureShare>()
 
   sample(topic: Topic, own: Channel, nowMs: number): Stall | undefined {
-    const streak = this.#update(own, this.#increase(topic, own), nowMs)
+    const more = this.#increase(topic, own)
+    if (more.failures > 0 && !this.#shares.has(own)) this.#shares.set(own, new FailureShare(nowMs))
+    this.#shares.get(own)?.add(more.failures, more.finished - more.givenUp, nowMs)
+    const streak = this.#update(own, more, nowMs)
     if (streak === undefined || own.isPaused || topic.isPaused) return undefined
     const { messages, dead, firstMs, lastMs, reason } = streak
     if (messages < MIN_MESSAGES || lastMs - firstMs < FAILING_MS) return undefined
@@ -49,6 +55,11 @@ export class FailureStreaks {
     return nowMs - lastMs < (awaitsRetry ? HISTORY_MS : RECENT_MS)
       ? { reason, count: messages, sinceMs: firstMs }
       : undefined
+  }
+
+  /** As of the last sample. */
+  mostlyFailing(own: Channel): Stall | undefined {
+    return this.#shares.get(own)?.stall
   }
 
   #update(own: Channel, more: Counters, nowMs: number): Streak | undefined {

@@ -59,7 +59,10 @@ export class Stalls {
     }
     for (const channel of topic.channels.values()) {
       const streak = this.#streaks.sample(topic, channel, nowMs)
-      if (streak === undefined) continue
+      if (streak === undefined) {
+        add(channel.name, this.#streaks.mostlyFailing(channel))
+        continue
+      }
       for (const reason of SYMPTOMS_OF_FAILURE) found.delete(`${channel.name} ${reason}`)
       // A client that backs off tries only a few messages, while the others wait.
       add(channel.name, { ...streak, count: Math.max(streak.count, channel.stats().depth) })

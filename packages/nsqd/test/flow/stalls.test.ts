@@ -338,3 +338,19 @@ test('a stopped delivery says what it waits for, and is an error unless that is 
     assert.match(status(), expected)
   }
 })
+
+test('a few successes do not hide that most deliveries fail', () => {
+  const { broker, pass, status } = monitored({ max_attempts: 1 })
+  const consumer = broker.consume()
+  const work = (failures: number) => () => {
+    for (let i = 0; i <= failures; i++) {
+      broker.pub('m')
+      if (i < failures) consumer.requeue(consumer.newest, 0)
+      else consumer.finish(consumer.newest)
+    }
+  }
+  pass(70, work(4))
+  assert.match(status(), /^notice DELIVERY_STALLED .*most of its deliveries fail/m)
+  pass(120, work(1))
+  assert.doesNotMatch(status(), /DELIVERY_STALLED/)
+})

@@ -9,6 +9,8 @@ import {
   STANDBY_LAG_MS,
 } from '@tsq/admin'
 
+import { hostOf, survivorCaveats, survivorReasons } from './survivors.ts'
+
 export interface OkToStop {
   readonly ok: boolean
   /** Why not. Empty if `ok`. */
@@ -24,6 +26,7 @@ const AT_ANY_LEVEL: Reasons = {
   NOT_ASKED: 'some nodes were not asked',
   UNAUTHORIZED: 'a server wants other credentials',
   ADDRESS_SHARED: 'several nodes share an address',
+  NOT_REGISTERED: 'nsqlookupd does not list everything',
   DRAINING: 'a node is draining',
   HANDOVER: 'a partition is being handed over',
   INITIAL_SYNC: 'some messages are not replicated yet',
@@ -65,6 +68,7 @@ export function okToStopOf(
   nodes: readonly NodeReport[],
   missing: readonly string[],
   findings: readonly Finding[],
+  lookupdCount: number,
 ): OkToStop {
   const reasons = new Set([
     ...(missing.length > 0 ? [`no answer from ${listed(missing)}`] : []),
@@ -76,9 +80,19 @@ export function okToStopOf(
       return AT_ANY_LEVEL[code] ?? (isSerious ? UNLESS_NOTICE[code] : undefined) ?? []
     }),
     ...(nodes.length > 1 && nodes.some(awaitsStandby) ? ['a standby has not caught up'] : []),
+    // Such as an nsqlookupd that is down, or a key file with which a node would not start again.
+    ...findings
+      .filter(({ code, isOngoing }) => code === 'PROBLEM_LOGGED' && isOngoing === true)
+      .map(() => 'a server has logged an error whose cause remains'),
   ])
+  // A node that is still starting has not seen the others yet.
+  if (reasons.size === 0) for (const reason of survivorReasons(nodes)) reasons.add(reason)
   const ok = reasons.size === 0
-  return { ok, reasons: [...reasons], caveats: ok ? caveatsOf(nodes, findings) : [] }
+  return {
+    ok,
+    reasons: [...reasons],
+    caveats: ok ? [...caveatsOf(nodes, findings), ...survivorCaveats(nodes, lookupdCount)] : [],
+  }
 }
 
 /** The absence of a finding is not enough here, because findings allow for a start or an election. */
@@ -129,7 +143,7 @@ function hasUnreplicatedTopics({ replication, topics }: NodeReport): boolean {
 }
 
 function sharesHost(servers: readonly { readonly address: string }[]): boolean {
-  return new Set(servers.map(({ address }) => address.replace(/:\d+$/, ''))).size < servers.length
+  return new Set(servers.map(({ address }) => hostOf(address))).size < servers.length
 }
 
 function addressesOf(nodes: readonly NodeReport[]): string {

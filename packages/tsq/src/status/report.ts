@@ -16,12 +16,14 @@ import { type OkToStop, okToStopOf } from './redundancy.ts'
 export interface Report {
   /** Whether there is neither an error nor a warning. For `tsq up` without `--strict`, whether every process is healthy. */
   readonly ok: boolean
-  /** Whether there is neither an error nor a warning, and nothing is missing or unchecked. */
+  /** Whether there is neither an error nor a warning, and nothing is missing, unchecked or ongoing. */
   readonly healthy: boolean
   /** The known nsqd and nsqlookupd that have not answered, and the NATS servers that are down or behind. */
   readonly missing: readonly string[]
   /** What else this report does not cover. */
   readonly unchecked: readonly string[]
+  /** The codes of the notices about something that keeps failing. */
+  readonly ongoing: readonly string[]
   /** Whether any one machine may be stopped now. */
   readonly okToStop: OkToStop
   /** The processes of `tsq up`. Empty for other clusters. */
@@ -31,7 +33,7 @@ export interface Report {
   /** Null without replication. */
   readonly nats: NatsStatus | null
   readonly partitions: readonly PartitionStatus[]
-  readonly findings: readonly Omit<Finding, 'link' | 'unchecked'>[]
+  readonly findings: readonly Omit<Finding, 'link' | 'unchecked' | 'isOngoing'>[]
 }
 
 export interface NodeStatus {
@@ -73,6 +75,17 @@ export interface PartitionStatus {
   readonly depth: number | null
 }
 
+/** These tell of a failure at any level. The other findings say so case by case. */
+const FAILURES: ReadonlySet<Finding['code']> = new Set([
+  'CLIENT_GAVE_UP',
+  'CONSUMERS_STALLED',
+  'LINK_FAULT',
+  'MACHINE_CUT_OFF',
+  'NAME_UNRESOLVED',
+  'NOT_REGISTERED',
+  'SCHEDULE_DUPLICATED',
+])
+
 const UNKNOWN = { upMs: null, clockAheadMs: null, diskFreeBytes: null, replication: null }
 
 export function reportOf(
@@ -94,12 +107,17 @@ export function reportOf(
   const starting = nodes.filter(({ replication }) => replication?.state === 'connecting')
   if (ok && starting.length > 0)
     unchecked.push(`replication on ${listed(starting.map(({ address }) => address))}`)
+  const ongoing = findings
+    .filter(({ level }) => level === 'notice')
+    .filter(({ code, isOngoing }) => isOngoing === true || FAILURES.has(code))
+    .map(({ code }) => code)
   return {
     ok,
-    healthy: ok && missing.length === 0 && unchecked.length === 0,
+    healthy: ok && missing.length === 0 && unchecked.length === 0 && ongoing.length === 0,
     missing,
     unchecked,
-    okToStop: okToStopOf(nodes, silent, findings),
+    ongoing: [...new Set(ongoing)],
+    okToStop: okToStopOf(nodes, silent, findings, lookupds.length),
     daemons,
     lookupds: lookupds.map((address) => ({
       address,

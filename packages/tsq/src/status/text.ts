@@ -61,9 +61,12 @@ function findingLines({ level, cause, next }: Findings[number]): string[] {
   return [`${level}: ${cause}`, ...(next === '' ? [] : [`  ${next}`])]
 }
 
-/** The notices of one code share a line. */
+/** The notices of one code share a line. Logged lines have nothing else in common, so the first few get their own. */
 function noticeLines(notices: Findings, hasProblems: boolean): string[] {
-  const kinds = [...groupBy(notices, ({ code }) => code).values()]
+  const logged = notices.filter(({ code }) => code === 'PROBLEM_LOGGED').slice(0, MAX_NOTICES)
+  const kinds = [
+    ...groupBy(notices, (one) => (logged.includes(one) ? one.cause : one.code)).values(),
+  ]
   const shown = kinds.slice(0, hasProblems && notices.length > MAX_NOTICES ? 0 : MAX_KINDS)
   const hasRoom = kinds.length <= MAX_NOTICES
   const lines = shown.flatMap(([first, ...others]) => {
@@ -71,7 +74,10 @@ function noticeLines(notices: Findings, hasProblems: boolean): string[] {
     if (others.length > 0) return [`${cause} (and ${others.length} more of this kind)`]
     return [cause!, ...(hasRoom ? advice : [])]
   })
-  const hidden = kinds.slice(shown.length).map((kind) => `${kind[0]!.code} (${kind.length})`)
+  const hidden = Array.from(
+    groupBy(kinds.slice(shown.length).flat(), ({ code }) => code),
+    ([code, all]) => `${code} (${all.length})`,
+  )
   if (hidden.length > 0) lines.push(`not shown: ${hidden.join(', ')}`)
   if (!hasRoom || shown.length < notices.length)
     lines.push('To see every notice with its advice, add --all.')
@@ -167,7 +173,7 @@ export function stopLine({ ok, reasons, caveats }: OkToStop, maxReasons: number)
 
 /** Scripts may search for the word "healthy", so no other verdict contains it. */
 function verdictLine(report: Report, maxReasons: number): string {
-  const { healthy, findings, nodes, nats, missing, unchecked } = report
+  const { healthy, findings, nodes, nats, missing, unchecked, ongoing } = report
   const counts = ['error', 'warning', 'notice'].flatMap((level) => {
     const { length } = findings.filter((one) => one.level === level)
     return length === 0 ? [] : [counted(length, level)]
@@ -179,6 +185,7 @@ function verdictLine(report: Report, maxReasons: number): string {
     [...(findings.some(isSerious) ? [] : ['no errors or warnings']), ...counts].join(', '),
     `${counted(answered.length, 'node')} answered${isWritable ? ', NATS is writable' : ''}`,
     ...(missing.length === 0 ? [] : [`missing: ${listed(missing)}`]),
+    ...(ongoing.length === 0 ? [] : [`ongoing: ${listed(ongoing)}`]),
     ...(unchecked.length === 0 ? [] : [`not checked: ${shortened(unchecked, maxReasons)}`]),
   ].join('; ')
 }

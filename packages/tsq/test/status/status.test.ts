@@ -232,3 +232,22 @@ test('finding no node is never healthy', async () => {
   const none = await statusOf(`--data=${folder.path}`)
   assert.deepEqual([none.codes, none.daemons], [['error NO_CLUSTER'], []])
 })
+
+test('a node with a backlog is not called healthy if its advertised TCP port is closed', async (t) => {
+  const lookupd = await Nsqlookupd.start({
+    tcpAddress: '127.0.0.1:0',
+    httpAddress: '127.0.0.1:0',
+    broadcastAddress: '127.0.0.1',
+  })
+  t.after(() => lookupd.close())
+  const options = { nsqlookupdTcpAddresses: [lookupd.tcpAddress] }
+  const open = await startNsqd(t, 1, options)
+  const closed = await startNsqd(t, 2, { ...options, broadcastTcpPort: await findFreePort() })
+  for (const { httpAddress } of [open, closed])
+    await fetch(`http://${httpAddress}/pub?topic=t`, { method: 'POST', body: 'm' })
+  const look = () => tsq('status', `--lookupd-http-address=${lookupd.httpAddress}`)
+  await until('both are registered', async () => (await look()).out.includes('2 nodes answered'))
+  const { code, out } = await look()
+  assert.equal(code, 0)
+  assert.ok(out.endsWith(`not checked: whether consumers can reach ${closed.httpAddress}\n`), out)
+})

@@ -7,6 +7,7 @@ import {
   clusterFindings,
   type ClusterStatus,
   finding,
+  loggedFindings,
   type NodeReport,
   reportOf as nodeReportOf,
   statsIn,
@@ -17,15 +18,21 @@ import { reportLines } from '../../src/status/text.ts'
 
 const SERVERS = ['n1', 'n2', 'n3'].map((name) => ({ name, synced: true, version: '2.15.3' }))
 
-function node(host: string, changes: object = {}, topics: object[] = []): NodeReport {
+function node(
+  host: string,
+  changes: object = {},
+  topics: object[] = [],
+  more: object = {},
+): NodeReport {
   const replication = {
     state: 'open',
     available_replicas: 3,
     nats: { servers: SERVERS, streams_age_ms: 1 },
     diagnosis: { catch_up: { behind: [] } },
+    peers: ['a', 'b', 'c'].map((home) => ({ home, address: `${home}:4151` })),
     ...changes,
   }
-  const stats = statsIn({ health: 'OK', flow: [], topics, replication })
+  const stats = statsIn({ health: 'OK', flow: [], topics, replication, ...more })
   return nodeReportOf(`${host}:4151`, stats, { sentMs: 0, receivedMs: 0 })
 }
 
@@ -52,6 +59,28 @@ const behind = (...names: string[]) => onOne({ diagnosis: { catch_up: { behind: 
 const partitioned = (standby?: object) => [
   { topic_name: 't', partitions: [{ partition: 0, leader: 'a:4151', depth: 0, standby }] },
 ]
+const viaServer = (address: string) =>
+  onOne({ diagnosis: { catch_up: { behind: [] }, servers: [{ address, result: 'ok' }] } })
+const withStats = (more: object) => ({ nodes: [node('a', {}, [], more), node('b'), node('c')] })
+const run = (firstMs: number, lastMs: number) => ({
+  count: 9,
+  first_age_ms: firstMs,
+  last_age_ms: lastMs,
+})
+const refusing = (firstMs: number, lastMs: number) =>
+  withStats({
+    flow: [{ topic_name: 't', refusals: [{ reason: 'invalid', ...run(firstMs, lastMs) }] }],
+  })
+const logging = (level: string, ...texts: string[]) => {
+  const line = { daemon: 'a', level, about: 'discovery', count: 1, last_age_ms: 1, lasting: true }
+  return {
+    ...onOne({}),
+    findings: loggedFindings(
+      texts.map((text) => ({ ...line, text })),
+      [],
+    ),
+  }
+}
 
 const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegExp][] = [
   ['everything works', onOne({}), /: yes$/, /^healthy$/],
@@ -130,6 +159,52 @@ const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegEx
     /: yes$/,
     /^1 warning; /,
   ],
+  [
+    'a node has only a remote NATS server',
+    viaServer('b:4222'),
+    /: no .*only one NATS server on a:4151/,
+    /^healthy$/,
+  ],
+  ['a node has only its own NATS server', viaServer('a:4222'), /: yes$/, /^healthy$/],
+  [
+    'a node is in another cluster',
+    { nodes: ['a', 'b', 'd'].map((host) => node(host)) },
+    /: no .*replica stream of d:4151/,
+    /^healthy$/,
+  ],
+  ['no node adopts', onAll({ never_adopts: true }), /: yes \(no other node adopts/, /^healthy$/],
+  [
+    'a backlog fits nowhere else',
+    { nodes: [node('a', { bytes: 2e12 }), node('b', {}, [], { node: { disk_free_bytes: 1e12 } })] },
+    /: no .*room for the backlog of a:4151/,
+    /^healthy/,
+  ],
+  [
+    'there is one nsqlookupd',
+    { ...onOne({}), lookupds: ['a:4161'] },
+    /: yes \(only one nsqlookupd/,
+    /^healthy$/,
+  ],
+  [
+    'a logged error lasts',
+    logging('error', 'no answer'),
+    /: no .*cause remains/,
+    /^no errors.*ongoing: PROBLEM_LOGGED$/,
+  ],
+  ['a producer has made one mistake', refusing(2_000, 1_000), /: yes$/, /^healthy, 1 notice$/],
+  [
+    'a producer keeps being refused',
+    refusing(80_000, 1_000),
+    /: yes$/,
+    /^no errors.*ongoing: PUBLISHES_REFUSED$/,
+  ],
+  ['a producer was corrected', refusing(180_000, 61_000), /: yes$/, /^healthy, 1 notice$/],
+  [
+    'clients keep being denied',
+    withStats({ node: { denied_clients: run(80_000, 1_000) } }),
+    /: yes$/,
+    /^no errors.*ongoing: CLIENTS_DENIED/,
+  ],
 ]
 
 for (const [name, staged, stop, verdict] of CASES) {
@@ -169,7 +244,11 @@ test('a channel that a node lacks is a warning if that node fills another that n
 })
 
 test('the report of a large healthy cluster fits on a screen', () => {
-  const nodes = Array.from({ length: 40 }, (_, i) => node(`host${i}`))
+  const peers = Array.from({ length: 40 }, (_, i) => ({
+    home: `host${i}`,
+    address: `host${i}:4151`,
+  }))
+  const nodes = peers.map(({ home }) => node(home, { peers }))
   const findings = nodes.flatMap(({ address: cause }) => [
     finding('DISK_SLOW', { cause, advice: 'volume' }),
     finding('FALLING_BEHIND', { cause, advice: 'consumers' }),
@@ -181,4 +260,8 @@ test('the report of a large healthy cluster fits on a screen', () => {
     linesOf({ nodes, findings }, true).filter((line) => line.includes('host')).length,
     120,
   )
+})
+
+test('one logged warning does not hide the next', () => {
+  assert.match(linesOf(logging('warn', 'first', 'second', 'third')).join(), /first.*second.*third/)
 })

@@ -4,7 +4,7 @@ import type { ConnectionRefusalReason, DenialCode } from '../../responses/stats/
 import { type AdviceFor, finding, type Finding, groupBy, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import { codeOf } from './cause-code.ts'
-import { lastAgeOf, nodesOf, totalOf } from './observed.ts'
+import { keepsRecurring, lastAgeOf, nodesOf, totalOf } from './observed.ts'
 
 /** NSQ's consumers connect again after up to 78 s, so a limit that still refuses them stays an error. */
 const RECENT_MS = 90_000
@@ -70,6 +70,7 @@ export function connectionFindings(nodes: readonly NodeReport[]): Finding[] {
     return finding('CLIENTS_DENIED', {
       level: lastMs < RECENT_MS ? kind.level : 'notice',
       cause: `${nodesOf(group)} turned away ${totalOf(group, 'connection')}, the last ${waitText(lastMs)} ago: ${error}`,
+      isOngoing: group.some(keepsRecurring),
       advice: kind.advice,
     })
   })
@@ -88,6 +89,7 @@ export function denialFindings(nodes: readonly NodeReport[]): Finding[] {
   return [
     finding('CLIENTS_DENIED', {
       cause: `${nodesOf(all)} denied access to ${totalOf(all, 'connection')}, the last ${waitText(lastMs)} ago${from}: ${last.error}`,
+      isOngoing: all.some(keepsRecurring),
       advice: denialAdvice(codeOf(last)),
     }),
   ]

@@ -56,3 +56,15 @@ export function targetOf({ topic, channel }: Target): { kind: string; target: st
     ? { kind: 'topic', target: topic }
     : { kind: 'channel', target: `${topic} ${channel}` }
 }
+
+/** A run that is longer than this is more than one mistake or one failover. */
+const RECURRING_MS = 15_000
+/** nsqd ends a run after this long without an event. */
+const RUN_GAP_MS = 60_000
+
+export function keepsRecurring(run: {
+  readonly first_age_ms: number
+  readonly last_age_ms: number
+}): boolean {
+  return run.last_age_ms < RUN_GAP_MS && run.first_age_ms - run.last_age_ms > RECURRING_MS
+}

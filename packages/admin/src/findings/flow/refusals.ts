@@ -5,6 +5,7 @@ import { diskAdvice } from '../disk-advice.ts'
 import { type AdviceFor, finding, groupBy, listed, topicLink, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
+  keepsRecurring,
   lastAgeOf,
   nodesOf,
   type Observed,
@@ -88,6 +89,7 @@ function findingOf(group: readonly Observed<RefusalSnapshot>[]): TopicFinding {
   const found = finding('PUBLISHES_REFUSED', {
     level: isError(last) ? 'error' : 'notice',
     cause: `${nodesOf(group)} refused ${totalOf(group, 'publish request')} to ${names}, the last ${waitText(lastMs)} ago${where}: ${error}`,
+    isOngoing: group.some((one) => keepsRecurring(one) && one.reason !== 'stopping'),
     ...kindOf(last).adviceFor(last),
     link: topics.length === 1 && node.topics.has(topic) ? topicLink(topic) : undefined,
   })

@@ -35,7 +35,7 @@ interface Kind {
 }
 
 /** The reasons that have findings of their own. */
-type OwnReason = 'paused' | 'falling_behind' | 'batching' | 'one_per_key'
+type OwnReason = 'paused' | 'falling_behind' | 'batching' | 'one_per_key' | 'mostly_failing'
 
 const KINDS: Readonly<Record<Exclude<StallReason, OwnReason>, Kind>> = {
   no_channel: {
@@ -197,6 +197,10 @@ function findingOf(group: readonly Stall[], maxUnconsumedMs: number | undefined)
     const cause = `${backlog}: its consumers have room for more, but order_by gives them one message per key until that one is finished`
     return finding('ORDER_BOTTLENECK', { cause, advice: 'one_per_key', ...facts })
   }
+  if (reason === 'mostly_failing') {
+    const cause = `${nameOf(first)} has had most of its deliveries fail ${where}: ${totalOf(group, 'attempt')} in a minute ended in a requeue, a timeout or a disconnect`
+    return finding('DELIVERY_STALLED', { cause, advice: 'failing', isOngoing: true, ...facts })
+  }
   const kind = kindOf(first)
   const source = first.set_by === undefined ? '' : `, as set by ${sourceText(first.set_by)}`
   const failures = `${nameOf(first)} has had no success ${where}, and ${messages} failed or waiting`
@@ -204,6 +208,8 @@ function findingOf(group: readonly Stall[], maxUnconsumedMs: number | undefined)
   return finding('DELIVERY_STALLED', {
     level: ms >= (kind.errorAfterMs ?? Infinity) ? 'error' : 'notice',
     cause: `${kind.isFailure === true ? failures : backlog}: ${kind.why}${source}`,
+    // It would be wrong to call it healthy while it is on its way to an error.
+    isOngoing: kind.errorAfterMs !== undefined,
     advice: diskCauseOf(group) ?? (isBackoff ? 'backoff' : kind.advice),
     ...facts,
   })

@@ -34,6 +34,7 @@ export const STALL_REASONS = [
   'batching',
   'one_per_key',
   'new_channels',
+  'mostly_failing',
 ] as const
 const HANDOVER_CAUSES = ['no_mandate', 'replacement', 'in_flight'] as const
 const CONNECTION_REFUSAL_REASONS = [

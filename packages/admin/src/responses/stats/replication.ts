@@ -146,6 +146,7 @@ export const REPLICATION = object(
     nats: ref('NatsStats', NATS),
     diagnosis: ref('Diagnosis', DIAGNOSIS),
     standing_down: boolean('True if this node leads no shards because it has been tombstoned.'),
+    never_adopts: boolean('True if this node runs with `--adopt-after=0`.'),
     shard_error: text('Why this node could not restore a shard that has no leader.'),
     losses: list(
       ref('Loss', LOSS),

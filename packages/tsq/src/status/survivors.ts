@@ -1,0 +1,68 @@
+// Current replicas are of use only if the remaining nodes can reach them and take them over.
+
+import { listed, type NodeReport } from '@tsq/admin'
+
+const OWN_MACHINE = new Set(['localhost', '127.0.0.1', '[::1]'])
+
+/** Why the other nodes could not carry on without some machine. */
+export function survivorReasons(all: readonly NodeReport[]): string[] {
+  const nodes = all.filter(({ replication }) => replication !== undefined)
+  const dependent = nodes.filter(dependsOnOneServer)
+  const unknown = nodes.filter((node) => nodes.length > 1 && peersOf(node, nodes).length === 0)
+  const tooLarge = nodes.filter((node) => {
+    const adopters = adoptersOf(node, nodes)
+    const hasRoom = (other: NodeReport): boolean =>
+      (other.node?.disk_free_bytes ?? Infinity) >= node.replication!.bytes
+    return adopters.length > 0 && !adopters.some(hasRoom)
+  })
+  return [
+    ...about(dependent, (names) => `--replicate-to names only one NATS server on ${names}`),
+    ...about(
+      unknown,
+      (names) =>
+        `no other node sees the replica stream of ${names}, which needs the same NATS and --cluster-name`,
+    ),
+    ...about(tooLarge, (names) => `no other node has room for the backlog of ${names}`),
+  ]
+}
+
+/** What the operator has chosen to do without. */
+export function survivorCaveats(nodes: readonly NodeReport[], lookupdCount: number): string[] {
+  const unadopted = nodes.filter(
+    (node) => node.replication !== undefined && adoptersOf(node, nodes).length === 0,
+  )
+  const hasOneLookupd = lookupdCount === 1 && nodes.some(({ gossip }) => gossip === undefined)
+  return [
+    ...about(unadopted, (names) => `no other node adopts the backlog of ${names}`),
+    ...(hasOneLookupd ? ['only one nsqlookupd was asked, and consumers need one that runs'] : []),
+  ]
+}
+
+export function hostOf(address: string): string {
+  return address.replace(/:\d+$/, '')
+}
+
+function about(nodes: readonly NodeReport[], textOf: (names: string) => string): string[] {
+  return nodes.length === 0 ? [] : [textOf(listed(nodes.map(({ address }) => address)))]
+}
+
+/** A server on the node's own machine stops together with it. */
+function dependsOnOneServer({ address, replication }: NodeReport): boolean {
+  const servers = replication?.diagnosis?.servers ?? []
+  if (servers.length !== 1) return false
+  const host = hostOf(servers[0]!.address)
+  return host !== hostOf(address) && !OWN_MACHINE.has(host)
+}
+
+/** The nodes that see this one's replica stream. */
+function peersOf(node: NodeReport, nodes: readonly NodeReport[]): NodeReport[] {
+  return nodes.filter(
+    (other) =>
+      other !== node &&
+      other.replication?.peers?.some(({ address }) => address === node.address) === true,
+  )
+}
+
+function adoptersOf(node: NodeReport, nodes: readonly NodeReport[]): NodeReport[] {
+  return peersOf(node, nodes).filter(({ replication }) => replication!.never_adopts !== true)
+}
