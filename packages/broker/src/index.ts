@@ -38,6 +38,7 @@ export {
   KEPT,
   recordTopicName,
 } from './base/dead-letter-names.ts'
+export { discardOldestRecords } from './compaction/disk-pressure.ts'
 export { coverageOf, listRecords, recordsOf } from './finished/records.ts'
 export { rerunRecord } from './finished/rerun.ts'
 export { findKept, type KeptId, showKept } from './peek/kept.ts'

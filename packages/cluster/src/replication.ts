@@ -3,6 +3,7 @@ import type { Duplex } from 'node:stream'
 
 import {
   type Broker,
+  discardOldestRecords,
   type LogFiles,
   type Logger,
   PrefixedLogger,
@@ -107,7 +108,9 @@ export class Replication implements ReplicationView {
     const { signal } = this.#stopping
     const cluster = await this.#context.connect(signal, (reason) => this.#own.failedToOpen(reason))
     this.#cluster = cluster
-    cluster.enableReserve?.(broker.clock, this.#context.node.nodeId, this.#disksWith(broker))
+    cluster.enableReserve?.(broker.clock, this.#context.node.nodeId, this.#disksWith(broker), () =>
+      discardOldestRecords(broker.compactor.topics, 'NATS storage is full'),
+    )
     cluster.health?.start(broker.clock)
     const { quorumTimeoutMs, syncTimeoutMs, adoptAfterMs } = this.#settings
     const context: StreamContext = {

@@ -22,7 +22,7 @@ export interface Cluster {
   /** NATS's reason for the last failed request; empty if the last request succeeded. */
   readonly error: string
   /** Turns on `ReplicaStreams.reserveStorage` and `ReplicaStreams.fullBecause`, until `close`. */
-  enableReserve?(clock: Clock, nodeId: number, disks?: LocalDisks): void
+  enableReserve?(clock: Clock, nodeId: number, disks?: LocalDisks, makeRoom?: () => void): void
   /** Checks the servers from `start` until `close`. */
   readonly health?: { readonly snapshot: NatsSnapshot; start(clock: Clock): void }
   readonly access?: NatsAccess

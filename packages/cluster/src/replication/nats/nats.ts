@@ -212,7 +212,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
     return this.#connected().streams
   }
 
-  enableReserve(clock: Clock, nodeId: number, disks?: LocalDisks): void {
+  enableReserve(clock: Clock, nodeId: number, disks?: LocalDisks, makeRoom?: () => void): void {
     const padding = new StreamPadding(this, this.maxRecordBytes, Boolean(this.#options.maxBytes))
     this.replicaStreams.reserve = new Reserve(padding, clock, this.#logger)
     this.transport.shards.reserve = this.replicaStreams.reserve
@@ -222,6 +222,7 @@ export class NatsLink implements NatsRequests, AsyncDisposable {
       clock,
       logger: this.#logger,
       disks,
+      makeRoom,
       monitored: () => this.#checks.monitored,
       refresh: (onRead) => this.#checks.refresh(onRead),
       unavailableServers: () => this.replicaStreams.health.unavailableServers,

@@ -14,7 +14,7 @@ function setUp(limit = 1_000) {
   const handlers: [string, BusHandler][] = []
   const unavailable = new Set<string>()
   const machine = (name: string) => {
-    const disk = { free: 150, used: 80, leftFree: 0 }
+    const disk = { free: 150, used: 80, leftFree: 0, discards: 0 }
     const watch = new SpaceWatch({
       node: name,
       clock,
@@ -33,6 +33,7 @@ function setUp(limit = 1_000) {
       monitored: () => [
         { name, limitBytes: limit * MIB, usedBytes: disk.used * MIB, storeFolder: '/nats' },
       ],
+      makeRoom: () => void (disk.discards += 1),
       refresh: (onRead) => onRead(),
       unavailableServers: () => unavailable,
     })
@@ -55,6 +56,16 @@ test('a disk that fills stops the publishes of other nodes, and later their dead
   assert.deepEqual(refusedAt(15), [true, true])
   assert.deepEqual(refusedAt(33), [true, false])
   assert.deepEqual(refusedAt(c.leftFree), [false, false])
+})
+
+test('every node gives up data, a little at a time, only while publishes are refused', () => {
+  const { clock, a, c } = setUp()
+  const discardsAt = (free: number): number => {
+    c.free = free
+    for (let second = 0; second < 8; second++) clock.advance(1_000)
+    return a.discards
+  }
+  assert.deepEqual([33, 31, 150].map(discardsAt), [0, 2, 2])
 })
 
 test('a burst is stopped between two polls, below max_file_store', () => {

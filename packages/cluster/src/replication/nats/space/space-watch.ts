@@ -19,6 +19,8 @@ const SPACE_SUBJECT = 'space'
 /** Asks for new measurements. At full speed, a disk can fill between two polls. */
 const MEASURE_SUBJECT = 'measure'
 const POLL_MS = 1_000
+/** The polls between two calls of `makeRoom`, in which checkpoints and purges take effect. */
+const ROOM_POLLS = 5
 /** A report outlasts a restart of the node that sent it. */
 const REPORT_POLLS = 120
 /** A node asks for measurements once it has written this share of the room. */
@@ -52,6 +54,8 @@ export interface SpaceWatchContext {
   readonly clock: Pick<Clock, 'after'>
   readonly logger: Logger
   readonly disks: LocalDisks | undefined
+  /** Discards some data that matters less than publishes. Called for as long as those are refused. */
+  readonly makeRoom?: (() => void) | undefined
   /** The servers in `--replicate-monitor`, as last read. */
   monitored(): readonly ServerUsage[]
   /** Reads them again, and calls back after each. */
@@ -74,6 +78,7 @@ export class SpaceWatch {
   readonly #reports = new Map<string, { readonly space: ServerSpace; polls: number }>()
   #roomBytes = Infinity
   #writtenBytes = 0
+  #fullPolls = 0
   /** Undefined while it is stopped. */
   #cancel: (() => void) | undefined
 
@@ -114,6 +119,8 @@ export class SpaceWatch {
     }
     this.#measure()
     if (this.isLow) this.#context.refresh(() => this.#measure())
+    if (this.refusal === undefined) this.#fullPolls = 0
+    else if (this.#fullPolls++ % ROOM_POLLS === 0) this.#context.makeRoom?.()
   }
 
   #measure(): void {
