@@ -27,7 +27,7 @@ interface BullMq {
   ) => { close(): Promise<void> }
 }
 
-export async function startBullMq(sync: Sync): Promise<JobQueue> {
+export async function startBullMq(sync: Sync, keepsRecords = false): Promise<JobQueue> {
   const { exports, version } = loadPeer('bullmq')
   const { Queue, Worker } = exports as BullMq
   const redis = /v=(\S+)/.exec(execFileSync('redis-server', ['--version']).toString())?.[1]
@@ -36,11 +36,13 @@ export async function startBullMq(sync: Sync): Promise<JobQueue> {
   const where = ['--bind', connection.host, '--port', String(connection.port), '--dir', folder.path]
   const files = ['--save', '', '--appendonly', 'yes', '--appendfsync', APPEND_FSYNC[sync]]
   const server = await Server.start(['redis-server', ...where, ...files], connection.port)
-  // tsq keeps no finished jobs either.
-  const queue = new Queue(QUEUE, { connection, defaultJobOptions: { removeOnComplete: true } })
+  const queue = new Queue(QUEUE, {
+    connection,
+    defaultJobOptions: { removeOnComplete: !keepsRecords },
+  })
   await queue.waitUntilReady()
   return {
-    label: `BullMQ ${version}, Redis ${redis}, appendfsync ${APPEND_FSYNC[sync]}`,
+    label: `BullMQ ${version}${keepsRecords ? ' with records' : ''}, Redis ${redis}, appendfsync ${APPEND_FSYNC[sync]}`,
     add: (job) => queue.add('job', job),
     addBulk: (jobs) => queue.addBulk(jobs.map((data) => ({ name: 'job', data }))),
     work: (handler) => {

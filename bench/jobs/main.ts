@@ -12,10 +12,11 @@ import { startPgBoss } from './pg-boss.ts'
 import { BULK, CONCURRENCY, type JobQueue, type Sync } from './system.ts'
 import { startQueue, startTsq } from './tsq.ts'
 
-const HELP = `Usage: node bench/dist/jobs/main.js [--repeats=3] [--seconds=0.5] [--sync=background|always]
+const HELP = `Usage: node bench/dist/jobs/main.js [--repeats=3] [--seconds=0.5] [--sync=background|always] [--records]
 
 Needs redis-server and PostgreSQL; the first run installs BullMQ and pg-boss into interop/.cache. --seconds is how
-long each way of adding lasts. The tables go to stdout, in Markdown.
+long each way of adding lasts. With --records, Queue and BullMQ keep their finished jobs.
+The tables go to stdout, in Markdown.
 `
 const SYNCS: readonly Sync[] = ['background', 'always']
 const COLUMNS: readonly (readonly [keyof Rates, string])[] = [
@@ -30,6 +31,7 @@ const { values } = parseArgs({
     repeats: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '0.5' },
     sync: { type: 'string' },
+    records: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false },
   },
 })
@@ -37,9 +39,9 @@ const [repeats, seconds] = [Number(values.repeats), Number(values.seconds)]
 const syncs = SYNCS.filter((sync) => sync === (values.sync ?? sync))
 
 async function compare(sync: Sync): Promise<string> {
-  await using tsqQueue = await startQueue(sync)
+  await using tsqQueue = await startQueue(sync, values.records)
   await using tsq = await startTsq(sync)
-  await using bullMq = await startBullMq(sync)
+  await using bullMq = await startBullMq(sync, values.records)
   await using pgBoss = await startPgBoss(sync)
   const systems = [tsqQueue, tsq, bullMq, pgBoss].map((queue) => ({ queue, runs: [] as Rates[] }))
   // Warms up the clients and the servers.

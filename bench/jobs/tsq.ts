@@ -37,17 +37,18 @@ export async function startTsq(sync: Sync): Promise<JobQueue> {
 }
 
 /** With its defaults: every job has a tracked id, and none is fetched ahead. */
-export async function startQueue(sync: Sync): Promise<JobQueue> {
+export async function startQueue(sync: Sync, keepsRecords = false): Promise<JobQueue> {
   const flag = `--ack-after=${ACK_AFTER[sync]}`
   const server = await NsqdProcess.start({
     command: nsqdCommand(),
     flags: [flag],
     killsOnDispose: true,
   })
-  const queue = new Queue<Job>(QUEUE, { connection: server.httpAddress })
+  const records = keepsRecords && { keepFinished: '7d' }
+  const queue = new Queue<Job>(QUEUE, { connection: server.httpAddress, ...records })
   await queue.ready()
   return {
-    label: `tsq Queue, ${flag}`,
+    label: `tsq Queue${keepsRecords ? ' with records' : ''}, ${flag}`,
     add: (job) => queue.add(job),
     addBulk: (jobs) => queue.addBulk(jobs.map((data) => ({ data }))),
     work: (handler) => queue.work(async ({ data }) => handler(data), { concurrency: CONCURRENCY }),
