@@ -3,6 +3,7 @@
 import { TempFolder } from '@tsq/testing'
 
 import { rollBackLeases } from './leases.ts'
+import { rollBackRecords } from './records.ts'
 import { upgradeAndBack } from './upgrade.ts'
 
 const [older] = process.argv.slice(2)
@@ -17,3 +18,6 @@ for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
   await rollBackLeases(older, leased.path, signal)
   process.stdout.write(`${signal}: nothing lost; the older one ${report.older} what has headers\n`)
 }
+using recorded = new TempFolder('records')
+await rollBackRecords(older, recorded.path)
+process.stdout.write('finished records: neither delivered nor lost\n')

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { TempFolder } from '@tsq/testing'
 
 import { rollBackLeases } from './leases.ts'
+import { rollBackRecords } from './records.ts'
 import { upgradeAndBack } from './upgrade.ts'
 
 // Before a release `main.js` does it with the last one.
@@ -20,4 +21,9 @@ for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
 void test('leased messages go from a killed nsqd to the next', async () => {
   using folder = new TempFolder('leases')
   await rollBackLeases(older, folder.path, 'SIGKILL')
+})
+
+void test('finished records go from one nsqd to the next', async () => {
+  using folder = new TempFolder('records')
+  await rollBackRecords(older, folder.path)
 })

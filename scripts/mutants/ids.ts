@@ -58,7 +58,7 @@ export const ID_MUTANTS: readonly Mutant[] = [
   {
     name: 'track_ids: delivers a replaced message after a failover',
     file: 'broker/dist/src/dedupe/pending-ids.js',
-    text: 'this.drop(left, log, [from, next]);',
+    text: 'this.drop(some, log, [from, next], how);',
     replacement: ';',
     caughtBy: FAILOVER,
   },

@@ -23,6 +23,7 @@ import { PADDING_MUTANTS } from './padding.ts'
 import { PARTITION_MUTANTS } from './partitions.ts'
 import { QUEUE_MUTANTS } from './queue.ts'
 import { RECEIVE_MUTANTS } from './receive.ts'
+import { RECORD_MUTANTS } from './records.ts'
 import { REMOTE_DELIVERY_MUTANTS } from './remote-delivery.ts'
 import { REPLAY_MUTANTS } from './replay.ts'
 import { ROLLBACK_MUTANTS } from './rollback.ts'
@@ -61,6 +62,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RECEIVE_MUTANTS,
   ...LIMIT_MUTANTS,
   ...SETTING_MUTANTS,
+  ...RECORD_MUTANTS,
   ...PADDING_MUTANTS,
   ...STORAGE_MUTANTS,
   ...FILE_FAULT_MUTANTS,

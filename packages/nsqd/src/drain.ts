@@ -24,9 +24,8 @@ export interface DrainContext {
 /** What a topic may have on one node, apart from unfinished messages. Discovery remembers its channels. */
 const HELD: Readonly<Record<string, (topic: Topic) => boolean>> = {
   'the history': (topic) => topic.settings.forTopic().retainForMs > 0 && hasHadMessages(topic),
-  'the finished records': ({ name, parts }) =>
-    isRecordTopic(name) &&
-    parts.some(({ kind, kept }) => kind !== 'partition' && (kept?.channel?.pendingCount ?? 0) > 0),
+  'the finished records': ({ name, isReplicated, own }) =>
+    isRecordTopic(name) && !isReplicated && (own.kept?.channel?.pendingCount ?? 0) > 0,
   'the ids for deduplication': (topic) =>
     topic.settings.forTopic().dedupeBy !== 'off' && hasHadMessages(topic),
   'any settings that no other node has,': ({ isReplicated, isUnlisted, settings }) => {

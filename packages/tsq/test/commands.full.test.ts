@@ -23,9 +23,9 @@ for (const { name, command } of await loadCommands(commands)) {
         const set = `http://${httpAddress}/schedule?name=nightly&topic=reports`
         assert.equal((await fetch(set, { method: 'PUT', body })).status, 200)
       }
-      if (['replace', 'list', 'promote'].includes(path[0]!)) {
+      if (['replace', 'list', 'promote', 'rerun'].includes(path[0]!)) {
         const set = `http://${httpAddress}/topic/settings?topic=mail`
-        const body = JSON.stringify({ dedupe_by: 'id', track_ids: true })
+        const body = JSON.stringify({ dedupe_by: 'id', track_ids: true, keep_finished: '1d' })
         await fetch(`http://${httpAddress}/topic/create?topic=mail`, { method: 'POST' })
         assert.equal((await fetch(set, { method: 'PUT', body })).status, 200)
         broker.find('mail')!.channel('workers' as never)
@@ -33,6 +33,13 @@ for (const { name, command } of await loadCommands(commands)) {
       if (path[0] === 'promote') {
         const add = `http://${httpAddress}/pub?topic=mail&id=trial-17&defer=60000`
         assert.equal((await fetch(add, { method: 'POST', body: 'm' })).status, 200)
+      }
+      if (path[0] === 'rerun') {
+        for (const target of ['pub?id', 'message/cancel?publish_id']) {
+          const request = `http://${httpAddress}/${target}=receipt-17&topic=mail`
+          const body = target === 'pub?id' ? 'm' : null
+          assert.equal((await fetch(request, { method: 'POST', body })).status, 200)
+        }
       }
       const example = command.examples[0]!.replace(/--lookupd\S+/, '')
         .replace(/\w{16}/, id)

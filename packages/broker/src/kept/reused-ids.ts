@@ -50,15 +50,30 @@ export class ReusedIds {
   #check(from: number, dead: KeptLog): void {
     const { log } = this.#part
     dead.updateIndex(this.#dedupeBy)
-    const reader = new LogReader(log)
-    for (let at = from; at < log.committedSequence;) {
-      const found = reader.find(at)
-      at = found.kind === 'gap' ? found.next : at + 1
-      // A negative due time marks a cancellation or a returned dead letter, which is not a new job.
-      if (found.kind === 'gap' || found.dueMs < 0) continue
-      if (this.#id.findInFrame(found.bytes, found.start, found.hasHeaders))
-        dead.idReused(this.#id.value)
+    let reader: LogReader | undefined
+    for (let at = log.holes.skip(from); at < log.committedSequence; at = log.holes.skip(at + 1)) {
+      const chunk = log.chunkAt(at)
+      if (chunk !== undefined) {
+        const dueMs = chunk.nextDeferred(at) === at ? chunk.dueMsOf(at) : 0
+        this.#checkFrame(dead, chunk.bytes, chunk.offsetOf(at), chunk.hasHeaders(at), dueMs)
+        continue
+      }
+      // The start of a very large turn has left memory.
+      const found = (reader ??= new LogReader(log)).find(at)
+      if (found.kind === 'frame')
+        this.#checkFrame(dead, found.bytes, found.start, found.hasHeaders, found.dueMs)
     }
+  }
+
+  #checkFrame(
+    dead: KeptLog,
+    bytes: Buffer,
+    start: number,
+    hasHeaders: boolean,
+    dueMs: number,
+  ): void {
+    // A negative due time marks a cancellation or a returned dead letter, which is not a new job.
+    if (dueMs >= 0 && this.#id.findInFrame(bytes, start, hasHeaders)) dead.idReused(this.#id.value)
   }
 
   /**

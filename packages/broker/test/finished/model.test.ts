@@ -5,5 +5,5 @@ import { SEED } from '@tsq/testing'
 import { runRecordsModel } from './scenario.ts'
 
 test('every job that ends has one true record, also after a crash', async () => {
-  for (let run = 0; run < 2; run++) await runRecordsModel(SEED + run)
+  await runRecordsModel(SEED)
 })

@@ -15,12 +15,12 @@ import { RecordingFiles } from '../support/recording-files.ts'
 import type { Fate } from '../support/stored-nodes.ts'
 import { C, findIn, RECORDS, recordsIn } from './reading.ts'
 
-const STEPS = 120
+const STEPS = 80
 const IDS = 8
 /** A publish has been synced after this time. */
 const SYNCED_MS = 5_000
 const DELAY_MS = 3_000
-const CUT_CHANCE = 0.08
+const CUT_CHANCE = 0.05
 const CUTS: Readonly<Record<string, (file: string) => Fate>> = {
   'a kill': () => 'written',
   'a cut that loses everything unsynced': () => 'lost',

@@ -45,7 +45,7 @@ function list(cluster: SimulatedCluster, options: ListMessagesOptions) {
       warnings: [],
     }),
     async request(address, { path, params }) {
-      if (path === '/info') return { features: ['jobs', 'manage_jobs'], peers: [] }
+      if (path === '/info') return { features: ['jobs', 'manage_jobs', 'keep_finished'], peers: [] }
       if (path === '/stats') return {}
       const { broker } = cluster.listening.find(({ name }) => name === address)!
       const route = listRoute({ broker, slicer: new TimeSlicer(broker.clock), statsSource })
@@ -187,3 +187,27 @@ test('max_dead holds in each partition, also under a new leader', async () => {
     await cluster.timeline.pass(FAILOVER_MS)
   }
 })
+
+for (const waitMs of [0, 100, 3_000]) {
+  test(`each job has one record, if a leader dies ${waitMs} ms after it was finished`, async () => {
+    const cluster = await clusterWith({ ...TRACKED, keep_finished: '1d' })
+    const { timeline } = cluster
+    const numbers = [...Array(12).keys()]
+    const deliveries = subscribe(cluster)
+    for (const number of numbers) await send(cluster, number, { '##id': `${number}` })
+    await timeline.until(() => deliveries.length === numbers.length, 5_000)
+    for (const { respond } of deliveries.splice(0)) respond('FIN')
+    if (waitMs > 0) await timeline.pass(waitMs)
+    leaderOf(cluster)!.kill()
+    await timeline.pass(FAILOVER_MS)
+    for (const { respond } of deliveries) respond('FIN')
+    await timeline.pass(1_000)
+    const first = await list(cluster, { state: 'finished', limit: 7 })
+    const second = await list(cluster, { state: 'finished', after: first.next })
+    const listed = [...first.messages, ...second.messages].map(({ publishId }) => Number(publishId))
+    assert.deepEqual(
+      listed.toSorted((a, b) => a - b),
+      numbers,
+    )
+  })
+}

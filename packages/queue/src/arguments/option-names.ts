@@ -4,7 +4,12 @@
 import { SETTING_OF } from '../options.ts'
 import type { QueueOptions } from '../types.ts'
 
-const SETTINGS = { ...SETTING_OF, 'keepDead.count': 'max_dead', 'keepDead.for': 'keep_dead_for' }
+const SETTINGS = {
+  ...SETTING_OF,
+  'keepDead.count': 'max_dead',
+  'keepDead.for': 'keep_dead_for',
+  keepFinished: 'keep_finished',
+}
 const SCHEDULE_FIELDS = {
   name: 'job_name',
   attempts: 'max_attempts',

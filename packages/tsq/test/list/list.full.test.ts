@@ -165,3 +165,28 @@ test('a dead letter is returned by its publish id, whichever ids its topic keeps
     await until('it has run again', () => runs === 2)
   }
 })
+
+test('finished jobs are listed, shown and run again', async (t) => {
+  const { httpAddress } = await startNsqd(t)
+  const run = async (line: string): Promise<string> => {
+    const { code, out, err } = await tsq(...line.split(' '), `--nsqd-http-address=${httpAddress}`)
+    return `${code}: ${(out + err).replaceAll(/\d{4}-\S+Z/g, 'TIME')}`
+  }
+  await using queue = new Queue('mail', { connection: httpAddress, keepFinished: '7d' })
+  const recorded = (count: number): Promise<unknown> =>
+    until(`${count} have ended`, async () => (await queue.counts()).finished === count)
+  queue.work(() => {})
+  await queue.add(1, { id: 'trial', delay: '14d' })
+  await queue.cancel('trial')
+  await queue.add(2, { id: 'receipt' })
+  await recorded(2)
+  assert.match(
+    await run('list mail workers --state=finished'),
+    /^0: receipt {2}finished at TIME by .+ after \S+, added at TIME, 1 attempt {2}2\ntrial {2}cancelled at TIME/,
+  )
+  assert.match(await run('find mail never'), /^1: .*records of channel workers go back to TIME/)
+  assert.match(await run('rerun mail workers trial'), /^0: .*added for workers/)
+  await recorded(3)
+  assert.match(await run('find mail trial'), /workers: finished at TIME/)
+  assert.doesNotMatch(await run('status --all'), /no consumer/)
+})

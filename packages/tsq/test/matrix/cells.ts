@@ -34,6 +34,7 @@ function column(cells: {
   inTopic: Cell
   earlier: Cell
   dead: Cell
+  records: Cell
   history: Cell
   ids: Cell
   schedules: Cell
@@ -46,6 +47,7 @@ function column(cells: {
     'messages in a paused topic': cells.inTopic,
     'messages from before partitioning': cells.earlier,
     'dead letters': cells.dead,
+    records: cells.records,
     history: cells.history,
     ids: cells.ids,
     schedules: cells.schedules,
@@ -63,6 +65,7 @@ function every(cell: Cell): Parameters<typeof column>[0] {
     inTopic: cell,
     earlier: cell,
     dead: cell,
+    records: cell,
     history: cell,
     ids: cell,
     schedules: cell,
@@ -72,10 +75,13 @@ function every(cell: Cell): Parameters<typeof column>[0] {
 
 const KEPT = every(kept)
 const deadKept: Cell = { kind: 'kept', output: /1 dead letter of failed.c is kept/ }
+const recordsKept: Cell = { kind: 'kept', output: /messages of recorded.c are kept/ }
+const recordsLeft = left(/left behind.*finished records/)
 const counted = discarded(/, 1 message discarded/)
 const skipped = discarded(/1 unread skipped/)
 const DRAINED = {
   ...every(waits),
+  records: kept,
   history: left(/left behind.*history/),
   ids: left(/left behind.*ids for dedup/),
   schedules: kept,
@@ -93,6 +99,7 @@ const REPLICATED: Record<OperationName, Column> = {
     ...column({
       ...every(counted),
       dead: deadKept,
+      records: recordsKept,
       history: also('history'),
       ids: also('ids for dedup'),
       schedules: { kind: 'kept', output: /schedule nightly is kept/ },
@@ -104,7 +111,13 @@ const REPLICATED: Record<OperationName, Column> = {
     'channel pauses': also(String.raw`pauses \(c\)`),
   },
   'delete the channel': {
-    ...column({ ...KEPT, inChannel: counted, earlier: counted, dead: deadKept }),
+    ...column({
+      ...KEPT,
+      inChannel: counted,
+      earlier: counted,
+      dead: deadKept,
+      records: recordsKept,
+    }),
     'channel settings': also('c/max_attempts'),
     channels: discarded(/: deleted/),
     'channel pauses': also(String.raw`pauses \(c\)`),
@@ -137,7 +150,12 @@ const PARTITIONED: Record<OperationName, Column> = {
 const needsNats = column(every({ kind: 'refused', output: /requires nsqd with --replicate-to/ }))
 const PLAIN: Record<OperationName, Column> = {
   ...REPLICATED,
-  '`POST /drain`': column({ ...DRAINED, schedules: left(/left behind schedule nightly/) }),
+  '`tsq drain`': column({ ...DRAINED, records: recordsLeft }),
+  '`POST /drain`': column({
+    ...DRAINED,
+    records: recordsLeft,
+    schedules: left(/left behind schedule nightly/),
+  }),
   'remove a node': column(AWAY),
   'lose a node': column(AWAY),
   partition: needsNats,

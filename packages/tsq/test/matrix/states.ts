@@ -83,6 +83,23 @@ export const STATES = {
       return exactlyOne((await world.json<DeadLetterList>(`dead list ${topic} c`))?.count)
     },
   },
+  records: {
+    topic: 'recorded',
+    needs: 'keep_finished=1d',
+    stage: (world, topic) => handle(world, topic, 'finish'),
+    async probe(world, topic) {
+      // Not with `tsq list`, which follows a node's peers. Simulated ones have no real address.
+      const target = `/channel/messages?topic=${topic}&channel=c&state=finished`
+      let count = 0
+      for (const node of world.running) {
+        await world.http(node, 'POST', `/topic/create?topic=${topic}`)
+        await world.http(node, 'POST', `/channel/create?topic=${topic}&channel=c`)
+        const { logs } = await world.http<{ logs: Received[] }>(node, 'GET', target)
+        count += logs.flatMap(({ messages }) => messages).length
+      }
+      return exactlyOne(count)
+    },
+  },
   history: {
     topic: 'retained',
     needs: 'retain_for=1h',

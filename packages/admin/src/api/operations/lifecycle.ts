@@ -14,6 +14,7 @@ import { describeHoldings, type Holdings, holdingsOf } from './holdings.ts'
 import { protectorIn, refuseIfProtected } from './protection.ts'
 import { spreadSettings } from './spread-settings.ts'
 import { topicsIn, unfinished } from './stats.ts'
+import { countRecords } from './records.ts'
 
 export async function setPaused(
   operation: Operation,
@@ -203,7 +204,7 @@ async function unregister(
   return answers.some(({ found }) => found)
 }
 
-/** Dead letters are in a topic of their own, and would be forgotten there. */
+/** Dead letters and records are in topics of their own, and would be forgotten there. */
 async function warnOfDeadLetters(
   operation: Operation,
   nodes: readonly string[],
@@ -219,6 +220,11 @@ async function warnOfDeadLetters(
       return { count: messages.length + left }
     })
     able = able.filter((address) => !step.failed.some(({ node }) => node === address))
+    const { finished = 0 } = await countRecords(step, able, topic, channel)
+    if (finished > 0)
+      operation.warnings.push(
+        `the records of finished messages of ${topic}/${channel} are kept until they expire, in the topic ending in ._finished that "tsq topic list" shows`,
+      )
     const count = sum(counts, 'count')
     if (count === 0) continue
     const [letters, verb] = count === 1 ? ['letter', 'is'] : ['letters', 'are']

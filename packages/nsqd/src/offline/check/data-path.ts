@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import { decodeName, DELETING_PREFIX, CREATING_PREFIX, parseSegmentName } from '@tsq/broker'
 import type { OnProgress } from '@tsq/cluster'
 import { lockDataPathForReading, StartupError } from '@tsq/daemon'
-import { parseTopicName } from '@tsq/protocol'
+import { isRecordTopic, parseTopicName } from '@tsq/protocol'
 
 import { importState } from '../import/records.ts'
 import { hasNsqFiles, METADATA_FILE } from '../import/nsq/queue-files.ts'
@@ -103,7 +103,10 @@ async function inspect(
     }
     topics.push(step.value)
     findings.push(...check.findings)
-    if (mode === 'drained') findings.push(...check.backlog)
+    if (mode !== 'drained') continue
+    if (!isRecordTopic(name)) findings.push(...check.backlog)
+    else if (check.backlog.length > 0)
+      findings.push({ severity: 'note', where, text: 'has records of finished messages' })
   }
   if (mode === 'drained') findings.push(...findOtherBacklogs(files, dataPath))
   return {

@@ -241,6 +241,14 @@ function emptiedPath(t: TestContext): Promise<string> {
 }
 
 describe('the check before a data path is deleted', () => {
+  it('does not count the records of finished messages', async (t) => {
+    const dataPath = await servedPath(t, async (nsqd) => {
+      await post(nsqd, '/channel/empty?topic=t&channel=c')
+      await post(nsqd, '/pub?topic=t.c._finished', 'record')
+    })
+    assert.equal(await backlogIn(dataPath), '')
+  })
+
   it('counts waiting and deferred messages, also without a channel', async (t) => {
     const dataPath = await servedPath(t, async (nsqd) => {
       await post(nsqd, '/pub?topic=t&defer=60000', 'later')
