@@ -243,6 +243,13 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: OPERATOR_ACTIONS,
   },
   {
+    name: 'feeds: answers a probe while a command is requeued',
+    file: 'feeds/dist/src/queue/probes.js',
+    text: 'entry.expiresMs = this.#nowMs() + EXPIRY_MS',
+    replacement: 'this.#entries.delete(at)',
+    caughtBy: 'companions/feeds/test/model/model.full.test.ts',
+  },
+  {
     name: 'feeds: ranks by stale field values',
     file: 'feeds/dist/src/rank/timelines.js',
     text: 'this.columns.update(id, JSON.parse(text));',

@@ -16,6 +16,7 @@ import {
 import { Stamps } from './activity/ids.ts'
 import { OlderMembers } from './aggregate/older-members.ts'
 import type { Coordinator, Term } from './cluster/coordinator.ts'
+import type { Owner } from './commands/command.ts'
 import { Enricher } from './enrich/enricher.ts'
 import { Stats, metricsOf } from './stats.ts'
 import { Groups } from './groups.ts'
@@ -27,6 +28,7 @@ import { feedsRoutes, type Readiness } from './http/routes.ts'
 import { type FeedsOptions, feedsOptions, feedsRules, feedsWarnings } from './options.ts'
 import { PrefixClaim } from './queue/prefix-claim.ts'
 import { Outage } from './queue/outage.ts'
+import { Ownership } from './queue/ownership.ts'
 import { isOwnTopic, Queue } from './queue/queue.ts'
 import { ActiveFeedTracker } from './queue/active-feeds.ts'
 import { Recovery } from './queue/recovery.ts'
@@ -34,7 +36,7 @@ import { Writer } from './queue/writer.ts'
 import { RankedFeeds } from './rank/ranked-feeds.ts'
 import { Realtime } from './realtime/realtime.ts'
 import { ReadCache } from './store/read-cache.ts'
-import { readCacheBytes, openCoordinator } from './store/open.ts'
+import { readCacheBytes, type OpenedStore, openCoordinator } from './store/open.ts'
 import { PulledFeeds } from './timelines/pulled.ts'
 import { VERSION_TEXT } from './version.ts'
 
@@ -56,6 +58,7 @@ export class Feeds implements AsyncDisposable {
   readonly #coordinator: Coordinator
   readonly #login: Pick<ProducerOptions, 'authSecret' | 'tls'>
   readonly #claim: PrefixClaim
+  readonly #ownership: Ownership
   readonly #queue: Queue
   readonly #outage: Outage
   readonly #recovery: Recovery
@@ -70,7 +73,7 @@ export class Feeds implements AsyncDisposable {
   /**
    * Opens the store and starts listening. If it fails, everything opened so far is closed again.
    *
-   * @param stop is called if a process with another store turns out to use the same topics. By default this one closes.
+   * @param stop is called if the topics turn out to belong to another store. By default this one closes.
    * @throws {StartupError} for invalid options, or a store, address or topic prefix that cannot be used.
    */
   static async start(
@@ -98,12 +101,13 @@ export class Feeds implements AsyncDisposable {
       await openCoordinator(options, logger),
       logger,
     )
-    const { settled, lost } = feeds.#claim
-    const working = settled.then(() => feeds.#campaign())
+    const lost = Promise.race([feeds.#claim.lost, feeds.#ownership.violated])
+    const working = feeds.#claim.settled.then(() => feeds.#campaign())
     try {
       await feeds.#startRealtime()
       const error = await Promise.race([working, lost, sleep(NSQD_TIMEOUT_MS)])
       if (error !== undefined) throw error
+      await feeds.#ownership.confirm()
       await feeds.#listen()
     } catch (error) {
       await feeds.close()
@@ -117,7 +121,7 @@ export class Feeds implements AsyncDisposable {
     options: FeedsOptions,
     groups: Groups,
     secrets: Secrets,
-    coordinator: Coordinator,
+    { coordinator, workId }: OpenedStore,
     logger: Logger,
   ) {
     const { nsqdTcpAddresses: addresses, topicPrefix } = options
@@ -152,7 +156,9 @@ export class Feeds implements AsyncDisposable {
     this.#claim = new PrefixClaim({ nsqd, login, topicPrefix, sharedId, logger })
     // With several processes, a client must be able to read its write through any of them.
     const acceptsQueued = (): boolean => sharedId === undefined && !this.#outage.isOngoing
-    this.#queue = new Queue({ nsqd, login, topicPrefix, stamps, acceptsQueued, logger })
+    this.#ownership = new Ownership(store, workId, options)
+    const owner = (): Promise<Owner> => this.#ownership.ofNewCommand()
+    this.#queue = new Queue({ nsqd, login, topicPrefix, stamps, owner, acceptsQueued, logger })
     const stats = new Stats()
     this.#recovery = new Recovery({ nsqd, login, topicPrefix, stats, logger })
     this.#context = {
@@ -181,6 +187,11 @@ export class Feeds implements AsyncDisposable {
   /** As bound; empty if realtime is off. */
   get realtimeAddress(): string {
     return this.#realtime?.address ?? ''
+  }
+
+  /** Set if it has stopped at the work of another store. The exit code is then 1. */
+  get closeFailure(): Error | undefined {
+    return this.#ownership.violation
   }
 
   /** Completes current requests and in-flight messages, and closes the store. One promise for every caller. */
@@ -269,6 +280,8 @@ export class Feeds implements AsyncDisposable {
       awaitsNotices: () => this.#queue.isWaiting || (this.#realtime?.clients ?? 0) > 0,
       lost: (loss) => this.#recovery.start(loss),
     })
+    // Waiting work is delivered before the probe, so a start on the wrong store fails before it listens.
+    if (this.#coordinator.isWriter) await this.#queue.isCurrent().catch(() => {})
     return undefined
   }
 
@@ -282,6 +295,7 @@ export class Feeds implements AsyncDisposable {
       options: this.#options,
       groups,
       queue: this.#queue,
+      ownership: this.#ownership,
       stamps,
       outage: this.#outage,
       stats,

@@ -24,6 +24,7 @@ import { Groups } from './groups.ts'
 import { originProblem } from './http/cors.ts'
 import { DEFAULT_LIMITS } from './limits.ts'
 import { PERMISSION_MODES } from './permissions.ts'
+import { STORE_ID } from './store/keys.ts'
 
 /** The LevelDB store, in the data path. */
 export const STORE_FOLDER = 'feeds.level'
@@ -120,6 +121,14 @@ export const feedsOptions = defineOptions({
       /^[\w.-]{1,40}$/.test(prefix)
         ? undefined
         : 'must be 1 to 40 letters, digits, ".", "_" and "-"',
+  }),
+  adoptedStores: textList({
+    flag: 'adopt-store',
+    key: 'adopted_stores',
+    group: QUEUE,
+    doc: 'id of a lost store whose queued writes are applied to this one, as named by the error that stopped tsq feeds',
+    check: (ids) =>
+      ids.every((id) => STORE_ID.test(id)) ? undefined : 'must be 16 hexadecimal digits',
   }),
   activeDays: integer({
     flag: 'active-days',

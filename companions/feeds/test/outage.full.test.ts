@@ -4,6 +4,8 @@ import { test } from 'node:test'
 import { silentLogger } from '@tsq/daemon'
 import { connect } from 'getstream'
 
+import { Feeds } from '../src/feeds.ts'
+import { Api } from './support/api.ts'
 import { TestService } from './support/service.ts'
 
 test('without nsqd, writes fail and reads work', async () => {
@@ -26,4 +28,16 @@ test('the log names the flag of an nsqd limit that a write exceeds', async (t) =
   const activity = { actor: 'anna', verb: 'run', object: 'a', text: 'a'.repeat(1_000) }
   await assert.rejects(service.send('POST', 'feed/user/1/', activity), /UnavailableException/)
   assert.match(mock.calls.map((call) => call.arguments[0]).join(), /see nsqd's --max-msg-size/)
+})
+
+test('a write that depends on the store succeeds while one of two nsqd is down', async () => {
+  await using service = await TestService.start()
+  await service.stopFeeds()
+  await using feeds = await Feeds.start({
+    httpAddress: '127.0.0.1:0',
+    nsqdTcpAddresses: [service.folder.at('down.sock'), service.nsqd.tcpAddress],
+    dataPath: service.folder.path,
+  })
+  const user = await new Api(`http://${feeds.httpAddress}/api/`).ok('POST user/', { id: 'ann' })
+  assert.equal(user.id, 'ann')
 })

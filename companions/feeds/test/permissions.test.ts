@@ -60,3 +60,17 @@ test('with strict, an id is readable by those who can find the activity in a fee
   assert.deepEqual(await readersOf(id), ['ann', 'cat', 'zed'])
   assert.equal((await readersOf(await feeds.add('user:ann', 2))).length, 6)
 })
+
+test('with strict, users send only to the notification group that has this name', () => {
+  for (const mode of PERMISSION_MODES) {
+    for (const name of ['notification', 'alerts']) {
+      const groups = new Groups([{ name, type: 'notification' }], mode)
+      const isOpen = name === 'notification' || mode !== 'strict'
+      assert.equal(
+        groups.allows('bob', 'target', `${name}:ann` as FeedId),
+        isOpen,
+        `${mode} ${name}`,
+      )
+    }
+  }
+})

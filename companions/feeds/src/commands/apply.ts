@@ -13,6 +13,7 @@ import { Groups } from '../groups.ts'
 import { recordKey } from '../records/record.ts'
 import { WriteBuffer } from '../store/write-buffer.ts'
 import {
+  acceptedKey,
   activityKey,
   followersOf,
   followingOf,
@@ -58,6 +59,9 @@ export async function apply(
       const keys = await Promise.all(some.map((command) => readAhead(reads, buffer, command)))
       await buffer.load(keys.flat())
       for (const command of some) jobs.push(...(await applyOne(reads, buffer, command, groups)))
+    }
+    for (const { store: owner, first = false } of part) {
+      if (first && owner !== undefined) buffer.set(acceptedKey(owner), '')
     }
     await store.write(buffer.changes())
   }

@@ -57,11 +57,18 @@ export type CommandBody =
   /** Marks activities or groups as seen or read. */
   | { readonly op: 'mark'; readonly feed: FeedId; readonly seen: Mark; readonly read: Mark }
 
+/** The store that a command or job is for: see queue/ownership.ts. */
+export interface Owner {
+  readonly store?: string
+  /** The store had applied none of its commands when this one was made. */
+  readonly first?: boolean
+}
+
 /**
  * A message of the command topic. `at` is a stamp: of two commands about the same thing the later one wins, in whatever
  * order and however often they arrive.
  */
-export type Command = { readonly v: 1; readonly at: string } & CommandBody
+export type Command = { readonly v: 1; readonly at: string } & Owner & CommandBody
 
 export type CommandOf<Op extends Command['op']> = Extract<Command, { readonly op: Op }>
 
@@ -88,7 +95,7 @@ interface FanOutFields {
  * A message of the fan-out topics. A job names the timelines to update, and reads the current state when it runs, so it
  * may run late, twice or out of order.
  */
-export type Job = { readonly v: 1 } &
+export type Job = { readonly v: 1 } & Owner &
   /** First stage: the active followers. */
   (
     | ({ readonly op: 'readers' } & FanOutFields)

@@ -137,7 +137,10 @@ export function checkTargets(
 ): void {
   if (user === undefined) return
   const refused = feeds.find((feed) => !groups.allows(user, 'target', feed))
-  if (refused !== undefined) forbid(`the token has no permission to send activities to ${refused}`)
+  if (refused !== undefined)
+    forbid(
+      `the token has no permission to send activities to ${refused}; see permissions.target of its group`,
+    )
 }
 
 /**

@@ -29,7 +29,7 @@ export interface Context {
   readonly olderMembers: OlderMembers
   readonly activeFeeds: ActiveFeedTracker
   readonly stats: Stats
-  readonly queue: Pick<Queue, 'submit' | 'apply'>
+  readonly queue: Pick<Queue, 'submit' | 'submitLate' | 'apply' | 'isCurrent' | 'requireCurrent'>
   readonly stamps: Stamps
   readonly limits: Limits
   readonly groups: Groups
@@ -61,6 +61,11 @@ export interface Endpoint {
   /** By default it follows from the method. */
   readonly action?: (params: Params) => RequiredPermission['action']
   readonly isServerOnly?: boolean
+  /**
+   * Lets a write start while earlier ones are queued. Its handler must then call {@link requireCurrent} before the store's
+   * contents decide anything.
+   */
+  readonly allowsBacklog?: boolean
   /** Logs refused requests, for clients that do not look at the response. */
   readonly logsRefusals?: boolean
   /** The query parameters that it supports. Others are refused. */
@@ -115,14 +120,24 @@ async function serve(
   request: HttpRequest,
   params: Params,
 ): Promise<string> {
-  const { method, resource, isServerOnly = false } = endpoint
+  const { method, resource, isServerOnly = false, allowsBacklog = method === 'GET' } = endpoint
   const usual = method === 'GET' ? 'read' : method === 'DELETE' ? 'delete' : 'write'
   const action = endpoint.action?.(params) ?? usual
   const feed = request.params['slug'] === undefined ? undefined : feedIn(request)
   const claims = await authenticateRequest(context.secrets, params.text('api_key'), request)
   const user = authorize(claims, { resource, action, feed, isServerOnly }, context.groups)
-  await context.catchUp()
+  await (allowsBacklog ? context.catchUp() : requireCurrent(context))
   return endpoint.handle(context, { request, params, user })
+}
+
+/**
+ * Waits until reads of the store show all earlier writes.
+ *
+ * @throws {FeedError} `UnavailableException`
+ */
+export async function requireCurrent({ queue, catchUp }: Context): Promise<void> {
+  await queue.requireCurrent()
+  await catchUp()
 }
 
 function feedErrorOf(error: unknown, { method, url }: HttpRequest, logger: Logger): FeedError {

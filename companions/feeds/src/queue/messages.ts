@@ -8,6 +8,7 @@ import { parseFeedId } from '../feed-id.ts'
 import { isId } from '../activity/ids.ts'
 import { KIND } from '../records/reaction.ts'
 import { isRecordName, NAME, RECORD_KINDS } from '../records/record.ts'
+import { STORE_ID } from '../store/keys.ts'
 
 type Check = (value: unknown) => boolean
 type Shape = Readonly<Record<string, Check>>
@@ -119,6 +120,9 @@ function parse(
   if (!isObject(value)) throw new Error('the message is not a JSON object')
   const { v, op } = value
   if (v !== 1) throw new Error(`unsupported message version ${stringifyJson(v)}; expected 1`)
+  if (!optional(matching(STORE_ID))(value['store'])) {
+    throw new Error(`invalid store ${stringifyJson(value['store']).slice(0, 100)}`)
+  }
   const shapes = typeof op === 'string' && Object.hasOwn(known, op) ? known[op]! : []
   if (shapes.length === 0) throw new Error(`unknown op ${stringifyJson(op)}`)
   const wrong = shapes.map((shape) =>

@@ -1,11 +1,12 @@
-import { type ProducerOptions, ProducerPool } from '@tsq/client'
+import { Producer, type ProducerOptions, ProducerPool } from '@tsq/client'
 import type { Logger } from '@tsq/daemon'
 import { stringifyJson } from '@tsq/daemon/json'
 
 import type { Stamps } from '../activity/ids.ts'
-import type { Command, CommandBody } from '../commands/command.ts'
+import type { Command, CommandBody, Owner } from '../commands/command.ts'
 import { FeedError } from '../feed-error.ts'
-import type { FeedId } from '../feed-id.ts'
+import { withOwner } from './ownership.ts'
+import { PROBE } from './probes.ts'
 import { RECONNECTING } from './reconnecting.ts'
 
 /** Whether the topic name is reserved for the service's own use. */
@@ -21,6 +22,7 @@ export interface QueueOptions {
   readonly login: Pick<ProducerOptions, 'authSecret' | 'tls'>
   readonly topicPrefix: string
   readonly stamps: Stamps
+  readonly owner: () => Promise<Owner>
   /** Whether a command that nsqd has counts as done after the timeout, as long as the store works. */
   readonly acceptsQueued: () => boolean
   readonly logger: Logger
@@ -33,12 +35,15 @@ export type Submitted = CommandBody & { readonly at?: string }
 const APPLY_TIMEOUT_MS = 5_000
 /** A request with more commands and target feeds is a batch. */
 const MAX_SMALL_REQUEST = 20
-/** How long a batch waits for the writer to reach the end of the queue, once an earlier batch has timed out. */
-const CATCH_UP_TIMEOUT_MS = 1_000
-/** Changes no feed. When it is applied, the writer has reached the end of the queue. */
-const PROBE: CommandBody = { op: 'visit', feed: 'tsq:probe' as FeedId }
+/**
+ * How long one probe serves all requests. In any process, a write that is answered before it is applied was queued
+ * `APPLY_TIMEOUT_MS` earlier, so a more recent probe is behind it.
+ */
+const PROBE_REUSE_MS = 2_000
 /** How long a request waits for a connection to nsqd. */
 const NSQD_TIMEOUT_MS = 5_000
+/** The same for a probe, if there is another nsqd. */
+const PROBE_NSQD_TIMEOUT_MS = 250
 
 /** Publishes commands, and waits until the writer has applied them. A command is durable once nsqd has it. */
 export class Queue implements AsyncDisposable {
@@ -46,19 +51,50 @@ export class Queue implements AsyncDisposable {
   readonly #producer: ProducerPool
   /** Called when the command with this stamp is in the store. */
   readonly #onApplied = new Map<string, () => void>()
-  /** Whether a batch that timed out may still be in the queue. */
-  #isBehind = false
+  /** With several nsqd, one producer for each, because a probe must pass through all of them. */
+  readonly #probers: readonly Producer[]
+  #probe: { readonly sentMs: number; readonly isAnswered: Promise<boolean> } | undefined
 
   constructor(options: QueueOptions) {
     const { nsqd, login, logger } = options
     this.#options = options
-    this.#producer = new ProducerPool({
-      ...RECONNECTING,
-      nsqd,
-      ...login,
-      logger,
-      queueTimeoutMs: NSQD_TIMEOUT_MS,
-    })
+    const common = { ...RECONNECTING, ...login, logger }
+    this.#producer = new ProducerPool({ ...common, nsqd, queueTimeoutMs: NSQD_TIMEOUT_MS })
+    this.#probers = (nsqd.length === 1 ? [] : nsqd).map(
+      (one) => new Producer({ ...common, nsqd: one, queueTimeoutMs: PROBE_NSQD_TIMEOUT_MS }),
+    )
+  }
+
+  /** Waits for the store to have every write that has been answered, also with 503. Returns whether it has. */
+  isCurrent(): Promise<boolean> {
+    const nowMs = performance.now()
+    if (this.#probe === undefined || nowMs - this.#probe.sentMs > PROBE_REUSE_MS) {
+      this.#probe = { sentMs: nowMs, isAnswered: this.#sendProbes() }
+    }
+    return this.#probe.isAnswered
+  }
+
+  /**
+   * Must precede every read of the store that decides what a write does.
+   *
+   * @throws {FeedError} `UnavailableException` unless {@link isCurrent}.
+   */
+  async requireCurrent(): Promise<void> {
+    if (!(await this.isCurrent())) failUnqueued()
+  }
+
+  /**
+   * Like {@link submit}, for a request that has spent its time waiting for {@link isCurrent}.
+   *
+   * @throws {FeedError} `UnavailableException`
+   */
+  async submitLate(bodies: readonly CommandBody[]): Promise<void> {
+    if (!this.#options.acceptsQueued()) failUnqueued()
+    try {
+      await this.enqueue(bodies)
+    } finally {
+      this.#probe = undefined
+    }
   }
 
   /**
@@ -67,26 +103,26 @@ export class Queue implements AsyncDisposable {
    * @throws {FeedError} `UnavailableException`
    */
   async submit(bodies: readonly CommandBody[]): Promise<void> {
-    if (this.#mustWait(bodies)) await this.#awaitWriter()
-    const isApplied = await this.#send(this.#stamp(bodies))
+    // Clients retry a 503. If each retry were queued, the queue could grow faster than it is applied, and never recover.
+    if (isBatch(bodies) && !this.#options.acceptsQueued()) await this.requireCurrent()
+    const isApplied = await this.#send(await this.#stamp(bodies))
     if (!isApplied && !this.#options.acceptsQueued()) failUnapplied()
   }
 
   /**
-   * Resolves only when the commands are applied, with their stamps.
+   * Resolves only when the commands are applied, with their stamps. The request has called {@link requireCurrent}.
    *
    * @throws {FeedError} `UnavailableException`
    */
   async apply(bodies: readonly Submitted[]): Promise<string[]> {
-    if (this.#mustWait(bodies)) await this.#awaitWriter()
-    const commands = this.#stamp(bodies)
+    const commands = await this.#stamp(bodies)
     if (!(await this.#send(commands))) failUnapplied()
     return commands.map(({ at }) => at)
   }
 
   /** Resolves when nsqd has the commands. */
-  enqueue(bodies: readonly CommandBody[]): Promise<void> {
-    return this.publish(commandTopic(this.#options.topicPrefix), this.#stamp(bodies))
+  async enqueue(bodies: readonly CommandBody[]): Promise<void> {
+    await this.publish(commandTopic(this.#options.topicPrefix), await this.#stamp(bodies))
   }
 
   publish(topic: string, messages: readonly object[]): Promise<void> {
@@ -109,39 +145,55 @@ export class Queue implements AsyncDisposable {
     }
   }
 
-  close(): Promise<void> {
-    return this.#producer.close()
+  async close(): Promise<void> {
+    await Promise.all([this.#producer, ...this.#probers].map((one) => one.close()))
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
-  #stamp(bodies: readonly Submitted[]): Command[] {
-    return bodies.map((body): Command => ({ v: 1, at: this.#options.stamps.next(), ...body }))
+  async #stamp(bodies: readonly Submitted[]): Promise<Command[]> {
+    const { stamps, owner } = this.#options
+    const commands = bodies.map((body): Command => ({ v: 1, at: stamps.next(), ...body }))
+    const fields = await owner()
+    return commands.map((command) => withOwner(command, fields))
   }
 
-  /** Clients retry a 503. If each retry were queued, the queue could grow faster than it is applied, and never recover. */
-  #mustWait(bodies: readonly CommandBody[]): boolean {
-    return this.#isBehind && isBatch(bodies) && !this.#options.acceptsQueued()
-  }
-
-  async #awaitWriter(): Promise<void> {
-    if (!(await this.#send(this.#stamp([PROBE]), CATCH_UP_TIMEOUT_MS)))
-      throw new FeedError(
-        'UnavailableException',
-        'the batch was not queued, because earlier ones are still being applied; retry it',
-      )
-    this.#isBehind = false
+  /** An nsqd that is down is left out, since writes must go on through the others. */
+  async #sendProbes(): Promise<boolean> {
+    const { stamps, topicPrefix } = this.#options
+    const next = (): Command => ({ v: 1, at: stamps.next(), ...PROBE })
+    const outcomes = await Promise.allSettled(
+      this.#probers.map((prober) => {
+        const probe = next()
+        const publish = (): Promise<void> =>
+          prober.publish(commandTopic(topicPrefix), stringifyJson(probe))
+        return this.#await([probe], publish)
+      }),
+    )
+    const answers = outcomes.filter((outcome) => outcome.status === 'fulfilled')
+    return answers.length === 0 ? this.#send([next()]) : answers.every(({ value }) => value)
   }
 
   /** Returns whether the commands were applied in time. */
-  async #send(commands: readonly Command[], timeoutMs = APPLY_TIMEOUT_MS): Promise<boolean> {
+  async #send(commands: readonly Command[]): Promise<boolean> {
+    const topic = commandTopic(this.#options.topicPrefix)
+    let isApplied = false
+    try {
+      isApplied = await this.#await(commands, () => this.publish(topic, commands))
+      return isApplied
+    } finally {
+      if (!isApplied) this.#probe = undefined
+    }
+  }
+
+  async #await(commands: readonly Command[], publish: () => Promise<void>): Promise<boolean> {
     if (commands.length === 0) return true
     let left = commands.length
     let timer: NodeJS.Timeout | undefined
     const applied = new Promise<boolean>((resolve) => {
-      timer = setTimeout(resolve, timeoutMs, false)
+      timer = setTimeout(resolve, APPLY_TIMEOUT_MS, false).unref()
       for (const { at } of commands) {
         // Two imports of the same item have the same stamp.
         const earlier = this.#onApplied.get(at)
@@ -152,10 +204,8 @@ export class Queue implements AsyncDisposable {
       }
     })
     try {
-      await this.publish(commandTopic(this.#options.topicPrefix), commands)
-      const isApplied = await applied
-      this.#isBehind ||= !isApplied && isBatch(commands)
-      return isApplied
+      await publish()
+      return await applied
     } finally {
       clearTimeout(timer)
       for (const { at } of commands) this.#onApplied.delete(at)
@@ -166,6 +216,13 @@ export class Queue implements AsyncDisposable {
 function isBatch(bodies: readonly CommandBody[]): boolean {
   const targets = bodies.reduce((sum, body) => sum + (body.op === 'add' ? body.to.length : 0), 0)
   return bodies.length + targets > MAX_SMALL_REQUEST
+}
+
+function failUnqueued(): never {
+  throw new FeedError(
+    'UnavailableException',
+    'the change was not queued, because earlier ones are still being applied; retry it',
+  )
 }
 
 function failUnapplied(): never {

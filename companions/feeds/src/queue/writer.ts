@@ -1,10 +1,12 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+
 import { Consumer, type Message, type ProducerOptions, ServerError } from '@tsq/client'
-import type { Logger } from '@tsq/daemon'
+import { type Logger, StartupError } from '@tsq/daemon'
 import { withLimitHint } from '@tsq/protocol'
 
 import { type Stamps, timeOfId } from '../activity/ids.ts'
 import type { Term } from '../cluster/coordinator.ts'
-import { type Job, PRIORITIES, type Priority, priorityOf } from '../commands/command.ts'
+import { type Job, type Owner, PRIORITIES, type Priority, priorityOf } from '../commands/command.ts'
 import type { FeedId } from '../feed-id.ts'
 import type { Stats } from '../stats.ts'
 import type { Groups } from '../groups.ts'
@@ -15,6 +17,8 @@ import { OldestRemover } from '../timelines/oldest-remover.ts'
 import type { FeedChange, Update } from '../timelines/updates.ts'
 import { parseCommand, parseJob } from './messages.ts'
 import type { Outage } from './outage.ts'
+import { type Ownership, withOwner } from './ownership.ts'
+import { isProbe, ProbeGate } from './probes.ts'
 import { commandTopic, type Queue } from './queue.ts'
 import { FAILING_OVER, RECONNECTING } from './reconnecting.ts'
 import { type BatchResult, Worker } from './worker.ts'
@@ -26,6 +30,7 @@ export interface WriterContext {
   readonly options: FeedsOptions
   readonly groups: Groups
   readonly queue: Queue
+  readonly ownership: Ownership
   readonly stamps: Stamps
   readonly outage: Outage
   readonly stats: Stats
@@ -60,6 +65,7 @@ export class Writer {
   readonly #consumers: Consumer[] = []
   /** When a command from the topic's history was last applied. */
   #lastLateMs = -Infinity
+  #lastRequeueMs = -Infinity
   #cleaning: NodeJS.Timeout | undefined
   #closing: Promise<unknown> | undefined
 
@@ -86,16 +92,26 @@ export class Writer {
     const timer = setTimeout(abandon, DRAIN_TIMEOUT_MS)
     await this.#closing
     clearTimeout(timer)
+    // The next writer must get the requeued commands before any probe.
+    const delayMs = this.#lastRequeueMs + REQUEUE_DELAY_MS - performance.now()
+    if (delayMs > 0) await sleep(delayMs)
     for (const priority of PRIORITIES) this.#context.stats.fanOut[priority].lag.forgetPostponed()
   }
 
   #consumeCommands(): void {
     const { options, stamps } = this.#context
+    const gate = new ProbeGate((applied) => {
+      // A failure ends the term, which is logged, and the request times out.
+      this.#term.announce({ applied, changes: [] }).catch(() => {})
+    })
     this.#consume(commandTopic(options.topicPrefix), 'apply', COMMANDS_IN_FLIGHT, (body) => {
       const command = parseCommand(body)
       stamps.observe(command.at)
+      if (isProbe(command)) return async () => gate.probe(command.at)
       return async () => {
-        await this.#worker.command(command)
+        await gate.track(command.at, () =>
+          this.#ifOwn(command, () => this.#worker.command(command)),
+        )
         const issuedMs = timeOfId(command.at) / 1_000
         if (issuedMs < Date.now() - LATE_MS) this.#lastLateMs = performance.now()
       }
@@ -106,8 +122,15 @@ export class Writer {
     const stats = this.#context.stats.fanOut[priority]
     this.#consume(this.#jobTopic(priority), 'write', JOBS_IN_FLIGHT, (body, publishedAt) => {
       const job = parseJob(body)
-      return () => stats.lag.track(publishedAt, this.#worker.job(job))
+      return () => this.#ifOwn(job, () => stats.lag.track(publishedAt, this.#worker.job(job)))
     })
+  }
+
+  /** @throws {StartupError} for the work of another store. The process is then stopping. */
+  async #ifOwn(work: Owner, run: () => Promise<void>): Promise<void> {
+    const { ownership } = this.#context
+    if (!ownership.accepts(work)) await ownership.check(work.store!)
+    await run()
   }
 
   #jobTopic(priority: Priority): string {
@@ -115,10 +138,12 @@ export class Writer {
   }
 
   async #publish({ applied, jobs, updates }: BatchResult): Promise<void> {
-    const { queue, isSubscribed } = this.#context
+    const { queue, ownership, isSubscribed } = this.#context
     await Promise.all([
       ...PRIORITIES.map(async (priority) => {
-        const some = jobs.filter((job) => priorityOf(job) === priority)
+        const some = jobs
+          .filter((job) => priorityOf(job) === priority)
+          .map((job) => withOwner(job, { store: ownership.id }))
         if (some.length > 0) await queue.publish(this.#jobTopic(priority), some)
       }),
       this.#publishUpdates(updates),
@@ -180,9 +205,14 @@ export class Writer {
     try {
       await run()
     } catch (error) {
-      // After the term has ended, the next writer gets the message.
-      if (this.#closing === undefined) this.#context.outage.failed(error)
       this.#context.stats.postponed++
+      if (this.#closing !== undefined) {
+        // After the term has ended, the next writer gets the message.
+        message.requeue(0, { counts: false, backoff: true })
+        return
+      }
+      if (!(error instanceof StartupError)) this.#context.outage.failed(error)
+      this.#lastRequeueMs = performance.now()
       message.requeue(REQUEUE_DELAY_MS, { counts: false, backoff: true })
     }
   }

@@ -28,6 +28,8 @@
 //   counts <subject>                     reactions to an activity or reaction, by kind, as JSON
 //   counts <subject>/<user>              the same for one user, while that user has any
 //   meta <name>                          the format; with PostgreSQL also the store's id, its writer, and its source if migrated
+//   meta work                            the id that its commands and jobs carry: see queue/ownership.ts
+//   meta accepted <id>                   empty: it has applied the first command with this id
 //   log <number>                         with PostgreSQL, recent writes: see cluster/change-log.ts
 
 import { createHash } from 'node:crypto'
@@ -68,6 +70,9 @@ export const newestFollowingOf = (source: FeedId): string => `newest-following $
 export const newestFollowersOf = (target: FeedId): string => `newest-follower ${target} `
 
 export const activitiesBy = (actor: string): string => `actor ${hashOf(actor)} `
+
+export const STORE_ID = /^[\da-f]{16}$/
+export const acceptedKey = (store: string): string => `meta accepted ${store}`
 
 export const COUNTS = 'counts '
 export const REACTION_LISTS = 'reactions '

@@ -6,6 +6,7 @@ import type { Coordinator } from '../cluster/coordinator.ts'
 import { ElectedWriter } from '../cluster/elected-writer.ts'
 import { SoleWriter } from '../cluster/sole-writer.ts'
 import { type FeedsOptions, feedsOptions, STORE_FOLDER } from '../options.ts'
+import { identify } from '../queue/ownership.ts'
 import { upgrade } from './format.ts'
 import { checkDisk, checkNotMigrated } from './level-folder.ts'
 import { LevelStore } from './level.ts'
@@ -29,18 +30,26 @@ export async function openStore(given: Partial<FeedsOptions>, logger?: Logger): 
   return new RecoveringStore(store, source, logger ?? silentLogger())
 }
 
+export interface OpenedStore {
+  readonly coordinator: Coordinator
+  /** The id that its commands and jobs carry. */
+  readonly workId: string
+}
+
 /** Opens the store, upgrades its format and prepares to write to it. @throws {StartupError} */
-export async function openCoordinator(options: FeedsOptions, logger: Logger): Promise<Coordinator> {
+export async function openCoordinator(options: FeedsOptions, logger: Logger): Promise<OpenedStore> {
   const store = await openStore(options, logger)
   try {
     await upgrade(store, logger)
-    if (!(store instanceof PostgresStore)) return new SoleWriter(store)
+    const workId = await identify(store)
+    if (!(store instanceof PostgresStore)) return { coordinator: new SoleWriter(store), workId }
     const { topicPrefix, realtimeAddress } = options
-    return await ElectedWriter.open(store, {
+    const coordinator = await ElectedWriter.open(store, {
       topicPrefix,
       hasRealtime: realtimeAddress !== '',
       logger,
     })
+    return { coordinator, workId }
   } catch (error) {
     await store.close()
     if (error instanceof StartupError) throw error

@@ -4,6 +4,7 @@ import { runInParts } from '@tsq/testing'
 import * as fc from '@tsq/testing/fast-check'
 
 import { PROPERTIES } from './properties.ts'
+import { checkRequests } from './requests.ts'
 
 /** Scenarios per property and seed. */
 const SCENARIOS = 100
@@ -11,5 +12,6 @@ const SCENARIOS = 100
 await runInParts({ name: 'feeds-model', unit: 'scenarios', goal: 200_000 }, async (seed) => {
   const properties = Object.values(PROPERTIES)
   for (const property of properties) await fc.assert(property, { seed, numRuns: SCENARIOS })
-  return properties.length * SCENARIOS
+  await checkRequests({ seed, numRuns: SCENARIOS })
+  return (properties.length + 1) * SCENARIOS
 })

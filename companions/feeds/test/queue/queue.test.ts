@@ -24,6 +24,7 @@ for (const acceptsQueued of [false, true]) {
       login: {},
       topicPrefix: 'feeds',
       stamps: new Stamps(),
+      owner: async () => ({}),
       acceptsQueued: () => acceptsQueued,
       logger: silentLogger(),
     })
@@ -31,6 +32,7 @@ for (const acceptsQueued of [false, true]) {
     t.mock.method(queue, 'publish', async (_: string, commands: Command[]) => {
       queued.push(...commands.map((one) => parseCommand(JSON.stringify(one))))
     })
+    t.mock.method(performance, 'now', () => 0)
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const submit = async (length: number, step: () => void) => {
       const result = queue.submit(follows(length)).then(() => 'done', String)
@@ -40,6 +42,7 @@ for (const acceptsQueued of [false, true]) {
     const stall = () => t.mock.timers.tick(5_000)
     const work = () => queue.applied(queued.splice(0).map(({ at }) => at))
 
+    assert.equal(await submit(100, work), 'done; 0 wait')
     assert.match(await submit(100, stall), /; 100 wait$/)
     assert.match(
       await submit(100, stall),

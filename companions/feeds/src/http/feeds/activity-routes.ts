@@ -24,7 +24,7 @@ import { checkOwner, checkTargets } from '../access.ts'
 import { batchOf, bodyOf, fieldsOf, listOf } from '../body.ts'
 import { emptyListAsObject } from '../clients/spellings.ts'
 import { readable } from '../readable.ts'
-import { type Call, type Context, feedIn, route, withoutBraces } from '../route.ts'
+import { type Call, type Context, feedIn, requireCurrent, route, withoutBraces } from '../route.ts'
 import { parseNow } from './adding.ts'
 import { requireId } from './feed-routes.ts'
 import { ENRICHMENT_PARAMETERS, enrichmentOf, resultsOf } from './results.ts'
@@ -64,8 +64,14 @@ export function activityRoutes(context: Context): Route[] {
       }),
     ),
     route(context, { ...write, path: 'activities/', handle: replace }),
-    route(context, { ...write, path: 'activity/', handle: change }),
-    route(context, { ...write, path: 'feed/add_to_many/', resource: 'feed', handle: addToMany }),
+    route(context, { ...write, path: 'activity/', allowsBacklog: true, handle: change }),
+    route(context, {
+      ...write,
+      path: 'feed/add_to_many/',
+      resource: 'feed',
+      allowsBacklog: true,
+      handle: addToMany,
+    }),
     route(context, {
       method: 'POST',
       path: 'feed_targets/:slug/:user/activity_to_targets/',
@@ -149,6 +155,7 @@ async function change(context: Context, { request }: Call): Promise<string> {
       : [body]
   ).map((one) => fieldsOf(one, CHANGE_FIELDS, 'a change'))
   const ids = given.map(idIn)
+  if ((await readTexts(context.store, ids)).includes(undefined)) await requireCurrent(context)
   const old = await readAll(context, ids)
   const commands = given.map(({ set = {}, unset = [] }, at): CommandBody => {
     const fields = checkChange(emptyListAsObject(set), unset, limits)

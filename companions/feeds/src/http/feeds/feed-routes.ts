@@ -35,6 +35,7 @@ export function feedRoutes(context: Context): Route[] {
       method: 'POST',
       path: 'feed/:slug/:user/',
       resource: 'feed',
+      allowsBacklog: true,
       handle: addActivities,
     }),
     ...['feed/:slug/:user/', 'enrich/feed/:slug/:user/'].map((path) =>
@@ -53,6 +54,7 @@ export function feedRoutes(context: Context): Route[] {
       resource: 'feed',
       // `user_id` names the remover for Stream's audit log.
       parameters: ['foreign_id', 'user_id'],
+      allowsBacklog: true,
       handle: remove,
     }),
   ]

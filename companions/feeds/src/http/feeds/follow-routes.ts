@@ -53,7 +53,9 @@ export function followRoutes(context: Context): Route[] {
     },
     { method: 'POST', path: 'unfollow_many/', isServerOnly: true, handle: unfollowMany },
   ]
-  return endpoints.map((endpoint) => route(context, { ...endpoint, resource: 'follower' }))
+  return endpoints.map((endpoint) =>
+    route(context, { ...endpoint, resource: 'follower', allowsBacklog: true }),
+  )
 }
 
 async function followOne(context: Context, { request, user }: Call): Promise<string> {
