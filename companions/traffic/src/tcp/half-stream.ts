@@ -12,6 +12,8 @@ export class HalfStream {
   listener: StreamListener = NULL_LISTENER
   /** Whether it is known where the direction begins. */
   isStarted = false
+  /** Whether an empty segment has started it, and nothing has shown yet if that was a keep-alive probe. */
+  mayBeProbed = false
   isEnded = false
   /** Bytes so far, with those in holes. All positions count from the start of the direction. */
   position = 0
@@ -37,6 +39,15 @@ export class HalfStream {
     this.first = sequence | 0
     this.#next = this.first
     this.isStarted = true
+  }
+
+  /** A keep-alive probe has the number before the next. The peer's acknowledgement or the next data shows that. */
+  checkProbe(sequence: number): void {
+    const position = this.positionOf(sequence)
+    if (position <= 0) return
+    if (position === 1 && this.position === 0 && this.held === undefined && !this.isFinSeen)
+      this.start(sequence)
+    this.mayBeProbed = false
   }
 
   /** Converts a sequence number, which wraps at 4 GiB, to a position. */

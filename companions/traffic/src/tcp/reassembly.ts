@@ -16,6 +16,7 @@ const MIN_HEADER_BYTES = 20
 const FIN = 1
 const SYN = 2
 const RST = 4
+const PSH = 8
 const ACK = 16
 
 const MAX_CONNECTIONS = 100_000
@@ -213,7 +214,14 @@ export class Reassembly implements SegmentSink {
     if (flags & SYN) connection.opened(flags & ACK ? (side === 0 ? 1 : 0) : side)
     // A SYN takes one sequence number.
     const sequence = buffer.readUInt32BE(header + 4) + (flags & SYN ? 1 : 0)
-    if (!half.isStarted) half.start(sequence)
+    if (!half.isStarted) {
+      const length = to - from + missing
+      const isBare = connection.isMidStream && (flags & (SYN | FIN | PSH)) === 0
+      // The keep-alive probe of Windows has one zero byte, which is not part of the stream.
+      const isProbe = isBare && length === 1 && buffer[from] === 0
+      half.start(isProbe ? sequence + 1 : sequence)
+      half.mayBeProbed = isBare && length === 0
+    } else if (half.mayBeProbed) half.checkProbe(sequence)
     const start = half.positionOf(sequence)
     let after = 0
     if (flags & ACK) {
@@ -222,7 +230,7 @@ export class Reassembly implements SegmentSink {
         other.start(acknowledged)
         // The other side may have sent bytes before this acknowledgement.
         if (start > 0) connection.isMidStream = true
-      }
+      } else if (other.mayBeProbed) other.checkProbe(acknowledged)
       after = other.acknowledge(acknowledged)
     }
     const end = start + to - from + missing

@@ -194,6 +194,23 @@ test('keep-alive probes and retransmissions add no bytes', () => {
   assert.equal(connection!.client.text, 'abc')
 })
 
+test('a capture may begin with a keep-alive probe of either side, answered or not', () => {
+  for (const [by, peer] of [
+    ['client', 'nsqd'],
+    ['nsqd', 'client'],
+  ] as const) {
+    const conversation = new Conversation().send(by, ACK).send(peer, ACK)
+    const [first, answer, ...rest] = conversation.say('client', 'abc').say('nsqd', 'def').segments
+    for (const bytes of [Buffer.alloc(0), Buffer.alloc(1)]) {
+      const probe = { ...first!, sequence: first!.sequence - 1, bytes }
+      for (const start of [[probe], [probe, answer!], [probe, probe, answer!, probe]]) {
+        const [connection] = reassemble([...start, ...rest])
+        assert.deepEqual([connection!.client.text, connection!.nsqd.text], ['abc', 'def'])
+      }
+    }
+  }
+})
+
 test('the first copy of a byte wins', () => {
   const { segments } = new Conversation()
     .open()
