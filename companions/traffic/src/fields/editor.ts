@@ -10,7 +10,7 @@ import { editEmbedded } from './embedded.ts'
 import { type Field, pathOfName, percentDecoded, percentEncoded, type Visit } from './field.ts'
 import { editHtml } from './html.ts'
 import { editMultipart } from './multipart.ts'
-import { isIdLike, isUrl, secretPairOf } from './names.ts'
+import { isIdLike, isUrl, secretPairOf, secretVariablesOf } from './names.ts'
 import { nameOf, pathText, type Step } from './paths.ts'
 import { originalKey, withDistinctKeys, withOriginalKeys } from './repeated-keys.ts'
 
@@ -41,6 +41,8 @@ export interface EditedBody {
 export class FieldEditor {
   readonly #visit: Visit
   readonly #places = new Map<string, number>()
+  /** The names of secrets by the GraphQL variable that holds them. */
+  #variables: ReadonlyMap<Step, string> | undefined
   #changes = 0
   #nesting = 0
   #within: readonly Step[] | undefined
@@ -183,6 +185,7 @@ export class FieldEditor {
 
   #parameters(query: string, outer: string, kind: 'query' | 'form' = 'query', action = ''): string {
     const owner = kind === 'query' ? query : undefined
+    if (query.includes('variables=')) this.#readQuery(new URLSearchParams(query).get('query'))
     return query.replace(/[^&]+/g, (parameter) => {
       const [key = ''] = parameter.split('=', 1)
       const [name, value] = [key, parameter.slice(key.length + 1)].map((part) =>
@@ -200,6 +203,10 @@ export class FieldEditor {
       })
       return changed === undefined ? parameter : `${key}=${percentEncoded(changed)}`
     })
+  }
+
+  #readQuery(query: unknown): void {
+    if (typeof query === 'string') this.#variables = new Map(secretVariablesOf(query))
   }
 
   #form(body: string, type: string): string | undefined {
@@ -287,11 +294,13 @@ export class FieldEditor {
     if (!Array.isArray(value) && !isJsonObject(value)) return value
     const fields = value as Record<Step, unknown>
     const pair = secretPairOf(value, path.at(-1))
+    if ('variables' in fields) this.#readQuery(fields['query'])
+    const variables = path.at(-1) === 'variables' ? this.#variables : undefined
     const { id } = fields
     const own = typeof id === 'string' || typeof id === 'number' ? String(id) : undefined
     for (const step of Array.isArray(value) ? value.keys() : Object.keys(value)) {
       const key = typeof step === 'string' ? originalKey(step) : step
-      const given = key === pair?.step ? pair.name : undefined
+      const given = key === pair?.step ? pair.name : variables?.get(key)
       fields[step] = this.#json(
         fields[step],
         outer,

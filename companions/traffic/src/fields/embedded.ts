@@ -22,6 +22,8 @@ const PATTERNS: readonly (readonly [pattern: RegExp, name?: string])[] = [
     /(\b((?:[Bb]earer|Basic)) )((?=[\w.~+/-]{0,99}(?:\d|[a-z][A-Z]))[\w.~+/-]{8,8192}=*)/g,
     'authorization',
   ],
+  // A connection string, such as `Server=db;Password=a b;`. ODBC quotes a value in braces.
+  [/((?<!&amp);(\w[\w ]{0,62}\w) ?= ?)(\{[^}\n]{1,256}\}|[^\s;"'<>=][^\n;"'<>]{0,255})/g],
 ]
 
 /** @param edit returns a secret's new value, or undefined to keep it. `isNamed` is false if only its look shows it. */

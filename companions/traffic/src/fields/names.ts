@@ -95,6 +95,13 @@ export function secretPairOf(
   return undefined
 }
 
+/** The variables that a GraphQL query passes as secrets under another name, as in `password: $p`, each with that name. */
+export function secretVariablesOf(query: string): [variable: string, name: string][] {
+  return [...query.matchAll(/\b(\w{2,64})\s{0,99}:[\s[]{0,99}\$(\w{1,64})/g)]
+    .map(([, name, variable]): [string, string] => [variable!, name!])
+    .filter(([variable, name]) => isSecretName(name) && !isSecretName(variable))
+}
+
 function isPairName(name: unknown): name is string {
   return typeof name === 'string' && /^[\w.:-]{2,64}$/.test(name) && isSecretName(name)
 }
@@ -144,6 +151,10 @@ export function looksGenerated(word: string): boolean {
   if (/^[A-Z2-7]+$/.test(word)) return /[A-Z]/.test(word) && (/\d/.test(word) || word.length >= 26)
   const changes = word.match(/\d[a-zA-Z]/g)?.length ?? 0
   return changes >= 3 || changes + (word.match(/[a-z][A-Z]/g)?.length ?? 0) >= word.length / 4
+}
+
+export function isUuid(value: string): boolean {
+  return UUID.test(value)
 }
 
 /** Whether it is the token of a link such as `/accounts/reset/TOKEN`. */

@@ -356,3 +356,33 @@ test('a key that is sent as the user of a Basic login is not kept', () => {
     assert.doesNotMatch(mask({}, exchange('GET /', 0, { request: { headers } })).text, /SECRET/)
   }
 })
+
+test('a password is masked in a connection string, and in a GraphQL variable of any name', () => {
+  const query = 'mutation($u: ID, $p: String) { login(input: { name: $u, password: $p }) }'
+  const variables = { u: 'anna', p: 'SECRET' }
+  const form = new URLSearchParams({ variables: JSON.stringify(variables), query }).toString()
+  for (const request of [
+    json({ source: 'Server=db;Password=a SECRET;User Id=anna' }),
+    json({ source: 'Driver=x;PWD={a;SECRET};UID=anna' }),
+    json({ source: 'jdbc:sqlserver://db;user=anna;password=SECRET' }),
+    json({ variables, query }),
+    json([{ query, variables: JSON.stringify(variables) }]),
+    typed(FORM, form),
+  ]) {
+    const { text } = mask({ redactsSecrets: true }, exchange('POST /a', 0, { request }))
+    assert.deepEqual([text.includes('SECRET'), text.includes('anna')], [false, true], text)
+  }
+})
+
+const isNamed = (path: string, body: object) => {
+  const one = exchange(`GET ${path}`, 0, { response: json(body) })
+  return mask({ redactsSecrets: true }, one).report.includes('clear text')
+}
+
+test('a UUID in a link is named, unless it is the public id of a row', () => {
+  const id = '5d0c7e1a-42b9-4c6f-9a35-e81f07b2d4c9'
+  assert.ok(isNamed(`/webhook/${id}`, {}))
+  assert.ok(isNamed('/a', { id, text: `Join at /invitations/${id}` }))
+  assert.ok(isNamed('/a', { ping: `https://monitor.example/${id}` }))
+  assert.ok(!isNamed(`/orders/${id}`, { id, url: `https://shop.example/orders/${id}` }))
+})
