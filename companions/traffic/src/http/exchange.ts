@@ -158,3 +158,7 @@ export function weightOf({ headers, trailers, body }: HttpMessage): number {
   for (const trailer of trailers) bytes += FIELD_BYTES + trailer[0].length + trailer[1].length
   return bytes
 }
+
+export function isEventStream({ headers }: Pick<Head, 'headers'>): boolean {
+  return /event-stream/i.test(headerOf(headers, 'content-type') ?? '')
+}

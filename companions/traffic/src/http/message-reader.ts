@@ -1,7 +1,14 @@
 // Splits one direction of a captured HTTP connection into messages. Unlike a server's parser, it continues after gaps:
 // within a body or a chunk at once, and otherwise at the next segment that begins like a message.
 
-import { type Content, FIELD_BYTES, type Flaw, type Head, type Header } from './exchange.ts'
+import {
+  type Content,
+  FIELD_BYTES,
+  type Flaw,
+  type Head,
+  type Header,
+  isEventStream,
+} from './exchange.ts'
 import { addHeader, chunkSizeOf, framingOf, type Grammar } from './grammar.ts'
 import { BodyCollector } from './body-collector.ts'
 
@@ -102,8 +109,10 @@ export class MessageReader<H extends Head> {
    * Ends the direction. The bytes of an unfinished message stay in `pendingBytes`.
    *
    * @param flaw of an unfinished message @param isClean whether the sender closed the connection in order
+   * @param at when it was closed. An event stream lasts until then, because requests may rely on it after its last event
    */
-  end(flaw: Flaw, isClean: boolean): void {
+  end(flaw: Flaw, isClean: boolean, at = 0): void {
+    if (this.#isPastHead && isEventStream(this.#head!)) this.#lastAt = Math.max(this.#lastAt, at)
     if (this.#state === 'until-close' && isClean) this.#finish()
     const { pendingBytes } = this
     if (this.#isPastHead) this.#finish(flaw)

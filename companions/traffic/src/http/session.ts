@@ -54,6 +54,8 @@ export class HttpSession implements ConnectionListener {
   #isAtStart = true
   /** Whether it looks like TLS whose handshake was not captured. */
   #isOpaque = false
+  /** When the first of its directions ended. */
+  #closedAt: number | undefined
 
   constructor(connection: Connection, context: HttpContext) {
     this.#connection = connection
@@ -95,7 +97,7 @@ export class HttpSession implements ConnectionListener {
         const layer = direction.tls ?? direction.reader
         layer.skip(length, at)
       },
-      end: (_at, how) => this.#end(direction, how),
+      end: (at, how) => this.#end(direction, how, at),
     }
   }
 
@@ -136,14 +138,15 @@ export class HttpSession implements ConnectionListener {
     this.#context.onRead(this, this.heldBytes - before)
   }
 
-  #end(direction: Direction, how: StreamEnd): void {
+  #end(direction: Direction, how: StreamEnd, at: number): void {
     direction.end = how
+    this.#closedAt ??= at
     if (this.#client.end === undefined || this.#server.end === undefined) return
     this.retryDeferred()
     const directions = [this.#client, this.#server]
     const isClean = this.#server.end === 'fin'
     for (const { reader, end } of directions)
-      reader.end(isClosed(end) ? 'aborted' : 'partial', isClean)
+      reader.end(isClosed(end) ? 'aborted' : 'partial', isClean, this.#closedAt)
     this.#pairing.flush()
     for (const one of directions) this.#addToAccount(one, isClosed(one.end) ? 'aborted' : 'partial')
     this.#context.onEnd(this)

@@ -40,6 +40,12 @@ export function lossesIn(account: CaptureAccount, protocol: Protocol = 'nsq'): s
   return [...undecodedLines(account, reasons, protocol), ...account.problems]
 }
 
+/** Whether a sentence of {@link lossesIn} is about HTTP that no capture has whole: at its two ends, and after an upgrade. */
+export function isUnavoidable(loss: string): boolean {
+  const { skipped, partial, upgraded } = EXPLANATIONS_OF.http
+  return [skipped, partial, upgraded].some((explanation) => loss.endsWith(explanation))
+}
+
 export function accountLines(
   account: CaptureAccount,
   packets: number,

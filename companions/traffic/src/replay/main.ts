@@ -39,7 +39,7 @@ export function defineReplay<Given>(flags: ClientFlags<Given>): Verb {
       '--live --to=staging:4150 --sample=10% --sample-key=body.json.user',
       `monday.tsqrec --to=staging:4150 --middleware='python3 scrub.py'`,
       `shop.tsqrec --to=http://staging:8080 --correlate --compare --ignore='**.updated_at' --html=report.html`,
-      'shop.tsqrec --to=http://new:8080 --baseline=http://current:8080 --second-baseline=http://current:8081 --correlate --compare-header=all --strict',
+      'shop.tsqrec --to=http://new:8080 --baseline=http://current:8080 --second-baseline=http://current:8081 --correlate --compare-header=all --strict --accept-unreplayable',
     ],
     notes: [
       'Each publish is scheduled relative to the start of the replay, so delays do not accumulate. While a target is down, publishes are retried; those that may have arrived before count as `maybe twice`. The exit code is 0 only if every publish was acknowledged and, with `--strict`, the [input is complete](../../guides/companions/capturing.md).',
@@ -98,6 +98,10 @@ function problemOf(values: ReplayValues, words: readonly string[]): string | und
   if (values.middleware !== '' && state !== '') {
     return '--state cannot be used with --middleware, whose output may differ between runs'
   }
+  if (values.acceptsUnreplayable && values.baseline === '')
+    throw new UsageError(
+      '--accept-unreplayable needs --baseline, which shows what cannot be replayed',
+    )
   if (values.secondBaseline !== '' && values.baseline === '')
     return '--second-baseline needs --baseline'
   if (values.feedsResponses && values.middleware === '')

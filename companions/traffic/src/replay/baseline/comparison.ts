@@ -24,6 +24,7 @@ import type { Plan } from '../http/planner.ts'
 import type { Results } from '../http/results.ts'
 import type { Reply } from '../send/reply.ts'
 import type { Job, Result } from '../send/sender.ts'
+import { Creations } from './creations.ts'
 import { tokenDifferences, tokensIn } from './tokens.ts'
 
 const RECORDING = 'recording'
@@ -45,6 +46,7 @@ export class BaselineComparison {
   /** By the server that is compared with the baseline. */
   readonly #correlators = new Map<string, Correlator>()
   readonly #requests = new WeakMap<Plan, HttpRequest>()
+  readonly #creations = new Creations()
   /** The longest that the servers' answers to one request, or their clocks, have been apart. */
   #apartMs = 0
   readonly #comparesBodies: boolean
@@ -68,8 +70,18 @@ export class BaselineComparison {
     this.#requests.set(plan, request)
   }
 
-  /** Returns the differences of each target that are not noise. */
-  compare(plan: Plan, baselines: readonly Answer[], targets: readonly Answer[]): Difference[][] {
+  /** Whether a request asks for something that an earlier one has created. */
+  isForCreated(plan: Plan): boolean {
+    const { request } = plan.exchange
+    return this.#creations.isAskedFor(request, this.#requests.get(plan) ?? request)
+  }
+
+  /** Returns the differences of each target that are not noise, or undefined if the baselines leave nothing to compare with. */
+  compare(
+    plan: Plan,
+    baselines: readonly Answer[],
+    targets: readonly Answer[],
+  ): (Difference[] | undefined)[] {
     const [comparer, noise] = [this.#results.comparer!, this.#results.noise!]
     const [first, second] = baselines as [Answer, Answer?]
     const { exchange, route } = plan
@@ -107,8 +119,9 @@ export class BaselineComparison {
       otherSite,
     )
     noise.learn(route, otherRun)
-    const stable =
-      second && other && new Map(fieldsOf(other).map(({ place, value }) => [place, value]))
+    if (plan.isWriting && recorded?.status === reply.status)
+      this.#creations.learn(recorded, reply, second && other)
+    const stable = second && other && stableValues(other, plan)
     const texts = {
       inBaseline: searchIn(reply),
       inOtherRun: searchIn(other),
@@ -117,6 +130,9 @@ export class BaselineComparison {
     return targets.map(({ job, result, site }) => {
       const found = compare(comparer, job.target, result, site, stable)
       const status = replyIn(result)?.status
+      if (this.#results.acceptsUnreplayable && second && other && other.status !== reply.status) {
+        if (status === reply.status || status === other.status) return undefined
+      }
       // The baseline's own failure says nothing about a target that agrees with the other run.
       const isFlaky = second !== undefined || reply.status >= 500 || reply.status === 429
       if (status !== undefined && status !== reply.status && status === other?.status && isFlaky) {
@@ -150,6 +166,18 @@ export class BaselineComparison {
       this.#correlators.set(server, new Correlator(new CorrelationTally(links), undefined, true))
     return this.#correlators.get(server)
   }
+}
+
+/**
+ * The second baseline's values by place. Both baselines give a new row the same sequential id, which the target need not,
+ * so for a write the recording must agree too.
+ */
+function stableValues(second: Reply, { exchange, isWriting }: Plan): Map<string, string> {
+  const values = new Map(fieldsOf(second).map(({ place, value }) => [place, value]))
+  if (!isWriting) return values
+  const recorded = exchange.response === undefined ? [] : fieldsOf(exchange.response)
+  const agreed = recorded.filter(({ place, value }) => values.get(place) === value)
+  return new Map(agreed.map(({ place, value }) => [place, value]))
 }
 
 function replyIn(result: Result): Reply | undefined {

@@ -51,14 +51,21 @@ export function isCutOff({ recorded, replayed }: Evidence, otherRun: string): bo
   return end !== '0000' && otherRun.endsWith(end) && !replayed.endsWith(end)
 }
 
-/** Two numbers that are close rule out a much larger one. Two times since 1970 also rule out 0. */
-export function isOutOfScale({ recorded, replayed }: Evidence, otherRun: string): boolean {
+/**
+ * Two times since 1970 rule out 0 and another unit. Two other numbers that are close rule out a much larger one, unless they
+ * are known to be noise.
+ */
+export function isOutOfScale(
+  { recorded, replayed }: Evidence,
+  otherRun: string,
+  isNoise: boolean,
+): boolean {
   const [value, other, own] = [recorded, otherRun, replayed].map((text) =>
     Number(text.replaceAll('"', '')),
   ) as [number, number, number]
   const distance = Math.abs(other / value - 1)
-  if (value >= 1e9 && distance < 0.002 && own / value < 0.01) return true
-  return Math.abs(value) >= 10 && distance < 0.25 && own / value > 20
+  if (value >= 1e9 && distance < 0.002) return own / value < 0.01 || own / value > 20
+  return !isNoise && Math.abs(value) >= 10 && distance < 0.25 && own / value > 20
 }
 
 /** Base64 can begin or end with these. */

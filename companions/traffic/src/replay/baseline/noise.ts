@@ -9,7 +9,13 @@ import { RecentMap } from '../../fields/recent-map.ts'
 import { MASK } from '../../fields/redaction.ts'
 import { counted } from '../../show/units.ts'
 import { type Change, changedWords, reverted } from '../compare/changes.ts'
-import { type Difference, type Evidence, reported, withReplayed } from '../compare/difference.ts'
+import {
+  ABSENT,
+  type Difference,
+  type Evidence,
+  reported,
+  withReplayed,
+} from '../compare/difference.ts'
 import { Constants } from './constants.ts'
 import { isCutOff, isGenerated, isOutOfScale, isSameKind, shapeOf, unexplained } from './kinds.ts'
 import { type Time, timesIn } from './times.ts'
@@ -93,11 +99,17 @@ export class Noise {
   ): Difference[] {
     const byKey = new Map(otherRun.map(({ evidence }) => [keyOf(evidence!), evidence!]))
     const noisy: Difference[] = []
+    const unsteady = new Set(otherRun.filter(isPresence).map(({ group }) => group))
     const left = found.flatMap((one) => {
+      const other = byKey.get(keyOf(one.evidence!))
+      if (this.#hasSecondBaseline && isFormless(one, other, unsteady)) {
+        noisy.push(one)
+        return []
+      }
       const rest =
         one.evidence!.tolerance === 'order'
           ? this.#inOrder(route, one, byKey)
-          : this.#inValue(route, one, byKey.get(keyOf(one.evidence!)), circumstances)
+          : this.#inValue(route, one, other, circumstances)
       if (rest === undefined) noisy.push(one)
       return rest ?? []
     })
@@ -133,8 +145,7 @@ export class Noise {
     if (tolerance !== 'words') {
       const isAlike = other !== undefined && shapeOf(other.replayed) === shapeOf(replayed)
       // What the recording lacks too, the new version may still have lost.
-      const mayVary = tolerance === 'shape' || (this.#hasSecondBaseline && given.place !== 'status')
-      return isAlike && mayVary ? this.#explained(given) : reported(given)
+      return isAlike && tolerance === 'shape' ? this.#explained(given) : reported(given)
     }
     if (recorded === replayed) {
       // Both are concealed.
@@ -148,9 +159,16 @@ export class Noise {
     if (timed.hasMoved) return reported(one)
     const all = changedWords(recorded, evidence.replayed)
     const isMeasured = (change: Change): boolean => isDuration(one, change)
-    if (other === undefined) return this.#unlessVarying(route, one, all)
+    if (other === undefined) {
+      // Three runs do not agree on a long random value by chance.
+      const value = recorded.replaceAll('"', '')
+      const isAgreed =
+        this.#hasSecondBaseline && isGenerated(value) && circumstances.inRecording(value)
+      return isAgreed ? reported(one) : this.#unlessVarying(route, one, all)
+    }
     if (other.replayed.replaceAll('"', '') === MASK) return this.#explained(one)
-    const isWild = !all.every(isMeasured) && isOutOfScale(evidence, other.replayed)
+    const isWild =
+      !all.every(isMeasured) && isOutOfScale(evidence, other.replayed, this.#hasSecondBaseline)
     if (isWild || isCutOff(evidence, other.replayed)) return reported(one)
     const changes = unexplained(evidence, other.replayed)
     if (changes.length > 0) return this.#unlessVarying(route, one, changes)
@@ -178,7 +196,11 @@ export class Noise {
       // A time that the recording has too does not come from the clock.
       const isStored = inRecording(text) && distance(third) === 0
       const spreadMs = this.#hasSecondBaseline ? 10 * distance(third) : 0
-      const isNear = distance(mine) <= slackMs + time.stepMs + spreadMs
+      // If the clock does not explain the baselines' difference, any time is right, other than the zero of 1970.
+      const isFree = this.#hasSecondBaseline && distance(third) > slackMs + time.stepMs
+      const isNear = isFree
+        ? Math.abs(mine.ms) > DAY_MS
+        : distance(mine) <= slackMs + time.stepMs + spreadMs
       if (mine.form === time.form && isNear && !isStored)
         return [{ from: time.from, to: time.to, otherFrom: mine.from, otherTo: mine.to }]
       // A number is known to be a time if it has advanced with the clock since the other run.
@@ -238,6 +260,26 @@ export class Noise {
       this.#variations.set(key, (variation = { count: 0, min: Infinity, max: -Infinity }))
     return variation
   }
+}
+
+function isPresence({ evidence }: Difference): boolean {
+  return evidence!.recorded === ABSENT || evidence!.replayed === ABSENT
+}
+
+/**
+ * Whether the two baselines do not even agree on the type of this place, or on which of its elements exist.
+ *
+ * @param unsteady the groups in which one baseline has something that the other lacks
+ */
+function isFormless(
+  one: Difference,
+  other: Evidence | undefined,
+  unsteady: ReadonlySet<string>,
+): boolean {
+  if (isPresence(one)) return unsteady.has(one.group)
+  if (other === undefined || one.place === 'status') return false
+  if (one.evidence!.replayed === '(empty)') return other.replayed === '(empty)'
+  return other.tolerance === 'shape' || other.tolerance === 'none'
 }
 
 function keyOf({ key, tolerance }: Evidence): string {

@@ -50,6 +50,12 @@ export class Binding {
     return this.#issuers !== undefined
   }
 
+  /** The number of the first unanswered request whose recorded response has it; infinite if there is none. */
+  get firstIssuer(): number {
+    const [first = Infinity] = this.#issuers ?? []
+    return first
+  }
+
   get current(): string | undefined {
     return this.value ?? this.previous?.current
   }
@@ -74,7 +80,7 @@ export class Binding {
   /** Whether a request must wait for it, in which case `wake` is called. None waits for a later one, so none deadlocks. */
   delays(request: number, wake: () => void): boolean {
     if (this.value !== undefined) return false
-    const [first = Infinity] = this.#issuers ?? []
+    const first = this.firstIssuer
     if (first >= request) return this.previous?.delays(request, wake) ?? false
     ;(this.#waiters ??= []).push(wake)
     return true

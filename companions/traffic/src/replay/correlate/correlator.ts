@@ -2,7 +2,7 @@
 //
 // A request goes through three steps. `plan`, in recorded order, looks up the values that it carries and notes those
 // that its recorded response gives. `request` replaces the former, once the responses that give them have arrived.
-// `finish` reads the latter from the target's response.
+// `finish` reads the latter from the target's response. For a stream, `progress` reads them while it is open.
 
 import { editMessage, fieldsOf } from '../../fields/editor.ts'
 import type { Field } from '../../fields/field.ts'
@@ -16,6 +16,7 @@ import type { Plan } from '../http/planner.ts'
 import type { Reply } from '../send/reply.ts'
 import { Binding, Bindings } from './binding.ts'
 import { type Credential, Credentials, isCredential, isRefusal, isRenamed } from './credentials.ts'
+import { GeneratedNames, renamedWords, wordsIn } from './generated-names.ts'
 import { isInArray, type Key, keyOfToken, Keys } from './keys.ts'
 import { LinkTokens } from './link-tokens.ts'
 import { LinkCandidates } from './links.ts'
@@ -28,6 +29,7 @@ const MAX_VALUES = 2_000
 const MAX_KEYS = 5 * MAX_VALUES
 /** What a failed write gives instead of an id or a token. */
 const NO_VALUE = /^(?:[0-]+|-1|null|undefined|none|nil|nan)$/i
+const LATER_EVENT = /^(?:event|line) (?!1 )/
 const ISSUING_HEADER = /^(?:etag|last-modified|x-.*)$/
 
 /** A value in a recorded response that the target may give differently. */
@@ -80,6 +82,9 @@ export class Correlator {
   readonly #bindings = new Bindings()
   readonly #tally: CorrelationTally
   readonly #candidates = new LinkCandidates()
+  readonly #names = new GeneratedNames()
+  /** The open streams by the number of their step, with what they have delivered. */
+  readonly #streams = new Map<number, readonly [Step, Reply]>()
   readonly #isSupplied: (field: Field, route: string) => boolean
   readonly #hasBaseline: boolean
   #count = 0
@@ -130,7 +135,12 @@ export class Correlator {
 
   /** Whether the request must wait for a response. If so, `wake` is called when it is worth asking again. */
   delays({ number, carried }: Step, wake: () => void): boolean {
-    for (const binding of carried.values()) if (binding?.delays(number, wake) === true) return true
+    for (const binding of carried.values()) {
+      if (binding === undefined || binding.value !== undefined) continue
+      const stream = this.#streams.get(binding.firstIssuer)
+      if (stream !== undefined) this.progress(...stream)
+      if (binding.delays(number, wake)) return true
+    }
     return false
   }
 
@@ -144,7 +154,9 @@ export class Correlator {
       const refused = credentials.refusedValueOf(field)
       if (refused !== undefined) return refused
       const own = keys.of(field, fingerprints.get(field.place))
-      const value = translated(field, own, (key) => carried.get(key), replaced)
+      const value =
+        translated(field, own, (key) => carried.get(key), replaced) ??
+        this.#names.translated(field, replaced)
       const bindings = own.flatMap(({ text }) => carried.get(text) ?? [])
       const isGiven = bindings.some(
         ({ source, current }) => source !== 'request' && current !== undefined,
@@ -164,9 +176,30 @@ export class Correlator {
   }
 
   /**
+   * Takes what a stream has delivered so far, and wakes the requests that wait for it. Events may come in another order than
+   * the recorded ones, so after the first, a value is read only once a request needs it and no other response has given it.
+   */
+  progress(step: Step, reply: Reply): void {
+    this.#streams.set(step.number, [step, reply])
+    const replayed = fieldsByPlace(reply)
+    const issues = step.issues.filter(({ field, binding }) => binding.isUsed || isEarly(field))
+    // Without its carried cookies, which later responses may have renewed.
+    const part = { ...step, issues, fields: step.fields.filter(isEarly), carried: new Map() }
+    this.#learn(part, replayed, undefined)
+    this.#learnNames(part, replayed)
+    for (const { binding } of issues)
+      if (binding.value !== undefined) binding.removeIssuer(step.number)
+  }
+
+  /** Lets no request wait for this response any longer. */
+  release({ issues, number }: Step): void {
+    for (const { binding } of issues) binding.removeIssuer(number)
+  }
+
+  /**
    * Call it once for each step, also if there is no reply.
    *
-   * @param stable fields of another run of the recorded version. What a read gives in both is not generated
+   * @param stable by place, the values that other runs of the recorded version agree on, and that are therefore not generated
    * @returns a function for a comparison, to be called at once if at all
    */
   finish(
@@ -174,17 +207,39 @@ export class Correlator {
     reply: Reply | undefined,
     stable?: ReadonlyMap<string, string>,
   ): (() => Pairing) | undefined {
-    const replayed = new Map((reply ? fieldsOf(reply) : []).map((field) => [field.place, field]))
+    const replayed = fieldsByPlace(reply)
     const pairs = reply === undefined ? [] : this.#learn(step, replayed, stable)
     const { plan, credentials } = step
     const { response } = plan.exchange
     const earlier = isRefusal(reply?.status, plan) ? credentials.earlier : undefined
-    for (const { binding } of step.issues) {
-      binding.earlier = earlier
-      binding.removeIssuer(step.number)
+    for (const { binding } of step.issues) binding.earlier = earlier
+    this.release(step)
+    this.#streams.delete(step.number)
+    if (reply?.status === response?.status) {
+      this.#noteChanges(step, replayed)
+      if (plan.isWriting) this.#learnNames(step, replayed)
     }
-    if (reply?.status === response?.status) this.#noteChanges(step, replayed)
     return response && reply && (() => this.#pairing(step, response, replayed, pairs))
+  }
+
+  #learnNames({ plan, fields, issues }: Step, replayed: ReadonlyMap<string, Field>): void {
+    let [inRecorded, inReplayed]: (Set<string> | undefined)[] = []
+    let issuesAt: Map<string, Issue[]> | undefined
+    for (const field of fields) {
+      const other = replayed.get(field.place)
+      if (other === undefined || other.value === field.value || isCredential(field)) continue
+      for (const [word, own] of renamedWords(field.value, other.value)) {
+        // A word that was known before, or that has only moved, is not generated here.
+        const known = this.#bindings.get(keyOfToken(word))
+        if (NO_VALUE.test(own) || (known !== undefined && known.issuedUs <= plan.beganUs)) continue
+        inRecorded ??= wordsOf(fields)
+        inReplayed ??= wordsOf(replayed.values())
+        if (inRecorded.has(own) || inReplayed.has(word)) continue
+        const same = (issuesAt ??= byPlace(issues)).get(field.place) ?? []
+        const bindings = same.map(({ binding }) => binding)
+        this.#names.add(word, own, { label: labelOf(field), bindings })
+      }
+    }
   }
 
   #noteChanges({ plan, fields, credentials }: Step, replayed: ReadonlyMap<string, Field>): void {
@@ -330,8 +385,7 @@ export class Correlator {
       const recorded = key.isRaw === true ? field.value : valueOf(field)
       const isState = field.kind === 'cookie' || key.text.startsWith('form ')
       if (value !== recorded && !isState && NO_VALUE.test(value)) continue
-      if (value !== recorded && !plan.isWriting && stable?.get(field.place) === field.value)
-        continue
+      if (value !== recorded && stable?.get(field.place) === field.value) continue
       if (
         value !== recorded &&
         key.kind !== 'renewed' &&
@@ -418,6 +472,16 @@ export class Correlator {
     for (const same of byPlace(lacking).values()) doubt(same, undefined)
     return { expected, doubts }
   }
+}
+
+const isEarly = ({ place }: Field): boolean => !LATER_EVENT.test(place)
+
+function fieldsByPlace(reply: Reply | undefined): Map<string, Field> {
+  return new Map((reply ? fieldsOf(reply) : []).map((field) => [field.place, field]))
+}
+
+function wordsOf(fields: Iterable<Field>): Set<string> {
+  return new Set([...fields].flatMap(({ value }) => wordsIn(value)))
 }
 
 /** Outside any method, so that the function keeps nothing else in memory. */

@@ -33,8 +33,14 @@ export function translated(
   return value === field.value ? undefined : value
 }
 
-/** Distinctive values inside a longer text, such as a GraphQL query. URLs and JSON have fields of their own. */
-export function tokensIn({ value, kind }: Field): string[] {
-  if (isUrl(value) || (kind !== 'text' && /^\s*(?:\{\s*"|\[)/.test(value))) return []
+/** URLs and JSON have fields of their own. */
+export function hasInnerFields({ value, kind }: Field): boolean {
+  return isUrl(value) || (kind !== 'text' && /^\s*(?:\{\s*"|\[)/.test(value))
+}
+
+/** Distinctive values inside a longer text, such as a GraphQL query. */
+export function tokensIn(field: Field): string[] {
+  if (hasInnerFields(field)) return []
+  const { value } = field
   return (value.match(TOKEN) ?? []).filter((token) => token !== value && isDistinctive(token))
 }

@@ -2,6 +2,7 @@
 
 import { decodedBody, textOf } from '../../http/content.ts'
 import { type Exchange, headerOf } from '../../http/exchange.ts'
+import { isUnavoidable } from '../../pipeline/account-report.ts'
 import { exchangeFromLine, exchangeLine } from '../../record/http/exchange-json.ts'
 import { readJsonLines } from '../../record/read-lines.ts'
 import { ReplayInput, sourceOptionsOf, type Words } from '../input.ts'
@@ -36,7 +37,8 @@ export class HttpInput extends ReplayInput<Exchange, ExchangeSource> {
     guard: HttpGuard | undefined,
     warn: (text: string) => void,
   ) {
-    const source = new ExchangeSource(sourceOptionsOf(values, warn))
+    const isStrict = values.isStrict && !values.acceptsUnreplayable
+    const source = new ExchangeSource(sourceOptionsOf({ ...values, isStrict }, warn))
     super(values, files, warn, source, { ...LINES, hasFeedback: values.feedsResponses })
     this.#guard = guard
   }
@@ -80,6 +82,16 @@ export class HttpInput extends ReplayInput<Exchange, ExchangeSource> {
       incomplete: isWhole ? undefined : 'truncated',
     }
     this.middleware?.feedBack(JSON.stringify({ ...line, to: target, replayed }))
+  }
+
+  /** With `--accept-unreplayable`, `--strict` fails only on the losses that a better capture would avoid. */
+  override async report(recorded: number, chosen: number): Promise<boolean> {
+    const isGood = await super.report(recorded, chosen)
+    const { losses, notes, noteCount } = this.source
+    return (
+      isGood &&
+      (!this.values.isStrict || (noteCount === notes.length && losses.every(isUnavoidable)))
+    )
   }
 
   protected whyAllLeftOut(): string {

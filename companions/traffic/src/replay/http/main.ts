@@ -6,6 +6,7 @@ import { loadClientTls } from '@tsq/daemon'
 import { currentIo, painterFor, UsageError } from '@tsq/daemon/command'
 
 import { onSignals } from '../../pipeline/signals.ts'
+import { whole } from '../../show/units.ts'
 import { Noise } from '../baseline/noise.ts'
 import { Comparer } from '../compare/comparer.ts'
 import { Concealer } from '../compare/concealer.ts'
@@ -92,7 +93,8 @@ async function dryRun({ values, targets, planner, input, warn }: Replay): Promis
   const { recorded, requests, answered, unsendable } = planner.counts
   const refusal = answered === 0 && requests > 0 ? withoutResponses(values) : undefined
   if (refusal !== undefined) warn(WOULD_FAIL + refusal)
-  return (await input.report(recorded, requests)) && !(values.isStrict && unsendable > 0)
+  const isRefused = values.isStrict && !values.acceptsUnreplayable && unsendable > 0
+  return (await input.report(recorded, requests)) && !isRefused
 }
 
 /** Why traffic without responses cannot be replayed with these flags, if so. */
@@ -158,6 +160,7 @@ async function play(replay: Replay): Promise<boolean> {
     comparer,
     isCorrelated ? new CorrelationTally(values.links) : undefined,
     baselines.length > 0 ? new Noise(baselines.length > 1) : undefined,
+    values.acceptsUnreplayable,
   )
   await using run = new ReplayRun(values, input, warn)
   const replayer = new HttpReplayer({
@@ -207,13 +210,31 @@ async function play(replay: Replay): Promise<boolean> {
     )
   const unverified = isCompared ? results.uncertainCount + results.baselineFailures : 0
   const omitted = comparer?.omissions.count ?? 0
-  const isExact = counts.dropped + planner.counts.unsendable + skipped + omitted === 0
-  if (values.isStrict && omitted + skipped > 0)
+  const { unsendable } = planner.counts
+  const { acceptsUnreplayable } = values
+  const uncompared = omitted + (acceptsUnreplayable ? 0 : skipped)
+  const isExact = counts.dropped + uncompared + (acceptsUnreplayable ? 0 : unsendable) === 0
+  if (values.isStrict && uncompared > 0) {
     warn('--strict: not everything was compared; see the summary')
-  const { problem } = results.coverage
+    if (baselines.length > 0 && !acceptsUnreplayable && results.unreplayableCount > 0)
+      warn(
+        'try --accept-unreplayable, which passes a minority of requests that no version could answer',
+      )
+  }
+  const problem = results.coverage.problem ?? majorityProblem(results, unsendable)
   if (problem !== undefined) warn(problem)
   const isDone = !replayer.isStopped && total.failed + total.differing + unverified === 0
   return isInputGood && isDone && problem === undefined && (isExact || !values.isStrict)
+}
+
+/** Why a run with `--accept-unreplayable` has tested too little, if so. */
+function majorityProblem(results: Results, unsendable: number): string | undefined {
+  const [untested, all] = [
+    results.unreplayableCount + unsendable,
+    results.total.requests + unsendable,
+  ]
+  if (!results.acceptsUnreplayable || 2 * untested <= all) return undefined
+  return `${whole(untested)} of ${whole(all)} requests were not replayable; record the logins too, use a newer snapshot, or leave requests out with --filter`
 }
 
 /** `--html` is a switch in `tsq sniff`, so here it easily takes the next word. */

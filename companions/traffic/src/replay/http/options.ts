@@ -185,5 +185,11 @@ export const httpReplayOptions = defineOptions({
     doc: 'URL of another instance of the unchanged version, with its own copy of the data. Only what differs between the two baselines is noise',
     check: baselineProblem,
   }),
+  acceptsUnreplayable: boolean({
+    flag: 'accept-unreplayable',
+    default: false,
+    group: COMPARE,
+    doc: 'with --baseline, count the requests that cannot be replayed on any version, and fail only if they are the majority, even with --strict: sessions from before the recording, rows that the snapshot lacks, and WebSockets',
+  }),
   ...compareOptions,
 })

@@ -10,7 +10,13 @@ import type { CompareOptions } from '../compare/comparer.ts'
 import type { Site } from '../compare/location.ts'
 import { Correlator } from '../correlate/correlator.ts'
 import { CorrelationTally } from '../correlate/tally.ts'
-import { type Job, type Result, Sender, type SenderOptions } from '../send/sender.ts'
+import {
+  type Job,
+  type Result,
+  Sender,
+  type SenderOptions,
+  type StreamHandlers,
+} from '../send/sender.ts'
 import { StreamEnd } from '../send/stream-end.ts'
 import type { Sleeper } from '../sleeper.ts'
 import type { Exchanges } from '../source/exchange-order.ts'
@@ -31,7 +37,7 @@ const MAX_POLLING_ROUTES = 1_000
 
 export interface HttpReplayOptions extends Omit<
   SenderOptions,
-  'delays' | 'prepare' | 'onSent' | 'onResult'
+  'streams' | 'delays' | 'prepare' | 'onSent' | 'onResult'
 > {
   readonly targets: readonly HttpTarget[]
   /** None, one or two. Each gets every request that a target gets. */
@@ -68,6 +74,10 @@ export class HttpReplayer {
   readonly #verdicts: Verdicts | undefined
   readonly #comparison: BaselineComparison | undefined
   readonly #baselines: readonly string[]
+  /** The streams whose head has arrived. */
+  readonly #streams = new WeakSet<Job>()
+  /** When the request that is being handed over began in the recording; infinite after the last one. */
+  #reachedUs = Infinity
   #openBytes = 0
   #wake: (() => void) | undefined
 
@@ -83,7 +93,17 @@ export class HttpReplayer {
         this.#baselines,
         this.#comparison,
       )
+    const streams: StreamHandlers = {
+      onProgress: (job, reply) => {
+        this.#streams.add(job)
+        this.#correlators.get(job.target)?.progress(job.step!, reply)
+        this.#wake?.()
+      },
+      isNeeded: (job) => this.#needsStream(job),
+      onOverdue: ({ target, step }) => this.#correlators.get(target)!.release(step!),
+    }
     const handlers = {
+      streams,
       delays: ({ target, step }: Job, wake: () => void): boolean =>
         this.#correlators.get(target)!.delays(step!, wake),
       prepare: (job: Job): Rewritten | string => this.#prepare(job),
@@ -143,7 +163,7 @@ export class HttpReplayer {
                 this.#baselines.length > 0,
               ),
             )
-        await this.#play(open())
+        await this.#play(open()).finally(() => (this.#reachedUs = Infinity))
         while (this.open > 0) await this.#nextResult()
         await this.#options.afterRound()
       }
@@ -168,6 +188,7 @@ export class HttpReplayer {
           this.#options.feedBack?.(exchange)
           continue
         }
+        this.#reachedUs = plan.beganUs
         startMs ??= this.#startOf(plan)
         const dueMs = startMs + plan.dueMs
         if (dueMs - performance.now() > sleeper.minMs) await sleeper.until(dueMs, this.#stop.signal)
@@ -176,7 +197,7 @@ export class HttpReplayer {
           while (this.#reads.has(job) || this.#writes.has(job)) await this.#nextResult()
         }
         if (isSerial) await this.#awaitEarlier(plan)
-        while (this.open >= MAX_OPEN || this.#openBytes >= MAX_OPEN_BYTES) await this.#nextResult()
+        while (this.#isFull) await this.#nextResult()
         for (const target of baselines.length > 0
           ? [...plan.targets, ...baselines]
           : plan.targets) {
@@ -185,6 +206,21 @@ export class HttpReplayer {
         }
       }
     }
+  }
+
+  get #isFull(): boolean {
+    return this.open >= MAX_OPEN || this.#openBytes >= MAX_OPEN_BYTES
+  }
+
+  #needsStream({ plan: { endedUs }, step }: Job): boolean {
+    if (step === undefined || this.isStopped) return false
+    // In these cases the next request may not come before the stream has ended.
+    const { liveDelayMs, feedBack } = this.#options
+    const mayStall = this.#isFull || liveDelayMs !== undefined || feedBack !== undefined
+    if (!mayStall && this.#reachedUs < endedUs) return true
+    for (const jobs of [this.#writes, this.#reads])
+      for (const job of jobs) if (!this.#streams.has(job) && job.plan.beganUs < endedUs) return true
+    return false
   }
 
   #startOf({ exchange: { request, response } }: Plan): number {
@@ -205,13 +241,19 @@ export class HttpReplayer {
     const polling = this.#pollingRoutes
     for (const job of [...this.#writes, ...this.#reads]) {
       const { exchange, route, endedUs } = job.plan
-      if (polling.has(route) || StreamEnd.of(exchange, 1) !== undefined) continue
+      if (polling.has(route) || this.#streams.has(job)) continue
+      // A stream is awaited until its head, so that all servers have it open when the next write causes an event.
+      if (StreamEnd.of(exchange, 1) !== undefined) {
+        const headUs = job.plan.beganUs + exchange.response!.beganAt - exchange.request.beganAt
+        if (headUs > beganUs) continue
+      }
       const timer = setTimeout(() => {
         if (endedUs <= beganUs && exchange.response !== undefined) return
         polling.add(route)
         this.#wake?.()
       }, MAX_OVERLAP_WAIT_MS)
-      while (this.#setOf(job).has(job) && !polling.has(route)) await this.#nextResult()
+      while (this.#setOf(job).has(job) && !this.#streams.has(job) && !polling.has(route))
+        await this.#nextResult()
       clearTimeout(timer)
     }
   }

@@ -228,7 +228,9 @@ function summaryLines({ planner, results, isTimed }: Outcome): string[] {
   ]
   if (comparer === undefined) return lines
   const { compared, omissions, notes } = comparer
-  const skipped = results.notReplayableCount
+  const skipped = results.acceptsUnreplayable
+    ? results.unreplayableCount
+    : results.notReplayableCount
   return [
     ...lines,
     ...[...omissions.counts].map(([what, count]) => `${safe(what)}: ${whole(count)}`),

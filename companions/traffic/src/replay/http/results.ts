@@ -70,6 +70,9 @@ export class Results {
   notReplayableCount = 0
   /** Requests for something that both the baseline and the target lack. */
   missingCount = 0
+  /** Requests that the two baselines answer with different statuses, with `--accept-unreplayable`. */
+  unstableCount = 0
+  readonly acceptsUnreplayable: boolean
   readonly coverage = new Coverage()
   /** Those of the not replayable ones whose refusal may be a regression. */
   uncertainCount = 0
@@ -89,7 +92,9 @@ export class Results {
     comparer?: Comparer,
     correlation?: CorrelationTally,
     noise?: Noise,
+    acceptsUnreplayable = false,
   ) {
+    this.acceptsUnreplayable = acceptsUnreplayable
     this.noise = noise
     this.correlation = correlation
     this.#hasSeveralTargets = hasSeveralTargets
@@ -101,6 +106,11 @@ export class Results {
     return [...this.#routes.values()].toSorted(
       (one, other) => other.differing - one.differing || other.requests - one.requests,
     )
+  }
+
+  /** The requests that were sent, but could not have tested any version. */
+  get unreplayableCount(): number {
+    return this.notReplayableCount + this.missingCount + this.unstableCount
   }
 
   sent(lateUs: number): void {

@@ -2,7 +2,7 @@
 
 import { headerOf, hostOf } from '../../http/exchange.ts'
 import type { Answer, BaselineComparison } from '../baseline/comparison.ts'
-import { failureOf } from '../baseline/failure.ts'
+import { failureOf, SHARED } from '../baseline/failure.ts'
 import type { Difference } from '../compare/difference.ts'
 import { isOwn, type Site } from '../compare/location.ts'
 import type { EarlierSession } from '../correlate/binding.ts'
@@ -12,6 +12,8 @@ import type { Job, Result } from '../send/sender.ts'
 import type { Plan } from './planner.ts'
 import type { Results } from './results.ts'
 import type { SuppliedLogins } from './supplied-logins.ts'
+
+const CREATED = ' for what the recording created'
 
 export class Verdicts {
   readonly #results: Results
@@ -52,7 +54,7 @@ export class Verdicts {
     for (const one of baselines)
       if (one.result.kind !== 'answered') this.#results.addBaselineFailure(one.result)
     const found = this.#comparison.compare(plan, baselines, targets)
-    for (const [i, one] of targets.entries()) this.#decideByBaseline(one, baselines[0]!, found[i]!)
+    for (const [i, one] of targets.entries()) this.#decideByBaseline(one, baselines[0]!, found[i])
   }
 
   #decideByRecording(answer: Answer, pair: (() => Pairing) | undefined): void {
@@ -75,11 +77,21 @@ export class Verdicts {
   }
 
   /** A request that fails on both servers has not tested the new version, so it is never equal. */
-  #decideByBaseline(answer: Answer, baseline: Answer, found: readonly Difference[]): void {
+  #decideByBaseline(
+    answer: Answer,
+    baseline: Answer,
+    found: readonly Difference[] | undefined,
+  ): void {
     const results = this.#results
     const { job, result } = answer
     const { exchange, route } = job.plan
     const { ignored, omissions, concealer } = results.comparer!
+    if (found === undefined) {
+      results.unstableCount += 1
+      omissions.note(`not replayable, because the status differs between the baselines: ${route}`)
+      results.add(job, result, [])
+      return
+    }
     const [own, shared] = [answer, baseline].map((one) =>
       one.result.kind === 'answered' && !isRefusedAsExpected(one)
         ? failureOf(exchange, one.result.reply, one.site, concealer)
@@ -97,17 +109,27 @@ export class Verdicts {
       (one) => confirmed.includes(one) && !(own.isMissing && one.startsWith("--link='GET ")),
     )
     const earlier = this.#earlierSessionOf(job)
-    const { group } = own.difference
-    if (earlier !== undefined && !own.isMissing) results.addNotReplayable(earlier.label, true)
+    const { acceptsUnreplayable } = results
+    const isCreated = own.isMissing && this.#comparison!.isForCreated(job.plan)
+    const isMissing = own.isMissing && !isCreated
+    // It has a place of its own, so that a rule for missing rows does not cover it.
+    const group = own.difference.group.replace(SHARED, isCreated ? CREATED + SHARED : SHARED)
+    // Many servers hide a private row behind 404.
+    if (earlier !== undefined && (!isMissing || acceptsUnreplayable))
+      results.addNotReplayable(earlier.label, true)
     else if (ignored.coversPlace(route, group)) {
       if (own.isMissing) results.coverage.addMissing(route, true)
       omissions.note(`ignored: ${route} ${group}`)
-    } else if (own.isMissing && advice.length === 0) {
-      results.coverage.addMissing(route, false)
+    } else if (isMissing && advice.length === 0) {
+      results.coverage.addMissing(route, acceptsUnreplayable)
       results.missingCount += 1
-      omissions.add(`not tested, because the snapshot lacks it: ${route} ${group}`)
+      const line = `not tested, because the snapshot lacks it: ${route} ${group}`
+      if (acceptsUnreplayable) omissions.note(line)
+      else omissions.add(line)
     } else {
-      results.add(job, result, [own.difference, ...found], advice)
+      if (isCreated && job.step === undefined)
+        advice.push('--correlate, since the servers generate other names than the recorded ones')
+      results.add(job, result, [{ ...own.difference, group }, ...found], advice)
       return
     }
     results.add(job, result, found)

@@ -13,6 +13,8 @@ import { StreamEnd } from './stream-end.ts'
 
 const RETRY_MS = 100
 const SWEEP_MS = 100
+/** Values beyond this part of a stream are read when it ends. */
+const MAX_PROGRESS_BYTES = 256 << 10
 const EMPTY = Buffer.alloc(0)
 
 export type Result =
@@ -35,7 +37,18 @@ export interface Job {
   next: Job | undefined
 }
 
+/** Lets other requests use a stream while it is open, as when its first event has an id for them. */
+export interface StreamHandlers {
+  /** Called with all that it has delivered so far: at its head, at its first data, and then periodically. */
+  onProgress(job: Job, reply: Reply): void
+  /** Whether a request is unfinished that began while the recorded stream was open. */
+  isNeeded(job: Job): boolean
+  /** Called when it stays open only for such requests, which must then not wait for it. */
+  onOverdue(job: Job): void
+}
+
 export interface SenderOptions {
+  readonly streams: StreamHandlers
   readonly maxConnections: number
   readonly timeoutMs: number
   /** Whether a response whose recorded latency is above the timeout gets that much longer. */
@@ -188,7 +201,8 @@ export class Sender {
     const nowMs = performance.now()
     if (this.#hasAnswered) this.#answeredMs = nowMs
     this.#hasAnswered = false
-    for (const attempt of this.#attempts) attempt.checkTime(nowMs, nowMs - this.#answeredMs)
+    for (const attempt of this.#attempts)
+      attempt.checkTime(nowMs, nowMs - this.#answeredMs, this.#ready.size > 0)
   }
 }
 
@@ -207,6 +221,8 @@ class Attempt implements ResponseHandler {
   #headMs = 0
   /** Set for a stream, from its head on. */
   #streamEnd: StreamEnd | undefined
+  #reportedBytes = 0
+  #isOverdue = false
   #isLeft = false
 
   constructor(
@@ -221,12 +237,14 @@ class Attempt implements ResponseHandler {
     this.#onEnd = onEnd
   }
 
-  /** @param quietMs since the target answered any request */
-  checkTime(nowMs: number, quietMs: number): void {
+  /**
+   * @param quietMs since the target answered any request
+   * @param isCrowded whether other jobs wait for a client
+   */
+  checkTime(nowMs: number, quietMs: number, isCrowded: boolean): void {
     const { timeoutMs, extendsTimeout } = this.#options
     if (this.#streamEnd !== undefined) {
-      this.#isLeft = this.#streamEnd.isDue(nowMs - this.#headMs, quietMs, timeoutMs)
-      if (this.#isLeft) this.#client.abort(new Error('the recorded stream ended here'))
+      this.#checkStream(this.#streamEnd, nowMs - this.#headMs, quietMs, isCrowded)
       return
     }
     if (nowMs - this.#writtenMs <= timeoutMs) return
@@ -238,6 +256,26 @@ class Attempt implements ResponseHandler {
     )
       return
     this.#client.abort(new Error('no whole response in --timeout'))
+  }
+
+  #checkStream(end: StreamEnd, openMs: number, quietMs: number, isCrowded: boolean): void {
+    const { streams, timeoutMs } = this.#options
+    if (this.#bytes > this.#reportedBytes) this.#reportProgress()
+    if (!end.isDue(openMs, quietMs, timeoutMs)) return
+    if (!isCrowded && this.#job.next === undefined && streams.isNeeded(this.#job)) {
+      if (!this.#isOverdue) streams.onOverdue(this.#job)
+      this.#isOverdue = true
+      end.extend(openMs)
+    } else if (!end.isExtended(openMs)) {
+      this.#isLeft = true
+      this.#client.abort(new Error('the recorded stream ended here'))
+    }
+  }
+
+  #reportProgress(): void {
+    if (this.#reportedBytes > MAX_PROGRESS_BYTES) return
+    this.#reportedBytes = this.#bytes
+    this.#options.streams.onProgress(this.#job, this.#answered(false).reply)
   }
 
   onWrite(): void {
@@ -255,12 +293,17 @@ class Attempt implements ResponseHandler {
     // The recording may have been made with a larger --max-body.
     this.#keptBytes = Math.max(keptBytes, 2 * (exchange.response?.body.length ?? 0))
     this.#headers = headers
+    if (this.#streamEnd !== undefined) this.#reportProgress()
   }
 
   onData(chunk: Buffer): void {
+    // Periodic events would otherwise be counted by how long the replay takes.
+    if (this.#isOverdue && this.#streamEnd!.isComplete) return
     this.#bytes += chunk.length
     if (this.#bytes <= this.#keptBytes) this.#chunks.push(chunk)
-    this.#streamEnd?.add(chunk)
+    if (this.#streamEnd === undefined) return
+    this.#streamEnd.add(chunk)
+    if (this.#reportedBytes === 0) this.#reportProgress()
   }
 
   onEnd(error?: Error): void {
@@ -275,7 +318,7 @@ class Attempt implements ResponseHandler {
     }
   }
 
-  #answered(isWhole: boolean): Result {
+  #answered(isWhole: boolean): Extract<Result, { kind: 'answered' }> {
     const latencyUs = (performance.now() - this.#writtenMs) * 1_000
     const body = this.#chunks.length === 0 ? EMPTY : Buffer.concat(this.#chunks)
     const reply = { status: this.#status, headers: this.#headers, body, isWhole, latencyUs }

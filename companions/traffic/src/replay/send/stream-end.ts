@@ -1,6 +1,6 @@
 // When to leave a response that does not end by itself, such as an event stream: when the recorded client did.
 
-import { type Exchange, headerOf } from '../../http/exchange.ts'
+import { type Exchange, headerOf, isEventStream } from '../../http/exchange.ts'
 
 /** How long a stream that has delivered less than the recorded one may be late. */
 const GRACE_MS = 2_000
@@ -16,6 +16,8 @@ export class StreamEnd {
   /** The events or bytes that are still to come. */
   #left: number
   #rest = ''
+  /** How long it had been open when a request last needed it. */
+  #neededMs = -Infinity
 
   private constructor(lastedMs: number, keptMs: number, countsEvents: boolean, left: number) {
     this.#lastedMs = lastedMs
@@ -28,7 +30,7 @@ export class StreamEnd {
   static of({ response }: Exchange, speed: number): StreamEnd | undefined {
     if (response === undefined) return undefined
     const { flaw, headers, body, bodyBytes } = response
-    const isEvents = /event-stream/i.test(headerOf(headers, 'content-type') ?? '')
+    const isEvents = isEventStream(response)
     const wasLeft = flaw === 'aborted' || flaw === 'partial'
     if (!isEvents && !(wasLeft && headerOf(headers, 'content-length') === undefined))
       return undefined
@@ -38,6 +40,21 @@ export class StreamEnd {
     const keptMs = lastedMs / speed + (flaw === undefined ? GRACE_MS : 0)
     const events = body.toString('latin1').match(EVENT_END)?.length ?? 0
     return new StreamEnd(lastedMs, keptMs, countsEvents, countsEvents ? events : bodyBytes)
+  }
+
+  /** Whether it has delivered as much as the recorded one. */
+  get isComplete(): boolean {
+    return this.#left <= 0
+  }
+
+  /** Notes that a request may still cause an event. */
+  extend(openMs: number): void {
+    this.#neededMs = openMs
+  }
+
+  /** Whether such an event may be on its way. */
+  isExtended(openMs: number): boolean {
+    return !this.isComplete && openMs < this.#neededMs + GRACE_MS
   }
 
   add(chunk: Buffer): void {

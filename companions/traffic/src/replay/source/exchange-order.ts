@@ -1,11 +1,12 @@
 // Exchanges are captured and stored as they end. This puts them in the order in which they began.
 //
 // The read-ahead is bounded, so a very slow exchange can come late. It still precedes every request that began after
-// its response, which is the order that a client can depend on.
+// its response, which is the order that a client can depend on. An event stream is the exception, since clients use it
+// while it is open. Those that come late in one reading of a file are kept, and take their place in the next.
 
 import { CappedMap } from '@tsq/daemon'
 
-import { type Exchange, type HttpConnection, weightOf } from '../../http/exchange.ts'
+import { type Exchange, type HttpConnection, isEventStream, weightOf } from '../../http/exchange.ts'
 import { withPauses } from './ordered.ts'
 
 /** Batches of exchanges. */
@@ -17,12 +18,36 @@ const AHEAD_BYTES = 32 << 20
 export const CLOCK_STEP_US = 5_000_000
 const BATCH_SIZE = 256
 
+/** The event streams of one input that came late, by their position in it. */
+export class LateStreams {
+  readonly byPosition = new Map<number, Exchange>()
+  #bytes = 0
+
+  add(position: number, exchange: Exchange): void {
+    const { request, response } = exchange
+    if (response === undefined || !isEventStream(response) || this.#bytes > AHEAD_BYTES) return
+    this.#bytes += bytesOf(exchange)
+    // A body may be a view of a whole block of the file.
+    this.byPosition.set(position, {
+      ...exchange,
+      request: { ...request, body: Buffer.from(request.body) },
+      response: { ...response, body: Buffer.from(response.body) },
+    })
+  }
+}
+
 /** @param quietMs everything is released when no exchange arrives for this long */
 export async function* inRequestOrder(
   batches: AsyncIterable<readonly Exchange[]>,
   quietMs?: number,
+  late = new LateStreams(),
 ): Exchanges {
   const held = new HeldExchanges()
+  // The earliest is last.
+  const known = [...late.byPosition.values()].toSorted(
+    (a, b) => b.request.beganAt - a.request.beganAt,
+  )
+  let position = 0
   let now = 0
   for await (const batch of quietMs === undefined ? batches : withPauses(batches, quietMs)) {
     if (batch === undefined) yield* held.release(Infinity)
@@ -32,9 +57,12 @@ export async function* inRequestOrder(
       const isWhole = response !== undefined && response.flaw === undefined
       if (isWhole && response.endedAt < now - CLOCK_STEP_US) {
         yield* held.release(Infinity)
-        now = 0
+        now = held.releasedAt = 0
       }
       now = Math.max(now, request.beganAt)
+      while (known.length > 0 && known.at(-1)!.request.beganAt <= now) held.add(known.pop()!)
+      if (late.byPosition.has(++position)) continue
+      if (request.beganAt < held.releasedAt) late.add(position, exchange)
       held.add(exchange)
     }
     yield* held.release(now - AHEAD_US)
@@ -43,6 +71,8 @@ export async function* inRequestOrder(
 }
 
 class HeldExchanges {
+  /** When the latest of the released exchanges began. */
+  releasedAt = 0
   /** Sorted from `#first` on. The earlier ones are released. */
   #list: (Exchange | undefined)[] = []
   #first = 0
@@ -67,6 +97,7 @@ class HeldExchanges {
     for (let next; (next = this.#list[this.#first]) !== undefined;) {
       if (next.request.beganAt >= before && this.#bytes <= AHEAD_BYTES) break
       this.#list[this.#first++] = undefined
+      this.releasedAt = Math.max(this.releasedAt, next.request.beganAt)
       this.#bytes -= bytesOf(next)
       if (batch.push(next) < BATCH_SIZE) continue
       yield batch

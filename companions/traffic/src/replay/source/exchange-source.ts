@@ -19,7 +19,7 @@ import { isHar, readHar } from '../../record/http/read-har.ts'
 import { isJsonLines, readJsonLines } from '../../record/read-lines.ts'
 import { externalAddresses } from '../../record/this-machine.ts'
 import { ExchangeCapture } from './exchange-capture.ts'
-import { type Exchanges, inRequestOrder, mergeExchanges } from './exchange-order.ts'
+import { type Exchanges, inRequestOrder, LateStreams, mergeExchanges } from './exchange-order.ts'
 import {
   InputSource,
   LIVE_AHEAD_BYTES,
@@ -32,6 +32,9 @@ import {
 const PEEKED_BYTES = 16_384
 
 export class ExchangeSource extends InputSource<ExchangeCapture> {
+  /** For each file, and then for the captures. */
+  readonly #late: LateStreams[] = []
+
   constructor(options: SourceOptions) {
     super({ ...options, values: { ...options.values, protocol: 'http' } })
   }
@@ -50,13 +53,14 @@ export class ExchangeSource extends InputSource<ExchangeCapture> {
   /** Reads files from their start, in the order in which the requests began. */
   async *read(paths: readonly string[]): Exchanges {
     const { files, captures } = await this.open(paths)
-    const sources = files.map((file) =>
-      inRequestOrder(this.#exchangesIn(file), quietMsOf([file.input])),
+    const lateIn = (source: number): LateStreams => (this.#late[source] ??= new LateStreams())
+    const sources = files.map((file, i) =>
+      inRequestOrder(this.#exchangesIn(file), quietMsOf([file.input]), lateIn(i)),
     )
     if (captures.length > 0) {
       const captured = this.addCapture(new ExchangeCapture(this.options))
       const exchanges = captured.exchanges((pipeline) => pipeline.readFiles(captures))
-      sources.push(inRequestOrder(exchanges, quietMsOf(captures)))
+      sources.push(inRequestOrder(exchanges, quietMsOf(captures), lateIn(files.length)))
     }
     yield* mergeExchanges(sources)
   }

@@ -89,6 +89,21 @@ test('a value that varies on the baseline is noise', () => {
     assert.deepEqual(remaining(all), [], JSON.stringify(all))
 })
 
+test('a place whose type, length or time varies between the baselines fails no target', () => {
+  for (const all of [
+    values(null, 'anna', 'ben'),
+    values('anna', null, 'ben'),
+    values([1], [1, 2], [1, 2, 3, 4]),
+    values([1, 2, 3], [1, 2], []),
+    values(10, 11, 4_000),
+    values('2026-01-01T10:00:00Z', '2026-01-01T10:01:00Z', '2026-03-09T17:41:07Z'),
+    ['<ul><li>red</li></ul>', '<ul></ul>', '<ul><li>blue</li><li>green</li></ul>'].map(page),
+    ['/tips/red', '/tips/blue', '/tips/green'].map(redirect),
+    ['0180ff01', '9280ff02', 'c380ff03'].map(image),
+  ])
+    assert.deepEqual(remaining(all), [], JSON.stringify(all))
+})
+
 test('another type, a missing value and a failure are never noise', () => {
   const times = ['2026-01-01T10:00:00Z', '2026-01-02T10:00:00Z']
   const wrong = [
@@ -229,7 +244,7 @@ test('a time may differ by the moment between two answers, and by no more', () =
   const now = Date.UTC(2026, 11, 31, 23, 59, 59, 500)
   for (const spell of SPELLINGS) {
     for (const judge of [remaining, byRecording]) {
-      const otherMs = judge === remaining ? -60_000 : -DAY_MS / 2
+      const otherMs = judge === remaining ? 3_000 : -DAY_MS / 2
       const movedBy = (ms: number) =>
         judge(values(...[otherMs, 0, ms].map((one) => spell(new Date(now + one)))))
       assert.deepEqual(movedBy(900), [], String(spell))
