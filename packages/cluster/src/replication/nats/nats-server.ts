@@ -68,8 +68,8 @@ export interface Greeting {
 }
 
 /**
- * Reads a server's greeting and disconnects. This precedes every connection, because the library never closes a socket to a
- * server that is paused.
+ * Reads a server's greeting and disconnects. This precedes every connection, so that an unsuitable server is refused
+ * before a login is sent to it.
  *
  * @param tls for a server that expects the TLS handshake first.
  * @throws {Error} if no greeting arrives in time.

@@ -3,13 +3,14 @@
 import { isIP } from 'node:net'
 import type { ConnectionOptions, SecureContextOptions } from 'node:tls'
 
-import { connect, type NatsConnection, type NodeConnectionOptions } from '@nats-io/transport-node'
+import type { NatsConnection, NodeConnectionOptions } from '@nats-io/transport-node'
 import { hostPort } from '@tsq/daemon'
 import { withTrust } from '@tsq/protocol/tls'
 
 import { reasonOf } from '../api.ts'
 import { authenticatorsFor, type LoginOptions } from '../login.ts'
 import { checkServer, type Greeting, type NatsAddress, readGreeting } from '../nats-server.ts'
+import { connectOrClose } from './connect.ts'
 
 /** The library passes these options to Node's `tls.connect`. */
 type NatsTls = NonNullable<NodeConnectionOptions['tls']>
@@ -63,7 +64,7 @@ export async function dial(
     checkServer(address, { ...greeting, max_payload: maxPayload }, payloadBytes, domain !== '')
   check(greeting.max_payload)
   const wantsTls = address.wantsTls || isTlsFirst || isTlsRequired || greeting.tls_required
-  const connection = await connect({
+  const connection = await connectOrClose({
     // The library would look the name up again, without a limit on the lookups in progress.
     servers: hostPort(greeting.peerAddress ?? address.host, address.port),
     authenticator,
