@@ -76,7 +76,12 @@ ${nats === undefined ? '' : `replicate_monitor = "127.0.0.1:${PORTS.monitor}"\n`
 ${extra}`
 }
 
-export const EXTRA_CONFIG = '# Further options and [[topics]] tables for every nsqd.\n'
+export const EXTRA_FILE = 'nsqd.extra.cfg'
+export const EXTRA_CONFIG = `# Further options and [[topics]] tables for every nsqd.
+
+# With partitioned topics, set this so that no client can create a topic without its settings.
+# auto_create_topics = false
+`
 
 /** The rest of each user's table, by its name, which is also that of its folder. */
 export const USERS = {
@@ -119,6 +124,7 @@ scrape_configs:
 }
 
 const CONSUMERS_PORT = 4250
+const HTTPS_CONSUMERS_PORT = 4252
 
 const HAPROXY_RESOLVERS = `
 # HAProxy looks a server's name up only when it starts. Each backup server follows the name in DNS,
@@ -133,15 +139,22 @@ resolvers dns
  */
 export function haproxyConfig(plan: Plan): string {
   const named = plan.machines.filter(({ host }) => isIP(host) === 0)
-  const servers = [
-    ...plan.machines.map(
-      ({ host, nodeId }) => `  server nsqd-${nodeId} ${hostPort(host, PORTS.tcp)}`,
-    ),
-    ...named.map(
-      ({ host, nodeId }) =>
-        `  server nsqd-${nodeId}-dns ${hostPort(host, PORTS.tcp)} backup resolvers dns init-addr none`,
-    ),
-  ].join('\n')
+  const listener = (name: string, bound: number, probe: string, port: number): string =>
+    [
+      `listen ${name}`,
+      `bind :${bound}`,
+      'option httpchk',
+      'http-check connect',
+      `http-check send meth GET uri ${probe}`,
+      'http-check expect status 200',
+      "# The probe cannot tell whether a firewall blocks the clients' port.",
+      `http-check connect port ${port}`,
+      ...plan.machines.map(({ host, nodeId }) => `server nsqd-${nodeId} ${hostPort(host, port)}`),
+      ...named.map(
+        ({ host, nodeId }) =>
+          `server nsqd-${nodeId}-dns ${hostPort(host, port)} backup resolvers dns init-addr none`,
+      ),
+    ].join('\n  ')
   return `${GENERATED}
 # For HAProxy on another machine. Give its name to "tsq cluster init --alias".
 ${named.length === 0 ? '' : HAPROXY_RESOLVERS}
@@ -158,25 +171,14 @@ defaults
   # A frozen nsqd cannot close its connections itself.
   default-server on-marked-down shutdown-sessions
 
-listen producers
-  bind :${PORTS.tcp}
-  option httpchk
-  http-check connect
-  http-check send meth GET uri /ready
-  http-check expect status 200
-  # The probe cannot tell whether a firewall blocks the clients' port.
-  http-check connect port ${PORTS.tcp}
-${servers}
+${listener('producers', PORTS.tcp, '/ready', PORTS.tcp)}
 
-# Only for partitioned topics. Consumers of other topics must connect to every machine.
-listen consumers
-  bind :${CONSUMERS_PORT}
-  option httpchk
-  http-check connect
-  http-check send meth GET uri /delivering
-  http-check expect status 200
-  http-check connect port ${PORTS.tcp}
-${servers}
+${listener('https-producers', PORTS.https, '/ready', PORTS.https)}
+
+# These two are only for partitioned topics. Consumers of other topics must connect to every machine.
+${listener('consumers', CONSUMERS_PORT, '/delivering', PORTS.tcp)}
+
+${listener('https-consumers', HTTPS_CONSUMERS_PORT, '/delivering', PORTS.https)}
 `
 }
 

@@ -21,7 +21,6 @@ import type { ClusterFolder } from './folder.ts'
 import { diskBudget, LOOPBACK, type Machine, type Plan } from './plan.ts'
 
 const PACKAGE_FILE = 'tsq.tgz'
-const EXTRA_FILE = 'nsqd.extra.cfg'
 const SHARED = ['ca.pem', 'gossip.key', 'users.toml']
 const CONTRIB = [
   'cluster/install.sh',
@@ -67,7 +66,7 @@ export async function generate(
     throw new Error(`${folder.path} lacks ${missing.join(', ')}; restore from a copy of the folder`)
   loadUsers({ users: [], usersFile: folder.at('users.toml') }, '')
   const extra = readExtra(folder, plan)
-  for (const text of await checkMachines(folder.at(EXTRA_FILE), plan, extra)) warn(text)
+  for (const text of await checkMachines(folder.at(configs.EXTRA_FILE), plan, extra)) warn(text)
   if (tarball !== undefined) folder.write(PACKAGE_FILE, tarball)
 
   const authority = { cert: folder.at('ca.pem'), key: folder.at('ca.key') }
@@ -132,8 +131,8 @@ async function checkMachines(file: string, plan: Plan, extra: string): Promise<S
 
 /** @throws for single options that nsqd would refuse or ignore, and those that the generated configuration relies on. */
 function readExtra(folder: ClusterFolder, plan: Plan): string {
-  folder.createOnce(EXTRA_FILE, () => configs.EXTRA_CONFIG)
-  const file = folder.at(EXTRA_FILE)
+  folder.createOnce(configs.EXTRA_FILE, () => configs.EXTRA_CONFIG)
+  const file = folder.at(configs.EXTRA_FILE)
   const read = resolveOptions(nsqdOptions, { program: 'nsqd', argv: [`--config=${file}`], env: {} })
   if (read.kind === 'error') throw new Error(read.message)
   if (read.kind === 'options' && read.warnings.length > 0) throw new Error(read.warnings.join('; '))

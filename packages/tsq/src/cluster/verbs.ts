@@ -3,12 +3,13 @@
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
 
-import { size, text, textList } from '@tsq/daemon'
+import { readTextFile, size, text, textList } from '@tsq/daemon'
 import { argument, defineVerb, optional, print, repeated, UsageError } from '@tsq/daemon/command'
 import { formatSize, VERSION } from '@tsq/protocol'
 
 import { packSelf } from './assets.ts'
 import { CERTIFICATE_DAYS } from './certificates.ts'
+import { EXTRA_FILE } from './configs.ts'
 import { ClusterFolder } from './folder.ts'
 import { createSecrets, generate } from './generate.ts'
 import {
@@ -71,7 +72,7 @@ export const init = defineVerb({
   args: { host: repeated(host, 0) },
   examples: ['--disk=100GB 10.0.0.11 10.0.0.12 10.0.0.13'],
   notes: [
-    'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. `haproxy.cfg` is for an optional load balancer, which takes producers on port 4150 and the consumers of partitioned topics on 4250. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
+    'It writes a folder for each machine, with an install script, and one each for the users `admin`, `app` and `prometheus`. `haproxy.cfg` is for an optional load balancer, which takes producers on port 4150 and the consumers of partitioned topics on 4250, or over HTTPS on 4152 and 4252. The first three machines also run NATS. It needs `openssl`, contacts no machine and overwrites no key. See [the guide](../../guides/run/machines.md).',
     "NATS is limited to a fifth of `--disk`, and stored backups to another. Two fifths are for nsqd's copies and history, and the rest stays free.",
     'Repeat it, without hosts, after editing `users.toml` or `nsqd.extra.cfg`, or for another alias, disk size or version of tsq. Then install again. An older version than the last one needs `--package`, so that it does not downgrade the machines by accident.',
     'The install script restarts only what has changed, and then waits until `tsq ok-to-stop` succeeds. If the cluster had a problem before the restart, it warns and waits only for its own servers, so that it can be used for repairs. It refuses a machine that has another address, less than four fifths of `--disk` free at the first installation, or the configuration of another cluster.',
@@ -110,6 +111,13 @@ export const init = defineVerb({
       `Wrote ${folder.path}. Keep it private, and keep a copy.`,
       `NATS may store ${formatSize(diskBudget(diskBytes).natsBytes)}, enough for a backlog of half that.`,
     )
+    if (!/^\s*auto.create.topics\s*=/m.test(readTextFile(folder.at(EXTRA_FILE)))) {
+      print(
+        '',
+        `For partitioned topics, set "auto_create_topics = false" in ${path.join(options.dir, EXTRA_FILE)} and repeat this command.`,
+        'Otherwise a client that comes first creates the topic without partitions, order or deduplication.',
+      )
+    }
     printSteps(options.dir, hostsOf(plan))
   },
 })
@@ -155,13 +163,17 @@ export const replace = defineVerb({
   examples: ['10.0.0.12', '10.0.0.12 10.0.0.15'],
   notes: [
     'The old machine must stay off, because the new one takes its place in NATS. At a new address, the new one joins, and the old one is shut out, once the others are installed again. Keep the others running until `tsq ok-to-stop --wait=1h` succeeds, which means that the new one has copied everything.',
+    'Two NATS servers that start on empty disks can erase the third. If [two disks are lost](../../guides/run/replication.md#two-disks-are-lost), stop the remaining machine, and copy its `/var/lib/tsq-nats` to both new ones before you install them.',
     "Nothing is revoked. If the old machine's keys were stolen, create a new cluster and restore a backup.",
   ],
   async run({ options, args: { old, new: successor = old }, warn }) {
     const { folder, plan } = open(options.dir, warn)
     const next = withReplacement(plan, old, successor)
     await generate(folder, next, warn)
-    print(`The former ${old} must stay off.`)
+    print(
+      `The former ${old} must stay off.`,
+      'If a second machine has lost its disk too, install nothing yet: see "tsq cluster replace --help".',
+    )
     if (successor === old) return printSteps(options.dir, [old])
     folder.retire(machineAt(plan, old))
     print(NEW_ADDRESSES)

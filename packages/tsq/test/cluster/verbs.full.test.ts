@@ -43,15 +43,21 @@ test("every file is private, and no machine gets the authority's key", () => {
 test('the load balancer probes every machine, for producers and for consumers', () => {
   const [defaults, ...listeners] = read('haproxy.cfg').split(/^listen /m)
   assert.match(defaults!, /on-marked-down shutdown-sessions/)
-  for (const text of listeners) assert.match(text, /http-check connect port 4150/)
+  assert.deepEqual(
+    listeners.map((text) => text.match(/(?<=bind :|connect port )\d+/g)!.join(' to ')),
+    ['4150 to 4150', '4152 to 4152', '4250 to 4150', '4252 to 4152'],
+  )
   const hosts = ['10.0.0.1:4150', 'b.example:4150', '[fd00::3]:4150', 'b.example:4150']
+  const https = hosts.map((host) => host.replace('4150', '4152'))
   assert.deepEqual(
     listeners.map((text) =>
       text.match(/(?<=^ {2}(?:http-check send meth GET uri|server \S+) )\S+/gm),
     ),
     [
       ['/ready', ...hosts],
+      ['/ready', ...https],
       ['/delivering', ...hosts],
+      ['/delivering', ...https],
     ],
   )
 })
@@ -60,7 +66,15 @@ test('the load balancer follows names in DNS, without depending on it', () => {
   const text = read('haproxy.cfg')
   assert.match(text, /^resolvers dns\n {2}parse-resolv-conf$/m)
   const backup = '  server nsqd-2-dns b.example:4150 backup resolvers dns init-addr none'
-  assert.deepEqual(text.match(/^ .* resolvers .*/gm), [backup, backup])
+  assert.deepEqual(text.match(/^ .*:4150 .* resolvers .*/gm), [backup, backup])
+})
+
+test('init advises auto_create_topics until it is set', async () => {
+  const extra = read('nsqd.extra.cfg')
+  assert.match((await init()).out, /set "auto_create_topics = false" in \S+nsqd.extra.cfg/)
+  writeFileSync(at('nsqd.extra.cfg'), extra.replace('# auto_create', 'auto_create'))
+  assert.doesNotMatch((await init()).out, /auto_create_topics/)
+  assert.match(read('machines/b.example/nsqd.cfg'), /^auto_create_topics = false$/m)
 })
 
 test('invalid hosts and sizes are refused', async () => {
