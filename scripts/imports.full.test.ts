@@ -262,6 +262,7 @@ test('replication does not import partitions, and neither imports backups', () =
     'replication',
     'partitions',
     'diagnosis',
+    'time',
     'replication.ts',
     'backup',
     'node.ts',

@@ -13,6 +13,7 @@ const missing = mutantsCaughtBy('packages/nsqd/test/cluster/missing-partitions.t
 const tombstoned = mutantsCaughtBy('packages/nsqd/test/cluster/departure.full.test.ts')
 const ambiguous = mutantsCaughtBy('packages/nsqd/test/cluster/ambiguous-deletion.full.test.ts')
 const skewed = mutantsCaughtBy('packages/nsqd/test/cluster/clock-differences.full.test.ts')
+const timed = mutantsCaughtBy('packages/nsqd/test/cluster/simulation/clocks/clocks.full.test.ts')
 const paused = mutantsCaughtBy('packages/nsqd/test/cluster/resize-pause.test.ts')
 const seen = mutantsCaughtBy('packages/nsqd/test/cluster/findings.full.test.ts')
 const reported = mutantsCaughtBy('packages/nsqd/test/cluster/loss-reports.test.ts')
@@ -127,6 +128,12 @@ export const OPERATION_MUTANTS: readonly Mutant[] = [
     `${CLUSTER}/coordinator.js`,
     '<= own.followedEnd(part.name)',
     '<= Infinity',
+  ),
+  timed(
+    'stamps messages by a wrong wall clock',
+    'cluster/dist/src/time/cluster-clock.js',
+    'writeNanoseconds(clusterMs, target);',
+    ';',
   ),
   skewed(
     'ends a pause by the wall clock',

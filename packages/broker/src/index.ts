@@ -89,7 +89,8 @@ export {
 export type { SettingsView } from './settings/topic-settings.ts'
 
 // The broker's injected dependencies.
-export type { Clock } from './time/clock.ts'
+export { type Clock, systemMsOf } from './time/clock.ts'
+export { writeNanoseconds } from './time/nanoseconds.ts'
 export type { LogFiles, OpenMode } from './log/files.ts'
 export { unreadable, UnreadableFile } from './log/files.ts'
 export type { Lender } from './log/memory/chunk.ts'

@@ -3,6 +3,7 @@ import type { Duplex } from 'node:stream'
 
 import {
   type Broker,
+  type Clock,
   discardOldestRecords,
   type LogFiles,
   type Logger,
@@ -27,6 +28,8 @@ import type { StreamContext } from './replication/term/stream-term.ts'
 import { LIMITS, type Limits } from './replication/compaction/due.ts'
 import type { ReplicationOptions } from './replication/options.ts'
 import type { ClusterView, StreamState, ReplicationView } from './replication/stats.ts'
+import { SavedTime } from './time/saved-time.ts'
+import { TimeKeeper } from './time/time-keeper.ts'
 
 export interface ReplicationContext {
   readonly node: Node
@@ -61,6 +64,7 @@ export class Replication implements ReplicationView {
   #cluster: Cluster | undefined
   #broker: Broker | undefined
   #adoptions: Adoptions | undefined
+  #time: TimeKeeper | undefined
   #running: Promise<void> | undefined
   #onOpen: ((coordinator: Coordinator) => void) | undefined
 
@@ -73,6 +77,14 @@ export class Replication implements ReplicationView {
   /** For the broker. */
   get replicator(): Replicator {
     return this.#own
+  }
+
+  /** Makes the broker's clock, which shows the cluster's time. Call it once, before {@link start}. */
+  clockFrom(system: Clock): Clock {
+    const { files, node } = this.#context
+    const saved = new SavedTime(files, node.dataPath, this.#logger)
+    this.#time = new TimeKeeper(system, saved, this.#logger, this.#stopping.signal)
+    return this.#time.clock
   }
 
   /**
@@ -141,7 +153,11 @@ export class Replication implements ReplicationView {
         isStandby: this.#settings.replicateStandby === true,
         adoptAfterMs,
       })
+    if (transport !== undefined)
+      this.#time?.listen(transport.bus, Math.floor(broker.random() * 2 ** 52).toString(16))
     await coordinator?.readCatalog(signal)
+    // NATS has a quorum now, so after an outage the nodes on its machines can answer.
+    await this.#time?.start()
     // The polls try again.
     await coordinator?.shards.removeFormerFolders().catch(() => undefined)
     await this.#own.open(broker, context)

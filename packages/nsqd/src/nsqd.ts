@@ -254,6 +254,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
     )
     const volume = new PinnedVolume(options.dataPath)
     const files = new NodeFiles(volume)
+    const systemClock = new SystemClock()
     this.broker = new Broker(
       {
         ...options,
@@ -262,7 +263,7 @@ export class Nsqd implements HttpHost, AsyncDisposable {
       },
       {
         files,
-        clock: new SystemClock(),
+        clock: replication?.clockFrom(systemClock) ?? systemClock,
         random: Math.random,
         logger,
         replicator: replication?.replicator,

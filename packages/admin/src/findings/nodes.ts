@@ -208,7 +208,7 @@ export function clockFindings(nodes: readonly NodeReport[]): Finding[] {
     if (Math.abs(ms) - errorMs - median!.errorMs <= MAX_CLOCK_DIFFERENCE_MS) return []
     return [
       finding('CLOCK_DIFFERENCE', {
-        cause: `The clock of ${address} is ${waitText(Math.abs(ms))} ${ms > 0 ? 'ahead of' : 'behind'} that of ${median!.address}. Due times, expiry, retention and deduplication windows shift by that much between them.`,
+        cause: `The clock of ${address} is ${waitText(Math.abs(ms))} ${ms > 0 ? 'ahead of' : 'behind'} that of ${median!.address}. Replicated nodes use the time of the majority. On other nodes, timestamps, holds and schedules are off by that much.`,
         advice: 'synchronize',
         link: nodeLink(address),
       }),

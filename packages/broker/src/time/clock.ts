@@ -6,8 +6,10 @@ import { guarded, type OnDefect } from '../base/assert.ts'
 export interface Clock {
   /** Monotonic milliseconds, for timeouts. */
   now(): number
-  /** Unix milliseconds, for times that must survive a restart. */
+  /** Unix milliseconds, for times that must survive a restart. The nodes of a replicated cluster agree on it. */
   wallMs(): number
+  /** Present if {@link wallMs} may differ from the system clock. See {@link systemMsOf}. */
+  systemMs?(): number
   /** Writes the current time, in Unix nanoseconds, into `target`. */
   stamp(target: TimestampNs): void
   /**
@@ -19,6 +21,11 @@ export interface Clock {
   soon(run: () => void): void
   /** While a test moves the clock ahead, how far it has yet to go. Periodic work need not run at every step. */
   jumpLeftMs?(): number
+}
+
+/** The machine's own clock, in Unix milliseconds, for reporting that it is wrong. */
+export function systemMsOf(clock: Clock): number {
+  return clock.systemMs?.() ?? clock.wallMs()
 }
 
 /** Wraps a clock so that exceptions in its callbacks cannot crash the process. */
@@ -37,6 +44,10 @@ export class GuardedClock implements Clock {
 
   wallMs(): number {
     return this.#clock.wallMs()
+  }
+
+  systemMs(): number {
+    return systemMsOf(this.#clock)
   }
 
   stamp(target: TimestampNs): void {

@@ -5,6 +5,7 @@ import {
   outlastHandlers,
   type Position,
   PublishFailure,
+  systemMsOf,
   UseAnotherNode,
 } from '@tsq/broker'
 import type { ChannelName, TopicName } from '@tsq/protocol'
@@ -287,7 +288,7 @@ export class Coordinator implements RouterHost {
       isNew: (own.hasNewDataPath && this.#upMs < PROBATION.firstMs) || undefined,
       probations: this.#trust.probations,
       startedAt: this.#startedAt,
-      wallMs: Math.round(this.#context.broker.clock.wallMs()),
+      wallMs: Math.round(systemMsOf(this.#context.broker.clock)),
       features: FEATURES,
       direct: network && { key: network.key, address: tcp.endsWith(':0') ? undefined : tcp },
     }

@@ -1,4 +1,4 @@
-import { type Broker, type ConsumerChannel, protectorOf, type Topic } from '@tsq/broker'
+import { type Broker, type ConsumerChannel, protectorOf, systemMsOf, type Topic } from '@tsq/broker'
 import {
   type Coordinator,
   missingPartitions,
@@ -304,7 +304,7 @@ function nodeSnapshot(source: StatsSource, { includeLogTexts }: StatsFilter): No
     ...(refused.length > 0 && { refused_connections: refused }),
     ...(logged && { logged }),
     ...(certificates.length > 0 && { certificates }),
-    time_ms: Math.round(broker.clock.wallMs()),
+    time_ms: Math.round(systemMsOf(broker.clock)),
     up_ms: Math.round(upMs),
     ...(lostMessages > 0 && { lost_message_count: lostMessages }),
     ...(truncated.length > 0 && { truncated_segments: truncated }),

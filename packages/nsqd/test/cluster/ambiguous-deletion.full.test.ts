@@ -23,7 +23,7 @@ const isKept = ({ listening }: SimulatedCluster) =>
   listening.every(({ broker }) => broker.find(TOPIC)?.router !== undefined)
 
 async function operator() {
-  const cluster = await clusterWith({ partitions: 1 })
+  const cluster = await clusterWith({ partitions: 1 }, { usesSystemClock: true })
   const ask = (target: string, options: RequestOptions = {}, node = cluster.listening[0]!) =>
     cluster.timeline.wait(send(node, target, options))
   return { cluster, timeline: cluster.timeline, ask }

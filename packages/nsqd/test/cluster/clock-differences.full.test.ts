@@ -1,4 +1,4 @@
-// Nodes whose wall clocks are an hour apart decide as if they agreed.
+// Nodes whose wall clocks are an hour apart decide as if they agreed, even without the cluster's time.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -12,11 +12,14 @@ import { SimulatedCluster } from './simulation/cluster.ts'
 import { CHANNEL, clusterWith, idsOf, leaderOf, publishTo, subscribe } from './support.ts'
 
 const HOUR_MS = 3_600_000
+const OWN_TIME = { usesSystemClock: true }
 
 /** The second node has a message from before the topic's deletion. @param aheadMs of its clock. */
 async function deletedWhileAway(aheadMs: number, leave: 'stop' | 'kill') {
-  const cluster = await SimulatedCluster.start(SEED, 2)
-  const away = cluster.listening[1]!
+  const cluster = new SimulatedCluster(SEED)
+  cluster.add()
+  const away = cluster.add(undefined, undefined, OWN_TIME)
+  await cluster.timeline.until(() => cluster.listening.length === 2, 10_000)
   away.clock.shiftWall(aheadMs)
   await cluster.change({ kind: 'create', channel: CHANNEL })
   await cluster.timeline.pass(1_000)
@@ -59,7 +62,7 @@ test('a deletion reaches the adopted messages of a node with a fast clock', asyn
 
 for (const aheadMs of [HOUR_MS, -HOUR_MS]) {
   test(`a pause lasts for its limit if the clock of its node is off by ${aheadMs} ms`, async () => {
-    const cluster = await clusterWith({ partitions: 1 })
+    const cluster = await clusterWith({ partitions: 1 }, OWN_TIME)
     const leader = leaderOf(cluster)!
     const node = cluster.listening.find((one) => one !== leader)!
     assert.ok(await publishTo(cluster, node, { id: 0, key: 0 }))
@@ -74,7 +77,7 @@ for (const aheadMs of [HOUR_MS, -HOUR_MS]) {
 }
 
 test('a node with a fast clock looks for duplicates in former partitions, until the window has passed', async () => {
-  const cluster = await clusterWith({ partitions: 2, dedupe_for: '10s' })
+  const cluster = await clusterWith({ partitions: 2, dedupe_for: '10s' }, OWN_TIME)
   const node = cluster.listening.find(({ coordinator }) => coordinator.shards.led.size === 0)!
   const deliveries = subscribe(cluster, ({ respond }) => respond('FIN'))
   const ids = [0, 1, 2, 3]
@@ -109,7 +112,7 @@ test('a deletion spares what a node took while it was cut off, after its clock w
   const cluster = new SimulatedCluster(SEED)
   const { timeline } = cluster
   cluster.add()
-  const away = cluster.add(undefined, undefined, { replicatedTopics: 'other' })
+  const away = cluster.add(undefined, undefined, { ...OWN_TIME, replicatedTopics: 'other' })
   await timeline.until(() => cluster.listening.length === 2, 10_000)
   await cluster.change({ kind: 'create', channel: CHANNEL }, TOPIC, cluster.nodes[0])
   await timeline.pass(4_000)

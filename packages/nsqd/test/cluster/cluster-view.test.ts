@@ -42,12 +42,17 @@ for (const dead of [0, 1, 2]) {
     cluster.listening[dead]!.kill()
     const { live } = depths(cluster)
     assert.ok(live < 30)
-    await cluster.timeline.pass(3_500)
+    const { timeline, listening } = cluster
+    const killedMs = timeline.now
+    const isMissed = () =>
+      listening.every(({ coordinator }) => coordinator.peers.others.length === 1)
+    assert.ok(await timeline.until(isMissed, 3_500, 10))
     assert.deepEqual(depths(cluster), { live, stale: 30 - live })
     for (const node of cluster.listening) {
       const [stale, ...more] = partitionsAt(node).filter((one) => one.stale)
       assert.deepEqual([stale!.leader, stale!.last_known_depth, more], [null, 30 - live, []])
-      assert.ok(stale!.last_known_age_ms! >= 3_400 && stale!.last_known_age_ms! < 5_000)
+      const ageAtKillMs = stale!.last_known_age_ms! - (timeline.now - killedMs)
+      assert.ok(ageAtKillMs >= -100 && ageAtKillMs < 1_500)
     }
     await cluster.timeline.pass(15_000)
     assert.deepEqual(depths(cluster), { live: 30, stale: 0 })

@@ -75,6 +75,10 @@ for (const hasSeenClaim of [true, false]) {
     )
     await successor.catalog.refresh()
     for (const { clock } of nodes) clock.shiftWall(3_600_000)
+    await timeline.until(
+      () => nodes.every(({ broker }) => broker.clock.wallMs() >= nowMs + 3_600_000),
+      20_000,
+    )
     // It claims and publishes, and cannot settle yet.
     successor.faults.writesLeft = 1
     await assert.rejects(timeline.wait(successor.step()), /no response/)

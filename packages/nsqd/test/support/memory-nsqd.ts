@@ -1,4 +1,4 @@
-import { Broker, type Clock, MemoryFiles, SILENT_LOGGER } from '@tsq/broker'
+import { Broker, type Clock, MemoryFiles, SILENT_LOGGER, writeNanoseconds } from '@tsq/broker'
 import { callRoute, createLogger, type HttpResponse, type Route, withDefaults } from '@tsq/daemon'
 
 import { embeddedRoutes } from '../../src/embedded/admin-api.ts'
@@ -6,7 +6,6 @@ import { type NsqdOptions, nsqdOptions, nsqdRules } from '../../src/options/opti
 import { ScheduleService } from '../../src/schedules/service.ts'
 import { type Sessions, sessionsFor } from '../../src/session/sessions.ts'
 import type { Transport } from '../../src/session/transport.ts'
-import { writeNanoseconds } from '../../src/system/system-clock.ts'
 
 const DATA_PATH = '/data'
 const DEFAULTS = withDefaults(nsqdOptions, {}, nsqdRules)

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import { writeNanoseconds } from '@tsq/broker'
 import { Random } from '@tsq/testing'
 
-import { SystemClock, writeNanoseconds } from '../../src/system/system-clock.ts'
+import { SystemClock } from '../../src/system/system-clock.ts'
 
 test('milliseconds become nanoseconds without a loss', () => {
   const random = new Random(1)

@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '@tsq/broker'
+import { type Clock, type Logger, systemMsOf } from '@tsq/broker'
 import { formatDuration } from '@tsq/protocol'
 
 import type { Status } from './peers.ts'
@@ -14,7 +14,7 @@ interface Samples {
   aheadMs: number
 }
 
-/** Warns of a node whose wall clock differs from this one's, since either may take over messages that the other has timestamped. */
+/** Warns of a node whose system clock differs from this one's. It may be of a release that does not use the cluster's time. */
 export class ClockDifferences {
   readonly #clock: Clock
   readonly #logger: Logger
@@ -31,7 +31,7 @@ export class ClockDifferences {
   observe({ id, address, wallMs }: Status): void {
     if (wallMs === undefined) return
     const nowMs = this.#clock.now()
-    const aheadMs = wallMs - this.#clock.wallMs()
+    const aheadMs = wallMs - systemMsOf(this.#clock)
     const samples = this.#samples.get(id)
     // After a silence, a burst of old announcements may arrive.
     if (samples === undefined || nowMs - samples.startMs > 2 * PERIOD_MS) {
@@ -47,7 +47,7 @@ export class ClockDifferences {
     this.#warnedMs.set(id, nowMs)
     const difference = `${formatDuration(Math.round(ms / 1_000) * 1_000)} ${samples.aheadMs > 0 ? 'ahead of' : 'behind'}`
     this.#logger.warn(
-      `the clock of ${address} is ${difference} this node's. When one takes over the other's messages, ttl, retain_for, dedupe_for and due times shift by that much; synchronize the clocks`,
+      `the clock of ${address} is ${difference} this node's; synchronize the clocks`,
       { about: 'clock' },
     )
   }

@@ -1,3 +1,4 @@
+import { systemMsOf } from '@tsq/broker'
 import type { Metrics, MetricSample } from '@tsq/daemon'
 import { isFull } from '@tsq/protocol/system-errors'
 
@@ -25,7 +26,7 @@ export function brokerMetrics(metrics: Metrics, nsqd: MetricsHost): void {
   metrics.gauge({
     name: 'nsqd_time_seconds',
     help: "the node's wall clock, as Unix time",
-    read: () => nsqd.broker.clock.wallMs() / 1_000,
+    read: () => systemMsOf(nsqd.broker.clock) / 1_000,
   })
   metrics.gauge({
     name: 'nsqd_disk_free_bytes',

@@ -22,12 +22,14 @@ async function withRunningJob(where: 'leader' | 'relay') {
 }
 
 test("a job counts once towards RDY as soon as its shard has come to the worker's node", async () => {
-  const { cluster, relay, pass } = await withRunningJob('relay')
+  const { cluster, relay, worker, pass } = await withRunningJob('relay')
+  // An open renewal would postpone the correction of the count, and a later one would make it too.
+  worker.isDeaf = true
+  await pass(200)
   await moveTo(cluster, relay)
-  // The worker's next renewal would correct the count too.
   await pass(20)
-  const [worker] = relay.broker.find(TOPIC)!.channels.get(CHANNEL)!.subscribers
-  assert.equal(totalInFlight(worker!), 1)
+  const [subscriber] = relay.broker.find(TOPIC)!.channels.get(CHANNEL)!.subscribers
+  assert.equal(totalInFlight(subscriber!), 1)
 })
 
 test('a job counts towards the RDY of a connection that reclaims it during a handover to its node', async () => {

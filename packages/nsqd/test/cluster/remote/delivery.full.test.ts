@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
+import type { TopicName } from '@tsq/protocol'
+
 import { findingsOf } from '../../support/status.ts'
 import { TOPIC } from '../simulation/clients.ts'
 import { MSG_TIMEOUT_MS } from '../simulation/node.ts'
@@ -67,7 +69,7 @@ test('REQ, TOUCH, FIN and the timeout of the connection apply on the leader', as
   const { relay, channel, publish, pass } = await stage()
   await publish([0, 0])
   const consumer = consumerOn(relay, { identity: { msg_timeout: 2_000 } })
-  await pass(100)
+  await consumer.untilFirst()
   consumer.respond('REQ', ' 500')
   await pass(400)
   assert.deepEqual(consumer.seen(), ['1/1'])
@@ -125,8 +127,14 @@ test('pauses and the rate hold, and the consumer limit counts only connections',
   const consumer = consumerOn(relay, { ready: 10 })
   await pass(2_000)
   assert.deepEqual(consumer.seen(), [])
-  await cluster.change({ kind: 'pause', channel: CHANNEL, paused: false })
-  await pass(1_100)
+  // The leader delivers before the change is confirmed, so the time counts from the first message.
+  void leader.coordinator.operations.change(TOPIC as TopicName, {
+    kind: 'pause',
+    channel: CHANNEL,
+    paused: false,
+  })
+  await consumer.untilFirst()
+  await pass(1_200)
   assert.equal(consumer.received.length, 3)
   const local = consumerOn(leader)
   await pass(100)

@@ -26,7 +26,7 @@ test('a FIN reaches the leader although no fetch follows it', async () => {
   const { relay, channel, publish, pass } = await stage()
   await publish([1, 2, 3])
   const consumer = consumerOn(relay)
-  await pass(100)
+  await consumer.untilFirst()
   consumer.connection.send('RDY 0\n')
   consumer.respond('FIN')
   await pass(100)

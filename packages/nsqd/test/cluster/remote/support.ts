@@ -39,6 +39,8 @@ export function consumerOn(
     errors,
     /** Each delivery as `number/attempts`. */
     seen: () => received.map(({ body, attempts }) => `${JSON.parse(body).id}/${attempts}`),
+    untilFirst: async () =>
+      assert.ok(await node.clock.timeline.until(() => received.length > 0, 2_000, 1)),
     /** Responds to the last message. */
     respond: (command: string, rest = '') =>
       connection.send(`${command} ${received.at(-1)!.id}${rest}\n`),

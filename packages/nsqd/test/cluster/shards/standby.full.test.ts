@@ -21,8 +21,11 @@ const standbyIn = ({ listening }: SimulatedCluster) =>
   listening.find(({ coordinator }) => coordinator.shards.standbys?.some((one) => one.hasCaughtUp))
 
 /** One partition whose standby has read a backlog of 20 messages. */
-async function withStandby(values = {}) {
-  const cluster = await clusterWith({ partitions: 1, ...values }, { replicateStandby: true })
+async function withStandby(values = {}, flags = {}) {
+  const cluster = await clusterWith(
+    { partitions: 1, ...values },
+    { replicateStandby: true, ...flags },
+  )
   const { timeline } = cluster
   const leader = leaderOf(cluster)!
   const publish = async (ids: number[], node = leader, key = 0) => {
@@ -82,8 +85,9 @@ test('a shutdown hands over to the standby, which adds the ids of the last recor
 test('a shutdown takes publishes until a lagging standby has caught up', async () => {
   const { cluster, timeline, leader, standby, third, publish, untilReplaced } = await withStandby()
   standby.link.readDelayMs = 1_100
+  await publish([20])
   void leader.stop()
-  for (const id of range(20, 36)) {
+  for (const id of range(21, 37)) {
     const startMs = timeline.now
     await publish([id], third)
     assertWithin('a publish', timeline.now - startMs, HANDOVER)
@@ -154,7 +158,10 @@ test('a new leader is not told why a node gave up following an earlier one', asy
 })
 
 test('a standby whose clock was wrong for a while knows every id', async () => {
-  const { timeline, leader, standby, publish, untilReplaced, drain } = await withStandby()
+  const { timeline, leader, standby, publish, untilReplaced, drain } = await withStandby(
+    {},
+    { usesSystemClock: true },
+  )
   standby.clock.shiftWall(7_200_000)
   await publish([20])
   await timeline.pass(3_000)

@@ -33,6 +33,8 @@ export class SimulatedCluster implements ClientContext {
   idleUntilMs = 0
   /** What actions leave to be done once the cluster has recovered. */
   readonly finalChecks: (() => Promise<void>)[] = []
+  /** By node id: how far the system clock of a new process is ahead. */
+  readonly clocksAheadMs = new Map<number, number>()
   readonly #volumes = new Map<number, Volume>()
   /** By stream: the latest term that has delivered, and when each term first did so after it was fenced. */
   readonly #deliveries = new WeakMap<object, { term: number; fenced: Map<number, number> }>()
@@ -61,7 +63,16 @@ export class SimulatedCluster implements ClientContext {
     const onDefect = (text: string) => this.history.violations.push(text)
     const replicateStandby = this.standbyChance > 0 && this.random.chance(this.standbyChance)
     const all = { replicateStandby, ...flags }
-    const node = new SimulatedNode(this.nats, nodeId, onDefect, files, all, this.diskOf(nodeId))
+    const aheadMs = this.clocksAheadMs.get(nodeId)
+    const node = new SimulatedNode(
+      this.nats,
+      nodeId,
+      onDefect,
+      files,
+      all,
+      this.diskOf(nodeId),
+      aheadMs,
+    )
     if (this.hasSchedules) node.startSchedules()
     this.nodes = [...this.nodes.filter(({ clock }) => !clock.isDead), node]
     return node

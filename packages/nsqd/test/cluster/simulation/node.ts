@@ -48,7 +48,10 @@ const LIMITS = {
   segmentBytes: 2_048,
 }
 
-export type Flags = Partial<NsqdOptions>
+export type Flags = Partial<NsqdOptions> & {
+  /** Whether it ignores the cluster's time, as a node does that has heard no other yet. */
+  readonly usesSystemClock?: boolean
+}
 
 /** An nsqd without ports, from its start to its death. */
 export class SimulatedNode {
@@ -86,9 +89,10 @@ export class SimulatedNode {
     files = emptyDisk(),
     flags: Flags = {},
     volume = new Volume(),
+    clockAheadMs = 0,
   ) {
     const { timeline, random } = nats
-    const clock = new ProcessClock(timeline, random.between(0, 400) - 200)
+    const clock = new ProcessClock(timeline, clockAheadMs + random.between(0, 400) - 200)
     const name = `node${nodeId}@${Math.round(timeline.now)}`
     const note = (text: string) => {
       this.notes.push(text)
@@ -135,7 +139,7 @@ export class SimulatedNode {
       { ...options, prefersNear: false },
       {
         files: disk,
-        clock,
+        clock: flags.usesSystemClock === true ? clock : this.replication.clockFrom(clock),
         random: () => ownRandom.next(),
         logger,
         replicator: this.replication.replicator,

@@ -53,9 +53,7 @@ function flipBit({ random }: SimulatedCluster, node: SimulatedNode): void {
   node.files.put(file, content)
 }
 
-/** Only on a node that leads nothing, since a leader's window follows its own clock. */
 function misadjustClock({ timeline }: SimulatedCluster, node: SimulatedNode, ms: number): void {
-  if (node.coordinator.shards.led.size > 0) return
   node.clock.shiftWall(TWO_HOURS_MS)
   timeline.after(Math.min(ms / 2, 1_500), () => node.clock.shiftWall(-TWO_HOURS_MS))
 }

@@ -3,7 +3,14 @@
 import { Duplex } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
-import { Broker, type Clock, MemoryFiles, SILENT_LOGGER, TimeSlicer } from '@tsq/broker'
+import {
+  Broker,
+  type Clock,
+  MemoryFiles,
+  SILENT_LOGGER,
+  TimeSlicer,
+  writeNanoseconds,
+} from '@tsq/broker'
 import { ConnectionMemory, HttpServer, silentLogger, withDefaults } from '@tsq/daemon'
 import { frameBytesAt, parseChannelName, parseTopicName } from '@tsq/protocol'
 import { Random } from '@tsq/testing'
@@ -16,7 +23,6 @@ import type { HttpHost } from '../../../../src/http/host.ts'
 import { requireAuth } from '../../../../src/http/middleware/require-auth.ts'
 import { publishRoutes } from '../../../../src/http/publish/publish-routes.ts'
 import { nsqdOptions, nsqdRules } from '../../../../src/options/options.ts'
-import { writeNanoseconds } from '../../../../src/system/system-clock.ts'
 import { allowAll } from '../../../support/fake-auth-server.ts'
 import { MAX_BODY_SIZE, MAX_MSG_SIZE } from './streams.ts'
 
