@@ -87,8 +87,6 @@ export const DISK_ADVICE = {
 
 const USE_TLS = 'That node requires TLS. Turn it on in the client.'
 const RESOLVE_NATS = 'If it continues, resolve the findings about NATS and partitions.'
-const CHECK_NATS =
-  'Check that two of the three NATS servers are running and can reach each other.{error}'
 const CHECK_HANDLERS =
   'Check their handlers, or raise their message timeout (max_run_time, if they renew it). Restart one that hangs.'
 const BACKOFF =
@@ -550,7 +548,8 @@ export const FINDINGS = {
     entry: NATS_DOWN,
     alerts: ['NsqdNoQuorum'],
     advice: {
-      servers: CHECK_NATS,
+      servers:
+        'Check that two of the three NATS servers are running and can reach each other. If two have lost their disks, copy the data of the third to them before they start, or they can erase it.{error}',
       connection: 'NATS works for {writing}, so check the connection of {affected} to it.{error}',
     },
   },

@@ -4,13 +4,16 @@
 // Two tenths run long jobs, with planned events only or with faults: `leases` and `leasesAndFaults`.
 // One tenth has HTTP consumers, likewise: `receives` and `receivesAndFaults`.
 // `rates` runs a channel with `rate_scope=cluster` and `hold_until`, and only when it is named.
+// The same holds for `clocks`, whose seeds take the rows of a wrong clock in turn, and `outages`, in which all machines stop.
 // TSQ_TRACE=1 prints the nodes' logs.
 
 import { longRunSeed, parseNumber } from '@tsq/testing'
 
 import { ACTIONS } from './actions/index.ts'
+import { ROWS as CLOCK_ROWS, runWrongClock } from './clocks/scenario.ts'
 import { runEarlierMessages } from './earlier/scenario.ts'
 import { runLeases } from './leases/scenario.ts'
+import { type Outage, OUTAGES, runOutage } from './outage/scenario.ts'
 import { runRates } from './rates/scenario.ts'
 import { runReceives } from './receive/scenario.ts'
 import { runRollback } from './rollback/scenario.ts'
@@ -21,16 +24,27 @@ const actions = process.argv.length > 4 ? process.argv.slice(4) : undefined
 const isRollback = actions?.join() === 'rollBack'
 const LEASES = ['leases', 'leasesAndFaults']
 const RECEIVES = ['receives', 'receivesAndFaults']
-const isAlone = isRollback || [...LEASES, ...RECEIVES, 'rates'].includes(actions?.join() ?? '')
+const isAlone =
+  isRollback ||
+  [...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages'].includes(actions?.join() ?? '')
 if (!isAlone && actions?.some((name) => !Object.hasOwn(ACTIONS, name))) {
   console.error(
-    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES, 'rates'].join(' ')}`,
+    `the actions are: ${Object.keys(ACTIONS).join(' ')}, or alone: rollBack ${[...LEASES, ...RECEIVES, 'rates', 'clocks', 'outages'].join(' ')}`,
   )
   process.exit(2)
 }
 
 async function run(seed: number): Promise<Outcome> {
   const kind = actions?.join() ?? LEASES[(seed % 10) - 7]
+  const inTurn = <T>(rows: readonly T[]): T => rows[seed % rows.length]!
+  const uncounted = { acked: 0, judged: { refusals: 0, stalls: 0 } }
+  if (kind === 'clocks')
+    return { ...uncounted, violations: await runWrongClock(seed, inTurn(CLOCK_ROWS)) }
+  if (kind === 'outages')
+    return {
+      ...uncounted,
+      violations: await runOutage(seed, inTurn(Object.keys(OUTAGES) as Outage[])),
+    }
   if (kind === 'rates') return { ...(await runRates(seed)), judged: { refusals: 0, stalls: 0 } }
   if (kind !== undefined && LEASES.includes(kind))
     return { ...(await runLeases(seed, kind === 'leases')), judged: { refusals: 0, stalls: 0 } }
