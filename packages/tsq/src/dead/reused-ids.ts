@@ -22,7 +22,12 @@ export async function latestOfEachId(
     const count = nodes.reduce((sum, node) => sum + node.count, 0)
     if (count === 0 || (count === 1 && !(await isSuperseded(admin, topic, channel, publishId))))
       return undefined
-    const { ok, id, channels } = await admin.findMessage(topic, { publishId }, { channel })
+    const { ok, id, channels } = await admin
+      .findMessage(topic, { publishId }, { channel })
+      .catch((error: unknown) => {
+        if (!isForgotten(error)) throw error
+        return { ok: true, id: undefined, channels: [] }
+      })
     const advice = 'name them by the message ids that tsq dead list shows'
     if (!ok || id === undefined || channels[0]?.state !== 'dead') {
       const cause = ok
@@ -65,7 +70,17 @@ async function isSuperseded(
     const { channels } = await admin.findMessage(topic, { publishId }, { channel })
     return channels.some(({ state }) => state !== 'dead')
   } catch (error) {
+    if (isForgotten(error)) return true
     if (error instanceof AdminError && error.code !== 'UNREACHABLE') return false
     throw error
   }
+}
+
+/** An id that has a dead letter is unknown only if a later message has used it, and has ended. */
+function isForgotten(error: unknown): boolean {
+  return (
+    error instanceof AdminError &&
+    error.code === 'MESSAGE_NOT_FOUND' &&
+    error.result?.absent.some(({ code }) => code === 'MESSAGE_NOT_FOUND') === true
+  )
 }

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 
 import { until } from '@tsq/testing'
 
+import { latestOfEachId } from '../../src/dead/reused-ids.ts'
 import type { ListOptions, Queue } from '../../src/index.ts'
 import { collect, gate, setUp } from './set-up.ts'
 
@@ -125,7 +126,7 @@ test('without the option nothing is kept, and the list says why it is empty', as
 
 for (const keepFinished of [undefined, '1h']) {
   test(`a dead job does not hide a later success, with keepFinished: ${keepFinished}`, async (t) => {
-    const { broker, open } = await setUp(t)
+    const { broker, admin, open } = await setUp(t)
     const queue = open({ attempts: 1, keepFinished })
     const slow = gate()
     queue.work(async ({ data, id }) => {
@@ -144,6 +145,11 @@ for (const keepFinished of [undefined, '1h']) {
     await broker.advance(3 * HOUR_MS)
     assert.deepEqual([await queue.find('sync'), await queue.find('slow')], [undefined, undefined])
     assert.deepEqual([await queue.retry('sync'), (await queue.counts()).dead], ['not_found', 2])
+    // This is how `tsq dead return` chooses.
+    await assert.rejects(
+      latestOfEachId(admin, 'mail', 'workers', { publishId: 'sync' }),
+      /a later message has that id/,
+    )
   })
 }
 
