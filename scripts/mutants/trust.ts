@@ -68,7 +68,8 @@ export const TRUST_MUTANTS: readonly Mutant[] = [
     'return this.#shouldVacate(state, nowMs)',
     'return false',
   ),
-  leaders('hands over to any NATS server', LEADERS, 'failures(a) - failures(b) || ', ''),
+  leaders('hands over to any NATS server', LEADERS, 'failures(name) === fewest', 'true'),
+  leaders('hands all streams to one server', LEADERS, 'state.turn++ % best.length', '0'),
   flapping(
     'keeps its shards through short dropouts',
     'partitions/shards/moves',

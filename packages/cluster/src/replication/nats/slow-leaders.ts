@@ -4,6 +4,7 @@
 
 import { shouldVacate, Trust } from '../../detection/trust.ts'
 import {
+  ELECTION_MS,
   HANDOVER_REQUEST_MS,
   HEALTHY_MS,
   OTHERS_WORK_MS,
@@ -61,10 +62,10 @@ export class SlowLeaders {
     return this.#shouldVacate(state, nowMs)
   }
 
-  /** Whether the stream's leader keeps failing. It is asked rarely, in case no other can take over. */
+  /** Whether the stream's leader keeps failing. An earlier request gets the time of an election to take effect. */
   #shouldVacate({ leader, followers, lastAskedMs }: WrittenStream, nowMs: number): boolean {
     const probation = leader === undefined ? undefined : this.trust.probationOf(leader, nowMs)
-    if (probation === undefined || nowMs - lastAskedMs < HANDOVER_REQUEST_MS) return false
+    if (probation === undefined || nowMs - lastAskedMs < ELECTION_MS) return false
     return shouldVacate(
       probation,
       followers.map((name) => this.trust.probationOf(name, nowMs)),
@@ -96,7 +97,7 @@ export class SlowLeaders {
    * server seconds, even after it has handed over. Once NATS has responded, the next request needs
    * a new attempt to write, since an earlier one says nothing about the successor.
    *
-   * @param request gets the server that should take over, unless any will do.
+   * @param request gets the server that should take over, unless the stream has not been listed yet.
    */
   replace(stream: string, nowMs: number, request: (successor?: string) => Promise<unknown>): void {
     const state = this.#stateOf(stream)
@@ -110,24 +111,28 @@ export class SlowLeaders {
   }
 
   /**
-   * The follower that has failed least, if any replica is on probation. Left to itself, NATS may
-   * choose the faulty server, also when the listed leader has been replaced already.
-   * Of equals it is always the same one, which NATS leaves in office if the request is repeated.
+   * The listed follower that has failed least. If the listed leader has been replaced already, NATS
+   * might otherwise hand the stream back to it. Equals take turns, since a single route to a server
+   * that loses packets would be too slow for the heartbeats of all streams.
    */
-  #successorOf({ leader = '', followers }: WrittenStream, nowMs: number): string | undefined {
+  #successorOf(state: WrittenStream, nowMs: number): string | undefined {
     const failures = (name: string): number => this.trust.probationOf(name, nowMs)?.failures ?? 0
-    if ([leader, ...followers].every((name) => failures(name) === 0)) return undefined
-    return followers.toSorted((a, b) => failures(a) - failures(b) || (a < b ? -1 : 1))[0]
+    const fewest = Math.min(...state.followers.map(failures))
+    const best = state.followers.filter((name) => failures(name) === fewest).toSorted()
+    return best[state.turn++ % best.length]
   }
 
   #stateOf(stream: string): WrittenStream {
     let state = this.#streams.get(stream)
-    if (state === undefined) this.#streams.set(stream, (state = new WrittenStream()))
+    if (state === undefined)
+      this.#streams.set(stream, (state = new WrittenStream(this.#streams.size)))
     return state
   }
 }
 
 class WrittenStream {
+  /** Chooses among equal successors. Each stream starts with another value. */
+  turn: number
   /** As last listed. */
   leader: string | undefined
   followers: readonly string[] = []
@@ -140,4 +145,8 @@ class WrittenStream {
   lastAskedMs = -Infinity
   /** Whether NATS has responded to such a request since the last attempt to write began. */
   isAttemptOutdated = false
+
+  constructor(turn: number) {
+    this.turn = turn
+  }
 }

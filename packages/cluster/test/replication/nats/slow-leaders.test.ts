@@ -53,3 +53,15 @@ test('a leader whose disk stalls again hands over to the follower that has faile
   assert.deepEqual(successors, ['c'])
   assert.deepEqual([write(12_000, 5), write(32_000, 5)], [false, true])
 })
+
+test("a server's streams are spread, and a repeated request names the other follower", async () => {
+  const leaders = new SlowLeaders()
+  const successors: unknown[] = []
+  for (const stream of ['one', 'two', 'two', 'one']) {
+    leaders.writing(stream, 0)
+    leaders.listed(stream, 'a', ['c', 'b'])
+    leaders.replace(stream, 0, async (successor) => successors.push(successor))
+    await Promise.resolve()
+  }
+  assert.deepEqual(successors, ['b', 'c', 'b', 'c'])
+})
