@@ -340,6 +340,8 @@ export interface MessageStatus {
   readonly bodyBytes?: number
   /** With `maxBytes`, if it has any. As in {@link DeadLetter.headers}. */
   readonly headers?: Readonly<Record<string, unknown>>
+  /** When it was published, in Unix milliseconds. With `maxBytes`, while it is `stored`. */
+  readonly publishedMs?: number
   /** Whether nsqd's log still has the message. Without channels, it then waits for the first one. */
   readonly stored: boolean
   readonly channels: readonly MessageInChannel[]

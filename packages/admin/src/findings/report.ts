@@ -6,6 +6,7 @@ export interface ChannelReport {
   /** Waiting, in flight or deferred. */
   readonly pending: number
   readonly consumers: number
+  readonly isDeclared?: boolean
 }
 
 type TopicFields = Pick<
@@ -87,6 +88,7 @@ function topicReportOf(topic: TopicSnapshot): TopicReport {
       paused: one.paused,
       pending: one.depth + one.in_flight_count + one.deferred_count,
       consumers: one.client_count,
+      ...(one.declared === true && { isDeclared: true }),
     })),
     ...(topic.replicated === true && { replicated: true }),
     ...(fingerprint !== undefined && { settings_fingerprint: fingerprint }),

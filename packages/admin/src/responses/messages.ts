@@ -160,6 +160,9 @@ export const MESSAGE_STATUS = object(
     id: exactText('The message id. Present if the request has `publish_id`.'),
     body_base64: exactText('The body in Base64. Present if the request has `max_bytes`.'),
     headers: map("The message's headers. Present if it has any and the request has `max_bytes`."),
+    published: integer(
+      'When the message was published, in Unix milliseconds. Present with the body while the log has the message.',
+    ),
     body_bytes: bodyBytes,
   },
 )

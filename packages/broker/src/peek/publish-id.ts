@@ -12,6 +12,7 @@ import { idFormsOf } from './filter.ts'
 import { checkedSequenceOf } from '../history/positions.ts'
 import type { TopicPart } from '../topic/part.ts'
 import type { Topic } from '../topic/topic.ts'
+import { EXACT_TO_MS, publishedMsAt } from '../log/reading/frame-time.ts'
 import { type FoundFrame, LogReader } from '../log/reading/log-reader.ts'
 
 /**
@@ -48,7 +49,9 @@ function messageIdOf(part: TopicPart, sequence: number): string {
 export function readContent(
   topic: Topic,
   id: string,
-): { readonly body: Buffer; readonly headers: string | undefined } | undefined {
+):
+  | { readonly body: Buffer; readonly headers: string | undefined; readonly publishedMs: number }
+  | undefined {
   for (const part of topic.parts) {
     const sequence = checkedSequenceOf(part, id)
     const frame = sequence === undefined ? undefined : frameOf(part, sequence)
@@ -59,6 +62,7 @@ export function readContent(
     return {
       body: Buffer.from(bytes.subarray(body, start + frameBytesAt(bytes, start))),
       headers: hasHeaders ? bytes.toString('utf8', at + HEADERS_AT, body) : undefined,
+      publishedMs: Math.floor(publishedMsAt(bytes, start) + EXACT_TO_MS),
     }
   }
   return undefined

@@ -164,6 +164,8 @@ function topicSnapshot(
     topic_name: topic.name,
     channels: named.map((channel) => {
       const counts = channel.stats()
+      const isDeclared =
+        topic.settings.isDeclared && topic.settings.declaredFor(channel.name) !== undefined
       const staleDepth = stale?.channels.get(channel.name) ?? 0
       return {
         channel_name: channel.name,
@@ -184,6 +186,7 @@ function topicSnapshot(
         ...(counts.deadCount > 0 ? { dead_count: counts.deadCount } : {}),
         ...(stale && { stale_depth: staleDepth }),
         ...protectionOf(protectorOf(broker, topic, channel)),
+        ...(isDeclared && { declared: true }),
         client_count: channel.subscribers.length,
         clients:
           clients === undefined ? null : (clients.get(channel) ?? []).map((describe) => describe()),

@@ -141,6 +141,7 @@ export function statusIn(json: Json): MessageStatus {
     body_base64: body,
     body_bytes: bodyBytes = 0,
     headers,
+    published,
     stored,
     channels,
   } = readAs(MESSAGE_STATUS, json)
@@ -148,6 +149,7 @@ export function statusIn(json: Json): MessageStatus {
     ...(id !== undefined && { id }),
     ...(body !== undefined && { body: Buffer.from(body, 'base64'), bodyBytes }),
     ...(headers !== undefined && { headers }),
+    ...(published !== undefined && { publishedMs: published }),
     stored,
     channels: channels.map(inChannel),
   }

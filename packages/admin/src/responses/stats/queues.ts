@@ -111,6 +111,9 @@ export const CHANNEL = object(
       'How many of the messages in flight are leases, which outlast their connection.',
     ),
     ...protection,
+    declared: boolean(
+      'True if an application has declared the channel with `track_ids`, as `Queue` does.',
+    ),
     held_count: integer(
       'How many messages are held back by an earlier message with the same key, or by `max_per_key`.',
     ),

@@ -30,7 +30,7 @@ export function messageRoute(host: MessageHost): Route {
       const located =
         id === undefined ? undefined : locateMessage(topic, id, host.broker.clock.wallMs())
       const isRead = maxBytes !== undefined && located?.isStored === true
-      const { body, headers } = (isRead ? readContent(topic, id!) : undefined) ?? {}
+      const { body, headers, publishedMs } = (isRead ? readContent(topic, id!) : undefined) ?? {}
       let message: Message = {
         id,
         body: body?.subarray(0, maxBytes),
@@ -46,6 +46,8 @@ export function messageRoute(host: MessageHost): Route {
           : undefined
         if (end !== undefined && (body === undefined || end.message.id !== id))
           message = end.message
+        // Only the dead letter's headers have the time and the stack of this channel's failure.
+        if (only !== undefined && end?.view.state === 'dead') message = end.message
         const known = end?.view ?? (found && viewOf(host, found))
         if (known === undefined) continue
         // A handler's error may quote the message, which a mere publisher may not read.
@@ -68,6 +70,7 @@ export function messageRoute(host: MessageHost): Route {
         ...(showsBody && {
           body_base64: message.body?.toString('base64'),
           body_bytes: message.bodyBytes,
+          published: message.id === id ? publishedMs : undefined,
         }),
       }
       const json = withHeadersJson({ ...status, headers: showsBody ? message.headers : undefined })
