@@ -77,6 +77,7 @@ export class Worker<Data> implements QueueWorker {
         maxBackoffMs: 0,
         autoTouch: true,
         headers: true,
+        sendStacks: true,
       }))
       connector.watch(consumer, true)
       consumer.on('handlerError', (error, message) => this.#onFailed(error, message))
