@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe } from 'node:test'
 
-import { skipEach, until } from '@tsq/testing'
+import { skipEach, startDaemon, until } from '@tsq/testing'
 import type { Browser, Locator, Page } from 'playwright-core'
 import { Queue } from 'tsq'
 
@@ -11,8 +11,11 @@ import { AdminPage } from './admin-page.ts'
 import { browserMissing, launchBrowser, watchErrors } from './browser.ts'
 import { type Cluster, startCluster } from './cluster.ts'
 
-const RECEIPTS = ['receipt-17', 'receipt-18', 'receipt-19']
+const RECEIPTS = ['receipt-17', 'receipt-18', 'receipt-19', 'receipt-20', 'receipt-21']
+const TIME = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d /
 const MARKUP = '<img src=x onerror=alert(1)>'
+/** An id with everything that has a meaning in an address or in HTML. */
+const ODD_ID = `../a b+%2F?c=d&e#ü ${MARKUP}`
 
 const { after, before, it } = skipEach(browserMissing())
 
@@ -26,9 +29,15 @@ describe('jobs in a browser', () => {
   let isRepaired = false
   const done: string[] = []
 
-  const job = (id: string): Locator => page.getByRole('listitem').filter({ hasText: id })
+  const job = (id: string): Locator => page.getByRole('row').filter({ hasText: id })
+  const link = (name: string): Locator => page.getByRole('link', { name, exact: true })
+  const heading = (name: string): Locator => page.getByRole('heading', { name, exact: true })
+  const text = (words: string): Locator => page.getByText(words, { exact: true })
+  const fact = (label: string): Promise<string> =>
+    page.locator(`dt:text-is("${label}") + dd`).innerText()
   const find = async (id: string): Promise<void> => {
-    await page.getByLabel('Message id').fill(id)
+    await view.open('/topics/mail/workers')
+    await page.getByLabel('Job id').fill(id)
     await view.button('Find').click()
   }
   const act = async (button: string, verb: string): Promise<void> => {
@@ -40,18 +49,19 @@ describe('jobs in a browser', () => {
     cluster = await startCluster([], true)
     queue = new Queue('mail', { connection: cluster.lookupd.httpAddress, attempts: 1 })
     queue.on('failed', () => undefined)
-    queue.work(({ id }) => {
+    queue.work(function sendMail({ id }) {
       if (!isRepaired) throw new Error(`mailbox full ${MARKUP}`)
       done.push(id)
     })
-    for (const id of RECEIPTS) await queue.add({ customer: 'ann' }, { id })
+    for (const id of RECEIPTS)
+      await queue.add({ customer: id === 'receipt-20' ? 'bob' : 'ann' }, { id, name: 'receipt' })
     for (let i = 0; i < 60; i++)
       await queue.add({ customer: `c${i % 20}` }, { id: `trial-${i}`, delay: '14d' })
     for (const id of RECEIPTS)
       await until(`${id} is dead`, async () => (await queue.find(id))?.state === 'dead')
     isRepaired = true
     browser = await launchBrowser()
-    page = await browser.newPage({ reducedMotion: 'reduce' })
+    page = await browser.newPage({ reducedMotion: 'reduce', timezoneId: 'UTC' })
     page.setDefaultTimeout(20_000)
     errors = watchErrors(page)
     view = new AdminPage(page, cluster.admin.httpAddress)
@@ -63,9 +73,32 @@ describe('jobs in a browser', () => {
     await cluster?.close()
   })
 
-  it('are listed in pages', async () => {
-    await view.open('/topics/mail/workers')
-    await page.getByRole('link', { name: 'Jobs' }).click()
+  it('are counted on the overview, which shows pauses and holds', async () => {
+    const [nsqd] = cluster.nsqds
+    await using exports = new Queue('exports', { connection: cluster.lookupd.httpAddress })
+    await exports.pause()
+    await exports.add(1)
+    await nsqd.createTopic('events', 'workers')
+    const url = `http://${cluster.admin.httpAddress}/api/settings?topic=exports&channel=workers`
+    const end = new Date(Date.now() + 3_600_000).toISOString()
+    assert.ok((await fetch(url, { method: 'PUT', body: JSON.stringify({ hold_until: end }) })).ok)
+    await view.open('/')
+    const table = page.getByRole('table', { name: 'Queues' })
+    const held = `held until ${end.slice(0, 19).replace('T', ' ')}`
+    await table.getByRole('row', { name: `exports paused ${held} no workers 1 0 0 – 0` }).waitFor()
+    await table.getByRole('row', { name: 'mail 0 60 0 – 5' }).waitFor()
+    assert.deepEqual(await table.getByRole('rowheader').allInnerTexts(), ['exports', 'mail'])
+    await view.shoot('jobs-overview')
+  })
+
+  it("are listed in pages, under the queue's name", async () => {
+    await link('Queues').click()
+    await heading('Queues').waitFor()
+    await link('mail').click()
+    await link('Delayed 60').waitFor()
+    assert.equal(await page.title(), 'mail · tsq')
+    await link('Settings').waitFor()
+    assert.equal(await page.getByRole('link', { name: 'Dead letters' }).count(), 0)
     await page.getByText('Page 1: 50 jobs').waitFor()
     await view.button('Next page').click()
     await page.getByText('Page 2: 10 jobs').waitFor()
@@ -74,27 +107,30 @@ describe('jobs in a browser', () => {
   })
 
   it('are listed by customer, run now and cancelled', async () => {
-    await page.getByLabel('Value in the body').fill('json:/customer=c7')
+    await page.getByLabel('Value in the data').fill('json:/customer=c7')
     await view.button('Filter').click()
     await page.getByText('Page 1: 3 jobs').waitFor()
     await view.shoot('jobs-pending')
     await act('Run now trial-27', 'Run now')
     await until('it has run', () => done.includes('trial-27'))
-    await act('Cancel trial-47', 'Cancel message')
+    await act('Cancel trial-47', 'Cancel job')
     await page.getByText('Page 1: 1 job.').waitFor()
     assert.equal(await queue.find('trial-47'), undefined)
   })
 
-  it('are found by id with their data and error, and retried', async () => {
-    await view.open('/topics/mail/workers?view=jobs&state=dead')
+  it('are shown with their data, error and stack, and retried', async () => {
+    // Findings link to this address.
+    await view.open('/topics/mail/workers?view=dead')
     await job('receipt-18').getByText(MARKUP).waitFor()
-    await find('receipt-17')
-    const row = page.getByRole('row').filter({ hasText: MARKUP })
-    await page.getByText('"customer": "ann"').waitFor()
     await view.inspect('jobs-dead')
-    await row.getByRole('button', { name: 'Retry' }).click()
-    await view.confirm('Retry', 1)
+    await link('receipt-17').click()
+    await page.getByText('"customer": "ann"').waitFor()
+    await page.getByRole('alert').getByText(`mailbox full ${MARKUP}`).waitFor()
+    await page.getByText(/at .*sendMail/).waitFor()
+    await view.inspect('job-dead')
+    await act('Retry receipt-17', 'Retry')
     await until('it has run', () => done.includes('receipt-17'))
+    await page.getByText(/^finished/).waitFor()
   })
 
   it("are positions in nsqadmin's API", async () => {
@@ -103,21 +139,33 @@ describe('jobs in a browser', () => {
     assert.ok(nodes.some(({ messages }) => messages > 0))
   })
 
-  it('are retried and dropped from the list', async () => {
-    await act('Retry receipt-18', 'Retry')
+  it('are retried and dropped from the list: one, the selected, the matching or all', async () => {
+    await view.open('/topics/mail/workers?view=jobs&state=dead&name=receipt')
+    assert.ok(await view.button('Drop 0 selected').isDisabled())
     await act('Drop receipt-19', 'Drop')
-    await page.getByText('Page 1: 0 jobs.').waitFor()
+    await page.getByLabel('Select receipt-18').check()
+    await act('Retry 1 selected', 'Retry')
     await until('it has run', () => done.includes('receipt-18'))
+    await view.open('/topics/mail/workers?view=jobs&state=dead&where=json:/customer=bob')
+    await act('Retry all matching', 'Retry')
+    await until('it has run', () => done.includes('receipt-20'))
+    await view.open('/topics/mail/workers?view=jobs&state=dead')
+    await link('Dead 1').waitFor()
+    await view.button('Drop all').click()
+    await page.getByLabel('Type mail to confirm').fill('mail')
+    await view.confirm('Drop', 1)
+    await text('No dead jobs.').waitFor()
+    await link('Dead 0').waitFor()
   })
 
   it('are run now and cancelled by id', async () => {
     await find('trial-1')
     await act('Run now trial-1', 'Run now')
     await find('trial-2')
-    await act('Cancel trial-2', 'Cancel message')
+    await act('Cancel trial-2', 'Cancel job')
     await page.getByText('no nsqd knows message trial-2').waitFor()
-    await until('it has run', () => done.length === 4)
-    assert.deepEqual(done, ['trial-27', 'receipt-17', 'receipt-18', 'trial-1'])
+    await until('it has run', () => done.length === 5)
+    assert.deepEqual(done, ['trial-27', 'receipt-17', 'receipt-18', 'receipt-20', 'trial-1'])
     await view.open('/audit')
     await page.getByRole('row', { name: /promote_message .* trial-1/ }).waitFor()
   })
@@ -144,13 +192,123 @@ describe('jobs in a browser', () => {
     await view.open('/topics/sync/workers?view=jobs')
     await job('retried').getByText(`try later ${MARKUP}`).waitFor()
     for (const [id, name] of [
-      ['retried', `try later ${MARKUP}`],
+      ['retried', `Error: try later ${MARKUP}`],
       ['discarded', 'finished or removed'],
-      ['good', /^finished$/],
+      ['good', 'finished'],
     ] as const) {
-      await find(id)
-      await page.getByRole('cell', { name }).waitFor()
+      await view.open(`/topics/sync/workers/job?id=${id}`)
+      await text(name).waitFor()
     }
+  })
+
+  it('say when they ran, keep each run of an id, and are run again', async () => {
+    await using reminders = new Queue<string>('reminders', {
+      connection: cluster.lookupd.httpAddress,
+      keepFinished: '7d',
+    })
+    const runs: string[] = []
+    reminders.work(({ data }) => void runs.push(data))
+    for (const data of ['first', 'second']) {
+      await reminders.add(data, { id: 'weekly', reuseId: true })
+      await until('it has run', async () => (await reminders.find('weekly'))?.state === 'finished')
+    }
+    await reminders.add('unwanted', { id: 'once', delay: '1h' })
+    await reminders.cancel('once')
+    await view.open('/')
+    await page
+      .getByRole('row', { name: 'reminders 0 0 0 3 0' })
+      .getByRole('link', { name: '3' })
+      .click()
+    await link('Finished 3').waitFor()
+    await job('once').getByText('cancelled').waitFor()
+    await page.getByText('The records go back to').waitFor()
+    assert.deepEqual(await page.getByRole('rowheader').allInnerTexts(), [
+      'once',
+      'weekly',
+      'weekly',
+    ])
+    await job('"first"').getByRole('link').click()
+    await link('Show the latest').waitFor()
+    await text('"first"').waitFor()
+    for (const label of ['Added', 'Started', 'Ended']) assert.match(await fact(label), TIME)
+    assert.match(await fact('Duration'), /\dm?s$/)
+    assert.notEqual(await fact('Worker'), '')
+    await view.shoot('job-finished')
+    await reminders.pause()
+    await act('Run again weekly', 'Run again')
+    await view.button('Run again weekly').click()
+    await view.button('Run again').click()
+    await view.dialog().getByText('already waiting or running').waitFor()
+    await reminders.resume()
+    await until('it has run again', () => runs.length > 2)
+    assert.deepEqual(runs, ['first', 'second', 'first'])
+    await view.open('/topics/reminders/workers/job?id=never-added')
+    await page.getByText(/records .*go back to/).waitFor()
+    await view.shoot('job-unknown')
+  })
+
+  it('are counted for a viewer, who does not see their data', async () => {
+    const flags = [`--lookupd-http-address=${cluster.lookupd.httpAddress}`, '--admin-user=ann']
+    await using admin = await startDaemon('nsqadmin', { flags })
+    await new AdminPage(page, admin.httpAddress).open('/topics/mail/workers/job?id=trial-3')
+    await page.getByText('Only operators may see a job').waitFor()
+    await link('mail').click()
+    await heading('mail').waitFor()
+    assert.equal(await link('Jobs').count(), 0)
+    await link('Queues').first().click()
+    await page.getByRole('row', { name: 'mail 0 56 0 – 0' }).waitFor()
+  })
+
+  it('have an address whatever their id is, and their text stays text', async () => {
+    await queue.add(MARKUP, { id: ODD_ID, name: MARKUP, delay: '1h', priority: 3, attempts: 7 })
+    await view.open(`/topics/mail/workers?view=jobs&name=${encodeURIComponent(MARKUP)}`)
+    await link(ODD_ID).click()
+    await page.reload()
+    await heading(ODD_ID).waitFor()
+    assert.deepEqual(await Promise.all(['name', 'priority', 'attempts'].map(fact)), [
+      MARKUP,
+      '3',
+      '7',
+    ])
+    await text(`"${MARKUP}"`).waitFor()
+    assert.equal(await page.locator('img').count(), 0)
+    assert.match(await fact('Added'), TIME)
+    await view.shoot('job-delayed')
+  })
+
+  it('go by their message id in a plain channel, which keeps its name and tabs', async () => {
+    await cluster.nsqds[0].publish('events', 'signed up')
+    await view.open('/topics/events/workers?view=jobs')
+    await heading('workers').waitFor()
+    await link('Dead letters').waitFor()
+    await job('signed up').getByRole('link').click()
+    await heading(await fact('Message id')).waitFor()
+    await text('signed up').waitFor()
+    await view.open('/topics/events/workers/job?id=untracked')
+    await page.getByText('other ids need dedupe_by=id').waitFor()
+  })
+
+  it('are unknown only if every node has answered, and never counted as 0 otherwise', async () => {
+    await find('never-added')
+    await text('No job with this id is known.').waitFor()
+    await queue.close()
+    for (const nsqd of cluster.nsqds) {
+      await nsqd.end('SIGKILL')
+      await view.open('/topics/mail/workers/job?id=never-added')
+      await text('Cannot tell whether this job exists.').waitFor()
+      await view.open('/topics/mail/workers?view=dead')
+      await link('Dead ?').waitFor()
+      await text('Loading…').waitFor({ state: 'detached' })
+      assert.doesNotMatch(
+        await page.getByRole('main').innerText(),
+        /No dead jobs|no such|NOT_FOUND/,
+      )
+      await view.shoot(`jobs-down-${cluster.nsqds.indexOf(nsqd)}`)
+      await view.open('/queues')
+      await page.getByRole('row', { name: /^mail( \?| ≥ \d+){5}$/ }).waitFor()
+    }
+    await view.open('/topics/mail/workers?view=overview')
+    await text('The nodes of this queue are not responding.').waitFor()
   })
 
   it('cause no browser errors', () => {

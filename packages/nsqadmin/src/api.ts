@@ -393,24 +393,6 @@ export interface PeekResult {
   readonly message: string
 }
 
-/** A message or a dead letter. `id` is that of the message in both cases. */
-export interface ListedJob extends Omit<PeekedMessage, 'state'> {
-  readonly state: MessageState | 'dead' | 'finished'
-  readonly publish_id?: string
-  /** The last error of a dead letter, or of a job that waits for a retry. */
-  readonly error?: string
-}
-
-/** `GET /api/messages?topic=&channel=[&state=][&where=][&name=][&limit=][&after=]`: a page, oldest first. */
-export interface JobPage {
-  readonly messages: readonly ListedJob[]
-  /** The `after` of the next page; absent on the last. */
-  readonly next?: string
-  /** False if matching messages may be missing from the page. `message` says why. */
-  readonly complete: boolean
-  readonly message: string
-}
-
 /** Selects dead letters; all by default. */
 export interface DeadChoice {
   /** `requeued`, `rejected`, `timed out`, `connection lost` or `expired` */

@@ -27,7 +27,7 @@ export function clusterAdmin(cluster: ClusterInfo, sampler: Sampler): Admin {
 export async function notReached(
   cluster: ClusterInfo,
   sampler: Sampler,
-  repair: 'repeat' | 'lists',
+  repair: 'repeat' | 'lists' | 'message',
 ): Promise<string[]> {
   return isReplicated(sampler) ? [] : departedWarnings(transportOf(cluster, sampler), repair)
 }

@@ -3,6 +3,7 @@ import type { Admin } from '@tsq/admin/api'
 
 import type { Actions } from '../actions/actions.ts'
 import type { Gatekeeper } from '../auth/gatekeeper.ts'
+import type { Sampler } from '../sampler/sampler.ts'
 
 /** The dependencies of routes that change the cluster. */
 export interface WriteContext {
@@ -16,4 +17,8 @@ export interface WriteContext {
 export interface Target {
   readonly topic: string
   readonly channel: string | undefined
+}
+
+export interface QueueContext extends WriteContext {
+  readonly sampler: Sampler
 }

@@ -39,9 +39,11 @@ interface PageContext {
 const STATIC_FOLDER = path.resolve(import.meta.dirname, '../../static')
 const PATHS = [
   '/',
+  '/queues',
   '/topics',
   '/topics/:topic',
   '/topics/:topic/:channel',
+  '/topics/:topic/:channel/job',
   '/nodes',
   '/nodes/:node',
   '/schedules',

@@ -11,7 +11,8 @@ import { eventsRoutes } from './stats/events-routes.ts'
 import { INPUTS } from './inputs.ts'
 import { metricsRoutes } from './stats/metrics-routes.ts'
 import { pageRoutes } from './page.ts'
-import { jobRoutes } from './messages/job-routes.ts'
+import { jobRoutes } from './queues/job-routes.ts'
+import { queueRoutes } from './queues/queue-routes.ts'
 import { keyRoutes } from './messages/key-routes.ts'
 import { peekRoutes } from './messages/peek-routes.ts'
 import { publishRoutes } from './messages/publish-routes.ts'
@@ -52,7 +53,8 @@ export function nsqadminRoutes(admin: Services): Route[] {
     ...bulkRoutes(writes),
     ...publishRoutes(writes),
     ...cancelRoutes(writes),
-    ...jobRoutes(writes),
+    ...jobRoutes({ ...writes, sampler }),
+    ...queueRoutes({ ...writes, sampler }),
     ...settingsRoutes(writes),
     ...replayRoutes(writes),
     ...deadRoutes(writes),

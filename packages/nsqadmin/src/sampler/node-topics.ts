@@ -9,6 +9,7 @@ import {
   type RequestTimes,
   type TopicSnapshot,
 } from '@tsq/admin'
+import { isRecordTopic } from '@tsq/protocol'
 
 import { type ChannelCounts, channelGrowth, growth } from './counters.ts'
 import { QueueStats } from './queue-stats.ts'
@@ -89,7 +90,10 @@ export class NodeTopics {
     this.#startTime = startTime
     if (this.#isCounting) this.#respondedAt = now
     const totals = new QueueStats()
-    for (const topic of topics ?? []) this.#takeTopic(topic, perMessage, totals)
+    for (const topic of topics ?? []) {
+      // The records of finished jobs are neither backlog nor traffic.
+      if (!isRecordTopic(topic.topic_name)) this.#takeTopic(topic, perMessage, totals)
+    }
     this.#forgetGone()
     if (!this.#isCounting) totals.keepRates(this.totals)
     this.totals = totals

@@ -13,6 +13,7 @@ import {
 } from '@tsq/admin'
 import type { NodeFailure } from '@tsq/admin/api'
 import { backoffMs, type Logger } from '@tsq/daemon'
+import { isRecordTopic } from '@tsq/protocol'
 
 import type { NodeProblem } from '../api.ts'
 import type { History, Subject } from '../history/history.ts'
@@ -215,7 +216,8 @@ export class Sampler extends EventEmitter<SamplerEvents> {
     if (nodes.status === 'fulfilled') this.#updateNodes(nodes.value.value)
     // The last known nodes are better than none.
     else if (!(nodes.reason instanceof UpstreamError)) throw nodes.reason
-    if (topics.status === 'fulfilled') this.#registered = topics.value.value
+    if (topics.status === 'fulfilled')
+      this.#registered = topics.value.value.filter((name) => !isRecordTopic(name))
     this.#recordLookupErrors(results.flatMap(failuresOf))
   }
 

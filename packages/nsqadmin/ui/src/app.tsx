@@ -15,6 +15,8 @@ import { LookupPage } from './pages/lookup.tsx'
 import { NodePage } from './pages/node.tsx'
 import { NodesPage } from './pages/nodes.tsx'
 import { OverviewPage } from './pages/overview.tsx'
+import { JobPage } from './pages/queues/job.tsx'
+import { QueuesPage } from './pages/queues/queues.tsx'
 import { SchedulesPage } from './pages/schedules.tsx'
 import { TopicPage } from './pages/topic.tsx'
 import { TopicsPage } from './pages/topics.tsx'
@@ -79,6 +81,10 @@ function CurrentPage() {
           channel={route.channel}
         />
       )
+    case 'queues':
+      return <QueuesPage />
+    case 'job':
+      return <JobPage topic={route.topic} channel={route.channel} />
     case 'nodes':
       return <NodesPage />
     case 'node':

@@ -51,7 +51,9 @@ const PAGES = '/ /topics /topics/:topic /topics/:topic/:channel /nodes /nodes/:n
 /** Every route needs an entry. */
 const ROWS: Readonly<Record<string, readonly Row[]>> = {
   ...Object.fromEntries(
-    `${PAGES} /counter /lookup /audit /login`.split(' ').map((path) => [`GET ${path}`, open]),
+    `${PAGES} /queues /topics/:topic/:channel/job /counter /lookup /audit /login`
+      .split(' ')
+      .map((path) => [`GET ${path}`, open]),
   ),
   'GET /static/*': [{ role: 'anyone', status: 404 }],
   'GET /fonts/*': [{ role: 'anyone', status: 404 }],
@@ -73,6 +75,8 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   'GET /api/summary/topics': viewing(),
   'GET /api/summary/topics/:topic': viewing(),
   'GET /api/summary/nodes': viewing(),
+  'GET /api/summary/queues': viewing(),
+  'GET /api/counts': viewing(MINE),
   'GET /api/history': viewing(),
   'GET /api/events': viewing(),
   'GET /api/features': viewing(TOPIC),
@@ -87,6 +91,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   'GET /api/peek': reading(MINE, CONTENT),
   'GET /api/messages': reading(MINE, CONTENT),
   'GET /api/message': reading(`${TOPIC}&publish_id=dead&body=true`, DEAD_LETTER),
+  'GET /api/job': reading(`${MINE}&id=dead`, DEAD_LETTER),
   'GET /api/dead': reading(MINE, DEAD_LETTER),
   'GET /api/keys': reading(MINE, ['key']),
   'GET /api/schedules/:name': reading('', ['schedule']),
@@ -98,6 +103,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   'POST /api/publish': operating({ topic, body: 'x' }),
   'POST /api/cancel': operating({ topic, id: '$id' }),
   'POST /api/promote': operating({ topic, id: '$id' }),
+  'POST /api/rerun': [{ role: 'operator', body: { ...mine, id: '$id' }, status: 404 }],
   'POST /api/replace': operating({ topic, publish_id: 'later', body: 'x' }),
   'POST /api/seek': operating({ ...mine, to: '1h' }),
   'POST /api/dead': operating({ ...mine, action: 'drop' }),

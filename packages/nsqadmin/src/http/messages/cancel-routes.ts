@@ -52,9 +52,14 @@ export function nodeIn(node: unknown): string | undefined {
   return node === undefined ? undefined : textIn('node', node)
 }
 
-function idIn(id: unknown): string {
-  if (typeof id === 'string' && /^[0-9a-f]{16}$/.test(id)) return id
-  throw new HttpError(400, 'INVALID_ARG_ID', {}, 'id must be 16 hexadecimal digits')
+export function isMessageId(id: string): boolean {
+  return /^[0-9a-f]{16}$/.test(id)
+}
+
+export function idIn(id: unknown, name = 'id'): string {
+  if (typeof id === 'string' && isMessageId(id)) return id
+  const detail = `${name} must be 16 hexadecimal digits`
+  throw new HttpError(400, `INVALID_ARG_${name.toUpperCase()}`, {}, detail)
 }
 
 async function find(

@@ -16,6 +16,7 @@ import type {
   ScheduleRow,
   SeekRequest,
 } from '../../../src/api.ts'
+import type { RerunRequest } from '../../../src/queue-api.ts'
 import { channelPath, nodePath, topicPath } from '../lib/routes.ts'
 import { get, post, put, remove } from './client.ts'
 
@@ -70,6 +71,10 @@ export function cancelMessage(request: CancelRequest): Promise<CancelResult> {
 
 export function promoteMessage(request: PromoteRequest): Promise<ActionResult> {
   return post('/promote', request)
+}
+
+export function rerunJob(request: RerunRequest): Promise<ActionResult> {
+  return post('/rerun', request)
 }
 
 export function replaceMessage(request: ReplaceRequest): Promise<ActionResult> {

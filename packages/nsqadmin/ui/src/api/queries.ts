@@ -8,7 +8,6 @@ import type {
   DeadLetters,
   Features,
   History,
-  JobPage,
   Keys,
   MessageState,
   NodeSummaries,
@@ -21,6 +20,14 @@ import type {
   TopicDetail,
   TopicSummaries,
 } from '../../../src/api.ts'
+import type {
+  CurrentCounts,
+  FoundJob,
+  JobAddress,
+  JobPage,
+  JobState,
+  QueueSummaries,
+} from '../../../src/queue-api.ts'
 import { channelPath, nodePath, topicPath } from '../lib/routes.ts'
 import type { Queue } from './actions.ts'
 import { get, setCsrfToken } from './client.ts'
@@ -100,14 +107,36 @@ export function deadQuery(topic: string, channel: string, choice: DeadChoice = {
   })
 }
 
-/** A page of messages. It is not live, since a filter makes nsqd read them all. */
-export function jobsQuery(
-  of: Queue & { state: string; where: string; name: string; after: string | undefined },
-) {
+export const queuesQuery = liveQuery<QueueSummaries>(['queues'], '/summary/queues')
+
+export function countsQuery(topic: string, channel: string) {
   return queryOptions({
-    queryKey: ['jobs', of],
-    queryFn: () => get<JobPage>('/messages', { ...of }),
+    ...liveQuery<CurrentCounts>(['counts', topic, channel], '/counts', { topic, channel }),
     staleTime: 0,
+  })
+}
+
+/** The jobs that a list shows. An empty filter matches all. */
+export interface JobSelection extends Required<Queue> {
+  readonly state: JobState | 'pending'
+  readonly where: string
+  readonly name: string
+}
+
+/** A page of jobs. It is not live with a filter, which makes nsqd read them all. */
+export function jobsQuery(of: JobSelection, after: string | undefined) {
+  return queryOptions({
+    queryKey: ['jobs', of, after],
+    queryFn: () => get<JobPage>('/messages', { ...of, after }),
+    staleTime: 0,
+    gcTime: 0,
+    ...(of.where === '' && of.name === '' ? live : {}),
+  })
+}
+
+export function jobQuery(address: JobAddress) {
+  return queryOptions({
+    ...liveQuery<FoundJob>(['job', address], '/job', { ...address }),
     gcTime: 0,
   })
 }

@@ -110,12 +110,16 @@ export function QueryResult<Data>({ query, children, missing }: QueryResultProps
     <>
       {error ? <Notice tone="bad">{errorText(error)}</Notice> : undefined}
       {data === undefined ? undefined : children(data)}
-      {query.isPending ? (
-        <p className={styles['loading']} role="status">
-          Loading…
-        </p>
-      ) : undefined}
+      {query.isPending ? <Loading /> : undefined}
     </>
+  )
+}
+
+export function Loading() {
+  return (
+    <p className={styles['loading']} role="status">
+      Loading…
+    </p>
   )
 }
 

@@ -21,6 +21,9 @@ const SENTENCES: Readonly<Record<string, string>> = {
 /** Followed by a description of the problem. */
 const INVALID_SETTING = 'INVALID_SETTING '
 
+/** Followed by the errors of the nodes that were not reached. */
+const UNREACHABLE = 'UNREACHABLE: '
+
 /** Matches connection errors and timeouts, such as `Get "http://10.0.0.1:4151/stats?…": no answer within 5s`. */
 const NO_RESPONSE =
   /(?:Get|Post) "https?:\/\/([^/"]+)[^"]*": (no answer .*|no connection .*|socket hang up|.*\((?:connection|no) .*\))$/
@@ -38,10 +41,11 @@ export function explain(message: string): string {
   const sentence = Object.hasOwn(SENTENCES, message) ? SENTENCES[message] : undefined
   if (sentence !== undefined) return sentence
   const detail =
-    /^(?:INVALID_ARG_WHERE|INVALID_ARGUMENT|SCHEDULE_\w+|INVALID_HEADER|MESSAGE_NOT_FOUND): (.*)/s.exec(
+    /^(?:INVALID_ARG_WHERE|INVALID_ARGUMENT|SCHEDULE_\w+|INVALID_HEADER|MESSAGE_NOT_FOUND|MESSAGE_PENDING|INVALID_ARG_ID|INVALID_ARG_RUN): (.*)/s.exec(
       message,
     )?.[1]
   if (detail !== undefined) return detail
+  if (message.startsWith(UNREACHABLE)) return explain(message.slice(UNREACHABLE.length))
   if (message.startsWith(INVALID_SETTING)) return message.slice(INVALID_SETTING.length)
   const silent = new Map<string, string>()
   const others: string[] = []

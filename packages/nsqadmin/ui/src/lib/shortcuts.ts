@@ -7,6 +7,7 @@ export type Shortcut =
 export const GO_KEYS: Readonly<Record<string, { readonly path: string; readonly label: string }>> =
   {
     o: { path: '/', label: 'Overview' },
+    q: { path: '/queues', label: 'Queues' },
     t: { path: '/topics', label: 'Topics' },
     n: { path: '/nodes', label: 'Nodes' },
     s: { path: '/schedules', label: 'Schedules' },

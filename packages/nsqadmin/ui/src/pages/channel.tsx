@@ -19,7 +19,8 @@ import {
 import { DeadLettersView } from '../components/messages/dead-letters.tsx'
 import { useFeatures } from '../components/cluster/features.tsx'
 import { hostColumn } from '../components/tables/host-column.tsx'
-import { Jobs } from '../components/messages/jobs.tsx'
+import { Jobs } from '../components/jobs/jobs.tsx'
+import { QueueLabels } from '../components/jobs/labels.tsx'
 import { Page, Section } from '../components/layout/page.tsx'
 import { Peek, useHasPeek } from '../components/messages/peek.tsx'
 import { QueueActions } from '../components/actions/queue-actions.tsx'
@@ -28,12 +29,14 @@ import { QueueTiles } from '../components/stats/queue-tiles.tsx'
 import { Replay } from '../components/messages/replay.tsx'
 import { SettingsView } from '../components/settings.tsx'
 import { Table, type Column } from '../components/tables/table.tsx'
-import { QueryResult, Link, PausedLabel, useViews, Warnings } from '../components/ui.tsx'
+import { QueryResult, Link, Loading, PausedLabel, useViews, Warnings } from '../components/ui.tsx'
 import { deliveryShares } from '../lib/stats/delivery.ts'
+import { queueName } from '../lib/jobs.ts'
 import { maySee } from '../lib/roles.ts'
 import { channelPath, topicPath } from '../lib/routes.ts'
-import { navigate } from '../state/location.ts'
+import { navigate, useParams } from '../state/location.ts'
 import { useMay, useSession } from '../state/session.tsx'
+import { useQueue } from '../state/use-queue.ts'
 import { useRates } from '../state/use-rates.ts'
 import { channelCountColumns } from './topic.tsx'
 
@@ -42,38 +45,51 @@ interface ChannelPageProps {
   readonly channel: string
 }
 
+/** A channel that is a job queue goes by the queue's name, and has one list for all its jobs. */
 export function ChannelPage({ topic, channel }: ChannelPageProps) {
+  const { queue, isLoaded } = useQueue({ topic, channel })
+  const isQueue = queue !== undefined
   const response = useQuery(channelQuery(topic, channel))
   const nodes = (response.data?.nodes ?? []).map(({ node }) => node)
   const hasPeek = useHasPeek({ topic, channels: [channel], nodes })
   const features = useFeatures(topic)
   const mayAct = useMay('operator')
-  const hasDead = maySee(useSession(), 'operator') && features.has('dead')
-  const hasJobs = hasDead && features.has('manage_jobs')
-  const dead = useQuery({ ...deadQuery(topic, channel), enabled: hasDead })
+  const mayRead = maySee(useSession(), 'operator')
+  const hasDead = !isQueue && mayRead && features.has('dead')
+  const dead = useQuery({ ...deadQuery(topic, channel), enabled: isLoaded && hasDead })
   const deadLabel = dead.data?.count
     ? `Dead letters (${formatCount(dead.data.count)})`
     : 'Dead letters'
+  // The tab would repeat a queue's list of jobs, but its address still works.
+  const [params] = useParams()
+  const showsMessages = !isQueue || params.get('view') === 'messages'
   const { view, tabs } = useViews('Views of this channel', channelPath(topic, channel), [
+    { view: 'jobs', label: 'Jobs', isAvailable: isQueue && mayRead },
     { view: 'overview', label: 'Overview', isAvailable: true },
-    { view: 'messages', label: 'Messages', isAvailable: hasPeek },
-    { view: 'jobs', label: 'Jobs', isAvailable: hasJobs },
+    { view: 'messages', label: 'Messages', isAvailable: hasPeek && showsMessages },
+    { view: 'jobs', label: 'Jobs', isAvailable: hasDead && features.has('manage_jobs') },
     { view: 'dead', label: deadLabel, isAvailable: hasDead },
     { view: 'replay', label: 'Replay', isAvailable: mayAct && features.has('replay') },
     { view: 'settings', label: 'Settings', isAvailable: features.has('settings') },
   ])
+  if (!isLoaded) return <Loading />
+  const paused = response.data?.paused ?? queue?.paused ?? false
+  const channelTrail = [
+    { label: 'Topics', to: '/topics' },
+    { label: topic, to: topicPath(topic) },
+  ]
   return (
     <Page
-      title={channel}
-      trail={[
-        { label: 'Topics', to: '/topics' },
-        { label: topic, to: topicPath(topic) },
-      ]}
-      labels={<PausedLabel isPaused={response.data?.paused === true} />}
+      title={isQueue ? queueName(queue) : channel}
+      trail={isQueue ? [{ label: 'Queues', to: '/queues' }] : channelTrail}
+      labels={
+        isQueue ? <QueueLabels queue={{ ...queue, paused }} /> : <PausedLabel isPaused={paused} />
+      }
       actions={
         response.data === undefined ? undefined : (
           <QueueActions
             queue={{ topic, channel }}
+            queueName={queue && queueName(queue)}
             isPaused={response.data.paused}
             onDeleted={() => navigate(topicPath(topic))}
           />
@@ -82,7 +98,7 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
     >
       {tabs}
       {view === 'messages' ? <Peek topic={topic} channels={[channel]} nodes={nodes} /> : undefined}
-      {view === 'jobs' ? <Jobs topic={topic} channel={channel} /> : undefined}
+      {view === 'jobs' ? <Jobs topic={topic} channel={channel} isQueue={isQueue} /> : undefined}
       {view === 'dead' ? <DeadLettersView topic={topic} channel={channel} /> : undefined}
       {view === 'replay' ? <Replay topic={topic} channel={channel} /> : undefined}
       {view === 'settings' ? <SettingsView queue={{ topic, channel }} /> : undefined}
@@ -90,10 +106,14 @@ export function ChannelPage({ topic, channel }: ChannelPageProps) {
         <QueryResult
           query={response}
           missing={
-            <Notice>
-              There is no channel {channel} of {topic}.{' '}
-              <Link to={topicPath(topic)}>Go to the topic</Link>
-            </Notice>
+            queue?.complete === false ? (
+              <Notice tone="warn">The nodes of this queue are not responding.</Notice>
+            ) : (
+              <Notice>
+                There is no channel {channel} of {topic}.{' '}
+                <Link to={topicPath(topic)}>Go to the topic</Link>
+              </Notice>
+            )
           }
         >
           {(data) => <ChannelTables response={data} at={response.dataUpdatedAt} />}
@@ -128,7 +148,10 @@ function ChannelTables({ response, at }: ChannelTablesProps) {
         summary={detail?.channels.find(({ channel }) => channel === response.channel_name)}
       />
       <Charts of={{ topic: response.topic_name, channel: response.channel_name }} />
-      <Section title="Channel">
+      <Section
+        title="Channel"
+        aside={<Link to={topicPath(response.topic_name)}>Go to the topic</Link>}
+      >
         <Table
           label="Channel, by node"
           prefix="nodes."

@@ -3,7 +3,9 @@ import { Badge, Notice, Tile, Tiles } from '@tsq/ui'
 import { formatCount, formatDate, formatRate } from '@tsq/ui/format'
 
 import type { NodeProblem, Overview } from '../../../src/api.ts'
-import { overviewQuery } from '../api/queries.ts'
+import type { QueueRow } from '../../../src/queue-api.ts'
+import { overviewQuery, queuesQuery } from '../api/queries.ts'
+import { QueueTable } from '../components/jobs/queue-table.tsx'
 import { Charts } from '../components/stats/charts.tsx'
 import { Page, Section } from '../components/layout/page.tsx'
 import { Table, type Column } from '../components/tables/table.tsx'
@@ -11,6 +13,8 @@ import { TOPIC_COLUMNS } from '../components/tables/topic-columns.tsx'
 import { QueryResult, Link, Notices, Warnings } from '../components/ui.tsx'
 import { reasonOf } from '../lib/explain.ts'
 import { nodePath } from '../lib/routes.ts'
+
+const MAX_QUEUES = 10
 
 export function OverviewPage() {
   const overview = useQuery(overviewQuery)
@@ -67,6 +71,7 @@ function Cluster({ overview }: { readonly overview: Overview }) {
           />
         </Section>
       )}
+      <Queues />
       <Charts of={{}} />
       <Section title="Deepest topics" aside={<Link to="/topics?sort=-depth">All topics</Link>}>
         {overview.top_topics.length === 0 ? (
@@ -82,6 +87,29 @@ function Cluster({ overview }: { readonly overview: Overview }) {
       </Section>
     </>
   )
+}
+
+/** A cluster without queues has no such section. Of many, it shows those that need attention. */
+function Queues() {
+  const queues = useQuery(queuesQuery).data?.queues ?? []
+  if (queues.length === 0) return undefined
+  const byUrgency = queues.toSorted(
+    (a, b) =>
+      Number(isStopped(b)) - Number(isStopped(a)) || b.dead - a.dead || b.waiting - a.waiting,
+  )
+  const shown = new Set(byUrgency.slice(0, MAX_QUEUES))
+  return (
+    <Section
+      title="Queues"
+      aside={<Link to="/queues">All queues ({formatCount(queues.length)})</Link>}
+    >
+      <QueueTable queues={queues.filter((queue) => shown.has(queue))} />
+    </Section>
+  )
+}
+
+function isStopped(queue: QueueRow): boolean {
+  return queue.paused || queue.topic_paused || queue.held_until !== null
 }
 
 export function NoTopics() {

@@ -9,22 +9,24 @@ import type { Action } from './action-dialog.tsx'
 
 interface QueueActionsProps {
   readonly queue: Queue
+  /** For a channel that is a job queue, the name that its users know. */
+  readonly queueName?: string | undefined
   readonly isPaused: boolean
   readonly onDeleted: () => void
 }
 
-export function QueueActions({ queue, isPaused, onDeleted }: QueueActionsProps) {
+export function QueueActions({ queue, queueName, isPaused, onDeleted }: QueueActionsProps) {
   const mayAct = useMay('operator')
   const mayDelete = useMay('admin')
   const kind = queue.channel === undefined ? 'Topic' : 'Channel'
   const confirmAction = useConfirm()
   if (!mayAct) return undefined
   const confirmQueueAction = (action: QueueAction): void =>
-    confirmAction(queueAction(action, queue, onDeleted))
+    confirmAction(queueAction(action, queue, onDeleted, queueName))
   return (
     <>
       <Button onClick={() => confirmQueueAction(isPaused ? 'unpause' : 'pause')}>
-        {isPaused ? 'UnPause' : 'Pause'} {kind}
+        {isPaused ? 'UnPause' : 'Pause'} {queueName === undefined ? kind : 'Queue'}
       </Button>
       <Button kind="danger" onClick={() => confirmQueueAction('empty')}>
         Empty Queue
@@ -39,9 +41,15 @@ export function QueueActions({ queue, isPaused, onDeleted }: QueueActionsProps) 
 }
 
 /** The confirmation dialog for an action on a topic or channel. */
-export function queueAction(action: QueueAction, queue: Queue, onDeleted?: () => void): Action {
+export function queueAction(
+  action: QueueAction,
+  queue: Queue,
+  onDeleted?: () => void,
+  queueName?: string,
+): Action {
   const { topic, channel } = queue
-  const name = channel === undefined ? topic : `${topic}/${channel}`
+  const name = queueName ?? (channel === undefined ? topic : `${topic}/${channel}`)
+  const typed = queueName ?? channel ?? topic
   const kind = channel === undefined ? 'topic' : 'channel'
   const run = () => act(action, queue)
   switch (action) {
@@ -62,7 +70,7 @@ export function queueAction(action: QueueAction, queue: Queue, onDeleted?: () =>
         title: `Empty ${name}?`,
         text: `Every message that waits in this ${kind} is discarded, on every node. This can't be undone.`,
         verb: 'Empty Queue',
-        typed: channel ?? topic,
+        typed,
         run,
       }
     case 'delete':
@@ -70,7 +78,7 @@ export function queueAction(action: QueueAction, queue: Queue, onDeleted?: () =>
         title: `Delete ${name}?`,
         text: `The ${kind} and all its messages are deleted, on every node. This can't be undone.`,
         verb: `Delete ${kind}`,
-        typed: channel ?? topic,
+        typed,
         run,
         onDone: onDeleted,
       }

@@ -15,6 +15,7 @@ import { nextKey, type KeyState } from '../../lib/shortcuts.ts'
 import { navigate, useRoute } from '../../state/location.ts'
 import { useRefresh } from '../../state/refresh.tsx'
 import { useSession } from '../../state/session.tsx'
+import { useQueue } from '../../state/use-queue.ts'
 import { Help } from './help.tsx'
 import { Link } from '../ui.tsx'
 
@@ -29,7 +30,8 @@ interface PageLink {
 
 const PAGES: readonly PageLink[] = [
   { to: '/', label: 'Overview', pages: ['overview'] },
-  { to: '/topics', label: 'Topics', pages: ['topics', 'topic', 'channel'] },
+  { to: '/queues', label: 'Queues', pages: ['queues'] },
+  { to: '/topics', label: 'Topics', pages: ['topics', 'topic', 'channel', 'job'] },
   { to: '/nodes', label: 'Nodes', pages: ['nodes', 'node'] },
   { to: '/schedules', label: 'Schedules', pages: ['schedules'] },
   { to: '/counter', label: 'Counter', pages: ['counter'] },
@@ -40,7 +42,9 @@ const PAGES: readonly PageLink[] = [
 export function Shell({ children }: { readonly children: ReactNode }) {
   const [isHelpOpen, setIsHelpOpen] = useState(false)
   const session = useSession()
-  const { page } = useRoute()
+  const route = useRoute()
+  const { queue } = useQueue('channel' in route ? route : undefined)
+  const page = queue === undefined ? route.page : 'queues'
   const shown = PAGES.filter(({ role = 'viewer' }) => maySee(session, role))
   useKeys(() => setIsHelpOpen(true))
   return (

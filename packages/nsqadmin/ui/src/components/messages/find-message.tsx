@@ -10,7 +10,7 @@ import { useMay } from '../../state/session.tsx'
 import { useFeatures } from '../cluster/features.tsx'
 import { type Column, Table } from '../tables/table.tsx'
 import { errorText, Warnings } from '../ui.tsx'
-import { JobButtons } from './job-buttons.tsx'
+import { JobButtons } from '../jobs/job-buttons.tsx'
 import { MessageContent } from './message.tsx'
 import styles from './messages.module.css'
 import { CancelButton } from './peek.tsx'
@@ -104,14 +104,14 @@ export function FindMessage({ topic }: { readonly topic: string }) {
   )
 }
 
-function Replace({
+export function Replace({
   topic,
   id,
   onDone,
 }: {
   readonly topic: string
   readonly id: string
-  readonly onDone: () => void
+  readonly onDone?: () => void
 }) {
   const confirmAction = useConfirm()
   const [body, setBody] = useState('')

@@ -152,11 +152,13 @@ function Peeked({ topic, result, at }: PeekedProps) {
 export function CancelButton({
   request,
   name,
+  noun = 'message',
   onDone,
 }: {
   readonly request: CancelRequest
   /** The id that the user knows it by, if that is not the one in the request. */
   readonly name?: string
+  readonly noun?: 'message' | 'job'
   readonly onDone?: () => void
 }) {
   const { topic } = request
@@ -164,9 +166,9 @@ export function CancelButton({
   const confirmAction = useConfirm()
   const confirm = (): void =>
     confirmAction({
-      title: `Cancel message ${id}?`,
+      title: `Cancel ${noun} ${id}?`,
       text: `It is removed from every channel of ${topic} that has not delivered it. This can't be undone.`,
-      verb: 'Cancel message',
+      verb: `Cancel ${noun}`,
       dismiss: 'Keep it',
       isDestructive: true,
       run: () => cancelMessage(request).finally(onDone),

@@ -45,6 +45,8 @@ interface TableProps<Row> {
   readonly columns: readonly Column<Row>[]
   readonly rows: readonly Row[]
   readonly keyOf: (row: Row) => string
+  /** Names a row in the label of its checkbox; the key by default. */
+  readonly nameOf?: (row: Row) => string
   readonly toneOf?: (row: Row) => Tone
   readonly selection?: Selection | undefined
   readonly defaultSort?: Sort
@@ -106,7 +108,9 @@ export function Table<Row>(props: TableProps<Row>) {
               const tone = props.toneOf?.(row) ?? 'plain'
               return (
                 <tr key={key} className={tone === 'plain' ? undefined : styles[tone]}>
-                  {selection === undefined ? undefined : <Check selection={selection} name={key} />}
+                  {selection === undefined ? undefined : (
+                    <Check selection={selection} name={key} label={props.nameOf?.(row) ?? key} />
+                  )}
                   {columns.map((column, i) => (
                     <Cell key={column.id} column={column} isFirst={i === 0}>
                       {column.cell(row)}
@@ -226,7 +230,13 @@ function Cell<Row>({ column, isFirst, children }: CellProps<Row>) {
   )
 }
 
-function Check({ selection, name }: { readonly selection: Selection; readonly name: string }) {
+interface CheckProps {
+  readonly selection: Selection
+  readonly name: string
+  readonly label: string
+}
+
+function Check({ selection, name, label }: CheckProps) {
   const { selected, onChange } = selection
   const toggle = (): void => {
     const next = new Set(selected)
@@ -237,7 +247,7 @@ function Check({ selection, name }: { readonly selection: Selection; readonly na
     <td className={styles['check']}>
       <input
         type="checkbox"
-        aria-label={`Select ${name}`}
+        aria-label={`Select ${label}`}
         checked={selected.has(name)}
         onChange={toggle}
       />

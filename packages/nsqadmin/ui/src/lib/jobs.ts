@@ -1,0 +1,84 @@
+// The words in which the pages of queues and jobs describe them. They follow the API of `Queue`.
+
+import { stringifyJson } from '@tsq/daemon/json'
+import { formatCount, formatDuration, formatSpan } from '@tsq/ui/format'
+
+import type { JobCounts, JobFacts, JobState, QueueRow } from '../../../src/queue-api.ts'
+
+const DEFAULT_CHANNEL = 'workers'
+
+export const STATE_LABELS: Readonly<Record<JobState, string>> = {
+  waiting: 'Waiting',
+  deferred: 'Delayed',
+  in_flight: 'Running',
+  finished: 'Finished',
+  dead: 'Dead',
+}
+export const JOB_STATES = Object.keys(STATE_LABELS) as JobState[]
+
+/** By the header `##dead_why`. */
+const FAILURES = new Map([
+  ['requeued', 'Its last attempt failed'],
+  ['rejected', 'Its handler gave it up'],
+  ['timed out', 'Its worker did not respond in time'],
+  ['connection lost', 'Its worker lost the connection'],
+  ['expired', 'It expired before a worker finished it'],
+])
+
+/** The option that each header stores. */
+const OPTIONS = new Map([
+  ['##key', 'key'],
+  ['##priority', 'priority'],
+  ['##max_attempts', 'attempts'],
+  ['##retry', 'retry'],
+  ['##reuse', 'reuseId'],
+  ['##ttl', 'ttl'],
+])
+
+export function queueName({ topic, channel }: Pick<QueueRow, 'topic' | 'channel'>): string {
+  return channel === DEFAULT_CHANNEL ? topic : `${topic}/${channel}`
+}
+
+/** A count that misses a node is shown as a lower bound, and never as 0. */
+export function countText(counts: JobCounts | undefined, state: JobState): string {
+  if (counts === undefined) return '?'
+  const count = counts[state]
+  if (!counts.complete) return count ? `≥ ${formatCount(count)}` : '?'
+  return count === null ? '–' : formatCount(count)
+}
+
+/** A job is called finished only if a handler is known to have finished it. */
+export function stateText({ state, outcome = 'unknown' }: JobFacts): string {
+  if (state !== 'finished') return STATE_LABELS[state].toLowerCase()
+  if (outcome === 'unknown') return 'finished or removed'
+  return outcome === 'completed' ? 'finished' : outcome
+}
+
+export function failureText({ why }: JobFacts): string | undefined {
+  return FAILURES.get(why ?? '') ?? why
+}
+
+/** How long the last attempt took. Undefined if that is unknown, or a clock was set back during it. */
+export function durationText({ started, finished }: JobFacts): string | undefined {
+  if (started === undefined || finished === undefined || finished < started) return undefined
+  return finished === started ? '<1ms' : formatDuration((finished - started) * 1e6)
+}
+
+/** `5m ago`, `in 14d` or `now`. */
+export function relativeTime(atMs: number, nowMs: number): string {
+  const span = formatSpan(atMs - nowMs)
+  if (span === 'now') return span
+  return atMs < nowMs ? `${span} ago` : `in ${span}`
+}
+
+/** A job's options and the application's own headers. The other `##` headers are nsqd's. */
+export function optionsOf(
+  headers: Readonly<Record<string, unknown>> = {},
+): [name: string, value: string][] {
+  return Object.entries(headers)
+    .filter(([name]) => OPTIONS.has(name) || !name.startsWith('##'))
+    .map(([name, value]) => [
+      OPTIONS.get(name) ?? name,
+      typeof value === 'string' ? value : stringifyJson(value),
+    ])
+}
