@@ -7,6 +7,10 @@ import { until } from '@tsq/testing'
 import type { Job } from '../../src/index.ts'
 import { gate, setUp } from './set-up.ts'
 
+const REJECTING = {
+  '~standard': { version: 1, validate: () => ({ issues: [{ message: 'unknown' }] }) },
+} as const
+
 /** What a handler does after its abort, and the state of its job afterwards. */
 const REACTIONS: Record<string, [(job: Job) => unknown, string]> = {
   'postpones it': [(job) => job.postpone('1h'), 'delayed'],
@@ -59,8 +63,7 @@ test('a job without a handler says so, and keeps its attempt for a worker that h
   const queue = open({ attempts: 1 })
   await queue.add(0, { id: 'a', name: 'report' })
   // The older worker's schema does not know the new job either.
-  const validate = () => ({ issues: [{ message: 'unknown' }] })
-  open({ schema: { '~standard': { version: 1, validate } } }).work({ welcome() {} })
+  open({ schema: REJECTING }).work({ welcome() {} })
   await broker.advance(10_000)
   const reason = 'this worker has no handler for a job named "report"'
   await until('the reason', async () => (await queue.find('a'))?.error === reason)

@@ -126,6 +126,25 @@ describe('a job without a handler', () => {
     assert.deepEqual(deadLetters(broker), ['a'])
   })
 
+  test('is logged for status as a warning and then as an error, until it has run', (t) => {
+    const broker = withJobs({}, 'a')
+    const warnings = t.mock.method(broker.t.own.logger, 'warn').mock
+    const errors = t.mock.method(broker.t.own.logger, 'error', () => {}).mock
+    const worker = connect(broker)
+    for (let ms = 0; ms < 400_000; ms += 30_000) {
+      assert.equal(errors.callCount(), ms > 300_000 ? 1 : 0)
+      worker.req(worker.takeLeased()[0]!, UNHANDLED)
+      broker.pass(30_000)
+    }
+    const notes = warnings.calls.map((call) => call.arguments[1]!)
+    assert.deepEqual(
+      notes.map(({ lasts }) => lasts!()),
+      [true],
+    )
+    worker.fin(worker.takeLeased()[0]!)
+    assert.equal(notes[0]!.lasts!(), false)
+  })
+
   test('does not use up the rate', () => {
     const broker = withJobs({ rate: '1/h' }, 'a', 'b', 'c')
     const worker = connect(broker)
