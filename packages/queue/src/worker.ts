@@ -75,6 +75,8 @@ export class Worker<Data> implements QueueWorker {
         // Do not prefetch: a prefetched job could not be cancelled, or taken by an idle worker.
         maxInFlight: this.#concurrency,
         maxBackoffMs: 0,
+        // The delay of a retry is nsqd's. With `retry: 0` it has none, and would use the client's.
+        maxRequeueDelayMs: 0,
         autoTouch: true,
         headers: true,
         sendStacks: true,

@@ -65,3 +65,13 @@ test("a schedule's interval may be in milliseconds, like a delay", async (t) => 
     /whole seconds/,
   )
 })
+
+test("with a queue's retry of 0, a failed job runs again at once", async (t) => {
+  const { broker, open } = await setUp(t)
+  const queue = open({ retry: 0, attempts: 3 })
+  const handler = t.mock.fn(() => Promise.reject(new Error('no')))
+  queue.work(handler)
+  await queue.add(1)
+  await broker.advance(100)
+  assert.equal(handler.mock.callCount(), 3)
+})
