@@ -211,6 +211,21 @@ export async function installNsqjsWithSnappy(): Promise<void> {
   }
 }
 
+/** Installs BullMQ from its lockfile, and returns the path from which to require it. */
+export async function installBullMq(): Promise<string> {
+  const source = join(interopFolder, 'bullmq')
+  const key = hash(await readFile(join(source, 'package-lock.json'), 'utf8'))
+  const folder = await makeOnce(join(cacheFolder, `bullmq-${key}`), async (cwd) => {
+    await mkdir(cwd)
+    for (const name of ['package.json', 'package-lock.json']) {
+      await copyFile(join(source, name), join(cwd, name))
+    }
+    const args = ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit']
+    await run('npm', args, { cwd, timeout: BUILD_TIMEOUT_MS })
+  })
+  return join(folder, 'node_modules', 'bullmq')
+}
+
 interface PackageFile {
   readonly version?: string
   readonly dependencies?: Readonly<Record<string, string>>
@@ -287,6 +302,7 @@ async function installOtherPeers(): Promise<void> {
   console.log(await buildPython())
   console.log(await buildPythonForFeeds())
   console.log(await buildPythonWithHttpx())
+  console.log(await installBullMq())
   await installNsqjs()
 }
 
