@@ -4,6 +4,7 @@ import type { Mutant } from './mutant.ts'
 
 const SIMULATION = 'packages/tsq/test/simulation/queue/simulation.full.test.ts'
 const CALLS = 'packages/tsq/test/queue/queue.full.test.ts'
+const CONTROLS = 'packages/tsq/test/queue/control.full.test.ts'
 const PRIORITIES = 'packages/broker/test/channel/order/priorities.test.ts'
 
 function mutant(
@@ -54,6 +55,20 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     'nsqd/dist/src/declare/declaration',
     'highest <= this.#version',
     'true',
+  ),
+  mutant(
+    'lets a version veto what it has not stated',
+    'nsqd/dist/src/declare/versions',
+    'declared[PREFIX + name]',
+    'declared[HIGHEST]',
+    CONTROLS,
+  ),
+  mutant(
+    'keeps a hold that an operator has ended for the topic',
+    'nsqd/dist/src/http/admin/settings-routes',
+    'await endDeclaredHolds(request, topic)',
+    '',
+    CONTROLS,
   ),
   mutant(
     'delivers before it has ranked the backlog',
