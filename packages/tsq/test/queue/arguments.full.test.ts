@@ -39,6 +39,7 @@ test('an error from nsqd names the option that the user wrote', async (t) => {
     [{ attempts: -1, orderBy: 'x', rate: 5 }, /the options attempts, orderBy\)$/],
     [{ fairBy: 'x', rateScope: 'x' }, /the options fairBy, rateScope\)$/],
     [{ keepDead: { for: '1ms' } }, /the option keepDead\.for\)$/],
+    [{ keepFinished: { count: 1e12 } }, /the option keepFinished\)$/],
     [{ settings: { max_attempts: -1 } }, /max_attempts=-1.*unlimited$/],
     [{ schedules: { a: { ...hourly, maxMissed: 2 } } }, /the option maxMissed of a schedule/],
     [{ schedules: { a: { ...hourly, attempts: 1e6 } } }, /the option attempts of a schedule/],
