@@ -213,6 +213,7 @@ void test('/info reports addresses and limits, with durations in nanoseconds', a
       'schedules',
       'find_message',
       'jobs',
+      'hold_for',
       'settings_copy',
       'leases',
       'manage_jobs',
