@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { until } from '@tsq/testing'
@@ -17,6 +16,8 @@ const STATES: Readonly<Record<string, string>> = {
   unknown: 'none',
 }
 
+let queueCount = 0
+
 /** A new queue of BullMQ. */
 export class BullSide extends Side {
   readonly #workers: BullWorker[] = []
@@ -24,7 +25,7 @@ export class BullSide extends Side {
 
   constructor(library: BullMq, { connection }: Redis) {
     super()
-    const queue = new library.Queue(randomUUID(), { connection })
+    const queue = new library.Queue(`jobs-${++queueCount}`, { connection })
     const job = async (id: string): Promise<BullJob> => (await queue.getJob(id))!
     this.#parts = { library, connection, queue, workers: this.#workers, job }
   }

@@ -29,6 +29,8 @@ async function addRepeatedly(side: Side, options: JobOptions): Promise<string[]>
   return side.settle()
 }
 
+const dataOf = (id: string): string => id.padEnd(100_000)
+
 export const ADDING: readonly Scenario[] = [
   {
     row: '`add(name, data)`',
@@ -50,7 +52,6 @@ export const ADDING: readonly Scenario[] = [
       const ids = Array.from({ length: 30 }, (_, i) => `job-${i}`)
       // BullMQ is made to fail halfway by a missing parent, and tsq by max_depth. The data is so large
       // that tsq sends the jobs in several rounds.
-      const dataOf = (id: string): string => id.padEnd(100_000)
       const addBulk = (parent?: object): Promise<unknown> =>
         side.call({
           bullmq: ({ queue }) =>

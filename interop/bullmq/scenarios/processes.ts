@@ -10,6 +10,18 @@ import { HOUR_MS, orRejected, type Scenario } from '../side.ts'
 
 const PATIENT = { timeoutMs: 120_000, everyMs: 100 }
 
+/** Adds a job with the right password, and then with a wrong one. */
+const logIn = async (add: (password: string) => Promise<unknown>): Promise<unknown[]> => [
+  await add('secret').then(() => 'ok'),
+  await orRejected(add('wrong'), /WRONGPASS|AUTH|401|403/),
+]
+
+const start = (...flags: string[]): Promise<NsqdProcess> =>
+  NsqdProcess.start({
+    killsOnDispose: true,
+    flags: ['--broadcast-address=127.0.0.1', ...flags],
+  })
+
 export const WITH_PROCESSES: readonly Scenario[] = [
   {
     row: 'A limiter is global',
@@ -25,11 +37,6 @@ export const WITH_PROCESSES: readonly Scenario[] = [
         },
         tsq: async ({ options }) => {
           const seed = `127.0.0.1:${await findFreePort()}`
-          const start = (...flags: string[]): Promise<NsqdProcess> =>
-            NsqdProcess.start({
-              killsOnDispose: true,
-              flags: ['--broadcast-address=127.0.0.1', ...flags],
-            })
           await using first = await start('--node-id=1', `--gossip-address=${seed}`)
           await using second = await start(
             '--node-id=2',
@@ -63,10 +70,6 @@ export const WITH_PROCESSES: readonly Scenario[] = [
     row: 'A Redis password',
     says: '`authSecret`',
     async play(side) {
-      const logIn = async (add: (password: string) => Promise<unknown>): Promise<unknown[]> => [
-        await add('secret').then(() => 'ok'),
-        await orRejected(add('wrong'), /WRONGPASS|AUTH|401|403/),
-      ]
       return side.call({
         bullmq: ({ library, connection, queue: { name } }) =>
           logIn((password) => {

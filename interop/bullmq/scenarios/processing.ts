@@ -320,7 +320,12 @@ export const PROCESSING: readonly Scenario[] = [
           await queue.rateLimit(300)
           throw new library.RateLimitError()
         },
-        tsq: (job, { broker }) => times.push(broker.clock!.wallMs!()) === 1 && job.holdQueue(300),
+        tsq: (job, { broker }) =>
+          times.push(broker.clock!.wallMs!()) === 1 && job.holdQueue(HOUR_MS),
+      })
+      await side.call({
+        bullmq: () => side.pass(),
+        tsq: ({ broker }) => broker.advance(2 * HOUR_MS),
       })
       return { runs: await side.settle(), hasWaited: times[1]! - times[0]! >= 290 }
     },
@@ -373,8 +378,9 @@ export const PROCESSING: readonly Scenario[] = [
       })
       await side.call({
         bullmq: async ({ library, connection, queue: { name } }) => {
+          const tracer = tracerProvider.getTracer('bullmq')
           const startSpan = (title: string): object =>
-            Object.assign(tracerProvider.getTracer('bullmq').startSpan(title), {
+            Object.assign(tracer.startSpan(title), {
               setSpanOnContext: () => ({}),
             })
           const contextManager = {

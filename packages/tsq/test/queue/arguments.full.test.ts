@@ -19,6 +19,10 @@ import { setUp } from './set-up.ts'
 
 type Jobs = { mail: { to: string }; sum: number }
 
+function openNamed<T extends object>(options: NamedQueueOptions<T>): NamedQueue<T> {
+  return new NamedQueue<T>('mail', options)
+}
+
 test('the type of settings has exactly the names that nsqd takes', async (t) => {
   assert.deepEqual(SETTING_NAMES.toSorted(), SETTINGS.map(({ name }) => name).toSorted())
   const { admin, open } = await setUp(t)
@@ -99,14 +103,12 @@ test('each name has its own schema, which gives its types', async (t) => {
 test('a NamedQueue with a type argument can be extended, and its jobs are FoundJobs', async (t) => {
   const { broker: connection } = await setUp(t)
   class Shop extends NamedQueue<Jobs> {}
-  const open = <T extends object>(options: NamedQueueOptions<T>): NamedQueue<T> =>
-    new NamedQueue<T>('mail', options)
   await using shop = new Shop('mail', {
     connection,
     schemas: { mail: z.object({ to: z.string() }), sum: z.number() },
   })
   await using inferred: NamedQueue<Jobs> = new NamedQueue('mail', { connection })
-  await using generic = open<Jobs>({ connection })
+  await using generic = openNamed<Jobs>({ connection })
   await shop.add(1, { name: 'sum', id: 'a' })
   for (const queue of [inferred, generic]) {
     const job: FoundJob<Jobs[keyof Jobs]> | undefined = await queue.find('a')
