@@ -10,7 +10,7 @@ const NODES = ['a:1', 'b:1'].map(
 )
 
 const answerWith = (level: Finding['level']) =>
-  okToStopOf(NODES, [], [{ code: 'FLAPPING', level } as Finding])
+  okToStopOf(NODES, [], [{ code: 'FLAPPING', level } as Finding], 0)
 
 test('no machine may stop while another keeps failing, but its probation alone is only a caveat', () => {
   assert.deepEqual(answerWith('warning').reasons, ['a machine keeps failing'])
