@@ -15,11 +15,12 @@ const KIB = 1024
 const ON = { keep_finished: '1h' }
 const IDS = { dedupe_by: 'id', dedupe_for: '1s', track_ids: true }
 
+const canonical = (raw: unknown): unknown => {
+  const value = keepFinished.read(raw, { maxReqTimeoutMs: undefined })
+  return value && keepFinished.write(value)
+}
+
 test('the setting takes a duration, a count or both', () => {
-  const canonical = (raw: unknown): unknown => {
-    const value = keepFinished.read(raw, { maxReqTimeoutMs: undefined } as never)
-    return value && keepFinished.write(value)
-  }
   assert.deepEqual(['7d', 50, '50', '50, 168h', 0, 'no'].map(canonical), [
     '7d',
     50,

@@ -59,12 +59,13 @@ export async function findByPublishId(
   return { ...operation.result(nodes), absent: [], ...totalStatus(nodes) }
 }
 
+const endOf = ({ channels, headers }: MessageStatus): number => {
+  const times = [headers?.['##dead_at'], ...channels.map(({ record }) => record?.finished)]
+  return Math.max(...times.map((time) => Date.parse(String(time)) || 0))
+}
+
 /** Sorts nodes by when their message ended. Their order is kept unless each says so. */
 function latestFirst(nodes: readonly OnNode<MessageStatus>[]): OnNode<MessageStatus>[] {
-  const endOf = ({ channels, headers }: MessageStatus): number => {
-    const times = [headers?.['##dead_at'], ...channels.map(({ record }) => record?.finished)]
-    return Math.max(...times.map((time) => Date.parse(String(time)) || 0))
-  }
   if (nodes.some((node) => endOf(node) === 0)) return [...nodes]
   return nodes.toSorted((a, b) => endOf(b) - endOf(a))
 }

@@ -142,7 +142,7 @@ function findingOf(group: readonly DaemonLine[]): Finding {
   return finding('PROBLEM_LOGGED', {
     level: isSerious(last) ? 'warning' : 'notice',
     cause: `${daemons} logged ${count}${restart}, the last ${waitText(lastAgeOf(group))} ago${lasting}${text}`,
-    isOngoing: last.level !== 'warn' && group.some(({ lasting }) => lasting === true),
+    isOngoing: last.level !== 'warn' && group.some((one) => one.lasting === true),
     advice: last.text === undefined ? 'withheld' : 'read',
   })
 }

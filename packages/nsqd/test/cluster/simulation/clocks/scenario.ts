@@ -1,7 +1,7 @@
 // One machine's clock is wrong by two hours, and a partition changes its leader. Everything that depends on time must behave as
 // if all clocks were right: ids, expiry, retention, due times, holds and schedules.
 
-import type { ChannelName, TopicName } from '@tsq/protocol'
+import type { ChannelName } from '@tsq/protocol'
 import { START_WALL_MS } from '@tsq/testing/simulation'
 
 import { schedulesOf } from '../../../schedules/simulation/scenario.ts'
@@ -88,7 +88,7 @@ export async function runWrongClock(seed: number, row: Row): Promise<string[]> {
   const hold = { hold_until: new Date(endMs).toISOString() }
   await cluster.change({ kind: 'set', channel: 'held' as ChannelName, values: hold })
   const schedule = { topic: TICKS, body: '{"id":{{due_ms}}}', every: '10s', missed: 'all' }
-  await timeline.wait(schedulesOf(anyNode()).set({ name: TICKS as TopicName }, schedule))
+  await timeline.wait(schedulesOf(anyNode()).set({ name: TICKS }, schedule))
   const [prompt, held] = [record(cluster, `${TOPIC} prompt`), record(cluster, `${TOPIC} held`)]
   const ticks = record(cluster, `${TICKS} prompt`)
   await publishAll()
