@@ -61,17 +61,18 @@ test('they apply to a lease from before a restart, whose message is only on disk
   assert.deepEqual(deadLetters(broker), ['m'])
 })
 
-test('a crash uses up the own attempts of a message, whose last run alone keeps its number', () => {
+test("a message's own attempts decide of how many crashes it dies, and a crash uses none", () => {
   const broker = withSettings({ ...SETTINGS, max_attempts: 9 })
-  const first = new Worker(broker.c)
-  publish(broker, 'poison', { '##max_attempts': '1' })
-  publish(broker, 'other', { '##retry': '1h..1h' })
-  first.leave()
-  const second = new Worker(broker.c, holderOf(2))
-  broker.pass(GRACE_MS + 100)
-  assert.deepEqual(second.takeRuns(), ['poison#1'])
-  second.leave()
-  broker.pass(GRACE_MS + 100)
+  let worker = new Worker(broker.c)
+  publish(broker, 'poison', { '##max_attempts': '6' })
+  for (let run = 1; run <= 6; run++) {
+    const [leased] = worker.takeLeased()
+    assert.equal(leased?.attempts, 1, `run ${run}`)
+    worker.renew(leased)
+    worker.leave()
+    worker = new Worker(broker.c, holderOf(run + 1))
+    broker.pass(GRACE_MS + 1_100)
+  }
   assert.deepEqual(deadLetters(broker), ['poison'])
 })
 
