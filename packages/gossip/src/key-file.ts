@@ -24,6 +24,7 @@ export function followKeyFile(file: string, keyring: Keyring, logger: Logger): (
       const { message } = error as Error
       if (message !== problem)
         logger.error(`GOSSIP: cannot reload the key file, keeping the current keys - ${message}`, {
+          about: 'reload',
           lasts: () => problem === message,
         })
       problem = message

@@ -21,6 +21,7 @@ export type ShownSubject =
   | 'nats_config'
   | 'nats_space'
   | 'refusal'
+  | 'reload'
   | 'schedule'
 
 /** What status should know of a warning or error. It is not written to the log. */

@@ -70,7 +70,7 @@ export class TlsReloader {
       watched.problem = message
       this.#logger.error(
         `TLS: cannot reload ${names}, keeping the current certificates - ${message}`,
-        { lasts: () => watched.problem === message },
+        { about: 'reload', lasts: () => watched.problem === message },
       )
     }
   }

@@ -58,6 +58,7 @@ export function watchUsersFile(
       const { message } = error as Error
       if (message !== problem)
         logger.error(`AUTH: cannot reload ${file.path}, keeping the current users - ${message}`, {
+          about: 'reload',
           lasts: () => problem === message,
         })
       problem = message

@@ -80,10 +80,7 @@ export function okToStopOf(
       return AT_ANY_LEVEL[code] ?? (isSerious ? UNLESS_NOTICE[code] : undefined) ?? []
     }),
     ...(nodes.length > 1 && nodes.some(awaitsStandby) ? ['a standby has not caught up'] : []),
-    // Such as an nsqlookupd that is down, or a key file with which a node would not start again.
-    ...findings
-      .filter(({ code, isOngoing }) => code === 'PROBLEM_LOGGED' && isOngoing === true)
-      .map(() => 'a server has logged an error whose cause remains'),
+    ...nodes.flatMap(lastingReasons),
   ])
   // A node that is still starting has not seen the others yet.
   if (reasons.size === 0) for (const reason of survivorReasons(nodes)) reasons.add(reason)
@@ -93,6 +90,14 @@ export function okToStopOf(
     reasons: [...reasons],
     caveats: ok ? [...caveatsOf(nodes, findings), ...survivorCaveats(nodes, lookupdCount)] : [],
   }
+}
+
+function lastingReasons({ address, node }: NodeReport): string[] {
+  return (node?.logged ?? []).flatMap(({ level, about, lasting }) => {
+    if (lasting !== true || level === 'warn') return []
+    if (about === 'reload') return [`${address} cannot load a file, and would not start again`]
+    return about === 'discovery' ? [`${address} cannot reach an nsqlookupd`] : []
+  })
 }
 
 /** The absence of a finding is not enough here, because findings allow for a start or an election. */

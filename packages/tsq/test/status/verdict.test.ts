@@ -48,6 +48,10 @@ function linesOf(staged: Partial<ClusterStatus>, showsAll = false): string[] {
     ...staged,
   }
   const findings = [...clusterFindings(cluster.nodes, []), ...cluster.findings]
+  const lines = cluster.nodes.flatMap(({ address: daemon, node: own }) =>
+    (own?.logged ?? []).map((line) => ({ ...line, daemon })),
+  )
+  findings.push(...loggedFindings(lines, findings))
   return reportLines(reportOf(cluster, [], findings), showsAll)
 }
 
@@ -81,6 +85,8 @@ const logging = (level: string, ...texts: string[]) => {
     ),
   }
 }
+const lastingError = (about: string) =>
+  withStats({ node: { logged: [{ level: 'error', about, lasting: true }] } })
 
 const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegExp][] = [
   ['everything works', onOne({}), /: yes$/, /^healthy$/],
@@ -188,7 +194,7 @@ const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegEx
   [
     'a logged error lasts',
     logging('error', 'no answer'),
-    /: no .*cause remains/,
+    /: yes$/,
     /^no errors.*ongoing: PROBLEM_LOGGED$/,
   ],
   ['a producer has made one mistake', refusing(2_000, 1_000), /: yes$/, /^healthy, 1 notice$/],
@@ -205,6 +211,14 @@ const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegEx
     /: yes$/,
     /^no errors.*ongoing: CLIENTS_DENIED/,
   ],
+  [
+    'a node misses an nsqlookupd',
+    lastingError('discovery'),
+    /: no .*cannot reach an nsqlookupd/,
+    /^(?!healthy)/,
+  ],
+  ['a key file is invalid', lastingError('reload'), /: no .*would not start again/, /^(?!healthy)/],
+  ['the error is not about redundancy', lastingError(''), /: yes$/, /^(?!healthy)/],
 ]
 
 for (const [name, staged, stop, verdict] of CASES) {

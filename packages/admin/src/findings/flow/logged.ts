@@ -74,6 +74,7 @@ const SUBJECTS: Readonly<Record<ShownSubject, Subject>> = {
   nats_config: { explainedBy: ['NATS_NOT_SYNCING', 'NATS_TOO_OLD'], isShared: true },
   nats_space: { explainedBy: ['NATS_FULL'], isShared: true },
   refusal: { explainedBy: ['PUBLISHES_REFUSED'] },
+  reload: { explainedBy: [], isSerious: true },
   schedule: { explainedBy: ['SCHEDULE_FAILING'], isShared: true },
 }
 
