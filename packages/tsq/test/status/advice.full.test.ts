@@ -10,6 +10,7 @@ import { test, type TestContext } from 'node:test'
 
 import { clusterStatus } from '@tsq/admin'
 import { testAdvice } from '@tsq/admin/testing'
+import type { Clock } from '@tsq/broker'
 import { Consumer } from '@tsq/broker/testing'
 import { hashPassword } from '@tsq/daemon'
 import type { Nsqd } from '@tsq/nsqd'
@@ -163,7 +164,11 @@ for (const restores of [true, false]) {
 
 testAdvice('CLOCK_DIFFERENCE.synchronize', async (follow, t) => {
   const { nodes, look } = await fleet(t, 2)
-  const { mock } = t.mock.method(nodes[1]!.broker.clock, 'wallMs', () => Date.now() + 60_000)
+  const { mock } = t.mock.method(
+    nodes[1]!.broker.clock as Required<Clock>,
+    'systemMs',
+    () => Date.now() + 60_000,
+  )
   await follow(look, () => mock.restore())
 })
 

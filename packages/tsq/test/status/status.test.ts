@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { test } from 'node:test'
 
+import type { Clock } from '@tsq/broker'
 import { lockDataPath } from '@tsq/daemon'
 import { runCommand } from '@tsq/daemon/command'
 import { Nsqlookupd } from '@tsq/nsqlookupd'
@@ -93,7 +94,7 @@ test('similar notices share a line, and are only counted beside an error', async
 
 test('a node whose clock differs is named', async (t) => {
   const [right, wrong] = [await startNsqd(t), await startNsqd(t)]
-  t.mock.method(wrong.broker.clock, 'wallMs', () => Date.now() + 3_600_000)
+  t.mock.method(wrong.broker.clock as Required<Clock>, 'systemMs', () => Date.now() + 3_600_000)
   const { ok, findings } = await statusOf(at(right.httpAddress), at(wrong.httpAddress))
   assert.deepEqual([ok, findings[0]!.code], [false, 'CLOCK_DIFFERENCE'])
   assert.ok(findings[0]!.cause.startsWith(`The clock of ${wrong.httpAddress} is 60 min ahead`))
@@ -101,7 +102,7 @@ test('a node whose clock differs is named', async (t) => {
 
 test('the processes of tsq up decide its exit code, whatever address the environment has', async (t) => {
   const [right, wrong] = [await startNsqd(t), await startNsqd(t)]
-  t.mock.method(wrong.broker.clock, 'wallMs', () => Date.now() + 3_600_000)
+  t.mock.method(wrong.broker.clock as Required<Clock>, 'systemMs', () => Date.now() + 3_600_000)
   using folder = new TempFolder('status')
   const data = path.join(folder.path, upOptions.data.default)
   mkdirSync(data)
