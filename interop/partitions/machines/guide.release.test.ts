@@ -10,5 +10,7 @@ test('invoices on three machines from tsq cluster init', (t) =>
     await site.start()
     await site.follow(guides.blocksIn(before!))
     await site.machines[2].switchOff()
-    await site.follow(guides.blocksIn(after!))
+    // The guide tells its reader to repeat a publish that fails.
+    const repeating = after!.replaceAll(/^tsq pub .*/gm, 'until $&; do sleep 1; done')
+    await site.follow(guides.blocksIn(repeating))
   }))
