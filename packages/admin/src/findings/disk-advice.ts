@@ -38,8 +38,12 @@ function noSpaceAdvice(report: NodeReport): Choice<typeof DISK_ADVICE> {
   const free = node?.disk_free_bytes ?? 0
   const roomBytes = 2 * (node?.disk_reserve_bytes ?? 0) + UNUSABLE_BYTES
   if (free <= roomBytes) return diskSpaceAdvice(report, roomBytes)
-  if ((node?.disk_free_inodes ?? Infinity) < MIN_FREE_INODES) return { advice: 'inodes' }
+  if (lacksInodes(node)) return { advice: 'inodes' }
   // Without a present failure, the space has been freed since the refusal.
   if (node?.disk_error_code !== NO_SPACE && node?.disk_full !== true) return { advice: 'none' }
   return { advice: 'thin_pool', free: formatSize(free) }
+}
+
+export function lacksInodes(node: NodeReport['node']): boolean {
+  return (node?.disk_free_inodes ?? Infinity) < MIN_FREE_INODES
 }

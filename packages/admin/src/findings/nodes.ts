@@ -2,7 +2,7 @@
 
 import { formatSize, isRecordTopic } from '@tsq/protocol'
 
-import { diskAdvice, NO_SPACE, PER_FILE_CODES } from './disk-advice.ts'
+import { diskAdvice, lacksInodes, NO_SPACE, PER_FILE_CODES } from './disk-advice.ts'
 import {
   countText,
   type Details,
@@ -101,6 +101,8 @@ export function nodeFindings(report: NodeReport): Finding[] {
       cause: `${address} has only ${formatSize(free)} of disk space left${isOut ? ', so its next writes may fail' : ''}.`,
       ...diskSpaceAdvice(report, ampleBytes(size)),
     })
+  } else if (lacksInodes(node)) {
+    add('DISK_FAILING', { cause: `${address} cannot create files.`, advice: 'inodes' })
   }
   const unsaved = (node?.unsaved_files ?? []).filter(
     ({ code }) => !isFailing || code !== errorCode || PER_FILE_CODES.has(code),

@@ -235,7 +235,7 @@ export const FINDINGS = {
     alerts: ['NsqdCannotRead'],
     advice: {
       repair:
-        "Correct the file's owner and mode, or repair the disk; nsqd then continues by itself. If the volume has to be unmounted for that, stop nsqd first.",
+        'Put the file back, correct its owner and mode, or repair the disk; nsqd then continues by itself. If the volume has to be unmounted for that, stop nsqd first.',
     },
   },
   DISK_STALLED: {
@@ -415,7 +415,7 @@ export const FINDINGS = {
     entry: DELIVERING,
     alerts: ['NsqdTopicWithoutChannel'],
     advice: {
-      start: 'Start a consumer. The messages are kept until then.',
+      start: 'Start a consumer. The messages are kept until then, within any ttl or max_depth.',
       feeds:
         'Start "tsq feeds", or read its log if it is running. Keep this channel: it holds their unfinished work.',
       full_disk: ROOM_FOR_DEAD_LETTERS,

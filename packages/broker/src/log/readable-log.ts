@@ -179,9 +179,13 @@ export abstract class ReadableLog {
     return (this.segments?.list ?? []).filter((one) => one.isTruncated).map(({ file }) => file)
   }
 
-  /** The sealed segments that another program has removed, and that no reader has skipped yet. Lists the folder if any is sealed. */
+  /**
+   * The sealed segments that another program has removed, and that no reader has skipped yet. May list the folder.
+   * A removed active segment is put back, or else joins {@link truncatedFiles}.
+   */
   findRemovedFiles(): string[] {
     if (this.segments === undefined || this.isClosed || this.#events.onDamagedCopy) return []
+    this.segments.checkIdle((one) => this.readFailures!.findRemoved([one]).length > 0)
     const { list, active } = this.segments
     const sealed = list.filter((one) => one !== active && !one.isLost && !one.isTruncated)
     return this.readFailures!.findRemoved(sealed).map(({ file }) => file)

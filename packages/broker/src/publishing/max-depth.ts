@@ -127,3 +127,14 @@ export function refuseWhenFull(topic: LimitedPart): void {
     throw new TopicFull(`${where} is full: ${waiting} waiting, max_depth is ${max}${why}`)
   }
 }
+
+/** Why the next publish would be refused for `max_depth`, if it would. */
+export function whyFull(topic: LimitedPart): string | undefined {
+  try {
+    if (!topic.isEphemeral) refuseWhenFull(topic)
+    return undefined
+  } catch (error) {
+    if (error instanceof TopicFull) return error.message
+    throw error
+  }
+}

@@ -145,3 +145,17 @@ test('a start reports the messages that were cut from the end of a segment once'
     }
   }
 })
+
+test('a check puts back the segment of an idle topic, or reports it if it was not open', async () => {
+  const { files, broker } = after(remove)
+  broker.pass(10_000)
+  assert.deepEqual(broker.topic(TOPIC).log.findRemovedFiles(), [])
+  assert.match(broker.notes.join(), /written it again/)
+  assert.deepEqual(restart(files), { bodies: ['before'], lost: 0 })
+
+  await broker.close()
+  const { log } = new ManualBroker(files).topic(TOPIC)
+  const [file] = filesOf(files, '.log')
+  files.remove(file!)
+  assert.deepEqual([...log.findRemovedFiles(), ...log.truncatedFiles], [file])
+})

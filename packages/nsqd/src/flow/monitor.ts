@@ -1,7 +1,7 @@
 // Observes whether messages flow. It samples counters that are kept anyway, so it costs nothing per message.
 // See docs/dev/adr/0040-status-from-symptoms.md.
 
-import { type Broker, type Steps, TimeSlicer, type Topic } from '@tsq/broker'
+import { type Broker, type Steps, TimeSlicer, type Topic, whyFull } from '@tsq/broker'
 import type { FlowSnapshot } from '@tsq/admin/stats'
 
 import { ClientRisks } from './client-risks.ts'
@@ -45,7 +45,16 @@ export class FlowMonitor {
     for (const name of names) {
       const topic = this.#broker.find(name)
       const refusals = this.refusals.of(name)
-      const lists = { ...(refusals.length > 0 && { refusals }), ...(topic && this.#sample(topic)) }
+      // Only a topic that has refused can be in a producer's way, and the test may read the disk.
+      const full = topic?.parts
+        .filter(({ intake }) => intake.refusedCount > 0)
+        .map(whyFull)
+        .find((why) => why !== undefined)
+      const lists = {
+        ...(full !== undefined && { full }),
+        ...(refusals.length > 0 && { refusals }),
+        ...(topic && this.#sample(topic)),
+      }
       yield Object.keys(lists).length === 0 ? undefined : { topic_name: name, ...lists }
     }
   }

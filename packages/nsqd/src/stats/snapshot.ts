@@ -284,7 +284,7 @@ function nodeSnapshot(source: StatsSource, { includeLogTexts }: StatsFilter): No
   const nsqBytes = isAnswering ? (nsqFileBytes?.() ?? 0) : 0
   const parts = topics.flatMap((topic) => topic.parts)
   const truncated = parts
-    .flatMap(({ log }) => log.truncatedFiles.concat(isAnswering ? log.findRemovedFiles() : []))
+    .flatMap(({ log }) => (isAnswering ? log.findRemovedFiles() : []).concat(log.truncatedFiles))
     .slice(0, MAX_UNREADABLE)
   const staging = unfinishedRestore?.()
   return {

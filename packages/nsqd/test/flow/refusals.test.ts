@@ -106,3 +106,15 @@ test("a refusal is listed under its failure's reason, whatever its text", () => 
     reasons.map((reason) => [reason, '']),
   )
 })
+
+test('a topic that has refused is reported for as long as it stays full', () => {
+  const { broker, pass, status } = monitored({ max_depth: 1 })
+  broker.channel('t', 'c')
+  broker.pub('1')
+  assert.throws(() => broker.pub('2'), TopicFull)
+  pass(70)
+  assert.match(status(), /would refuse the next publish to t: t\/c is full/)
+  const consumer = broker.consume()
+  pass(1, () => consumer.finishAll())
+  assert.doesNotMatch(status(), /would refuse/)
+})

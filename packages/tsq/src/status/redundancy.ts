@@ -128,7 +128,7 @@ function awaitsStandby({ topics }: NodeReport): boolean {
 function caveatsOf(nodes: readonly NodeReport[], findings: readonly Finding[]): string[] {
   const caveats: string[] = []
   if (nodes.some(hasUnreplicatedTopics))
-    caveats.push('its unreplicated messages wait until it returns')
+    caveats.push('its unreplicated messages and schedules wait until it returns')
   const groups = [nodes, ...nodes.map(({ replication }) => replication?.diagnosis?.servers ?? [])]
   if (groups.some(sharesHost)) caveats.push('some servers share a host, so stop only one of them')
   const unmonitored = natsServersOf(nodes).filter(({ synced }) => synced === undefined)

@@ -20,7 +20,7 @@ export function survivorReasons(all: readonly NodeReport[]): string[] {
     ...about(
       unknown,
       (names) =>
-        `no other node sees the replica stream of ${names}, which needs the same NATS and --cluster-name`,
+        `no other node sees the replica stream of ${names} yet (if that lasts, compare --replicate-to and --cluster-name)`,
     ),
     ...about(tooLarge, (names) => `no other node has room for the backlog of ${names}`),
   ]

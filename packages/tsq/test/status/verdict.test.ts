@@ -150,7 +150,7 @@ const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegEx
   [
     'a topic is not replicated',
     onOne({}, [{ topic_name: 't' }]),
-    /: yes \(its unreplicated messages wait/,
+    /: yes \(its unreplicated messages and schedules wait/,
     /^healthy$/,
   ],
   [
@@ -219,6 +219,28 @@ const CASES: [name: string, Partial<ClusterStatus>, stop: RegExp, verdict: RegEx
   ],
   ['a key file is invalid', lastingError('reload'), /: no .*would not start again/, /^(?!healthy)/],
   ['the error is not about redundancy', lastingError(''), /: yes$/, /^(?!healthy)/],
+  [
+    'a topic is still full',
+    withStats({ flow: [{ topic_name: 't', full: 't is full' }] }),
+    /: yes$/,
+    /^no errors.*ongoing: PUBLISHES_REFUSED$/,
+  ],
+  [
+    'messages keep expiring',
+    withStats({
+      flow: [
+        { topic_name: 't', discards: [{ channel: 'c', reason: 'expired', ...run(80_000, 1_000) }] },
+      ],
+    }),
+    /: yes$/,
+    /^no errors.*ongoing: MESSAGES_DISCARDED$/,
+  ],
+  [
+    'a disk has no inodes',
+    withStats({ node: { disk_free_inodes: 0 } }),
+    /: no \(a disk/,
+    /^1 error/,
+  ],
 ]
 
 for (const [name, staged, stop, verdict] of CASES) {

@@ -5,6 +5,7 @@ import { finding, type Finding, groupBy, waitText } from '../finding.ts'
 import type { NodeReport } from '../report.ts'
 import {
   targetOf,
+  keepsRecurring,
   lastAgeOf,
   linkOf,
   nameOf,
@@ -55,6 +56,8 @@ function findingOf(group: readonly Observed<DiscardSnapshot>[]): Finding {
   return finding('MESSAGES_DISCARDED', {
     link,
     cause: `${name} has discarded ${messages}: ${why}`,
+    // Losing messages is what an ephemeral channel is for.
+    isOngoing: !isInMemory && group.some(keepsRecurring),
     advice: isInMemory ? 'ephemeral' : 'limit',
     ...targetOf(first),
   })

@@ -72,7 +72,29 @@ export function refusalFindings(nodes: readonly NodeReport[]): TopicFinding[] {
     observed(nodes, (flow) => flow.refusals).filter((one) => !isResolved(one)),
     (one) => `${one.reason} ${isError(one)} ${kindOf(one).isShared === true ? '' : one.topic}`,
   )
-  return Array.from(groups.values(), findingOf)
+  return [...Array.from(groups.values(), findingOf), ...fullFindings(nodes)]
+}
+
+/** A topic stays full after its producer has given up, or until that tries again tomorrow. */
+function fullFindings(nodes: readonly NodeReport[]): TopicFinding[] {
+  const all = observed(nodes, ({ full, refusals = [] }) => {
+    const isReported = refusals.some((one) => one.reason === 'max_depth' && isError(one))
+    return full === undefined || isReported ? [] : [{ full }]
+  })
+  return Array.from(
+    groupBy(all, ({ topic }) => topic),
+    ([topic, group]) => {
+      const found = finding('PUBLISHES_REFUSED', {
+        level: 'notice',
+        cause: `${nodesOf(group)} would refuse the next publish to ${topic}: ${group[0]!.full}`,
+        isOngoing: true,
+        advice: 'max_depth',
+        topic,
+        link: topicLink(topic),
+      })
+      return { ...found, topic }
+    },
+  )
 }
 
 function findingOf(group: readonly Observed<RefusalSnapshot>[]): TopicFinding {

@@ -122,6 +122,9 @@ const UNMATCHED = object(
 export const FLOW = object(
   { topic_name: text("The topic's name. `(other)` stands for all topics that do not exist.") },
   {
+    full: text(
+      'Present while a topic that has refused publishes is at its `max_depth`: the error for the next one.',
+    ),
     refusals: list(REFUSAL, 'Publish requests that were refused in the last hour, by reason.'),
     stalls: list(
       STALL,

@@ -17,6 +17,8 @@ import { putBack, SegmentGone } from '../removed/put-back.ts'
 
 /** With `--ack-after=fsync` every publish may have its own sync, and checking the file for each would slow it. */
 const CHECK_INTERVAL_MS = 100
+/** The same for a segment without syncs, whose check lists its folder. */
+const IDLE_CHECK_INTERVAL_MS = 10_000
 const REMOVAL_ADVICE = 'Exclude the data path from jobs that remove or rotate *.log files'
 
 /** A write failed, and the part that was written could not be removed from the file. */
@@ -50,6 +52,7 @@ export class Segments {
   readonly #retryQueue: DiskRetryQueue
   #active: Segment | undefined
   #activeFile: OpenFile | undefined
+  #idleCheckMs = -Infinity
   /** The active segment, opened for overwriting its padding. */
   #paddedFile: OpenFile | undefined
   /** Segments whose padding is removed when the sync in progress ends; undefined between syncs. */
@@ -371,6 +374,19 @@ export class Segments {
     } catch {
       // The next start finds the segment's index, and reports what is gone.
     }
+  }
+
+  /** Syncs notice that the active segment was removed, but a topic without publishes has none. */
+  checkIdle(isRemoved: (segment: Segment) => boolean): void {
+    const segment = this.#active
+    const isSyncing = this.#trimAfterSync !== undefined
+    if (segment === undefined || segment.bytes === 0 || segment.isTruncated || isSyncing) return
+    const nowMs = this.#clock.now()
+    if (nowMs < Math.max(segment.checkedAtMs, this.#idleCheckMs) + IDLE_CHECK_INTERVAL_MS) return
+    this.#idleCheckMs = nowMs
+    if (!isRemoved(segment)) return
+    if (this.#activeFile?.isOpen === true) this.checkActive()
+    else segment.isTruncated = true
   }
 
   /** Whether {@link syncActive} is enough to sync the messages from `sequence` on. */
